@@ -102,7 +102,7 @@ func TestCreateTopics_Responses(t *testing.T) {
 		},
 		"unsupported configuration": {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,
-				Configs: config("compression.type", "gzip")}, event.CodeInvalidConfig, "not supported yet", -1, -1,
+				Configs: config("compression.type", "brotli")}, event.CodeInvalidConfig, "one of", -1, -1,
 		},
 		"configuration twice": {
 			event.CreateTopic{Name: "a", Partitions: 1, Replicas: 1,

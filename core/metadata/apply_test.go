@@ -94,7 +94,7 @@ func TestApply_RejectsInvalidRecords(t *testing.T) {
 			Type: event.ResourceTopic, Name: "a", Key: "retention.ms", Value: "7d",
 		},
 		"unsupported compression": &ConfigRecord{
-			Type: event.ResourceTopic, Name: "a", Key: "compression.type", Value: "gzip",
+			Type: event.ResourceTopic, Name: "a", Key: "compression.type", Value: "brotli",
 		},
 		"non-numeric default":          &ConfigRecord{Type: event.ResourceBroker, Key: "log.retention.ms", Value: "7d"},
 		"negative feature level":       &FeatureLevelRecord{Name: "f", Level: -1},

@@ -10,7 +10,7 @@ func TestParse_AcceptsKafkaSyntax(t *testing.T) {
 	const ratio, invalid = "min.cleanable.dirty.ratio", "invalid"
 	for _, c := range []struct{ key, text, want string }{
 		{"unclean.leader.election.enable", "False", "false"},
-		{"unclean.leader.election.enable", "TRUE", invalid},
+		{"unclean.leader.election.enable", "TRUE", "true"},
 		{"preallocate", "True", "true"},
 		{"retention.ms", " 1000 ", "1000"},
 		{"retention.ms", "+010\n", "10"},

@@ -58,9 +58,9 @@ func TestParseTopicConfig(t *testing.T) {
 		{"cleanup.policy", "compact,delete", ""},
 		{"cleanup.policy", "burn", "one of compact, delete"},
 		{"compression.type", "producer", ""},
-		{"compression.type", "zstd", "not supported yet"},
+		{"compression.type", "zstd", ""},
 		{"compression.type", "brotli", "one of"},
-		{"unclean.leader.election.enable", "true", "never elected"},
+		{"unclean.leader.election.enable", "true", ""},
 		{"unclean.leader.election.enable", "yes", "true or false"},
 		{"min.cleanable.dirty.ratio", "0.25", ""},
 		{"min.cleanable.dirty.ratio", "1", ""},
@@ -94,7 +94,7 @@ func TestSettings_RejectInvalidValues(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{"num.partitions", "0", "at least 1"},
 		{"num.partition", "1", "did you mean num.partitions?"},
-		{"compression.type", "gzip", "not supported yet"},
+		{"compression.type", "brotli", "one of"},
 	} {
 		if _, err := NewSettings([]event.ConfigEntry{{Key: c.key, Value: c.value}}, 0); err == nil ||
 			!strings.Contains(err.Error(), c.want) {
@@ -151,6 +151,7 @@ func TestLimits_FollowTopicThenBrokerThenDefault(t *testing.T) {
 		Compaction: event.CompactionPolicy{
 			MaxLagMs: 1<<63 - 1, DeleteRetentionMs: 86400000, MinDirtyPermille: 500,
 		},
+		MaxRecordBytes:  2147483639,
 		MaxMessageBytes: 77, SegmentBytes: 1 << 30, MinInsyncReplicas: 2, LogAppendTime: true,
 		TimestampBefore: maxInt64, TimestampAfter: maxInt64,
 		Deleted: true, RetentionBytes: -1, RetentionMs: 604800000, SegmentMs: 604800000,

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -53,7 +54,7 @@ func (l *ledger) onProduce(w *world.World, node int, req *event.Produce, resp *e
 		if t == nil || got.Code != event.CodeNone {
 			continue
 		}
-		seen := seenBatch{record.Checksum(p.Batch[record.HeaderSize:]), node, "acknowledged"}
+		seen := seenBatch{record.Checksum(workload.RecordsOf(p.Batch)), node, "acknowledged"}
 		if v := l.add(w, t, p.Partition, got.BaseOffset, seen); v != (violation{}) {
 			return v
 		}
@@ -88,7 +89,7 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 					"offset %d and below the high watermark %d",
 					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)}
 			}
-			seen := seenBatch{record.Checksum(b.Records()), node, "served"}
+			seen := seenBatch{record.Checksum(workload.RecordsOf(b)), node, "served"}
 			if v := l.add(w, t, p.Partition, b.BaseOffset(), seen); v != (violation{}) {
 				return v
 			}
@@ -137,7 +138,7 @@ func (l *ledger) checkLog(w *world.World, node int, held *shard.ReplicaView) vio
 	stored, sequences := map[int64]uint32{}, map[[3]int64]int64{}
 	data := readLogFiles(w, node, held.TP, held.Log)
 	for b, rest, err := record.Parse(data); err == nil; b, rest, err = record.Parse(rest) {
-		stored[b.BaseOffset()] = record.Checksum(b.Records())
+		stored[b.BaseOffset()] = record.Checksum(workload.RecordsOf(b))
 		if b.BaseOffset() < from || b.ProducerID() < 0 || b.BaseSequence() < 0 {
 			continue
 		}

@@ -178,7 +178,7 @@ func compress(b record.Batch, codec int8) record.Batch {
 	return b
 }
 
-var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.Limits{}) }}
+var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.StoredLimits()) }}
 
 // RecordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
 func RecordsOf(b record.Batch) []byte {

@@ -143,7 +143,7 @@ func TestAlterConfigs_RejectsInvalid(t *testing.T) {
 		{"unknown key", 2, target, "retention.m", 0, text("1"), invalidConfig, "did you mean retention.ms?"},
 		{"no key", 2, target, "", 0, text("1"), invalidConfig, "Unknown topic config name"},
 		{"bad value", 2, target, "segment.bytes", 0, text("-1"), invalidConfig, "at least"},
-		{"unsupported value", 2, target, "compression.type", 0, text("zstd"), invalidConfig, "not supported yet"},
+		{"unsupported value", 2, target, "compression.type", 0, text("brotli"), invalidConfig, "one of"},
 		{"above the storage limit", 2, target, "max.message.bytes", 0, text("4000000"), invalidConfig, "write at once"},
 		{"2000 bytes", 2, target, "cleanup.policy", 0, text(strings.Repeat("x", 2000)), invalidConfig, "longer"},
 		{"null", 2, target, "segment.bytes", 0, nil, invalidRequest, "Null value"},

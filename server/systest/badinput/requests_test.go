@@ -158,7 +158,7 @@ func TestCreateTopics_RejectsInvalid(t *testing.T) {
 		{"a config twice", one("retention.ms", "1", "retention.ms", "2"), invalidConfig, "twice"},
 		{"non-numeric config", one("retention.ms", "long"), invalidConfig, "whole number"},
 		{"a config below its bound", one("segment.bytes", "1"), invalidConfig, "at least"},
-		{"unsupported config", one("compression.type", "gzip"), invalidConfig, "not supported yet"},
+		{"unsupported config", one("compression.type", "brotli"), invalidConfig, "one of"},
 		{"larger batches than can be written", one("max.message.bytes", "4000000"), invalidConfig, "write at once"},
 		{"a config of 2000 bytes", one("cleanup.policy", strings.Repeat("x", 2000)), invalidConfig, "longer"},
 	} {
