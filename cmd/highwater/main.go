@@ -13,11 +13,14 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/configtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/dlqtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
@@ -53,8 +56,10 @@ simulator.`,
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
 		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
+		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
-		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
+		storagetool.NewCommand(),
+		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(), dlqtool.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)

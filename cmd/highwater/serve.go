@@ -45,7 +45,7 @@ func newServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a broker",
 		Long: `By default, run a single durable broker with data in ./highwater-data, clients on 127.0.0.1:9092,
-and /metrics, /livez and /readyz on 127.0.0.1:9644.
+and the HTTP API, /console/, /metrics, /livez and /readyz on 127.0.0.1:9644.
 
 Configuration is read from a Kafka-style properties file (--config), the environment
 (HIGHWATER_NUM_PARTITIONS=6) and flags, in increasing order of precedence. 'highwater config
@@ -68,10 +68,10 @@ effects to standard error.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
 	cmd.Flags().StringVar(&s.file, "config", "", "configuration `FILE` in server.properties format")
-	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR` (log.dirs)")
+	cmd.Flags().StringVar(&s.data, "data", "", "data directory `DIR`, or several separated by commas (log.dirs)")
 	cmd.Flags().StringVar(&s.listen, "listen", "", "`HOST:PORT` to listen on (listeners)")
 	cmd.Flags().StringVar(&s.advertise, "advertise", "", "`HOST:PORT` that clients are sent to (advertised.listeners)")
-	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics and health checks, or off (http.listener)")
+	cmd.Flags().StringVar(&s.http, "http", "", "`HOST:PORT` for metrics, console and HTTP API, or off (http.listener)")
 	cmd.Flags().StringVar(&s.level, "log-level", "", "logging `LEVEL`: debug, info, warn or error (logging.level)")
 	cmd.Flags().StringVar(&s.format, "log-format", "", "logging `FORMAT`: text or json (logging.format)")
 	cmd.Flags().StringVar(&s.nodeID, "node-id", "", "this broker's `ID` (node.id)")
@@ -93,12 +93,22 @@ func (s *serveOptions) run(cmd *cobra.Command) error {
 		return cli.Usagef("%w", err)
 	}
 	err = serve(cmd, c)
+	for range maxRestarts {
+		if h, ok := errors.AsType[*node.Halted](err); !ok || !h.Restart || cmd.Context().Err() != nil {
+			break
+		}
+		slog.Warn("restarting to fetch the metadata log from the quorum", "error", err)
+		err = serve(cmd, c)
+	}
 	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
 		(h.Code == event.HaltLost || h.Code == event.HaltRefused) {
 		return fmt.Errorf("%w\n%s", err, clusterRecoveryAdvice)
 	}
 	return err
 }
+
+// maxRestarts limits how often one process starts again after its metadata store has failed.
+const maxRestarts = 3
 
 // clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps
 // its directory ID, so the cluster would still trust it as a voter and ISR member.
@@ -126,7 +136,10 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	defer o.close()
 	logStartup(log, &c, o.address())
-	server, err := node.Start(c, node.Options{Log: log, Level: level, Fatal: fatal, Stop: cmd.Context().Done()})
+	server, err := node.Start(c, node.Options{
+		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
+		Schemas: o.openSchemas, Level: level,
+	})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)
 		return nil
@@ -141,6 +154,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	select {
 	case <-server.Ready():
 		printBanner(cmd.OutOrStdout(), server, &c)
+		o.printConsole(cmd.OutOrStdout())
 	case <-server.Done():
 		return server.Wait()
 	case <-cmd.Context().Done():

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -44,6 +45,12 @@ type Config struct {
 	// Metadata and Shards configure the stores, one per shard. New sets their Machine fields.
 	Metadata store.Config
 	Shards   []store.Config
+	// LogDirs places each shard in a data directory. If it is empty, all are in one.
+	LogDirs []event.LogDir
+	// MaxLevel, if not 0, makes the broker act as a release that supports only that feature level.
+	MaxLevel event.Level
+	// RecoveryEpoch is described in metalog.Config.
+	RecoveryEpoch int32
 	// Lag is how long a follower may lag before it leaves the ISR.
 	Lag event.Time
 	// CatchUpBytes is the fetch size for replicas that lag far behind. CatchUpRate limits their total throughput over
@@ -58,6 +65,12 @@ type Config struct {
 	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
+	ShareBytes int64
+	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
+	GroupBytes, TransactionBytes int64
+	// CleanerBytes, unless 0, replaces log.cleaner.dedupe.buffer.size.
+	CleanerBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
@@ -308,7 +321,7 @@ func retentionCheck(s *metadata.Settings) event.Time {
 // cleanerConfig returns one shard's share of the log cleaner's limits.
 func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 	shards := int64(len(c.Shards))
-	cleaner := shard.CleanerConfig{MapBytes: s.Int64("log.cleaner.dedupe.buffer.size") / shards}
+	cleaner := shard.CleanerConfig{MapBytes: cmp.Or(c.CleanerBytes, s.Int64("log.cleaner.dedupe.buffer.size")) / shards}
 	if ms := s.Int64("log.cleaner.backoff.ms"); ms < int64(event.Never/event.Millisecond/2) {
 		cleaner.Backoff = event.Time(max(ms, 1)) * event.Millisecond
 	}
@@ -324,7 +337,7 @@ func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 	return router.Config{
 		Machine: event.Machine{Role: event.RoleRouter, Index: uint8(i)}, Node: c.Node, Shards: len(c.Shards),
-		Settings:  s,
+		Settings: s, LogDirs: c.logDirs(),
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
 		SessionIdle: c.SessionIdle,

@@ -13,7 +13,6 @@ import (
 // leader. notices describes the elections for the operator.
 func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record, notices []string) {
 	settings, minISR := c.cfg.Settings.At(im, c.cfg.Node), im.MinISR()
-	active := func(n event.NodeID) bool { return isActive(im.Broker(n)) }
 	for t := range im.Topics() {
 		allowed := settings.AllowsUncleanElection(im, t)
 		if mutant.Enabled(mutant.UncleanUnrequested) {
@@ -26,6 +25,7 @@ func (c *Controller) ElectUnclean(im *metadata.Image) (records []metadata.Record
 			if p.Leader != metadata.NoLeader {
 				continue
 			}
+			active := func(n event.NodeID) bool { return canHost(im, n, event.TP{Topic: t.ID, Partition: p.Number}) }
 			complete := slices.Concat(p.ISR, p.ELR)
 			candidates := slices.Concat(except(p.Replicas, p.Adding), p.Adding) // new replicas have the least data
 			i := slices.IndexFunc(candidates, active)

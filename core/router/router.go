@@ -17,6 +17,7 @@ type Config struct {
 	Node     event.NodeID
 	Shards   int // number of shards in the broker
 	Settings *metadata.Settings
+	LogDirs  []event.LogDir // each shard is in exactly one
 	// StartWait is how long a request may wait for the broker to become ready. MaxParked limits the number of
 	// requests that wait for an image.
 	StartWait event.Time
@@ -49,7 +50,8 @@ type Router struct {
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	sessions sessions
-	jumps    wallClockJumps // used only by a mutant
+	sharing  map[event.ConnID]bool // connections that may have share sessions
+	jumps    wallClockJumps        // used only by a mutant
 }
 
 // waiter is a request in the purgatory.
@@ -65,6 +67,7 @@ func New(cfg Config) *Router {
 	return &Router{
 		cfg: cfg, identities: make(map[event.ConnID]*event.Identity),
 		guard: acl.NewGuard(cfg.Settings), screened: make(map[event.RequestID]acl.Decision),
+		sharing: make(map[event.ConnID]bool),
 	}
 }
 
@@ -174,6 +177,8 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeQuotas(req))
 	case *event.CheckIdentity:
 		out.Reply(t, req.Reply(rt.image.ClusterID(), rt.cfg.Node))
+	case *event.AlterReplicaLogDirs:
+		out.Reply(t, rt.alterReplicaLogDirs(req))
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:
@@ -195,8 +200,12 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 		rt.writeTxnMarkers(t, req, out)
 	case *event.Fetch:
 		rt.fetch(now, t, req, out)
+	case *event.ShareFetch:
+		rt.shareFetch(t, req, out)
 	case *event.ListOffsets:
 		rt.listOffsets(t, req, out)
+	case *event.DescribeLogDirs:
+		rt.describeLogDirs(t, req, out)
 	case *event.DescribeProducers:
 		rt.describeProducers(t, req, out)
 	case *event.OffsetForLeaderEpoch:
@@ -220,6 +229,8 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 		deliver(rt, ev, out, (*produceWait).onProduced, m)
 	case *event.ShardListedOffsets:
 		deliver(rt, ev, out, (*listOffsetsWait).onListed, m)
+	case *event.ShardDescribedSizes:
+		deliver(rt, ev, out, (*logDirsWait).onDescribed, m)
 	case *event.ShardDescribedProducers:
 		deliver(rt, ev, out, (*producersWait).onDescribed, m)
 	case *event.ShardFoundEpochEnds:
@@ -251,6 +262,9 @@ func deliver[W waiter, M event.Body](rt *Router, ev *event.Event, out *event.Buf
 		if late, isData := ev.Body.(*event.ShardData); isData && len(late.Held) > 0 {
 			out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: late.Held})
 		}
+		if late, isResult := ev.Body.(*event.CoordinatorResult); isResult {
+			event.Return(event.HeldBy(late.Reply), func(e event.Event) { out.SendMachine(e.To, ev.RequestID, e.Body) })
+		}
 		return
 	}
 	on(w, rt, ev, m, out)
@@ -277,6 +291,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.startup.drop(c)
 	rt.ahead.drop(c)
 	rt.sessions.drop(c)
+	rt.closeShareSessions(c, out)
 	delete(rt.identities, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")

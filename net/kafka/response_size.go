@@ -16,8 +16,10 @@ func EstimateResponseSize(frame []byte) int {
 	switch KeyOf(frame) {
 	case KeyFetch:
 		return estimateFetch(frame)
-	case KeyListConfigResources,
-		KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
+	case KeyShareFetch:
+		return estimateShareFetch(frame)
+	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders,
+		KeyListConfigResources:
 		return listingEstimate
 	}
 	return 0

@@ -35,6 +35,8 @@ const (
 	KeyDeleteACLs              Key = 31
 	KeyDescribeConfigs         Key = 32
 	KeyAlterConfigs            Key = 33
+	KeyAlterReplicaLogDirs     Key = 34
+	KeyDescribeLogDirs         Key = 35
 	KeySASLAuthenticate        Key = 36
 	KeyCreatePartitions        Key = 37
 	KeyDeleteGroups            Key = 42
@@ -62,6 +64,17 @@ const (
 	KeyRemoveRaftVoter         Key = 81
 )
 
+// Client APIs of share groups.
+const (
+	KeyShareGroupHeartbeat       Key = 76
+	KeyShareGroupDescribe        Key = 77
+	KeyShareFetch                Key = 78
+	KeyShareAcknowledge          Key = 79
+	KeyDescribeShareGroupOffsets Key = 90
+	KeyAlterShareGroupOffsets    Key = 91
+	KeyDeleteShareGroupOffsets   Key = 92
+)
+
 // Inter-broker APIs. Brokers also use Fetch and ApiVersions.
 const (
 	KeyVote                Key = 52
@@ -74,8 +87,9 @@ const (
 	KeyBrokerHeartbeat     Key = 63
 	KeyAllocateProducerIDs Key = 67
 	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
-	KeyIntroduce Key = 20_000
-	KeyRelayTxn  Key = 20_002
+	KeyIntroduce  Key = 20_000
+	KeyRelayTxn   Key = 20_002
+	KeyRelayShare Key = 20_032
 	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
 	KeyDelegate Key = 20_001
 )
@@ -131,6 +145,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyDeleteACLs, "DeleteAcls", 1, 1, 3, 2},
 	{KeyDescribeConfigs, "DescribeConfigs", 1, 1, 4, 4},
 	{KeyAlterConfigs, "AlterConfigs", 0, 0, 2, 2},
+	{KeyAlterReplicaLogDirs, "AlterReplicaLogDirs", 1, 1, 2, 2},
+	{KeyDescribeLogDirs, "DescribeLogDirs", 1, 1, 5, 2},
 	{KeySASLAuthenticate, "SaslAuthenticate", 0, 0, 2, 2},
 	{KeyCreatePartitions, "CreatePartitions", 0, 0, 3, 2},
 	{KeyDeleteGroups, "DeleteGroups", 0, 0, 3, 2},
@@ -154,8 +170,15 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyConsumerGroupDescribe, "ConsumerGroupDescribe", 0, 0, 1, 0},
 	{KeyListConfigResources, "ListConfigResources", 0, 0, 1, 0},
 	{KeyDescribeTopicPartitions, "DescribeTopicPartitions", 0, 0, 0, 0},
+	{KeyShareGroupHeartbeat, "ShareGroupHeartbeat", 1, 1, 1, 0},
+	{KeyShareGroupDescribe, "ShareGroupDescribe", 1, 1, 1, 0},
+	{KeyShareFetch, "ShareFetch", 1, 1, 2, 0},
+	{KeyShareAcknowledge, "ShareAcknowledge", 1, 1, 2, 0},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 0, 1, 0},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},
+	{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 0, 1, 0},
+	{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0},
+	{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0},
 }
 
 // brokerAPIs is the table for the inter-broker listener. It has one version of each API, the latest that Kafka
@@ -174,6 +197,7 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyAllocateProducerIDs, "AllocateProducerIds", 0, 0, 0, 0},
 	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
 	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
+	{KeyRelayShare, "RelayShare", 0, 0, 0, 0},
 }
 
 // NumAPIs is the length of APIs().

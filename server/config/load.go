@@ -154,7 +154,7 @@ func lookup(settings []Setting, key string) Setting {
 // fromEnv returns the HIGHWATER_ variables that name or misspell a key as settings, and the names of the others. Other
 // software shares the prefix: Kubernetes sets HIGHWATER_PORT and more for a Service named highwater.
 func fromEnv(env []string) (settings []Setting, ignored []string) {
-	keys := Keys()
+	keys := keyTable()
 	for _, pair := range env {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
@@ -179,7 +179,7 @@ func resembles(name, known string) bool {
 
 // Find returns the description of the key called name.
 func Find(name string) (Key, error) {
-	keys := Keys()
+	keys := keyTable()
 	at := slices.IndexFunc(keys, func(k Key) bool { return k.Name == name || k.Env == name })
 	if at < 0 {
 		if k := kafkaKeyOf(name); k != nil {

@@ -61,12 +61,18 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 		c.Replicas = defaultReplicas
 	}
 	c.SetShards(shards, entropy{})
+	c.LogDirs = s.dirs.Dirs()
+	if c.RecoveryEpoch = s.dirs.RecoveryEpoch(); c.RecoveryEpoch != 0 {
+		s.log.Warn("recovering the metadata quorum: this broker becomes the only voter", "epoch", c.RecoveryEpoch)
+	}
+	limitMemory(&c, &s.config)
 	c.SetJournalBytes(s.config.JournalBytes)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
+	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
@@ -87,7 +93,7 @@ func (s *Server) shardCount(hard store.HardState) int {
 	case s.config.Shards != 0:
 		return s.config.Shards
 	case hard.Cluster.IsZero():
-		return min(runtime.GOMAXPROCS(0), maxDefaultShards)
+		return s.dirs.ShardCount(min(runtime.GOMAXPROCS(0), maxDefaultShards, max(s.config.Memory.MaxShards()/2, 1)))
 	case hard.ReshardTo != 0:
 		return int(hard.ReshardTo)
 	}

@@ -25,6 +25,9 @@ func CheckConfig(c *config.Config) (errs []error) {
 	if err != nil {
 		errs = append(errs, err)
 	}
+	if err := new(*c).FitMemory(max(1, c.Shards)); err != nil {
+		errs = append(errs, err)
+	}
 	if _, err := bootstrapCredentials(c); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}

@@ -87,12 +87,15 @@ func (c *connection) nextRequests() ([]request, error) {
 // fill reads once from the socket. It releases mu during the read, so that the writer can proceed.
 func (c *connection) fill() error {
 	c.mu.Lock()
-	pending := c.frames.Pending()
+	if size := c.frames.Receiving(); size > unchargedBytes || c.charged > 0 {
+		c.mu.Unlock()
+		if !c.chargeReceiveBudget(size) {
+			return errReceiveBudget
+		}
+		c.mu.Lock()
+	}
 	space := c.frames.Space()
 	c.mu.Unlock()
-	if !c.chargeReceiveBudget(pending) {
-		return errReceiveBudget
-	}
 	c.awaitUnmuted()
 	now := time.Now()
 	due, timeoutErr := c.nextReadDeadline(now)
@@ -186,6 +189,10 @@ func (c *connection) dispatch(taken []request) error {
 func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 	a := c.apis.Get().(*api.API)
 	defer c.apis.Put(a)
+	if c.server.schemas != nil && !c.broker {
+		c.screen.connection, c.screen.arrived, a.Screen = c, time.Time{}, &c.screen
+		defer func() { a.Screen = nil }()
+	}
 	c.events, c.localReplies = c.events[:0], c.localReplies[:0]
 	now, _ := c.server.clock.read()
 	for _, r := range taken {
@@ -237,6 +244,7 @@ func (c *connection) reserveRequestBudget(taken []request) bool {
 	for i := range taken {
 		bytes += int64(len(taken[i].frame))
 	}
+	c.server.pressure.delay(taken)
 	c.server.requestBudget.acquire(bytes)
 	c.mu.Lock()
 	ended := c.closed

@@ -125,7 +125,10 @@ func (c *Checkers) onReply(w *world.World, node int, t event.RequestID, req, rep
 	switch req := req.(type) {
 	case *event.Produce:
 		if resp, ok := reply.(*event.ProduceReply); ok {
-			report(w, c.idempotence.onReply(req, resp))
+			report(w, c.idempotence.onReply(req, resp, func(p *event.ProducePartition) bool {
+				t := topicOn(w, node, p.Name, p.ID)
+				return t != nil && w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Partition})
+			}))
 			if c.plan.Header.Replicated() {
 				report(w, c.replicas.checkNode(w, node))
 			}

@@ -83,12 +83,16 @@ func (w *idempotenceChecker) onDeleteTopics(req *event.DeleteTopics) {
 	}
 }
 
-// onReply checks the response to a request that was passed to onProduce.
-func (w *idempotenceChecker) onReply(req *event.Produce, resp *event.ProduceReply) violation {
+// onReply checks the response to a request that was passed to onProduce. unclean, if not nil, reports whether an
+// unclean election may have discarded the acknowledged batches of a partition.
+func (w *idempotenceChecker) onReply(
+	req *event.Produce, resp *event.ProduceReply, unclean func(*event.ProducePartition) bool,
+) violation {
 	for i := range min(len(req.Partitions), len(resp.Partitions)) {
 		key, b, ok := producerOf(&req.Partitions[i])
 		if s := w.producers[key]; ok && s != nil && req.Acks != 0 {
-			if f := s.check(b, &resp.Partitions[i], slices.Contains(w.deleted, key.topic)); f != (violation{}) {
+			lost := slices.Contains(w.deleted, key.topic) || unclean != nil && unclean(&req.Partitions[i])
+			if f := s.check(b, &resp.Partitions[i], lost); f != (violation{}) {
 				f.text = fmt.Sprintf("%s/%d, producer %d epoch %d: ",
 					key.topic, key.partition, key.pid, key.epoch) + f.text
 				return f

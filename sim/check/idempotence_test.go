@@ -57,7 +57,7 @@ func TestIdempotenceChecker(t *testing.T) {
 			for i, s := range tt.steps {
 				req := produce(batch(s.pid, s.sequence, "x"))
 				w.onProduce(req)
-				f := w.onReply(req, produceReply(s.code, s.base))
+				f := w.onReply(req, produceReply(s.code, s.base), nil)
 				if want := tt.broken && i == len(tt.steps)-1; (f.invariant == "O11") != want ||
 					f.invariant == "" != !want {
 					t.Fatalf("step %d: unexpected result %v", i, f)
@@ -74,7 +74,7 @@ func TestIdempotenceChecker_AllowsRecreatedTopic(t *testing.T) {
 	w.onProduce(req)
 	check := func(when string, base int64, failure bool) {
 		t.Helper()
-		if f := w.onReply(req, produceReply(0, base)); (f != violation{}) != failure {
+		if f := w.onReply(req, produceReply(0, base), nil); (f != violation{}) != failure {
 			t.Errorf("%s: %v", when, f)
 		}
 	}
@@ -89,7 +89,7 @@ func TestIdempotenceChecker_IgnoresAcksZero(t *testing.T) {
 	req := produce(batch(7, 0, "x"))
 	req.Acks = 0
 	w.onProduce(req)
-	if f := w.onReply(req, produceReply(0, -1)); f != (violation{}) {
+	if f := w.onReply(req, produceReply(0, -1), nil); f != (violation{}) {
 		t.Fatal(f)
 	}
 }

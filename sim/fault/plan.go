@@ -63,6 +63,8 @@ type Header struct {
 	Groups bool `json:"groups,omitempty"`
 	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
 	GroupExpiry bool `json:"group_expiry,omitempty"`
+	// Share is set if the run has a share group.
+	Share *ShareLimits `json:"share,omitempty"`
 	// ACLs makes the brokers enforce ACLs.
 	ACLs bool `json:"acls,omitempty"`
 	// Transactions is set if the clients are transactional.
@@ -201,6 +203,7 @@ type Store struct {
 	CheckpointAge event.Time `json:"checkpoint_age_ns"`
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
+	CacheBytes    int64      `json:"read_cache,omitempty"`
 	IndexBytes    int64      `json:"index_cache,omitempty"`
 	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`

@@ -17,7 +17,7 @@ import (
 // converter is shared by all brokers of a run. It remembers the compressions that they have used.
 type converter struct {
 	codec *kafka.Converter
-	used  []event.Compression
+	used  map[uint32][]event.Compression // by checksum of the original batch; never iterated
 }
 
 func (w *World) newConverter() shard.Converter { return &w.converter }
@@ -25,21 +25,22 @@ func (w *World) newConverter() shard.Converter { return &w.converter }
 // Convert implements shard.Converter.
 func (c *converter) Convert(b record.Batch, to event.Compression, limit int) (record.Batch, error) {
 	if c.codec == nil {
-		c.codec = kafka.NewConverter()
+		c.codec, c.used = kafka.NewConverter(), map[uint32][]event.Compression{}
 	}
-	if !slices.Contains(c.used, to) {
-		c.used = append(c.used, to)
+	if key := record.Checksum(b[stampedBytes:]); !slices.Contains(c.used[key], to) {
+		c.used[key] = append(c.used[key], to)
 	}
 	return c.codec.Convert(b, to, limit)
 }
 
-// holdsBatch is isDurable for a producer's batch, which may be stored with another codec.
+// holdsBatch is isDurable for a producer's batch, which may be stored with another codec. It tries the converted
+// form first, because a failing search is very slow.
 func (n *node) holdsBatch(tp event.TP, offset int64, b record.Batch) bool {
 	c := &n.w.converter
-	return n.isDurable(tp, offset, b[stampedBytes:]) || slices.ContainsFunc(c.used, func(to event.Compression) bool {
+	return slices.ContainsFunc(c.used[record.Checksum(b[stampedBytes:])], func(to event.Compression) bool {
 		stored, err := c.Convert(b, to, math.MaxInt32)
 		return err == nil && n.isDurable(tp, offset, stored[stampedBytes:])
-	})
+	}) || n.isDurable(tp, offset, b[stampedBytes:])
 }
 
 // configurePolicies applies the choices of fault.DrawPolicies.

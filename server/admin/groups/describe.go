@@ -34,9 +34,14 @@ type Member struct {
 
 // Describe returns one description per name, in the same order.
 func Describe(ctx context.Context, cl *kgo.Client, names []string) []Description {
+	return DescribeWithin(ctx, cl, names, unlimited)
+}
+
+// DescribeWithin is Describe with a limit on the bytes of records that it reads. Beyond it, time lag is unknown.
+func DescribeWithin(ctx context.Context, cl *kgo.Client, names []string, maxRead int64) []Description {
 	described := describeMembers(ctx, cl, names)
 	fetchOffsets(ctx, cl, described)
-	measure(ctx, cl, described, newTimestamps(nil, unlimited))
+	measure(ctx, cl, described, newTimestamps(nil, maxRead))
 	return described
 }
 
@@ -58,6 +63,7 @@ func describeMembers(ctx context.Context, cl *kgo.Client, names []string) []Desc
 			}
 			described = append(described, d)
 		}
+		describeShareMembers(ctx, cl, described[len(described)-len(names):])
 	}
 	return described
 }
@@ -98,16 +104,20 @@ func (d *Description) requireEmpty() {
 
 // fetchOffsets sets the partitions of the groups that have not failed, with their owners and committed offsets.
 func fetchOffsets(ctx context.Context, cl *kgo.Client, described []Description) {
+	fetchShareOffsets(ctx, cl, described)
 	for described := range slices.Chunk(described, groupsPerRequest) {
 		var names []string
 		for i := range described {
-			if described[i].Err == nil {
+			if described[i].Err == nil && described[i].Type != TypeShare {
 				names = append(names, described[i].Group)
 			}
 		}
 		fetched := kadm.NewClient(cl).FetchManyOffsets(ctx, names...)
 		for i := range described {
 			d := &described[i]
+			if d.Type == TypeShare {
+				continue
+			}
 			r, ok := fetched[d.Group]
 			if !ok {
 				r.Err = errNoResponse

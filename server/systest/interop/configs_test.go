@@ -13,8 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 )
 
 func init() {
@@ -145,8 +143,7 @@ func reassignTool(e *env) {
 
 func configsTool(e *env) {
 	run := func(args string) string {
-		return e.run(kafka.Java(e, append([]string{"kafka.admin.ConfigCommand", "--bootstrap-server",
-			e.cluster.Bootstrap()}, strings.Fields(args)...)...))
+		return e.run(tool(e, "ConfigCommand", strings.Fields(args)...))
 	}
 	run("--alter --group " + e.topic + " --add-config consumer.session.timeout.ms=50000")
 	e.match(run("--describe --entity-type groups"), 1, "^ +consumer.session.timeout.ms=50000")

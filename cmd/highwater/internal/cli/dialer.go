@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"slices"
 	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
