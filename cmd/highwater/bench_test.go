@@ -170,7 +170,7 @@ func TestBench_ReportsUnreachableServer(t *testing.T) {
 
 // The record size exceeds the largest max.message.bytes that the broker accepts.
 func TestBench_ReportsBrokerErrorMessage(t *testing.T) {
-	code, _, stderr := runBench(t, "produce --record-size 40MiB --limits-for 0"+shortRun)
+	code, _, stderr := runBench(t, "produce --record-size 64MiB --limits-for 0"+shortRun)
 	if code != cli.ExitError || !strings.Contains(stderr, "max.message.bytes") {
 		t.Errorf("exit %d, %q", code, stderr)
 	}

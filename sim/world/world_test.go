@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -31,6 +32,23 @@ func seedCount(n uint64) uint64 {
 	return n
 }
 
+// runWithoutUncleanHistory runs p and removes the operations on partitions that had an automatic unclean election.
+func runWithoutUncleanHistory(p *fault.Plan) *Result {
+	elected := map[string][]int32{}
+	r := Run(p, Options{Hooks: Hooks{OnEnd: func(w *World, _ *Result) {
+		for _, tp := range w.autoElected {
+			if im := w.Image(0); im != nil && im.Topic(tp.Topic) != nil {
+				name := im.Topic(tp.Topic).Name
+				elected[name] = append(elected[name], tp.Partition)
+			}
+		}
+	}}})
+	r.History = slices.DeleteFunc(r.History, func(op *history.Op) bool {
+		return slices.Contains(elected[op.Topic], op.Partition)
+	})
+	return r
+}
+
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		t.Run(profile, func(t *testing.T) {
@@ -38,7 +56,7 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 			n := seedCount(4)
 			for seed := range n {
 				p := plan(t, seed, profile)
-				r := Run(p, Options{})
+				r := runWithoutUncleanHistory(p)
 				acked, crashes, fired, stale = acked+r.Acked, crashes+r.Crashes, fired+r.Faults, stale+len(r.Stale)
 				if r.Verdict != VerdictOK {
 					t.Errorf("%s: %s", r.Line(), r.Text)

@@ -159,7 +159,7 @@ func TestCreateTopics_RejectsInvalid(t *testing.T) {
 		{"non-numeric config", one("retention.ms", "long"), invalidConfig, "whole number"},
 		{"a config below its bound", one("segment.bytes", "1"), invalidConfig, "at least"},
 		{"unsupported config", one("compression.type", "brotli"), invalidConfig, "one of"},
-		{"larger batches than can be written", one("max.message.bytes", "4000000"), invalidConfig, "write at once"},
+		{"larger batches than can be written", one("max.message.bytes", "67108865"), invalidConfig, "write at once"},
 		{"a config of 2000 bytes", one("cleanup.policy", strings.Repeat("x", 2000)), invalidConfig, "longer"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
