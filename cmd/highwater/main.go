@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/acltool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/configtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/dlqtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
@@ -54,7 +55,7 @@ simulator.`,
 	cli.OnlySubcommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.AddCommand(
-		newServe(), newCluster(), newTopic(), newConfig(), newVersion(),
+		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
 		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
 		storagetool.NewCommand(),

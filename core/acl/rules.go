@@ -67,7 +67,7 @@ func (a access) screenCluster(req event.Request) Decision {
 		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter,
 		*event.AlterReplicaLogDirs:
 		return whole(req, a.cluster(event.ACLAlter))
-	case *event.DescribeQuotas:
+	case *event.DescribeQuotas, *event.ListConfigResources:
 		return whole(req, a.cluster(event.ACLDescribeConfigs))
 	case *event.AlterQuotas:
 		return whole(req, a.cluster(event.ACLAlterConfigs))

@@ -44,7 +44,7 @@ func New(cfg Config) (*Broker, error) {
 			MaxResponseMemory: cfg.MaxResponseBytes / int64(len(cfg.Shards)), CatchUpBytes: cfg.CatchUpBytes,
 			Producers:   cfg.producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
-			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1,
+			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)
@@ -53,6 +53,9 @@ func New(cfg Config) (*Broker, error) {
 	b.workers[0].manager = b.manager
 	return b, nil
 }
+
+// Settings returns the static configuration, which is immutable.
+func (b *Broker) Settings() *metadata.Settings { return b.manager.settings }
 
 // Policy returns the authorization settings, or nil if ACLs are not enforced.
 func (b *Broker) Policy() *acl.Policy { return b.policy }

@@ -73,6 +73,7 @@ func brokerTable() []ConfigDef {
 	for i := range table {
 		table[i].Static = table[i].Name != DeadLetterAutoCreate && table[i].Name != DeadLetterPrefix
 	}
+	table = append(table, dynamicBrokerConfigs()...)
 	for _, d := range topicConfigs {
 		if d.Broker == "" {
 			continue
@@ -200,6 +201,8 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 	}
 	return event.TopicLimits{
 		MaxMessageBytes:   int32(min(limit, maxInt32)),
+		MaxRecordBytes:    int32(number("max.decompressed.message.bytes")),
+		Compression:       s.Compression(set),
 		SegmentBytes:      number("segment.bytes"),
 		MinInsyncReplicas: int32(number("min.insync.replicas")),
 		LogAppendTime:     text("message.timestamp.type") == "LogAppendTime",

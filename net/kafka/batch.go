@@ -20,6 +20,8 @@ type ValidationResult struct {
 	Earliest int64
 	// NullKey is set if a record of a valid batch has no key.
 	NullKey bool
+	// LargestRecord is the size in bytes of the largest record of a compressed batch, and otherwise 0.
+	LargestRecord int32
 	// Inflated is the number of bytes decompressed during validation.
 	Inflated int
 }
@@ -60,6 +62,9 @@ func (c *Codec) ValidateWith(data []byte, version int16, check RecordCheck) Vali
 	}
 	v := c.validateRecords(b, check)
 	v.Inflated = c.iter.inflated
+	if b.Codec() != record.CodecNone {
+		v.LargestRecord = c.iter.largest
+	}
 	return v
 }
 

@@ -30,7 +30,8 @@ type Records struct {
 	inflated int
 
 	count, next int32
-	left        int // unread bytes of the current record
+	largest     int32 // bytes in the largest record so far
+	left        int   // unread bytes of the current record
 	err         error
 
 	keep     bool // Next sets contents
@@ -87,7 +88,7 @@ func (r *Records) Next() (rec Record, ok bool) {
 		r.fail(errRecordLength)
 	}
 	if r.err == nil {
-		r.left = int(length)
+		r.left, r.largest = int(length), max(r.largest, length)
 	}
 	if r.keep && r.source != nil {
 		r.bufferRecord()

@@ -18,7 +18,8 @@ func EstimateResponseSize(frame []byte) int {
 		return estimateFetch(frame)
 	case KeyShareFetch:
 		return estimateShareFetch(frame)
-	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders:
+	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders,
+		KeyListConfigResources:
 		return listingEstimate
 	}
 	return 0

@@ -210,6 +210,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		list(56, uuid, flatList(48, i32)).nullable(),
 	}},
 	{KeyConsumerGroupDescribe, []field{flatList(144, str), i8}},
+	{KeyListConfigResources, []field{flatList(1, i8).v(1)}},
 	{KeyDescribeTopicPartitions, []field{list(144, str), i32, nullStructure(str, i32)}},
 	{KeyShareGroupHeartbeat, []field{str, str, i32, nullStr, flatList(32, str).nullable()}},
 	{KeyShareGroupDescribe, []field{flatList(144, str), i8}},

@@ -118,6 +118,7 @@ var clientHandlers = handlerTable{
 	listTransactions(),
 	consumerGroupHeartbeat(),
 	consumerGroupDescribe(),
+	listConfigResources(),
 	describeTopicPartitions(),
 	shareGroupHeartbeat(),
 	shareGroupDescribe(),

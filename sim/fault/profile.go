@@ -11,6 +11,7 @@ type Profile struct {
 	Replicated   bool // with Cluster: topics are replicated
 	LogDirs      bool // with Replicated: each store has its own disk
 	BadDisk      bool // with Replicated: all damage hits one disk and no data may be lost
+	Policies     bool // topics use codecs, oversized batches, throttles or unclean elections
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
 	Transactions bool // the clients are transactional
@@ -33,6 +34,7 @@ const (
 // mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
 var mix = []string{
 	Disks, Upgrade,
+	Policies, PoliciesCluster,
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
 	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
 	Share, ShareCluster,
@@ -119,6 +121,7 @@ var profiles = []Profile{
 func Profiles() []string {
 	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
 		TransactionsCluster}
+	names = append(names, Policies, PoliciesCluster)
 	names = append(names, Share, ShareCluster)
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
@@ -133,6 +136,11 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	}
 	if name == "" || name == AnySingle || name == AnyCluster {
 		return drawProfile(seed, name == AnyCluster), true
+	}
+	if name == Policies || name == PoliciesCluster {
+		p := drawBaseProfile(seed, name, name == PoliciesCluster)
+		p.Policies, p.Compacted = true, seed%8 == 0
+		return p, true
 	}
 	if name == Compaction || name == CompactionCluster {
 		p := drawBaseProfile(seed, name, name == CompactionCluster)

@@ -178,10 +178,10 @@ func compress(b record.Batch, codec int8) record.Batch {
 	return b
 }
 
-var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.Limits{}) }}
+var codecs = sync.Pool{New: func() any { return kafka.NewCodec(kafka.StoredLimits()) }}
 
-// recordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
-func recordsOf(b record.Batch) []byte {
+// RecordsOf returns the uncompressed records of b, or nil if they cannot be decompressed.
+func RecordsOf(b record.Batch) []byte {
 	if b.Codec() == record.CodecNone {
 		return b.Records()
 	}

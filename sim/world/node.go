@@ -189,6 +189,8 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
 		c.Shards[i].CacheBytes = k.CacheBytes
 	}
+	c.NewConverter = n.w.newConverter
+	configurePolicies(&c, &n.w.plan.Header)
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {
 		c.SetScrub(k.ScrubPeriod, scrubRate)

@@ -79,7 +79,7 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 		if version >= 3 { // earlier versions have no error code, and list nothing instead
 			all = []grant{cluster(event.ACLDescribe)}
 		}
-	case kmsg.DescribeClientQuotas:
+	case kmsg.DescribeClientQuotas, kmsg.ListConfigResources:
 		all = []grant{cluster(event.ACLDescribeConfigs)}
 	case kmsg.AlterClientQuotas:
 		all = []grant{cluster(event.ACLAlterConfigs)}
