@@ -6,7 +6,7 @@
 // A store is wherever it is found, so the order of the directories and their mount points may change. A shard that is
 // found nowhere is offline until it returns, or until an operator marks an empty directory as its replacement. An empty
 // directory alone is not enough, because the mount point of a missing disk looks the same. A cluster member's metadata
-// store is only a replica, and is created anew if it is missing or damaged.
+// store is only a replica, and is created again if it is missing or damaged.
 //
 // The core compares the IDs of the stores with the broker's registration, so a mistake here cannot make an empty shard
 // pass for a full one.

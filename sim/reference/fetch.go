@@ -131,7 +131,11 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		}
 		ordinary = !w.interrupted() && w.first().explainsFetch(p, got, at.anyReplica) &&
 			(f.req.Rack == "" || at.anyReplica)
-		f.hadData = f.hadData || p.Offset < visibleEnd(w.first())
+		// A follower redirects a deleted offset to the leader, and has nothing to return while there is none.
+		awaitsLeader := w.any(func(s *state) bool {
+			return s.role == replica.Follower && s.leader < 0 && p.Offset < s.start
+		})
+		f.hadData = f.hadData || p.Offset < visibleEnd(w.first()) && !awaitsLeader
 		f.available += w.last().readable(p)
 		compacted := w.any(func(s *state) bool { return p.Offset < s.rewritten })
 		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&
