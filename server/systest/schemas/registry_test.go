@@ -267,7 +267,7 @@ func TestValidationAndCommands(t *testing.T) {
 		}
 	}
 	b.script(`POST /console/api/topics/t/browse {"from":"beginning"} => 200 {\"m\":{\"s\":\"a\"}}`)
-	consume := fmt.Sprint("consume t --decode -f %o=%k=%v; -b ", b.Bootstrap())
+	consume := "consume t --decode -f %o=%k=%v; -b " + b.Bootstrap()
 	b.run(consume, "", 0, `2="k"={"m":{"s":"a"}};3==;highwater: partition 0, offset 1 does not match schema 2`)
 	b.run(consume+" --registry "+process.FreeAddress(t), "", 1, "--registry")
 }

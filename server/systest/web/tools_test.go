@@ -103,6 +103,7 @@ func startTraffic(t *testing.T, cluster *target.Cluster) {
 	}()
 	for _, consumer := range []*kgo.Client{
 		cluster.Client(t, kgo.ConsumerGroup("fulfilment"), kgo.ConsumeTopics("orders", "payments")),
+		cluster.Client(t, kgo.ShareGroup("receipts"), kgo.ConsumeTopics("payments")),
 	} {
 		go func() {
 			for ctx.Err() == nil {

@@ -92,6 +92,18 @@ const steps = {
     await save('group');
   },
 
+  async schemasAndShareGroups() {
+    const schema = JSON.stringify({type: 'record', name: 'R', fields: [{name: 'amount', type: 'int'}]});
+    const {id} = await call('/subjects/scratch-value/versions', {schema});
+    await call('/topics/scratch/messages', {messages: [{value: encode([0, 0, 0, 0, id, 14])}]});
+    await go('topics/scratch/messages');
+    await see('{"amount":7}');
+    await go('groups/receipts');
+    await see(/^share$/);
+    await page.locator('.legend', {hasText: 'payments'}).waitFor();
+    await save('share-group');
+  },
+
   async configureAndDelete() {
     await go('topics/scratch/configuration');
     await page.locator('tr', {hasText: /^retention\.ms/}).getByRole('button').click();
