@@ -89,7 +89,8 @@ func (o *monitoring) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
 		gateway.WriteError(w, gateway.ErrStarting)
 	default:
 		gateway.WriteError(w, gateway.Errorf(nethttp.StatusNotFound, "HTTP_API_DISABLED",
-			"this listener serves only /metrics, /livez and /readyz: set %s=true for more", config.HTTPAPIEnable))
+			"this listener serves only /metrics, /livez and /readyz: set %s=true on a broker for more",
+			config.HTTPAPIEnable))
 	}
 }
 

@@ -121,6 +121,20 @@ func (s *Store) ServerConfig() *tls.Config {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return s.config(), nil }}
 }
 
+// TrustsClient reports whether a handshake would accept a client's certificates, leaf first. The caller must know that
+// the client has the leaf's private key.
+func (s *Store) TrustsClient(chain []*x509.Certificate) bool {
+	o := x509.VerifyOptions{
+		Roots: s.config().ClientCAs, Intermediates: x509.NewCertPool(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	for _, cert := range chain[1:] {
+		o.Intermediates.AddCert(cert)
+	}
+	_, err := chain[0].Verify(o)
+	return err == nil
+}
+
 // Server wraps an accepted socket. It does no I/O.
 func (s *Store) Server(socket net.Conn) *Conn {
 	t := &transport{Conn: socket}

@@ -14,7 +14,7 @@ func httpKeys() []Key {
 	return []Key{
 		{Name: HTTPAPIEnable, Type: "auto, true or false", Default: "auto",
 			Doc: "Whether " + HTTPListener + " also serves the HTTP API and the console, which read and change " +
-				"data. With auto, it does so only on a loopback address.",
+				"data. With auto, it does so only on a loopback address. A dedicated controller never does.",
 			set: func(c *Config, v string) error { return parseEnum(&c.httpAPI, v, "auto", "true", "false") }},
 		{Name: "http.allowed.hosts", Type: "list",
 			Doc: "Names by which clients may reach the HTTP API and the console, besides IP addresses, localhost, " +
@@ -28,9 +28,10 @@ func httpKeys() []Key {
 	}
 }
 
-// ServesHTTPAPI reports whether the HTTP listener serves more than metrics and health checks.
+// ServesHTTPAPI reports whether the HTTP listener serves more than metrics and health checks. A dedicated
+// controller has no client listener, so it cannot tell which credentials the cluster requires.
 func (c *Config) ServesHTTPAPI() bool {
-	return c.HTTP != nil && (c.httpAPI == "true" || c.httpAPI == "auto" && c.HTTP.isLoopback())
+	return c.HTTP != nil && len(c.Listen) > 0 && (c.httpAPI == "true" || c.httpAPI == "auto" && c.HTTP.isLoopback())
 }
 
 // HTTPHosts returns the names of the HTTP listener, which must be enabled.

@@ -15,34 +15,42 @@ import (
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
-// AuthenticateHTTP implements gateway.Broker. It accepts only the kinds of credential that a client listener accepts,
+// AuthenticateHTTP implements gateway.Broker. It accepts only credentials that a client listener accepts,
 // and anonymous callers only if every client listener does.
 func (s *Server) AuthenticateHTTP(r *http.Request) (principal string, expires time.Time, err error) {
-	certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
 	takesSASL := func(l *listener) bool { return l.sasl != nil }
-	takesCertificate := func(l *listener) bool {
-		return l.security.Protocol == config.SSL && l.security.ClientAuth != tls.NoClientCert
+	if r.Header.Get("Authorization") != "" && slices.ContainsFunc(s.listeners, takesSASL) {
+		return s.verifyAuthorization(r)
 	}
-	switch {
-	case r.Header.Get("Authorization") != "" && slices.ContainsFunc(s.listeners, takesSASL):
-		return s.verifyAuthorization(r, certified)
-	case certified && slices.ContainsFunc(s.listeners, takesCertificate):
-		rules := s.config.SecurityOf(config.HTTPName).PrincipalRules
-		if name := rules.Apply(certs.Subject(r.TLS.PeerCertificates[0])); name != "" {
+	anonymous := !s.config.AuthenticatesClients()
+	for _, l := range s.listeners {
+		if l.security.Protocol != config.SSL || !l.trustsCertificate(r) {
+			continue
+		}
+		if name := l.security.PrincipalRules.Apply(certs.Subject(r.TLS.PeerCertificates[0])); name != "" {
 			return event.UserPrefix + name, expires, nil
 		}
-	case !s.config.AuthenticatesClients():
+		anonymous = false
+	}
+	if anonymous {
 		return event.Anonymous, expires, nil
 	}
 	return "", expires, gateway.ErrUnauthenticated
 }
 
-func (s *Server) verifyAuthorization(r *http.Request, certified bool) (string, time.Time, error) {
+// trustsCertificate reports whether r has a client certificate that l accepts. The HTTP handshake does not prove that,
+// because its truststore may have other authorities, such as one for metrics collectors.
+func (l *listener) trustsCertificate(r *http.Request) bool {
+	return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 && l.tls != nil &&
+		l.security.ClientAuth != tls.NoClientCert && l.tls.TrustsClient(r.TLS.PeerCertificates)
+}
+
+func (s *Server) verifyAuthorization(r *http.Request) (string, time.Time, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), s.config.FirstRequest)
 	defer cancel()
 	begun, failure := time.Now(), sasl.ErrScheme
 	for _, l := range s.listeners {
-		if l.sasl == nil || l.security.ClientAuth == tls.RequireAndVerifyClientCert && !certified {
+		if l.sasl == nil || l.security.ClientAuth == tls.RequireAndVerifyClientCert && !l.trustsCertificate(r) {
 			continue
 		}
 		user, expires, err := l.sasl.VerifyHTTP(ctx, s.loops[0].image.Load(), r)
@@ -72,6 +80,15 @@ func (s *Server) Operations(principal, host string, kind event.ACLResource, name
 // QuotaVersion implements gateway.Broker.
 func (s *Server) QuotaVersion(principal, clientID string) uint64 {
 	return s.quotas.Version(s.loops[0].image.Load(), principal, clientID)
+}
+
+// MaxBatchBytes implements gateway.Broker.
+func (s *Server) MaxBatchBytes(topic string) int {
+	limits := s.converters.limitsOf(s.loops[0].image.Load(), &event.ProducePartition{Name: topic})
+	if limits == nil {
+		return 0
+	}
+	return int(min(int64(limits.MaxMessageBytes), limits.SegmentBytes))
 }
 
 // AdvertisedAddresses returns the client addresses of a registered broker. Internal clients see only its inter-broker

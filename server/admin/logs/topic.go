@@ -18,6 +18,8 @@ import (
 const (
 	Latest   = -1
 	Earliest = -2
+	// LastStable is Latest for a reader of committed records. The value is not sent to brokers.
+	LastStable = -1 << 63
 )
 
 // brokerTimeout limits the wait for one broker, so that a hung broker does not hide the others.
@@ -130,10 +132,15 @@ func askLeaders(
 // AfterEnd is the result of Offsets for a timestamp after the last record.
 const AfterEnd = 1<<63 - 1
 
-// Offsets returns the first offsets at or after a timestamp in Unix milliseconds, Earliest or Latest.
+// Offsets returns the first offsets at or after a timestamp in Unix milliseconds, or for a special timestamp.
 func Offsets(ctx context.Context, cl *kgo.Client, timestamp int64, topics ...*Topic) Values {
+	var isolation int8
+	if timestamp == LastStable {
+		timestamp, isolation = Latest, 1
+	}
 	return askLeaders(ctx, topics, func(ctx context.Context, leader int, led map[string][]int32, to Values) {
 		req := kmsg.NewPtrListOffsetsRequest()
+		req.IsolationLevel = isolation
 		for name, partitions := range led {
 			t := kmsg.ListOffsetsRequestTopic{Topic: name}
 			for _, p := range partitions {

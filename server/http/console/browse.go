@@ -118,7 +118,11 @@ func (b *browser) unread() (spans []span) {
 	offsets := func(timestamp int64) []int64 {
 		return logs.Offsets(b.request.Context(), b.request.Kafka(), timestamp, b.topic)[b.topic.Name]
 	}
-	starts, ends := offsets(logs.Earliest), offsets(logs.Latest)
+	end := int64(logs.Latest)
+	if b.search.From == "tail" { // shows open transactions in full when they commit
+		end = logs.LastStable
+	}
+	starts, ends := offsets(logs.Earliest), offsets(end)
 	switch b.search.From {
 	case "newest", "tail":
 		b.page.Cursor = slices.Clone(ends)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"math"
 	"sync"
 	"time"
 
@@ -131,6 +132,12 @@ func alterConfig(r *gateway.Request) (any, error) {
 	var s setting
 	if err := r.ReadJSON(&s); err != nil {
 		return nil, err
+	}
+	if err := gateway.CheckID("name", s.Name); err != nil {
+		return nil, err
+	}
+	if s.Value != nil && len(*s.Value) > math.MaxInt16 {
+		return nil, gateway.Invalidf("value must have at most %d bytes", math.MaxInt16)
 	}
 	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: s.Name, Value: s.Value}
 	if s.Value == nil {

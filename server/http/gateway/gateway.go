@@ -19,7 +19,6 @@ import (
 const (
 	MaxBodyBytes = 8 << 20
 	Timeout      = 30 * time.Second // for reading a body, for a handler and for one write
-
 )
 
 // Options configures a Gateway.
@@ -48,6 +47,8 @@ type Broker interface {
 	Operations(principal, host string, kind event.ACLResource, name string) event.ACLOperations
 	// QuotaVersion returns a value that changes with the client's quotas.
 	QuotaVersion(principal, clientID string) uint64
+	// MaxBatchBytes returns the size of the largest batch that a topic accepts, or 0 for an unknown topic.
+	MaxBatchBytes(topic string) int
 }
 
 // Handler serves a request. If it returns an error, it must not have written a response; see Classify.
@@ -160,6 +161,9 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	}
 	if !utf8.ValidString(r.URL.Path) {
 		return Invalidf("the path is not valid UTF-8")
+	}
+	if _, err := url.ParseQuery(r.URL.RawQuery); err != nil { // URL.Query would drop the parameter
+		return Invalidf("the query is malformed: %v", err)
 	}
 	caller, expires, err := g.authenticate(w, r)
 	if err != nil {

@@ -44,6 +44,9 @@ func (r *Request) Allowed(kind event.ACLResource, name string, op event.ACLOpera
 	return r.gateway.broker.Operations(r.Caller.Principal, r.Caller.Host, kind, name).Has(op)
 }
 
+// MaxBatchBytes is Broker.MaxBatchBytes.
+func (r *Request) MaxBatchBytes(topic string) int { return r.gateway.broker.MaxBatchBytes(topic) }
+
 // Reserve charges n bytes to the gateway's memory until release is called or the handler returns.
 func (r *Request) Reserve(n int64) (release func(), err error) {
 	if err := r.gateway.bufferedBytes.acquire(n); err != nil {
@@ -88,7 +91,8 @@ func (r *Request) returnClient() {
 var errBodyTooLarge = Errorf(http.StatusBadRequest, "BODY_TOO_LARGE",
 	"the request body exceeds %d bytes: send less in each request", MaxBodyBytes)
 
-// ReadBody returns the body, which may have up to MaxBodyBytes.
+// ReadBody returns the body, which may have up to MaxBodyBytes. Its buffer grows as data arrives, so that small chunked
+// bodies and stalled callers do not use up the gateway's memory.
 func (r *Request) ReadBody() ([]byte, error) {
 	size := r.ContentLength
 	switch {
@@ -99,18 +103,29 @@ func (r *Request) ReadBody() ([]byte, error) {
 	case size < 0:
 		size = MaxBodyBytes
 	}
-	if _, err := r.Reserve(size); err != nil {
-		return nil, err
-	}
 	_ = http.NewResponseController(r.writer).SetReadDeadline(time.Now().Add(Timeout)) // the read reports any failure
-	body := bytes.NewBuffer(make([]byte, 0, r.ContentLength+bytes.MinRead))
-	if _, err := body.ReadFrom(io.LimitReader(r.Body, MaxBodyBytes+1)); err != nil {
-		return nil, Invalidf("cannot read the request body: %v", err)
+	const firstBuffer, growth = 32 << 10, 8
+	var body []byte
+	for release := func() {}; ; {
+		if len(body) == cap(body) {
+			capacity := min(size+1, int64(max(firstBuffer, growth*len(body))))
+			release()
+			var err error
+			if release, err = r.Reserve(capacity); err != nil {
+				return nil, err
+			}
+			body = append(make([]byte, 0, capacity), body...)
+		}
+		n, err := r.Body.Read(body[len(body):cap(body)])
+		switch body = body[:len(body)+n]; {
+		case int64(len(body)) > size:
+			return nil, errBodyTooLarge
+		case errors.Is(err, io.EOF):
+			return body, nil
+		case err != nil:
+			return nil, Invalidf("cannot read the request body: %v", err)
+		}
 	}
-	if body.Len() > MaxBodyBytes {
-		return nil, errBodyTooLarge
-	}
-	return body.Bytes(), nil
 }
 
 // maxJSONValues bounds the memory for a decoded body, in which a value of two bytes can take fifty.

@@ -104,6 +104,12 @@ type outgoing struct {
 	HeaderList []header           `json:"header_list,omitempty"`
 }
 
+// outgoingMemory estimates the bytes that r takes in a response. An empty header has only two bytes in the log.
+func outgoingMemory(r logs.Record) int {
+	const perMessage, perHeader = 256, 128
+	return len(r.Encoded) + perMessage + perHeader*r.HeaderCount
+}
+
 func newOutgoing(r logs.Record) outgoing {
 	m := outgoing{Offset: r.Offset, Timestamp: r.Timestamp, Value: bytes.Clone(r.Value), Headers: map[string]*string{}}
 	if utf8.Valid(r.Key) {

@@ -111,6 +111,8 @@ func seek(r *gateway.Request) (any, error) {
 		return nil, gateway.Invalidf(`the fields timestamp and offset go with "to": "timestamp" and "to": "offset"`)
 	case body.Partitions != nil && (body.Topic == nil || len(body.Partitions) == 0):
 		return nil, gateway.Invalidf("partitions needs a topic, and must not be empty")
+	case body.To == "timestamp" && *body.Timestamp < 0: // -1 means the end in Kafka, but would rewind the group
+		return nil, gateway.Invalidf(`timestamp must not be negative: use "to": "beginning" or "end"`)
 	case body.To == "timestamp":
 		o.To.Time = new(time.UnixMilli(*body.Timestamp))
 	case body.To == "offset":

@@ -55,9 +55,8 @@ func publish(w http.ResponseWriter, r *gateway.Request) error {
 	if err := p.prepare(r); err != nil {
 		return err
 	}
-	// The brokers acknowledge and throttle even with acks 0, and the connection's next request waits for that. A
-	// caller that may not write gets the broker's error.
-	if p.Acks == "0" && r.Allowed(event.ACLTopic, p.topic.Name, event.ACLWrite) {
+	// The brokers acknowledge and throttle even with acks 0, and the connection's next request waits for that.
+	if p.Acks == "0" && !p.expectsRejection(r) {
 		defer r.Detach()()
 		err := gateway.WriteJSON(w, http.StatusAccepted, map[string]int{"accepted": len(p.Messages)})
 		_ = http.NewResponseController(w).Flush() // the caller may disconnect
@@ -71,6 +70,17 @@ func publish(w http.ResponseWriter, r *gateway.Request) error {
 	}
 	p.send(r)
 	return p.respond(w, ends)
+}
+
+// expectsRejection reports whether a leader will reject a batch. The caller then gets the error even with acks 0.
+func (p *publication) expectsRejection(r *gateway.Request) bool {
+	limit := r.MaxBatchBytes(p.topic.Name)
+	for _, b := range p.batches {
+		if len(b.data) > limit {
+			return true
+		}
+	}
+	return p.topic.Internal || !r.Allowed(event.ACLTopic, p.topic.Name, event.ACLWrite)
 }
 
 func (p *publication) prepare(r *gateway.Request) (err error) {

@@ -19,6 +19,7 @@ import (
 const (
 	defaultReadBytes = 1 << 20
 	maxReadBytes     = 4 << 20
+	maxReadMemory    = 4 * maxReadBytes // see outgoingMemory
 	maxWait          = 30 * time.Second
 	// maxStream makes the client reconnect, and so authenticate again.
 	maxStream = 10 * time.Minute
@@ -58,6 +59,9 @@ func newReader(r *gateway.Request, position string) (*reader, error) {
 	if err := t.Check(rd.Partition); err != nil || !named {
 		return rd, err
 	}
+	if timestamp == logs.Latest && !rd.Uncommitted { // the high watermark may be inside an open transaction
+		timestamp = logs.LastStable
+	}
 	return rd, retry(r, t, func() error {
 		if rd.Offset = rd.offsetAt(timestamp); rd.Offset < 0 {
 			return fmt.Errorf("partition %s-%d: %w", t.Name, partition, kerr.LeaderNotAvailable)
@@ -74,14 +78,17 @@ func (rd *reader) offsetAt(timestamp int64) int64 {
 // next returns the messages of one Fetch that waits until the given time at most.
 func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
 	r, size, limit := rd.request, 0, min(rd.maxBytes, rd.request.ReadShare())
+	memory, memoryLimit := 0, min(maxReadMemory, r.ReadShare())
 	rd.release()
 	err = retry(r, rd.Topic, func() error {
 		wait := min(time.Until(until), maxFetchWait)
 		return rd.Read(r.Context(), r.Kafka(), int32(limit), wait, func(record logs.Record) bool {
-			if len(messages) == maxMessages || len(messages) > 0 && size+len(record.Encoded) > limit {
+			fits := size+len(record.Encoded) <= limit && memory+outgoingMemory(record) <= memoryLimit
+			if len(messages) == maxMessages || len(messages) > 0 && !fits {
 				return false
 			}
 			messages, size = append(messages, newOutgoing(record)), size+len(record.Encoded)
+			memory += outgoingMemory(record)
 			return true
 		})
 	})
@@ -91,7 +98,7 @@ func (rd *reader) next(until time.Time) (messages []outgoing, err error) {
 			rd.offsetAt(logs.Earliest), rd.offsetAt(logs.Latest))
 	}
 	if err == nil {
-		rd.release, err = r.Reserve(int64(size))
+		rd.release, err = r.Reserve(int64(memory))
 	}
 	return messages, err
 }

@@ -22,7 +22,7 @@ func TestAPI(t *testing.T) {
 	cluster, callers := start(t, 1, "group.initial.rebalance.delay.ms=0")
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"messages": testMessages, "bad input": testBadInput, "offsets": testOffsets, "transactions": testTransactions,
-		"browse": testBrowse, "hot": testHot,
+		"browse": testBrowse, "hot": testHot, "many headers": testManyHeaders,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := callers[0]
@@ -72,6 +72,14 @@ func testMessages(t *testing.T, cluster *target.Cluster, c caller) {
 	}
 }
 
+// testManyHeaders checks that a read is limited by its memory, which is far more than its bytes in the log.
+func testManyHeaders(_ *testing.T, _ *target.Cluster, c caller) {
+	c.createTopic("e", 1)
+	message := `{"value":"","header_list":[` + strings.Repeat("{},", 70_000) + "{}]}"
+	c.want(200, "", "POST /topics/e/messages {"+repeated(2, message)+"}")
+	c.want(200, `"high_watermark":2,"next_offset":1`, "GET /topics/e/messages")
+}
+
 func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
 	c.createTopic("b", 1)
 	valid := repeated(1, `{"value":""}`)
@@ -90,6 +98,13 @@ func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
 	c.want(404, "", "GET /topics/b/messages?partition=1")
 	c.want(404, "", "POST /topics/missing/messages {"+valid+"}")
 	c.want(400, "", "GET /consumers/%ff/offsets")
+	c.want(400, "malformed", "GET /topics/b/messages?offset=%zz")
+	c.want(400, "malformed", "GET /topics/b/messages?partition=0;offset=1")
+	c.want(400, "negative", `POST /consumers/b/seek {"to":"timestamp","timestamp":-1,"topic":"b"}`)
+	long := strings.Repeat("A", 2<<20)
+	c.want(400, "MESSAGE_TOO_LARGE", `POST /topics/b/messages {"acks":"0","messages":[{"value":"`+long+`"}]}`)
+	c.want(400, "name must", `POST /console/api/topics/b/configs {"name":"`+long[:1<<15]+`"}`)
+	c.want(400, "value must", `POST /console/api/topics/b/configs {"name":"a","value":"`+long[:1<<15]+`"}`)
 	c.want(405, "", "PUT /topics/b/messages")
 	for _, foreign := range []caller{
 		c.with("Host", "attacker.example"), c.with("Host", "127.0.0.1.attacker.example:80"), c.with("Origin", "null"),
@@ -121,6 +136,10 @@ func testOffsets(t *testing.T, cluster *target.Cluster, c caller) {
 	cluster.Client(t, kgo.ConsumerGroup("a/b"), kgo.ConsumeTopics("o"))
 	c.await(409, "NON_EMPTY_GROUP", seek+`{"to":"end"}`)
 	c.want(409, "NON_EMPTY_GROUP", commit)
+	p := token(c.want(200, "", `POST /transactions/init {"transactional_id":"o"}`))
+	c.want(200, "",
+		`POST /transactions/offsets {"group":"a/b","offsets":[{"topic":"o","partition":0,"offset":1}],`+p+"}")
+	c.want(200, "", "POST /transactions/commit {"+p+"}")
 }
 
 func testTransactions(_ *testing.T, _ *target.Cluster, c caller) {
@@ -135,6 +154,11 @@ func testTransactions(_ *testing.T, _ *target.Cluster, c caller) {
 	p = token(c.want(200, `"offset":0,"duplicate":true`, publish(p)))
 	c.want(200, "", offsets(p))
 	c.want(204, "", read)
+	const fromEnd = "GET /topics/x/stream?offset=end&duration_ms=0"
+	c.want(200, `{"offset":0}`, fromEnd)
+	c.want(200, `{"offset":1}`, fromEnd+"&isolation=read_uncommitted")
+	c.want(200, `"cursor":[0]`, `POST /console/api/topics/x/browse {"from":"tail"}`)
+	c.want(400, "INVALID_TOPIC", `POST /topics/__transaction_state/messages {"acks":"0","messages":[{"value":""}]}`)
 	c.want(200, `"messages":[]`, `POST /console/api/topics/x/browse {"from":"newest"}`)
 	c.want(200, "", read+"?isolation=read_uncommitted")
 	p = token(c.want(200, "", "POST /transactions/abort {"+p+"}"))

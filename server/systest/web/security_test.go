@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -105,16 +107,40 @@ func TestSecuredCluster(t *testing.T) {
 
 func TestClientCertificate(t *testing.T) {
 	t.Parallel()
-	files := target.NewCertificates(t, 1)
-	properties := append(files.Properties, "ssl.client.auth=required", "listener.name.http.ssl.client.auth=requested")
+	files, monitoring := target.NewCertificates(t, 1), target.NewCertificates(t, 1)
+	both := writeFile(t, string(must(os.ReadFile(files.CA)))+string(must(os.ReadFile(monitoring.CA))))
+	properties := append(files.Properties, "ssl.client.auth=required", "listener.name.http.ssl.client.auth=requested",
+		"listener.name.http.ssl.truststore.location="+both,
+		"listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/")
 	_, callers := start(t, 1, strings.ReplaceAll(strings.Join(properties, "\n"), "{id}", "1"),
 		"--listen", "SSL://{address}", "--http", "https://127.0.0.1:0")
-	c, keystore, certified := callers[0], filepath.Join(filepath.Dir(files.CA), "1.pem"), files.Client.Clone()
+	c := callers[0]
 	c.url, c.client.Transport = "https"+c.url[len("http"):], &http.Transport{TLSClientConfig: files.Client}
 	c.basic("any:thing").want(401, "", "GET /console/api/session")
-	certified.Certificates = []tls.Certificate{must(tls.LoadX509KeyPair(keystore, keystore))}
-	c.client.Transport = &http.Transport{TLSClientConfig: certified}
-	c.want(200, "User:CN=broker", "GET /console/api/session")
+	present := func(from *target.Certificates) {
+		keystore, certified := filepath.Join(filepath.Dir(from.CA), "1.pem"), files.Client.Clone()
+		certified.Certificates = []tls.Certificate{must(tls.LoadX509KeyPair(keystore, keystore))}
+		c.client.Transport = &http.Transport{TLSClientConfig: certified}
+	}
+	present(files)
+	c.want(200, "User:broker", "GET /console/api/session")
+	present(monitoring)
+	c.want(200, "", "GET /metrics")
+	c.want(401, "", "GET /console/api/session")
+}
+
+// A dedicated controller would otherwise give anonymous callers the data of secured brokers.
+func TestDedicatedController_ServesNoData(t *testing.T) {
+	t.Parallel()
+	peer, web := process.FreeAddress(t), process.FreeAddress(t)
+	b := process.New(t, highwater, process.DataDirs(t, 1)[0], "--listen", "CONTROLLER://"+peer, "--http", web,
+		"--shards", "1", "--config",
+		writeFile(t, "process.roles=controller\nhttp.api.enable=true\ncontroller.quorum.voters=1@"+peer))
+	b.Launch(t)
+	b.AwaitOutput(time.Minute, "msg=ready")
+	c := caller{t, "http://" + web, http.Header{}, &http.Client{}}
+	c.want(200, "", "GET /metrics")
+	c.want(404, "HTTP_API_DISABLED", "GET /console/api/topics")
 }
 
 func TestOpenMetricsPort_ServesDataOnlyIfEnabled(t *testing.T) {
