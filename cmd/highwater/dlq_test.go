@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin/groups"
@@ -52,6 +53,16 @@ func TestDeadLetterCommands(t *testing.T) {
 	f.run(cli.ExitOK, "moved t-0@2 to dlq.new-0@0", "group skip c t:0 --to dlq.new")
 	f.run(cli.ExitError, "no record to skip", "group skip c t:0")
 	f.run(cli.ExitOK, "c t-0@2 0 true false Offset skipped", "dlq list dlq.new")
+	f.run(cli.ExitError, "no committed offset in dlq.new-0", "group skip c dlq.new:0")
+	f.run(cli.ExitOK, "would move dlq.new-0@0", "group skip c dlq.new:0 --offset 0 --dry-run")
+
+	// A share group with the ID of the progress group refuses commits, as a missing ACL would.
+	create := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "highwater-redrive.c"}
+	if _, err := create.RequestWith(t.Context(), f.client()); err != nil {
+		t.Fatal(err)
+	}
+	f.run(cli.ExitError, "commit the offset", "dlq redrive dlq.new")
+	f.run(cli.ExitOK, "t 0 0 3 3 0", "group describe c") // nothing was appended
 
 	f.run(cli.ExitOK, "copies t-0@1 1 true false Offset rejected", "dlq list dlq.t")
 	f.run(cli.ExitOK, "3 record(s) to t dry run", "dlq redrive dlq.t --dry-run")

@@ -16,7 +16,7 @@ const (
 	// Memory is measured every busyInterval while it changes or is scarce, and otherwise every quietInterval.
 	busyInterval  = 20 * time.Millisecond
 	quietInterval = 200 * time.Millisecond
-	// pressureDelay is the time between two Produce or Fetch requests, over all clients, while the budget is exceeded.
+	// pressureDelay is the time between two requests for records, over all clients, while the budget is exceeded.
 	pressureDelay = 2 * time.Millisecond
 )
 
@@ -30,7 +30,8 @@ type memoryPressure struct {
 // what takes the memory.
 func (p *memoryPressure) delay(requests []request) {
 	for i := 0; i < len(requests) && p.exceeded.Load(); i++ {
-		if key := kafka.KeyOf(requests[i].frame); key == kafka.KeyProduce || key == kafka.KeyFetch {
+		key := kafka.KeyOf(requests[i].frame)
+		if key == kafka.KeyProduce || key == kafka.KeyFetch || key == kafka.KeyShareFetch {
 			p.turn.Lock()
 			if p.exceeded.Load() {
 				time.Sleep(pressureDelay)

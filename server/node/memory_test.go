@@ -35,11 +35,13 @@ func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
 func TestMemoryPressure_DelaysOnlyRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests []request
-		for _, key := range []byte{byte(kafka.KeyProduce), byte(kafka.KeyFetch), byte(kafka.KeyMetadata)} {
-			requests = append(requests, request{frame: []byte{0, key, 0, 0, 0, 0, 0, 0}})
+		for _, key := range []kafka.Key{
+			kafka.KeyProduce, kafka.KeyFetch, kafka.KeyShareFetch, kafka.KeyShareAcknowledge, kafka.KeyMetadata,
+		} {
+			requests = append(requests, request{frame: []byte{0, byte(key), 0, 0, 0, 0, 0, 0}})
 		}
 		var p memoryPressure
-		for exceeded, want := range map[bool]time.Duration{false: 0, true: 2 * pressureDelay} {
+		for exceeded, want := range map[bool]time.Duration{false: 0, true: 3 * pressureDelay} {
 			p.exceeded.Store(exceeded)
 			began := time.Now()
 			if p.delay(requests); time.Since(began) != want {

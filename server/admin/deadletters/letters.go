@@ -205,8 +205,14 @@ func (c Client) produce(ctx context.Context, r *kgo.Record) error {
 
 // commitAfter sets a group's offset to the one after at.
 func (c Client) commitAfter(ctx context.Context, group string, at Position) error {
+	at.Offset++
+	return c.commit(ctx, group, at)
+}
+
+// commit sets a group's offset to at.
+func (c Client) commit(ctx context.Context, group string, at Position) error {
 	var offsets kadm.Offsets
-	offsets.AddOffset(at.Topic, at.Partition, at.Offset+1, -1)
+	offsets.AddOffset(at.Topic, at.Partition, at.Offset, -1)
 	if err := kadm.NewClient(c.Kafka).CommitAllOffsets(ctx, group, offsets); err != nil {
 		return fmt.Errorf("commit the offset of group %q: %w", group, err)
 	}

@@ -48,7 +48,25 @@ type redrive struct {
 	topics map[string]*logs.Topic // of the current page
 }
 
+// checkProgressWritable commits each group's progress up to its first waiting letter, which marks none as redriven.
+// Without this check, a caller that cannot commit would append the same records on every attempt.
+func (r *redrive) checkProgressWritable(ctx context.Context, page []Letter) error {
+	checked := map[string]bool{}
+	for i := range page {
+		if l := &page[i]; !l.Redriven && !r.DryRun && !checked[l.Group] {
+			checked[l.Group] = true
+			if err := r.commit(ctx, progressGroup(l.Group), l.Position); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 func (r *redrive) page(ctx context.Context, page []Letter) (err error) {
+	if err = r.checkProgressWritable(ctx, page); err != nil {
+		return err
+	}
 	r.topics = map[string]*logs.Topic{}
 	last := map[string]Position{} // by group
 	for i := range page {

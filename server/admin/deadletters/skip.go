@@ -22,7 +22,7 @@ import (
 // SkipOptions selects the record that blocks a consumer group.
 type SkipOptions struct {
 	Group string
-	// Source.Offset is the offset that the record must have, or -1 for any.
+	// Source.Offset is the offset that the record must have, or -1 for any if the group has a committed offset.
 	Source Position
 	// To is the dead-letter topic, which is created if necessary. The default is the group's
 	// errors.deadletterqueue.topic.name, or else "dlq." followed by the source topic.
@@ -94,6 +94,9 @@ func (c Client) blockingRecord(ctx context.Context, o *SkipOptions) (*kgo.Record
 		return nil, fmt.Errorf("group %q has no record to skip in %s-%d", o.Group, topic.Name, at.Partition)
 	case o.Source.Offset >= 0 && r.Offset != o.Source.Offset:
 		return nil, fmt.Errorf("the next record of group %q has offset %d, not %d", o.Group, r.Offset, o.Source.Offset)
+	case o.Source.Offset < 0 && plan.Changes[0].From == nil: // a commit would make the group read the whole partition
+		return nil, fmt.Errorf("group %q has no committed offset in %s-%d: to skip the first record there, name its "+
+			"offset, %d", o.Group, topic.Name, at.Partition, r.Offset)
 	default:
 		return r, nil
 	}
