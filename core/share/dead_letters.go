@@ -20,6 +20,9 @@ const (
 	maxWriting = 8
 	// letterBytes is the size of a read, and the size at which a batch of dead letters is full.
 	letterBytes = 256 << 10
+	// maxSendingBytes is the size of the batches in flight at which no more are built. A batch with one large record
+	// exceeds letterBytes, and its size is known only after decompression.
+	maxSendingBytes = 2 * maxWriting * letterBytes
 )
 
 // deadLetters is a partition's progress in writing dead letters (SG-4).
@@ -50,7 +53,7 @@ func (p *partition) writeDeadLetters() event.Time {
 	case len(d.queue) == 0 || d.busy || p.committed < d.version:
 	case p.now < d.retry.until:
 		return d.retry.until
-	case p.writing >= maxWriting:
+	case p.writing >= maxWriting || p.sendingBytes >= maxSendingBytes:
 		return p.now + 10*event.Millisecond
 	default:
 		d.busy = true
@@ -60,7 +63,7 @@ func (p *partition) writeDeadLetters() event.Time {
 	return event.Never
 }
 
-// attempt writes some of the queued dead letters. Each path ends with one call of endAttempt.
+// attempt writes some of the queued dead letters. Each path ends with one call of endAttempt or stopWriting.
 func (p *partition) attempt() {
 	name, settings := p.deadLetterTopic, p.cfg.Settings.At(p.image, p.cfg.Node)
 	t, limits := p.image.TopicNamed(name), settings.Limits(p.image.Configs(event.ResourceTopic, name))
@@ -92,12 +95,17 @@ func (p *partition) attempt() {
 	}
 }
 
+// stopWriting ends an attempt without a result, so that writeDeadLetters starts another.
+func (p *partition) stopWriting() {
+	p.letters.busy = false
+	p.writing--
+	p.notify()
+}
+
 // endAttempt finishes the offsets of the first n queued letters, or records a problem with the dead-letter topic.
 func (p *partition) endAttempt(n int, problem string) {
 	d := &p.letters
-	d.busy = false
-	p.writing--
-	p.notify()
+	p.stopWriting()
 	if problem != "" {
 		if mutant.Enabled(mutant.ShareLetterDropped) {
 			n = len(d.queue)
@@ -163,6 +171,10 @@ func (b *letterBatch) readRecords() {
 	grant.Item.ReadCommitted = false
 	call(p.Manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
 		defer p.returnBuffers(data.Held)
+		if p.sendingBytes >= maxSendingBytes {
+			p.stopWriting()
+			return
+		}
 		r := &data.Results[0]
 		if r.Code == event.CodeOffsetOutOfRange {
 			b.addReferences(max(r.LogStart, grant.Item.Offset+1), omittedDeleted)
@@ -248,7 +260,11 @@ func (b *letterBatch) add(r *record.Record, omitted string) {
 
 func (b *letterBatch) send() {
 	p, n := b.p, int(b.builder.Count())
-	p.relay(&event.ShareOp{Kind: event.ShareAppend, TP: b.to, Batch: b.builder.Build()}, func(r *event.ShareResult) {
+	batch := b.builder.Build()
+	size := len(batch)
+	p.sendingBytes += size
+	p.relay(&event.ShareOp{Kind: event.ShareAppend, TP: b.to, Batch: batch}, func(r *event.ShareResult) {
+		p.sendingBytes -= size
 		if r.Code == event.CodeNone {
 			p.endAttempt(n, "")
 		} else {

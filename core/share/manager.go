@@ -44,9 +44,10 @@ type Manager struct {
 	groups map[string]*group
 	byConn map[event.ConnID][]*session
 
-	sessions int
-	memory   int64
-	writing  int // partitions with dead letters in flight
+	sessions     int
+	memory       int64
+	writing      int // partitions with dead letters in flight
+	sendingBytes int // of their batches
 
 	lastID    uint64
 	calls     map[uint64]func(event.Body) // await responses from other state machines
