@@ -101,8 +101,8 @@ func buildKeys() []Key {
 			Doc: "The broker's unique ID in the cluster. A data directory is permanently bound to one ID.",
 			set: func(c *Config, v string) error { return parseInt(&c.NodeID, v, 0, math.MaxInt32) }},
 		{Name: LogDirs, Type: "list of paths", Default: "./highwater-data", Kafka: LogDirs,
-			Doc: "The data directories, one per disk. Shards are divided evenly among them at the first start. If one " +
-				"fails, only its replicas go offline.",
+			Doc: "The data directories, one per disk. Shards are divided evenly among them at the first start. " +
+				"If one fails, only its replicas go offline.",
 			set: setDataDirs},
 		metadataDirKey(),
 		{Name: Listeners, Type: "list of [NAME://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,

@@ -19,8 +19,8 @@ func newReplace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replace DIR",
 		Short: "Declare that an empty directory replaces a lost one of log.dirs",
-		Long: `At its next start, the broker creates its missing shards in DIR and copies their replicas from other brokers.
-The lost disk cannot be used again after that, so partitions that had no other replica are lost.`,
+		Long: `At its next start, the broker creates its missing shards in DIR and copies their replicas from other
+brokers. The lost disk cannot be used again after that, so partitions that had no other replica are lost.`,
 		Example: "  highwater storage replace /mnt/nvme2/highwater",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,8 +42,8 @@ func newRecover() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover-quorum DIR",
 		Short: "Make a stopped broker the only voter, after a majority of voters is lost for good",
-		Long: `Prints how far the metadata log in DIR goes. Stop all surviving brokers and run this on each. Then repeat it
-with --force on one broker only: that with the highest epoch and, among those, the highest end offset.
+		Long: `Prints how far the metadata log in DIR goes. Stop all surviving brokers and run this on each. Then
+repeat it with --force on one broker only: that with the highest epoch and, among those, the highest end offset.
 
 Changes that only the lost voters had are lost. See docs/operating/quorum-recovery.md.`,
 		Example: "  highwater storage recover-quorum /var/lib/highwater",
