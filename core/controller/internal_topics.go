@@ -9,13 +9,14 @@ import (
 
 // autoCreatedTopic returns the definition with which a topic is created on demand.
 func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.CreateTopic {
+	if name == metadata.SchemasTopic {
+		return im.SchemasTopicDefinition(c.cfg.Voters)
+	}
 	if !metadata.IsCoordinatorTopic(name) {
 		return event.CreateTopic{Name: name, Partitions: -1, Replicas: -1}
 	}
 	s, prefix := c.cfg.Settings, metadata.TopicConfigPrefix(name)
-	// Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
-	voters := c.cfg.Voters - (im.BrokerCount() - im.DataBrokerCount())
-	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), min(3, max(im.DataBrokerCount(), voters)))
+	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), im.InternalReplicas(c.cfg.Voters))
 	topic := event.CreateTopic{
 		Name: name, Partitions: s.Int32(prefix + "num.partitions"), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{

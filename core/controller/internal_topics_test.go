@@ -33,3 +33,15 @@ func TestOffsetsTopic_WaitsForAllReplicasAndIgnoresRetention(t *testing.T) {
 		t.Errorf("got %+v, want three replicas, compaction and no retention", a)
 	}
 }
+
+func TestSchemasTopic_DoesNotCountControllers(t *testing.T) {
+	records, peer := []metadata.Record{&metadata.RegisterBrokerRecord{Broker: 3}}, event.PeerListener
+	for node := range event.NodeID(3) {
+		records = append(records, &metadata.RegisterBrokerRecord{
+			Broker: node, Endpoints: []event.Endpoint{{Name: peer}},
+		})
+	}
+	if got := Draft(metadata.New(event.UUID{1}), records).SchemasTopicDefinition(3).Replicas; got != 1 {
+		t.Errorf("got %d replicas for one broker", got)
+	}
+}

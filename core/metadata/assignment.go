@@ -34,3 +34,10 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		Limits:            limits,
 	}, true
 }
+
+// InternalReplicas returns the default replication factor of an internal topic, given the size of the metadata quorum.
+// Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
+func (im *Image) InternalReplicas(voters int) int {
+	controllers := im.BrokerCount() - im.DataBrokerCount()
+	return min(3, max(im.DataBrokerCount(), voters-controllers))
+}

@@ -10,6 +10,19 @@ import (
 // SchemasTopic stores the schema registry. It is not _schemas, so that an external registry can use the same cluster.
 const SchemasTopic = "__schemas"
 
+// SchemasTopicDefinition returns how SchemasTopic is created, given the size of the metadata quorum.
+func (im *Image) SchemasTopicDefinition(voters int) event.CreateTopic {
+	return event.CreateTopic{
+		Name: SchemasTopic, Partitions: 1, Replicas: int16(im.InternalReplicas(voters)),
+		Configs: []event.ConfigEntry{
+			{Key: "cleanup.policy", Value: "compact"},
+			{Key: "delete.retention.ms", Value: "86400000"},
+			{Key: "max.message.bytes", Value: "3000000"},
+			{Key: "segment.bytes", Value: "16777216"},
+		},
+	}
+}
+
 // Subject name strategies, as Confluent's serializers name them.
 const (
 	TopicNameStrategy       = "TopicNameStrategy"

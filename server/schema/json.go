@@ -113,7 +113,7 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	}
 	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
 	// Validation can take exponential time. The format check runs on entry to each subschema, so it counts the steps.
-	counter := &jsonschema.Format{Validate: func(any) error { s.steps.spend(1); return nil }}
+	counter := &jsonschema.Format{Validate: func(v any) error { s.steps.spend(visitSteps(v)); return nil }}
 	heights := map[*jsonschema.Schema]int{}
 	for _, sub := range all {
 		if sub.Format = counter; height(sub, heights) > MaxDepth {
@@ -121,6 +121,19 @@ func compileJSON(sources []source, size *int64) (format, error) {
 		}
 	}
 	return s, nil
+}
+
+// visitSteps returns the cost of applying one subschema to v. Keywords such as minLength read all of v.
+func visitSteps(v any) int {
+	switch v := v.(type) {
+	case string:
+		return 1 + len(v)/1024
+	case []any:
+		return 1 + len(v)/32
+	case map[string]any:
+		return 1 + len(v)/32
+	}
+	return 1
 }
 
 // countSubschemas returns an upper bound.
@@ -164,7 +177,8 @@ func (s *jsonSchema) compilePattern(text string) (jsonschema.Regexp, error) {
 			return nil, err
 		}
 		s.steps.spend(len(program.Inst))
-		return regexp.Compile(text)
+		re, err := regexp.Compile(text)
+		return &linearPattern{Regexp: re, size: len(program.Inst), steps: &s.steps}, err
 	}
 	re, err := regexp2.Compile(text, regexp2.ECMAScript)
 	if err != nil {
@@ -172,6 +186,18 @@ func (s *jsonSchema) compilePattern(text string) (jsonschema.Regexp, error) {
 	}
 	re.MatchTimeout = time.Second
 	return &backtrackingPattern{Regexp: re, steps: &s.steps}, nil
+}
+
+// linearPattern pays for its worst case in advance, because a match cannot be interrupted.
+type linearPattern struct {
+	*regexp.Regexp
+	size  int // instructions
+	steps *steps
+}
+
+func (p *linearPattern) MatchString(text string) bool {
+	p.steps.spend(p.size * len(text) / 2048)
+	return p.Regexp.MatchString(text)
 }
 
 type backtrackingPattern struct {

@@ -215,3 +215,15 @@ func FuzzSchema(f *testing.F) {
 		}
 	})
 }
+
+func TestJSON_WorkGrowsWithValueSize(t *testing.T) {
+	p := Payload{Data: []byte(`"` + strings.Repeat("a", 1<<19) + `"`)}
+	for _, c := range [][2]string{
+		{`{"pattern":"^[a-z]*$","minLength":1}`, ""},
+		{`{"pattern":"` + strings.Repeat("[ab]{999}c?", 10) + `"}`, "work limit"},
+		{`{"allOf":[{}` + strings.Repeat(`,{"$ref":"#/definitions/d"}`, 50) + `],"definitions":{"d":{"allOf":[{}` +
+			strings.Repeat(`,{"type":"string"}`, 50) + `]}}}`, "work limit"},
+	} {
+		expect(t, c[0], mustCompile(t, JSON, c[0]).Validate(p), c[1])
+	}
+}

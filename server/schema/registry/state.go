@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -122,6 +123,9 @@ func (s *state) apply(offset int64, key, value []byte) (write string, err error)
 	var k recordKey
 	if err := json.Unmarshal(key, &k); err != nil {
 		return "", err
+	}
+	if k.Write == "" { // otherwise another application's record would get a tombstone, like a write that lost
+		return "", errors.New("its key has no write identifier")
 	}
 	old, exists := s.live[k.entry]
 	switch {

@@ -229,6 +229,9 @@ var errConflict = errors.New("other brokers are writing to it")
 func (s *store) append(ctx context.Context, st *state, changes []change, write string) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
+	if s.image().Level() < event.Level2 {
+		return errorf(codeNotPermitted, "%s", event.Level2.Required("the schema registry"))
+	}
 	t := s.image().Topic(st.topic)
 	if t == nil {
 		return s.create(ctx)
@@ -257,14 +260,10 @@ func (s *store) append(ctx context.Context, st *state, changes []change, write s
 }
 
 func (s *store) create(ctx context.Context) error {
-	im := s.image()
-	if im.Level() < event.Level2 {
-		return errorf(codeNotPermitted, "%s", event.Level2.Required("the schema registry"))
+	t, configs := s.image().SchemasTopicDefinition(s.voters), map[string]*string{}
+	for _, c := range t.Configs {
+		configs[c.Key] = &c.Value
 	}
-	replicas := min(3, max(im.BrokerCount(), s.voters))
-	_, err := kadm.NewClient(s.client).CreateTopic(ctx, 1, int16(replicas), map[string]*string{
-		"cleanup.policy": new("compact"), "delete.retention.ms": new(fmt.Sprint(2 * reloadAfter.Milliseconds())),
-		"max.message.bytes": new("3000000"), "segment.bytes": new("16777216"),
-	}, metadata.SchemasTopic)
+	_, err := kadm.NewClient(s.client).CreateTopic(ctx, t.Partitions, t.Replicas, configs, t.Name)
 	return err
 }

@@ -19,6 +19,9 @@ import (
 // largePayload is the size in bytes from which only a few payloads are parsed at a time.
 const largePayload = 32 << 10
 
+// payloadTimeout limits the validation of one request's payloads. It is the clients' default request.timeout.ms.
+const payloadTimeout = 30 * time.Second
+
 // Check returns the check for one batch, of a request that had arrived by the given time. Before the check rejects a
 // schema ID, it reads the registry as of that time. It can therefore block for a few seconds.
 func (g *Registry) Check(topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck {
@@ -66,6 +69,10 @@ func (p *partCheck) repeats(data, header []byte) bool {
 }
 
 func (b *batchCheck) check(p *partCheck, data, header []byte) (event.Code, string) {
+	if b.payloads && time.Since(b.arrived) > payloadTimeout {
+		return event.CodeRequestTimedOut, fmt.Sprintf("schema validation exceeded %s: send smaller requests",
+			payloadTimeout)
+	}
 	err := b.validate(p, data, header)
 	if err == nil {
 		return event.CodeNone, ""

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/highwater-log/highwater/core/record"
@@ -190,6 +190,41 @@ func TestACLs(t *testing.T) {
 		PUT /config/write-value {"compatibility":"NONE"} => 403
 		PUT /config {"compatibility":"NONE"} => 403
 		PUT /mode {"mode":"READONLY"} => 403`)
+}
+
+// Produce reveals neither the existence nor the schemas of a topic to a client that may not write to it.
+func TestProduceErrors(t *testing.T) {
+	b := start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true")
+	admin, versions := kadm.NewClient(b.kafka), kversion.Stable()
+	b.must(admin.CreateTopics(t.Context(), 1, 1, map[string]*string{"confluent.value.schema.validation": new("true")},
+		"open", "secret"))
+	b.must(admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("secret").Allow("User:other").Operations(kadm.OpAll).
+		ResourcePatternType(kadm.ACLPatternPrefixed)))
+	versions.SetMaxKeyVersion(int16(kmsg.Produce), 12) // the last with topic names
+	client := b.Client(t, kgo.MaxVersions(versions))
+	for name, want := range map[string]*kerr.Error{
+		"open": kerr.UnknownTopicOrPartition, "missing": kerr.UnknownTopicOrPartition,
+		"secret": kerr.TopicAuthorizationFailed, "secret-missing": kerr.TopicAuthorizationFailed,
+	} {
+		batch, req := record.NewBuilder(), kmsg.NewPtrProduceRequest()
+		batch.Add(1, nil, []byte("invalid"))
+		req.Topics = []kmsg.ProduceRequestTopic{
+			{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 1, Records: batch.Build()}}},
+		}
+		resp, err := req.RequestWith(t.Context(), client)
+		b.must(nil, err)
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != want.Code || len(p.ErrorRecords) > 0 {
+			t.Errorf("%s: %+v, want %v", name, p, want)
+		}
+	}
+}
+
+func TestAutoCreatedTopicIgnoresDefaults(t *testing.T) {
+	b, req := start(t, "auto.create.topics.enable=true", "message.max.bytes=1024"), kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: new("__schemas")}}
+	b.must(req.RequestWith(t.Context(), b.kafka.SeedBrokers()[0]))
+	b.script(`POST /subjects/a/versions {"schema":"'int'` + strings.Repeat(" ", 2000) + `"} => 200`)
 }
 
 func framed(id int, payload string) []byte {

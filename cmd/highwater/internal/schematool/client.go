@@ -44,6 +44,9 @@ func explain(err error) error {
 	if e, ok := errors.AsType[*sr.ResponseError](err); ok && e.StatusCode == http.StatusConflict {
 		return cli.WithCode(cli.ExitFinding, "%w", err)
 	}
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok && e.StatusCode == http.StatusUnauthorized {
+		return fmt.Errorf("%w\nSet --command-config to a file with valid credentials", err)
+	}
 	if _, ok := errors.AsType[*url.Error](err); ok {
 		return fmt.Errorf("%w\nSet --registry to the HTTP listener of a running broker", err)
 	}

@@ -1,0 +1,41 @@
+package registry
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
+)
+
+func TestAppend_RefusedAtLevel1EvenIfTopicExists(t *testing.T) {
+	st := newState()
+	st.topic = event.UUID{2}
+	edit := metadata.New(event.UUID{1}).Edit()
+	if err := edit.Apply(0, 0, &metadata.TopicRecord{Name: metadata.SchemasTopic, ID: st.topic}); err != nil {
+		t.Fatal(err)
+	}
+	im := edit.Image()
+	s := newStore(Config{Image: func() *metadata.Image { return im }}, nil)
+	if err := s.append(t.Context(), st, nil, "w"); !strings.Contains(fmt.Sprint(err), "cluster finalize") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+}
+
+func TestState_ForeignRecordGetsNoTombstone(t *testing.T) {
+	s := newState()
+	if _, err := s.apply(5, []byte(`{"keytype":"SCHEMA"}`), []byte("{}")); err == nil || len(s.garbage) > 0 {
+		t.Errorf("got %v and garbage %v, want only an error", err, s.garbage)
+	}
+}
+
+func TestCheck_StopsAfterPayloadTimeout(t *testing.T) {
+	v := metadata.SchemaValidation{Value: metadata.TopicNameStrategy, Payload: true}
+	check := new(Registry).Check("t", v, time.Now().Add(-2*payloadTimeout))
+	if code, reason := check(&kafka.Contents{Value: []byte("v")}); code != event.CodeRequestTimedOut {
+		t.Errorf("got %v: %s", code, reason)
+	}
+}
