@@ -6,7 +6,7 @@
 //	record  quorum  timer         record batches, majority arithmetic, deadlines
 //	log  journal                  per-partition log state, the write-ahead log
 //	producer  wait                idempotent producer state, request purgatory
-//	compact                       log compaction decisions
+//	compact  tier                 log compaction decisions, tiered storage
 //	store                         journal, segments, checkpoints and hard state on disk
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
 //	acl                           authorization of client requests

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -133,7 +134,12 @@ func (a access) createTopics(req *event.CreateTopics) Decision {
 	d := perItem(req,
 		func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
 		func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
-		func(item *event.CreateTopic) event.Code { return a.create(item.Name) },
+		func(item *event.CreateTopic) event.Code {
+			if item.Restore != nil { // it gives access to any records in remote storage
+				return cmp.Or(a.cluster(event.ACLAlter), a.create(item.Name))
+			}
+			return a.create(item.Name)
+		},
 		func(item *event.CreateTopic, code event.Code) event.CreateTopicReply {
 			return event.CreateTopicReply{Code: code, Reason: reason(code), Name: item.Name}
 		})

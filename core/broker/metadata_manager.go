@@ -168,6 +168,9 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 			m.Broker, m.Epoch = mm.node, me.Epoch
 		}
 		mm.submit(ev.From, ev.RequestID, nil, m)
+	case *event.CommitTier:
+		m.Broker = mm.node
+		mm.submit(ev.From, ev.RequestID, nil, m)
 	case *event.Forward:
 		mm.submit(ev.From, ev.RequestID, m.Client, m.Request.(event.Request))
 	case *event.CancelRequest:

@@ -23,6 +23,7 @@ type publisher struct {
 	touched  []event.TP      // partitions changed since image
 	removed  []event.TP
 	throttle event.ThrottleRates // as last sent to the shards
+	purges []event.UUID // as last sent to shard 0
 	all      bool                // the next publication must be a full assignment
 }
 
@@ -159,6 +160,13 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
 	toAll := full || throttle != mm.publisher.throttle
 	mm.publisher.throttle = throttle
+	var purges []event.UUID
+	if mm.image.Purger() == mm.node {
+		purges = slices.Collect(mm.image.Purges())
+	}
+	if !slices.Equal(purges, mm.publisher.purges) {
+		toAll, mm.publisher.purges = true, purges
+	}
 	for s, m := range parts {
 		if m == nil && toAll {
 			m = &event.ShardAssign{}
@@ -166,7 +174,9 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		if m == nil {
 			continue
 		}
-		m.Throttle = throttle
+		if m.Throttle, m.Cluster = throttle, mm.image.ClusterID(); s == 0 {
+			m.Purges = purges
+		}
 		m.Full, m.BrokerEpoch = full, mm.image.Broker(mm.node).Epoch
 		mm.publisher.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
 	}

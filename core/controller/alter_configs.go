@@ -26,6 +26,9 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			continue
 		}
 		changes, rej := c.alterResource(draft, r, req.Replace)
+		if len(changes) > 0 && r.Type == event.ResourceTopic {
+			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
+		}
 		if len(changes) > 0 && r.Type != event.ResourceGroup {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {

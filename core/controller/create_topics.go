@@ -38,10 +38,13 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		if countTopic(req.Topics, t.Name) > 1 {
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
 		}
+		if rej == nil {
+			rej = checkRestore(draft, t, len(plan))
+		}
 		var created []metadata.Record
 		if rej == nil {
 			created = c.topicRecords(draft, t, plan)
-			if encodedSize(created) > bytes {
+			if rej = c.checkTiering(draft, Draft(draft, created[:1+len(t.Configs)]), t.Name); encodedSize(created) > bytes {
 				rej = reject(event.CodePolicyViolation,
 					"The topics do not fit in one metadata batch: create fewer partitions per request.")
 			}
@@ -128,6 +131,9 @@ func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 // topicRecords returns the topic, config and partition records that create one topic.
 func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan [][]event.NodeID) []metadata.Record {
 	id := c.newTopicID(im)
+	if t.Restore != nil {
+		id = t.Restore.ID
+	}
 	out := []metadata.Record{&metadata.TopicRecord{Name: t.Name, ID: id}}
 	configs := slices.SortedFunc(slices.Values(t.Configs), func(a,
 		b event.ConfigEntry) int {
@@ -140,7 +146,11 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	im = Draft(im, out)
 	minISR, topic := im.MinISR(), im.Topic(id)
 	for p, replicas := range plan {
-		out = append(out, newPartitionRecord(im, minISR, topic, int32(p), replicas))
+		r := newPartitionRecord(im, minISR, topic, int32(p), replicas)
+		if out = append(out, r); t.Restore != nil {
+			r.LeaderEpoch = t.Restore.LeaderEpoch
+			out = append(out, &metadata.TierRecord{TP: event.TP{Topic: id, Partition: int32(p)}, State: t.Restore.States[p]})
+		}
 	}
 	return out
 }

@@ -39,6 +39,8 @@ func (c *Controller) dispatch(
 		return c.DeleteACLs(im, req)
 	case *event.AlterQuotas:
 		return c.AlterQuotas(im, req)
+	case *event.CommitTier:
+		return c.CommitTier(im, req)
 	case *event.AlterPartition:
 		return c.AlterPartition(im, req)
 	case *event.AlterPartitionReassignments:

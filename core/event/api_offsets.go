@@ -11,6 +11,8 @@ const (
 	// TimestampWritable is a Highwater extension for DebugReplica requests. It returns no offset, only the error that
 	// any produce request with acks=all would get.
 	TimestampWritable = -10_000
+	// TimestampTierStatus is another such extension. It returns no offset, only the leader's TierStatus.
+	TimestampTierStatus = -10_001
 )
 
 // ListOffsets looks up offsets by timestamp. With DebugReplica it queries the local replica, leader or not, and
@@ -70,6 +72,7 @@ type ListOffsetsPartitionReply struct {
 	Epoch     int32 // leader epoch of the record found; -1 for none
 	Batch     []byte
 	Next      []byte
+	Tier *TierStatus // for TimestampTierStatus; nil unless the partition is or was tiered
 }
 
 // OffsetForLeaderEpoch requests the end offsets of leader epochs, which consumers use to detect truncation (KIP-320).

@@ -53,6 +53,8 @@ const (
 	OpHalt
 	// OpRelease returns Memory to the I/O layer for reuse.
 	OpRelease
+	// OpObject sends Body, an *ObjectRequest, to the object store. It is completed by one ObjectResult message.
+	OpObject
 )
 
 // HaltCode classifies why a broker terminates.

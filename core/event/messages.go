@@ -199,6 +199,8 @@ type ShardAssign struct {
 	Throttle ThrottleRates
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
+	Cluster     string // the cluster ID
+	Purges      []UUID // all deleted topics whose objects this shard removes from remote storage
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.
@@ -228,6 +230,7 @@ type Assignment struct {
 	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
 	Throttled bool
 	Level     Level // the finalized feature level
+	Tier TierAssignment
 }
 
 // TopicLimits holds the topic configuration that shards enforce.
@@ -248,6 +251,7 @@ type TopicLimits struct {
 	Deleted        bool
 	RetentionBytes int64
 	RetentionMs    int64
+	Tier TierLimits
 }
 
 // ShardReady reports that a shard has finished recovery, with its directory ID and the logs it found.

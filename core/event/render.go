@@ -130,6 +130,8 @@ func (o Op) String() string {
 		return "halt"
 	case OpRelease:
 		return "release"
+	case OpObject:
+		return "object"
 	}
 	return "op" + strconv.Itoa(int(o))
 }
@@ -204,6 +206,11 @@ func (e *Effect) String() string {
 		return fmt.Sprintf("halt %s %q", e.Halt, e.Text)
 	case OpRelease:
 		return "release"
+	case OpObject:
+		if r, ok := e.Body.(*ObjectRequest); ok {
+			return fmt.Sprintf("object %s %s %s at=%d len=%d keys=%d", r.Op, r.ID, r.Key, r.Offset, len(r.Data),
+				len(r.Keys))
+		}
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s %s", e.Op, e.IO, e.File)

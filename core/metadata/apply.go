@@ -100,6 +100,10 @@ func (e *Edit) apply(r Record) error {
 		return e.removeACL(r)
 	case *QuotaRecord:
 		return e.setQuota(r)
+	case *TierRecord:
+		return e.setTier(r)
+	case *PurgeRecord:
+		return e.setPurge(r)
 	case *NoOpRecord:
 		return nil
 	}

@@ -44,6 +44,9 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 	}
 	for p := range t.Partitions() {
 		e.removed = append(e.removed, event.TP{Topic: t.ID, Partition: p.Number})
+		if p.Tier.Version > 0 {
+			e.im.purges.put(e.token, t.ID, t.ID)
+		}
 	}
 	e.im.topics.remove(e.token, t.ID)
 	e.im.names.remove(e.token, t.Name)

@@ -12,6 +12,15 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	if InternalTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
 	}
+	var tier event.TierAssignment
+	if limits.Tier.Enabled || p.Tier.Version > 0 {
+		tier = event.TierAssignment{
+			State: p.Tier, Partitions: t.Count(), Configs: im.Configs(event.ResourceTopic, t.Name),
+		}
+	}
+	if limits.Tier.Enabled { // the broker's default cleanup.policy may have changed
+		limits.Compacted = false
+	}
 	limits.SegmentMs -= s.segmentJitter(im.Configs(event.ResourceTopic, t.Name), tp, limits.SegmentMs)
 	if im.Level() < event.Level2 {
 		limits.MaxMessageBytes = min(limits.MaxMessageBytes, level1MaxBatch)
@@ -31,6 +40,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		ISR:               p.ISR,
 		ELR:               p.ELR,
 		Recovering:        p.Recovering,
+		Tier: tier,
 		Limits:            limits,
 	}, true
 }

@@ -131,17 +131,14 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a tiered topic stops copying segments to remote storage.",
 	},
 	{
 		Name: "remote.log.delete.on.disable", Type: event.ConfigTypeBoolean, Default: "false",
-		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether a topic's remote data is deleted when tiered storage is disabled.",
 	},
 	{
 		Name: "remote.storage.enable", Type: event.ConfigTypeBoolean, Default: "false",
-		Supported: []string{"false"}, Reason: "there is no tiered storage yet",
 		Doc: "Whether sealed segments are copied to remote storage.",
 	},
 	{

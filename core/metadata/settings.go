@@ -69,7 +69,7 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 
 // brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.
 func brokerTable() []ConfigDef {
-	table := slices.Concat(brokerConfigs, CoordinatorConfigs())
+	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
 	for i := range table {
 		table[i].Static = table[i].Name != DeadLetterAutoCreate && table[i].Name != DeadLetterPrefix
 	}
@@ -199,7 +199,7 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 	if s.maxBatch > 0 {
 		limit = min(limit, s.maxBatch)
 	}
-	return event.TopicLimits{
+	limits := event.TopicLimits{
 		MaxMessageBytes:   int32(min(limit, maxInt32)),
 		MaxRecordBytes:    int32(number("max.decompressed.message.bytes")),
 		Compression:       s.Compression(set),
@@ -219,6 +219,8 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 			MinDirtyPermille:  permille(text("min.cleanable.dirty.ratio")),
 		},
 	}
+	limits.Tier = s.tierLimits(set, &limits)
+	return limits
 }
 
 // permille converts a valid ratio to thousandths, rounding down.

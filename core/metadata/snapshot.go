@@ -54,6 +54,7 @@ const (
 	partCredentials
 	partACLs
 	partQuotas
+	partPurges
 	partPIDs
 )
 
@@ -86,7 +87,14 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 			return nil, SnapshotCursor{part: at.part, item: after}, true
 		}
 		next.partition = more
-		return []Record{im.partitionRecord(t, p)}, next, true
+		if records = []Record{im.partitionRecord(t, p)}; p.Tier.Version > 0 {
+			records = append(records, &TierRecord{TP: event.TP{Topic: t.ID, Partition: p.Number}, State: p.Tier})
+		}
+		return records, next, true
+	case partPurges:
+		id, _, after, ok := im.purges.entry(at.item)
+		next.item = after
+		return []Record{&PurgeRecord{Topic: id, Pending: true}}, next, ok
 	case partCredentials:
 		_, c, after, ok := im.credentials.entry(at.item)
 		next.item = after

@@ -147,3 +147,19 @@ func (s *Search) Result() Aborted {
 	slices.SortFunc(s.found, compareTxns)
 	return s.found
 }
+
+// Among returns the transactions that have a batch in pieces, each once. a may be in any order, and is sorted. If a
+// transaction is listed several times, the lowest first offset applies.
+func (a Aborted) Among(pieces [][]byte) (found Aborted) {
+	if len(a) == 0 {
+		return nil
+	}
+	slices.SortFunc(a, func(x, y Txn) int { return cmp.Or(compareTxns(x, y), cmp.Compare(x.First, y.First)) })
+	listed := make([]bool, len(a))
+	for b := range record.Batches(pieces) {
+		if i, ok := a.find(b); ok && !listed[i] {
+			listed[i], found = true, append(found, a[i])
+		}
+	}
+	return found
+}

@@ -114,7 +114,7 @@ func (s *Shard) acknowledge(p *partition, x ack, out *event.Buf) {
 		invariant.Violated("H-1: replica with role %s is acknowledging a batch ending at %d", p.replica.Role(), x.end)
 	}
 	if x.r.LogStart >= 0 {
-		x.r.LogStart = p.log.Log().Start() // it may have advanced while the ack was queued
+		x.r.LogStart = p.logStart() // it may have advanced while the ack was queued
 	}
 	s.completeProduceItem(x.w, x.i, x.r, out)
 }

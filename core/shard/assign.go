@@ -30,6 +30,7 @@ func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *
 	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
 	out.Touch(len(m.Assign) + len(m.Removed))
 	s.brokerEpoch = m.BrokerEpoch
+	s.tier.SetCluster(m.Cluster, m.Purges)
 	s.throttles.setRates(s.now, m.Throttle)
 	requeueThrottled(s.followerSessions) // their followers may have joined the ISR
 	for i := range m.Assign {
@@ -84,6 +85,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		s.count.producers.Incomplete++
 	}
 	s.countISRChange(p, oldISR)
+	s.assignTier(p, a)
 	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted
 	if p.replica.Role() == replica.Leader && !s.readOnly {
 		s.store.Rewriter().Inherit(p.log, event.Compaction{}, out) // an unclean election can end a copy midway
@@ -101,6 +103,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf) {
 	if p := s.partitions[tp]; p != nil {
 		delete(s.partitions, tp)
+		p.closeTier()
 		s.removeFromFetcher(p)
 		s.isr.led = nil
 		s.failPending(p, notLeaderReply(leader), out)

@@ -83,13 +83,17 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 	case code != event.CodeNone:
 		s.completeTrimItem(w, i, code, -1, out)
 		return true
-	case start <= p.log.Log().Start():
+	case start <= p.logStart():
 		// Readers already see the current start, so report no less, once every possible next leader has it.
-		if start = p.log.Log().Start(); start <= p.replica.LowWatermark() {
+		if start = p.logStart(); start <= p.lowWatermark() {
 			s.completeTrimItem(w, i, event.CodeNone, start, out)
 		} else {
 			p.trims = append(p.trims, trimAck{w, i, start})
 		}
+		return true
+	case p.tier.state.Active: // the new start is committed to the metadata log first
+		p.trims = append(p.trims, trimAck{w, i, start})
+		p.tier.leader.Wake()
 		return true
 	case !s.store.CanTrim():
 		return false
@@ -116,7 +120,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code
 		return -1, codeNotHosted
 	case s.readOnly:
 		return -1, event.CodeKafkaStorageError
-	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader:
+	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader || p.divergesFromTier():
 		return -1, event.CodeNotLeaderOrFollower
 	case p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
 		return -1, event.CodePolicyViolation
@@ -133,7 +137,7 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code
 
 // releaseTrims completes the DeleteRecords items whose offset the replicated log start of p has reached.
 func (s *Shard) releaseTrims(p *partition, out *event.Buf) {
-	start := p.replica.LowWatermark()
+	start := p.lowWatermark()
 	kept := p.trims[:0]
 	for _, x := range p.trims {
 		if x.start > start {

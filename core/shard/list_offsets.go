@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // pendingLookup is a ShardListOffsets request in progress.
@@ -65,6 +66,10 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 		} else if s.store.UnflushedSince() <= s.now-stalledFlush {
 			r.Code = event.CodeRequestTimedOut
 		}
+	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {
+		if r.Code = checkLeader(p, -1); r.Code == event.CodeNone && p.tier.leader != nil {
+			r.Tier = p.tier.leader.Status()
+		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)
 	} else if r.Code = w.check(p, i); r.Code == event.CodeNone {
@@ -96,22 +101,33 @@ func (w *pendingLookup) check(p *partition, i int) event.Code {
 	return code
 }
 
-// lookupSpecialOffset resolves the special timestamps that need no I/O. There is no tiered storage, so the local log
-// is the whole log and the tiered offsets are -1.
+// epochOf returns the leader epoch of the record at offset, or -1 if it is not known.
+func epochOf(p *partition, offset int64) int32 {
+	switch log := p.log.Log(); {
+	case offset == log.End():
+		return p.replica.Epoch() // the log records an epoch only with its first batch
+	case offset < log.Start():
+		return p.tier.leader.EpochAt(offset)
+	case offset == log.Start() && len(log.Epochs()) > 0:
+		return log.Epochs()[0].Epoch
+	default:
+		return tier.EpochAt(log.Epochs(), offset)
+	}
+}
+
+// lookupSpecialOffset resolves the special timestamps that need no I/O.
 func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartitionReply) {
 	switch special {
-	case event.TimestampEarliest, event.TimestampEarliestLocal:
-		r.Offset = p.log.Log().Start()
-		if r.Offset == p.log.Log().End() {
-			r.Epoch = p.replica.Epoch() // the log records an epoch only with its first batch
-		} else if epochs := p.log.Log().Epochs(); len(epochs) > 0 {
-			r.Epoch = epochs[0].Epoch
-		}
+	case event.TimestampEarliest:
+		r.Offset, r.Epoch = p.logStart(), epochOf(p, p.logStart())
+	case event.TimestampEarliestLocal:
+		r.Offset, r.Epoch = p.log.Log().Start(), epochOf(p, p.log.Log().Start())
 	case event.TimestampLatest:
 		if r.Offset, r.Code = latestOffset(p); r.Code == event.CodeNone {
 			r.Epoch = p.replica.Epoch()
 		}
 	case event.TimestampLatestTiered, event.TimestampPendingUpload:
+		lookupTieredOffset(p, special, r)
 	default:
 		r.Code = event.CodeUnsupportedVersion
 	}
@@ -140,9 +156,19 @@ func latestOffset(p *partition) (int64, event.Code) {
 	return p.replica.LatestOffset()
 }
 
-// onRead completes item i with the batch found. An empty result is valid only once all records from earlier leader
-// epochs are committed (KIP-207).
+// onRead receives the result of searching the local log for item i.
 func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
+	if p := w.contexts[i].p; done.Code == event.CodeNone && p.isRemote(p.logStart()) {
+		w.findRemote(s, i, &tier.Lookup{Timestamp: w.items[i].Timestamp, Local: done.Batches}, s.now+remoteLookupWait,
+			out)
+		return
+	}
+	w.complete(s, i, done, out)
+}
+
+// complete completes item i with the batch found. An empty result is valid only once all records from earlier leader
+// epochs are committed (KIP-207).
+func (w *pendingLookup) complete(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.response.Results[i]
 	if r.Code = done.Code; r.Code == event.CodeNone {
 		if len(done.Batches) == 0 {
@@ -150,7 +176,7 @@ func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event
 		} else {
 			b := firstBatch(done.Batches)
 			r.Batch, r.Epoch = b, b.LeaderEpoch()
-			if start := w.contexts[i].p.log.Log().Start(); b.BaseOffset() < start {
+			if start := w.contexts[i].p.logStart(); b.BaseOffset() < start {
 				r.Offset = start
 			}
 			if len(done.Batches) > 1 {

@@ -21,7 +21,11 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 	if r.Code = checkLeader(p, item.CurrentEpoch); r.Code != event.CodeNone {
 		return r
 	}
-	epoch, end := endOfEpoch(p, item.Epoch)
+	epoch, end, exact := endOfEpoch(p, item.Epoch)
+	if !exact {
+		r.Code = event.CodeOffsetNotAvailable
+		return r
+	}
 	if damagedAt(p, end) { // the real end is later, and the client would discard valid records
 		r.Code = event.CodeKafkaStorageError
 		return r
@@ -32,21 +36,25 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 
 // endOfEpoch returns the largest epoch <= epoch in the leader's log and its end offset, or (-1, -1) for a negative or
 // future epoch. This is the client's view, which follows Kafka: an epoch whose records are all deleted ends at the
-// log start offset, so a consumer that read all of it continues there.
-func endOfEpoch(p *partition, epoch int32) (known int32, end int64) {
+// log start offset, so a consumer that read all of it continues there. exact is false if the epoch may end
+// earlier, among remote records whose manifest is not loaded.
+func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) {
 	if epoch < 0 || epoch > p.replica.Epoch() {
-		return -1, -1
+		return -1, -1, true
 	}
-	if known, end = p.replica.EndOffsetFor(epoch); known < 0 {
-		return epoch, p.log.Log().Start()
+	if known, end = p.replica.EndOffsetFor(epoch); known >= 0 {
+		return known, end, true
 	}
-	return known, end
+	if p.tier.leader != nil {
+		return p.tier.leader.EndOffsetFor(epoch, p.log.Log().Start())
+	}
+	return epoch, p.log.Log().Start(), true
 }
 
 // checkDivergence records in st where a consumer's position diverges from the log of p, if it does. last is the
 // leader epoch of the record before offset.
 func checkDivergence(p *partition, last int32, offset int64, st *event.ShardFetchState) {
-	known, end := endOfEpoch(p, last)
+	known, end, _ := endOfEpoch(p, last) // a remote read checks again once it has the manifest
 	switch {
 	case known < 0:
 		st.Code = event.CodeOffsetOutOfRange

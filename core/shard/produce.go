@@ -232,7 +232,7 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 	switch code, reason := p.log.Offline(); {
 	case s.readOnly:
 		return s.storageErrorReply(), true
-	case s.store.State() != store.Ready:
+	case s.store.State() != store.Ready || p.divergesFromTier():
 		return notLeaderReply(p.replica.LeaderHint()), true
 	case p.replica.Role() != replica.Leader:
 		r := notLeaderReply(p.replica.LeaderHint())
@@ -284,7 +284,7 @@ func (s *Shard) removeBlockedProduce(w *pendingProduce) {
 // successReply returns the result for a batch appended at base.
 func successReply(p *partition, base int64) event.ProducePartitionReply {
 	return event.ProducePartitionReply{
-		BaseOffset: base, LogAppendTime: -1, LogStart: p.log.Log().Start(), Leader: unknownLeader(),
+		BaseOffset: base, LogAppendTime: -1, LogStart: p.logStart(), Leader: unknownLeader(),
 	}
 }
 
@@ -300,7 +300,7 @@ func errorReply(code event.Code, reason string) event.ProducePartitionReply {
 func invalidBatchReply(p *partition, code event.Code, reason string) event.ProducePartitionReply {
 	r := errorReply(code, reason)
 	if code != event.CodeMessageTooLarge && code != event.CodeRecordListTooLarge {
-		r.LogStart = p.log.Log().Start()
+		r.LogStart = p.logStart()
 	}
 	return r
 }

@@ -66,13 +66,13 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 		data: event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
 	}
 	for i := range m.Items {
-		s.beginRead(w, i, out)
+		s.beginRead(w, i, s.now+remoteReadWait, out)
 	}
 	w.finish(s, out)
 }
 
-// beginRead completes item i, or starts the store read that will.
-func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
+// beginRead completes item i, or starts the read that will. It waits for remote data until deadline.
+func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event.Buf) {
 	g := &w.grants[i]
 	w.data.Index[i] = g.Item.Index
 	p := s.partitions[g.Item.TP]
@@ -81,6 +81,10 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 		Code: st.Code, HighWatermark: st.HighWatermark, LastStable: st.LastStable,
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
 		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
+	}
+	if st.Code == event.CodeNone && !st.Diverging && p.replica.Role() == replica.Leader && p.isRemote(g.Item.Offset) {
+		s.readRemote(w, i, p, deadline, out)
+		return
 	}
 	if st.Code != event.CodeNone || st.Bytes == 0 || g.Bytes <= 0 && !g.Whole {
 		w.finish(s, out)
@@ -121,6 +125,9 @@ func (s *Shard) beginRead(w *pendingRead, i int, out *event.Buf) {
 // onRead stores the records read for item i.
 func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.data.Results[i]
+	if done.Code == event.CodeOffsetOutOfRange && w.contexts[i].p.isTiered() {
+		done.Code = event.CodeNone // local retention overtook the read; the next fetch looks in remote storage
+	}
 	if r.Code = done.Code; done.Code == event.CodeNone {
 		r.Records = done.Batches
 		w.data.Purged = max(w.data.Purged, w.contexts[i].log.Log().Compaction().Purged)

@@ -103,7 +103,7 @@ func (s *Shard) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *sessio
 // immediate response, and otherwise caches the position.
 func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *event.Buf) {
 	p := s.partitions[st.TP]
-	if p == nil {
+	if p == nil || p.divergesFromTier() {
 		f.queueResult(event.ReplicaResponse{
 			TP: st.TP, Code: codeNotHosted, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch,
 			HighWatermark: -1,

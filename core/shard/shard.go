@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/timer"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // Config configures a Shard.
@@ -30,6 +31,7 @@ type Config struct {
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig
+	Tier tier.Config // New sets Machine and Alloc
 	NewConverter      func() Converter // if nil, compression.type has no effect
 	// ResolveOffset bounds the memory of ListOffsets responses. If it is nil, they hold every batch found.
 	ResolveOffset OffsetResolver
@@ -62,6 +64,8 @@ type Shard struct {
 	verifier           verifier
 	converter          converter
 	txnMonitor         txnMonitor
+	tier *tier.Manager
+	out *event.Buf // of the current step, for requests that tier resumes
 	cleaner            *cleaner
 	watches            map[event.RequestID]*watch // lookups only
 	changedWatches     []*watch                   // watches with unreported changes, oldest first
@@ -97,6 +101,7 @@ type partition struct {
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
 	watchers   []watcher
+	tier tiering
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
@@ -125,7 +130,8 @@ func New(cfg Config) *Shard {
 		reads:          map[uint64]readTarget{},
 	}
 	s.converter.create, s.throttles.catchUp.rate = cfg.NewConverter, cfg.CatchUpRate
-	s.cleaner = newCleaner(s)
+	cfg.Tier.Machine, cfg.Tier.Alloc = cfg.Store.Machine, cfg.Store.Alloc
+	s.cleaner, s.tier = newCleaner(s), tier.New(cfg.Tier)
 	return s
 }
 
@@ -141,7 +147,8 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	if s.terminated {
 		return
 	}
-	s.now, s.wall = ev.Now, ev.Wall
+	s.now, s.wall, s.out = ev.Now, ev.Wall, out
+	s.tier.Begin(ev.Now, ev.Wall, out)
 	switch ev.Kind {
 	case event.KindStart:
 		s.store.Open(ev.Now, out)
@@ -163,6 +170,9 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	}
 	s.pollStore(out)
 	s.cleaner.step(ev, out)
+	if !s.terminated {
+		s.tier.Run(ev.Kind == event.KindTick)
+	}
 	for !ev.More && !s.terminated {
 		s.store.EndTurn(ev.Now, out)
 		if !s.pollStore(out) {
@@ -209,6 +219,10 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.stop(out)
 	case *event.ReplicaFetch:
 		s.onReplicaFetch(ev, m, out)
+	case *event.ObjectResult:
+		s.tier.OnResult(m)
+	case *event.CommitTierReply:
+		s.tier.OnCommitReply()
 	case *event.AlterPartitionReply:
 		s.onAlterPartitionReply(m, out)
 	default:
@@ -223,7 +237,7 @@ func (s *Shard) NextDeadline() event.Time {
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
-		s.cleaner.deadline(), s.txnMonitor.at)
+		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline())
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It

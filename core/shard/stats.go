@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // Stats is a snapshot of a shard's metrics.
@@ -16,6 +17,7 @@ type Stats struct {
 	Producers      ProducerStats
 	Transactions   TransactionStats
 	Store          store.Stats
+	Tier tier.Stats
 	Cleaner        CleanerStats
 	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses
@@ -43,6 +45,7 @@ func (s *Shard) Stats() Stats {
 		Producers:          s.count.producers,
 		Transactions:       s.txnMonitor.stats,
 		Store:              s.store.Stats(),
+		Tier: s.tier.Stats(),
 		Cleaner:            s.cleaner.stats,
 		Blocked:            len(s.blocked),
 		ResponseMemory:     s.responseMemory.pinned,

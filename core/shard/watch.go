@@ -62,7 +62,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		return st
 	}
 	log := p.log.Log()
-	st.HighWatermark, st.LogStart = p.replica.HighWatermark(), log.Start()
+	st.HighWatermark, st.LogStart = p.replica.HighWatermark(), p.logStart()
 	if mutant.Enabled(mutant.ReadUncommitted) {
 		st.HighWatermark = log.End()
 	}
@@ -77,13 +77,15 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		st.Code = event.CodeKafkaStorageError
 	case item.ReadCommitted && p.checkTxnState() != event.CodeNone:
 		st.Code = p.checkTxnState()
-	case item.Offset < log.Start():
+	case item.Offset < st.LogStart:
 		st.Code = event.CodeOffsetOutOfRange
 	case item.LastFetchedEpoch >= 0:
 		checkDivergence(p, item.LastFetchedEpoch, item.Offset, &st)
 	}
 	switch {
 	case st.Code != event.CodeNone || st.Diverging:
+	case item.Offset < log.Start():
+		remoteFetchState(p, item, &st)
 	case item.Offset > log.End():
 		st.Code = event.CodeOffsetOutOfRange
 	default:
@@ -106,7 +108,7 @@ func damagedAt(p *partition, offset int64) bool {
 // latter (KIP-951).
 func checkLeader(p *partition, current int32) event.Code {
 	code := p.replica.CheckEpoch(current)
-	if p.replica.Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch {
+	if p.replica.Role() != replica.Leader && code != event.CodeUnknownLeaderEpoch || p.divergesFromTier() {
 		return event.CodeNotLeaderOrFollower
 	}
 	return code

@@ -36,7 +36,7 @@ type partitionVersion struct {
 
 func (p *Partition) version() partitionVersion {
 	return partitionVersion{
-		cover: p.applied, hw: p.hw, start: p.stagedStart(), end: p.log.End(), generation: p.log.Generation(),
+		cover: p.applied, hw: p.hw, start: p.StagedStart(), end: p.log.End(), generation: p.log.Generation(),
 	}
 }
 

@@ -149,7 +149,7 @@ func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePart
 
 // stagedLog returns the log state of p with its pending trims applied.
 func (p *Partition) stagedLog() *log.Log {
-	start := p.stagedStart()
+	start := p.StagedStart()
 	if start == p.log.Start() {
 		return p.log
 	}
@@ -172,7 +172,7 @@ func (p *Partition) image(seq uint64) imagePartition {
 	if f := p.active(); f.size%event.BlockSize != 0 {
 		m.headCRC = record.Checksum(f.bytes(&p.tail, floorBlock(f.size), f.size))
 	}
-	for _, d := range damageFrom(p.damage, p.stagedStart()) {
+	for _, d := range damageFrom(p.damage, p.StagedStart()) {
 		if d.Kept {
 			m.damage = append(m.damage, d)
 		}

@@ -42,7 +42,7 @@ func (w *world) free() {
 		if w.rng.Intn(3) == 0 {
 			w.do(op{kind: "delete", tp: p.TP()})
 			w.reads = ignoreReads(w.reads, p.TP())
-		} else if to := p.Log().Flushed(); to > p.stagedStart() && w.store.CanTrim() {
+		} else if to := p.Log().Flushed(); to > p.StagedStart() && w.store.CanTrim() {
 			w.do(op{kind: "trim", tp: p.TP(), to: to})
 		}
 	}

@@ -31,7 +31,7 @@ func (s *Store) Trim(p *Partition, start int64, out *event.Buf) {
 	if out.Observer != nil {
 		out.Observer.Trimming(p.tp, start)
 	}
-	if start <= p.stagedStart() {
+	if start <= p.StagedStart() {
 		return
 	}
 	if end := p.log.Flushed(); start > end {
@@ -66,8 +66,8 @@ func (sw *segmentWriter) removeSegmentsEarly(p *Partition, start int64, out *eve
 	}
 }
 
-// stagedStart returns the log start offset after all pending trims.
-func (p *Partition) stagedStart() int64 {
+// StagedStart returns the log start offset after all pending trims.
+func (p *Partition) StagedStart() int64 {
 	if n := len(p.trims); n > 0 {
 		return p.trims[n-1].start
 	}

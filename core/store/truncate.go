@@ -23,9 +23,9 @@ const unknownSize = -1
 // above the log start offset. Leader epochs that start at or after it are removed, even if no records are. Reads in
 // flight fail, and derived state is rebuilt.
 func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
-	if to < p.stagedStart() {
+	if to < p.StagedStart() {
 		invariant.Violated("S-10: truncation of %s-%d to offset %d, below the log start offset %d",
-			p.tp.Topic, p.tp.Partition, to, p.stagedStart())
+			p.tp.Topic, p.tp.Partition, to, p.StagedStart())
 	}
 	s.direct.closeRun(p, out)
 	s.writer.applyTrims(p, ^uint64(0), out) // keep journal order, as replay does

@@ -263,6 +263,7 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		i32, i8, i64, i64, list(64, i64, i16, uuid, i32, str, i8), list(64, i64, i16, uuid, i32, i32, i32, i8, i8),
 	}},
 	{KeyRelayShare, []field{i32, list(160, str, i8, uuid, i32, shareState(), rawBytes)}},
+	{KeyCommitTier, []field{i32, list(96, uuid, i32, i32, rawBytes), flatList(16, uuid)}},
 	{KeyIntroduce, []field{i32, uuid, str, uuid}},
 }
 

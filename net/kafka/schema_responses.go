@@ -56,6 +56,7 @@ var responseSchemas = [...]schema{ //pure:ok constant table; Go has no constant 
 	{KeyAllocateProducerIDs, []field{i32, i16, i64, i32}},
 	{KeyRelayTxn, []field{list(8, i16, i32)}},
 	{KeyRelayShare, []field{list(128, i16, str, shareState(), i64)}},
+	{KeyCommitTier, []field{i16, i8, i64}},
 	{KeyIntroduce, []field{i32, uuid, str, uuid, list(40, i32, uuid, str)}},
 }
 

@@ -89,6 +89,7 @@ const (
 	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
 	KeyIntroduce  Key = 20_000
 	KeyRelayTxn   Key = 20_002
+	KeyCommitTier Key = 20_033
 	KeyRelayShare Key = 20_032
 	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
 	KeyDelegate Key = 20_001
@@ -198,6 +199,7 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
 	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
 	{KeyRelayShare, "RelayShare", 0, 0, 0, 0},
+	{KeyCommitTier, "CommitTier", 0, 0, 0, 0},
 }
 
 // NumAPIs is the length of APIs().

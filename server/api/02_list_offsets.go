@@ -39,7 +39,8 @@ func listOffsets() handler {
 // value.
 func sinceVersion(timestamp int64) int16 {
 	switch {
-	case timestamp >= event.TimestampEarliest, timestamp == event.TimestampWritable:
+	case timestamp >= event.TimestampEarliest, timestamp == event.TimestampWritable,
+		timestamp == event.TimestampTierStatus:
 		return 0
 	case timestamp == event.TimestampMax:
 		return 7
@@ -114,6 +115,7 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 	if r.Code != event.CodeNone || r.Offset < 0 {
 		to.Offset, to.Timestamp, to.LeaderEpoch = -1, -1, -1
 	}
+	setTierStatus(&to.UnknownTags, r.Tier)
 	return to
 }
 

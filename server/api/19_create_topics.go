@@ -57,6 +57,7 @@ func createTopic(t *kmsg.CreateTopicsRequestTopic) event.CreateTopic {
 	to := event.CreateTopic{
 		Name: t.Topic, Partitions: t.NumPartitions, Replicas: t.ReplicationFactor,
 		Assignment: make([]event.PartitionAssignment, 0, len(t.ReplicaAssignment)),
+		Restore: restoredTopic(t),
 		Configs:    make([]event.ConfigEntry, 0, len(t.Configs)),
 	}
 	for _, a := range t.ReplicaAssignment {
@@ -128,6 +129,7 @@ func createTopicsRequest(sent event.Body) kmsg.Request {
 			c.Name, c.Value = entry.Key, nullable(entry.Value, entry.Null)
 			t.Configs = append(t.Configs, c)
 		}
+		SetRestoredTopic(&t, from.Restore)
 		req.Topics = append(req.Topics, t)
 	}
 	return req

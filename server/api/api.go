@@ -147,6 +147,7 @@ var brokerHandlers = handlerTable{
 	introduce(),
 	relayTxn(),
 	relayShare(),
+	commitTier(),
 }
 
 // New returns an API for a client listener.

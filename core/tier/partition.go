@@ -1,0 +1,386 @@
+package tier
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/producer"
+)
+
+// Replica is the local replica that leads a Partition. Its effects go to the buffer of the current step.
+type Replica interface {
+	// Prepare restarts the log if it is Diverged, and reports whether it is ready for the other methods.
+	Prepare(out *event.Buf) bool
+	// Local describes the log as it is now.
+	Local() Local
+	// Read calls then, now or later, with up to bytes of the batches in [from, to), but at least one, and with their
+	// aborted transactions. The batches are valid during the call. They are nil if the read failed.
+	Read(from, to, bytes int64, then func(batches [][]byte, aborted producer.Aborted), out *event.Buf)
+	// Trim advances the local log start offset. It returns false if the caller must try again.
+	Trim(start int64, out *event.Buf) bool
+	// OnRemoteData reports that a Probe may have a different result.
+	OnRemoteData()
+}
+
+// Local is the state of a leader's log.
+type Local struct {
+	Log          *log.Log
+	Start        int64 // the local log start offset, once all trims are durable
+	Committed    int64 // records below it are committed and flushed
+	Stable       int64 // the last stable offset, at most Committed
+	DeleteBefore int64 // the highest offset of a waiting DeleteRecords request, or 0
+	DamageEnd    int64 // end of the first damaged range, or 0
+}
+
+// Partition is tiered storage for one partition during one leader epoch.
+type Partition struct {
+	m       *Manager
+	replica Replica
+	tp      event.TP
+	epoch   int32
+	closed  bool
+
+	name       string
+	limits     event.TopicLimits
+	partitions int32
+	configs    []event.ConfigEntry
+	state      event.TierState
+	proposal   *proposal
+
+	manifest    *Manifest // the one that state names; nil until it is loaded
+	remoteBytes int64     // of its segments
+	reloadAt    event.Time
+	sequence    int64 // last ObjectID.Sequence used
+
+	busy       bool    // a task is running: an upload, a page of a sweep, or the load of the manifest
+	backingOff bool    // a task has failed since the last pass
+	uploaded   *upload // finished, and waiting to become the proposal
+	sweep      sweep
+	readers    readers
+
+	due, waiting, polled bool // listed in the Manager's field of that name
+	taskProblem          string
+	reported             contribution
+}
+
+// contribution is a partition's part of the Manager's gauges.
+type contribution struct {
+	remote, pending int64
+	problem         string
+}
+
+// Lead starts tiered storage for a partition that replica leads. previous is its closed Partition of the preceding
+// leader epoch, or nil.
+func (m *Manager) Lead(a *event.Assignment, replica Replica, previous *Partition) *Partition {
+	p := &Partition{m: m, replica: replica, tp: a.TP, epoch: a.LeaderEpoch, state: a.Tier.State}
+	if p.state.Manifest == (event.ObjectRef{}) {
+		p.setManifest(&Manifest{Start: -1})
+	} else if previous != nil && previous.state.Manifest == p.state.Manifest {
+		p.setManifest(previous.manifest)
+	}
+	m.partitions = slices.Insert(m.partitions, m.position(p.tp), p)
+	p.Assign(a)
+	return p
+}
+
+// Epoch returns the leader epoch of p.
+func (p *Partition) Epoch() int32 { return p.epoch }
+
+// Close ends p, because its replica no longer leads. Requests in flight complete without further effects.
+func (p *Partition) Close() {
+	m, manifest := p.m, p.manifest
+	p.closed = true
+	i := m.position(p.tp)
+	m.partitions = slices.Delete(m.partitions, i, i+1)
+	p.endProposal()
+	p.notifyReaders()
+	p.setManifest(nil)
+	p.manifest = manifest // for the next Lead
+	p.report(contribution{})
+}
+
+// Assign applies a later assignment of the same leader epoch.
+func (p *Partition) Assign(a *event.Assignment) {
+	p.name, p.limits, p.partitions, p.configs = a.Name, a.Limits, a.Tier.Partitions, a.Tier.Configs
+	old, proposed := p.state, p.proposal
+	if p.state = a.Tier.State; p.state.Version != old.Version {
+		p.endProposal()
+	}
+	if p.state.Manifest != old.Manifest {
+		next := (*Manifest)(nil)
+		if !p.state.Active {
+			next = &Manifest{Start: -1}
+		} else if proposed != nil && proposed.state.Manifest == p.state.Manifest {
+			next = proposed.manifest
+		}
+		p.sweep.onReplaced(p, old.Manifest, next)
+		p.setManifest(next)
+	}
+	p.Wake()
+}
+
+func (p *Partition) setManifest(next *Manifest) {
+	if p.manifest != nil {
+		p.m.cache.manifests -= int64(len(p.manifest.Segments)) * segmentSize
+	}
+	if p.manifest, p.remoteBytes = next, 0; next != nil {
+		p.m.cache.manifests += int64(len(next.Segments)) * segmentSize
+		for i := range next.Segments {
+			p.remoteBytes += next.Segments[i].Size
+		}
+	}
+}
+
+// Wake makes the next Run plan p.
+func (p *Partition) Wake() {
+	if !p.due && !p.closed {
+		p.due, p.m.due = true, append(p.m.due, p)
+	}
+}
+
+// poll makes p try again after pollInterval.
+func (p *Partition) poll() {
+	if m := p.m; !p.polled && !p.closed {
+		if len(m.polled) == 0 {
+			m.nextPoll = m.now + pollInterval
+		}
+		p.polled, m.polled = true, append(m.polled, p)
+	}
+}
+
+// plan takes the next step: it proposes a state, trims the local log and, if it is p's turn, starts a task.
+func (p *Partition) plan(turn bool) {
+	if p.closed {
+		return
+	}
+	if !p.replica.Prepare(p.m.out) {
+		p.poll()
+		return
+	}
+	local := p.replica.Local()
+	if p.proposal == nil {
+		p.proposeNext(&local)
+	}
+	if start := min(p.localStart(&local), local.Committed); start > local.Start && !p.replica.Trim(start, p.m.out) {
+		p.poll()
+	}
+	if task := p.nextTask(&local); task != nil && turn && p.m.tasks < maxTasks {
+		p.beginTask()
+		task()
+	} else if task != nil && !p.waiting {
+		p.waiting, p.m.waiting = true, append(p.m.waiting, p)
+	}
+	p.report(contribution{p.remoteBytes, p.pendingBytes(&local), p.problem(&local)})
+}
+
+func (p *Partition) proposeNext(local *Local) {
+	next := p.state
+	switch {
+	case !next.Active && p.limits.Tier.Enabled:
+		p.propose(event.TierState{
+			Active: true, Start: local.Start, End: local.Start, LastEpoch: -1, Activated: local.Log.End(),
+		}, nil)
+		return
+	case !next.Active:
+		return
+	case !p.limits.Tier.Enabled && !p.busy:
+		p.m.out.Hit("tier/disabled")
+		p.uploaded = nil
+		p.sweep.restart()
+		p.propose(event.TierState{}, nil)
+		return
+	}
+	var manifest *Manifest
+	if u := p.uploaded; u != nil {
+		p.uploaded, manifest = nil, u.manifest
+		next.Manifest, next.End, next.LastEpoch = u.ref, max(next.End, manifest.End()), manifest.LastEpoch()
+	}
+	next.Start = max(next.Start, LogStart(&p.state, local.Start), local.DeleteBefore, p.retentionStart(local))
+	if next.End = max(next.End, next.Start); next != p.state {
+		p.propose(next, manifest)
+	}
+}
+
+// localStart returns where the local log should start.
+func (p *Partition) localStart(local *Local) int64 {
+	if !p.state.Active {
+		return local.DeleteBefore // accepted while tiering was being turned off
+	}
+	start, end := p.state.Start, p.state.End
+	if mutant.Enabled(mutant.TierTrimsUncommitted) {
+		if p.proposal != nil {
+			end = p.proposal.state.End
+		}
+	}
+	// Local records are the only good copy if the store is no longer the one that they were uploaded to.
+	if !p.m.owned || p.manifest == nil || !p.limits.Tier.Enabled {
+		return start
+	}
+	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.m.wall)
+	if local.DamageEnd <= end {
+		expired = max(expired, local.DamageEnd)
+	}
+	if expired > max(end, local.Start) {
+		invariant.Violated("TS-2: local retention of %s reaches offset %d, but uploads end at %d", p.tp, expired, end)
+	}
+	return max(start, expired)
+}
+
+func (p *Partition) localRetention() log.Retention {
+	return log.Retention{Bytes: p.limits.Tier.LocalBytes, Ms: p.limits.Tier.LocalMs}
+}
+
+// retentionStart returns the log start offset that retention.bytes and retention.ms require. They apply to remote
+// and local records together.
+func (p *Partition) retentionStart(local *Local) int64 {
+	start, limits := p.state.Start, log.Retention{Bytes: p.limits.RetentionBytes, Ms: p.limits.RetentionMs}
+	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.manifest == nil && start < p.state.End {
+		return start
+	}
+	if start < p.state.End {
+		excess := int64(-1)
+		if limits.Bytes >= 0 {
+			excess = p.remoteBytes + local.Log.BytesBetween(p.state.End, local.Log.End()) - limits.Bytes
+		}
+		if mutant.Enabled(mutant.TierCountsTwice) {
+			if limits.Bytes >= 0 {
+				excess += local.Log.BytesBetween(local.Start, p.state.End)
+			}
+		}
+		for i := range p.manifest.Segments {
+			s := &p.manifest.Segments[i]
+			if s.End > start && s.Size > excess && !s.expired(limits.Ms, p.m.wall) {
+				return start
+			}
+			start, excess = max(start, s.End), excess-s.Size
+		}
+	}
+	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.m.wall)
+	return max(start, expired)
+}
+
+// expired reports whether s is older than ms. If its timestamps are missing or in the future, it ages from its upload.
+func (s *Segment) expired(ms, wall int64) bool {
+	since := s.MaxTimestamp
+	if since < 0 || since > wall {
+		since = s.Uploaded
+	}
+	return ms >= 0 && wall-since > ms
+}
+
+// nextTask returns the task that p should run, or nil. Uploads and sweeps never overlap each other or a proposal, so
+// a sweep knows the fate of every object that this leader has written (TS-3).
+func (p *Partition) nextTask(local *Local) func() {
+	switch {
+	case p.busy || p.backingOff:
+		return nil
+	case p.manifest == nil:
+		return p.loadManifest
+	}
+	undecided := p.proposal != nil || p.uploaded != nil
+	if mutant.Enabled(mutant.TierSweepsUndecided) {
+		if undecided && p.m.owned && p.state.Version > 0 && !p.sweep.ranLast {
+			return p.sweepPage
+		}
+	}
+	if undecided || !p.m.owned || p.state.Version == 0 {
+		return nil
+	}
+	end := p.uploadEnd(local)
+	uploadDue := p.state.Active && p.limits.Tier.Enabled && (end > p.state.End || p.manifestIsStale())
+	switch {
+	case p.sweep.isDue(p.m.now) && (!uploadDue || !p.sweep.ranLast):
+		return p.sweepPage
+	case uploadDue:
+		return func() { p.beginUpload(end) }
+	}
+	return nil
+}
+
+// manifestIsStale reports whether a restore would now bring back deleted records or old configuration.
+func (p *Partition) manifestIsStale() bool {
+	return p.manifest.Start != p.state.Start || p.manifest.Topic != p.name || p.manifest.Partitions != p.partitions ||
+		!slices.Equal(p.manifest.Configs, p.configs)
+}
+
+func (p *Partition) beginTask() { p.busy, p.sweep.ranLast, p.m.tasks = true, false, p.m.tasks+1 }
+
+// endTask ends the running task. problem is why it failed, or "".
+func (p *Partition) endTask(problem string) {
+	p.busy, p.taskProblem, p.backingOff, p.m.tasks = false, problem, problem != "", p.m.tasks-1
+	if p.backingOff {
+		p.m.retrySoon()
+	}
+	p.Wake()
+}
+
+func (p *Partition) loadManifest() {
+	ref := p.state.Manifest
+	key, data := ManifestKey(p.tp, ref.ID), make([]byte, ref.Size)
+	p.m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: data}, func(r *event.ObjectResult) {
+		if p.closed || p.state.Manifest != ref {
+			p.endTask("")
+			return
+		}
+		manifest, err := DecodeManifest(data[:r.N])
+		if err == nil && RefTo(ref.ID, data[:r.N]) != ref {
+			err = errors.New("it is not the manifest that was committed")
+		}
+		problem := p.m.badObject(key, r, err)
+		if p.reloadAt = p.m.now + failureMemory; problem == "" {
+			p.m.out.Hit("tier/manifest-loaded")
+			p.setManifest(manifest)
+		} else if p.state.Start == p.state.End && (r.Error == "" || r.NotFound) { // it lists only deleted records
+			p.setManifest(&Manifest{Start: -1})
+			problem = ""
+		}
+		p.endTask(problem)
+		p.notifyReaders()
+	})
+}
+
+// hasGap reports whether records between the remote and the local log are unaccounted for.
+func (p *Partition) hasGap(local *Local) bool {
+	return p.state.Active && local.Start > p.state.End && LogStart(&p.state, local.Start) < local.Start
+}
+
+func (p *Partition) problem(local *Local) string {
+	if p.hasGap(local) {
+		return fmt.Sprintf("offsets [%d, %d) are neither local nor in the committed manifest, as after a loss of "+
+			"metadata: restore the topic under another name, or give up the older records with DeleteRecords",
+			p.state.End, local.Start)
+	}
+	return cmp.Or(p.readers.problem(p), p.taskProblem)
+}
+
+func (p *Partition) report(c contribution) {
+	s, old := &p.m.stats, p.reported
+	s.RemoteBytes, s.PendingBytes = s.RemoteBytes+c.remote-old.remote, s.PendingBytes+c.pending-old.pending
+	if old.problem != "" {
+		s.Problems--
+	}
+	if c.problem != "" {
+		s.Problems, s.LastProblem = s.Problems+1, fmt.Sprintf("%s-%d: %s", p.name, p.tp.Partition, c.problem)
+	}
+	p.reported = c
+}
+
+// Status describes p for operators.
+func (p *Partition) Status() *event.TierStatus {
+	local := p.replica.Local()
+	s := &event.TierStatus{
+		State: p.state, LogStart: LogStart(&p.state, local.Log.Start()), LocalStart: local.Log.Start(),
+		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes, PendingBytes: p.pendingBytes(&local),
+		Problem: cmp.Or(p.m.storeProblem, p.problem(&local)),
+	}
+	if p.manifest == nil {
+		s.RemoteBytes = -1
+	}
+	return s
+}
