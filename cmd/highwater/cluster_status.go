@@ -30,6 +30,7 @@ scripts:
   partitions-recovering         not all replicas have caught up since an unclean leader election
   partitions-under-replicated   partitions have replicas that are out of sync
   dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
+  remote-storage-failing       tiered storage cannot upload, delete or read objects
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority`,

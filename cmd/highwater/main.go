@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/tiertool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
@@ -58,7 +59,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
 		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
-		storagetool.NewCommand(),
+		storagetool.NewCommand(), tiertool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(), dlqtool.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),

@@ -68,7 +68,7 @@ type Config struct {
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
 	// TierBlockBytes and TierPageKeys. Zero keeps the defaults of tier.Config.
 	TierBytes, TierBlockBytes int64
-	TierPageKeys int
+	TierPageKeys              int
 	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
 	ShareBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.

@@ -23,7 +23,7 @@ type publisher struct {
 	touched  []event.TP      // partitions changed since image
 	removed  []event.TP
 	throttle event.ThrottleRates // as last sent to the shards
-	purges []event.UUID // as last sent to shard 0
+	purges   []event.UUID        // as last sent to shard 0
 	all      bool                // the next publication must be a full assignment
 }
 

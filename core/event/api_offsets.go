@@ -72,7 +72,7 @@ type ListOffsetsPartitionReply struct {
 	Epoch     int32 // leader epoch of the record found; -1 for none
 	Batch     []byte
 	Next      []byte
-	Tier *TierStatus // for TimestampTierStatus; nil unless the partition is or was tiered
+	Tier      *TierStatus // for TimestampTierStatus; nil for an untiered partition, unless the store is failing
 }
 
 // OffsetForLeaderEpoch requests the end offsets of leader epochs, which consumers use to detect truncation (KIP-320).

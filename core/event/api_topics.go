@@ -33,7 +33,7 @@ type CreateTopic struct {
 	Replicas   int16
 	Assignment []PartitionAssignment // explicit placement, instead of the two counts
 	Configs    []ConfigEntry
-	Restore *RestoredTopic // a Highwater extension; usually nil
+	Restore    *RestoredTopic // a Highwater extension; usually nil
 }
 
 // PartitionAssignment lists the replicas of one new partition.

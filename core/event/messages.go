@@ -230,7 +230,7 @@ type Assignment struct {
 	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
 	Throttled bool
 	Level     Level // the finalized feature level
-	Tier TierAssignment
+	Tier      TierAssignment
 }
 
 // TopicLimits holds the topic configuration that shards enforce.
@@ -251,7 +251,7 @@ type TopicLimits struct {
 	Deleted        bool
 	RetentionBytes int64
 	RetentionMs    int64
-	Tier TierLimits
+	Tier           TierLimits
 }
 
 // ShardReady reports that a shard has finished recovery, with its directory ID and the logs it found.

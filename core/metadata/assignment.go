@@ -40,7 +40,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		ISR:               p.ISR,
 		ELR:               p.ELR,
 		Recovering:        p.Recovering,
-		Tier: tier,
+		Tier:              tier,
 		Limits:            limits,
 	}, true
 }

@@ -24,7 +24,7 @@ type Image struct {
 	credentials sorted[credentialKey, *CredentialRecord]
 	acls        sorted[event.ACL, *ACLRecord]
 	aclIDs      sorted[event.UUID, *ACLRecord]
-	purges sorted[event.UUID, event.UUID]
+	purges      sorted[event.UUID, event.UUID]
 	quotas      sorted[quotaKey, *QuotaRecord]
 }
 
@@ -85,7 +85,7 @@ type Partition struct {
 	ELR               []event.NodeID // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election
-	Tier event.TierState
+	Tier              event.TierState
 }
 
 // IsReassigning reports whether a reassignment is in progress.
@@ -110,7 +110,7 @@ func New(cluster event.UUID) *Image {
 		credentials: sorted[credentialKey, *CredentialRecord]{cmp: compareCredentials},
 		acls:        sorted[event.ACL, *ACLRecord]{cmp: compareACLs},
 		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
-		purges: sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},
+		purges:      sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},
 		quotas:      sorted[quotaKey, *QuotaRecord]{cmp: compareQuotas},
 	}
 }

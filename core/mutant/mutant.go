@@ -162,16 +162,16 @@ const (
 	ShareLetterDropped  // a dead letter that cannot be written is discarded
 
 	// The tier profile detects these.
-	TierTrimsUncommitted // local data is deleted before its upload is committed
-	TierUploadUnverified // an upload is committed although the store has lost an object
-	TierUploadsUnstable // records of open transactions are uploaded
-	TierAbortedOmitted // uploads omit the aborted transactions
-	TierReadUnverified // remote bytes are served without checking their checksum
-	TierSweepsUndecided // a sweep runs while a commit is undecided
+	TierTrimsUncommitted  // local data is deleted before its upload is committed
+	TierUploadUnverified  // an upload is committed although the store has lost an object
+	TierUploadsUnstable   // records of open transactions are uploaded
+	TierAbortedOmitted    // uploads omit the aborted transactions
+	TierReadUnverified    // remote bytes are served without checking their checksum
+	TierSweepsUndecided   // a sweep runs while a commit is undecided
 	TierSweepsLaterEpochs // a deposed leader's sweep deletes the objects of its successor
-	TierKeepsOrphans // the orphans of earlier leaders are never deleted
-	TierCommitUnfenced // the controller accepts a deposed leader's commit
-	TierCountsTwice // retention.bytes counts records that are both local and remote twice
+	TierKeepsOrphans      // the orphans of earlier leaders are never deleted
+	TierCommitUnfenced    // the controller accepts a deposed leader's commit
+	TierCountsTwice       // retention.bytes counts records that are both local and remote twice
 	TierDivergenceIgnored // an unclean leader reuses offsets that remote storage holds
 
 	Count
@@ -442,23 +442,23 @@ func (c ID) String() string {
 		GroupStaticIDUnwritten: "group-static-id-unwritten",
 		GroupExpiresEarly:      "group-expires-early",
 
-		ShareRespondsEarly:  "share-responds-early",
-		ShareSaveUnwritten:  "share-save-unwritten",
-		ShareSpansForgotten: "share-spans-forgotten",
-		ShareLockShort:      "share-lock-short",
-		ShareLimitIgnored:   "share-limit-ignored",
-		TierTrimsUncommitted: "tier-trims-uncommitted",
-		TierUploadUnverified: "tier-upload-unverified",
-		TierUploadsUnstable: "tier-uploads-unstable",
-		TierAbortedOmitted: "tier-aborted-omitted",
-		TierReadUnverified: "tier-read-unverified",
-		TierSweepsUndecided: "tier-sweeps-undecided",
+		ShareRespondsEarly:    "share-responds-early",
+		ShareSaveUnwritten:    "share-save-unwritten",
+		ShareSpansForgotten:   "share-spans-forgotten",
+		ShareLockShort:        "share-lock-short",
+		ShareLimitIgnored:     "share-limit-ignored",
+		TierTrimsUncommitted:  "tier-trims-uncommitted",
+		TierUploadUnverified:  "tier-upload-unverified",
+		TierUploadsUnstable:   "tier-uploads-unstable",
+		TierAbortedOmitted:    "tier-aborted-omitted",
+		TierReadUnverified:    "tier-read-unverified",
+		TierSweepsUndecided:   "tier-sweeps-undecided",
 		TierSweepsLaterEpochs: "tier-sweeps-later-epochs",
-		TierKeepsOrphans: "tier-keeps-orphans",
-		TierCommitUnfenced: "tier-commit-unfenced",
-		TierCountsTwice: "tier-counts-twice",
+		TierKeepsOrphans:      "tier-keeps-orphans",
+		TierCommitUnfenced:    "tier-commit-unfenced",
+		TierCountsTwice:       "tier-counts-twice",
 		TierDivergenceIgnored: "tier-divergence-ignored",
-		ShareLetterDropped:  "share-letter-dropped",
+		ShareLetterDropped:    "share-letter-dropped",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

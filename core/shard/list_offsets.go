@@ -69,6 +69,8 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {
 		if r.Code = checkLeader(p, -1); r.Code == event.CodeNone && p.tier.leader != nil {
 			r.Tier = p.tier.leader.Status()
+		} else if problem := s.tier.StoreProblem(); r.Code == event.CodeNone && problem != "" {
+			r.Tier = &event.TierStatus{Problem: problem}
 		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)

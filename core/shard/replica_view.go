@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // ReplicaView exposes one replica's replication state and log state. The shard owns both: they are read-only, and
@@ -19,6 +20,7 @@ type ReplicaView struct {
 	Log        *log.Log
 	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
 	Damage     []store.Damage // damaged ranges, lowest offset first
+	Tier       event.TierState
 	part       *store.Partition
 }
 
@@ -33,7 +35,7 @@ func (s *Shard) Replicas() iter.Seq[ReplicaView] {
 	return func(yield func(ReplicaView) bool) {
 		for _, sp := range s.store.Partitions() {
 			if p := s.partitions[sp.TP()]; p != nil &&
-				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), sp}) {
+				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), p.tier.state, sp}) {
 				return
 			}
 		}
@@ -46,8 +48,11 @@ func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
 	if p == nil {
 		return ReplicaView{}, false
 	}
-	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged(), p.log}, true
+	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged(), p.tier.state, p.log}, true
 }
 
 // Usage returns the resource usage of the shard's store.
 func (s *Shard) Usage() store.Usage { return s.store.Usage() }
+
+// LogStart returns the log start offset that clients see. It is below that of Log if older records are remote.
+func (v *ReplicaView) LogStart() int64 { return tier.LogStart(&v.Tier, v.Log.Start()) }

@@ -10,8 +10,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/timer"
 	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // Config configures a Shard.
@@ -31,7 +31,7 @@ type Config struct {
 	// MaxResponseMemory limits the bytes held by in-flight responses. 0 means unlimited.
 	MaxResponseMemory int64
 	Cleaner           CleanerConfig
-	Tier tier.Config // New sets Machine and Alloc
+	Tier              tier.Config      // New sets Machine and Alloc
 	NewConverter      func() Converter // if nil, compression.type has no effect
 	// ResolveOffset bounds the memory of ListOffsets responses. If it is nil, they hold every batch found.
 	ResolveOffset OffsetResolver
@@ -64,8 +64,8 @@ type Shard struct {
 	verifier           verifier
 	converter          converter
 	txnMonitor         txnMonitor
-	tier *tier.Manager
-	out *event.Buf // of the current step, for requests that tier resumes
+	tier               *tier.Manager
+	out                *event.Buf // of the current step, for requests that tier resumes
 	cleaner            *cleaner
 	watches            map[event.RequestID]*watch // lookups only
 	changedWatches     []*watch                   // watches with unreported changes, oldest first
@@ -101,7 +101,7 @@ type partition struct {
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
 	watchers   []watcher
-	tier tiering
+	tier       tiering
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
@@ -320,6 +320,7 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 
 // stop rejects the blocked requests and starts shutting down the store.
 func (s *Shard) stop(out *event.Buf) {
+	s.tier.Stop()
 	if s.store.State() == store.ReadOnly {
 		if s.terminated = true; s.cfg.FailsAlone {
 			out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})

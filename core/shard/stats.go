@@ -17,7 +17,7 @@ type Stats struct {
 	Producers      ProducerStats
 	Transactions   TransactionStats
 	Store          store.Stats
-	Tier tier.Stats
+	Tier           tier.Stats
 	Cleaner        CleanerStats
 	Blocked        int   // produce requests waiting for journal space
 	ResponseMemory int64 // bytes held by in-flight responses
@@ -45,7 +45,7 @@ func (s *Shard) Stats() Stats {
 		Producers:          s.count.producers,
 		Transactions:       s.txnMonitor.stats,
 		Store:              s.store.Stats(),
-		Tier: s.tier.Stats(),
+		Tier:               s.tier.Stats(),
 		Cleaner:            s.cleaner.stats,
 		Blocked:            len(s.blocked),
 		ResponseMemory:     s.responseMemory.pinned,

@@ -33,7 +33,9 @@ func (p *partition) logStart() int64 { return tier.LogStart(&p.tier.state, p.log
 func (p *partition) lowWatermark() int64 { return min(p.logStart(), p.replica.LowWatermark()) }
 
 // isTiered reports whether p may have remote records. A follower can learn of the first ones before their commit.
-func (p *partition) isTiered() bool { return p.tier.state.Active || p.replica.Assignment().Limits.Tier.Enabled }
+func (p *partition) isTiered() bool {
+	return p.tier.state.Active || p.replica.Assignment().Limits.Tier.Enabled
+}
 
 // isRemote reports whether the leader p has the record at offset only in remote storage.
 func (p *partition) isRemote(offset int64) bool {

@@ -62,7 +62,7 @@ func (p *Partition) notifyReaders() {
 // requireManifest loads the manifest for a reader, which does not wait for one of maxTasks.
 func (p *Partition) requireManifest() Availability {
 	switch {
-	case p.closed:
+	case p.closed || p.m.stopped:
 		return Failed
 	case p.manifest != nil:
 		return Ready
@@ -94,7 +94,7 @@ func (p *Partition) use(e *entry, prefetch bool) Availability {
 
 // loaded completes the load of e.
 func (p *Partition) loaded(e *entry, failure string) {
-	if e.loading, e.heldUntil = false, p.m.now+holdTime; failure != "" {
+	if e.loading, e.heldUntil = false, p.m.now+holdTime; failure != "" || p.m.stopped {
 		p.m.cache.fail(p.m, e)
 	}
 	// The cache outlives p, so a later leader epoch may be waiting.
@@ -161,7 +161,9 @@ func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool)
 		Key: DataKey(p.tp, s.Index.ID, blocks[i].Part), Offset: int64(blocks[i].Pos), Data: e.memory.Bytes[:size],
 	}
 	from, to := blockBase(s, blocks, i), blocks[end-1].End
+	m.stats.LentBuffers++
 	m.send(get, func(r *event.ObjectResult) {
+		m.stats.LentBuffers--
 		failure := m.badObject(get.Key, r, nil)
 		if e.data = get.Data[:r.N]; failure != "" {
 			p.noteRead(from, to, failure)

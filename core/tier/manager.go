@@ -44,6 +44,7 @@ type Stats struct {
 	RemoteBytes                int64  // of the partitions that the shard leads
 	PendingBytes               int64  // due for upload
 	CacheBytes                 int64
+	LentBuffers                int    // used by requests in flight
 	Problems                   int    // partitions that have one, plus one if the store is unusable
 	LastProblem                string // the most recent one, or "" while there is none
 }
@@ -61,6 +62,7 @@ type Manager struct {
 	requests map[event.IOID]request // lookups only
 	sequence uint64
 
+	stopped      bool
 	cluster      string
 	owned        bool   // the last check found that the prefix belongs to this cluster
 	checking     bool   // a check is in flight
@@ -96,12 +98,30 @@ func New(cfg Config) *Manager {
 }
 
 // Begin starts a step. wall is in Unix milliseconds. Effects go to out until the next call.
-func (m *Manager) Begin(now event.Time, wall int64, out *event.Buf) { m.now, m.wall, m.out = now, wall, out }
+func (m *Manager) Begin(now event.Time, wall int64, out *event.Buf) {
+	m.now, m.wall, m.out = now, wall, out
+}
 
 // SetCluster gives the ID of the cluster, and the deleted topics whose objects this Manager must remove.
 func (m *Manager) SetCluster(id string, deleted []event.UUID) {
 	m.cluster = id
 	m.purger.set(m, deleted)
+}
+
+// Stop ends all work and releases all buffers, except those of requests in flight until they complete.
+func (m *Manager) Stop() {
+	m.stopped, m.owned = true, false
+	for len(m.uploads.ready) > 0 {
+		pop(&m.uploads.ready).proceed()
+	}
+	for _, e := range slices.Clone(m.cache.list) {
+		if !e.loading {
+			m.cache.remove(m, e)
+		}
+	}
+	for _, p := range m.partitions {
+		p.notifyReaders()
+	}
 }
 
 // Run does the work that is due. tick is set at most once per event, and lets uploads continue.
@@ -155,7 +175,7 @@ func (m *Manager) NextDeadline() event.Time {
 }
 
 func (m *Manager) inUse() bool {
-	return m.cluster != "" && (m.cfg.Configured || len(m.partitions)+len(m.uploads.ready) > 0)
+	return m.cluster != "" && !m.stopped && (m.cfg.Configured || len(m.partitions)+len(m.uploads.ready) > 0)
 }
 
 func (m *Manager) canStartWaiting() bool { return len(m.waiting) > 0 && m.tasks < maxTasks }
@@ -170,7 +190,7 @@ func pop[T any](queue *[]*T) *T {
 func (m *Manager) Stats() Stats {
 	s := m.stats
 	s.CacheBytes = m.cache.used
-	if problem := cmp.Or(m.storeProblem, m.purger.problem); problem != "" {
+	if problem := m.StoreProblem(); problem != "" {
 		s.Problems, s.LastProblem = s.Problems+1, problem
 	}
 	if s.Problems == 0 {
@@ -178,6 +198,9 @@ func (m *Manager) Stats() Stats {
 	}
 	return s
 }
+
+// StoreProblem returns why the object store cannot be used, or "".
+func (m *Manager) StoreProblem() string { return cmp.Or(m.storeProblem, m.purger.problem) }
 
 // beginPass checks the owner of the prefix, and then plans every partition.
 func (m *Manager) beginPass() {
@@ -226,7 +249,7 @@ func (m *Manager) checkOwner(claim bool) {
 }
 
 func (m *Manager) endCheck(problem string) {
-	m.checking, m.owned, m.storeProblem = false, problem == "", problem
+	m.checking, m.owned, m.storeProblem = false, problem == "" && !m.stopped, problem
 	if !m.owned {
 		m.retrySoon()
 	}

@@ -377,7 +377,7 @@ func (p *Partition) Status() *event.TierStatus {
 	s := &event.TierStatus{
 		State: p.state, LogStart: LogStart(&p.state, local.Log.Start()), LocalStart: local.Log.Start(),
 		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes, PendingBytes: p.pendingBytes(&local),
-		Problem: cmp.Or(p.m.storeProblem, p.problem(&local)),
+		Problem: cmp.Or(p.m.StoreProblem(), p.problem(&local)),
 	}
 	if p.manifest == nil {
 		s.RemoteBytes = -1

@@ -195,10 +195,10 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 
 func (u *upload) putPart() {
 	m, s, part := u.p.m, &u.segments[len(u.segments)-1], u.part
-	u.part, s.Parts = nil, s.Parts+1
+	u.part, s.Parts, m.stats.LentBuffers = nil, s.Parts+1, m.stats.LentBuffers+1
 	u.put(DataKey(u.p.tp, s.Index.ID, s.Parts-1), part.Bytes[:u.filled], func() {
 		m.out.Drop(part)
-		m.uploads.buffers--
+		m.uploads.buffers, m.stats.LentBuffers = m.uploads.buffers-1, m.stats.LentBuffers-1
 	})
 }
 

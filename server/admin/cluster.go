@@ -82,6 +82,7 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
 	c.checkDeadLetters(ctx, cl)
+	c.checkTiering(ctx, cl, topics)
 	return c, nil
 }
 

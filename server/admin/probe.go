@@ -29,7 +29,7 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Top
 			continue
 		}
 		probes.Go(func() {
-			resp, err := probeRequest(b.Node, topics).RequestWith(ctx, cl.Broker(int(b.Node)))
+			resp, err := probeRequest(b.Node, topics, event.TimestampWritable).RequestWith(ctx, cl.Broker(int(b.Node)))
 			if err != nil {
 				b.Error = err.Error()
 				return
@@ -41,7 +41,7 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Top
 	c.Unwritable = append(c.Unwritable, slices.Concat(unwritable...)...)
 }
 
-func probeRequest(leader int32, topics []Topic) *kmsg.ListOffsetsRequest {
+func probeRequest(leader int32, topics []Topic, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = debuggingReplicaID
 	for _, t := range topics {
@@ -49,7 +49,7 @@ func probeRequest(leader int32, topics []Topic) *kmsg.ListOffsetsRequest {
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; p.Leader == leader {
 				part := kmsg.NewListOffsetsRequestTopicPartition()
-				part.Partition, part.Timestamp = p.Partition, event.TimestampWritable
+				part.Partition, part.Timestamp = p.Partition, timestamp
 				topic.Partitions = append(topic.Partitions, part)
 			}
 		}

@@ -57,7 +57,7 @@ func createTopic(t *kmsg.CreateTopicsRequestTopic) event.CreateTopic {
 	to := event.CreateTopic{
 		Name: t.Topic, Partitions: t.NumPartitions, Replicas: t.ReplicationFactor,
 		Assignment: make([]event.PartitionAssignment, 0, len(t.ReplicaAssignment)),
-		Restore: restoredTopic(t),
+		Restore:    restoredTopic(t),
 		Configs:    make([]event.ConfigEntry, 0, len(t.Configs)),
 	}
 	for _, a := range t.ReplicaAssignment {

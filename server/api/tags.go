@@ -25,7 +25,7 @@ const (
 	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
-	tagTier = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
+	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 )
 

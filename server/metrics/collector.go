@@ -153,6 +153,7 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	counter(to, cacheServed, s.Shard.Store.ReadCache.Served, worker)
 	counter(to, cacheLoaded, s.Shard.Store.ReadCache.Loaded, worker)
 	w.collectScrub(to, s.Shard.Store.Scrub, s.Metadata.Scrub, worker)
+	collectTier(to, &s.Shard.Tier, worker)
 	collectCleaner(to, &s.Shard.Cleaner, worker)
 	collectStore(to, &s.Shard.Store, "shard-"+worker)
 	if s.Metadata != (store.Stats{}) {

@@ -72,6 +72,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
+	c.TierBytes = s.config.Memory.Of(config.MemoryRemoteCache)
 	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc

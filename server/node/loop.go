@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/peer"
+	"github.com/highwater-log/highwater/server/objectstore"
 )
 
 // maxTurnEvents limits the events in one turn. The group commit starts when the turn ends, so a long turn delays its
@@ -53,6 +54,7 @@ type loop struct {
 	queue        *queue
 	loops        []*loop // all loops, indexed by worker
 	brokers      requestSender
+	objects      *objectstore.Executor
 	responsePool peer.Memory // buffers of responses from other brokers
 	trace        *trace
 	clock        clock
@@ -228,6 +230,8 @@ func (l *loop) execute(e *event.Effect) {
 		l.clients.reply(e.RequestID, e.Body)
 	case event.OpSendRequest:
 		l.brokers.Send(e)
+	case event.OpObject:
+		l.objects.Submit(e.Body.(*event.ObjectRequest))
 	case event.OpCloseConn:
 		l.clients.close(e.RequestID.Conn, e.Text)
 	case event.OpHalt:

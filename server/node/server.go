@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/server/logdirs"
 	"github.com/highwater-log/highwater/server/memory"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/peers"
 	"github.com/highwater-log/highwater/server/quota"
 )
@@ -46,6 +47,7 @@ type Server struct {
 	listeners     []*listener  // for clients
 	peerListener  *listener    // inter-broker listener; nil for a standalone broker
 	peers         *peers.Peers // outgoing connections to other brokers
+	objects       *objectstore.Executor
 	handshakes    handshakeSet
 	clients       *clients
 	ipLimits      *ipLimiter
@@ -99,7 +101,10 @@ type Options struct {
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
 	s := newServer(c, o)
-	var err error
+	err := s.openObjectStore()
+	if err != nil {
+		return nil, err
+	}
 	if s.dirs, err = s.openDirs(); err != nil {
 		return nil, err
 	}
@@ -211,7 +216,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
 			trace: &trace{}, clock: s.clock, state: s.state,
 			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: s.peers,
-			responsePool: s.limits.Memory, currentImage: c.Image,
+			responsePool: s.limits.Memory, currentImage: c.Image, objects: s.objects,
 			audit: auditLog{log: s.log, usage: &s.counters.Principals},
 		})
 	}
@@ -251,6 +256,7 @@ func (s *Server) run() {
 	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
 	s.disk.Close()
+	s.objects.Wait()
 	s.buffers.Close()
 	s.closing.Lock()
 	defer s.closing.Unlock()

@@ -76,6 +76,8 @@ type workerStatus struct {
 	diskFailed      bool                // the disk failure was logged
 	fullSince       time.Time           // zero unless the file system is full
 	metadataRepairs uint64              // metadata log repairs already logged
+	tierProblem     string              // the problem of tiered storage logged last
+	tierPolls       int                 // polls since then that saw another
 	cleanerFailure  string              // the compaction failure logged last
 	repaired        int                 // partition repairs already logged
 	producers       shard.ProducerStats // at the last poll
@@ -95,6 +97,7 @@ func (w *statusLogger) poll(now time.Time) {
 		w.workers[i].logNewDamage(w.server, &s)
 		w.workers[i].logReplicaProblems(w.server, &s)
 		w.workers[i].logProducerLimits(w.server, &s)
+		w.workers[i].logTierProblems(w.server, i, &s)
 		w.workers[i].logThrottling(w.server, i, &s, now)
 		w.workers[i].logDiskState(w.server, i, &s, now)
 	}

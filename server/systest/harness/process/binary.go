@@ -40,7 +40,7 @@ func Run(t testing.TB, timeout time.Duration, binary string, args ...string) Res
 // Command returns a command that does not inherit the test's environment. It is killed when ctx is done.
 func Command(ctx context.Context, binary string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Env = []string{"PATH=/usr/bin:/bin"}
+	cmd.Env = environment()
 	return cmd
 }
 
@@ -67,3 +67,8 @@ func RunCommand(t testing.TB, timeout time.Duration, cmd *exec.Cmd) Result {
 	}
 	return r
 }
+
+// Environment holds additional variables for the processes that start later, as NAME=VALUE.
+var Environment []string
+
+func environment() []string { return append([]string{"PATH=/usr/bin:/bin"}, Environment...) }

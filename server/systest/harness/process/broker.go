@@ -120,7 +120,7 @@ func (b *Broker) Launch(t testing.TB) {
 		args[i] = strings.ReplaceAll(args[i], "{address}", b.Address)
 	}
 	b.cmd = exec.Command(b.binary, args...)
-	b.cmd.Env = []string{"PATH=/usr/bin:/bin"}
+	b.cmd.Env = environment()
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log
 	if err := b.cmd.Start(); err != nil {
 		b.cmd = nil

@@ -1,0 +1,140 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// FindingRemoteStorage is the Finding.ID for failing uploads, deletions or reads of tiered storage.
+const FindingRemoteStorage = "remote-storage-failing"
+
+// TieredPartition is a leader's report on a tiered partition. Remote storage holds the offsets [LogStart, RemoteEnd),
+// and the leader's disk those from LocalStart on.
+type TieredPartition struct {
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	Leader        int32  `json:"leader"`
+	LogStart      int64  `json:"log_start"`
+	LocalStart    int64  `json:"local_start"`
+	RemoteEnd     int64  `json:"remote_end"`
+	HighWatermark int64  `json:"high_watermark"`
+	RemoteBytes   int64  `json:"remote_bytes"` // -1 if the leader has not loaded the manifest
+	PendingBytes  int64  `json:"pending_bytes"`
+	Problem       string `json:"problem,omitempty"`
+
+	State event.TierState `json:"-"`
+}
+
+// Tiering is the state of tiered storage in a cluster.
+type Tiering struct {
+	Partitions []TieredPartition `json:"partitions"`
+	// Unknown lists the partitions, tiered or not, whose leader gave no report, each with the reason.
+	Unknown  []string  `json:"unknown"`
+	Findings []Finding `json:"findings"`
+}
+
+// DescribeTiering asks the leaders of topics for the state of tiered storage.
+func DescribeTiering(ctx context.Context, cl *kgo.Client, topics []Topic) *Tiering {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	t := &Tiering{Partitions: []TieredPartition{}, Unknown: []string{}, Findings: []Finding{}}
+	leaders := map[int32]bool{}
+	for _, topic := range topics {
+		for _, p := range topic.Partitions {
+			leaders[p.Leader] = true
+		}
+	}
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	for leader := range leaders {
+		probes.Go(func() {
+			found, unknown := describeLed(ctx, cl, leader, topics)
+			mu.Lock()
+			defer mu.Unlock()
+			t.Partitions, t.Unknown = append(t.Partitions, found...), append(t.Unknown, unknown...)
+		})
+	}
+	probes.Wait()
+	slices.Sort(t.Unknown)
+	slices.SortFunc(t.Partitions, func(a, b TieredPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	t.addFinding()
+	t.Partitions = slices.DeleteFunc(t.Partitions, func(p TieredPartition) bool {
+		return !p.State.Active && p.PendingBytes == 0
+	})
+	return t
+}
+
+func describeLed(
+	ctx context.Context, cl *kgo.Client, leader int32, topics []Topic,
+) (found []TieredPartition, unknown []string) {
+	req := probeRequest(leader, topics, event.TimestampTierStatus)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
+	if leader < 0 {
+		err = kerr.LeaderNotAvailable
+	}
+	if err != nil {
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				unknown = append(unknown, fmt.Sprintf("%s-%d (%v)", t.Topic, p.Partition, err))
+			}
+		}
+		return nil, unknown
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if s := api.TierStatus(&p); s != nil {
+				found = append(found, TieredPartition{
+					Topic: t.Topic, Partition: p.Partition, Leader: leader, LogStart: s.LogStart,
+					LocalStart: s.LocalStart, RemoteEnd: s.State.End, HighWatermark: s.HighWatermark,
+					RemoteBytes: s.RemoteBytes, PendingBytes: s.PendingBytes, Problem: s.Problem, State: s.State,
+				})
+			} else if p.ErrorCode != 0 {
+				reason := kerr.TypedErrorForCode(p.ErrorCode).Message
+				unknown = append(unknown, fmt.Sprintf("%s-%d (%s)", t.Topic, p.Partition, reason))
+			}
+		}
+	}
+	return found, unknown
+}
+
+// addFinding reports each distinct problem once, with the first partition that has it.
+func (t *Tiering) addFinding() {
+	var reasons []string
+	seen, count := map[string]bool{}, 0
+	for _, p := range t.Partitions {
+		if p.Problem == "" {
+			continue
+		}
+		if count++; !seen[p.Problem] {
+			seen[p.Problem] = true
+			reasons = append(reasons, fmt.Sprintf("broker %d, %s-%d: %s", p.Leader, p.Topic, p.Partition, p.Problem))
+		}
+	}
+	if count > 0 {
+		t.Findings = append(t.Findings, Finding{FindingRemoteStorage, count, summarize(reasons)})
+	}
+}
+
+// checkTiering adds the finding of tiered storage. It skips leaders that have other findings.
+func (c *Cluster) checkTiering(ctx context.Context, cl *kgo.Client, topics []Topic) {
+	topics = slices.Clone(topics)
+	for i := range topics {
+		topics[i].Partitions = slices.DeleteFunc(slices.Clone(topics[i].Partitions), func(p Partition) bool {
+			return !slices.ContainsFunc(c.Brokers, func(b Broker) bool {
+				return b.Node == p.Leader && !b.Fenced && b.Error == ""
+			})
+		})
+	}
+	c.Findings = append(c.Findings, DescribeTiering(ctx, cl, topics).Findings...)
+}

@@ -1,0 +1,230 @@
+package objectstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// An attempt may take attemptTimeout, plus the time for its bytes at slowestRate per second.
+const (
+	attempts       = 3
+	attemptTimeout = 10 * time.Second
+	slowestRate    = 256 << 10
+	retryBackoff   = 100 * time.Millisecond
+)
+
+// bucket is a Store in S3.
+type bucket struct {
+	client       minio.Core
+	name, prefix string // prefix is "" or ends with a slash
+}
+
+func openS3(c Config, name, prefix string) (Store, error) {
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("bucket %q: %w", name, err)
+	}
+	endpoint, err := url.Parse(cmp.Or(c.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
+		"https://s3.amazonaws.com"))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil ||
+		strings.Trim(endpoint.Path, "/") != "" {
+		return nil, errors.New("the S3 endpoint must be https://HOST[:PORT] or http://HOST[:PORT]")
+	}
+	secure := endpoint.Scheme == "https"
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return nil, err
+	}
+	transport.MaxIdleConnsPerHost = 2 * maxRequests
+	transport.DialContext = (&net.Dialer{Timeout: attemptTimeout / 2, KeepAlive: 15 * time.Second}).DialContext
+	transport.ResponseHeaderTimeout = 2 * attemptTimeout
+	client, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Secure: secure, Transport: transport, MaxRetries: 1,
+		Region: cmp.Or(c.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Creds: credentials.NewChainCredentials([]credentials.Provider{
+			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{},
+			&credentials.IAM{Client: &http.Client{Timeout: 2 * time.Second}},
+		}),
+	})
+	if err != nil {
+		return nil, fmt.Errorf("S3 endpoint: %w", err)
+	}
+	return &bucket{client: *client, name: name, prefix: strings.TrimPrefix(prefix+"/", "/")}, nil
+}
+
+// do runs an operation that transfers size bytes, and repeats it after errors that may be transient.
+func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(context.Context) error) error {
+	for n := 1; ; n++ {
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout+time.Duration(size/slowestRate)*time.Second)
+		err := attempt(limited)
+		timedOut := limited.Err() != nil
+		cancel()
+		if err == nil {
+			return nil
+		}
+		r := minio.ToErrorResponse(err)
+		final := r.StatusCode/100 == 4 && r.StatusCode != http.StatusTooManyRequests && r.Code != "RequestTimeout"
+		if final || timedOut || n == attempts {
+			return fmt.Errorf("%s s3://%s/%s%s: %w", op, b.name, b.prefix, key, b.explain(err))
+		}
+		time.Sleep(time.Duration(n) * retryBackoff)
+	}
+}
+
+func (b *bucket) explain(err error) error {
+	const sources = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the shared credentials file or the instance's role"
+	switch code := minio.ToErrorResponse(err).Code; code {
+	case "NoSuchKey":
+		return ErrNotFound
+	case "NoSuchBucket":
+		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct the URL", b.name, b.client.EndpointURL())
+	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
+		return fmt.Errorf("the store rejects the credentials (%s): check %s", code, sources)
+	case "AccessDenied":
+		return fmt.Errorf("access is denied: check that credentials are set (%s), and may get, put, list and delete "+
+			"objects", sources)
+	case "":
+		if request, ok := errors.AsType[*url.Error](err); ok {
+			err = request.Err // without the repeated URL
+		}
+		return fmt.Errorf("no response from %s: %v", b.client.EndpointURL(), err) //nolint:errorlint // not the caller's timeout
+	default:
+		return fmt.Errorf("%s: %w", code, err)
+	}
+}
+
+func (b *bucket) Get(ctx context.Context, key string, offset int64, dst []byte) (n int, err error) {
+	err = b.do(ctx, "get", key, len(dst), func(ctx context.Context) error {
+		var options minio.GetObjectOptions
+		if err := options.SetRange(offset, offset+int64(max(len(dst), 1))-1); err != nil {
+			return err
+		}
+		body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+key, options)
+		if n = 0; minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		defer func() { _ = body.Close() }() // only read
+		if info.Size >= 0 && info.Size < int64(len(dst)) {
+			n, err = io.ReadFull(body, dst[:info.Size])
+		} else {
+			n, err = io.ReadFull(body, dst)
+		}
+		return err
+	})
+	return n, err
+}
+
+func (b *bucket) Put(ctx context.Context, key string, data []byte, ifAbsent bool) error {
+	sum := md5.Sum(data) // Content-MD5 is the one checksum that every S3 server verifies
+	return b.do(ctx, "put", key, len(data), func(ctx context.Context) error {
+		options := minio.PutObjectOptions{DisableContentSha256: true}
+		if ifAbsent {
+			options.SetMatchETagExcept("*")
+		}
+		body := &lentReader{reader: bytes.NewReader(data)}
+		defer body.revoke()
+		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, body, int64(len(data)),
+			base64.StdEncoding.EncodeToString(sum[:]), "", options)
+		if ifAbsent && minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
+			return nil
+		}
+		return err
+	})
+}
+
+// lentReader reads a buffer until it is revoked. net/http may still read a request's body after the request has failed.
+type lentReader struct {
+	mu     sync.Mutex
+	reader *bytes.Reader
+}
+
+func (r *lentReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.reader.Read(p)
+}
+
+func (r *lentReader) revoke() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reader.Reset(nil)
+}
+
+func (b *bucket) list(ctx context.Context, prefix string, o minio.ListObjectsOptions) ([]event.ObjectInfo, error) {
+	var list []event.ObjectInfo
+	size := 0
+	if o.Prefix = b.prefix + prefix; o.MaxKeys == 0 {
+		size = 3600 * slowestRate // a listing without a limit may have thousands of pages
+	}
+	err := b.do(ctx, "list", prefix, size, func(ctx context.Context) error {
+		list = nil
+		for object := range b.client.ListObjectsIter(ctx, b.name, o) {
+			if object.Err != nil {
+				return object.Err
+			}
+			key := strings.TrimPrefix(object.Key, b.prefix)
+			if o.Recursive && strings.HasSuffix(key, "/") {
+				continue // some servers list directories as objects
+			}
+			if list = append(list, event.ObjectInfo{Key: key, Size: object.Size}); len(list) == o.MaxKeys {
+				return nil
+			}
+		}
+		return ctx.Err() // the iterator ends silently when it is cancelled
+	})
+	return list, err
+}
+
+func (b *bucket) List(ctx context.Context, prefix, after string, limit int) ([]event.ObjectInfo, error) {
+	o := minio.ListObjectsOptions{Recursive: true, MaxKeys: limit}
+	if after != "" {
+		o.StartAfter = b.prefix + after
+	}
+	return b.list(ctx, prefix, o)
+}
+
+func (b *bucket) Directories(ctx context.Context, prefix string) (names []string, err error) {
+	list, err := b.list(ctx, prefix, minio.ListObjectsOptions{})
+	for _, o := range list {
+		if name, ok := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), "/"); ok {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (b *bucket) Delete(ctx context.Context, keys []string) error {
+	return b.do(ctx, "delete", keys[0], len(keys)*slowestRate/20, func(ctx context.Context) (failure error) {
+		objects := make(chan minio.ObjectInfo, len(keys))
+		for _, key := range keys {
+			objects <- minio.ObjectInfo{Key: b.prefix + key}
+		}
+		close(objects)
+		for result := range b.client.RemoveObjects(ctx, b.name, objects, minio.RemoveObjectsOptions{}) {
+			failure = cmp.Or(failure, result.Err)
+		}
+		return cmp.Or(failure, ctx.Err())
+	})
+}

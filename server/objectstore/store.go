@@ -1,0 +1,59 @@
+// Package objectstore gives tiered storage its object store: an S3 bucket or a directory.
+//
+//	OpObject effect --> Executor --> Store --> S3 or file system; the result returns as an event
+//
+// It makes no decisions: core/tier chooses the keys, verifies the content and repeats what failed. Every error names
+// the operation, the object and, where it is known, the remedy.
+package objectstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"path/filepath"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Store is a flat set of immutable objects. Keys are relative to its URL. It is safe for concurrent use, and does not
+// access a caller's buffer after returning.
+type Store interface {
+	// Get fills dst with the bytes of key from offset, or with as many as exist. A missing object is ErrNotFound.
+	Get(ctx context.Context, key string, offset int64, dst []byte) (n int, err error)
+	// Put stores data atomically and durably, and verifies that it arrived intact. With ifAbsent, an existing object
+	// stays if the store supports that, and the call succeeds.
+	Put(ctx context.Context, key string, data []byte, ifAbsent bool) error
+	// List returns up to limit objects under the directory prefix, or all if limit is 0. after is "", or a key in that
+	// directory that the results follow.
+	List(ctx context.Context, prefix, after string, limit int) ([]event.ObjectInfo, error)
+	// Directories returns the names of the directories directly under prefix.
+	Directories(ctx context.Context, prefix string) ([]string, error)
+	// Delete removes up to 1000 objects, which need not exist.
+	Delete(ctx context.Context, keys []string) error
+}
+
+// ErrNotFound is wrapped by the error for a missing object. A missing bucket or root directory is another error.
+var ErrNotFound = errors.New("no such object")
+
+// Config locates a Store.
+type Config struct {
+	URL      string // s3://BUCKET/PREFIX or file:///DIRECTORY
+	Endpoint string // of an S3-compatible server; "" for the environment's, or Amazon S3
+	Region   string // "" for the environment's, or to ask the server
+}
+
+// Open validates c and returns its Store. It does not contact the store.
+func Open(c Config) (Store, error) {
+	u, err := url.Parse(c.URL)
+	switch {
+	case err != nil || u.User != nil || u.RawQuery != "" || u.Fragment != "": // the URL may hold a secret
+		return nil, errors.New("the URL must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials or options")
+	case u.Scheme == "file" && u.Host == "" && filepath.IsAbs(u.Path):
+		return &directory{root: filepath.Clean(u.Path)}, nil
+	case u.Scheme == "s3" && u.Host != "":
+		return openS3(c, u.Host, strings.Trim(u.Path, "/"))
+	}
+	return nil, fmt.Errorf("%q must be s3://BUCKET/PREFIX or file:///DIRECTORY", c.URL)
+}
