@@ -151,6 +151,10 @@ web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (
 	@mkdir -p out/web
 	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
 
+.PHONY: tier
+tier: ## test tiered storage with 5 GiB on MinIO and SeaweedFS (SHORT=1: a small load on MinIO); needs micromamba
+	HIGHWATER_TIER=1 $(GO) test -count=1 -vet=off -timeout 2h -parallel 4 $(if $(SHORT),-short,-v) ./server/systest/tier
+
 compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \
 		|| { cat out/compare; exit 1; }; \

@@ -96,6 +96,8 @@ var policy = []row{
 		"test clients use the Kafka protocol, not broker internals"},
 	{"server/systest/harness/target", "server/systest/harness/* core/event server/certs", "github.com/twmb/franz-go",
 		"tests that also run on Apache Kafka use only the Kafka protocol, and certificates"},
+	{"server/systest/harness/s3", "server/systest/harness/*", "github.com/minio/minio-go",
+		"the S3 servers of tests are independent of the broker"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests record a history for the binary's checker"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +

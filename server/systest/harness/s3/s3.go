@@ -1,0 +1,190 @@
+// Package s3 runs real S3 servers for tests. It installs them from conda-forge with micromamba.
+package s3
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/highwater-log/highwater/server/systest/harness/cache"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// The implementations, as conda-forge packages.
+const (
+	MinIO     = "minio-server=2025.01.20.14.49.07"
+	SeaweedFS = "seaweedfs=4.18"
+)
+
+// Every server has this bucket and these credentials.
+const (
+	Bucket = "highwater"
+	Key    = "testkey"
+	Secret = "testsecret"
+)
+
+// UseCredentials gives the credentials to this process and to the brokers and commands that it starts.
+func UseCredentials() {
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": Key, "AWS_SECRET_ACCESS_KEY": Secret, "AWS_REGION": "us-east-1",
+	} {
+		_ = os.Setenv(name, value) // the names are valid
+		process.Environment = append(process.Environment, name+"="+value)
+	}
+}
+
+// Server is an S3 server in a child process. It is killed when its test ends.
+type Server struct {
+	Address string
+	Client  *minio.Client
+	args    []string
+	log     string
+	cmd     *exec.Cmd
+}
+
+// New installs an implementation if necessary, starts it and creates Bucket.
+func New(t testing.TB, implementation string) *Server {
+	t.Helper()
+	bin := filepath.Join(cache.Dir(t, "s3", []byte(implementation), func(dir string) {
+		cache.Run(t, dir, "micromamba", "create", "-y", "-q", "-p", filepath.Join(dir, "env"), "-c", "conda-forge",
+			implementation)
+	}), "env", "bin")
+	dir := t.TempDir()
+	s := &Server{Address: process.FreeAddress(t), log: filepath.Join(t.TempDir(), "log")}
+	if s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}; implementation != MinIO {
+		port := func(address string) string { return address[len("127.0.0.1:"):] }
+		s.args = []string{
+			filepath.Join(bin, "weed"), "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3",
+			"-s3.port=" + port(s.Address), "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=1024", "-volume.max=64",
+		}
+		for _, flag := range []string{
+			"s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc", "filer.port",
+			"filer.port.grpc",
+		} {
+			s.args = append(s.args, "-"+flag+"="+port(process.FreeAddress(t)))
+		}
+	}
+	var err error
+	s.Client, err = minio.New(s.Address, &minio.Options{
+		Creds: credentials.NewStaticV4(Key, Secret, ""), Region: "us-east-1", MaxRetries: 1,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Kill)
+	s.Start(t)
+	return s
+}
+
+// Endpoint returns the URL of the server.
+func (s *Server) Endpoint() string { return "http://" + s.Address }
+
+// Start starts the server and waits until it accepts objects.
+func (s *Server) Start(t testing.TB) {
+	t.Helper()
+	log, err := os.Create(s.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = log.Close() }() // the child has its own descriptor
+	s.cmd = exec.Command(s.args[0], s.args[1:]...)
+	s.cmd.Stdout, s.cmd.Stderr, s.cmd.Dir, s.cmd.Env = log, log, filepath.Dir(s.log), []string{
+		"HOME=" + filepath.Dir(s.log), "MINIO_ROOT_USER=" + Key, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_BROWSER=off",
+		"MINIO_UPDATE=off", "AWS_ACCESS_KEY_ID=" + Key, "AWS_SECRET_ACCESS_KEY=" + Secret,
+	}
+	if err := s.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		if err = s.ready(t.Context()); err == nil {
+			return
+		} else if time.Since(begun) > 3*time.Minute {
+			output, _ := os.ReadFile(s.log) // best effort
+			t.Fatalf("%s does not start: %v\n%s", s.args[0], err, output[max(0, len(output)-4000):])
+		}
+	}
+}
+
+func (s *Server) ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	exists, err := s.Client.BucketExists(ctx, Bucket)
+	if err == nil && !exists {
+		err = s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{})
+	}
+	if err == nil {
+		_, err = s.Client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, 4096)), 4096, minio.PutObjectOptions{})
+	}
+	return err
+}
+
+
+// Kill sends SIGKILL, if the server is running, and waits for the exit.
+func (s *Server) Kill() {
+	if s.cmd != nil {
+		_ = s.cmd.Process.Kill() // it may have exited
+		_ = s.cmd.Wait()         // reports the signal
+		s.cmd = nil
+	}
+}
+
+// Proxy forwards connections to a server. It counts HTTP requests and can delay them.
+type Proxy struct {
+	Endpoint string
+	Delay    atomic.Int64 // nanoseconds added to each request
+	Requests atomic.Int64
+}
+
+// NewProxy returns a proxy for s that runs until the test ends.
+func (s *Server) NewProxy(t testing.TB) *Proxy {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() }) // only ends the loop below
+	p := &Proxy{Endpoint: "http://" + l.Addr().String()}
+	go func() {
+		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
+			go p.forward(client, s.Address)
+		}
+	}()
+	return p
+}
+
+func (p *Proxy) forward(client net.Conn, address string) {
+	defer func() { _ = client.Close() }() // errors end the connection anyway, here and below
+	server, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer func() { _ = server.Close() }()
+	go func() {
+		_, _ = io.Copy(client, server)
+		_ = client.Close()
+	}()
+	for buf := make([]byte, 256<<10); ; {
+		n, err := client.Read(buf)
+		if err != nil {
+			return
+		}
+		// A client sends a request only after the previous response, so a request always starts a read.
+		if start := string(buf[:min(n, 5)]); start == "GET /" || start == "PUT /" || start == "POST " {
+			p.Requests.Add(1)
+			time.Sleep(time.Duration(p.Delay.Load()))
+		}
+		if _, err := server.Write(buf[:n]); err != nil {
+			return
+		}
+	}
+}
