@@ -57,5 +57,6 @@
 //   - fetcher.go, fetcher_apply.go and follower_truncation.go, for the follower
 //   - replica_fetch_session.go, replica_fetch.go and isr_shrink_expand.go, for the leader
 //   - read_replica.go, for consumers that fetch from followers
+//   - tier.go, for partitions whose older records are in remote storage
 //   - repair.go and replica_compare.go, for damaged or mismatched logs
 package shard

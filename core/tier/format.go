@@ -153,8 +153,9 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 	for range r.CompactArray(12) {
 		m.Epochs = append(m.Epochs, log.EpochEntry{Epoch: r.Int32(), Start: r.Int64()})
 	}
-	m.Segments = slices.Grow(m.Segments, r.CompactArray(segmentSize))
-	for r.Len() > 0 {
+	count := r.CompactArray(segmentSize)
+	m.Segments = slices.Grow(m.Segments, count)
+	for range count {
 		s := Segment{
 			Index: event.ObjectRef{
 				ID: event.ObjectID{Epoch: r.Int32(), Sequence: r.Int64()}, Size: r.Int32(), Checksum: r.Uint32(),

@@ -55,6 +55,16 @@ func (d generator) peerRequest(key kafka.Key) event.Body {
 		}
 	case kafka.KeyAllocateProducerIDs:
 		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: &event.PIDRequest{}}
+	case kafka.KeyCommitTier:
+		b := &event.CommitTier{Broker: event.NodeID(d.IntN(9)), Purged: []event.UUID{d.id()}}
+		b.Commits = append(b.Commits, event.TierCommit{
+			TP: event.TP{Topic: d.id(), Partition: d.Int32N(9)}, LeaderEpoch: d.Int32N(9),
+			State: event.TierState{
+				Version: 1 + d.Int64N(9), Active: true, Start: 2, End: 3, LastEpoch: 4, Activated: 5,
+				Manifest: event.ObjectRef{ID: event.ObjectID{Epoch: 6, Sequence: 7}, Size: 8, Checksum: d.Uint32()},
+			},
+		})
+		return &event.Forward{Broker: b.Broker, Request: b}
 	case kafka.KeyAlterPartition:
 		b := d.proposals()
 		return &event.Forward{Broker: b.Broker, Request: b}
@@ -334,6 +344,8 @@ func (d generator) replicaFetched(b *event.ReplicaFetch) event.Body {
 // controllerReply returns a random response to a forwarded request, using only fields that the wire format carries.
 func (d generator) controllerReply(request event.Body) event.Body {
 	switch b := request.(type) {
+	case *event.CommitTier:
+		return &event.CommitTierReply{Code: d.code()}
 	case *event.PIDRequest:
 		return &event.PIDBlock{First: d.Int64N(9000), Count: int32(d.IntN(1000))}
 	case *event.AlterPartition:

@@ -20,7 +20,8 @@ func withCoreKeys(keys []Key) []Key {
 			continue
 		}
 		k := Key{Name: d.Name, Type: typeName(&d), Default: d.Default, Doc: d.Doc, Restart: d.Static}
-		if d.Name != metadata.MaxGroupsConfig && d.Name != metadata.MaxTransactionalIDsConfig {
+		if d.Name != metadata.MaxGroupsConfig && d.Name != metadata.MaxTransactionalIDsConfig &&
+			!strings.HasPrefix(d.Name, "remote.storage.") {
 			k.Kafka = d.Name
 		}
 		k.ignored, k.set = d.Ignored(), func(c *Config, v string) error {

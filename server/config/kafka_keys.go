@@ -24,6 +24,10 @@ var kafkaKeys = []kafkaKey{
 			remote.log.manager.* remote.log.reader.* remote.log.index.*`),
 	},
 	{
+		reason: "remote.storage.url enables tiered storage",
+		names:  strings.Fields(`remote.log.storage.system.enable`),
+	},
+	{
 		reason: "the kernel sizes socket buffers and backlogs",
 		names: strings.Fields(`socket.send.buffer.bytes socket.receive.buffer.bytes
 			replica.socket.receive.buffer.bytes socket.listen.backlog.size`),

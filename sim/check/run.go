@@ -14,11 +14,15 @@ type Options struct {
 
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers.
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
+	checkOpt.Recovery = checkOpt.Recovery && p.Header.Tier == nil // a copy of a disk has no object store
 	c := New(p, checkOpt)
 	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
 	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts}
 	if p.Header.Share != nil {
 		opt.Hooks = attachShareChecker(opt.Hooks)
+	}
+	if p.Header.Tier != nil {
+		opt.Hooks = attachTierChecker(opt.Hooks)
 	}
 	return world.Run(p, opt)
 }

@@ -252,7 +252,7 @@ func (c *shareChecker) deleted(topic string, at shareOffset) bool {
 	t := c.w.Image(0).TopicNamed(topic)
 	tp := event.TP{Topic: t.ID, Partition: at.partition}
 	for _, node := range t.Partition(at.partition).Replicas {
-		if held, ok := c.w.Replica(node, tp); ok && at.offset < held.Log.Start() {
+		if held, ok := c.w.Replica(node, tp); ok && at.offset < held.LogStart() {
 			return true
 		}
 	}

@@ -67,6 +67,8 @@ type Header struct {
 	Groups bool `json:"groups,omitempty"`
 	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
 	GroupExpiry bool `json:"group_expiry,omitempty"`
+	// Tier is set if the run has an object store.
+	Tier *TierLimits `json:"tier,omitempty"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
 	// ACLs makes the brokers enforce ACLs.
@@ -138,6 +140,8 @@ type Topic struct {
 	Codec     string `json:"codec,omitempty"`
 	Unclean   bool   `json:"unclean,omitempty"`
 	Throttled bool   `json:"throttled,omitempty"`
+	// Tiered is nil unless the topic is tiered.
+	Tiered *TieredTopic `json:"tiered,omitempty"`
 	// Compacted is nil unless the topic is compacted.
 	Compacted *CompactedTopic `json:"compacted,omitempty"`
 }
@@ -146,7 +150,9 @@ type Topic struct {
 func (t *Topic) MaxPartitions() int32 { return max(t.Partitions, t.GrowsTo) }
 
 // RetainsAll reports whether the topic has no retention limits, so only DeleteRecords advances its log start offsets.
-func (t *Topic) RetainsAll() bool { return t.RetentionBytes == 0 && t.RetentionMs == 0 }
+func (t *Topic) RetainsAll() bool {
+	return t.RetentionBytes == 0 && t.RetentionMs == 0 && (t.Tiered == nil || !t.Tiered.Toggled)
+}
 
 // Client configures one simulated client.
 type Client struct {
@@ -337,7 +343,7 @@ type Verdict struct {
 // DeletesData reports whether the plan can delete records, through retention, DeleteRecords or DeleteTopics.
 func (p *Plan) DeletesData() bool {
 	for i := range p.Header.Topics {
-		if !p.Header.Topics[i].RetainsAll() {
+		if t := &p.Header.Topics[i]; !t.RetainsAll() || t.Tiered != nil {
 			return true
 		}
 	}

@@ -15,6 +15,7 @@ type Profile struct {
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
 	Transactions bool // the clients are transactional
+	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
 }
 
@@ -122,7 +123,7 @@ func Profiles() []string {
 	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
 		TransactionsCluster}
 	names = append(names, Policies, PoliciesCluster)
-	names = append(names, Share, ShareCluster)
+	names = append(names, Share, ShareCluster, Tier, TierCluster)
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -151,6 +152,9 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 		p := drawBaseProfile(seed, name, name == TransactionsCluster)
 		p.Transactions = true
 		return p, true
+	}
+	if name == Tier || name == TierCluster {
+		return drawTierProfile(seed, name), true
 	}
 	if name == Share || name == ShareCluster {
 		return drawShareProfile(seed, name), true

@@ -24,6 +24,7 @@ var blackBox = []string{
 	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
 	"O100", "O101",
 	"O120", "O121", "O122", "O123", "O124",
+	"O130", "O131", "O132", "O133", "O134", "O135",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
@@ -76,6 +77,10 @@ func profileOf(c mutant.ID) string {
 		return fault.Transactions
 	case between(mutant.ShareRespondsEarly, mutant.ShareLetterDropped):
 		return fault.Share
+	case between(mutant.TierSweepsUndecided, mutant.TierCommitUnfenced), c == mutant.TierDivergenceIgnored:
+		return fault.TierCluster
+	case between(mutant.TierTrimsUncommitted, mutant.TierCountsTwice):
+		return fault.Tier
 	case c == mutant.VoterAddressesOnly:
 		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),

@@ -135,6 +135,9 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		awaitsLeader := w.any(func(s *state) bool {
 			return s.role == replica.Follower && s.leader < 0 && p.Offset < s.start
 		})
+		// A remote read may wait for the store, and does not wait for min_bytes.
+		remote := w.any(func(s *state) bool { return s.tier.Active && p.Offset < s.start })
+		ordinary = ordinary && !remote
 		f.hadData = f.hadData || p.Offset < visibleEnd(w.first()) && !awaitsLeader
 		f.available += w.last().readable(p)
 		compacted := w.any(func(s *state) bool { return p.Offset < s.rewritten })
@@ -177,7 +180,10 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 	}
 	epoch, end := s.epochEnd(p.LastFetchedEpoch)
 	switch {
-	case p.Offset < s.start || p.LastFetchedEpoch > s.epoch:
+	case s.hasRemote() && p.Offset >= s.visible && p.LastFetchedEpoch < s.epoch && got.Code == event.CodeNone &&
+		!got.Diverging && p.Offset <= s.start && (got.Bytes() == 0 || p.Offset == s.start):
+		return true // the manifest, with the earlier epochs, may not be loaded
+	case p.Offset < s.visible || p.LastFetchedEpoch > s.epoch:
 	case p.LastFetchedEpoch >= 0 && (epoch < p.LastFetchedEpoch || end < p.Offset):
 		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end
 	case p.Offset <= s.end:
@@ -218,7 +224,7 @@ func (m *Model) checkWakeUp(q *request) {
 		w := window(r.statesSince(q.clock))
 		if !w.interrupted() && w.any(func(s *state) bool {
 			return s.since < m.now && !s.damaged && s.readable(p) > 0
-		}) {
+		}) && p.Offset >= w.last().start {
 			m.failf("O62", "%s: Fetch from offset %d kept waiting although records were available: %s",
 				r, p.Offset, w.last())
 		}

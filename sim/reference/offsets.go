@@ -24,7 +24,12 @@ func (s *state) epochEnd(epoch int32) (found int32, end int64) {
 		}
 		end = e.Start
 	}
-	return epoch, s.start
+	for _, b := range slices.Backward(s.path.below(s.start).from(s.visible)) { // remote records
+		if b.epoch <= epoch {
+			return b.epoch, b.next
+		}
+	}
+	return epoch, s.visible
 }
 
 func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, reply *event.OffsetForLeaderEpochReply) {
@@ -37,7 +42,7 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 				if want.Code == event.CodeNone {
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
 				}
-				return got == want
+				return got == want || want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.hasRemote()
 			})
 		}); !ok {
 			m.failf("O63", "OffsetForLeaderEpoch of %+v got %+v, but %s", p, got, states)
@@ -106,12 +111,20 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 func (s *state) explainsLookup(w window, timestamp int64, code event.Code, got listed) bool {
 	settled := func(s *state) bool { return s.hw >= s.epochStart } // KIP-207
 	switch timestamp {
-	case event.TimestampEarliest, event.TimestampEarliestLocal:
-		rest := s.path.from(s.start)
-		return code == event.CodeNone && got.offset == s.start && got.timestamp == -1 &&
-			(len(rest) == 0 && got.epoch <= s.epoch || len(rest) > 0 && got.epoch == rest[0].epoch)
-	case event.TimestampLatestTiered, event.TimestampPendingUpload:
-		return code == event.CodeNone && got == notFound
+	case event.TimestampEarliest:
+		return code == event.CodeNone && s.isListed(s.visible, got)
+	case event.TimestampEarliestLocal:
+		return code == event.CodeNone && s.isListed(s.start, got)
+	case event.TimestampLatestTiered:
+		if s.tier.Start == s.tier.End || s.visible >= s.tier.End {
+			return code == event.CodeNone && got == notFound
+		}
+		return code == event.CodeNone && s.isListed(s.tier.End-1, got)
+	case event.TimestampPendingUpload:
+		if !s.limits.Tier.Enabled {
+			return code == event.CodeNone && got == notFound
+		}
+		return code == event.CodeNone && s.isListed(max(s.tier.End, s.visible), got)
 	case event.TimestampLatest:
 		if !settled(s) {
 			return code == event.CodeOffsetNotAvailable
@@ -126,11 +139,18 @@ func (s *state) explainsLookup(w window, timestamp int64, code event.Code, got l
 		w.any(func(o *state) bool { return s.path.below(s.hw).mayFind(o, timestamp, got) })
 }
 
+// isListed reports whether got is offset with its leader epoch, which may be unknown for a remote record.
+func (s *state) isListed(offset int64, got listed) bool {
+	rest := s.path.from(offset)
+	return got.offset == offset && got.timestamp == -1 && (len(rest) == 0 && got.epoch <= s.epoch ||
+		len(rest) > 0 && got.epoch == rest[0].epoch || s.isRemote(offset) && got.epoch == -1)
+}
+
 // mayFind reports whether a search in a log with the start offset and compacted range of s can give got. Any compacted
 // record may be missing, so got must be real and no worse than the best record that is certainly present.
 func (p path) mayFind(s *state, timestamp int64, got listed) bool {
-	certain := p.search(max(s.start, s.rewritten), timestamp)
-	if got.offset < s.start || got.offset >= s.rewritten {
+	certain := p.search(max(s.visible, s.rewritten), timestamp)
+	if got.offset < s.visible || got.offset >= s.rewritten {
 		return got == certain
 	}
 	if timestamp == event.TimestampMax {
@@ -181,7 +201,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 
 // deletedOnISR reports whether the leader and its in-sync followers have all deleted the records below offset.
 func (m *Model) deletedOnISR(r *replicaModel, s *state, offset int64) bool {
-	return s.start >= offset && !slices.ContainsFunc(s.isr, func(id event.NodeID) bool {
+	return s.visible >= offset && !slices.ContainsFunc(s.isr, func(id event.NodeID) bool {
 		other := r.replicas[id].last
 		return other != nil && other.start < offset && !m.mayHaveLost(id, r.tp)
 	})

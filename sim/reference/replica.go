@@ -18,6 +18,8 @@ type snapshot struct {
 	role                    replica.Role
 	epoch, partitionEpoch   int32
 	start, hw, flushed, end int64
+	visible                 int64 // the log start offset for clients; below start if records are remote
+	tier                    event.TierState
 	generation, activeBase  int64
 	rewritten               int64 // batches below this offset may be compacted
 	limits                  event.TopicLimits
@@ -131,6 +133,7 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 	now := snapshot{
 		log: l, role: view.Replica.Role(), epoch: a.LeaderEpoch, partitionEpoch: a.PartitionEpoch,
 		start: l.Start(), hw: view.Replica.HighWatermark(), flushed: l.Flushed(), end: l.End(),
+		visible: view.LogStart(), tier: view.Tier,
 		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits, rewritten: l.Compaction().Rewritten,
 		damaged: len(view.Damage) > 0, rebuilding: view.Rebuilding, stopping: stopping,
 	}
@@ -183,3 +186,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		m.checkDerived(r, s)
 	}
 }
+
+// isRemote reports whether the record at offset is only in remote storage.
+func (s *state) isRemote(offset int64) bool { return s.visible <= offset && offset < s.start }
+
+func (s *state) hasRemote() bool { return s.visible < s.start }

@@ -158,13 +158,14 @@ func (w window) spans(v int64, field func(*state) int64) bool {
 		w.any(func(s *state) bool { return s.log != nil && field(s) >= v })
 }
 
-func logStart(s *state) int64 { return s.start }
+func logStart(s *state) int64 { return s.visible }
 
 // interrupted reports whether a read may have been invalidated, which asks the client to retry.
 func (w window) interrupted() bool {
 	return w.any(func(s *state) bool {
 		f := w.first()
-		return s.log != f.log || s.epoch != f.epoch || s.start != f.start || s.generation != f.generation ||
+		return s.log != f.log || s.epoch != f.epoch || s.start != f.start || s.visible != f.visible ||
+			s.generation != f.generation ||
 			s.activeBase != f.activeBase && f.start == f.end || s.rebuilding || s.stopping
 	})
 }
@@ -187,6 +188,7 @@ func (m *Model) explain(
 		tried = r
 		w := window(r.statesSince(q.clock))
 		if !m.modelled(r.partition) || code == event.CodeKafkaStorageError && m.diskFailed() ||
+			code == event.CodeKafkaStorageError && w.any(m.storeMayFail) ||
 			w.any(func(s *state) bool { return s.damaged }) || valid(r, w) {
 			return "", true
 		}
@@ -196,6 +198,11 @@ func (m *Model) explain(
 	}
 	w := window(tried.statesSince(q.clock))
 	return fmt.Sprintf("%s went from %s to %s with epochs %v", tried, w.first(), w.last(), w.last().epochs), false
+}
+
+// storeMayFail reports whether a replica in state s may be unable to read its remote records.
+func (m *Model) storeMayFail(s *state) bool {
+	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || s.stopping)
 }
 
 // leaderCode returns the error for a request that needs the leader of epoch current, or of any epoch if it is -1.

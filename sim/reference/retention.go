@@ -27,7 +27,8 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	}
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.hw, s.flushed) && slices.Contains(r.deletions, event.HighWatermark)
-	if !requested && !s.damaged && start > m.retentionStart(s, m.mayBeExpired) {
+	// O132 and O133 cover tiered logs. A request accepted while tiering was on may trim after it is off.
+	if !requested && !s.damaged && !s.tier.Active && start > m.retentionStart(s, m.mayBeExpired) {
 		m.failf("O64", "%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d "+
 			"and retention.ms=%d allow only %d: %s",
 			r, start, s.limits.RetentionBytes, s.limits.RetentionMs, m.retentionStart(s, m.mayBeExpired), s)
@@ -88,7 +89,8 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 	paused := m.w.Now() <= m.w.PausedUntil(int(m.node.id))+expirySlack // a paused worker cannot run retention
 	for _, r := range replicas {
 		s, want := r.current(), int64(0)
-		if s.role == replica.Leader && !s.stopping && !s.damaged && !s.rebuilding && !r.excluded {
+		if s.role == replica.Leader && !s.stopping && !s.damaged && !s.rebuilding && !r.excluded &&
+			!s.tier.Active {
 			want = m.retentionStart(s, m.isExpired)
 		}
 		switch done := max(s.start, r.trimming); {

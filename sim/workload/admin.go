@@ -143,7 +143,7 @@ func topicConfigs(t *fault.Topic) (list []kmsg.CreateTopicsRequestTopicConfig) {
 			list = append(list, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &text})
 		}
 	}
-	list = policyConfigs(t)
+	list = append(policyConfigs(t), tierConfigs(t.Tiered)...)
 	add("segment.bytes", int64(t.Segment))
 	add("segment.ms", t.SegmentMs)
 	add("retention.bytes", t.RetentionBytes)

@@ -38,6 +38,10 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		fault.DrawPolicies(&plan.Header)
 		workload.AddOversizedBatches(&plan.Header, plan.Ops)
 	}
+	if p.Tiered {
+		fault.DrawTiering(&plan.Header)
+		workload.AddTierToggles(plan)
+	}
 	plan.Faults = fault.Faults(&plan.Header, p, want)
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)

@@ -63,6 +63,9 @@ func (n *node) leakedBuffers() int {
 		count(l.server.Unsent())
 	}
 	for _, c := range n.workers {
+		if n.broker != nil {
+			leaked -= n.broker.Workers()[c.index].Stats().Shard.Tier.LentBuffers
+		}
 		for i := c.head; i < len(c.inbox); i++ {
 			count(buffersOf(&c.inbox[i]))
 		}

@@ -22,6 +22,8 @@ type Hooks struct {
 	OnComplete func(w *World, node int, ev *event.Event)
 	// OnReply is called before a response is sent to a client, with the decoded request and response.
 	OnReply func(w *World, node int, t event.RequestID, request, reply event.Body)
+	// OnObject is called before a request of node takes effect in the object store.
+	OnObject func(w *World, node int, r *event.ObjectRequest)
 	// OnFault is called when a fault takes effect at node. For a crash, it precedes OnCrash.
 	OnFault func(w *World, node int, f *fault.Fault)
 	// OnCrash is called after a kill or power loss, with the disk in its post-crash state.
@@ -49,6 +51,7 @@ func (h Hooks) Then(next Hooks) Hooks {
 		OnEffect:    chain3(h.OnEffect, next.OnEffect),
 		OnStepped:   chain2(h.OnStepped, next.OnStepped),
 		OnComplete:  chain3(h.OnComplete, next.OnComplete),
+		OnObject:    chain3(h.OnObject, next.OnObject),
 		OnFault:     chain3(h.OnFault, next.OnFault),
 		OnCrash:     chain3(h.OnCrash, next.OnCrash),
 		OnBoot:      chain2(h.OnBoot, next.OnBoot),

@@ -161,6 +161,9 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	if h := &n.w.plan.Header; h.Share != nil {
 		configureShare(&c, h, n.shards())
 	}
+	if t := n.w.plan.Header.Tier; t != nil {
+		configureTier(&c, t, n.shards(), background)
+	}
 	if n.w.plan.Header.ACLs {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
 			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})

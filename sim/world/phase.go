@@ -42,7 +42,8 @@ func (w *World) advancePhase() {
 		}
 	case phaseHeal:
 		w.checkElection()
-		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.groupsConverged() {
+		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.groupsConverged() &&
+			w.tierConverged() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}
@@ -180,6 +181,7 @@ func (w *World) describePending() string {
 			out = append(out, fmt.Sprintf("client %d is unfinished after %d operations", id, len(c.History())))
 		}
 	}
+	out = append(out, w.describeTierLag())
 	if len(w.nodes) > 1 {
 		out = append(out, w.describeMetadataLag(), w.describeReplicaLag())
 	}

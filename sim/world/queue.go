@@ -26,6 +26,8 @@ const (
 	duePeerDialDone                 // the result of that dial comes back
 	duePeerTick                     // timer of a peer connection
 	duePeerTimeout                  // TCP times out on an unresponsive peer connection
+	dueObjectEffect                 // object request a takes effect
+	dueObjectResult                 // its result reaches the node
 )
 
 // item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.

@@ -89,6 +89,9 @@ func (c *worker) execute(e *event.Effect) bool {
 		}
 		n.sendRequest(e)
 		return true
+	case event.OpObject:
+		n.requestObject(e.Body.(*event.ObjectRequest))
+		return true
 	case event.OpCloseConn:
 		if l := n.link(e.RequestID.Conn); l != nil {
 			n.closeLink(l)

@@ -73,6 +73,7 @@ type World struct {
 	rewritten map[event.TP]int64 // see Rewritten; never iterated
 
 	groupPartitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
+	store           objectStore
 	shareExcused    bool
 	groupsSince     event.Time // when the run began to wait for the groups to converge
 
@@ -238,6 +239,8 @@ func (w *World) dispatch(x *item) {
 		if x.node.up && x.node.halted == 0 && uint64(x.node.incarnation) == x.a {
 			w.dispatchWorker(x)
 		}
+	case dueObjectEffect, dueObjectResult:
+		x.node.dispatchObject(x)
 	case dueFreeSpace:
 		x.node.restoreCapacity()
 	case dueRestart:

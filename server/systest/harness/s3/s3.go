@@ -128,7 +128,6 @@ func (s *Server) ready(ctx context.Context) error {
 	return err
 }
 
-
 // Kill sends SIGKILL, if the server is running, and waits for the exit.
 func (s *Server) Kill() {
 	if s.cmd != nil {

@@ -1,0 +1,262 @@
+package compare
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/systest/harness/s3"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// These benchmarks run only on Highwater, because Apache Kafka ships no plug-in for S3. Each compares it with a
+// baseline from the same run. With -short they use little data.
+
+const tierRecord = 16 << 10 // bytes per record
+
+type tierBench struct {
+	*target.Cluster
+	t      *testing.T
+	client *kgo.Client
+	value  []byte
+}
+
+func tierMust(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func tierRecords(bytes int64) int64 {
+	if testing.Short() {
+		bytes /= 16
+	}
+	return bytes / tierRecord
+}
+
+func startTier(t *testing.T, nodes int, endpoint string) *tierBench {
+	b := &tierBench{t: t, value: make([]byte, tierRecord), Cluster: target.Highwater(t, highwater, nodes,
+		"remote.storage.url=s3://"+s3.Bucket+"/bench", "remote.storage.s3.endpoint="+endpoint, "num.shards=1",
+		"remote.log.manager.task.interval.ms=1000", "memory.max.bytes=4GiB")}
+	b.client = b.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(2048),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond))
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b.value) // never fails
+	return b
+}
+
+func newTierServer(t *testing.T) *s3.Server {
+	s3.UseCredentials()
+	return s3.New(t, s3.MinIO)
+}
+
+// create makes a topic with one replica, and appends records to it.
+func (b *tierBench) create(topic string, records int64, configs ...string) {
+	set := map[string]*string{}
+	for _, entry := range configs {
+		key, value, _ := strings.Cut(entry, "=")
+		set[key] = &value
+	}
+	_, err := kadm.NewClient(b.client).CreateTopic(b.t.Context(), 1, 1, set, topic)
+	tierMust(b.t, err)
+	failure := kgo.AbortingFirstErrPromise(b.client)
+	for range records {
+		b.client.Produce(b.t.Context(), &kgo.Record{Topic: topic, Value: b.value}, failure.Promise())
+	}
+	tierMust(b.t, failure.Err())
+}
+
+// awaitLocal waits until at most the given number of records of a topic is local.
+func (b *tierBench) awaitLocal(topic string, records int64) {
+	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+		described, err := admin.DescribeTopic(b.t.Context(), b.client, topic)
+		tierMust(b.t, err)
+		state := admin.DescribeTiering(b.t.Context(), b.client, []admin.Topic{described})
+		if p := state.Partitions; len(p) == 1 && p[0].PendingBytes == 0 && p[0].HighWatermark-p[0].LocalStart <= records {
+			return
+		} else if time.Since(begun) > 5*time.Minute {
+			b.t.Fatalf("the upload does not finish: %+v", state)
+		}
+	}
+}
+
+// rawFetcher fetches one request at a time into one buffer. Like a plain download, it does not decode records.
+type rawFetcher struct {
+	conn net.Conn
+	buf  []byte
+}
+
+// fetch returns the offset after the batches that start at offset.
+func (f *rawFetcher) fetch(topic string, offset int64, bytes int32) (int64, error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.MaxWaitMillis, req.MinBytes, p.FetchOffset, p.PartitionMaxBytes = 11, 10_000, 1, offset, bytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	if _, err := f.conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
+		return 0, err
+	}
+	if _, err := io.ReadFull(f.conn, f.buf[:4]); err != nil {
+		return 0, err
+	}
+	frame, resp := f.buf[:binary.BigEndian.Uint32(f.buf)], kmsg.FetchResponse{Version: req.Version}
+	if _, err := io.ReadFull(f.conn, frame); err != nil {
+		return 0, err
+	} else if err := resp.ReadFrom(frame[4:]); err != nil {
+		return 0, err
+	}
+	got := &resp.Topics[0].Partitions[0]
+	if len(got.RecordBatches) == 0 {
+		return 0, fmt.Errorf("no records at offset %d: error %d", offset, got.ErrorCode)
+	}
+	for b := range record.Batches([][]byte{got.RecordBatches}) {
+		offset = b.NextOffset()
+	}
+	return offset, nil
+}
+
+// restart empties the broker's cache, and returns a connection on which the partition is ready.
+func (b *tierBench) restart(topic string) *rawFetcher {
+	b.Nodes[0].Kill(b.t)
+	b.Nodes[0].Start(b.t)
+	b.awaitLocal(topic, 0)
+	conn, err := net.Dial("tcp", b.Nodes[0].Address)
+	tierMust(b.t, err)
+	b.t.Cleanup(func() { _ = conn.Close() }) // the broker may be gone
+	return &rawFetcher{conn, make([]byte, 16<<20)}
+}
+
+// download reads all data objects, 16 at a time, and returns the bytes per second.
+func download(t *testing.T, endpoint string) float64 {
+	store, err := objectstore.Open(objectstore.Config{URL: "s3://" + s3.Bucket + "/bench", Endpoint: endpoint})
+	tierMust(t, err)
+	objects, err := store.List(t.Context(), "", "", 0)
+	tierMust(t, err)
+	var next, bytes atomic.Int64
+	var workers sync.WaitGroup
+	failures, begun := make([]error, 16), time.Now()
+	for w := range failures {
+		workers.Go(func() {
+			buf := make([]byte, 16<<20)
+			for i := next.Add(1) - 1; int(i) < len(objects) && failures[w] == nil; i = next.Add(1) - 1 {
+				if o := objects[i]; strings.HasSuffix(o.Key, ".data") {
+					var n int
+					n, failures[w] = store.Get(t.Context(), o.Key, 0, buf[:o.Size])
+					bytes.Add(int64(n))
+				}
+			}
+		})
+	}
+	workers.Wait()
+	tierMust(t, errors.Join(failures...))
+	return float64(bytes.Load()) / time.Since(begun).Seconds()
+}
+
+// TestTierColdRead measures sequential reads and seeks of records that are only in the store.
+func TestTierColdRead(t *testing.T) {
+	proxy, records := newTierServer(t).NewProxy(t), tierRecords(2<<30)
+	b := startTier(t, 1, proxy.Endpoint)
+	b.create("cold", records, "remote.storage.enable=true", "local.retention.bytes=0", "segment.bytes=134217728")
+	b.awaitLocal("cold", 0)
+	download(t, proxy.Endpoint) // warms the server for both sides
+	for _, delay := range []time.Duration{0, 50 * time.Millisecond} {
+		proxy.Delay.Store(int64(delay))
+		plain, f := download(t, proxy.Endpoint), b.restart("cold")
+		begun := time.Now()
+		for offset := int64(0); offset < records; {
+			var err error
+			offset, err = f.fetch("cold", offset, 4<<20)
+			tierMust(t, err)
+		}
+		rate := float64(records*tierRecord) / time.Since(begun).Seconds()
+		fmt.Printf("compare: cold sequential read with %s added per request, MB/s: Highwater %.0f, plain download "+
+			"with 16 requests in flight %.0f, ratio %.3g\n", delay, rate/1e6, plain/1e6, rate/plain)
+	}
+
+	const delay = 200 * time.Millisecond // long enough that the number of round trips decides the time
+	proxy.Delay.Store(int64(delay))
+	f, slowest := b.restart("cold"), time.Duration(0)
+	for i := int64(7); i >= 0; i-- { // backwards, away from the read-ahead
+		begun := time.Now()
+		_, err := f.fetch("cold", records*i/8+records/32, 1)
+		tierMust(t, err)
+		slowest = max(slowest, time.Since(begun))
+	}
+	fmt.Printf("compare: slowest of 8 cold seeks, in store round trips of %s: Highwater %.2f\n", delay,
+		slowest.Seconds()/delay.Seconds())
+}
+
+// TestTierProduceLatency measures acks=all latency at 32 MB/s, alternately with and without uploads.
+func TestTierProduceLatency(t *testing.T) {
+	b, window := startTier(t, 1, newTierServer(t).Endpoint()), 10*time.Second
+	if testing.Short() {
+		window = 2 * time.Second
+	}
+	b.create("untiered", 100, "segment.bytes=33554432")
+	b.create("tiered", 100, "segment.bytes=33554432", "remote.storage.enable=true")
+	latencies := map[string][]time.Duration{}
+	for _, topic := range slices.Repeat([]string{"untiered", "tiered"}, 2) {
+		var pending sync.WaitGroup
+		var mu sync.Mutex
+		for begun, i := time.Now(), 0; time.Since(begun) < window; i++ {
+			time.Sleep(time.Until(begun.Add(time.Duration(i) * 500 * time.Microsecond)))
+			pending.Add(1)
+			sent := time.Now()
+			b.client.Produce(t.Context(), &kgo.Record{Topic: topic, Value: b.value}, func(_ *kgo.Record, err error) {
+				defer pending.Done()
+				mu.Lock()
+				defer mu.Unlock()
+				if latencies[topic] = append(latencies[topic], time.Since(sent)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		pending.Wait()
+		b.awaitLocal("tiered", 1<<62)
+	}
+	with, without := p99Millis(latencies["tiered"]), p99Millis(latencies["untiered"])
+	fmt.Printf("compare: produce p99 at 32 MB/s with the store on the same host, ms: with uploads %.2f, without %.2f, "+
+		"ratio %.3g\n", with, without, with/without)
+}
+
+// TestTierAddReplica measures the time from a reassignment until the new replica is in sync.
+func TestTierAddReplica(t *testing.T) {
+	b, records := startTier(t, 3, newTierServer(t).Endpoint()), tierRecords(3<<30)
+	adm, seconds := kadm.NewClient(b.client), map[string]float64{}
+	b.create("untiered", records, "segment.bytes=16777216")
+	b.create("tiered", records, "segment.bytes=16777216", "remote.storage.enable=true", "local.retention.bytes=16777216")
+	b.awaitLocal("tiered", 32<<20/tierRecord)
+	for _, topic := range []string{"tiered", "untiered"} {
+		partition := func() admin.Partition {
+			described, err := admin.DescribeTopic(t.Context(), b.client, topic)
+			tierMust(t, err)
+			return described.Partitions[0]
+		}
+		var move kadm.AlterPartitionAssignmentsReq
+		leader := partition().Leader
+		move.Assign(topic, 0, []int32{leader, leader%3 + 1})
+		begun := time.Now()
+		moved, err := adm.AlterPartitionAssignments(t.Context(), move)
+		tierMust(t, errors.Join(err, moved.Error()))
+		for len(partition().ISR) < 2 {
+			time.Sleep(10 * time.Millisecond)
+		}
+		seconds[topic] = time.Since(begun).Seconds()
+	}
+	fmt.Printf("compare: adding a replica of %d MiB, s: tiered %.2f, untiered %.2f, speedup %.3g\n",
+		records*tierRecord>>20, seconds["tiered"], seconds["untiered"], seconds["untiered"]/seconds["tiered"])
+}

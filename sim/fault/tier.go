@@ -1,0 +1,71 @@
+package fault
+
+import "github.com/highwater-log/highwater/core/event"
+
+// These names select a profile by seed, like AnySingle and AnyCluster, and make the topics tiered. Some runs have
+// transactions, a share group or unclean elections.
+const (
+	Tier        = "tier"
+	TierCluster = "tier-clusters" // only the profiles with replicated topics
+)
+
+// TierLimits configures tiered storage and the object store of a run.
+type TierLimits struct {
+	IntervalMs int64      `json:"interval_ms"`
+	Memory     int64      `json:"memory"` // bytes per shard
+	BlockBytes int64      `json:"block_bytes"`
+	PageKeys   int        `json:"page_keys"`
+	Latency    event.Time `json:"latency"` // of a request, at most
+
+	// Until faults end, one in this many requests has each fault; 0 for none.
+	Errors    int `json:"errors,omitempty"`    // it fails without effect
+	Ambiguous int `json:"ambiguous,omitempty"` // it fails, but takes effect, sometimes much later
+	Delays    int `json:"delays,omitempty"`    // it takes up to seconds, so its sender may be deposed by then
+	Lost      int `json:"lost,omitempty"`      // a put succeeds without effect
+	Corrupt   int `json:"corrupt,omitempty"`   // a get returns changed or fewer bytes
+	// All requests fail from OutageFrom for OutageFor.
+	OutageFrom event.Time `json:"outage_from,omitempty"`
+	OutageFor  event.Time `json:"outage_for,omitempty"`
+}
+
+// TieredTopic holds the configs of a tiered topic. -2 follows total retention.
+type TieredTopic struct {
+	LocalBytes int64 `json:"local_bytes"`
+	LocalMs    int64 `json:"local_ms"`
+	Toggled    bool  `json:"toggled,omitempty"` // the admin turns tiering off and on, which deletes remote records
+}
+
+func drawTierProfile(seed uint64, name string) Profile {
+	p, variant := drawBaseProfile(seed, name, name == TierCluster), NewRand(seed, StreamProfile, 130).Below(0, 8)
+	p.Tiered, p.Transactions, p.Share, p.Policies = true, variant < 2, variant == 2, variant == 3 || variant == 4
+	return p
+}
+
+// DrawTiering makes all topics that are not compacted tiered, with sizes that give many objects in a short run.
+func DrawTiering(h *Header) {
+	s := NewRand(h.Seed, StreamKnobs, 130).Seq()
+	rate := func() int { return Pick(s, 0, 0, 12, 40) }
+	h.Tier = &TierLimits{
+		IntervalMs: Pick[int64](s, 10, 30), Memory: Pick[int64](s, 16, 64, 1024) << 10,
+		BlockBytes: Pick[int64](s, 512, 2048, 8192), PageKeys: Pick(s, 5, 20, 1000),
+		Latency: event.Time(s.LogBetween(100, 3000)) * event.Microsecond,
+		Errors:  rate(), Ambiguous: rate(), Delays: rate(), Lost: rate(), Corrupt: rate(),
+	}
+	if h.NodeCount() > 1 {
+		h.Tier.IntervalMs *= 8 // cluster runs last longer
+	}
+	if interval := event.Time(h.Tier.IntervalMs) * event.Millisecond; s.OneIn(4) {
+		h.Tier.OutageFrom, h.Tier.OutageFor = interval*event.Time(s.Below(20)), interval*event.Time(s.Between(1, 30))
+	}
+	for i := range h.Topics {
+		t := &h.Topics[i]
+		if t.Compacted != nil {
+			continue
+		}
+		t.Tiered = &TieredTopic{LocalBytes: Pick[int64](s, 0, 1024, 1024, -2), LocalMs: Pick[int64](s, -2, -2, 1)}
+		t.Tiered.Toggled = i == 1 && !t.ToDelete && s.OneIn(3)
+		if h.Store.LargestBatch == 0 {
+			t.Segment = min(t.Segment, 16384)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package workload
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// AddTierToggles makes the admin turn tiering off and on again for the topics that ask for it.
+func AddTierToggles(p *fault.Plan) {
+	s := fault.NewRand(p.Header.Seed, fault.StreamKnobs, 131).Seq()
+	admin := slices.IndexFunc(p.Header.Clients, func(c fault.Client) bool { return c.Role == fault.Admin })
+	for i, t := range p.Header.Topics {
+		for n := range s.Between(1, 4) {
+			if t.Tiered != nil && t.Tiered.Toggled {
+				p.Ops = append(p.Ops, fault.Op{
+					Client: admin, Do: DoAlterConfig, Topic: i, Key: metadata.RemoteEnable,
+					Value: strconv.FormatBool(n%2 == 1),
+					Pause: event.Time(int64(s.LogBetween(1, 30))*p.Header.Tier.IntervalMs) * event.Millisecond / 4,
+				})
+			}
+		}
+	}
+}
+
+// tierConfigs returns the configs for the choices of fault.DrawTiering.
+func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
+	if t == nil {
+		return nil
+	}
+	return []kmsg.CreateTopicsRequestTopicConfig{
+		{Name: metadata.RemoteEnable, Value: new("true")}, {Name: metadata.RemoteDeleteOnDisable, Value: new("true")},
+		{Name: "local.retention.bytes", Value: new(strconv.FormatInt(t.LocalBytes, 10))},
+		{Name: "local.retention.ms", Value: new(strconv.FormatInt(t.LocalMs, 10))},
+	}
+}

@@ -1,0 +1,251 @@
+package world
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// objectStore simulates the object store that all brokers share. A request takes effect and is answered at different
+// times, in either order, and takes effect even if its sender has crashed.
+type objectStore struct {
+	objects  map[string]object
+	keys     []string               // sorted
+	requests map[uint64]*objectCall // by number, until both steps have happened; never iterated
+	count    uint64
+	writes   int                   // puts and deletes that have yet to take effect
+	listed   map[string]event.Time // when each prefix was last listed; never iterated
+	checkAt  event.Time            // next check of convergence
+}
+
+type object struct {
+	data    []byte
+	written event.Time
+}
+
+// objectCall is a request in flight.
+type objectCall struct {
+	event.ObjectRequest // for a put, with a copy of the data
+	result              event.ObjectResult
+	incarnation         int
+	read                []byte
+	draw                *fault.Seq
+	steps               int
+}
+
+// configureTier applies the plan's limits. Copies of a broker that only recover a disk get no store.
+func configureTier(c *broker.Config, t *fault.TierLimits, shards int, background bool) {
+	c.TierBytes, c.TierBlockBytes, c.TierPageKeys = t.Memory*int64(shards), t.BlockBytes, t.PageKeys
+	if background {
+		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.RemoteURL, Value: "s3://simulated"},
+			event.ConfigEntry{Key: metadata.RemoteInterval, Value: strconv.FormatInt(t.IntervalMs, 10)})
+	}
+}
+
+// Object returns the content of an object, or nil. The caller must not modify it.
+func (w *World) Object(key string) []byte { return w.store.objects[key].data }
+
+// requestObject schedules the effect and the result of a request.
+func (n *node) requestObject(r *event.ObjectRequest) {
+	w, s, t := n.w, &n.w.store, n.w.plan.Header.Tier
+	if s.count++; s.requests == nil {
+		s.objects, s.requests, s.listed = map[string]object{}, map[uint64]*objectCall{}, map[string]event.Time{}
+	}
+	c := &objectCall{
+		ObjectRequest: *r, result: event.ObjectResult{ID: r.ID}, incarnation: n.incarnation,
+		draw: fault.NewRand(w.plan.Header.Seed, fault.StreamDelay, s.count|1<<61).Seq(),
+	}
+	if r.Op == event.ObjectPut {
+		c.Data = slices.Clone(r.Data)
+	}
+	within := func(limit event.Time) event.Time { return 1 + event.Time(c.draw.Next()%uint64(limit)) }
+	long := func() event.Time {
+		return within(event.Time(c.draw.LogBetween(1, 30)*int(t.IntervalMs)) * event.Millisecond)
+	}
+	effect, reply := w.now+within(t.Latency), within(t.Latency)
+	if c.has(w, t.Delays) {
+		w.hit("world/object-delayed")
+		effect += long()
+	}
+	reply += effect
+	switch outage := w.phase == phaseChaos && w.now >= t.OutageFrom && w.now < t.OutageFrom+t.OutageFor; {
+	case outage || c.has(w, t.Errors):
+		c.result.Error, effect = "simulated error", event.Never
+	case c.has(w, t.Ambiguous):
+		if c.result.Error = "simulated timeout"; c.draw.OneIn(2) {
+			w.hit("world/object-late")
+			effect += long()
+		}
+	case r.Op == event.ObjectPut && c.has(w, t.Lost):
+		w.hit("world/object-lost")
+		effect = event.Never
+	}
+	s.requests[s.count], c.steps = c, 1
+	w.schedule(item{at: reply, kind: dueObjectResult, a: s.count, node: n})
+	if effect != event.Never {
+		if c.steps++; r.Op == event.ObjectPut || r.Op == event.ObjectDelete {
+			s.writes++
+		}
+		w.schedule(item{at: effect, kind: dueObjectEffect, a: s.count, node: n})
+	}
+}
+
+// has reports whether c has a fault that hits one in n requests.
+func (c *objectCall) has(w *World, n int) bool {
+	return w.phase == phaseChaos && n > 0 && c.draw.OneIn(n)
+}
+
+func (n *node) dispatchObject(x *item) {
+	w := n.w
+	c := w.store.requests[x.a]
+	if c.steps--; c.steps == 0 {
+		delete(w.store.requests, x.a)
+	}
+	if x.kind == dueObjectEffect {
+		if w.hooks.OnObject != nil {
+			w.hooks.OnObject(w, n.id, &c.ObjectRequest)
+		}
+		w.store.apply(w, c)
+		return
+	}
+	if !n.up || n.halted != 0 || n.incarnation != c.incarnation {
+		return
+	}
+	result := event.ObjectResult{ID: c.ID, Error: c.result.Error, NotFound: c.result.NotFound}
+	if result.Error == "" {
+		result.N, result.Objects = copy(c.Data, c.read), c.result.Objects
+	}
+	if result.N > 0 && c.has(w, w.plan.Header.Tier.Corrupt) {
+		w.hit("world/object-corrupted")
+		if at := c.draw.LogBetween(1, result.N) - 1; c.draw.OneIn(4) {
+			result.N = at
+		} else {
+			c.Data[at] ^= 1 << c.draw.Below(8)
+		}
+	}
+	n.workers[broker.WorkerOf(c.ID.Machine())].push(result.Completion())
+}
+
+func (s *objectStore) apply(w *World, c *objectCall) {
+	switch c.Op {
+	case event.ObjectGet:
+		if o, found := s.objects[c.Key]; found {
+			c.read = o.data[min(int(c.Offset), len(o.data)):]
+		} else if c.result.Error == "" {
+			c.result.Error, c.result.NotFound = "no such object", true
+		}
+	case event.ObjectPut:
+		s.writes--
+		i, found := slices.BinarySearch(s.keys, c.Key)
+		if !found {
+			s.keys = slices.Insert(s.keys, i, c.Key)
+		}
+		if !found || !c.IfAbsent {
+			s.objects[c.Key] = object{c.Data, w.now}
+		}
+	case event.ObjectList:
+		s.listed[c.Key] = w.now
+		i, _ := slices.BinarySearch(s.keys, max(c.Key, c.After+"\x00"))
+		for ; i < len(s.keys) && strings.HasPrefix(s.keys[i], c.Key) && len(c.result.Objects) < c.Limit; i++ {
+			c.result.Objects = append(c.result.Objects,
+				event.ObjectInfo{Key: s.keys[i], Size: int64(len(s.objects[s.keys[i]].data))})
+		}
+	case event.ObjectDelete:
+		s.writes--
+		for _, key := range c.Keys {
+			if i, found := slices.BinarySearch(s.keys, key); found {
+				s.keys = slices.Delete(s.keys, i, i+1)
+				delete(s.objects, key)
+			}
+		}
+	}
+}
+
+// tierConverged reports whether tiered storage has nothing left to do. It fails the run if that takes longer than two
+// full sweeps (O135).
+func (w *World) tierConverged() bool {
+	t, s := w.plan.Header.Tier, &w.store
+	if t == nil {
+		return true
+	} else if w.now < s.checkAt {
+		return false
+	}
+	interval := event.Time(t.IntervalMs) * event.Millisecond
+	pending := w.describeTierLag()
+	if s.checkAt = w.now + interval; pending != "" && w.now > max(w.healthySince, w.phaseAt)+300*interval+5*event.Second {
+		w.Fail("O135", "tiered storage did not converge after faults ended: "+pending)
+	}
+	return pending == ""
+}
+
+// describeTierLag describes an upload, deletion or purge that is still due, or returns "".
+func (w *World) describeTierLag() string {
+	im, s := w.Image(0), &w.store
+	if w.plan.Header.Tier == nil || im == nil {
+		return ""
+	} else if s.writes > 0 {
+		return "requests to the object store are in flight"
+	}
+	for id := range im.Purges() {
+		if !w.Damaged() {
+			return fmt.Sprintf("deleted topic %s is not purged", id)
+		}
+	}
+	unclaimed := maps.Clone(s.objects)
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			tp := event.TP{Topic: t.ID, Partition: p.Number}
+			excused := p.Leader == metadata.NoLeader || w.Damage().Affects(tp)
+			if text := w.describeUploadLag(tp, p); text != "" && !excused {
+				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
+			}
+			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, p.Tier.Manifest.ID))) // nil if there is none
+			maps.DeleteFunc(unclaimed, func(key string, _ object) bool {
+				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
+					return false
+				}
+				id, _ := tier.ParseKey(tp, key)
+				return excused || m != nil && (id == p.Tier.Manifest.ID || m.HasSegment(id))
+			})
+		}
+	}
+	for _, key := range s.keys {
+		// Nothing can find what a broker writes to a deleted topic after its last purge.
+		topic, _, _ := strings.Cut(key, "/")
+		at, purged := s.listed[topic+"/"]
+		if o, found := unclaimed[key]; found && key != tier.OwnerKey && (!purged || o.written < at) && !w.Damaged() {
+			return "object " + key + " is an orphan"
+		}
+	}
+	return ""
+}
+
+func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
+	if p.Leader == metadata.NoLeader {
+		return ""
+	}
+	held, ok := w.Replica(p.Leader, tp)
+	if !ok {
+		return "has no replica on its leader"
+	}
+	limits, l := &held.Replica.Assignment().Limits.Tier, held.Log
+	stable := min(held.Producers().LastStable(held.Replica.HighWatermark()), l.Flushed())
+	switch sealed := min(l.Segments()[l.Find(stable)].Base, stable); {
+	case p.Tier.Active != limits.Enabled:
+		return "has not applied remote.storage.enable"
+	case !p.Tier.Active || len(held.Damage) > 0:
+	case p.Tier.End < sealed:
+		return fmt.Sprintf("is uploaded up to offset %d, but sealed up to %d", p.Tier.End, sealed)
+	case limits.LocalBytes == 0 && l.Start() < sealed:
+		return fmt.Sprintf("keeps offset %d locally, although it is uploaded up to %d", l.Start(), p.Tier.End)
+	}
+	return ""
+}
