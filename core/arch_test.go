@@ -118,6 +118,7 @@ var policy = []row{
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema",
 		"github.com/twmb/franz-go", "the schema registry is a Kafka client"},
+	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics",

@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // serveOptions holds the flags of `serve`.
@@ -88,6 +89,9 @@ effects to standard error.`,
 }
 
 func (s *serveOptions) run(cmd *cobra.Command) error {
+	if err := platform.CheckBroker(); err != nil {
+		return err
+	}
 	c, err := config.Load(s.file, os.Environ(), s.settings(cmd))
 	if err != nil {
 		return cli.Usagef("%w", err)

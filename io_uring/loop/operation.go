@@ -61,7 +61,7 @@ func (o *operation) prepare(e *sys.SQE, m Mode) {
 	default:
 		e.Opcode = sys.OpWrite
 		if o.effect.Durable && m.DSync {
-			e.OpFlags = unix.RWF_DSYNC
+			e.OpFlags = sys.WriteDSync
 		}
 	}
 	if !m.Direct {

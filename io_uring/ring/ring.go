@@ -104,7 +104,7 @@ func (r *Ring) probe(operations []uint8) error {
 }
 
 func (r *Ring) mmap(p *sys.Params) (err error) {
-	const protection, flags = unix.PROT_READ | unix.PROT_WRITE, unix.MAP_SHARED | unix.MAP_POPULATE
+	const protection, flags = unix.PROT_READ | unix.PROT_WRITE, sys.MapFlags
 	size := max(p.SQOff.Array+p.SQEntries*uint32(unsafe.Sizeof(uint32(0))),
 		p.CQOff.CQEs+p.CQEntries*uint32(unsafe.Sizeof(sys.CQE{})))
 	if r.ringMem, err = unix.Mmap(r.fd, sys.OffRings, int(size), protection, flags); err != nil {
@@ -134,7 +134,7 @@ func (r *Ring) word(offset uint32) *uint32 { return (*uint32)(unsafe.Pointer(&r.
 
 // registerEventFD creates the eventfd that the kernel signals on each completion.
 func (r *Ring) registerEventFD() error {
-	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
+	fd, err := sys.Eventfd()
 	if err != nil {
 		return fmt.Errorf("eventfd: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -15,13 +16,9 @@ const maxRetries = 100
 // WriteBlocks writes all of data at offset, continuing after short writes. The length and offset must be multiples of
 // BlockSize, and data must be Aligned in direct mode. If durable is set, a successful write survives power loss.
 func WriteBlocks(fd int, data []byte, offset int64, durable bool, m Mode) error {
-	flags := 0
-	if durable && m.DSync {
-		flags = unix.RWF_DSYNC
-	}
 	retries := 0
 	for len(data) > 0 {
-		n, err := unix.Pwritev2(fd, [][]byte{data}, offset, flags)
+		n, err := platform.Pwrite(fd, data, offset, durable && m.DSync)
 		if err != nil {
 			if retry(err, &retries) {
 				continue
@@ -70,7 +67,7 @@ func ReadBlocks(fd int, p []byte, offset int64) (int, error) {
 // Fdatasync makes the content and the size of fd durable.
 func Fdatasync(fd int) error {
 	for {
-		if err := unix.Fdatasync(fd); err != unix.EINTR {
+		if err := platform.Fdatasync(fd); err != unix.EINTR {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -35,7 +36,7 @@ func (m Mode) String() string {
 func (m Mode) openFlags() int {
 	flags := unix.O_RDWR | unix.O_CLOEXEC
 	if m.Direct {
-		flags |= unix.O_DIRECT
+		flags |= platform.OpenDirect
 	}
 	return flags
 }
@@ -53,6 +54,9 @@ const probeName = "probe"
 func Probe(root string) (Mode, error) {
 	var err error
 	for _, m := range []Mode{{Direct: true, DSync: true}, {Direct: true}, {}} {
+		if m.Direct && platform.OpenDirect == 0 {
+			continue
+		}
 		if err = probeMode(filepath.Join(root, probeName), m); err == nil {
 			return m, nil
 		}

@@ -3,6 +3,7 @@ package files
 import (
 	"fmt"
 
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -12,5 +13,6 @@ func (d *Dir) Space() (free, size int64, err error) {
 	if err := unix.Fstatfs(d.fd, &s); err != nil {
 		return 0, 0, fmt.Errorf("statfs %s: %w", d.root, err)
 	}
-	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize, nil
+	free, size = platform.Space(&s)
+	return free, size, nil
 }

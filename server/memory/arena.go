@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -43,12 +44,12 @@ func (a *arena) take(size int) []byte {
 	r := a.last()
 	if r == nil || len(r.bytes)-r.used < size {
 		if r != nil {
-			advise(r.bytes, unix.MADV_NOHUGEPAGE)
+			advise(r.bytes, platform.AdviseNoHugePages)
 			advise(r.bytes[r.used:], unix.MADV_DONTNEED)
 			a.drop(r)
 		}
 		r = &region{bytes: mapPages(max(size, regionBytes)), users: 1}
-		advise(r.bytes, unix.MADV_HUGEPAGE)
+		advise(r.bytes, platform.AdviseHugePages)
 		a.regions = append(a.regions, r)
 	}
 	b := r.bytes[r.used:][:size:size]
@@ -80,8 +81,8 @@ func (a *arena) prefault() bool {
 	r.resident = to
 	r.users++
 	a.mu.Unlock()
-	advise(r.bytes[from:to], unix.MADV_POPULATE_WRITE)
-	advise(r.bytes[:from], unix.MADV_NOHUGEPAGE) // existing huge pages stay, but khugepaged will not refill holes
+	advise(r.bytes[from:to], platform.AdvisePopulate)
+	advise(r.bytes[:from], platform.AdviseNoHugePages) // existing huge pages stay, but khugepaged will not refill holes
 	a.mu.Lock()
 	a.drop(r)
 	return true
@@ -89,7 +90,7 @@ func (a *arena) prefault() bool {
 
 // release returns the pages of a block to the operating system.
 func (a *arena) release(b []byte) {
-	advise(b, unix.MADV_COLD) // splits huge pages, of which the kernel otherwise frees parts only under pressure
+	advise(b, platform.AdviseCold) // splits huge pages, whose parts are otherwise freed only under pressure
 	advise(b, unix.MADV_DONTNEED)
 	a.mu.Lock()
 	defer a.mu.Unlock()

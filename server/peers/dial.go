@@ -6,9 +6,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // dialTimeout limits a connection attempt. A refused connection fails immediately.
@@ -34,10 +33,7 @@ func dialer() *net.Dialer {
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2},
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var failed error
-			err := raw.Control(func(fd uintptr) {
-				failed = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT,
-					int(tcpUserTimeout.Milliseconds()))
-			})
+			err := raw.Control(func(fd uintptr) { failed = platform.SetUserTimeout(fd, tcpUserTimeout) })
 			if err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -55,7 +56,7 @@ func (l *Loop) allocate(fd int, size int64) error {
 	if stat.Size >= size {
 		return nil
 	}
-	if err := unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, size); err != nil && !cannotReserve(err) {
+	if err := platform.AllocateKeepSize(fd, size); err != nil && !cannotReserve(err) {
 		return fmt.Errorf("allocate: reserve %d bytes: %w", size, err)
 	}
 	from := stat.Size
@@ -82,7 +83,7 @@ func (l *Loop) allocate(fd int, size int64) error {
 // serialized, and run at a quarter of the speed of writes within it.
 func reserve(fd int, size int64) error {
 	for {
-		err := unix.Fallocate(fd, 0, 0, size)
+		err := platform.Allocate(fd, size)
 		switch {
 		case err == nil:
 			return nil
@@ -97,7 +98,7 @@ func reserve(fd int, size int64) error {
 
 // reserveOrFill reserves size bytes, falling back to zero-filling if fallocate is unsupported.
 func (l *Loop) reserveOrFill(fd int, size int64) error {
-	if err := unix.Fallocate(fd, 0, 0, size); err != nil && cannotReserve(err) {
+	if err := platform.Allocate(fd, size); err != nil && cannotReserve(err) {
 		return l.allocate(fd, size)
 	} else if err != nil {
 		return fmt.Errorf("reserve %d bytes: %w", size, err)

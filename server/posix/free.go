@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -72,10 +73,7 @@ func (l *Loop) freeRemoved() {
 
 // isLastDescriptor reports whether file is the only open descriptor of a removed file, which makes truncating it
 // safe. The kernel grants a write lease only in that case.
-func isLastDescriptor(file *os.File) bool {
-	_, err := unix.FcntlInt(file.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
-	return err == nil
-}
+func isLastDescriptor(file *os.File) bool { return platform.TakeWriteLease(file.Fd()) == nil }
 
 // shrink truncates file in steps, pausing after each. A crash cannot expose a truncated file
 // under its old name, because file systems persist the unlink first.

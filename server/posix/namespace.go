@@ -7,7 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/files"
-	"golang.org/x/sys/unix"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // create creates f and its parent directories if they do not exist.
@@ -78,7 +78,7 @@ func (l *Loop) syncFs() error {
 // flushFs calls syncfs(2), then fsync. syncfs need not flush the device's write cache if the file system has nothing
 // to write; fsync always does.
 func (l *Loop) flushFs() error {
-	if err := unix.Syncfs(l.dir.FD()); err != nil {
+	if err := platform.Syncfs(l.dir.FD()); err != nil {
 		return fmt.Errorf("syncfs: %w", err)
 	}
 	if err := files.Fsync(l.dir.LockFD()); err != nil {

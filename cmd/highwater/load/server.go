@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // A Server is a broker in a child process, isolated from the load generator.
@@ -34,7 +36,7 @@ func StartServer(ctx context.Context, timeout time.Duration, binary string, args
 	s.cmd = exec.Command(binary, args...)
 	s.cmd.Stderr = &s.stderr
 	// A separate process group keeps Ctrl-C away from the server; the benchmark stops it.
-	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	s.cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGKILL)
 	stdout, err := s.cmd.StdoutPipe()
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // limitMeter measures the hardware limits, as `bench disk` does, just before and after a benchmark and on the same
@@ -128,7 +129,7 @@ func (m *limitMeter) measureNewBlocks(ctx context.Context, written float64) (rat
 		return 0, fmt.Errorf("bench file: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(b.fd), os.Remove(name)) }()
-	if err := unix.Fallocate(b.fd, 0, 0, size); err != nil && !errors.Is(err, unix.EOPNOTSUPP) &&
+	if err := platform.Allocate(b.fd, size); err != nil && !errors.Is(err, unix.EOPNOTSUPP) &&
 		!errors.Is(err, unix.ENOSPC) {
 		return 0, fmt.Errorf("reserve bench file: %w", err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // runner holds the flags and state shared by `bench produce`, `bench consume` and `bench e2e`.
@@ -404,7 +405,7 @@ func (r *runner) checkFreeSpace() error {
 	if err := unix.Statfs(r.dir, &s); err != nil {
 		return fmt.Errorf("check free space in %s: %w", r.dir, err)
 	}
-	if free := int64(s.Bavail) * s.Bsize; free < minFreeBytes {
+	if free, _ := platform.Space(&s); free < minFreeBytes {
 		return fmt.Errorf("only %s free in %s: use a shorter --duration or set --rate",
 			humanize.IBytes(uint64(free)), r.data)
 	}

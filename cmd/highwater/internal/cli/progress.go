@@ -24,7 +24,7 @@ type Progress struct {
 func NewProgress(w io.Writer, total uint64) *Progress {
 	p := &Progress{w: w, total: total, began: time.Now()}
 	if f, ok := w.(*os.File); ok {
-		_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+		_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 		p.terminal = err == nil
 	}
 	return p

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // Port layout. Broker i serves clients on the base port plus i-1; its other listeners are at fixed offsets from that.
@@ -71,6 +72,9 @@ run. A broker that exits stays down, so that you can observe failover, unless --
 }
 
 func (c *cluster) run(cmd *cobra.Command) error {
+	if err := platform.CheckBroker(); err != nil {
+		return err
+	}
 	if c.nodes < 1 || c.nodes > maxNodes {
 		return cli.Usagef("dev: cannot run %d nodes: --nodes must be 1 to %d", c.nodes, maxNodes)
 	}

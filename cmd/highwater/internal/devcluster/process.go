@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/platform"
 )
 
 // restartDelay is how long --restart waits before restarting a broker.
@@ -67,7 +68,7 @@ func (n *brokerProcess) runOnce(ctx context.Context) error {
 	defer log.flush()
 	cmd := exec.CommandContext(ctx, n.binary, n.args...)
 	cmd.Stderr = log // stdout carries only the single-broker banner and is discarded
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGTERM)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err := cmd.Run()
 	if cmd.ProcessState != nil && cmd.ProcessState.Success() {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/highwater-log/highwater/server/platform"
 	"golang.org/x/sys/unix"
 )
 
@@ -22,6 +23,6 @@ var tuneGC = sync.OnceFunc(func() {
 	}
 	size := min(runtime.GOMAXPROCS(0), 8) * garbagePerThread
 	ballast = make([]byte, size)
-	_ = unix.Madvise(make([]byte, 2*size), unix.MADV_HUGEPAGE) // best effort; the advice outlives the slice
+	_ = unix.Madvise(make([]byte, 2*size), platform.AdviseHugePages) // best effort; the advice outlives the slice
 	runtime.GC()
 })

@@ -6,6 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// MapFlags are the flags of mmap(2) for a ring's memory.
+const MapFlags = unix.MAP_SHARED | unix.MAP_POPULATE
+
+// WriteDSync is the operation flag of a durable write.
+const WriteDSync = unix.RWF_DSYNC
+
+// Eventfd returns a non-blocking, close-on-exec eventfd(2).
+func Eventfd() (fd int, err error) { return unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK) }
+
 // Setup calls io_uring_setup(2) and returns the ring's close-on-exec descriptor.
 func Setup(entries uint32, p *Params) (fd int, err error) {
 	r, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, uintptr(entries), uintptr(unsafe.Pointer(p)), 0)

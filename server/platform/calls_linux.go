@@ -1,0 +1,76 @@
+package platform
+
+import (
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// OpenDirect is the flag of open(2) that bypasses the page cache.
+const OpenDirect = unix.O_DIRECT
+
+// PollHangup is the event of poll(2) for a socket that the other side has closed.
+const PollHangup = unix.POLLRDHUP
+
+// Advice for madvise(2).
+const (
+	AdviseHugePages   = unix.MADV_HUGEPAGE
+	AdviseNoHugePages = unix.MADV_NOHUGEPAGE
+	AdvisePopulate    = unix.MADV_POPULATE_WRITE
+	AdviseCold        = unix.MADV_COLD
+)
+
+// CheckBroker returns an error if a broker cannot run on this operating system.
+func CheckBroker() error { return nil }
+
+// Pwrite writes p at offset. With dsync, the written bytes are durable when it returns.
+func Pwrite(fd int, p []byte, offset int64, dsync bool) (int, error) {
+	flags := 0
+	if dsync {
+		flags = unix.RWF_DSYNC
+	}
+	return unix.Pwritev2(fd, [][]byte{p}, offset, flags)
+}
+
+// Fdatasync makes the content and size of a file durable.
+func Fdatasync(fd int) error { return unix.Fdatasync(fd) }
+
+// Syncfs writes back the whole file system that contains fd.
+func Syncfs(fd int) error { return unix.Syncfs(fd) }
+
+// Allocate reserves the first size bytes of a file, and extends it if it is shorter.
+func Allocate(fd int, size int64) error { return unix.Fallocate(fd, 0, 0, size) }
+
+// AllocateKeepSize is like Allocate, but does not change the file's size.
+func AllocateKeepSize(fd int, size int64) error {
+	return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, size)
+}
+
+// TakeWriteLease succeeds only if fd is the file's only open descriptor.
+func TakeWriteLease(fd uintptr) error {
+	_, err := unix.FcntlInt(fd, unix.F_SETLEASE, unix.F_WRLCK)
+	return err
+}
+
+// Volume returns the device that holds path, and whether path is a mount point.
+func Volume(path string) (device uint64, mountPoint bool, err error) {
+	var s unix.Statx_t
+	err = unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS, &s)
+	return unix.Mkdev(s.Dev_major, s.Dev_minor), s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0, err
+}
+
+// Space returns a file system's bytes that are available to unprivileged users, and its size in bytes.
+func Space(s *unix.Statfs_t) (free, size int64) {
+	return int64(s.Bavail) * s.Bsize, int64(s.Blocks) * s.Bsize
+}
+
+// SetUserTimeout makes the kernel drop a TCP connection whose data is unacknowledged for d.
+func SetUserTimeout(fd uintptr, d time.Duration) error {
+	return unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+}
+
+// ChildAttributes gives a child its own process group, and sends it orphaned when the thread that started it exits.
+func ChildAttributes(orphaned syscall.Signal) *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: orphaned}
+}
