@@ -41,13 +41,13 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential web disks
+	$(MAKE) race interop differential web disks monitoring containers
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
 # SHORT=1 also excludes the command line and the single-threaded codecs, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
+	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
 lint: ## check formatting and run golangci-lint (includes go vet)
@@ -150,6 +150,30 @@ differential: ## send the same requests to Apache Kafka and Highwater and compar
 web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (SHORT=1); screenshots go to out/web
 	@mkdir -p out/web
 	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
+
+.PHONY: dist monitoring containers
+GORELEASER_VERSION = 2.17.0
+
+# The makers' prebuilt binary if npm is installed; compiling it takes minutes.
+bin/goreleaser:
+	if command -v npm >/dev/null; then \
+		npm install --silent --no-save --prefix bin/npm @goreleaser/goreleaser@$(GORELEASER_VERSION) && \
+		ln -sf npm/node_modules/.bin/goreleaser $@; \
+	else GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION); fi
+
+dist: bin/goreleaser ## build archives and deb and rpm packages in out/dist; on a tag vX.Y.Z, a release
+	@mkdir -p out; modules=$$($(GO) list -deps -f '{{with .Module}}{{if not .Main}}{{.Dir}}{{end}}{{end}}' ./cmd/highwater) && \
+	for dir in $$($(GO) env GOROOT) $$(echo "$$modules" | sort -u); do \
+		printf '\n=== %s\n\n' "$${dir#$$($(GO) env GOMODCACHE)/}"; \
+		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -exec cat {} +; \
+	done >out/THIRD_PARTY_LICENSES
+	bin/goreleaser release --clean --timeout 2h --skip=publish $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
+
+monitoring: ## test the alert rules and the dashboard with Prometheus and real brokers (SHORT=1 omits disk faults)
+	HIGHWATER_DEPLOY=1 $(GO) test -count=1 -vet=off -parallel 4 -run '^TestMonitoring' $(if $(SHORT),-short) ./server/systest/deploy
+
+containers: ## run brokers as the compose file and the StatefulSet describe them, in network namespaces; needs root
+	HIGHWATER_DEPLOY=1 $(GO) test -count=1 -vet=off -run '^TestManifest' ./server/systest/deploy
 
 compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \

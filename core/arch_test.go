@@ -94,6 +94,8 @@ var policy = []row{
 		"test clients use the Kafka protocol, not broker internals"},
 	{"server/systest/harness/target", "server/systest/harness/* core/event server/certs", "github.com/twmb/franz-go",
 		"tests that also run on Apache Kafka use only the Kafka protocol, and certificates"},
+	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
+		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests record a history for the binary's checker"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
@@ -143,7 +145,8 @@ var policy = []row{
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report " +
+			"github.com/coreos/go-systemd",
 		"the binary combines all layers"},
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -140,6 +141,9 @@ func serve(cmd *cobra.Command, c config.Config) error {
 		return err
 	}
 	defer o.close()
+	running, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go o.reportToSystemd(running)
 	logStartup(log, &c, o.address())
 	server, err := node.Start(c, node.Options{
 		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
@@ -158,6 +162,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	dumpOnSignal(cmd.ErrOrStderr(), server)
 	select {
 	case <-server.Ready():
+		notifySystemd(daemon.SdNotifyReady)
 		printBanner(cmd.OutOrStdout(), server, &c)
 		o.printConsole(cmd.OutOrStdout())
 	case <-server.Done():
@@ -166,6 +171,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	}
 	stop := context.AfterFunc(cmd.Context(), func() {
 		log.Info("stopping", "reason", context.Cause(cmd.Context()).Error())
+		notifySystemd(daemon.SdNotifyStopping)
 		server.Stop()
 	})
 	defer stop()

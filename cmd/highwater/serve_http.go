@@ -66,7 +66,9 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	}
 	o.listener = l
 	o.warnIfExposed(log)
-	l.Serve(http.Endpoints{Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready, Other: o}, log)
+	l.Serve(http.Endpoints{
+		Metrics: metrics.Handler(o.registry), Live: o.live, Ready: o.ready, InSync: o.inSync, Other: o,
+	}, log)
 	return o, nil
 }
 
@@ -89,7 +91,7 @@ func (o *monitoring) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
 		gateway.WriteError(w, gateway.ErrStarting)
 	default:
 		gateway.WriteError(w, gateway.Errorf(nethttp.StatusNotFound, "HTTP_API_DISABLED",
-			"this listener serves only /metrics, /livez and /readyz: set %s=true on a broker for more",
+			"this listener serves only metrics and health checks: set %s=true on a broker for more",
 			config.HTTPAPIEnable))
 	}
 }
@@ -157,4 +159,11 @@ func (o *monitoring) ready() []health.Check {
 		return s.Serving()
 	}
 	return []health.Check{health.Failed("broker", "opening or resharding the data directory")}
+}
+
+func (o *monitoring) inSync() []health.Check {
+	if s := o.broker.Load(); s != nil {
+		return s.InSync()
+	}
+	return o.ready()
 }

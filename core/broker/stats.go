@@ -17,6 +17,12 @@ type Stats struct {
 	MetadataReadOnly bool
 	// IsController is set on the active controller; HasController is set if this broker knows of one.
 	IsController, HasController bool
+	// Controller is the quorum's epoch and leader, and Voters its immutable voter set. Early in startup, the leader is
+	// unknown and the set is empty.
+	Controller event.Leader
+	Voters     []event.Voter
+	// AwaitsVote is set while this broker is a voter whose new directory has not replaced its old one.
+	AwaitsVote bool
 	// Image is the current immutable metadata image, or nil early in startup.
 	Image *metadata.Image
 }
@@ -28,7 +34,10 @@ func (w *Worker) Stats() Stats {
 		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs,
 			w.manager.readOnly,
 			w.manager.image
+		s.Controller = event.UnknownLeader()
 		if l := w.manager.log; l != nil {
+			s.Controller, s.Voters = l.Leader(), l.Voters()
+			s.AwaitsVote = w.manager.awaitsVote()
 			_, s.IsController = l.Leads()
 			s.HasController = l.Leader().Node != event.NoNode
 		}

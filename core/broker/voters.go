@@ -151,6 +151,16 @@ func isVoter(l *metalog.Log, b *metadata.Broker) bool {
 	})
 }
 
+// awaitsVote reports whether this broker's directory has yet to replace an earlier one as a voter.
+func (mm *metadataManager) awaitsVote() bool {
+	for _, v := range mm.log.Voters() {
+		if v.Node == mm.node {
+			return v.VoterID != mm.self().VoterID
+		}
+	}
+	return slices.Contains(mm.log.RejoiningVoters(), mm.node)
+}
+
 // describeQuorum returns this broker's view of the quorum, which is complete only on the leader.
 func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
 	r := &event.DescribeQuorumReply{Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark()}

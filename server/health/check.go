@@ -1,5 +1,7 @@
 package health
 
+import "strings"
+
 // Check is the result of one health check.
 type Check struct {
 	Name   string `json:"name"`
@@ -12,6 +14,17 @@ func Passed(name string) Check { return Check{Name: name, OK: true} }
 
 // Failed returns a check that failed for the given reason.
 func Failed(name, reason string) Check { return Check{Name: name, Reason: reason} }
+
+// Reasons describes the failed checks on one line. It returns "" if all passed.
+func Reasons(checks []Check) string {
+	var reasons []string
+	for _, c := range checks {
+		if !c.OK {
+			reasons = append(reasons, c.Name+": "+strings.ReplaceAll(c.Reason, "\n", " "))
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
 
 // allOK reports whether all checks passed.
 func allOK(checks []Check) bool {

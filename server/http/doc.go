@@ -3,6 +3,7 @@
 //	http.listener --> /metrics   Prometheus metrics (server/metrics)
 //	                  /livez     liveness (server/health)
 //	                  /readyz    readiness (server/health)
+//	                  /syncz     readiness and in-sync replicas (server/health)
 //	                  others     data, if http.api.enable allows it (server/http/gateway)
 //
 // Call Listen and Serve before starting the broker, so that an address in use is reported immediately. Call Close

@@ -24,8 +24,8 @@ const (
 
 // Endpoints supplies the content that a Server serves.
 type Endpoints struct {
-	Metrics     http.Handler
-	Live, Ready func() []health.Check
+	Metrics             http.Handler
+	Live, Ready, InSync func() []health.Check
 	// Other, if not nil, serves all other paths. It must limit the bodies that it reads.
 	Other http.Handler
 }
@@ -58,6 +58,7 @@ func (s *Server) Serve(p Endpoints, log *slog.Logger) {
 	mux.Handle("GET /metrics", p.Metrics)
 	mux.Handle("GET /livez", health.Handler("alive", p.Live))
 	mux.Handle("GET /readyz", health.Handler("ready", p.Ready))
+	mux.Handle("GET /syncz", health.Handler("in sync", p.InSync))
 	if p.Other != nil {
 		mux.Handle("/", p.Other)
 	}

@@ -26,6 +26,7 @@ func serve(t *testing.T) *Server {
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "numbers") }),
 		Live:    func() []health.Check { return nil },
 		Ready:   func() []health.Check { return []health.Check{health.Failed("broker", "still starting")} },
+		InSync:  func() []health.Check { return nil },
 	}, slog.New(slog.DiscardHandler))
 	return s
 }
@@ -41,6 +42,7 @@ func TestEndpoints(t *testing.T) {
 		{"HEAD", "/metrics", 200, ""},
 		{"GET", "/livez", 200, "alive"},
 		{"GET", "/readyz", 503, "still starting"},
+		{"GET", "/syncz", 200, "in sync"},
 		{"POST", "/metrics", 405, ""},
 		{"GET", "/", 404, ""},
 		{"GET", "/debug/pprof/", 404, ""},

@@ -48,6 +48,7 @@ type Snapshot struct {
 	broker.Stats
 	Turns, Events uint64
 	Ready         bool
+	Startup       broker.Startup
 	// Damaged lists the damaged ranges. The slice is replaced on change, never modified in place.
 	Damaged []shard.DamagedRange
 }

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/health"
 )
 
@@ -43,16 +45,58 @@ func (s *Server) Serving() []health.Check {
 		return []health.Check{health.Failed("broker",
 			"broker is shutting down: writing acknowledged records to segments")}
 	}
+	ready, startup := s.isReady(), s.counters.Workers[0].Read().Startup
 	checks := []health.Check{health.Passed("broker")}
-	for i, c := range s.counters.Workers {
+	switch {
+	case ready:
+	case startup.Registered:
+		checks[0] = health.Failed("broker", "assigning partitions to the shards")
+	default:
+		checks[0] = health.Failed("broker", cmp.Or(startup.Waiting, "opening the metadata log"))
+	}
+	for i := range s.counters.Workers {
 		name := fmt.Sprintf("shard-%d", i)
-		if s.isReady() || c.Read().Ready {
+		if ready || startup.Registered || i < len(startup.Recovered) && startup.Recovered[i] {
 			checks = append(checks, health.Passed(name))
 		} else {
 			checks = append(checks, health.Failed(name, "recovery in progress"))
 		}
 	}
 	return append(checks, s.checkDisk())
+}
+
+// InSync returns the checks of Serving, and those for the broker's replicas and its vote.
+func (s *Server) InSync() []health.Check {
+	ready, im := s.isReady(), s.loops[0].image.Load()
+	if !ready || im == nil {
+		return append(s.Serving(), health.Failed("replicas", "not started"))
+	}
+	checks := append(s.Serving(), checkReplicas(im, event.NodeID(s.config.NodeID)))
+	if s.counters.Workers[0].Read().AwaitsVote {
+		return append(checks, health.Failed("vote", "the new data directory has not replaced the old one as a voter"))
+	}
+	return append(checks, health.Passed("vote"))
+}
+
+// checkReplicas fails while a replica on node is outside the ISR. It ignores partitions without a leader, which the
+// replica cannot catch up with, and replicas that a reassignment is adding.
+func checkReplicas(im *metadata.Image, node event.NodeID) health.Check {
+	behind, first := 0, ""
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			if p.Leader == metadata.NoLeader || !slices.Contains(p.Replicas, node) || slices.Contains(p.ISR, node) ||
+				slices.Contains(p.Adding, node) {
+				continue
+			}
+			if behind++; first == "" {
+				first = fmt.Sprintf("%s:%d", t.Name, p.Number)
+			}
+		}
+	}
+	if behind > 0 {
+		return health.Failed("replicas", fmt.Sprintf("%d not in sync, starting with %s", behind, first))
+	}
+	return health.Passed("replicas")
 }
 
 // checkDisk fails if the disk cannot accept writes.

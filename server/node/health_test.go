@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
@@ -38,6 +40,13 @@ func TestServing_ReportsReason(t *testing.T) {
 		want string
 	}{
 		{func() {}, "recovery in progress"},
+		{func() {
+			waiting := broker.Startup{Waiting: "no response from 2", Recovered: []bool{true}}
+			s.counters.Workers[0].Publish(&metrics.Snapshot{Startup: waiting})
+			if got := health.Reasons(s.Serving()); got != "broker: no response from 2" {
+				t.Errorf("a recovered broker that waits for voters reports %q", got)
+			}
+		}, "no response from 2"},
 		{func() { s.state.markReady() }, ""},
 		{func() {
 			var full metrics.Snapshot

@@ -26,6 +26,8 @@ type loopStats struct {
 	stale       bool // the published stats predate the last turn
 	publishedAt event.Time
 	lastTurn    event.Time
+	views       chan<- clusterView // to the cluster log; nil except in worker 0
+	sentView    clusterView
 }
 
 // recordTurn records a finished turn, given its start time and event count.
@@ -50,9 +52,22 @@ func (p *loopStats) publish(at event.Time) {
 			slices.ContainsFunc(p.current.Damaged, lacksTopicName) {
 			p.current.Damaged = p.worker.Damaged()
 		}
+		p.current.Startup = p.worker.Startup()
+		p.sendView()
 	}
 	if p.counters.Publish(&p.current) {
 		p.publishedAt, p.stale = at, false
+	}
+}
+
+// sendView passes a changed view to the cluster log. If the log is behind, a later call tries again.
+func (p *loopStats) sendView() {
+	if v := viewOf(&p.current.Stats, p.current.Startup.Registered); p.views != nil && !v.equal(p.sentView) {
+		select {
+		case p.views <- v:
+			p.sentView = v
+		default:
+		}
 	}
 }
 

@@ -121,6 +121,9 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if o.Schemas != nil {
 		s.schemas = o.Schemas(s)
 	}
+	views := make(chan clusterView, maxQueuedViews)
+	s.loops[0].stats.views = views
+	go newClusterLog(s.log).run(views, s.done)
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
 	go s.logStatusChanges()

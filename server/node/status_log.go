@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 
@@ -16,6 +17,12 @@ import (
 const (
 	pollInterval        = time.Second
 	throttleQuietPeriod = 5 * time.Second
+)
+
+// A slow start logs what it is waiting for.
+const (
+	firstStartupReport    = 2 * time.Second
+	startupReportInterval = 30 * time.Second
 )
 
 // maxNamePolls is how many polls a damage report waits for its topic name. A deleted topic never gets one.
@@ -28,6 +35,7 @@ func (s *Server) logStatusChanges() {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	began, ready, halted := time.Now(), s.Ready(), s.state.halt
+	nextReport := began.Add(firstStartupReport)
 	for {
 		select {
 		case <-ready:
@@ -44,6 +52,10 @@ func (s *Server) logStatusChanges() {
 			return
 		case now := <-ticker.C:
 			w.poll(now)
+			if !s.isReady() && now.After(nextReport) {
+				nextReport = now.Add(startupReportInterval)
+				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))
+			}
 			s.closeSlowReaders()
 		}
 	}

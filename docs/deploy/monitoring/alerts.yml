@@ -1,0 +1,139 @@
+# Prometheus alert rules. Critical means that clients are affected or data is at risk. `make monitoring` tests them.
+groups:
+  - name: highwater
+    rules:
+      - alert: HighwaterBrokerDown
+        expr: up{job=~"highwater.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: Run `highwater cluster status`, and check the broker's process and log.
+      - alert: HighwaterBrokerNotReady
+        expr: highwater_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: The broker's /readyz gives the reason.
+      - alert: HighwaterNoController
+        expr: max by (job) (highwater_controller) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no active controller"
+          description: Leaders cannot be elected. Start the missing voters.
+      - alert: HighwaterControllerUnreachable
+        expr: highwater_controller_known == 0 and on (job) max by (job) (highwater_controller) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not know the active controller"
+          description: Check its connections to the inter-broker port of the voters.
+      - alert: HighwaterPartitionsWithoutLeader
+        expr: max by (job) (highwater_partitions_without_leader) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader"
+          description: "`highwater cluster elect` reports what each partition needs."
+      - alert: HighwaterPartitionsUnderMinISR
+        expr: sum by (job) (highwater_partitions_under_min_isr) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} cannot commit records"
+          description: Too few replicas are in sync. Start the missing brokers.
+      - alert: HighwaterPartitionsUnderReplicated
+        expr: sum by (job) (highwater_partitions_under_replicated) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
+          description: Find it with `highwater topic describe`. Do not restart another broker.
+      - alert: HighwaterPartitionsDamaged
+        expr: sum without (found) (highwater_partitions_offline) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions on {{ $labels.instance }} have lost or corrupt data"
+          description: The broker's log names the offsets. See docs/operating/disks.md.
+      - alert: HighwaterCorruptionFound
+        expr: >-
+          sum without (store) (highwater_read_verification_failures_total) > 0
+          or sum without (shard) (highwater_scrub_damage_found_total) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A disk of {{ $labels.instance }} has returned corrupt data
+          description: Check the disk, even if the data was repaired. A restart clears this alert.
+      - alert: HighwaterReplicasDiverged
+        expr: sum without (shard) (highwater_replicas_stopped_total + highwater_replica_mismatches_total) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A replica on {{ $labels.instance }} disagrees with another about committed records
+          description: Keep all data directories, and see the broker's log.
+      - alert: HighwaterDiskFailed
+        expr: max without (store) (highwater_disk_failed) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A disk of {{ $labels.instance }} has failed
+          description: Repair or replace it, then restart the broker.
+      - alert: HighwaterDiskFull
+        expr: max without (store) (highwater_disk_full) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A disk of {{ $labels.instance }} is full
+          description: Produce requests are rejected. Delete records or topics, or lower the retention.
+      - alert: HighwaterDiskSpaceLow
+        expr: highwater_disk_free_bytes / highwater_disk_size_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free
+          description: Lower the retention, or move partitions to other brokers.
+      - alert: HighwaterProduceThrottled
+        expr: sum without (shard) (rate(highwater_produce_throttled_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} cannot keep up
+          description: Reduce the write rate, or add disks or brokers.
+      - alert: HighwaterMemoryBudgetExceeded
+        expr: max_over_time(highwater_memory_budget_exceeded[5m]) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows clients for lack of memory"
+          description: Raise memory.max.bytes, or move partitions to other brokers.
+      - alert: HighwaterProducersRejected
+        expr: sum without (shard) (increase(highwater_producer_limit_rejections_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A partition on {{ $labels.instance }} rejects new producers
+          description: Reuse producers, or raise max.producer.ids.per.partition.
+      - alert: HighwaterTransactionHanging
+        expr: max without (shard) (highwater_partition_oldest_transaction_seconds) > 1200
+        labels: {severity: warning}
+        annotations:
+          summary: A transaction on {{ $labels.instance }} has outlived the default transaction.max.timeout.ms
+          description: It blocks read_committed consumers. See `highwater txn --help`.
+      - alert: HighwaterScrubOverdue
+        expr: max without (shard) (highwater_scrub_age_seconds) > 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not finished a scrub in two weeks"
+          description: Raise log.scrub.max.bytes.per.second.
+      - alert: HighwaterGroupLagging
+        expr: max by (job, group, topic) (highwater_group_lag_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: See `highwater group describe`. Set the threshold to what the application tolerates.
+      - alert: HighwaterGroupLagUnknown
+        expr: highwater_group_lag_incomplete_groups + highwater_group_lag_failed > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot measure the lag of every group"
+          description: Check for unavailable partitions, or raise group.lag.max.series.

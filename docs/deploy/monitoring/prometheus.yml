@@ -1,0 +1,11 @@
+# Use one job per cluster, with a name that starts with "highwater".
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files: [alerts.yml]
+
+scrape_configs:
+  - job_name: highwater
+    static_configs:
+      - targets: [b1.example.com:9644, b2.example.com:9644, b3.example.com:9644]

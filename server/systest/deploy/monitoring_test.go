@@ -1,0 +1,185 @@
+package deploy
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/device"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+)
+
+// newBroker returns an unstarted broker with the given properties, and its HTTP address.
+func newBroker(t *testing.T, dir string, properties ...string) (*process.Broker, string) {
+	t.Helper()
+	file, http := filepath.Join(t.TempDir(), "server.properties"), process.FreeAddress(t)
+	properties = append(properties, "group.lag.interval.ms=1000", "offsets.topic.num.partitions=3",
+		"group.initial.rebalance.delay.ms=0", "journal.bytes=64MiB", "num.shards=1")
+	must(t, os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600))
+	return process.New(t, highwater, filepath.Join(dir, "data"), "--config", file, "--http", http), http
+}
+
+// produce sends one record from a new producer.
+func produce(t *testing.T, b *process.Broker, r *kgo.Record, timeout time.Duration) error {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.AllowAutoTopicCreation(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	must(t, err)
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	context.AfterFunc(ctx, client.Close) // an idempotent producer would keep retrying
+	return client.ProduceSync(ctx, r).FirstErr()
+}
+
+// checkDashboard waits until every panel has data.
+func checkDashboard(t *testing.T, p *prometheus, b *process.Broker) {
+	t.Helper()
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	must(t, json.Unmarshal([]byte(shipped(t, "monitoring/dashboard.json")), &dashboard))
+	must(t, produce(t, b, &kgo.Record{Topic: "strict"}, timeout))
+	run(t, highwater, "consume", "strict", "-g", "g", "-n", "1", "-b", b.Address)
+	variables := strings.NewReplacer("$job", "highwater", "$instance", ".*", "$__rate_interval", "5m")
+	queries := 0
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			p.awaitData(t, variables.Replace(target.Expr))
+			queries++
+		}
+	}
+	if queries < 20 {
+		t.Errorf("found %d queries, want at least 20", queries)
+	}
+}
+
+func TestMonitoring_Cluster(t *testing.T) {
+	t.Parallel()
+	var voters, targets []string
+	var brokers []*process.Broker
+	for i := range 3 {
+		voters = append(voters, fmt.Sprintf("%d@%s", i+1, process.FreeAddress(t)))
+	}
+	for i := range 3 {
+		b, http := newBroker(t, t.TempDir(), "node.id="+strconv.Itoa(i+1),
+			"controller.quorum.voters="+strings.Join(voters, ","))
+		b.Launch(t)
+		brokers, targets = append(brokers, b), append(targets, http)
+	}
+	p, first := startPrometheus(t, targets...), brokers[0]
+	p.awaitData(t, "sum(highwater_ready) == 3")
+	run(t, highwater, "topic", "create", "single", "-p", "3", "-r", "1", "-b", first.Address)
+	run(t, highwater, "topic", "create", "strict", "--config", "min.insync.replicas=3", "-b", first.Address)
+	process.Run(t, timeout, highwater, "topic", "create", "strict", "-b", first.Address) // for the panel of errors
+	checkDashboard(t, p, first)
+	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(shipped(t, "monitoring/alerts.yml"), -1) {
+		p.awaitData(t, name)
+	}
+	p.awaitAlerts(t)
+
+	brokers[2].Kill(t)
+	p.awaitAlerts(t, "BrokerDown", "PartitionsWithoutLeader", "PartitionsUnderMinISR", "PartitionsUnderReplicated")
+	brokers[2].Start(t)
+	p.awaitAlerts(t)
+
+	// Broker 3 returns with voter addresses that lead nowhere.
+	brokers[2].Kill(t)
+	lost := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--node-id", "3", "--http", targets[2],
+		"--shards", "1", "--quorum", "1@"+process.FreeAddress(t))
+	lost.Launch(t)
+	p.awaitAlerts(t, "BrokerNotReady", "ControllerUnreachable", "PartitionsWithoutLeader", "PartitionsUnderMinISR",
+		"PartitionsUnderReplicated")
+	first.Kill(t)
+	brokers[1].Kill(t)
+	p.awaitAlerts(t, "BrokerDown", "BrokerNotReady", "NoController")
+}
+
+func TestMonitoring_Clients(t *testing.T) {
+	t.Parallel()
+	b, http := newBroker(t, t.TempDir(), "group.lag.max.series=1", "max.producer.ids.per.partition=2")
+	b.Start(t)
+	p := startPrometheus(t, http)
+	p.awaitData(t, "highwater_ready == 1")
+	for range 2 {
+		must(t, produce(t, b, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)}, timeout))
+	}
+	p.awaitAlerts(t)
+	run(t, highwater, "consume", "t", "-g", "a", "-n", "1", "-b", b.Address)
+	p.awaitAlerts(t, "GroupLagging")
+	run(t, highwater, "consume", "t", "-g", "b", "-n", "1", "-b", b.Address)
+	p.awaitAlerts(t, "GroupLagging", "GroupLagUnknown")
+	if produce(t, b, &kgo.Record{Topic: "t"}, 3*time.Second) == nil {
+		t.Fatal("a third producer was accepted")
+	}
+	p.awaitAlerts(t, "GroupLagging", "GroupLagUnknown", "ProducersRejected")
+}
+
+func TestMonitoring_Corruption(t *testing.T) {
+	t.Parallel()
+	b, http := newBroker(t, t.TempDir(), "log.scrub.period.ms=300")
+	p := startPrometheus(t, http)
+	b.Start(t)
+	must(t, produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, timeout))
+	b.Stop(t)
+	segments, _ := filepath.Glob(filepath.Join(b.Data, "shard-0", "topics", "*", "*.log"))
+	if len(segments) != 1 {
+		t.Fatalf("got segments %q, want one", segments)
+	}
+	segment, err := os.ReadFile(segments[0])
+	must(t, err)
+	segment[len(segment)/2] ^= 1
+	must(t, os.WriteFile(segments[0], segment, 0o600))
+	b.Start(t)
+	p.awaitAlerts(t, "CorruptionFound", "PartitionsDamaged")
+}
+
+func TestMonitoring_Disk(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short")
+	}
+	t.Parallel()
+	disk := device.New(t, "ext4")
+	b, http := newBroker(t, disk.Dir)
+	b.Start(t)
+	p := startPrometheus(t, http)
+	write := func() { produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, 3*time.Second) }
+	p.awaitData(t, "highwater_ready == 1")
+	p.awaitAlerts(t)
+	must(t, disk.Fill(100<<20))
+	p.awaitAlerts(t, "DiskSpaceLow")
+	must(t, disk.Exhaust())
+	eventually(t, func() error { write(); _, err := p.query("highwater_disk_full == 1"); return err })
+	p.awaitAlerts(t, "DiskSpaceLow", "DiskFull", "BrokerNotReady")
+	must(t, disk.Free())
+	p.awaitAlerts(t)
+	disk.LosePower(device.Loss{})
+	disk.Release()
+	write()
+	p.awaitAlerts(t, "DiskFailed", "BrokerNotReady")
+}
+
+// The alerts whose causes take too long to provoke are tested on synthetic series. No alert may lack a test.
+func TestMonitoring_Rules(t *testing.T) {
+	t.Parallel()
+	run(t, findProgram(t, "promtool"), "test", "rules", "testdata/alerts_test.yml")
+	synthetic, err := os.ReadFile("testdata/alerts_test.yml")
+	must(t, err)
+	provoked, err := os.ReadFile("monitoring_test.go")
+	must(t, err)
+	for _, m := range regexp.MustCompile(`alert: Highwater(\w+)`).FindAllStringSubmatch(
+		shipped(t, "monitoring/alerts.yml"), -1) {
+		if !strings.Contains(string(provoked), strconv.Quote(m[1])) && !strings.Contains(string(synthetic), m[1]) {
+			t.Errorf("%s has no test", m[0])
+		}
+	}
+}

@@ -1,0 +1,23 @@
+rule_files: [../../../../docs/deploy/monitoring/alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'highwater_replicas_stopped_total{instance="b",shard="0"}', values: 0x30}
+      - {series: 'highwater_replica_mismatches_total{instance="b",shard="0"}', values: 0x19 1x10}
+      - {series: 'highwater_produce_throttled_total{instance="b",shard="0"}', values: 0+5x30}
+      - {series: 'highwater_produce_throttled_total{instance="burst",shard="0"}', values: 0 9x29}
+      - {series: 'highwater_memory_budget_exceeded{instance="b"}', values: 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0}
+      - {series: 'highwater_memory_budget_exceeded{instance="burst"}', values: 0 1 0x28}
+      - {series: 'highwater_partition_oldest_transaction_seconds{instance="b",shard="0"}', values: 0+60x30}
+      - {series: 'highwater_scrub_age_seconds{instance="b",shard="0"}', values: 1208400+60x30}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 10m
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 22m
+        exp_samples:
+          - {labels: '{alertname="HighwaterReplicasDiverged",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterProduceThrottled",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterMemoryBudgetExceeded",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterTransactionHanging",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterScrubOverdue",instance="b"}', value: 1}
