@@ -46,3 +46,6 @@ nfpms:
 
 changelog:
   disable: true
+
+release: # publishing is a separate step
+  disable: true

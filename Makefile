@@ -152,13 +152,13 @@ web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (
 	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
 
 .PHONY: dist monitoring containers
-GORELEASER_VERSION = 2.17.0
+GORELEASER_VERSION = 2.11.2
 
-# The makers' prebuilt binary if npm is installed; compiling it takes minutes.
+# Prebuilt from conda-forge if micromamba is installed; compiling it takes minutes.
 bin/goreleaser:
-	if command -v npm >/dev/null; then \
-		npm install --silent --no-save --prefix bin/npm @goreleaser/goreleaser@$(GORELEASER_VERSION) && \
-		ln -sf npm/node_modules/.bin/goreleaser $@; \
+	if command -v micromamba >/dev/null; then \
+		micromamba create -q -y -p $(CURDIR)/bin/conda -c conda-forge goreleaser=$(GORELEASER_VERSION) && \
+		ln -sf conda/bin/goreleaser $@; \
 	else GOBIN=$(CURDIR)/bin $(GO) install github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION); fi
 
 dist: bin/goreleaser ## build archives and deb and rpm packages in out/dist; on a tag vX.Y.Z, a release

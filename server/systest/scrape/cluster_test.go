@@ -60,6 +60,7 @@ func TestCluster_ExplainsItself(t *testing.T) {
 	if r := process.Run(t, time.Minute, highwater, "topic", "create", "t", "-p", "6", "-b", one.Address); r.Code != 0 {
 		t.Fatal(r.Stderr)
 	}
+	one.scrapeUntil(t, "the topic is in a sample", func(n samples) bool { return n.sum("highwater_partitions") == 6 })
 
 	three.Kill(t)
 	one.awaitLog(t, `msg="active controller elected"`, `refuses connections" broker=3`,
