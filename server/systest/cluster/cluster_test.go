@@ -121,14 +121,31 @@ func TestCluster_SurvivesKilledBroker(t *testing.T) {
 	awaitSameTopics(t, brokers, names)
 }
 
-// A broker that lost its metadata journal refuses to start, and the remedy that it prints works.
-func TestCluster_LostJournalErrorGivesRemedy(t *testing.T) {
+// A broker that lost its metadata journal fetches the metadata from the quorum.
+func TestCluster_LostMetadataJournalIsFetchedAgain(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
 	victim, names := brokers[0], []string{"before"}
 	create(t, victim, names[0])
 	victim.Kill(t)
 	if err := os.RemoveAll(victim.Data + "/home/journal"); err != nil {
+		t.Fatal(err)
+	}
+	victim.Start(t)
+	if !strings.Contains(victim.Output(), "set a copy of the metadata log aside") {
+		t.Errorf("the broker did not report the discarded metadata log: %s", victim.Output())
+	}
+	awaitSameTopics(t, brokers, names)
+}
+
+// A broker that lost a shard's journal refuses to start, and the remedy that it prints works.
+func TestCluster_LostJournalErrorGivesRemedy(t *testing.T) {
+	t.Parallel()
+	brokers := start(t)
+	victim, names := brokers[0], []string{"before"}
+	create(t, victim, names[0])
+	victim.Kill(t)
+	if err := os.RemoveAll(victim.Data + "/shard-0/journal"); err != nil {
 		t.Fatal(err)
 	}
 	victim.Launch(t)
