@@ -98,6 +98,8 @@ var policy = []row{
 		"tests that also run on Apache Kafka use only the Kafka protocol, and certificates"},
 	{"server/systest/harness/s3", "server/systest/harness/*", "github.com/minio/minio-go",
 		"the S3 servers of tests are independent of the broker"},
+	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
+		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests record a history for the binary's checker"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
@@ -126,6 +128,7 @@ var policy = []row{
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",
 		"github.com/twmb/franz-go", "tier administration is a Kafka client that also reads the object store"},
+	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics",
@@ -150,7 +153,8 @@ var policy = []row{
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report " +
+			"github.com/coreos/go-systemd",
 		"the binary combines all layers"},
 }
 
