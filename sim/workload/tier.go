@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -19,7 +18,7 @@ func AddTierToggles(p *fault.Plan) {
 		for n := range s.Between(1, 4) {
 			if t.Tiered != nil && t.Tiered.Toggled {
 				p.Ops = append(p.Ops, fault.Op{
-					Client: admin, Do: DoAlterConfig, Topic: i, Key: metadata.RemoteEnable,
+					Client: admin, Do: DoAlterConfig, Topic: i, Key: "remote.storage.enable",
 					Value: strconv.FormatBool(n%2 == 1),
 					Pause: event.Time(int64(s.LogBetween(1, 30))*p.Header.Tier.IntervalMs) * event.Millisecond / 4,
 				})
@@ -34,7 +33,8 @@ func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
 		return nil
 	}
 	return []kmsg.CreateTopicsRequestTopicConfig{
-		{Name: metadata.RemoteEnable, Value: new("true")}, {Name: metadata.RemoteDeleteOnDisable, Value: new("true")},
+		{Name: "remote.storage.enable", Value: new("true")},
+		{Name: "remote.log.delete.on.disable", Value: new("true")},
 		{Name: "local.retention.bytes", Value: new(strconv.FormatInt(t.LocalBytes, 10))},
 		{Name: "local.retention.ms", Value: new(strconv.FormatInt(t.LocalMs, 10))},
 	}

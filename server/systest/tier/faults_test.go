@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -81,7 +80,7 @@ func TestUnusableStore(t *testing.T) {
 		t.Parallel()
 		c := start(t, 1, at("later"))
 		c.checkLocalService("bucket later does not exist")
-		must(t, server.Client.MakeBucket(t.Context(), "later", minio.MakeBucketOptions{}))
+		must(t, server.CreateBucket(t.Context(), "later"))
 		c.checkRecovery(200)
 	})
 	t.Run("missing directory", func(t *testing.T) {

@@ -46,7 +46,7 @@ func UseCredentials() {
 // Server is an S3 server in a child process. It is killed when its test ends.
 type Server struct {
 	Address string
-	Client  *minio.Client
+	client  *minio.Client
 	args    []string
 	log     string
 	cmd     *exec.Cmd
@@ -75,7 +75,7 @@ func New(t testing.TB, implementation string) *Server {
 		}
 	}
 	var err error
-	s.Client, err = minio.New(s.Address, &minio.Options{
+	s.client, err = minio.New(s.Address, &minio.Options{
 		Creds: credentials.NewStaticV4(Key, Secret, ""), Region: "us-east-1", MaxRetries: 1,
 	})
 	if err != nil {
@@ -118,14 +118,19 @@ func (s *Server) Start(t testing.TB) {
 func (s *Server) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	exists, err := s.Client.BucketExists(ctx, Bucket)
+	exists, err := s.client.BucketExists(ctx, Bucket)
 	if err == nil && !exists {
-		err = s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{})
+		err = s.CreateBucket(ctx, Bucket)
 	}
 	if err == nil {
-		_, err = s.Client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, 4096)), 4096, minio.PutObjectOptions{})
+		_, err = s.client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, 4096)), 4096, minio.PutObjectOptions{})
 	}
 	return err
+}
+
+// CreateBucket creates an empty bucket.
+func (s *Server) CreateBucket(ctx context.Context, name string) error {
+	return s.client.MakeBucket(ctx, name, minio.MakeBucketOptions{})
 }
 
 // Kill sends SIGKILL, if the server is running, and waits for the exit.
