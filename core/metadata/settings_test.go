@@ -87,7 +87,7 @@ func TestParseBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable() {
 		_, code, reason := ParseBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
-		own := findConfig(slices.Concat(brokerConfigs, CoordinatorConfigs()), d.Name) != nil &&
+		own := findConfig(slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs()), d.Name) != nil &&
 			!strings.HasPrefix(d.Name, "errors.deadletterqueue.")
 		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(reason, "read at start") {
 			t.Errorf("%s: code %d %q", d.Name, code, reason)

@@ -125,8 +125,12 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 // onRead stores the records read for item i.
 func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.data.Results[i]
-	if done.Code == event.CodeOffsetOutOfRange && w.contexts[i].p.isTiered() {
-		done.Code = event.CodeNone // local retention overtook the read; the next fetch looks in remote storage
+	if rc := w.contexts[i]; done.Code == event.CodeOffsetOutOfRange && rc.p.isTiered() {
+		out.Hit("shard/read-overtaken") // by local retention, so the records may now be remote
+		s.responseMemory.reserved -= rc.bytes
+		w.contexts[i] = readContext{}
+		s.beginRead(w, i, s.now+remoteReadWait, out)
+		return
 	}
 	if r.Code = done.Code; done.Code == event.CodeNone {
 		r.Records = done.Batches

@@ -21,6 +21,7 @@ type tierChecker struct {
 	w          *world.World
 	node       int
 	wall       int64
+	latest     map[int]int64   // highest wall time of each node, whose clock can jump back
 	image      *metadata.Image // the newest that any node has applied
 	batches    map[batchKey]record.Batch
 	partitions map[event.TP]*tieredLog
@@ -40,7 +41,7 @@ type tieredLog struct {
 func attachTierChecker(h world.Hooks) world.Hooks {
 	c := &tierChecker{
 		Observer: h.Observer, batches: map[batchKey]record.Batch{}, partitions: map[event.TP]*tieredLog{},
-		deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{},
+		deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{}, latest: map[int]int64{},
 	}
 	h.Observer = c
 	return h.Then(world.Hooks{OnEvent: c.onEvent, OnObject: c.onObject, OnReply: c.onReply})
@@ -58,7 +59,7 @@ func (c *tierChecker) log(tp event.TP) *tieredLog {
 }
 
 func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node, c.wall = w, node, ev.Wall
+	c.w, c.node, c.wall, c.latest[node] = w, node, ev.Wall, max(c.latest[node], ev.Wall)
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
@@ -136,8 +137,8 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 		if b == nil {
 			return
 		}
-		age, limits := c.wall-b.MaxTimestamp(), &a.Limits
-		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || age < 0 || b.MaxTimestamp() < 0)
+		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
+		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || c.wall < b.MaxTimestamp() || b.MaxTimestamp() < 0)
 		if end <= next.Start && !expired && (limits.RetentionBytes < 0 || kept < limits.RetentionBytes) {
 			c.failf("O133", held.TP, "the log start offset moves to %d, but no request asked for that, offset %d is "+
 				"%d ms old, and %d bytes follow it; retention.ms=%d, retention.bytes=%d", next.Start, end-1, age, kept,

@@ -30,9 +30,9 @@ type TierLimits struct {
 
 // TieredTopic holds the configs of a tiered topic. -2 follows total retention.
 type TieredTopic struct {
-	LocalBytes int64 `json:"local_bytes"`
-	LocalMs    int64 `json:"local_ms"`
-	Toggled    bool  `json:"toggled,omitempty"` // the admin turns tiering off and on, which deletes remote records
+	LocalBytes string `json:"local_bytes"`
+	LocalMs    string `json:"local_ms"`
+	Toggled    bool   `json:"toggled,omitempty"` // the admin turns tiering off and on, which deletes remote records
 }
 
 func drawTierProfile(seed uint64, name string) Profile {
@@ -62,7 +62,7 @@ func DrawTiering(h *Header) {
 		if t.Compacted != nil {
 			continue
 		}
-		t.Tiered = &TieredTopic{LocalBytes: Pick[int64](s, 0, 1024, 1024, -2), LocalMs: Pick[int64](s, -2, -2, 1)}
+		t.Tiered = &TieredTopic{LocalBytes: Pick(s, "0", "1024", "1024", "-2"), LocalMs: Pick(s, "-2", "-2", "1")}
 		t.Tiered.Toggled = i == 1 && !t.ToDelete && s.OneIn(3)
 		if h.Store.LargestBatch == 0 {
 			t.Segment = min(t.Segment, 16384)

@@ -107,6 +107,7 @@ var Names = []string{
 	"shard/read-bounded",
 	"shard/read-from-disk",
 	"shard/read-only",
+	"shard/read-overtaken",
 	"shard/read-stale-epoch",
 	"shard/remote-lookup",
 	"shard/remote-read",

@@ -35,7 +35,7 @@ func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
 	return []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "remote.storage.enable", Value: new("true")},
 		{Name: "remote.log.delete.on.disable", Value: new("true")},
-		{Name: "local.retention.bytes", Value: new(strconv.FormatInt(t.LocalBytes, 10))},
-		{Name: "local.retention.ms", Value: new(strconv.FormatInt(t.LocalMs, 10))},
+		{Name: "local.retention.bytes", Value: &t.LocalBytes},
+		{Name: "local.retention.ms", Value: &t.LocalMs},
 	}
 }
