@@ -86,9 +86,9 @@ func (o *monitoring) ServeHTTP(w nethttp.ResponseWriter, r *nethttp.Request) {
 	case g != nil:
 		g.ServeHTTP(w, r)
 	case o.config.ServesHTTPAPI():
-		gateway.WriteError(w, gateway.ErrStarting)
+		gateway.WriteError(w, r, gateway.ErrStarting)
 	default:
-		gateway.WriteError(w, gateway.Errorf(nethttp.StatusNotFound, "HTTP_API_DISABLED",
+		gateway.WriteError(w, r, gateway.Errorf(nethttp.StatusNotFound, "HTTP_API_DISABLED",
 			"this listener serves only /metrics, /livez and /readyz: set %s=true on a broker for more",
 			config.HTTPAPIEnable))
 	}

@@ -19,6 +19,7 @@ func (im *Image) SchemasTopicDefinition(voters int) event.CreateTopic {
 			{Key: "delete.retention.ms", Value: "86400000"},
 			{Key: "max.message.bytes", Value: "3000000"},
 			{Key: "segment.bytes", Value: "16777216"},
+			{Key: "unclean.leader.election.enable", Value: "false"}, // a truncated log would assign IDs again
 		},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"time"
 
 	"github.com/highwater-log/highwater/server/health"
@@ -30,11 +31,11 @@ type Endpoints struct {
 	Other http.Handler
 }
 
-// Server is the HTTP server for metrics and health checks.
+// Server is a broker's HTTP server.
 type Server struct {
-	listener net.Listener
+	limiter  *limitListener
+	listener net.Listener // limiter, with TLS if that is enabled
 	server   http.Server
-	served   chan struct{}
 }
 
 // Listen binds address. Requests are not handled until Serve is called.
@@ -43,7 +44,8 @@ func Listen(address string, maxConnections int) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen for metrics and health checks: %w", err)
 	}
-	return &Server{listener: newLimitListener(l, maxConnections), served: make(chan struct{})}, nil
+	limiter := newLimitListener(l, maxConnections)
+	return &Server{limiter: limiter, listener: limiter}, nil
 }
 
 // UseTLS makes the server accept only HTTPS. Call it before Serve.
@@ -59,23 +61,35 @@ func (s *Server) Serve(p Endpoints, log *slog.Logger) {
 	mux.Handle("GET /livez", health.Handler("alive", p.Live))
 	mux.Handle("GET /readyz", health.Handler("ready", p.Ready))
 	if p.Other != nil {
-		mux.Handle("/", p.Other)
+		mux.Handle("/", logPanics(p.Other, log))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.server = http.Server{
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		Handler:     mux, MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:  headerTimeout,
-		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ReadTimeout: headerTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		ConnState: s.limiter.trackState,
+		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
-		defer close(s.served)
 		defer cancel() // ends streams
 		if err := s.server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
-			log.Warn("HTTP server for metrics and health checks failed", "error", err)
+			log.Warn("HTTP server failed", "error", err)
 		}
 	}()
+}
+
+// logPanics reports a bug in h. The server's own report is at debug level, among failed TLS handshakes.
+func logPanics(h http.Handler, log *slog.Logger) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if p := recover(); p != nil {
+				log.Error("HTTP handler panicked", "path", r.URL.Path, "panic", p, "stack", string(debug.Stack()))
+				panic(http.ErrAbortHandler)
+			}
+		}()
+		h.ServeHTTP(w, r)
+	})
 }
 
 // Close stops the server, waiting up to one second for in-flight requests.

@@ -1,11 +1,13 @@
 package http
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -101,4 +103,31 @@ func TestServer_BoundsItsClients(t *testing.T) {
 	if text, _ := io.ReadAll(long); !strings.Contains(string(text), "431") {
 		t.Errorf("oversized header: got %q, want status 431", text)
 	}
+}
+
+func TestServer_IdleConnectionsDoNotLockOutNewOnes(t *testing.T) {
+	s := serve(t)
+	for i := range 2 * maxConnections {
+		c, err := net.Dial("tcp", s.Address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		_ = c.SetDeadline(time.Now().Add(idleTimeout / 2))
+		_, _ = fmt.Fprint(c, "GET /livez HTTP/1.1\r\nHost: h\r\n\r\n")
+		if status, err := bufio.NewReader(c).ReadString('\n'); !strings.Contains(status, "200 OK") {
+			t.Fatalf("connection %d: %q, %v", i, status, err)
+		}
+	}
+}
+
+func TestLogPanics(t *testing.T) {
+	var logged strings.Builder
+	defer func() {
+		if recover() == nil || !strings.Contains(logged.String(), "level=ERROR") {
+			t.Errorf("the request must be aborted and logged; the log has %q", &logged)
+		}
+	}()
+	logPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("bug") }),
+		slog.New(slog.NewTextHandler(&logged, nil))).ServeHTTP(nil, httptest.NewRequest("GET", "/", nil))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"github.com/bufbuild/protocompile/walk"
@@ -110,6 +111,7 @@ func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescrip
 	if err != nil {
 		return nil, err
 	}
+	entries := map[protoreflect.FullName]bool{}
 	parsed, err := parser.ResultFromAST(tree, false, handler)
 	if err != nil {
 		return nil, err
@@ -118,6 +120,12 @@ func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescrip
 	if err := cmp.Or(checkProtobufNames(d), s.addImports(d.Dependency)); err != nil {
 		return nil, err
 	}
+	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
+		if message, ok := parsed.Node(m).(*ast.MessageNode); ok && removeMapEntryOption(message) {
+			entries[name] = true
+		}
+		return nil
+	})
 	find := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
 		if path == name {
 			return protocompile.SearchResult{AST: tree}, nil
@@ -130,21 +138,46 @@ func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescrip
 	if err != nil {
 		return nil, err
 	}
+	d = protodesc.ToFileDescriptorProto(files[0])
+	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
+		if message, ok := m.(*descriptorpb.DescriptorProto); ok && entries[name] {
+			message.Options = &descriptorpb.MessageOptions{MapEntry: new(true)}
+		}
+		return nil
+	})
 	// Linking the serialized form drops the syntax tree, and gives both forms of a schema the same descriptor.
-	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(protodesc.ToFileDescriptorProto(files[0]))
+	serialized, err := proto.MarshalOptions{Deterministic: true}.Marshal(d)
 	if err != nil {
 		return nil, err
 	}
 	return s.linkDescriptor(name, serialized)
 }
 
-// canonical spells out JSON names, which only some compilers do.
+// removeMapEntryOption reports whether m had "option map_entry = true". Older versions of Confluent's Java serializer
+// write a map as such a message type, which compilers accept only in a descriptor.
+func removeMapEntryOption(m *ast.MessageNode) bool {
+	before := len(m.Decls)
+	m.Decls = slices.DeleteFunc(m.Decls, func(e ast.MessageElement) bool {
+		o, ok := e.(*ast.OptionNode)
+		return ok && len(o.Name.Parts) == 1 && o.Name.Parts[0].Value() == "map_entry" &&
+			o.Val.Value() == ast.Identifier("true")
+	})
+	return len(m.Decls) < before
+}
+
+// canonical spells out JSON names, which only some compilers do. It sorts fields, because the Java serializer prints
+// those in a oneof last.
 func (s *protobufSchema) canonical() any {
 	d := protodesc.ToFileDescriptorProto(s.file)
 	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
-		if field, ok := m.(*descriptorpb.FieldDescriptorProto); ok {
+		switch m := m.(type) {
+		case *descriptorpb.DescriptorProto:
+			slices.SortFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
+				return cmp.Compare(a.GetNumber(), b.GetNumber())
+			})
+		case *descriptorpb.FieldDescriptorProto:
 			linked, _ := s.files.FindDescriptorByName(name)
-			field.JsonName = new(linked.(protoreflect.FieldDescriptor).JSONName())
+			m.JsonName = new(linked.(protoreflect.FieldDescriptor).JSONName())
 		}
 		return nil
 	})

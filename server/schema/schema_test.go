@@ -123,6 +123,18 @@ func TestGUID(t *testing.T) {
 	}
 }
 
+func TestGUID_MatchesJavaSerializersText(t *testing.T) {
+	for source, printed := range map[string]string{
+		"oneof o {bool a=1;} bool b=2;": "bool b=2; oneof o {bool a=1;}",
+		"map<string,M> by_id=1;": "repeated .M.ByIdEntry by_id=1; " +
+			"message ByIdEntry {option map_entry=true; string key=1; .M value=2;}",
+	} {
+		if mustCompile(t, Protobuf, proto3(source)).GUID != mustCompile(t, Protobuf, proto3(printed)).GUID {
+			t.Errorf("%q differs from %q", printed, source)
+		}
+	}
+}
+
 func TestCompile_Refuses(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "valid")
 	os.WriteFile(file+".json", []byte("{}"), 0o600)
@@ -141,6 +153,7 @@ func TestCompile_Refuses(t *testing.T) {
 		{Protobuf, `import "` + file + `.proto";`, "not among"},
 		{Protobuf, `import "default";`, "not among"},
 		{Protobuf, proto3("bool a=1; bool b=1;"), "same tag"},
+		{Protobuf, proto3("repeated AEntry a=1; message AEntry {option map_entry=true;}"), "invalid map"},
 		{JSON, strings.Repeat(`{"not":`, 101), "nesting"},
 		{JSON, `{"$ref":"file://` + file + `.json"}`, "not among"},
 		{JSON, `{"$schema":"file://` + file + `.json"}`, "not among"},

@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (c *Cursor) Read(
 		if c.Uncommitted {
 			c.End = p.HighWatermark
 		}
-		err = c.walk(p, visit)
+		err = c.walk(ctx, p, visit)
 	}
 	if err != nil && !errors.Is(err, errRefused) {
 		return fmt.Errorf("read %s-%d at offset %d: %w", c.Topic.Name, c.Partition, c.Offset, err)
@@ -87,12 +88,12 @@ func (c *Cursor) fetch(
 	return nil, errOmitted
 }
 
-func (c *Cursor) walk(p *kmsg.FetchResponseTopicPartition, visit func(Record) bool) error {
+func (c *Cursor) walk(ctx context.Context, p *kmsg.FetchResponseTopicPartition, visit func(Record) bool) error {
 	for b := range record.Batches([][]byte{p.RecordBatches}) {
 		contains := func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 			return b.Transactional() && a.ProducerID == b.ProducerID() && a.FirstOffset <= b.BaseOffset()
 		}
-		if err := record.Verify(b); err != nil {
+		if err := cmp.Or(ctx.Err(), record.Verify(b)); err != nil { // a compressed response can take long
 			return err
 		}
 		if b.Control() {

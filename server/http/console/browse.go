@@ -11,6 +11,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
+	"github.com/highwater-log/highwater/server/schema"
 )
 
 // Limits on one page of the message browser, which its partitions share.
@@ -195,26 +196,31 @@ func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message
 
 // readLast is readFirst for the end of s.
 func (b *browser) readLast(ctx context.Context, s span, n int) (found []message, covered span, err error) {
-	width := int64(n)
+	records, maxBytes := n, pageBytes/b.shares
 	if len(b.filter) > 0 {
-		width = pageScanned / int64(b.shares)
+		records = pageScanned / b.shares
 	}
+	width, narrowed := int64(records), false
 	for scanned := b.page.Scanned; ; found, b.page.Scanned = nil, scanned {
 		first := max(s.low, s.high-width)
 		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
-		err = c.Scan(ctx, b.request.Kafka(), s.high, pageBytes/b.shares, func(r logs.Record) bool {
+		err = c.Scan(ctx, b.request.Kafka(), s.high, maxBytes, func(r logs.Record) bool {
 			if found = b.appendMatch(found, s.partition, r); len(found) > n {
 				low, found = found[0].Offset+1, found[1:]
 			}
 			return true
 		})
 		switch {
-		case err != nil || c.Offset >= s.high:
-			return found, span{s.partition, low, s.high}, err
-		case c.End < s.high: // an open transaction
+		case err != nil:
+			return nil, s, err
+		case c.Offset < s.high && c.End < s.high: // an open transaction
 			s.high = max(s.low, c.End)
-		default: // too many bytes
-			width = max(1, (c.Offset-first)/2)
+		case c.Offset < s.high && c.Fetched >= maxBytes:
+			width, narrowed = max(1, (c.Offset-first)/2), true
+		case 4*(b.page.Scanned-scanned) < records && first > s.low && !narrowed: // mostly compacted or aborted
+			width *= 4
+		default:
+			return found, span{s.partition, low, s.high}, nil
 		}
 	}
 }
@@ -222,7 +228,7 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 func (b *browser) appendMatch(found []message, partition int32, r logs.Record) []message {
 	b.page.Scanned++
 	m := message{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
-	key, value := b.decode(&m.Key, r, r.Key, "__key_schema_id"), b.decode(&m.Value, r, r.Value, "__value_schema_id")
+	key, value := b.decode(&m.Key, r, r.Key, schema.KeyHeader), b.decode(&m.Value, r, r.Value, schema.ValueHeader)
 	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
 	matched := matches(key) || matches(value)
 	for name, data := range r.Headers() {

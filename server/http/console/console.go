@@ -53,6 +53,7 @@ func Mount(g *gateway.Gateway, o Options) {
 	go c.every(trafficInterval, c.sampleTraffic)
 	go c.every(o.LagInterval, c.sampleLag)
 	files, _ := fs.Sub(static, "static") // the name is valid
+	g.HandleStatic("GET /{$}", http.HandlerFunc(serveRoot))
 	g.HandleStatic("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
 	g.HandleJSON("GET /console/api/session", c.session)
 	g.HandleJSON("GET /console/api/cluster", c.cluster)
@@ -68,6 +69,15 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleJSON("GET /console/api/groups", listGroups)
 	g.HandleJSON("GET /console/api/groups/{group}", c.describeGroup)
 	g.HandleJSON("DELETE /console/api/groups/{group}", deleteGroup)
+}
+
+// serveRoot sends browsers to the console. Other clients get 200, with which tools check for a schema registry.
+func serveRoot(w http.ResponseWriter, r *http.Request) {
+	if strings.Contains(r.Header.Get("Accept"), "text/html") {
+		http.Redirect(w, r, "/console/", http.StatusFound)
+		return
+	}
+	_ = gateway.WriteJSON(w, http.StatusOK, struct{}{}) // cannot fail
 }
 
 func (c *console) session(r *gateway.Request) (any, error) {

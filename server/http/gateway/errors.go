@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -91,16 +93,41 @@ func statusOf(code *kerr.Error) int {
 	return http.StatusBadRequest
 }
 
+func (e *Error) temporary() bool {
+	return e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable
+}
+
+func (e *Error) retrySeconds() int { return int(e.RetryAfter/time.Second) + 1 }
+
 // SetRetryAfter sets the header if the request is worth repeating.
 func (e *Error) SetRetryAfter(w http.ResponseWriter) {
-	if e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable {
-		w.Header().Set("Retry-After", strconv.Itoa(int(e.RetryAfter/time.Second)+1))
+	if e.temporary() {
+		w.Header().Set("Retry-After", strconv.Itoa(e.retrySeconds()))
 	}
 }
 
+// Event returns e as a server-sent event.
+func (e *Error) Event() []byte {
+	data, _ := json.Marshal(e) // cannot fail
+	return fmt.Appendf(nil, "retry: %d\nevent: error\ndata: %s\n\n", 1000*e.retrySeconds(), data)
+}
+
+// maxDiscardedBytes limits how much of a refused request is read.
+const maxDiscardedBytes = 8 * MaxBodyBytes
+
 // WriteError writes the response for err.
-func WriteError(w http.ResponseWriter, err error) {
+func WriteError(w http.ResponseWriter, r *http.Request, err error) {
+	// Many clients read only after they have sent the whole body, and would otherwise see just a connection reset.
+	if r.Header.Get("Expect") == "" {
+		_, _ = io.CopyN(io.Discard, r.Body, maxDiscardedBytes) // ends at the read deadline at the latest
+	}
 	e := Classify(err)
+	// EventSource stops reconnecting after any status but 200.
+	if e.temporary() && r.Header.Get("Last-Event-ID") != "" && r.Header.Get("Accept") == EventStream {
+		w.Header().Set("Content-Type", EventStream)
+		_, _ = w.Write(e.Event()) // fails only if the client has disconnected
+		return
+	}
 	e.SetRetryAfter(w)
 	_ = WriteJSON(w, e.Status, e) // an Error always encodes
 }

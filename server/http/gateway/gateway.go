@@ -21,6 +21,9 @@ const (
 	Timeout      = 30 * time.Second // for reading a body, for a handler and for one write
 )
 
+// EventStream is the media type of server-sent events.
+const EventStream = "text/event-stream"
+
 // Options configures a Gateway.
 type Options struct {
 	Seed string // the bootstrap address for Broker.DialAs
@@ -118,12 +121,12 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'self'; base-uri 'none'; form-action 'none'; "+
 		"frame-ancestors 'none'; require-trusted-types-for 'script'")
 	if !g.servesHost(r.Host) {
-		WriteError(w, Errorf(http.StatusForbidden, "HOST_NOT_ALLOWED",
+		WriteError(w, r, Errorf(http.StatusForbidden, "HOST_NOT_ALLOWED",
 			"this broker does not serve the host %.100q: add the name to http.allowed.hosts", r.Host))
 		return
 	}
 	if _, pattern := g.mux.Handler(r); pattern == "" {
-		w = noRouteWriter{w}
+		w = noRouteWriter{w, r}
 	}
 	g.mux.ServeHTTP(w, r)
 }
@@ -150,7 +153,7 @@ func crossSite(r *http.Request) bool {
 func (g *Gateway) handle(pattern string, limit time.Duration, h Handler) {
 	g.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		if err := g.serve(w, r, limit, h); err != nil {
-			WriteError(w, err)
+			WriteError(w, r, err)
 		}
 	})
 }
@@ -215,9 +218,12 @@ type gauge struct {
 	unit  string
 }
 
-// acquire lets a sole user exceed the limit, so that no record is too large to read.
-func (g *gauge) acquire(n int64) error {
-	if used := g.Add(n); n > 0 && used > max(g.limit, n) {
+func (g *gauge) acquire(n int64) error { return g.acquireMore(0, n) }
+
+// acquireMore is for a user that already holds some. A sole user may exceed the limit, so that no record or body is
+// too large to be served.
+func (g *gauge) acquireMore(held, n int64) error {
+	if used := g.Add(n); n > 0 && used > max(g.limit, held+n) {
 		g.Add(-n)
 		return Errorf(http.StatusServiceUnavailable, "SERVER_BUSY",
 			"the HTTP listener is at its limit of %d %s: retry, or use another broker", g.limit, g.unit)
@@ -226,11 +232,14 @@ func (g *gauge) acquire(n int64) error {
 }
 
 // noRouteWriter replaces the text of http.ServeMux's errors with JSON.
-type noRouteWriter struct{ http.ResponseWriter }
+type noRouteWriter struct {
+	http.ResponseWriter
+	request *http.Request
+}
 
 func (w noRouteWriter) Write(p []byte) (int, error) { return len(p), nil }
 
 func (w noRouteWriter) WriteHeader(status int) {
-	WriteError(w.ResponseWriter, Errorf(status, "NO_SUCH_ROUTE",
+	WriteError(w.ResponseWriter, w.request, Errorf(status, "NO_SUCH_ROUTE",
 		"no route has this method and path: see /openapi.json, or open /console/"))
 }

@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"bufio"
+	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -83,6 +86,48 @@ func TestReadBody_ReservesMemoryAsDataArrives(t *testing.T) {
 				t.Errorf("%d of %d bytes: read %d, reserved %d, error %v", size, declared, len(body), reserved, err)
 			}
 			r.release()
+		}
+	}
+}
+
+func TestReadJSON_ChargesForDecodedValues(t *testing.T) {
+	g := New(openBroker{}, Options{Bytes: 100_000})
+	read := func() error {
+		body := strings.NewReader("[" + strings.Repeat("{},", 1000) + "{}]")
+		r := &Request{Request: httptest.NewRequest("POST", "/", body), gateway: g, writer: httptest.NewRecorder()}
+		return r.ReadJSON(new(any))
+	}
+	if sole, second := read(), read(); sole != nil || second == nil {
+		t.Errorf("got %v and %v, want only the second request refused", sole, second)
+	}
+}
+
+func TestWriteError_ReachesClientThatSendsFirst(t *testing.T) {
+	server := httptest.NewServer(New(openBroker{}, Options{}))
+	defer server.Close()
+	c, err := net.Dial("tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	body := make([]byte, 4*MaxBodyBytes)
+	_, err = fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	if status, _ := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(status, "404") {
+		t.Errorf("got %q, %v", status, err)
+	}
+}
+
+func TestWriteError_LetsEventSourceReconnect(t *testing.T) {
+	for _, c := range []struct {
+		lastID string
+		err    error
+		status int
+	}{{"7", ErrStarting, 200}, {"", ErrStarting, 503}, {"7", ErrUnauthenticated, 401}} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
+		r.Header = http.Header{"Accept": {EventStream}, "Last-Event-Id": {c.lastID}}
+		if WriteError(w, r, c.err); w.Code != c.status ||
+			strings.HasPrefix(w.Body.String(), "retry: 1000\nevent: error\n") != (c.status == 200) {
+			t.Errorf("%+v: got %d %s", c, w.Code, w.Body)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func (r *Request) MaxBatchBytes(topic string) int { return r.gateway.broker.MaxB
 
 // Reserve charges n bytes to the gateway's memory until release is called or the handler returns.
 func (r *Request) Reserve(n int64) (release func(), err error) {
-	if err := r.gateway.bufferedBytes.acquire(n); err != nil {
+	if err := r.gateway.bufferedBytes.acquireMore(r.buffered, n); err != nil {
 		return func() {}, err
 	}
 	r.buffered += n
@@ -128,8 +128,11 @@ func (r *Request) ReadBody() ([]byte, error) {
 	}
 }
 
-// maxJSONValues bounds the memory for a decoded body, in which a value of two bytes can take fifty.
-const maxJSONValues = 250_000
+// A JSON value of two bytes takes far more memory once it is decoded, so values are limited and charged for.
+const (
+	maxJSONValues  = 250_000
+	jsonValueBytes = 128
+)
 
 // ReadJSON decodes the body into v. It rejects unknown and repeated fields, and invalid Unicode.
 func (r *Request) ReadJSON(v any) error {
@@ -137,7 +140,11 @@ func (r *Request) ReadJSON(v any) error {
 	if err != nil {
 		return err
 	}
-	if bytes.Count(body, []byte{','}) > maxJSONValues { // otherwise there cannot be too many
+	commas := bytes.Count(body, []byte{','}) // at least one for each further value
+	if _, err := r.Reserve(jsonValueBytes * int64(min(commas, maxJSONValues))); err != nil {
+		return err
+	}
+	if commas > maxJSONValues {
 		d := jsontext.NewDecoder(bytes.NewBuffer(body))
 		for n := 0; err == nil; n++ {
 			if _, err = d.ReadToken(); n > 2*maxJSONValues {

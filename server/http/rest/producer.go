@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,9 @@ import (
 // producer is the state of an idempotent producer (KIP-98), which the caller holds as a token. The token needs no
 // signature: it has only what a Kafka client sends, and the brokers authorize that.
 type producer struct{ producerState }
+
+// maxTokenBytes is enough for about 50,000 partitions.
+const maxTokenBytes = 1 << 20
 
 type producerState struct {
 	ID              int64                      `json:"i"`
@@ -33,6 +37,9 @@ func (p *producer) MarshalText() ([]byte, error) {
 }
 
 func (p *producer) UnmarshalText(token []byte) error {
+	if len(token) > maxTokenBytes {
+		return fmt.Errorf("the token exceeds %d bytes: use one producer for fewer partitions", maxTokenBytes)
+	}
 	p.ID = -1
 	state, err := base64.RawURLEncoding.AppendDecode(nil, token)
 	if err != nil || json.Unmarshal(state, &p.producerState) != nil || p.ID < 0 || p.Epoch < 0 ||
@@ -121,6 +128,10 @@ func endTransaction(r *gateway.Request, commit bool) (any, error) {
 			return err
 		}
 		p.ID, p.Epoch, p.Sequences = resp.ProducerID, resp.ProducerEpoch, nil
+		if resp.ErrorCode == kerr.InvalidTxnState.Code {
+			return gateway.Errorf(http.StatusConflict, kerr.InvalidTxnState.Message,
+				"transaction %.100q has written nothing, or has already ended the other way", req.TransactionalID)
+		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,6 +29,7 @@ type publication struct {
 	Acks     string      `json:"acks"`
 	Producer *producer   `json:"producer"`
 
+	count   int // of Messages, which are dropped once they are in batches
 	topic   *logs.Topic
 	batches map[int32]*batch
 }
@@ -58,7 +60,7 @@ func publish(w http.ResponseWriter, r *gateway.Request) error {
 	// The brokers acknowledge and throttle even with acks 0, and the connection's next request waits for that.
 	if p.Acks == "0" && !p.expectsRejection(r) {
 		defer r.Detach()()
-		err := gateway.WriteJSON(w, http.StatusAccepted, map[string]int{"accepted": len(p.Messages)})
+		err := gateway.WriteJSON(w, http.StatusAccepted, map[string]int{"accepted": p.count})
 		_ = http.NewResponseController(w).Flush() // the caller may disconnect
 		p.send(r)
 		return err
@@ -113,6 +115,7 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 		}
 		b.data = builder.Build()
 	}
+	p.count, p.Messages = len(p.Messages), nil
 	return nil
 }
 
@@ -209,17 +212,24 @@ func (p *publication) sendTo(
 	}
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, result := range t.Partitions {
-			b := p.batches[result.Partition]
-			switch b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode); {
-			case errors.Is(b.err, kerr.MessageTooLarge):
-				b.err = fmt.Errorf("its messages take %d bytes: send fewer, or raise max.message.bytes: %w",
-					len(b.data), b.err)
-			case b.err != nil && result.ErrorMessage != nil:
-				b.err = fmt.Errorf("%s: %w", *result.ErrorMessage, b.err)
-			}
+			p.batches[result.Partition].applyResult(&result)
 		}
 	}
 	return nil
+}
+
+func (b *batch) applyResult(result *kmsg.ProduceResponseTopicPartition) {
+	switch b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode); {
+	case errors.Is(b.err, kerr.MessageTooLarge):
+		b.err = fmt.Errorf("its messages take %d bytes: send fewer, or raise max.message.bytes: %w", len(b.data), b.err)
+	case b.err != nil && result.ErrorMessage != nil:
+		reason := *result.ErrorMessage
+		if len(result.ErrorRecords) > 0 { // the leader knows only the index in the batch
+			i := result.ErrorRecords[0].RelativeOffset
+			reason = strings.Replace(reason, fmt.Sprint("record ", i), fmt.Sprintf("messages[%d]", b.messages[i]), 1)
+		}
+		b.err = fmt.Errorf("%s: %w", reason, b.err)
+	}
 }
 
 // respond reports every message. ends, if not nil, has the high watermarks from before the request.
@@ -228,7 +238,7 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 		*gateway.Error
 		Offsets  []placement `json:"offsets"`
 		Producer *producer   `json:"producer,omitempty"`
-	}{Offsets: make([]placement, len(p.Messages))}
+	}{Offsets: make([]placement, p.count)}
 	for _, partition := range slices.Sorted(maps.Keys(p.batches)) {
 		b := p.batches[partition]
 		at := placement{Partition: partition, Offset: b.base, Duplicate: ends != nil && b.base < ends[partition]}

@@ -156,19 +156,24 @@ func stream(w http.ResponseWriter, r *gateway.Request) error {
 	if err != nil {
 		return err
 	}
-	start, until := rd.Offset, time.Now().Add(time.Duration(duration)*time.Millisecond)
+	next, until := rd.Offset, time.Now().Add(time.Duration(duration)*time.Millisecond)
 	messages, err := rd.next(time.Now())
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("Content-Type", gateway.EventStream)
 	w.Header().Set("X-Accel-Buffering", "no")
 	// The first ID lets a stream from the end resume without a gap, even before its first message.
-	events := fmt.Appendf(nil, "retry: 1000\nid: %d\nevent: start\ndata: {\"offset\":%d}\n\n", start-1, start)
+	events := appendPosition([]byte("retry: 1000\n"), "start", next)
 	for err == nil || errors.Is(err, kerr.ThrottlingQuotaExceeded) { // the next Fetch waits for the quota
 		for i := range messages {
 			data, _ := json.Marshal(&messages[i]) // cannot fail
 			events = fmt.Appendf(events, "id: %d\ndata: %s\n\n", messages[i].Offset, data)
+			next = messages[i].Offset + 1
+		}
+		// Otherwise a reconnect would fail once retention has deleted the markers or aborted records that were skipped.
+		if len(messages) == 0 && next < rd.Offset {
+			events, next = appendPosition(events, "progress", rd.Offset), rd.Offset
 		}
 		if len(events) == 0 {
 			events = []byte(": keep-alive\n\n")
@@ -180,10 +185,14 @@ func stream(w http.ResponseWriter, r *gateway.Request) error {
 		messages, err = rd.next(until)
 	}
 	if r.Context().Err() == nil {
-		data, _ := json.Marshal(gateway.Classify(err)) // cannot fail
-		sendEvents(w, fmt.Appendf(nil, "event: error\ndata: %s\n\n", data))
+		sendEvents(w, gateway.Classify(err).Event())
 	}
 	return nil
+}
+
+// appendPosition appends an event from which the client can resume at the offset next.
+func appendPosition(events []byte, name string, next int64) []byte {
+	return fmt.Appendf(events, "id: %d\nevent: %s\ndata: {\"offset\":%d}\n\n", next-1, name, next)
 }
 
 // sendEvents reports whether the client is still reading.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -224,7 +225,10 @@ func (s *store) update(ctx context.Context, decide func(*state) (result any, _ [
 	}
 }
 
-var errConflict = errors.New("other brokers are writing to it")
+var (
+	errConflict = errors.New("other brokers are writing to it")
+	compacted   = event.ConfigEntry{Key: "cleanup.policy", Value: "compact"}
+)
 
 func (s *store) append(ctx context.Context, st *state, changes []change, write string) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -235,6 +239,9 @@ func (s *store) append(ctx context.Context, st *state, changes []change, write s
 	t := s.image().Topic(st.topic)
 	if t == nil {
 		return s.create(ctx)
+	}
+	if !slices.Contains(s.image().Configs(event.ResourceTopic, t.Name), compacted) {
+		return errorf(codeNotPermitted, "Retention could delete schemas: set cleanup.policy=compact on %s.", t.Name)
 	}
 	batch, now := record.NewBuilder(), time.Now().UnixMilli()
 	if err := st.encode(changes, write, func(key, value []byte) { batch.Add(now, key, value) }); err != nil {

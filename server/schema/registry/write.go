@@ -2,7 +2,6 @@ package registry
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -28,9 +27,20 @@ type proposal struct {
 
 func (p *proposal) matches(s *storedSchema) bool { return s.GUID == p.compiled.GUID }
 
+// jsonSize measures a field without building its value. It adds up repeated fields, which a decoder would merge.
+type jsonSize int
+
+func (n *jsonSize) UnmarshalJSON(text []byte) error {
+	*n += jsonSize(len(text))
+	return nil
+}
+
 func (c *call) proposal() (_ *proposal, err error) {
-	var extra struct{ References, Metadata, RuleSet json.RawMessage }
-	if c.decode(&extra) == nil && len(extra.References)+len(extra.Metadata)+len(extra.RuleSet) > maxExtraBytes {
+	var extra struct{ References, Metadata, RuleSet jsonSize }
+	if err := c.decode(&extra); err != nil {
+		return nil, err
+	}
+	if extra.References+extra.Metadata+extra.RuleSet > maxExtraBytes {
 		return nil, errorf(codeTooLarge, "References, metadata and rules exceed %d bytes.", maxExtraBytes)
 	}
 	p := &proposal{}

@@ -77,6 +77,7 @@ func (b *broker) script(lines string) {
 func TestREST(t *testing.T) {
 	b := start(t)
 	b.script(`
+		GET / => 200 {}
 		GET /subjects => 200 []
 		GET /config => 200 "BACKWARD"
 		GET /schemas/ids/1 => 404 40403
@@ -98,6 +99,7 @@ func TestREST(t *testing.T) {
 		POST /subjects/a/versions null => 422 42201
 		POST /subjects/a/versions {"schema":"` + strings.Repeat("[", 1000) + `"} => 422 nesting
 		POST /subjects/a/versions {"schema":"` + strings.Repeat("x", 1<<20+1) + `"} => 422 42209
+		POST /subjects/a {"schema":"'int'","metadata":{"a":"` + strings.Repeat("x", 1<<16) + `"},"metadata":{}} => 422
 		POST /subjects/a/versions {"schema":"'float'","id":9} => 422 IMPORT
 		GET /config/a => 404 40408
 		PUT /config/a {"compatibility":"SIDEWAYS"} => 422 42203
@@ -225,6 +227,15 @@ func TestAutoCreatedTopicIgnoresDefaults(t *testing.T) {
 	req.AllowAutoTopicCreation, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: new("__schemas")}}
 	b.must(req.RequestWith(t.Context(), b.kafka.SeedBrokers()[0]))
 	b.script(`POST /subjects/a/versions {"schema":"'int'` + strings.Repeat(" ", 2000) + `"} => 200`)
+}
+
+func TestTopicWithRetentionIsNotWritten(t *testing.T) {
+	b := start(t)
+	b.must(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, nil, "__schemas"))
+	b.script(`
+		POST /subjects/a/versions {"schema":"'int'"} => 422 cleanup.policy
+		POST /console/api/topics/__schemas/configs {"name":"cleanup.policy","value":"compact"} => 200
+		POST /subjects/a/versions {"schema":"'int'"} => 200`)
 }
 
 func framed(id int, payload string) []byte {

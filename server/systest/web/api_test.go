@@ -22,7 +22,7 @@ func TestAPI(t *testing.T) {
 	cluster, callers := start(t, 1, "group.initial.rebalance.delay.ms=0")
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"messages": testMessages, "bad input": testBadInput, "offsets": testOffsets, "transactions": testTransactions,
-		"browse": testBrowse, "hot": testHot, "many headers": testManyHeaders,
+		"browse": testBrowse, "hot": testHot, "many headers": testManyHeaders, "aborted": testAbortedTail,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := callers[0]
@@ -81,12 +81,13 @@ func testManyHeaders(_ *testing.T, _ *target.Cluster, c caller) {
 }
 
 func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
-	c.createTopic("b", 1)
+	c.createTopic("b", 2)
 	valid := repeated(1, `{"value":""}`)
 	for _, body := range []string{
 		"", "null", "{", `{"messages":[]}`, `{"messages":[{}]}`, `{"messages":[null]}`, `{"messages":[{"value":"!"}]}`,
 		`{"messages":[{"value":"","key":"\ud800"}]}`, `{"messages":[{"value":"","keys":""}]}`,
 		"{" + valid + `,"acks":"2"}`, "{" + valid + `,"producer":"e30"}`, "{" + valid + "}{}",
+		"{" + valid + `,"producer":"` + strings.Repeat("ICAg", 1<<18) + `eyJpIjoxfQ"}`,
 		"{" + repeated(10_001, `{"value":""}`) + "}", "{" + valid + "}" + strings.Repeat(" ", 8<<20),
 		`{"messages":[{"value":"","header_list":[` + strings.Repeat("{},", 300_000) + "{}]}]}",
 	} {
@@ -95,7 +96,7 @@ func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
 	for _, query := range []string{"wait_ms=30001", "max_bytes=0", "partition=-1", "offset=x", "isolation=x"} {
 		c.want(400, "must be", "GET /topics/b/messages?"+query)
 	}
-	c.want(404, "", "GET /topics/b/messages?partition=1")
+	c.want(404, "", "GET /topics/b/messages?partition=2")
 	c.want(404, "", "POST /topics/missing/messages {"+valid+"}")
 	c.want(400, "", "GET /consumers/%ff/offsets")
 	c.want(400, "malformed", "GET /topics/b/messages?offset=%zz")
@@ -105,16 +106,20 @@ func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
 	c.want(400, "MESSAGE_TOO_LARGE", `POST /topics/b/messages {"acks":"0","messages":[{"value":"`+long+`"}]}`)
 	c.want(400, "name must", `POST /console/api/topics/b/configs {"name":"`+long[:1<<15]+`"}`)
 	c.want(400, "value must", `POST /console/api/topics/b/configs {"name":"a","value":"`+long[:1<<15]+`"}`)
+	c.want(200, "", `POST /console/api/topics/b/configs {"name":"confluent.value.schema.validation","value":"true"}`)
+	c.with("Accept", "text/html").want(200, "<title>", "GET /")
+	c.want(400, "messages[2]: invalid value", `POST /topics/b/messages {"messages":[`+
+		`{"partition":1,"value":null},{"partition":0,"value":null},{"partition":1,"value":""}]}`)
 	c.want(405, "", "PUT /topics/b/messages")
 	for _, foreign := range []caller{
 		c.with("Host", "attacker.example"), c.with("Host", "127.0.0.1.attacker.example:80"), c.with("Origin", "null"),
 		c.with("Origin", "http://127.0.0.1:1"), c.with("Sec-Fetch-Site", "same-site"),
 	} {
-		foreign.want(403, "", "POST /topics/b/messages {"+valid+"}")
+		foreign.want(403, "", `POST /topics/b/messages {"messages":[{"partition":1,"value":null}]}`)
 		foreign.want(403, "", "GET /topics/b/messages")
 		foreign.want(200, "", "GET /livez")
 	}
-	c.with("Origin", c.url).want(204, "", "GET /topics/b/messages")
+	c.with("Origin", c.url).want(204, "", "GET /topics/b/messages?partition=1")
 }
 
 func testOffsets(t *testing.T, cluster *target.Cluster, c caller) {
@@ -150,6 +155,7 @@ func testTransactions(_ *testing.T, _ *target.Cluster, c caller) {
 		return `POST /transactions/offsets {"group":"x","offsets":[{"topic":"x","partition":0,"offset":9}],` + p + "}"
 	}
 	p := token(c.want(200, "", begin))
+	c.want(409, "written nothing", "POST /transactions/commit {"+p+"}")
 	c.want(200, `"offset":0}`, publish(p))
 	p = token(c.want(200, `"offset":0,"duplicate":true`, publish(p)))
 	c.want(200, "", offsets(p))
@@ -173,6 +179,17 @@ func testTransactions(_ *testing.T, _ *target.Cluster, c caller) {
 	c.want(200, "", begin)
 	c.want(409, "", publish(next))
 	c.want(409, "", "POST /transactions/commit {"+next+"}")
+}
+
+// testAbortedTail checks that readers get past a long run of offsets without a visible message.
+func testAbortedTail(_ *testing.T, _ *target.Cluster, c caller) {
+	c.createTopic("a", 1)
+	c.want(200, "", `POST /topics/a/messages {"messages":[{"key":"kept","value":""}]}`)
+	p := token(c.want(200, "", `POST /transactions/init {"transactional_id":"a"}`))
+	c.want(200, "", "POST /topics/a/messages {"+repeated(5000, `{"value":""}`)+","+p+"}")
+	c.want(200, "", "POST /transactions/abort {"+p+"}")
+	c.await(200, "id: 5001\nevent: progress", "GET /topics/a/stream?offset=1&duration_ms=0")
+	c.want(200, `"kept"`, `POST /console/api/topics/a/browse {"from":"newest"}`)
 }
 
 // testBrowse checks that the pages have every match once, also where a page's bytes do not cover its records.
