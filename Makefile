@@ -149,7 +149,8 @@ differential: ## send the same requests to Apache Kafka and Highwater and compar
 .PHONY: web
 web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (SHORT=1); screenshots go to out/web
 	@mkdir -p out/web
-	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
+	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m -parallel 3 -v \
+		$(if $(SHORT),-short -run ^TestTools_) ./server/systest/web
 
 compare: ## run the same benchmarks on Apache Kafka and Highwater (ONLY=regexp); needs a JDK and Maven
 	@mkdir -p out; HIGHWATER_COMPARE=1 $(GO) test -count=1 -vet=off -timeout 2h -v -run '$(ONLY)' ./server/systest/compare >out/compare \

@@ -22,12 +22,14 @@ import (
 
 const schemathesis, playwright = "schemathesis==4.32.5", "playwright-core@1.66.1"
 
-// outputDir returns the directory for screenshots, or skips the test.
+// outputDir returns the directory for screenshots, or skips the test. Tests that call it run in parallel, so that their
+// downloads overlap.
 func outputDir(t *testing.T) string {
 	dir := os.Getenv("HIGHWATER_WEB")
 	if dir == "" {
 		t.Skip("needs external tools: run make web")
 	}
+	t.Parallel()
 	return dir
 }
 
@@ -40,7 +42,7 @@ func run(t *testing.T, cmd *exec.Cmd) string {
 	return r.Stdout
 }
 
-func TestReadme_InteroperatesWithKcat(t *testing.T) {
+func TestTools_ReadmeWithKcat(t *testing.T) {
 	outputDir(t)
 	cluster, callers := start(t, 1, "")
 	callers[0].createTopic("orders", 3)
@@ -57,7 +59,7 @@ func TestReadme_InteroperatesWithKcat(t *testing.T) {
 		"GET /topics/orders/messages?partition=0&offset=1")
 }
 
-func TestSchemathesis(t *testing.T) {
+func TestTools_Schemathesis(t *testing.T) {
 	outputDir(t)
 	dir := cache.Dir(t, "schemathesis", []byte(schemathesis), func(dir string) {
 		cache.Run(t, ".", "python3", "-m", "venv", dir)
@@ -113,7 +115,7 @@ func startTraffic(t *testing.T, cluster *target.Cluster) {
 	}
 }
 
-func TestConsole(t *testing.T) {
+func TestTools_Console(t *testing.T) {
 	out := outputDir(t)
 	dir := cache.Dir(t, "playwright", []byte(playwright), func(dir string) {
 		cache.Run(t, dir, "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", playwright)
@@ -125,8 +127,7 @@ func TestConsole(t *testing.T) {
 	}
 	startTraffic(t, cluster)
 	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
-		secure.url,
-		strconv.Itoa(cluster.Nodes[2].PID()))
+		secure.url, strconv.Itoa(cluster.Nodes[2].PID()))
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))
 }

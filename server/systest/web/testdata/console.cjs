@@ -1,4 +1,4 @@
-// Drives the console in Chromium and saves a screenshot of every page. TestConsole prepares the clusters.
+// Drives the console in Chromium and saves a screenshot of every page. TestTools_Console prepares the clusters.
 const assert = require('node:assert/strict');
 const {chromium} = require('playwright-core');
 
@@ -158,14 +158,17 @@ const steps = {
 (async () => {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu']}), problems = [];
   page = await browser.newPage({viewport: {width: 1200, height: 720}});
+  page.setDefaultTimeout(90_000); // 10,000 partitions take long on a busy machine
   page.on('pageerror', error => problems.push(error.stack));
   page.on('console', m => m.type() === 'error' && !m.text().includes('status of') && problems.push(m.text()));
   page.on('request', r => r.url().includes('//127.0.0.1:') || problems.push(`external request to ${r.url()}`));
   for (const [name, step] of Object.entries(steps)) {
+    const began = Date.now();
     await step().catch(error => {
       problems.push(`${name}: ${error.stack}`);
       return save(`failed-${name}`);
     });
+    console.log(`${name}: ${Date.now() - began} ms`);
   }
   await browser.close();
   console.log(problems.join('\n'));
