@@ -48,12 +48,12 @@ func compileAvro(sources []source) (_ format, err error) {
 }
 
 func avroChildren(n *avro.SchemaNode) (children []*avro.SchemaNode) {
-	switch n.Type {
-	case "array":
+	switch { // without an element type, the name refers to a type called "array" or "map"
+	case n.Type == "array" && n.Items != nil:
 		return []*avro.SchemaNode{n.Items}
-	case "map":
+	case n.Type == "map" && n.Values != nil:
 		return []*avro.SchemaNode{n.Values}
-	case "record", "error":
+	case n.Type == "record", n.Type == "error":
 		for i := range n.Fields {
 			children = append(children, &n.Fields[i].Type)
 		}
@@ -80,7 +80,7 @@ func avroName(name, namespace string) (full, own string) {
 type avroNames map[string]*avroType
 
 func (named avroNames) declare(n *avro.SchemaNode) {
-	if isAvroNamed(n.Type) {
+	if isAvroNamed(n.Type) && n.Name != "" {
 		name, _ := avroName(n.Name, n.Namespace)
 		named[name] = &avroType{kind: n.Type, name: name, size: int64(n.Size)}
 		if n.Type == "enum" {
@@ -94,7 +94,7 @@ func (named avroNames) declare(n *avro.SchemaNode) {
 
 func (named avroNames) link(n *avro.SchemaNode, namespace string) *avroType {
 	t, children := &avroType{kind: n.Type, name: n.Type}, avroChildren(n)
-	if isAvroNamed(n.Type) {
+	if isAvroNamed(n.Type) && n.Name != "" {
 		t.name, namespace = avroName(n.Name, n.Namespace)
 		t = named[t.name]
 	} else if len(children) == 0 && !slices.Contains(avroPrimitives, n.Type) {

@@ -176,10 +176,16 @@ var (
 	jsonSample  = closed(`"s":{"pattern":"^(?!x)"}`)
 )
 
+func twoFieldsOfType(name string) string {
+	return record(`{"name":"a","type":{"type":"fixed","size":1,"name":"` + name + `"}},{"name":"b","type":"` + name + `"}`)
+}
+
 // payloads lists a type, a schema, a payload, and either its JSON or its error.
 var payloads = [][5]string{
 	{Avro, avroSample, "\x02a\x02\x00\x00\x00\x01\x06\x02k\x01\x00",
 		`{"s":"a","next":{"s":"","next":null,"m":{}},"m":{"k":true}}`},
+	{Avro, twoFieldsOfType("map"), "ab", `{"a":"a","b":"b"}`},
+	{Avro, twoFieldsOfType("error"), "a", "", "field b: 1 bytes are needed"},
 	{Avro, `"bytes"`, "raw", `"raw"`},
 	{Avro, `{"type":"long","logicalType":"timestamp-millis"}`, "\x04", "2"},
 	{Avro, avroSample, "\x08a", "", "field s: 4 bytes are needed"},

@@ -107,7 +107,11 @@ func createTopic(r *gateway.Request) (any, error) {
 }
 
 func deleteTopic(r *gateway.Request) (any, error) {
-	return struct{}{}, admin.DeleteTopic(r.Context(), r.Kafka(), r.PathValue("topic"))
+	t, err := r.Topic()
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, admin.DeleteTopic(r.Context(), r.Kafka(), t.Name)
 }
 
 type setting struct {

@@ -27,7 +27,7 @@ type offsetList struct {
 	Offsets []offset `json:"offsets"`
 }
 
-// fetchOffsets waits for open transactions (KIP-447), so that a reader never resumes before a committed one.
+// fetchOffsets waits for open transactions that would replace an offset (KIP-447).
 func fetchOffsets(r *gateway.Request) (any, error) {
 	var fetched kadm.OffsetResponses
 	err := retry(r, nil, func() (err error) {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -94,6 +93,9 @@ func initTransactions(r *gateway.Request) (any, error) {
 	if err := gateway.CheckID("transactional_id", body.ID); err != nil {
 		return nil, err
 	}
+	if body.Timeout < 1 {
+		return nil, gateway.Invalidf("timeout_ms must be positive, not %d", body.Timeout)
+	}
 	return initProducer(r, &body.ID, body.Timeout)
 }
 
@@ -129,8 +131,8 @@ func endTransaction(r *gateway.Request, commit bool) (any, error) {
 		}
 		p.ID, p.Epoch, p.Sequences = resp.ProducerID, resp.ProducerEpoch, nil
 		if resp.ErrorCode == kerr.InvalidTxnState.Code {
-			return gateway.Errorf(http.StatusConflict, kerr.InvalidTxnState.Message,
-				"transaction %.100q has written nothing, or has already ended the other way", req.TransactionalID)
+			return fmt.Errorf("transaction %.100q has written nothing, has timed out, or has already ended: %w",
+				req.TransactionalID, kerr.InvalidTxnState)
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})

@@ -305,6 +305,7 @@ func TestValidationAndCommands(t *testing.T) {
 	produce(framed(3, "\x04k"), good, "invalid key: does not match schema 3")
 	produce(nil, nil, "")
 
+	b.run("produce t -b "+b.Bootstrap(), "plain text", 1, "may lack a schema")
 	b.run("schema delete t-value", "", 0, "Deleted 1")
 	for name, want := range map[string]error{"t": kerr.InvalidRecord, "__schemas": kerr.InvalidTopicException} {
 		r := &kgo.Record{Topic: name, Key: framed(3, "\x00"), Value: good}

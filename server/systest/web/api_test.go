@@ -97,6 +97,8 @@ func testBadInput(_ *testing.T, _ *target.Cluster, c caller) {
 		c.want(400, "must be", "GET /topics/b/messages?"+query)
 	}
 	c.want(404, "", "GET /topics/b/messages?partition=2")
+	c.want(404, "missing", "DELETE /console/api/topics/missing")
+	c.want(400, "positive", `POST /transactions/init {"transactional_id":"b","timeout_ms":0}`)
 	c.want(404, "", "POST /topics/missing/messages {"+valid+"}")
 	c.want(400, "", "GET /consumers/%ff/offsets")
 	c.want(400, "malformed", "GET /topics/b/messages?offset=%zz")

@@ -100,6 +100,10 @@ func TestSecuredCluster(t *testing.T) {
 	alice.want(200, `"high_watermark":1001`, read)
 	must(0, admin.AlterQuota(ctx, cl, quota, "producer_byte_rate"))
 	alice.want(200, "", publish)
+	limit("producer_byte_rate")
+	unacknowledged := `POST /topics/t/messages {"acks":"0",` + repeated(1000, `{"value":""}`) + "}"
+	alice.want(202, "", unacknowledged)
+	alice.want(429, "", unacknowledged)
 	limit("consumer_byte_rate")
 	alice.want(200, "", read+"?offset=1")
 	alice.want(429, "", read)

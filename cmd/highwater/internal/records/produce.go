@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -176,6 +177,10 @@ func (p *producer) record(line []byte, number int64) (*kgo.Record, error) {
 func (p *producer) acked(r *kgo.Record, number int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if errors.Is(err, kerr.InvalidRecord) { // the client drops the broker's reason and the record's index
+		err = fmt.Errorf("%w\nThis record or another in its batch may lack a schema that the topic validates, or a key "+
+			"in a compacted topic", err)
+	}
 	if err != nil {
 		p.fail(fmt.Errorf("line %d: %w", number, err))
 		return
