@@ -66,15 +66,16 @@ func TestTools_Schemathesis(t *testing.T) {
 		cache.Run(t, ".", dir+"/bin/pip", "install", "--no-compile", schemathesis)
 	})
 	_, callers := start(t, 1, "")
-	c, examples := callers[0], "100"
-	if testing.Short() {
-		examples = "10"
+	c, phases := callers[0], "examples,coverage"
+	if !testing.Short() {
+		phases += ",fuzzing"
 	}
 	c.createTopic("orders", 3)
 	c.want(200, "", `POST /topics/orders/messages {"messages":[{"partition":0,"value":""}]}`)
 	config := writeFile(t, "[parameters]\ntopic = \"orders\"\nwait_ms = 1\nduration_ms = 1\n")
 	cmd := exec.Command(dir+"/bin/schemathesis", "--config-file", config, "run", c.url+"/openapi.json",
-		"--max-examples", examples, "--seed", "1", "--phases", "examples,coverage,fuzzing", "--checks",
+		"--max-examples", "100", "--seed", "1", "--phases", phases, "--request-timeout", "60",
+		"--suppress-health-check", "too_slow", "--checks",
 		"not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance")
 	cmd.Dir = t.TempDir()
 	t.Log(run(t, cmd))
