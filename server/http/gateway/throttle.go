@@ -54,12 +54,13 @@ func (r *Request) recordThrottle() {
 // CheckQuota fails with status 429 while a broker throttles the caller on this route. It precedes every handler.
 func (r *Request) CheckQuota() error {
 	r.recordThrottle()
-	t := &r.gateway.throttles
+	t, key := &r.gateway.throttles, throttleKey{r.Caller.Principal, r.Pattern}
 	t.mu.Lock()
-	active := t.active[throttleKey{r.Caller.Principal, r.Pattern}]
-	t.mu.Unlock()
+	defer t.mu.Unlock()
+	active := t.active[key]
 	wait := time.Until(active.until)
 	if wait <= 0 || active.quotaVersion != r.quotaVersion() {
+		delete(t.active, key) // the same quota has the same version if it is set again
 		return nil
 	}
 	return &Error{
