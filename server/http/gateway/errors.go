@@ -64,6 +64,7 @@ func Classify(err error) *Error {
 		e.Status, e.Name = http.StatusConflict, kerr.NonEmptyGroup.Message
 	case errors.Is(err, context.DeadlineExceeded):
 		e.Name = kerr.RequestTimedOut.Message
+		e.Message = strings.Replace(e.Message, context.DeadlineExceeded.Error(), "a broker did not respond in time", 1)
 	}
 	return e
 }
