@@ -4,6 +4,7 @@ const {chromium} = require('playwright-core');
 
 const [executablePath, out, broker, secureBroker, thirdBrokerPID] = process.argv.slice(2);
 const markup = '<img src=x onerror=alert(1)>';
+const timeout = 90_000; // 10,000 partitions take long on a busy machine
 let page;
 
 const go = route => page.goto(`${broker}/console/#/${route}`);
@@ -19,6 +20,17 @@ async function call(path, body) {
     body && {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)});
   assert(response.ok, await response.clone().text());
   return response.json();
+}
+
+// eventually repeats task until it succeeds.
+async function eventually(task) {
+  for (const deadline = Date.now() + timeout; ; await page.waitForTimeout(200)) {
+    try {
+      return await task();
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
+  }
 }
 
 const steps = {
@@ -134,9 +146,11 @@ const steps = {
   },
 
   async manyPartitionsAndBrokerDown() {
-    await call('/console/api/topics', {name: 'wide', partitions: 10000, replicas: 1});
-    const {partition} = (await call('/topics/wide/metadata')).partitions.findLast(p => p.leader === 1);
-    await call('/topics/wide/messages', {messages: [{partition, value: encode('still readable')}]});
+    await eventually(async () => { // the creation can outlast a request
+      await call('/console/api/topics', {name: 'wide', partitions: 10000, replicas: 1}).catch(console.log);
+      const {partition} = (await call('/topics/wide/metadata')).partitions.findLast(p => p.leader === 1);
+      await call('/topics/wide/messages', {messages: [{partition, value: encode('still readable')}]});
+    });
     process.kill(Number(thirdBrokerPID), 'SIGKILL');
     await page.emulateMedia({colorScheme: 'dark'});
     for (const [route, text] of Object.entries({
@@ -158,7 +172,7 @@ const steps = {
 (async () => {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu']}), problems = [];
   page = await browser.newPage({viewport: {width: 1200, height: 720}});
-  page.setDefaultTimeout(90_000); // 10,000 partitions take long on a busy machine
+  page.setDefaultTimeout(timeout);
   page.on('pageerror', error => problems.push(error.stack));
   page.on('console', m => m.type() === 'error' && !m.text().includes('status of') && problems.push(m.text()));
   page.on('request', r => r.url().includes('//127.0.0.1:') || problems.push(`external request to ${r.url()}`));
