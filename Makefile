@@ -41,7 +41,7 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential web disks
+	$(MAKE) race interop differential web disks operations
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
@@ -119,6 +119,12 @@ out/highwater-previous:
 disks: $(if $(SHORT),,$(PREVIOUS)) ## test lost disks, a lost quorum and upgrades from PREVIOUS (SHORT=1 omits upgrades)
 	HIGHWATER_DISKS=1 HIGHWATER_PREVIOUS=$(if $(SHORT),,$(abspath $(PREVIOUS))) \
 	$(GO) test -count=1 -parallel 6 ./server/systest/disks
+
+.PHONY: operations
+operations: $(if $(SHORT),,$(PREVIOUS)) ## run the operations guide on five hosts in network namespaces (root; SHORT=1 omits upgrades)
+	@mkdir -p out; HIGHWATER_OPERATIONS=1 HIGHWATER_PREVIOUS=$(if $(SHORT),,$(abspath $(PREVIOUS))) \
+	$(GO) test -count=1 -timeout 30m -v ./server/systest/operations >out/operations || { cat out/operations; exit 1; }; \
+	grep -E -B1 '^--- SKIP' out/operations || grep '^operations:' out/operations
 
 torture: ## inject random faults into 3 real brokers (ROUNDS=10, SEED=); writes out/torture/report.html
 	@mkdir -p out/torture; HIGHWATER_TORTURE_ROUNDS=$(ROUNDS) HIGHWATER_TORTURE_SEED=$(SEED) \

@@ -110,6 +110,8 @@ var policy = []row{
 		"authentication needs only the metadata image, and is the only user of the SCRAM and JWT libraries"},
 	{"server/admin/deadletters", "core/event core/metadata server/admin server/admin/*", "github.com/twmb/franz-go",
 		"dead-letter administration is a Kafka client, which shares only names with the core"},
+	{"server/admin/rebalance", "core/event core/metadata server/admin", "github.com/twmb/franz-go",
+		"rebalancing is a Kafka client, which shares only names with the core"},
 	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},

@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/featuretool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logdirtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/rebalancetool"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -16,7 +17,7 @@ func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
 		featuretool.NewDescribeCommand(), featuretool.NewFinalizeCommand(), logdirtool.NewCommand(),
-		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain())
+		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), rebalancetool.NewCommand())
 }
 
 func parseSelector(arg string) (admin.Selector, error) {

@@ -27,6 +27,8 @@ func testClusterCommands(t *testing.T, b string) {
 	must(cli.ExitError, "not among the observers", "cluster", "add-voter", "2")
 	must(cli.ExitError, "is still running", "cluster", "unregister-broker", "2")
 	must(cli.ExitUsage, "not a valid node ID", "cluster", "remove-voter", "two")
+	must(cli.ExitFinding, admin.FindingRestartQuorum, "cluster", "status", "--restart", "2", "--wait", "600ms")
+	must(cli.ExitUsage, "no broker 9", "cluster", "status", "--restart", "9", "--wait", "1h")
 	testReassignCommands(must)
 	must(cli.ExitOK, "no longer a voter", "cluster", "remove-voter", "2")
 	must(cli.ExitError, "not among the voters", "cluster", "remove-voter", "2")

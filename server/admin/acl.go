@@ -50,7 +50,7 @@ func CreateACLs(ctx context.Context, cl *kgo.Client, acls ...ACL) ([]ACL, error)
 		return nil, err
 	}
 	for _, r := range resp.Results {
-		err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return acls, err
 }
@@ -65,7 +65,7 @@ func ACLs(ctx context.Context, cl *kgo.Client, filters ...ACL) ([]ACL, error) {
 			Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
 		}).RequestWith(ctx, cl)
 		if err == nil {
-			err = responseError(resp.ErrorCode, resp.ErrorMessage)
+			err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return nil, err
@@ -94,9 +94,9 @@ func DeleteACLs(ctx context.Context, cl *kgo.Client, filters ...ACL) ([]ACL, err
 	}
 	var deleted []ACL
 	for _, r := range resp.Results {
-		err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 		for _, a := range r.MatchingACLs {
-			err = cmp.Or(err, responseError(a.ErrorCode, a.ErrorMessage))
+			err = cmp.Or(err, ResponseError(a.ErrorCode, a.ErrorMessage))
 			deleted = append(deleted, ACL{
 				a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourceType, a.ResourcePatternType,
 				a.ResourceName,

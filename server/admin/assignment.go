@@ -29,8 +29,8 @@ func (sel Selector) matches(s *Assignment) bool {
 	return sel.Topic == s.Topic && (sel.Partition < 0 || sel.Partition == s.Partition)
 }
 
-// listAssignments returns the assignment that every partition will have once ongoing reassignments complete.
-func listAssignments(ctx context.Context, cl *kgo.Client) (all []Assignment, err error) {
+// ListAssignments returns the assignment that every partition will have once ongoing reassignments complete.
+func ListAssignments(ctx context.Context, cl *kgo.Client) (all []Assignment, err error) {
 	moving, err := ListReassignments(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -39,15 +39,17 @@ func listAssignments(ctx context.Context, cl *kgo.Client) (all []Assignment, err
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
+	targets := map[Selector][]int32{}
+	for _, m := range moving {
+		targets[Selector{m.Topic, m.Partition}] = slices.DeleteFunc(m.Replicas, func(n int32) bool {
+			return slices.Contains(m.Removing, n)
+		})
+	}
 	for _, t := range topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
 			s := Assignment{p.Topic, p.Partition, p.Replicas}
-			for i := range moving {
-				if m := &moving[i]; m.Topic == s.Topic && m.Partition == s.Partition {
-					s.Replicas = slices.DeleteFunc(slices.Clone(m.Replicas), func(n int32) bool {
-						return slices.Contains(m.Removing, n)
-					})
-				}
+			if target, ok := targets[Selector{p.Topic, p.Partition}]; ok {
+				s.Replicas = target
 			}
 			all = append(all, s)
 		}

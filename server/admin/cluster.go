@@ -41,6 +41,11 @@ type Broker struct {
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
 // unhealthy cluster is reported in Findings, not as an error.
 func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
+	c, _, err := describeCluster(ctx, cl)
+	return c, err
+}
+
+func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
 	cluster, err := req.RequestWith(ctx, cl)
@@ -48,7 +53,7 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 		err = kerr.ErrorForCode(cluster.ErrorCode)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list brokers: %w", err)
+		return nil, nil, fmt.Errorf("list brokers: %w", err)
 	}
 	c := &Cluster{
 		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
@@ -63,12 +68,12 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	}
 	topics, err := readTopics(ctx, cl)
 	if err != nil {
-		return nil, fmt.Errorf("list topics: %w", err)
+		return nil, nil, fmt.Errorf("list topics: %w", err)
 	}
 	c.Topics = len(topics)
-	minISR, err := readMinISR(ctx, cl, topics)
+	minISR, err := readMinISR(ctx, cl, topics, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) })
 	if err != nil {
-		return nil, fmt.Errorf("read min.insync.replicas: %w", err)
+		return nil, nil, err
 	}
 	for _, t := range topics {
 		for i := range t.Partitions {
@@ -77,12 +82,12 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 	}
 	c.Quorum, err = DescribeQuorum(ctx, cl)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
 	c.checkDeadLetters(ctx, cl)
-	return c, nil
+	return c, topics, nil
 }
 
 // addPartition adds one partition to the totals.
@@ -112,11 +117,13 @@ func (c *Cluster) addPartition(topic string, p *Partition, minISR int) {
 	}
 }
 
-// readMinISR returns min.insync.replicas by topic. It queries only topics with an under-replicated partition.
-func readMinISR(ctx context.Context, cl *kgo.Client, topics []Topic) (map[string]int, error) {
+// readMinISR returns min.insync.replicas by topic. It queries only topics with a partition that matches.
+func readMinISR(
+	ctx context.Context, cl *kgo.Client, topics []Topic, match func(Partition) bool,
+) (map[string]int, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, t := range topics {
-		if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
+		if slices.ContainsFunc(t.Partitions, match) {
 			r := kmsg.NewDescribeConfigsRequestResource()
 			r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, t.Name,
 				[]string{"min.insync.replicas"}
@@ -129,7 +136,7 @@ func readMinISR(ctx context.Context, cl *kgo.Client, topics []Topic) (map[string
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("read min.insync.replicas: %w", err)
 	}
 	for _, r := range resp.Resources {
 		if len(r.Configs) == 1 && r.Configs[0].Value != nil { // skip topics deleted in the meantime
@@ -149,5 +156,5 @@ func UnregisterBroker(ctx context.Context, cl *kgo.Client, node int32) error {
 	if err != nil {
 		return err
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

@@ -24,10 +24,10 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	if !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Node == node }) {
 		return nil, nil, fmt.Errorf("no broker %d is registered\nList brokers with: highwater cluster describe", node)
 	}
-	if err := checkSeesAllTopics(ctx, cl); err != nil {
+	if err := CheckSeesAllTopics(ctx, cl); err != nil {
 		return nil, nil, err
 	}
-	if current, err = listAssignments(ctx, cl); err != nil {
+	if current, err = ListAssignments(ctx, cl); err != nil {
 		return nil, nil, err
 	}
 	moves, stuck := chooseReplacements(node, c.Brokers, current)
@@ -39,9 +39,9 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	return moves, current, nil
 }
 
-// checkSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
+// CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
 // topics without an error, so a broker would look empty while it still holds their replicas.
-func checkSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
+func CheckSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
 	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {

@@ -24,7 +24,7 @@ func ElectLeaders(
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.TimeoutMillis = int32(timeout.Milliseconds())
 	if len(list) > 0 {
-		all, err := listAssignments(ctx, cl)
+		all, err := ListAssignments(ctx, cl)
 		if err != nil {
 			return nil, err
 		}

@@ -32,8 +32,8 @@ func withMessage(err error, message string) error {
 	return err
 }
 
-// responseError converts a response's error code to an error, preferring the broker's message to the generic one.
-func responseError(code int16, reason *string) error {
+// ResponseError converts a response's error code to an error, preferring the broker's message to the generic one.
+func ResponseError(code int16, reason *string) error {
 	err := kerr.ErrorForCode(code)
 	var known *kerr.Error
 	if err == nil || reason == nil || *reason == "" || !errors.As(err, &known) {
@@ -50,7 +50,7 @@ type PartitionResult struct {
 }
 
 func (v *PartitionResult) setError(code int16, reason *string) {
-	if err := responseError(code, reason); err != nil {
+	if err := ResponseError(code, reason); err != nil {
 		v.Error = err.Error()
 	}
 }

@@ -66,5 +66,5 @@ func Finalize(ctx context.Context, cl *kgo.Client, level event.Level, dryRun boo
 	if err != nil {
 		return err
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

@@ -79,7 +79,7 @@ func (c *Cluster) checkHealth() {
 	var lagging, replaced []string
 	for _, v := range voters {
 		switch {
-		case slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return !m.Voter && m.Node == v.Node }):
+		case q.replaced(v.Node):
 			replaced = append(replaced, fmt.Sprint(v.Node))
 		case v.SinceCaughtUpMs < 0:
 			lagging = append(lagging, fmt.Sprintf("%d since broker %d became leader", v.Node, q.Leader))

@@ -43,6 +43,11 @@ func (q *Quorum) Voters() []QuorumMember {
 	return slices.DeleteFunc(slices.Clone(q.Members), func(m QuorumMember) bool { return !m.Voter })
 }
 
+// replaced reports whether a voter also runs as an observer, which means that it has a new data directory.
+func (q *Quorum) replaced(voter int32) bool {
+	return slices.ContainsFunc(q.Members, func(m QuorumMember) bool { return !m.Voter && m.Node == voter })
+}
+
 // DescribeQuorum returns the state of the metadata quorum (KIP-595). A missing leader is not an error: see Quorum.
 func DescribeQuorum(ctx context.Context, cl *kgo.Client) (Quorum, error) {
 	req, t := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
@@ -54,11 +59,11 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (Quorum, error) {
 		return Quorum{}, fmt.Errorf("describe metadata quorum: %w", err)
 	case resp.ErrorCode == kerr.ClusterAuthorizationFailed.Code,
 		len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return Quorum{}, fmt.Errorf("describe metadata quorum: %w", responseError(resp.ErrorCode, resp.ErrorMessage))
+		return Quorum{}, fmt.Errorf("describe metadata quorum: %w", ResponseError(resp.ErrorCode, resp.ErrorMessage))
 	}
 	p := &resp.Topics[0].Partitions[0]
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Members: []QuorumMember{}}
-	if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		q.Leader, q.Error = -1, err.Error()
 	}
 	end, now := int64(-1), int64(-1) // the leader's log end and clock; its own last fetch time is always now
@@ -149,7 +154,7 @@ func AddVoter(ctx context.Context, cl *kgo.Client, timeout time.Duration, m Memb
 	if err != nil {
 		return err
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // RemoveVoter demotes a voter to an observer (KIP-853).
@@ -164,5 +169,5 @@ func RemoveVoter(ctx context.Context, cl *kgo.Client, m MemberID) error {
 	if err != nil {
 		return err
 	}
-	return responseError(resp.ErrorCode, resp.ErrorMessage)
+	return ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }

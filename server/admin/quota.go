@@ -42,7 +42,7 @@ func Quotas(ctx context.Context, cl *kgo.Client, filter QuotaEntity) ([]Quota, e
 		}
 		quotas = append(quotas, q)
 	}
-	return quotas, responseError(resp.ErrorCode, resp.ErrorMessage)
+	return quotas, ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // AlterQuota atomically sets the values of q and removes the given keys.
@@ -62,7 +62,7 @@ func AlterQuota(ctx context.Context, cl *kgo.Client, q Quota, remove ...string) 
 		return err
 	}
 	for _, r := range resp.Entries {
-		err = cmp.Or(err, responseError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err
 }

@@ -21,7 +21,7 @@ type Reassignment struct {
 func ListReassignments(ctx context.Context, cl *kgo.Client) ([]Reassignment, error) {
 	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl)
 	if err == nil {
-		err = responseError(resp.ErrorCode, resp.ErrorMessage)
+		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list reassignments: %w", err)
@@ -67,7 +67,7 @@ func Reassign(
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
-		err = responseError(resp.ErrorCode, resp.ErrorMessage)
+		err = ResponseError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reassign partitions: %w", err)
@@ -107,7 +107,7 @@ func (m Move) Expand(all []Assignment) ([]Assignment, error) {
 
 // PlanMoves expands moves against the cluster's partitions into assignments for Reassign.
 func PlanMoves(ctx context.Context, cl *kgo.Client, moves []Move) ([]Assignment, error) {
-	all, err := listAssignments(ctx, cl)
+	all, err := ListAssignments(ctx, cl)
 	if err != nil {
 		return nil, err
 	}

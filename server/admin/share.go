@@ -79,7 +79,7 @@ func GroupConfigs(
 			{ResourceType: kind, ResourceName: group, Configs: changes},
 		}}).RequestWith(ctx, broker)
 		for i := 0; err == nil && i < len(resp.Resources); i++ {
-			err = responseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
+			err = ResponseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
 		}
 		if err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func GroupConfigs(
 	}).RequestWith(ctx, broker)
 	values := map[string]string{}
 	for i := 0; err == nil && i < len(resp.Resources); i++ {
-		err = responseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
+		err = ResponseError(resp.Resources[i].ErrorCode, resp.Resources[i].ErrorMessage)
 		for _, c := range resp.Resources[i].Configs {
 			if c.Value != nil {
 				values[c.Name] = *c.Value

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -124,10 +125,10 @@ func (l *Ledger) read(ctx context.Context, starts, ends []int64, each func(*kgo.
 	if left == 0 {
 		return nil
 	}
-	reader, err := Connect(l.Address,
+	reader, err := Connect(l.Address, append(slices.Clone(l.Connection),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.Topic: from}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), // a missing offset must surface as an error
-	)
+	)...)
 	if err != nil {
 		return err
 	}

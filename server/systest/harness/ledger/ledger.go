@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +35,8 @@ type Config struct {
 	Tries int // attempts per record; 0 for unlimited
 	// Settings is the topic configuration for CreateTopic.
 	Settings map[string]*string
+	// Connection holds options for the producers and for the consumers that check them, such as TLS and SASL.
+	Connection []kgo.Opt
 	// Client holds producer options that override this package's defaults.
 	Client []kgo.Opt
 }
@@ -212,7 +215,7 @@ func newClient(c *Config, number int) (*client, error) {
 		kgo.MetadataMinAge(20 * time.Millisecond), // the default delays recovery from a dead broker by seconds
 		kgo.UnknownTopicRetries(-1),
 		kgo.StopProducerOnDataLossDetected(), // surface sequence errors instead of recovering from them
-	}, c.Client...)...)
+	}, slices.Concat(c.Connection, c.Client)...)...)
 	if err != nil {
 		return nil, fmt.Errorf("client %d: %w", number, err)
 	}

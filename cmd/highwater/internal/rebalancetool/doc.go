@@ -1,0 +1,2 @@
+// Package rebalancetool implements "highwater cluster rebalance".
+package rebalancetool

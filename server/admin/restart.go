@@ -1,0 +1,110 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Restart says whether a node can be stopped without making a partition or the metadata quorum unavailable.
+type Restart struct {
+	Node     int32     `json:"node"`
+	Safe     bool      `json:"safe"`
+	Findings []Finding `json:"findings"` // why not
+}
+
+// Values of Finding.ID in a Restart, besides FindingNoController.
+const (
+	FindingRestartQuorum = "restart-loses-quorum"
+	FindingRestartMinISR = "restart-under-min-isr"
+	// FindingRestartNoSpare does not resolve by waiting.
+	FindingRestartNoSpare = "restart-without-spare-replica"
+)
+
+// maxVoterSilenceMs is how recently a voter must have fetched to count as running: two fetch intervals. A voter with
+// the controller role alone cannot be probed.
+const maxVoterSilenceMs = 1500
+
+// CheckRestart reports whether node is safe to restart now. The caller must not stop another node meanwhile.
+func CheckRestart(ctx context.Context, cl *kgo.Client, node int32) (*Restart, error) {
+	c, topics, err := describeCluster(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	if c.Quorum.Leader >= 0 && !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Node == node }) &&
+		!slices.ContainsFunc(c.Quorum.Members, func(m QuorumMember) bool { return m.Node == node }) {
+		return nil, fmt.Errorf("%w: no broker %d is registered", ErrInvalidArgument, node)
+	}
+	if err := CheckSeesAllTopics(ctx, cl); err != nil {
+		return nil, err
+	}
+	inSync := func(p Partition) bool { return slices.Contains(p.ISR, node) }
+	minISR, err := readMinISR(ctx, cl, topics, inSync)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range topics {
+		hosted := slices.ContainsFunc(t.Partitions, inSync)
+		if _, known := minISR[t.Name]; hosted && !known {
+			return nil, fmt.Errorf("cannot read min.insync.replicas of topic %s: this needs DESCRIBE_CONFIGS", t.Name)
+		}
+	}
+	return c.checkRestart(node, topics, minISR), nil
+}
+
+func (c *Cluster) checkRestart(node int32, topics []Topic, minISR map[string]int) *Restart {
+	// The metadata lists a broker as in sync for a few seconds after it has stopped.
+	down := map[int32]bool{node: true}
+	for _, b := range c.Brokers {
+		down[b.Node] = down[b.Node] || b.Fenced || b.Error != ""
+	}
+	var lagging, noSpare []string
+	for _, t := range topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if !slices.Contains(p.ISR, node) {
+				continue
+			}
+			need := max(1, min(minISR[t.Name], len(p.Replicas)))
+			left := slices.DeleteFunc(slices.Clone(p.ISR), func(n int32) bool { return down[n] })
+			if name := fmt.Sprintf("%s-%d", t.Name, p.Partition); len(p.Replicas) == need {
+				noSpare = append(noSpare, name)
+			} else if len(left) < need {
+				lagging = append(lagging, name)
+			}
+		}
+	}
+	r := &Restart{Node: node, Findings: c.checkQuorumWithout(node, down)}
+	if len(lagging) > 0 {
+		r.Findings = append(r.Findings, Finding{FindingRestartMinISR, len(lagging),
+			"these would be below min.insync.replicas until other replicas catch up: " + summarize(lagging)})
+	}
+	if len(noSpare) > 0 {
+		r.Findings = append(r.Findings, Finding{FindingRestartNoSpare, len(noSpare),
+			"these need all their replicas to commit; add one with 'cluster reassign': " + summarize(noSpare)})
+	}
+	r.Safe = len(r.Findings) == 0
+	return r
+}
+
+// checkQuorumWithout returns a finding if the quorum has no leader, or would lose its majority with node.
+func (c *Cluster) checkQuorumWithout(node int32, down map[int32]bool) []Finding {
+	q, voters := &c.Quorum, c.Quorum.Voters()
+	if q.Leader < 0 {
+		return []Finding{{FindingNoController, 1, "no active controller, so no leader could move: " + q.Error}}
+	}
+	left, need := 0, len(voters)/2+1
+	for _, v := range voters {
+		if !down[v.Node] && !q.replaced(v.Node) && v.SinceCaughtUpMs >= 0 && v.SinceCaughtUpMs < maxVoterLagMs &&
+			v.SinceFetchMs < maxVoterSilenceMs {
+			left++
+		}
+	}
+	if left >= need || !slices.ContainsFunc(voters, func(v QuorumMember) bool { return v.Node == node }) {
+		return []Finding{}
+	}
+	return []Finding{{FindingRestartQuorum, 1,
+		fmt.Sprintf("%d of %d voters would be healthy, and %d are required", left, len(voters), need)}}
+}
