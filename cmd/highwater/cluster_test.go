@@ -30,6 +30,7 @@ func testClusterCommands(t *testing.T, b string) {
 	must(cli.ExitFinding, admin.FindingRestartQuorum, "cluster", "status", "--restart", "2", "--wait", "600ms")
 	must(cli.ExitUsage, "no broker 9", "cluster", "status", "--restart", "9", "--wait", "1h")
 	testReassignCommands(must)
+	testRebalance(t, must)
 	must(cli.ExitOK, "no longer a voter", "cluster", "remove-voter", "2")
 	must(cli.ExitError, "not among the voters", "cluster", "remove-voter", "2")
 	must(cli.ExitError, "only voter", "cluster", "remove-voter", "1")

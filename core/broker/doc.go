@@ -52,7 +52,8 @@
 //	K-4  A halted worker does nothing further.
 //	K-5  Batches received in one turn share a group commit: every store owner stepped in a turn is notified of its
 //	     end.
-//	K-6  A broker refuses to start unless its ID, shard count and stores match the directory's registration.
+//	K-6  A broker refuses to start unless its ID, shard count and stores match the directory's registration, or
+//	     none of its stores is registered.
 //	K-7  No partition log has a leader epoch that is missing from the metadata log, because shards learn only of
 //	     durable epochs. If one does, the broker refuses to start, on every attempt.
 //	K-8  The metadata store never records a later shard incarnation than the shard itself. A shard that is behind is

@@ -125,6 +125,7 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		mm.halt(event.HaltRefused, reason, out)
 		return false
 	}
+	mm.warnIfReplaced(out)
 	incarnations := make([]uint64, len(mm.ready))
 	copy(incarnations, mm.store.Hard().ShardIncarnations)
 	for i, ready := range mm.ready {

@@ -47,6 +47,9 @@ func (mm *metadataManager) storeMismatch() string {
 	if mm.isWiped(me) {
 		return ""
 	}
+	if mm.isReturning(me) {
+		return mm.checkLogEpochs()
+	}
 	set := mm.store.Hard().Set // after resharding, shard IDs derive from this and may not be registered yet
 	if n := lifecycle.Shards(me); set.IsZero() && n != mm.shards {
 		return shardCountMismatch(n, mm.shards)
@@ -92,6 +95,38 @@ func (mm *metadataManager) isWiped(me *metadata.Broker) bool {
 		}
 	}
 	return true
+}
+
+// isReturning reports whether these are the stores of an earlier registration, which the broker has since replaced
+// entirely, as happens if it starts while its disk is not mounted. They may hold the only copy of a partition. The
+// controller treats the broker as wiped, so only an unclean election can make such a copy the leader.
+func (mm *metadataManager) isReturning(me *metadata.Broker) bool {
+	registered := func(id event.UUID) bool { return slices.Contains(me.Directories, id) }
+	known := func(found event.FoundLog) bool { return mm.image.Topic(found.TP.Topic) != nil }
+	foreign := func(ready *event.ShardReady) bool {
+		return ready.Directory.IsZero() || len(ready.Found) > 0 && !slices.ContainsFunc(ready.Found, known)
+	}
+	return !mm.standalone() && len(mm.store.Hard().ShardIncarnations) == mm.shards &&
+		!slices.ContainsFunc(mm.directories(), registered) && !slices.ContainsFunc(mm.ready, foreign)
+}
+
+// warnIfReplaced tells the operator that the broker is about to lose its place in every ISR.
+func (mm *metadataManager) warnIfReplaced(out *event.Buf) {
+	switch me := mm.image.Broker(mm.node); {
+	case me == nil:
+	case mm.isWiped(me):
+		out.Audit(event.Audit{
+			Request: "the data directories are empty, but this broker has run before",
+			Detail: "its replicas are copied from other brokers. If a disk is only not mounted, stop the broker, " +
+				"mount the disk and start the broker",
+		})
+	case mm.isReturning(me):
+		out.Audit(event.Audit{
+			Request: "the data directories are from before this broker last started with others",
+			Detail: "its replicas are out of sync. For a partition that has no other replica, run 'highwater cluster " +
+				"elect TOPIC:PARTITION --unclean-leader BROKER'",
+		})
+	}
 }
 
 // CheckStaleShard compares the hard states of the metadata store and of shard i. It returns an error message if the

@@ -220,3 +220,27 @@ func TestCluster_UnregisteredBrokerHaltsAndRejoins(t *testing.T) {
 	c.run(func() bool { return c.ready() && lead.broker.manager.image.Broker(id) != nil })
 	c.create(lost, "back", 3)
 }
+
+// A broker starts without its disk and then with it. Its replicas are intact, but are no longer eligible to lead.
+func TestCluster_AReplacedDirectoryReturns(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	c.create(c.at(1), "a", 3)
+	w := c.at(3)
+	original := w.disk
+	c.kill(w, true)
+	w.boot()
+	c.run(func() bool { return c.ready() && c.allVote() })
+	c.kill(w, false)
+	w.disk = original
+	w.boot()
+	c.run(func() bool { return w.halted != nil || c.ready() && c.allVote() })
+	if w.halted != nil {
+		t.Fatal(w.halted)
+	}
+	for p := range w.broker.manager.image.TopicNamed("a").Partitions() {
+		if (p.Replicas[0] == 3) != (p.Leader == event.NoNode) {
+			t.Errorf("got %+v, want no leader exactly if broker 3 has the only replica", p)
+		}
+	}
+}

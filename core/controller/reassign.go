@@ -111,7 +111,13 @@ func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Rea
 		return rej
 	}
 	for _, n := range r.Replicas {
-		if !isActive(im.Broker(n)) && !slices.Contains(p.Replicas, n) {
+		switch b := im.Broker(n); {
+		case slices.Contains(p.Replicas, n):
+		case b.IsOffline(im.TopicNamed(r.Name).TP(r.Partition)):
+			return reject(event.CodeInvalidReplicaAssignment,
+				"Partition %d of topic %q cannot be moved to broker %d, whose disk for it is offline: replace that "+
+					"first.", r.Partition, r.Name, n)
+		case !isActive(b):
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d of topic %q cannot be moved to broker %d, which is fenced or shutting down: start "+
 					"it first.",

@@ -223,3 +223,20 @@ func TestReassign_RemovalBumpsLeaderEpoch(t *testing.T) {
 		t.Errorf("after adding 3, %s: got leader epoch %d, want it unchanged", formatPlacement(im), epoch())
 	}
 }
+
+// The move could never complete.
+func TestReassign_RejectsOfflineDisk(t *testing.T) {
+	im := Draft(cluster(1), []metadata.Record{metadata.LevelRecord(event.Level2)})
+	records, _ := controller().Register(im, &event.RegisterBroker{
+		Broker: 2, Incarnation: event.UUID{2}, Directories: []event.UUID{{1}, {2}}, Offline: []event.UUID{{2}},
+		Features: []event.Feature{{Name: event.LevelFeature, Min: 1, Max: 2}},
+	})
+	records, reply := controller().AlterPartitionReassignments(Draft(im, records), &event.AlterPartitionReassignments{
+		Partitions: []event.Reassignment{
+			{PartitionNamed: event.PartitionNamed{Name: "taken.1"}, Replicas: []event.NodeID{2}},
+		},
+	})
+	if got := reply.Partitions[0]; len(records) > 0 || !strings.Contains(got.Reason, "disk for it is offline") {
+		t.Errorf("got %d records and %+v, want a rejection", len(records), got)
+	}
+}

@@ -40,7 +40,7 @@ func Open(root string) (*Dir, error) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	if err := createRoot(root); err != nil {
-		return nil, fmt.Errorf("create data directory: %w%s", err, remedy(err))
+		return nil, fmt.Errorf("create data directory: %w%s. If it should exist, mount its disk", err, remedy(err))
 	}
 	lock, err := takeLock(root)
 	if err != nil {

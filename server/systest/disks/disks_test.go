@@ -101,6 +101,38 @@ func TestMissingAndSwappedDisks(t *testing.T) {
 	c.awaitHealthy()
 }
 
+// A broker starts while its only disk is not mounted, and then with the disk again.
+func TestOnlyDiskNotMounted(t *testing.T) {
+	t.Parallel()
+	c := start(t, highwater, process.DataDirs(t, 3))
+	b := c.brokers[0]
+	c.await("topic create single --partitions 1 --replication-factor 1", 0, "")
+	c.await("cluster reassign single=1 --wait 1m", 0, "")
+	single, err := ledger.New(ledger.Config{Address: c.addresses(), Topic: "single", Partitions: 1, Clients: 1, Window: 1})
+	c.must(err)
+	defer single.Close()
+	c.must(single.Send(c.deadline(), 10, 0))
+
+	b.Stop(t)
+	c.must(os.Rename(b.Data, b.Data+".unmounted"))
+	b.Start(t)
+	c.expectOutput(b, "mount the disk")
+	c.must(ledger.AwaitReplicas(c.deadline(), "load", b.Address))
+	b.Stop(t)
+	c.must(os.RemoveAll(b.Data))
+	c.must(os.Rename(b.Data+".unmounted", b.Data))
+	b.Start(t)
+	c.expectOutput(b, "--unclean-leader")
+	c.await("cluster status", 10, "1 of 7 partitions have no leader")
+	c.await("cluster elect single --unclean-leader 1", 0, "")
+	c.awaitHealthy()
+	if v, err := single.Check(c.deadline()); err != nil || !v.OK() || v.Read != 10 {
+		t.Errorf("got %v and error %v, want the 10 records", v, err)
+	}
+	c.await("cluster reassign load=1 --wait 1m", 0, "")
+	c.verify()
+}
+
 // The broker has the only replicas, so the load survives only if it keeps its shards and their leadership.
 func TestCorruptMetadataLog(t *testing.T) {
 	t.Parallel()
