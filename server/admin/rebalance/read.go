@@ -57,9 +57,8 @@ func checkReady(state *admin.Cluster, exclude []int32) error {
 		}
 	}
 	for _, b := range state.Brokers {
-		if (b.Fenced || b.Error != "") && !slices.Contains(exclude, b.Node) {
-			return fmt.Errorf("broker %d at %s is down or unreachable. Start it, or exclude it to replace its replicas",
-				b.Node, b.Address)
+		if b.Fenced && !slices.Contains(exclude, b.Node) {
+			return fmt.Errorf("broker %d is fenced. Start it, or exclude it to replace its replicas", b.Node)
 		}
 	}
 	if len(state.Offline) > 0 {
