@@ -108,7 +108,9 @@ func TestOnlyDiskNotMounted(t *testing.T) {
 	b := c.brokers[0]
 	c.await("topic create single --partitions 1 --replication-factor 1", 0, "")
 	c.await("cluster reassign single=1 --wait 1m", 0, "")
-	single, err := ledger.New(ledger.Config{Address: c.addresses(), Topic: "single", Partitions: 1, Clients: 1, Window: 1})
+	single, err := ledger.New(ledger.Config{
+		Address: c.addresses(), Topic: "single", Partitions: 1, Clients: 1, Window: 1,
+	})
 	c.must(err)
 	defer single.Close()
 	c.must(single.Send(c.deadline(), 10, 0))

@@ -153,8 +153,9 @@ func (o *operator) upgrade(previous string) {
 		o.Helper()
 		var levels admin.Levels
 		o.must(json.Unmarshal([]byte(o.sh("hw cluster features --output json")), &levels))
+		differs := func(b admin.BrokerLevel) bool { return int(b.Supported) != supported }
 		if int(levels.Finalized) != finalized || len(levels.Brokers) != 3 ||
-			slices.ContainsFunc(levels.Brokers, func(b admin.BrokerLevel) bool { return int(b.Supported) != supported }) {
+			slices.ContainsFunc(levels.Brokers, differs) {
 			o.Fatalf("got %+v, want level %d and three brokers that support %d", levels, finalized, supported)
 		}
 	}
@@ -181,7 +182,7 @@ func (o *operator) interruptRebalance() {
 	}
 }
 
-// checkBalance checks that n brokers are within 10% in bytes on disk and in actual leaders, and that no throttle is left.
+// checkBalance checks that n brokers are within 10% in bytes and in actual leaders, and that no throttle is left.
 func (o *operator) checkBalance(n int) {
 	var usage struct{ Dirs []admin.LogDir }
 	var cluster admin.Cluster
