@@ -151,11 +151,13 @@ const steps = {
       const {partition} = (await call('/topics/wide/metadata')).partitions.findLast(p => p.leader === 1);
       await call('/topics/wide/messages', {messages: [{partition, value: encode('still readable')}]});
     });
+    const {partitions} = await call('/topics/wide/metadata');
+    const offline = partitions.filter(p => p.replicas[0] === 3).length.toLocaleString('en');
     process.kill(Number(thirdBrokerPID), 'SIGKILL');
     await page.emulateMedia({colorScheme: 'dark'});
     for (const [route, text] of Object.entries({
-      'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': /3,33\d offline/, 'groups': 'fulfilment',
-      'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
+      'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': `${offline} offline`,
+      'groups': 'fulfilment', 'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
     })) {
       const began = Date.now();
       await go(route);
@@ -165,7 +167,7 @@ const steps = {
     }
     await page.getByLabel('Filter').fill('offline');
     await click('Next');
-    await see(/51–100 of 3,33\d/);
+    await see(`51–100 of ${offline}`);
   },
 };
 
