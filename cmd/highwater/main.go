@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/dlqtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/mirrortool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
@@ -58,7 +59,7 @@ simulator.`,
 		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
 		schematool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
-		storagetool.NewCommand(),
+		storagetool.NewCommand(), mirrortool.NewCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(), dlqtool.NewCommand(),
 		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),

@@ -120,7 +120,13 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.PartitionChangeRecord:
 		return describePartition(im, r.Topic, r.Partition)
-	case *metadata.ConfigRecord, *metadata.FeatureLevelRecord, *metadata.UnregisterBrokerRecord:
+	case *metadata.ConfigRecord:
+		shown := *r
+		if r.Type == event.ResourceMirror && metadata.IsMirrorSecret(r.Key) {
+			shown.Value = "[hidden]"
+		}
+		return fmt.Sprintf("%+v", shown)
+	case *metadata.FeatureLevelRecord, *metadata.UnregisterBrokerRecord:
 		return strings.TrimPrefix(fmt.Sprintf("%+v", r), "&")
 	}
 	return typeName(r)

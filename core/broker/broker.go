@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 )
@@ -51,6 +52,9 @@ func New(cfg Config) (*Broker, error) {
 		b.workers[i].shares = cfg.shareManager(i, settings, resolve)
 	}
 	b.workers[0].manager = b.manager
+	b.workers[0].mirrors = mirror.New(mirror.Config{
+		Node: cfg.Node, Shards: len(cfg.Shards), Settings: settings, Memory: cfg.MirrorBytes,
+	})
 	return b, nil
 }
 

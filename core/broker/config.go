@@ -67,6 +67,8 @@ type Config struct {
 	MaxResponseBytes int64
 	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
 	ShareBytes int64
+	// MirrorBytes limits the records that mirrors have fetched and not yet committed; see mirror.Config.Memory.
+	MirrorBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
 	GroupBytes, TransactionBytes int64
 	// CleanerBytes, unless 0, replaces log.cleaner.dedupe.buffer.size.

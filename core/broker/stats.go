@@ -3,6 +3,7 @@ package broker
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
@@ -19,11 +20,16 @@ type Stats struct {
 	IsController, HasController bool
 	// Image is the current immutable metadata image, or nil early in startup.
 	Image *metadata.Image
+	// Mirrors is immutable, and nil if the cluster has no active mirror.
+	Mirrors *mirror.Stats
 }
 
 // Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
 func (w *Worker) Stats() Stats {
 	s := Stats{Shard: w.shard.Stats()}
+	if w.mirrors != nil {
+		s.Mirrors = w.mirrors.Stats()
+	}
 	if w.manager != nil {
 		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs,
 			w.manager.readOnly,

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/relay"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
@@ -22,6 +23,7 @@ type Worker struct {
 	txns    *coordinator.Runtime
 	relay   *relay.Relay
 	shares  *share.Manager
+	mirrors *mirror.Manager // nil except in worker 0
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
@@ -128,6 +130,9 @@ func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	if w.txns.NextDeadline() <= ev.Now {
 		w.dispatch(w.addr(event.RoleTransactions), ev, out)
 	}
+	if w.mirrors != nil && w.mirrors.NextDeadline() <= ev.Now {
+		w.dispatch(event.MirrorManager(), ev, out)
+	}
 	if w.manager != nil {
 		w.dispatch(event.MetadataManager, ev, out)
 	}
@@ -164,6 +169,9 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 			} {
 				w.queue = append(w.queue, event.Message{From: m, To: w.addr(role), Body: update})
 			}
+			if w.mirrors != nil && w.mirrors.Needs(update) {
+				w.queue = append(w.queue, event.Message{From: m, To: event.MirrorManager(), Body: update})
+			}
 		}
 		w.router.Step(ev, out)
 	case m == w.addr(event.RoleGroups):
@@ -172,6 +180,8 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		w.txns.Step(ev, out)
 	case m == w.addr(event.RoleShare):
 		w.shares.Step(ev, out)
+	case m == w.addr(event.RoleMirror):
+		w.mirrors.Step(ev, out)
 	case m == w.addr(event.RoleRelay):
 		w.relay.Step(ev, out)
 	default:
@@ -248,6 +258,9 @@ func (w *Worker) NextDeadline() event.Time {
 		w.shares.NextDeadline())
 	if w.manager != nil {
 		next = min(next, w.manager.NextDeadline())
+	}
+	if w.mirrors != nil {
+		next = min(next, w.mirrors.NextDeadline())
 	}
 	return next
 }

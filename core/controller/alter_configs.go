@@ -26,7 +26,7 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 			continue
 		}
 		changes, rej := c.alterResource(draft, r, req.Replace)
-		if len(changes) > 0 && r.Type != event.ResourceGroup {
+		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -98,11 +98,15 @@ func (c *Controller) alterResource(
 	if r.Type == event.ResourceBrokerLogger && !replace {
 		return c.alterLogger(im, r)
 	}
+	if r.Type == event.ResourceMirror && !replace {
+		return alterMirror(im, r)
+	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
 	}
 	a := &configChange{
-		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name),
+		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name,
+		set: slices.DeleteFunc(slices.Clone(im.Configs(r.Type, r.Name)), isOrigin), // which no request may remove
 	}
 	if mutant.Enabled(mutant.ConfigReset) {
 		replace = true

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,7 +106,7 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 		return nil, reject(event.CodeInvalidTopic,
 			"Topic %q collides with topic %q: metric names do not distinguish '.' from '_'.", t.Name, other)
 	}
-	if rej := c.checkConfigs(t.Configs); rej != nil {
+	if rej := cmp.Or(checkOrigin(im, t.Configs), c.checkConfigs(t.Configs)); rej != nil {
 		return nil, rej
 	}
 	return c.placeTopic(im, t, budget)
@@ -113,7 +114,8 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 	for i, entry := range configs {
-		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
+		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone &&
+			!isOrigin(entry) {
 			return &rejection{code, reason}
 		}
 		for _, before := range configs[:i] {
@@ -135,6 +137,9 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	})
 	for _, entry := range configs {
 		value, _, _ := metadata.ParseTopicConfig(entry, c.cfg.Settings) // validated by planTopic
+		if isOrigin(entry) {
+			value = entry.Value
+		}
 		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key, Value: value})
 	}
 	im = Draft(im, out)

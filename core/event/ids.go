@@ -64,8 +64,9 @@ const (
 	RoleShard
 	RoleGroups
 	RoleTransactions
-	RoleRelay // carries messages between coordinators and partition leaders
-	RoleShare // delivers records to share groups
+	RoleRelay  // carries messages between coordinators and partition leaders
+	RoleShare  // delivers records to share groups
+	RoleMirror // copies topics from other clusters; only in worker 0
 )
 
 // Machine is the address of a state machine within a broker.

@@ -55,6 +55,8 @@ type ShardProduceItem struct {
 	// Marker is set if Batch, which is then Internal, is a marker that the shard must check against the producer's
 	// state. Other Internal batches are never checked, even transactional ones: their coordinator has done that.
 	Marker *Marker
+	// Mirrored is set if Batch, which is then Internal, comes from a mirror. It is appended only at its base offset.
+	Mirrored bool
 }
 
 // ShardProduced is the response to ShardProduce, with one result per item.
@@ -181,6 +183,7 @@ type ShardDeleteRecords struct {
 	Index    []int
 	TP       []TP
 	Items    []DeleteRecordsPartition
+	Mirrored bool // a mirror follows the log start offset of its source
 }
 
 // ShardDeletedRecords is the response to ShardDeleteRecords, in item order.
@@ -227,6 +230,7 @@ type Assignment struct {
 	LeaderShard   uint8
 	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
 	Throttled bool
+	Mirror    MirrorRole
 	Level     Level // the finalized feature level
 }
 

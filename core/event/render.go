@@ -20,6 +20,8 @@ func (r Role) String() string {
 		return "txns"
 	case RoleShare:
 		return "share"
+	case RoleMirror:
+		return "mirror"
 	case RoleRelay:
 		return "relay"
 	case RoleRouter:

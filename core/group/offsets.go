@@ -20,6 +20,9 @@ func (c *Coordinator) topic(t event.MetadataTopic) *metadata.Topic {
 // commitOffsets stores the valid offsets of req. As in Kafka, an unknown partition takes precedence over group errors.
 // If txn is set, the offsets are part of that producer's transaction.
 func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer) *event.GroupReply {
+	if name, ok := metadata.MirrorOfMember(req.MemberID); ok && txn == nil {
+		return c.commitMirrored(name, req)
+	}
 	g, groupCode := c.groupForCommit(req, txn != nil)
 	expiresAt := int64(-1)
 	if req.RetentionMs != -1 {

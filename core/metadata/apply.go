@@ -117,6 +117,10 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 		}
 		e.touch(t)
 	case event.ResourceGroup: // the valid ranges depend on the controller's settings
+	case event.ResourceMirror:
+		if r.Key == MirrorState { // assignments carry the mirror role
+			e.touchMirrored()
+		}
 	case event.ResourceBroker: // broker configs are topic defaults
 		table = brokerTable()
 		for t := range e.im.Topics() {

@@ -19,8 +19,10 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	if len(p.Adding) > 0 {
 		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.replicationFactor())) // as in MinISR.Of
 	}
+	_, mirror := im.Origin(t.Name)
 	return event.Assignment{
 		TP:                tp,
+		Mirror:            mirror,
 		Level:             im.Level(),
 		Name:              t.Name,
 		Leader:            p.Leader,

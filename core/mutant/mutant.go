@@ -230,6 +230,19 @@ const (
 	ControllerEpochKept       // a restarted leader gets no new leader epoch
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
+
+	// Mirror mutants, detected by the two-cluster simulation in sim/mirroring.
+	MirrorWritable          // a client may write to a mirrored topic
+	MirrorKeepsProducers    // a mirror keeps the producer IDs of the source
+	MirrorForgetsEpoch      // a new leader does not know the source's epoch at the end of its log
+	MirrorIgnoresDivergence // a mirror continues after the source was truncated
+	MirrorSkipsDeleted      // a mirror skips records that the source has deleted
+	MirrorMissesTombstones  // a mirror continues although the source may have removed tombstones
+	MirrorOffsetsUnclamped  // a group offset is copied before the records that it follows
+	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
+	MirrorCommitUnfenced    // a delayed commit of an earlier revision is accepted
+	MirrorPromotesEarly     // a promotion does not wait for the records
+	MirrorLeavesOpen        // a forced promotion leaves transactions open
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
@@ -435,6 +448,18 @@ func (c ID) String() string {
 		ShareLockShort:      "share-lock-short",
 		ShareLimitIgnored:   "share-limit-ignored",
 		ShareLetterDropped:  "share-letter-dropped",
+
+		MirrorWritable:          "mirror-writable",
+		MirrorKeepsProducers:    "mirror-keeps-producers",
+		MirrorForgetsEpoch:      "mirror-forgets-epoch",
+		MirrorIgnoresDivergence: "mirror-ignores-divergence",
+		MirrorSkipsDeleted:      "mirror-skips-deleted",
+		MirrorMissesTombstones:  "mirror-misses-tombstones",
+		MirrorOffsetsUnclamped:  "mirror-offsets-unclamped",
+		MirrorRewindsLocal:      "mirror-rewinds-local",
+		MirrorCommitUnfenced:    "mirror-commit-unfenced",
+		MirrorPromotesEarly:     "mirror-promotes-early",
+		MirrorLeavesOpen:        "mirror-leaves-open",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

@@ -27,3 +27,10 @@ func (b Batch) Seal() {
 	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-logOverhead))
 	binary.BigEndian.PutUint32(b[17:], b.ComputeCRC())
 }
+
+// SetProducer sets the producer ID and base sequence, and recomputes the CRC.
+func (b Batch) SetProducer(id int64, sequence int32) {
+	binary.BigEndian.PutUint64(b[43:], uint64(id))
+	binary.BigEndian.PutUint32(b[53:], uint32(sequence))
+	b.Seal()
+}

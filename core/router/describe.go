@@ -41,6 +41,11 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 			return out
 		}
 		out.Configs = settings.DescribeTopic(rt.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
+		if all || slices.Contains(r.Keys, metadata.OriginConfig) {
+			out.Configs = describeOrigin(rt.image, r.Name, out.Configs)
+		}
+	case event.ResourceMirror:
+		describeMirror(rt.image, r, &out)
 	case event.ResourceGroup:
 		if r.Name == "" {
 			out.Code, out.Reason = event.CodeInvalidRequest, "Group name must not be empty."
@@ -82,6 +87,9 @@ func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigReso
 		event.ResourceTopic, event.ResourceBroker, event.ResourceBrokerLogger, event.ResourceClientMetrics,
 		event.ResourceGroup,
 	}
+	if len(types) > 0 { // Kafka's clients do not know this type, so it is listed only on request
+		known = append(known, event.ResourceMirror)
+	}
 	if slices.ContainsFunc(types, func(kind int8) bool { return !slices.Contains(known, kind) }) {
 		return &event.ListConfigResourcesReply{Code: event.CodeUnsupportedVersion}
 	}
@@ -103,8 +111,10 @@ func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigReso
 			add(event.ResourceBrokerLogger, strconv.Itoa(int(b.Node)))
 		}
 	}
-	for _, name := range im.Configured(event.ResourceGroup) {
-		add(event.ResourceGroup, name)
+	for _, kind := range []int8{event.ResourceGroup, event.ResourceMirror} {
+		for _, name := range im.Configured(kind) {
+			add(kind, name)
+		}
 	}
 	return reply
 }

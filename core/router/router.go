@@ -149,11 +149,15 @@ func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, ou
 	case event.RouteShards:
 		rt.serveFromShards(now, t, req, out)
 	case event.RouteGroups:
-		rt.sendToCoordinators(metadata.OffsetsTopic, t, req, out)
+		if !rt.rejectReserved(t, req, out) {
+			rt.sendToCoordinators(metadata.OffsetsTopic, t, req, out)
+		}
 	case event.RouteTransactions:
 		rt.sendToCoordinators(metadata.TransactionsTopic, t, req, out)
 	case event.RouteController:
-		rt.sendToController(now, t, req, out)
+		if !rt.rejectReserved(t, req, out) {
+			rt.sendToController(now, t, req, out)
+		}
 	default:
 		invariant.Violated("F-0: %T declares no route", req)
 	}

@@ -17,6 +17,7 @@ type pendingTrim struct {
 	next      int  // first item not yet attempted
 	remaining int  // items without a result
 	overdue   bool // the request's timeout has passed, and localWriteGrace is running
+	mirrored  bool
 	response  event.ShardDeletedRecords
 }
 
@@ -32,6 +33,7 @@ func (s *Shard) onDeleteRecords(ev *event.Event, m *event.ShardDeleteRecords, ou
 	s.nextKey++
 	w := &pendingTrim{
 		from: ev.From, requestID: ev.RequestID, key: s.nextKey, tps: m.TP, items: m.Items, remaining: len(m.Items),
+		mirrored: m.Mirrored,
 		response: event.ShardDeletedRecords{
 			Index: m.Index, Results: make([]event.DeleteRecordsPartitionReply, len(m.Items)),
 		},
@@ -78,7 +80,7 @@ func (s *Shard) resumeTrims(out *event.Buf) (tried bool) {
 // wait for journal space.
 func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 	p := s.partitions[w.tps[i]]
-	start, code := s.resolveTrimOffset(p, w.items[i].Offset)
+	start, code := s.resolveTrimOffset(p, w.items[i].Offset, w.mirrored)
 	switch {
 	case code != event.CodeNone:
 		s.completeTrimItem(w, i, code, -1, out)
@@ -110,7 +112,7 @@ func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 
 // resolveTrimOffset returns the log start offset that a DeleteRecords offset stands for, or an error code. The offset
 // may lie after a damaged range: this is how an operator gives up lost records.
-func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code) {
+func (s *Shard) resolveTrimOffset(p *partition, offset int64, mirrored bool) (int64, event.Code) {
 	switch {
 	case p == nil:
 		return -1, codeNotHosted
@@ -118,7 +120,8 @@ func (s *Shard) resolveTrimOffset(p *partition, offset int64) (int64, event.Code
 		return -1, event.CodeKafkaStorageError
 	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader:
 		return -1, event.CodeNotLeaderOrFollower
-	case p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
+	case mirrored != (p.replica.Assignment().Mirror == event.Mirrored),
+		!mirrored && p.replica.Assignment().Limits.Compacted && !p.replica.Assignment().Limits.Deleted:
 		return -1, event.CodePolicyViolation
 	}
 	end := min(p.replica.HighWatermark(), p.log.Log().Flushed())

@@ -50,6 +50,8 @@
 //	     if it is assigned back.
 //	H-13  A follower serves consumers only records that it has flushed and knows to be committed, and the
 //	     leader never redirects a consumer to a follower outside the ISR.
+//	H-14  A mirrored log takes only its mirror's batches, each at the offset that it has in the source.
+//	     (by construction)
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

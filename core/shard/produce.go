@@ -133,6 +133,10 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		s.completeProduceItem(w, i, notLeaderReply(p.replica.LeaderHint()), out)
 		return true
 	}
+	if code, reason := checkMirroring(p, item); code != event.CodeNone {
+		s.completeProduceItem(w, i, errorReply(code, reason), out)
+		return true
+	}
 	if batch.ProducerID() >= 0 && p.log.Rebuilding() {
 		out.Hit("shard/producers-rebuilding") // waiting would block the shard's other partitions
 		s.completeProduceItem(w, i, errorReply(event.CodeNotLeaderOrFollower,
@@ -180,7 +184,8 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	maxTimestamp := batch.MaxTimestamp()
-	if limits.LogAppendTime {
+	appendTime := limits.LogAppendTime && !item.Mirrored
+	if appendTime {
 		maxTimestamp = s.wall
 	}
 	admission := s.store.PrepareAppend(s.now, p.log, len(batch), maxTimestamp, out)
@@ -207,7 +212,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	}
 	batch.Stamp(base, epoch)
 	r := successReply(p, base)
-	if limits.LogAppendTime {
+	if appendTime {
 		batch.SetLogAppendTime(s.wall)
 		r.LogAppendTime = s.wall
 	}

@@ -152,7 +152,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.expireRequests(out)
 		s.runRetention(out)
 		s.expiry.run(s.now, s.store, &s.count.producers, out)
-		s.txnMonitor.run(s)
+		s.txnMonitor.run(s, out)
 		s.shrinkOrExpandISRs(out)
 	case event.KindResponse:
 		s.onFetchResponse(ev, out)
@@ -185,6 +185,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		out.SendMachine(ev.From, ev.RequestID, describeProducers(s.partitions, m))
 	case *event.ShardDescribeSizes:
 		out.SendMachine(ev.From, ev.RequestID, describeSizes(s, m, out))
+	case *event.ProbeMirror:
+		probeMirror(s, ev, m, out)
 	case *event.ShardWatch:
 		s.onWatch(ev, m, out)
 	case *event.ShardUnwatch:

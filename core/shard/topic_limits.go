@@ -13,12 +13,12 @@ import (
 func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardProduceItem) (event.Code, string) {
 	size := int64(len(item.Batch))
 	switch {
-	case item.Internal && size <= s.store.MaxBatch():
+	case item.Internal && size <= s.store.MaxBatch(), item.Mirrored && size <= s.store.LargestBatch():
 		return event.CodeNone, ""
-	case size > int64(limits.MaxMessageBytes):
+	case size > int64(limits.MaxMessageBytes) && !item.Mirrored:
 		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes exceeds max.message.bytes (%d)",
 			size, limits.MaxMessageBytes)
-	case size > limits.SegmentBytes:
+	case size > limits.SegmentBytes && !item.Mirrored:
 		return event.CodeRecordListTooLarge, fmt.Sprintf("batch of %d bytes exceeds segment.bytes (%d)",
 			size, limits.SegmentBytes)
 	case size > s.store.LargestBatch():

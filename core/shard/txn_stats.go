@@ -20,8 +20,8 @@ type txnMonitor struct {
 
 func (m *txnMonitor) wake(now event.Time) { m.at = min(m.at, now+event.Second) }
 
-// run takes a sample, if one is due.
-func (m *txnMonitor) run(s *Shard) {
+// run takes a sample, if one is due, and aborts the transactions that a promoted mirror has left open.
+func (m *txnMonitor) run(s *Shard, out *event.Buf) {
 	if s.now < m.at {
 		return
 	}
@@ -38,6 +38,9 @@ func (m *txnMonitor) run(s *Shard) {
 		}
 		if p.replica.Role() == replica.Leader {
 			m.stats = TransactionStats{m.stats.Open + open, max(m.stats.Oldest, age), max(m.stats.StableLag, lag)}
+			if open > 0 && p.replica.Assignment().Mirror == event.Promoted && !p.log.Rebuilding() {
+				abortMirrored(s, p, out)
+			}
 		}
 	}
 }

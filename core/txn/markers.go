@@ -52,7 +52,7 @@ func (t *transaction) sendUnsent() {
 	}
 	for _, p := range t.unsent {
 		topic, current := t.lookup(p)
-		if current == nil { // deleted
+		if current == nil || t.rt.Image().IsMirrored(p.topic) { // deleted; a mirror may have reused the name
 			t.partitions.remove(p)
 			continue
 		}

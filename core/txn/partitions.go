@@ -94,11 +94,13 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 			p, code := partition{topic.Name, number}, event.CodeOperationNotAttempted
 			if _, current := c.lookup(p); current == nil {
 				code = event.CodeUnknownTopicOrPartition
+			} else if c.rt.Image().IsMirrored(p.topic) { // a marker would take an offset of the source's
+				code = event.CodePolicyViolation
 			}
 			partitions, reply.Items = append(partitions, p), append(reply.Items, code)
 		}
 	}
-	if slices.Contains(reply.Items, event.CodeUnknownTopicOrPartition) {
+	if slices.ContainsFunc(reply.Items, func(code event.Code) bool { return code != event.CodeOperationNotAttempted }) {
 		return reply
 	}
 	code := t.check(req.TransactionalID, req.Producer)
@@ -169,7 +171,8 @@ func (c *Coordinator) checkPartition(t *transaction, req *event.VerifyTxn) (part
 		return partition{}, code
 	}
 	topic, current := c.rt.Image().Partition(req.TP)
-	if current == nil { // this image may be behind, and sendUnsent would take the partition for deleted
+	// This image may be behind, and sendUnsent would take the partition for deleted.
+	if current == nil || c.rt.Image().IsMirrored(topic.Name) {
 		return partition{}, event.CodeCoordinatorNotAvailable
 	}
 	p := partition{topic.Name, current.Number}

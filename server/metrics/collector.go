@@ -33,6 +33,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauges := c.source.Gauges()
 	gauges.collect(to)
 	gauges.GroupLag.collect(to)
+	collectMirrors(to, b.Workers[0].Read().Mirrors)
 	b.Principals.collect(to)
 	for i, worker := range b.Workers {
 		worker.collect(to, i)

@@ -30,6 +30,18 @@ var (
 	sentBytes     = metric("sent_bytes_total", "Bytes sent to clients.")
 )
 
+// Mirror metrics. Each broker reports the partitions that it leads.
+var (
+	mirrorLagRecords = metric("mirror_lag_records",
+		"Offsets that the source was last known to have beyond the copy, summed over partitions.", "mirror", "topic")
+	mirrorLagSeconds = metric("mirror_lag_seconds",
+		"Age of the oldest record that the copy may lack. It grows while the source is unreachable.", "mirror", "topic")
+	mirrorFailing  = metric("mirror_failing_partitions", "Partitions with an error that is retried.", "mirror", "topic")
+	mirrorStopped  = metric("mirror_stopped_partitions", "Partitions whose copy cannot continue.", "mirror", "topic")
+	mirrorProblems = metric("mirror_problems", "Topics, groups and other things that cannot be mirrored.", "mirror")
+	mirrorBytes    = metric("mirror_copied_bytes_total", "Bytes of batches copied from the source.", "mirror")
+)
+
 // Consumer group metrics.
 var (
 	groupLagOffsets = metric("group_lag_offsets",

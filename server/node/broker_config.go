@@ -73,6 +73,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.CatchUpRate = s.config.CatchUpRate
 	c.MaxResponseBytes = s.config.ResponseBytes
 	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
+	c.MirrorBytes = s.config.Memory.Of(config.MemoryMirror)
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {

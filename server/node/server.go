@@ -206,11 +206,12 @@ func (s *Server) createLoops(b *broker.Broker) {
 	s.clients, s.state = newClients(s.maxConnections(), len(workers), s.returnBuffers), newRunState(len(workers))
 	s.clock = newClock() // shared, because workers exchange deadlines
 	s.counters = metrics.New(len(workers))
+	out := s.newOutbound()
 	for i, c := range workers {
 		s.loops = append(s.loops, &loop{
 			worker: i, machine: c, disk: s.disk, buffers: s.buffers, clients: s.clients.groups[i], queue: newQueue(),
 			trace: &trace{}, clock: s.clock, state: s.state,
-			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: s.peers,
+			stats: loopStats{worker: c, counters: s.counters.Workers[i]}, brokers: out,
 			responsePool: s.limits.Memory, currentImage: c.Image,
 			audit: auditLog{log: s.log, usage: &s.counters.Principals},
 		})

@@ -25,6 +25,7 @@ const maxNamePolls = 5
 // the loops do not log, because writing a log line can block.
 func (s *Server) logStatusChanges() {
 	w := statusLogger{server: s, workers: make([]workerStatus, len(s.counters.Workers))}
+	var mirrors mirrorLogger
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	began, ready, halted := time.Now(), s.Ready(), s.state.halt
@@ -44,6 +45,7 @@ func (s *Server) logStatusChanges() {
 			return
 		case now := <-ticker.C:
 			w.poll(now)
+			mirrors.poll(s.log, s.counters.Workers[0].Read().Mirrors, now)
 			s.closeSlowReaders()
 		}
 	}

@@ -68,6 +68,8 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleJSON("GET /console/api/groups", listGroups)
 	g.HandleJSON("GET /console/api/groups/{group}", c.describeGroup)
 	g.HandleJSON("DELETE /console/api/groups/{group}", deleteGroup)
+	g.HandleJSON("GET /console/api/mirrors", listMirrors)
+	g.HandleJSON("GET /console/api/mirrors/{mirror}", describeMirror)
 }
 
 func (c *console) session(r *gateway.Request) (any, error) {

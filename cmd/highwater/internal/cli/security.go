@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/sasl"
 )
@@ -137,15 +138,7 @@ func (p properties) tlsConfig() (*tls.Config, error) {
 		c.Certificates = []tls.Certificate{pair}
 	}
 	if check, set := p[keyHostCheck]; set && (check == "" || check == "none") {
-		c.InsecureSkipVerify = true // crypto/tls cannot skip only the host name, so the chain is verified below
-		c.VerifyConnection = func(state tls.ConnectionState) error {
-			options := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
-			for _, cert := range state.PeerCertificates[1:] {
-				options.Intermediates.AddCert(cert)
-			}
-			_, err := state.PeerCertificates[0].Verify(options)
-			return err
-		}
+		certs.SkipHostname(c)
 	}
 	return c, nil
 }

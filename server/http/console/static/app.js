@@ -3,7 +3,7 @@
 import {api, base64, credentials} from './api.js';
 import {button, dependent, fill, h, input, label, link, notice, select, svg, values} from './ui.js';
 
-const names = ['overview', 'brokers', 'topics', 'groups'];
+const names = ['overview', 'brokers', 'topics', 'groups', 'mirrors'];
 
 const pages = new Map(await Promise.all(names.map(async name => [name, await import(`./pages/${name}.js`)])));
 const [main, nav, footer] = ['main', 'nav', 'footer'].map(tag => document.querySelector(tag));

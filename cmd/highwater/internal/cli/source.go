@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/sasl"
+)
+
+// ReadSourceConfig converts a file in the format of --command-config to the connection configs of a mirror, with the
+// contents of the files that it names. Configs that the file does not need are nil. It ignores the environment, which
+// describes the target.
+func ReadSourceConfig(file string) (map[string]*string, error) {
+	p := properties{}
+	if err := p.read(file); err != nil {
+		return nil, err
+	}
+	protocol, err := config.ParseProtocol(p[keyProtocol])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", keyProtocol, err)
+	}
+	configs := map[string]*string{
+		metadata.MirrorProtocol: new(strings.ToUpper(p[keyProtocol])), metadata.MirrorMechanism: nil,
+		metadata.MirrorUser: nil, metadata.MirrorPassword: nil, metadata.MirrorToken: nil, metadata.MirrorRoots: nil,
+		metadata.MirrorChain: nil, metadata.MirrorKey: nil, metadata.MirrorHostnameCheck: nil,
+	}
+	if protocol.TLS() {
+		err = p.addSourceTLS(configs)
+	}
+	if protocol.SASL() && err == nil {
+		err = p.addSourceSASL(configs)
+	}
+	return configs, err
+}
+
+func (p properties) addSourceTLS(configs map[string]*string) error {
+	c, err := p.tlsConfig()
+	if err != nil {
+		return err
+	}
+	if c.InsecureSkipVerify {
+		configs[metadata.MirrorHostnameCheck] = new("none")
+	}
+	for key, path := range map[string]string{
+		metadata.MirrorRoots: p[config.Truststore], metadata.MirrorChain: p[config.Keystore],
+		metadata.MirrorKey: cmp.Or(p[config.PrivateKey], p[config.Keystore]),
+	} {
+		if path == "" {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if len(text) > metadata.MaxMirrorValue {
+			return fmt.Errorf("%s has more than %d bytes: keep only the certificates that the source needs",
+				path, metadata.MaxMirrorValue)
+		}
+		configs[key] = new(string(text))
+	}
+	return nil
+}
+
+func (p properties) addSourceSASL(configs map[string]*string) error {
+	m, err := p.mechanism()
+	if err != nil {
+		return err
+	}
+	if configs[metadata.MirrorMechanism] = new(m.Name()); m.Name() != config.OAuthBearer {
+		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyUser]), new(p[keyPassword])
+		return nil
+	}
+	token, err := sasl.ReadSecretFile(p[keyTokenFile])
+	configs[metadata.MirrorToken] = &token
+	return err
+}

@@ -1,0 +1,143 @@
+package controller
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// alterMirror creates, changes or deletes a mirror (ADR 0060).
+func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
+	if reason := metadata.BadTopicName(r.Name); reason != "" {
+		return nil, reject(event.CodeInvalidRequest, "Mirror names follow the rules for topics: %s.", reason)
+	}
+	if im.Level() < event.Level2 {
+		return nil, reject(event.CodeUnsupportedVersion, "%s", event.Level2.Required("mirroring"))
+	}
+	old, exists := im.Mirror(r.Name)
+	a := &configChange{kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name)}
+	for i, op := range r.Ops {
+		switch {
+		case slices.ContainsFunc(r.Ops[:i], func(before event.ConfigOp) bool { return before.Key == op.Key }):
+			return nil, reject(event.CodeInvalidRequest, "Configuration %s is given twice.", op.Key)
+		case op.Key == metadata.MirrorRevision:
+			if !exists || op.Value != strconv.FormatInt(old.Revision, 10) {
+				return nil, reject(event.CodeInvalidUpdateVersion, "Mirror %q has changed meanwhile: retry.", r.Name)
+			}
+		case op.Key == metadata.MirrorState && op.Op == event.ConfigDelete:
+			return deleteMirror(im, &old, a)
+		default:
+			if rej := applyMirrorOp(a, op); rej != nil {
+				return nil, rej
+			}
+		}
+	}
+	changes := func(r metadata.Record) bool {
+		return !strings.HasPrefix(r.(*metadata.ConfigRecord).Key, metadata.MirrorStatusPrefix)
+	}
+	if exists && !slices.ContainsFunc(a.records, changes) {
+		return a.records, nil
+	}
+	revision := strconv.FormatInt(max(im.Offset(), old.Revision)+1, 10)
+	if a.addRecord(metadata.MirrorRevision, revision, false); !exists {
+		a.addRecord(metadata.MirrorID, revision, false)
+	}
+	next, _ := Draft(im, a.records).Mirror(r.Name)
+	switch {
+	case old.State == metadata.MirrorPromoted:
+		return nil, reject(event.CodePolicyViolation, "Mirror %q has been promoted, and can only be deleted.", r.Name)
+	case !exists && len(im.Configured(event.ResourceMirror)) >= metadata.MaxMirrors:
+		return nil, reject(event.CodePolicyViolation, "A cluster may have at most %d mirrors.", metadata.MaxMirrors)
+	case redirectsSecret(&old.Source, &next.Source, r.Ops):
+		return nil, reject(event.CodeInvalidConfig,
+			"The credentials of mirror %q must be given again to change where or how it connects.", r.Name)
+	}
+	return a.records, checkMirror(&next)
+}
+
+func applyMirrorOp(a *configChange, op event.ConfigOp) *rejection {
+	current, found := a.find(op.Key)
+	switch {
+	case op.Key == metadata.MirrorID:
+		return reject(event.CodeInvalidConfig, "Configuration %s is read-only.", op.Key)
+	case op.Op == event.ConfigDelete:
+		if found {
+			a.addRecord(op.Key, "", true)
+		}
+		return nil
+	case op.Op != event.ConfigSet || op.Null:
+		return reject(event.CodeInvalidRequest, "Configuration %s can only be set to a value or deleted.", op.Key)
+	}
+	value, reason := metadata.ParseMirrorConfig(op.Key, op.Value)
+	if reason != "" {
+		return &rejection{event.CodeInvalidConfig, reason}
+	}
+	if !found || current != value || metadata.IsMirrorSecret(op.Key) { // the revision must not confirm a guess
+		a.addRecord(op.Key, value, false)
+	}
+	return nil
+}
+
+// redirectsSecret reports whether a change could send a stored secret to another server.
+func redirectsSecret(old, next *event.MirrorSource, ops []event.ConfigOp) bool {
+	keeps := func(key, value string) bool {
+		return value != "" && !slices.ContainsFunc(ops, func(op event.ConfigOp) bool { return op.Key == key })
+	}
+	return *old != *next && (keeps(metadata.MirrorPassword, old.Password) || keeps(metadata.MirrorToken, old.Token) ||
+		keeps(metadata.MirrorKey, old.Key))
+}
+
+func checkMirror(m *metadata.Mirror) *rejection {
+	const code = event.CodeInvalidConfig
+	s := &m.Source
+	sasl := strings.HasPrefix(s.Protocol, "SASL_")
+	switch {
+	case s.Servers == "" || m.Topics == "" || m.State == "":
+		return reject(code, "Mirror %q needs %s, %s and %s.",
+			m.Name, metadata.MirrorServers, metadata.MirrorTopics, metadata.MirrorState)
+	case sasl && s.Mechanism == "OAUTHBEARER" && s.Token == "":
+		return reject(code, "OAUTHBEARER needs %s.", metadata.MirrorToken)
+	case sasl && s.Mechanism != "OAUTHBEARER" && (s.User == "" || s.Password == ""):
+		return reject(code, "%s needs %s and %s.", s.Mechanism, metadata.MirrorUser, metadata.MirrorPassword)
+	}
+	for address := range strings.SplitSeq(s.Servers, ",") {
+		if host, port := event.HostPort(address); host == "" || port == 0 {
+			return reject(code, "The source address %q is not HOST:PORT.", address)
+		}
+	}
+	for _, expr := range []string{m.Topics, m.Exclude, m.Groups} {
+		if _, _, err := coordinator.CompileRegex(expr); err != nil {
+			return reject(code, "The regular expression %.200q is invalid: %.200s.", expr, err.Error())
+		}
+	}
+	return nil
+}
+
+// deleteMirror refuses to make topics writable as a side effect.
+func deleteMirror(im *metadata.Image, m *metadata.Mirror, a *configChange) ([]metadata.Record, *rejection) {
+	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted {
+		return nil, reject(event.CodePolicyViolation,
+			"Mirror %q still writes %d topic(s). Promote it first, or pause it and delete them.", m.Name, n)
+	}
+	a.records = nil
+	for _, entry := range a.set {
+		a.addRecord(entry.Key, "", true)
+	}
+	return a.records, nil
+}
+
+func isOrigin(entry event.ConfigEntry) bool { return entry.Key == metadata.OriginConfig }
+
+// checkOrigin keeps a delayed request from creating a topic for a mirror that has ended.
+func checkOrigin(im *metadata.Image, configs []event.ConfigEntry) *rejection {
+	for _, entry := range configs {
+		if o, ok := metadata.ParseOrigin(entry.Value); isOrigin(entry) && (!ok || !im.IsActive(o)) {
+			return reject(event.CodeInvalidConfig, "%s does not name an active mirror.", entry.Key)
+		}
+	}
+	return nil
+}

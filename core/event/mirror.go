@@ -1,0 +1,67 @@
+package event
+
+// ResourceMirror is the config resource type of mirrors, a Highwater extension (ADR 0060).
+const ResourceMirror int8 = 96
+
+// MirrorRole tells whether a mirror writes a partition.
+type MirrorRole uint8
+
+// Mirror roles.
+const (
+	NotMirrored MirrorRole = iota
+	Mirrored               // only the mirror may change the log
+	Promoted               // writable, but the log may have open transactions of the source's producers
+)
+
+// MirroredProducers is the bit that is set in the producer ID of a mirrored batch. No cluster allocates such IDs.
+const MirroredProducers = 1 << 62
+
+// MirrorManager returns the address of a broker's mirror manager.
+func MirrorManager() Machine { return Machine{Role: RoleMirror} }
+
+// MirrorSource tells how to connect to a source cluster. It holds secrets, which its String method omits.
+type MirrorSource struct {
+	Servers                string // HOST:PORT,...
+	Protocol, Mechanism    string // security.protocol and sasl.mechanism
+	User, Password, Token  string
+	Roots, Chain, Key      string // PEM
+	SkipHostnameValidation bool
+}
+
+// String returns the bootstrap addresses.
+func (s MirrorSource) String() string { return s.Servers }
+
+// MirrorCall is a client request of the mirror manager. It is the Body of an OpSendRequest without an address, whose
+// response always has a *MirrorResult.
+type MirrorCall struct {
+	Mirror string        // the name; set with Source
+	Source *MirrorSource // nil for the broker's own cluster
+	Broker NodeID        // NoNode for the coordinator of the request's group, or else any broker
+	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch or *OffsetCommit.
+	Request Body
+}
+
+// MirrorResult is the outcome of a MirrorCall: either Reply or Error is set. The Records of a FetchReply are one
+// piece per batch, which the receiver owns, and have passed through mirror.Convert.
+type MirrorResult struct {
+	Reply Body
+	Error string
+}
+
+// ProbeMirror asks a leader where a mirrored log ends.
+type ProbeMirror struct {
+	TP          TP
+	LeaderEpoch int32
+}
+
+// MirrorProbed is the response to ProbeMirror. It succeeds only if the whole log is committed.
+type MirrorProbed struct {
+	Failure
+	Start, End int64
+	Last       []byte // the header of the last batch; nil if the log is empty
+}
+
+func (*MirrorCall) body()   {}
+func (*MirrorResult) body() {}
+func (*ProbeMirror) body()  {}
+func (*MirrorProbed) body() {}

@@ -1,0 +1,60 @@
+package group
+
+import (
+	"math"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// mirroredEpoch is the stored leader epoch of an offset that a mirror has copied. Clients see -1, because the epochs of
+// another cluster mean nothing here.
+const mirroredEpoch = math.MinInt32
+
+// commitMirrored stores the offsets that the named mirror has copied (ADR 0061).
+func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *event.GroupReply {
+	m, _ := c.rt.Image().Mirror(name)
+	stale := req.MemberID != m.MemberID()
+	if mutant.Enabled(mutant.MirrorCommitUnfenced) {
+		stale = false
+	}
+	if stale {
+		return &event.GroupReply{Code: event.CodeIllegalGeneration}
+	}
+	g, code := c.groupForCommit(&event.OffsetCommit{GroupID: req.GroupID, Generation: -1, Topics: req.Topics}, false)
+	if g == nil {
+		return &event.GroupReply{Code: code}
+	}
+	defer g.dropIfUnused()
+	if code != event.CodeNone && code != event.CodeUnknownMemberID { // members matter only for their own topics
+		return &event.GroupReply{Code: code}
+	}
+	subscribed, known := g.membership.subscriptions()
+	reply := &event.GroupReply{}
+	for _, t := range req.Topics {
+		topic := c.topic(t.MetadataTopic)
+		for _, p := range t.Partitions {
+			switch code = event.CodeNone; {
+			case topic == nil || topic.Partition(p.Partition) == nil || !c.rt.Image().IsMirrored(topic.Name):
+				code = event.CodeUnknownTopicOrPartition
+			case !known || subscribed[topic.Name]:
+				code = event.CodeGroupSubscribedToTopic
+			case !g.isAhead(topic, &p):
+				p.LeaderEpoch = mirroredEpoch
+				code = g.commit(topic, &p, -1, nil)
+			}
+			reply.Items = append(reply.Items, code)
+		}
+	}
+	return reply
+}
+
+// isAhead reports whether a consumer of this cluster has committed at least p.
+func (g *group) isAhead(topic *metadata.Topic, p *event.PartitionOffset) bool {
+	if mutant.Enabled(mutant.MirrorRewindsLocal) {
+		return false
+	}
+	o := g.offsets.get(topic.Name, p.Partition)
+	return o != nil && o.belongsTo(topic) && o.leaderEpoch != mirroredEpoch && o.offset >= p.Offset
+}

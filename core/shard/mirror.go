@@ -1,0 +1,96 @@
+package shard
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+)
+
+// checkMirroring returns the error for a batch that must not be appended because of where it comes from: a mirrored log
+// takes only its mirror's batches, each at the offset that it has in the source, and no other log takes any (H-14).
+func checkMirroring(p *partition, item *event.ShardProduceItem) (event.Code, string) {
+	mirrored := p.replica.Assignment().Mirror == event.Mirrored
+	if mutant.Enabled(mutant.MirrorWritable) {
+		mirrored = mirrored && item.Mirrored
+	}
+	switch base, end := record.Batch(item.Batch).BaseOffset(), p.log.Log().End(); {
+	case mirrored && !item.Mirrored:
+		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror: write to its source, or "+
+			"run highwater mirror promote", p.name)
+	case !item.Mirrored:
+	case !mirrored:
+		return event.CodePolicyViolation, "the mirror has been promoted"
+	case base != end:
+		return event.CodeOffsetOutOfRange, fmt.Sprintf("a batch starts at offset %d, but the log ends at %d", base, end)
+	}
+	return event.CodeNone, ""
+}
+
+// mirrorProbe is a ProbeMirror request that waits for the last batch.
+type mirrorProbe struct {
+	from      event.Machine
+	requestID event.RequestID
+	reply     event.MirrorProbed
+}
+
+func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf) {
+	w, p := &mirrorProbe{from: ev.From, requestID: ev.RequestID}, s.partitions[m.TP]
+	r, rejected := s.produceRejection(p, -1)
+	switch {
+	case rejected:
+		w.reply.Code, w.reply.Reason = r.Code, r.Reason
+	case p.replica.Epoch() != m.LeaderEpoch:
+		w.reply.Code = event.CodeNotLeaderOrFollower
+	case p.replica.HighWatermark() < p.log.Log().End():
+		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the end of the log is not committed yet"
+	default:
+		w.reply.Start, w.reply.End = p.log.Log().Start(), p.log.Log().End()
+	}
+	if w.reply.Start == w.reply.End {
+		out.SendMachine(w.from, w.requestID, &w.reply)
+		return
+	}
+	read := store.Read{
+		TP: m.TP, From: w.reply.End - 1, To: w.reply.End, Whole: true, Beyond: true, Cookie: s.nextCookie(),
+	}
+	if done, now := s.store.Read(read, out); now {
+		w.onRead(s, 0, &done, out)
+	} else {
+		s.reads[read.Cookie] = readTarget{receiver: w}
+	}
+}
+
+// onRead implements readReceiver.
+func (w *mirrorProbe) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.Buf) {
+	if len(done.Batches) > 0 {
+		w.reply.Last = slices.Clone(done.Batches[0][:record.HeaderSize])
+	} else if done.Code != event.CodeOffsetOutOfRange { // which means that the log has been emptied
+		w.reply.Code, w.reply.Reason = event.CodeKafkaStorageError, "cannot read the last batch"
+	}
+	done.Drop(out)
+	out.SendMachine(w.from, w.requestID, &w.reply)
+}
+
+// abortMirrored aborts the transactions that a forced promotion has left open in the log of leader p. No coordinator
+// of this cluster knows them. The caller repeats it while any is open, so the response is not needed.
+func abortMirrored(s *Shard, p *partition, out *event.Buf) {
+	if mutant.Enabled(mutant.MirrorLeavesOpen) {
+		return
+	}
+	m := &event.ShardProduce{Acks: 1, Wait: event.Second, Deadline: s.now + event.Second}
+	for x := range p.producers().Describe() {
+		if x.TxnStart >= 0 && x.ID&event.MirroredProducers != 0 {
+			m.Items = append(m.Items, event.ShardProduceItem{
+				TP: p.tp, Batch: record.NewMarker(event.Marker{Producer: x.Producer}, s.wall), Internal: true,
+				LeaderEpoch: p.replica.Epoch(),
+			})
+		}
+	}
+	if len(m.Items) > 0 {
+		s.onProduce(&event.Event{From: event.MirrorManager()}, m, out)
+	}
+}

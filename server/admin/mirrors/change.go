@@ -1,0 +1,259 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
+)
+
+const (
+	resourceType = kmsg.ConfigResourceType(event.ResourceMirror)
+	pollInterval = 100 * time.Millisecond
+	// spreadTimeout is how long a change waits for the other brokers to see it, and settleTimeout how long a forced
+	// promotion waits for the leaders' last checkpoints. Neither is an error, because a broker may be down.
+	spreadTimeout = 3 * time.Second
+	settleTimeout = 5 * time.Second
+)
+
+// Configs holds changes to the configs of a mirror, by the names in core/metadata. A nil value deletes a config.
+type Configs map[string]*string
+
+// Client changes mirrors.
+type Client struct {
+	Kafka   *kgo.Client
+	Timeout time.Duration // of each request
+}
+
+// Describe is like the function Describe.
+func (c Client) Describe(ctx context.Context, name string) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return Describe(ctx, c.Kafka, name)
+}
+
+// definition is like Describe without the progress, so it needs no group coordinator.
+func (c Client) definition(ctx context.Context, name string) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return readDefinition(ctx, c.Kafka, name)
+}
+
+// Create creates and starts a mirror.
+func (c Client) Create(ctx context.Context, name string, configs Configs) error {
+	if _, err := c.definition(ctx, name); err == nil {
+		return fmt.Errorf("mirror %q already exists", name)
+	} else if !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	configs = maps.Clone(configs)
+	configs[metadata.MirrorState] = new(metadata.MirrorRunning)
+	return c.apply(ctx, name, configs, func(s *Status) bool { return s != nil })
+}
+
+// Alter changes the configs of an existing mirror.
+func (c Client) Alter(ctx context.Context, name string, configs Configs) error {
+	before, err := c.definition(ctx, name)
+	if err != nil {
+		return err
+	}
+	state := configs[metadata.MirrorState]
+	return c.apply(ctx, name, configs, func(s *Status) bool {
+		return s != nil && (s.revision > before.revision || state != nil && s.State == *state)
+	})
+}
+
+// SetState changes the state of a mirror.
+func (c Client) SetState(ctx context.Context, name, state string) error {
+	return c.Alter(ctx, name, Configs{metadata.MirrorState: &state})
+}
+
+// Delete deletes a mirror that has been promoted or has no topics, and its checkpoints.
+func (c Client) Delete(ctx context.Context, name string) error {
+	if _, err := c.definition(ctx, name); err != nil {
+		return err
+	}
+	if err := c.apply(ctx, name, Configs{metadata.MirrorState: nil}, func(s *Status) bool { return s == nil }); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
+	defer cancel()
+	_, _ = kadm.NewClient(c.Kafka).DeleteGroup(ctx, metadata.MirrorGroupPrefix+name) // otherwise it expires
+	return nil
+}
+
+// apply commits a change, and waits for the brokers to see it.
+func (c Client) apply(ctx context.Context, name string, configs Configs, visible func(*Status) bool) error {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: resourceType, ResourceName: name}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: configs[key]}
+		if op.Value == nil {
+			op.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		r.Configs = append(r.Configs, op)
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, r)
+	limited, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	resp, err := req.RequestWith(limited, c.Kafka)
+	if err != nil {
+		return err
+	}
+	for _, result := range resp.Resources {
+		if err := kerr.ErrorForCode(result.ErrorCode); err != nil && result.ErrorMessage != nil {
+			return &rejection{err, *result.ErrorMessage}
+		} else if err != nil {
+			return err
+		}
+	}
+	c.awaitBrokers(ctx, name, visible)
+	return nil
+}
+
+type rejection struct {
+	code    error
+	message string
+}
+
+func (e *rejection) Error() string { return e.message }
+func (e *rejection) Unwrap() error { return e.code }
+
+// awaitBrokers waits until visible is true on every broker that responds. Its argument is nil if there is no mirror.
+func (c Client) awaitBrokers(ctx context.Context, name string, visible func(*Status) bool) {
+	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
+	defer cancel()
+	brokers, _ := kadm.NewClient(c.Kafka).ListBrokers(ctx) // the change is committed in any case
+	var all sync.WaitGroup
+	for _, b := range brokers {
+		all.Go(func() {
+			for {
+				s, err := readDefinition(ctx, c.Kafka.Broker(int(b.NodeID)), name)
+				if err != nil && !errors.Is(err, ErrNotFound) || visible(s) || sleep(ctx, pollInterval/5) != nil {
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// Await polls the status of a mirror until done returns true. It tolerates errors until ctx ends, and then returns the
+// last status, which may be nil.
+func (c Client) Await(ctx context.Context, name string, done func(*Status) bool) (last *Status, err error) {
+	for {
+		s, err := c.Describe(ctx, name)
+		switch {
+		case errors.Is(err, ErrNotFound), errors.Is(err, kerr.GroupAuthorizationFailed):
+			return last, err
+		case err == nil:
+			if last = s; done(s) {
+				return s, nil
+			}
+		}
+		if err := sleep(ctx, pollInterval); err != nil {
+			return last, err
+		}
+	}
+}
+
+// ErrIncomplete is wrapped by the error for a promotion that was withdrawn.
+var ErrIncomplete = errors.New("was not promoted")
+
+// Promote makes the topics of a mirror writable once they have all records and offsets of a source that has stopped
+// changing. It passes each status to progress. If ctx ends first or a partition has stopped, it restores the previous
+// state, so that the mirror is not promoted unattended.
+func (c Client) Promote(ctx context.Context, name string, progress func(*Status)) (*Status, error) {
+	before, err := c.Describe(ctx, name)
+	if err != nil || before.State == metadata.MirrorPromoted {
+		return before, err
+	}
+	promoted := func(s *Status) bool { return s != nil && s.State == metadata.MirrorPromoted }
+	stopped := func(p Partition) bool { return p.State == mirror.Stopped }
+	s := before
+	if err = c.SetState(ctx, name, metadata.MirrorPromoting); err == nil {
+		s, err = c.Await(ctx, name, func(s *Status) bool {
+			progress(s)
+			return promoted(s) || slices.ContainsFunc(s.Partitions, stopped)
+		})
+	}
+	ctx = context.WithoutCancel(ctx)
+	if !promoted(s) {
+		previous := before.State
+		if previous == metadata.MirrorPromoting {
+			previous = metadata.MirrorRunning
+		}
+		switch undo := c.SetState(ctx, name, previous); {
+		case errors.Is(undo, kerr.PolicyViolation): // it has just been promoted
+		case undo != nil:
+			return s, fmt.Errorf("mirror %q may still be promoted: withdraw that with highwater mirror resume: %w",
+				name, errors.Join(err, undo))
+		default:
+			return s, incomplete(name, previous, s, err)
+		}
+	}
+	c.awaitBrokers(ctx, name, promoted)
+	return c.Describe(ctx, name)
+}
+
+func incomplete(name, state string, last *Status, cause error) error {
+	reason := "its brokers have not checked the source"
+	if last != nil && last.Waiting != "" {
+		reason = last.Waiting
+	}
+	for i := 0; last != nil && i < len(last.Partitions); i++ {
+		if p := &last.Partitions[i]; p.State == mirror.Stopped {
+			reason = fmt.Sprintf("%s-%d has stopped: %s", p.Topic, p.Partition, p.Reason)
+			break
+		}
+	}
+	return &rejection{errors.Join(ErrIncomplete, cause),
+		fmt.Sprintf("mirror %q %v, and is %s again: %s", name, ErrIncomplete, state, reason)}
+}
+
+// Force makes the topics of a mirror writable without asking the source. It pauses the mirror first, so that the result
+// has the exact end of each copy, unless its leader is unavailable. It needs only the active controller.
+func (c Client) Force(ctx context.Context, name string) (*Status, error) {
+	s, err := c.definition(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if s.State != metadata.MirrorPromoted {
+		if err := c.SetState(ctx, name, metadata.MirrorPaused); err != nil {
+			return nil, err
+		}
+		settle, cancel := context.WithTimeout(ctx, settleTimeout)
+		defer cancel()
+		_, _ = c.Await(settle, name, func(s *Status) bool { // the result shows which partitions are not final
+			return !slices.ContainsFunc(s.Partitions, func(p Partition) bool { return !p.Final })
+		})
+		if err := c.SetState(ctx, name, metadata.MirrorPromoted); err != nil {
+			return nil, err
+		}
+	}
+	if s, err = c.Describe(ctx, name); err != nil {
+		return nil, fmt.Errorf("mirror %q has been promoted, but its last offsets are unavailable: %w", name, err)
+	}
+	return s, nil
+}

@@ -1,0 +1,222 @@
+// Package mirrors administers mirrors over the Kafka protocol. A mirror is a config resource, and its progress is in
+// the committed offsets of its group (ADR 0060).
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
+)
+
+// ErrNotFound is wrapped by the error for a mirror that does not exist.
+var ErrNotFound = errors.New("does not exist")
+
+// Unreported is the state of a partition whose leader has not written a checkpoint recently.
+const Unreported = "unreported"
+
+// Status describes a mirror. It has no secrets.
+type Status struct {
+	Name     string `json:"name"`
+	State    string `json:"state"`
+	Source   string `json:"source"`
+	Protocol string `json:"security_protocol"`
+	Topics   string `json:"topics"`
+	Exclude  string `json:"exclude"`
+	Groups   string `json:"groups"`
+	Rate     int64  `json:"max_bytes_per_second"` // 0 for no limit
+	// Checked is set once the mirror has examined the source with its current definition.
+	Checked  bool     `json:"checked"`
+	Problems []string `json:"problems"` // what cannot be mirrored
+	Notes    []string `json:"notes"`    // what is deliberately not mirrored
+	Waiting  string   `json:"waiting,omitempty"`
+	Lag               // the total in records and the largest in seconds; unknown if that of any partition is
+	// Unhealthy counts the partitions that are failing, stopped or unreported.
+	Unhealthy  int         `json:"unhealthy_partitions"`
+	Partitions []Partition `json:"partitions"`
+
+	revision int64
+}
+
+// Lag is how far a copy is behind its source, as far as the mirror knows. Unknown values are nil.
+type Lag struct {
+	Records *int64   `json:"lag_records"` // in offsets
+	Seconds *float64 `json:"lag_seconds"`
+}
+
+// Partition describes a mirrored partition, as its leader last reported it.
+type Partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	State     string `json:"state"`
+	Reason    string `json:"reason,omitempty"`
+	// End is the offset after the last copied record, and SourceEnd the source's last known high watermark.
+	End       *int64 `json:"end_offset"`
+	SourceEnd *int64 `json:"source_end_offset"`
+	Lag
+	// SyncedAt estimates the time up to which the source's records have been copied.
+	SyncedAt *time.Time `json:"synced_at"`
+	// Final is set if the mirror has been paused or promoted, and has copied nothing after End.
+	Final bool `json:"final"`
+
+	topicID event.UUID
+}
+
+// Healthy reports whether everything that the mirror selects is being copied, or has been.
+func (s *Status) Healthy() bool { return len(s.Problems) == 0 && s.Unhealthy == 0 }
+
+// List describes all mirrors, in name order.
+func List(ctx context.Context, cl *kgo.Client) ([]*Status, error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{event.ResourceMirror}
+	resp, err := req.RequestWith(ctx, cl)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list mirrors: %w", err)
+	}
+	list := []*Status{}
+	for _, r := range resp.ConfigResources {
+		if s, err := Describe(ctx, cl, r.Name); err == nil {
+			list = append(list, s)
+		} else if !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+// Describe returns the status of a mirror.
+func Describe(ctx context.Context, cl *kgo.Client, name string) (*Status, error) {
+	s, err := readDefinition(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	var offsets kadm.OffsetResponses
+	if len(s.Partitions) > 0 {
+		offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
+	}
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("read the progress of mirror %q: %w", name, err)
+	}
+	s.addProgress(offsets, time.Now().UnixMilli())
+	return s, nil
+}
+
+// readDefinition returns a status without progress.
+func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*Status, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: resourceType, ResourceName: name}}
+	resp, err := req.RequestWith(ctx, broker)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(resp.Resources) != 1:
+		return nil, fmt.Errorf("describe mirror %q: the response has %d results", name, len(resp.Resources))
+	case resp.Resources[0].ErrorCode == kerr.InvalidRequest.Code:
+		return nil, fmt.Errorf("mirror %q %w", name, ErrNotFound)
+	case resp.Resources[0].ErrorCode != 0:
+		return nil, fmt.Errorf("describe mirror %q: %w", name, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+	}
+	s, values := &Status{Name: name, Partitions: []Partition{}}, map[string]string{metadata.MirrorGroups: ".*"}
+	for _, c := range resp.Resources[0].Configs {
+		if c.Value == nil {
+			continue
+		}
+		if topic, ok := strings.CutPrefix(c.Name, metadata.MirrorTopicPrefix); ok {
+			s.addTopic(topic, *c.Value)
+		} else {
+			values[c.Name] = *c.Value
+		}
+	}
+	number := func(key string) int64 { n, _ := strconv.ParseInt(values[key], 10, 64); return n } // 0 if it is not set
+	s.State, s.Source = values[metadata.MirrorState], values[metadata.MirrorServers]
+	s.Protocol, s.Rate = cmp.Or(values[metadata.MirrorProtocol], "PLAINTEXT"), number(metadata.MirrorRate)
+	s.Topics, s.Exclude = values[metadata.MirrorTopics], values[metadata.MirrorExclude]
+	s.Groups, s.revision = values[metadata.MirrorGroups], number(metadata.MirrorRevision)
+	s.Checked = number(metadata.MirrorChecked) == s.revision
+	lines := func(key string) []string {
+		return strings.FieldsFunc(values[key], func(r rune) bool { return r == '\n' })
+	}
+	s.Problems, s.Notes = lines(metadata.MirrorProblems), lines(metadata.MirrorNotes)
+	if s.Checked && s.State == metadata.MirrorPromoting {
+		s.Waiting = values[metadata.MirrorWaiting]
+	}
+	return s, nil
+}
+
+func (s *Status) addTopic(name, value string) {
+	p := Partition{Topic: name}
+	text, count, _ := strings.Cut(value, " ")
+	id, _ := hex.DecodeString(text) // a malformed ID matches no checkpoint
+	copy(p.topicID[:], id)
+	n, _ := strconv.ParseInt(count, 10, 32)
+	for p.Partition = range int32(n) {
+		s.Partitions = append(s.Partitions, p)
+	}
+}
+
+func (s *Status) addProgress(offsets kadm.OffsetResponses, nowMs int64) {
+	records, seconds := new(int64), new(float64)
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		o, _ := offsets.Lookup(p.Topic, p.Partition)
+		if c, ok := mirror.ParseCheckpoint(p.topicID, o.At, o.Metadata); ok {
+			s.addCheckpoint(p, &c, nowMs)
+		} else {
+			p.State = mirror.Starting
+		}
+		if slices.Contains([]string{mirror.Failing, mirror.Stopped, Unreported}, p.State) {
+			s.Unhealthy++
+		}
+		if records != nil && p.Records != nil {
+			*records += *p.Records
+		} else {
+			records = nil
+		}
+		if seconds != nil && p.Seconds != nil {
+			*seconds = max(*seconds, *p.Seconds)
+		} else {
+			seconds = nil
+		}
+	}
+	s.Lag = Lag{records, seconds}
+}
+
+func (s *Status) addCheckpoint(p *Partition, c *mirror.Checkpoint, nowMs int64) {
+	p.State, p.Reason, p.End = c.State, c.Reason, new(c.End)
+	switch {
+	case s.State == metadata.MirrorPromoted: // the checkpoint is the last one
+		p.State, nowMs = metadata.MirrorPromoted, c.WrittenMs
+		p.Final = c.Drained || c.Settled && c.Paused
+	case c.IsStale(nowMs) && c.State != mirror.Stopped:
+		p.State, p.Reason = Unreported, "its leader in this cluster has not reported since "+
+			time.UnixMilli(c.WrittenMs).UTC().Format(time.RFC3339)
+	default:
+		p.Final = c.Settled && c.Paused && c.Revision == s.revision
+	}
+	if c.SourceEnd >= 0 {
+		p.SourceEnd, p.Records = new(c.SourceEnd), new(c.LagRecords())
+	}
+	if ms := c.LagMs(nowMs); ms >= 0 {
+		p.Seconds = new(float64(ms) / 1000)
+	}
+	if c.SyncedMs > 0 {
+		p.SyncedAt = new(time.UnixMilli(c.SyncedMs).UTC())
+	}
+}

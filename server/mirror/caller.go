@@ -1,0 +1,178 @@
+// Package mirror executes the requests of core/mirror, as a Kafka client of the source and of the broker's own cluster.
+// It makes no decisions: see core/mirror for those, and server/admin/mirrors for administration.
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+)
+
+const (
+	// ClientID identifies a mirror at its source, for quotas and logs.
+	ClientID = "highwater-mirror"
+
+	dialTimeout = 5 * time.Second
+	callTimeout = 15 * time.Second
+	// idleTimeout is how long a client outlives its last request, and so its mirror or its credentials.
+	idleTimeout = time.Minute
+	// maxResponse limits the bytes of a response. It holds a full fetch and Kafka's largest request.
+	maxResponse = 256 << 20
+)
+
+// Config configures a Caller.
+type Config struct {
+	// Seed and Dial reach the broker's own cluster, with the broker's identity.
+	Seed string
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Deliver passes a response to the core. It is called on any goroutine.
+	Deliver func(event.Event)
+	// Recover is deferred on each goroutine.
+	Recover func()
+}
+
+// Caller executes event.MirrorCall effects. It holds no goroutine or connection while there are none.
+type Caller struct {
+	cfg Config
+	ctx context.Context
+
+	mu      sync.Mutex
+	clients map[clientKey]*client
+}
+
+// clientKey selects a client. A broker serves one fetch at a time on a connection, so each mirror has its own.
+type clientKey struct {
+	mirror string
+	source event.MirrorSource // zero for the broker's own cluster
+}
+
+type client struct {
+	*kgo.Client
+	calls int // in flight
+	idle  *time.Timer
+}
+
+// NewCaller returns a Caller, whose requests fail once ctx is done.
+func NewCaller(ctx context.Context, cfg Config) *Caller {
+	return &Caller{cfg: cfg, ctx: ctx, clients: map[clientKey]*client{}}
+}
+
+// Send starts a call without blocking.
+func (c *Caller) Send(id event.RequestID, call *event.MirrorCall) {
+	go func() {
+		defer c.cfg.Recover()
+		var result *event.MirrorResult
+		if resp, err := c.request(call); err != nil {
+			result = &event.MirrorResult{Error: explain(err)}
+		} else {
+			result = protocol.Decode(call.Request, resp)
+		}
+		if c.ctx.Err() == nil {
+			c.cfg.Deliver(event.Event{Kind: event.KindResponse, Peer: event.NoNode, RequestID: id, Body: result})
+		}
+	}()
+}
+
+func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
+	var key clientKey
+	if call.Source != nil {
+		key = clientKey{call.Mirror, *call.Source}
+	}
+	cl, err := c.acquire(key)
+	if err != nil {
+		return nil, err
+	}
+	defer c.release(cl)
+	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
+	defer cancel()
+	req := protocol.Encode(call.Request)
+	if call.Broker == event.NoNode {
+		return cl.Request(ctx, req)
+	}
+	return cl.Broker(int(call.Broker)).Request(ctx, req)
+}
+
+func (c *Caller) acquire(key clientKey) (*client, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cl := c.clients[key]
+	if cl == nil {
+		opts := []kgo.Opt{kgo.SeedBrokers(c.cfg.Seed), kgo.Dialer(c.cfg.Dial)}
+		var err error
+		if key != (clientKey{}) {
+			if opts, err = sourceOptions(&key.source); err != nil {
+				return nil, err
+			}
+		}
+		cl = &client{}
+		if cl.Client, err = kgo.NewClient(append(opts, commonOptions(c.ctx)...)...); err != nil {
+			return nil, err
+		}
+		cl.idle = time.AfterFunc(idleTimeout, func() { c.closeIfIdle(key, cl) })
+		c.clients[key] = cl
+	}
+	cl.calls++
+	return cl, nil
+}
+
+func commonOptions(ctx context.Context) []kgo.Opt {
+	versions := kversion.Stable()
+	for _, key := range []kmsg.Key{kmsg.OffsetCommit, kmsg.OffsetFetch} {
+		versions.SetMaxKeyVersion(int16(key), protocol.MaxVersion(int16(key)))
+	}
+	return []kgo.Opt{
+		kgo.WithContext(ctx), kgo.ClientID(ClientID), kgo.MaxVersions(versions), kgo.DisableClientMetrics(),
+		kgo.BrokerMaxReadBytes(maxResponse), kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.RequestRetries(2), // the core repeats what fails
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
+	}
+}
+
+func (c *Caller) release(cl *client) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cl.calls--
+	cl.idle.Reset(idleTimeout)
+}
+
+func (c *Caller) closeIfIdle(key clientKey, cl *client) {
+	c.mu.Lock()
+	idle := cl.calls == 0 && c.clients[key] == cl
+	if idle {
+		delete(c.clients, key)
+	}
+	c.mu.Unlock()
+	if idle {
+		cl.Close()
+	}
+}
+
+// explain adds a remedy to an error. It omits local port numbers, so that the text of a lasting error stays the same.
+func explain(err error) string {
+	text := err.Error()
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
+		text = fmt.Sprintf("%s: %v", op.Addr, op.Err)
+	}
+	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed):
+		return "authentication failed: " + text + " (set the credentials with highwater mirror alter --source-config)"
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
+		return "the broker closed the connection: it is restarting, or security.protocol does not match its listener"
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Sprintf("no response within %s", callTimeout)
+	}
+	return text
+}

@@ -1,0 +1,67 @@
+package mirror
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/certs"
+)
+
+// sourceOptions returns the client options for a source. Its errors quote no secret.
+func sourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
+	opts := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Servers, ",")...), kgo.DialTimeout(dialTimeout)}
+	if strings.HasSuffix(s.Protocol, "SSL") {
+		c, err := tlsConfig(s)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.DialTLSConfig(c))
+	}
+	if strings.HasPrefix(s.Protocol, "SASL_") {
+		opts = append(opts, kgo.SASL(mechanism(s)))
+	}
+	return opts, nil
+}
+
+func tlsConfig(s *event.MirrorSource) (*tls.Config, error) {
+	c := &tls.Config{}
+	if s.Roots != "" {
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(s.Roots)) {
+			return nil, errors.New(metadata.MirrorRoots + " contains no PEM certificate")
+		}
+	}
+	if s.Chain != "" || s.Key != "" {
+		pair, err := tls.X509KeyPair([]byte(s.Chain), []byte(s.Key))
+		if err != nil {
+			return nil, fmt.Errorf("%s and %s: %w", metadata.MirrorChain, metadata.MirrorKey, err)
+		}
+		c.Certificates = []tls.Certificate{pair}
+	}
+	if s.SkipHostnameValidation {
+		certs.SkipHostname(c)
+	}
+	return c, nil
+}
+
+func mechanism(s *event.MirrorSource) sasl.Mechanism {
+	switch s.Mechanism {
+	case "PLAIN":
+		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism()
+	case "SCRAM-SHA-256":
+		return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism()
+	case "OAUTHBEARER":
+		return oauth.Auth{Token: s.Token}.AsMechanism()
+	}
+	return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism()
+}

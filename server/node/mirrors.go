@@ -1,0 +1,75 @@
+package node
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	coremirror "github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/server/mirror"
+	"github.com/highwater-log/highwater/server/peers"
+)
+
+// outbound sends a worker's requests to other brokers and, for mirrors, to other clusters.
+type outbound struct {
+	peers   *peers.Peers
+	mirrors *mirror.Caller
+}
+
+func (s *Server) newOutbound() outbound {
+	return outbound{s.peers, mirror.NewCaller(s.ctx, mirror.Config{
+		Seed: InternalSeed, Dial: s.DialInternal, Recover: s.recoverFatal,
+		Deliver: func(ev event.Event) { s.loops[0].queue.push(ev) },
+	})}
+}
+
+// Send implements requestSender.
+func (o outbound) Send(e *event.Effect) {
+	if call, ok := e.Body.(*event.MirrorCall); ok {
+		o.mirrors.Send(e.RequestID, call)
+	} else {
+		o.peers.Send(e)
+	}
+}
+
+// mirrorWarningDelay is how long an error that is retried must last before it is logged.
+const mirrorWarningDelay = 5 * time.Second
+
+// mirrorLogger logs the errors of mirrors once for as long as they last.
+type mirrorLogger struct{ known map[string]mirrorError }
+
+type mirrorError struct {
+	since  time.Time
+	logged bool
+}
+
+func (m *mirrorLogger) poll(log *slog.Logger, stats *coremirror.Stats, now time.Time) {
+	previous := m.known
+	if m.known = nil; stats == nil {
+		return
+	}
+	m.known = map[string]mirrorError{}
+	due := func(key string, delay time.Duration) bool {
+		e, known := previous[key]
+		if !known {
+			e.since = now
+		}
+		m.known[key] = mirrorError{e.since, e.logged || now.Sub(e.since) >= delay}
+		return m.known[key].logged && !e.logged
+	}
+	for _, x := range stats.Mirrors {
+		for _, problem := range x.Problems {
+			if due(x.Name+" "+problem, mirrorWarningDelay) {
+				log.Warn("mirror is incomplete", "mirror", x.Name, "reason", problem)
+			}
+		}
+	}
+	for _, t := range stats.Topics {
+		attrs := []any{"mirror", t.Mirror, "topic", t.Topic, "partition", t.Partition, "reason", t.Reason}
+		if t.Stopped > 0 && due(t.Topic+"\nstopped", 0) {
+			log.Error("mirroring has stopped: delete the topic here to copy it again", attrs...)
+		} else if t.Stopped == 0 && t.Failing > 0 && due(t.Topic+"\nfailing", mirrorWarningDelay) {
+			log.Warn("mirroring is failing, and is being retried", attrs...)
+		}
+	}
+}
