@@ -41,7 +41,7 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential web disks
+	$(MAKE) race interop differential web disks mirror
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
@@ -63,7 +63,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest ./cmd/highwater/internal/simtool
+	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest ./sim/mirroring ./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 .PHONY: examples bench-failover
@@ -145,6 +145,13 @@ differential: ## send the same requests to Apache Kafka and Highwater and compar
 	$(GO) test -count=1 -vet=off -timeout 1h -v $(if $(SHORT),-short) ./server/systest/differential >out/differential/log \
 		|| { grep -Ev '^=== |--- PASS' out/differential/log; exit 1; }; \
 	grep '^differential:' out/differential/log
+
+.PHONY: mirror
+mirror: ## test mirroring in a two-cluster simulation (RUNS=70), on real brokers and from Apache Kafka (SHORT=1)
+	@mkdir -p out; { $(GO) test -count=1 -timeout 2h -v -run Seeds ./sim/mirroring -seeds $(if $(SHORT),7,$(or $(RUNS),70)) \
+		&& HIGHWATER_MIRROR=1 $(GO) test -count=1 -vet=off -parallel 5 -v $(if $(SHORT),-short) ./server/systest/mirror; \
+		} >out/mirror || { grep -Ev '^=== |--- PASS' out/mirror; exit 1; }; \
+	grep '^mirror:' out/mirror
 
 .PHONY: web
 web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (SHORT=1); screenshots go to out/web

@@ -14,12 +14,7 @@ const mirroredEpoch = math.MinInt32
 
 // commitMirrored stores the offsets that the named mirror has copied (ADR 0061).
 func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *event.GroupReply {
-	m, _ := c.rt.Image().Mirror(name)
-	stale := req.MemberID != m.MemberID()
-	if mutant.Enabled(mutant.MirrorCommitUnfenced) {
-		stale = false
-	}
-	if stale {
+	if m, _ := c.rt.Image().Mirror(name); req.MemberID != m.MemberID() { // delayed from an earlier revision
 		return &event.GroupReply{Code: event.CodeIllegalGeneration}
 	}
 	g, code := c.groupForCommit(&event.OffsetCommit{GroupID: req.GroupID, Generation: -1, Topics: req.Topics}, false)

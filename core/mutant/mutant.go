@@ -240,7 +240,6 @@ const (
 	MirrorMissesTombstones  // a mirror continues although the source may have removed tombstones
 	MirrorOffsetsUnclamped  // a group offset is copied before the records that it follows
 	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
-	MirrorCommitUnfenced    // a delayed commit of an earlier revision is accepted
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 )
@@ -457,7 +456,6 @@ func (c ID) String() string {
 		MirrorMissesTombstones:  "mirror-misses-tombstones",
 		MirrorOffsetsUnclamped:  "mirror-offsets-unclamped",
 		MirrorRewindsLocal:      "mirror-rewinds-local",
-		MirrorCommitUnfenced:    "mirror-commit-unfenced",
 		MirrorPromotesEarly:     "mirror-promotes-early",
 		MirrorLeavesOpen:        "mirror-leaves-open",
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -94,6 +95,9 @@ func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, re
 		}
 	case *event.OffsetCommit:
 		resp := reply.(*event.GroupReply)
+		if _, copied := metadata.MirrorOfMember(req.MemberID); copied {
+			break // it does not replace a later offset; see O144
+		}
 		for i, o := range resolveOffsets(w, node, req.Topics) {
 			list := c.groups[req.GroupID].partitions[o.tp]
 			at := slices.IndexFunc(list, func(x commit) bool { return x.arrived == arrived })

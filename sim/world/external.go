@@ -25,6 +25,8 @@ type ExternalConfig struct {
 	// DropResponse is called for each response of the core to a client. If it returns true, the node closes the
 	// connection instead.
 	DropResponse func(node int, apiKey int16) bool
+	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
+	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
 
 // External is a world whose caller supplies the clock, the clients and the faults. Its brokers have production limits

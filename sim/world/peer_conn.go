@@ -32,6 +32,10 @@ const tcpTimeout = 2 * event.Second
 
 // sendRequest sends a request to another broker.
 func (n *node) sendRequest(e *event.Effect) {
+	if call, ok := e.Body.(*event.MirrorCall); ok {
+		n.callMirror(e.RequestID, call)
+		return
+	}
 	pc := n.peerConnTo(e.Peer, peer.LaneOf(e.Body))
 	if pc.address != e.Text {
 		pc.client.Close(n.now()) // the peer's address changed

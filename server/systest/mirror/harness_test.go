@@ -1,0 +1,253 @@
+package mirror
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// highwater is the path of the binary under test.
+var highwater string
+
+func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_MIRROR", m, &highwater)) }
+
+// patience is how long anything may take on a busy machine.
+const patience = 2 * time.Minute
+
+// cluster is a cluster with an admin client.
+type cluster struct {
+	*target.Cluster
+	t    *testing.T
+	adm  *kadm.Client
+	opts []kgo.Opt
+}
+
+var smallCluster = []string{
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "group.initial.rebalance.delay.ms=0",
+	"log.cleaner.backoff.ms=100",
+}
+
+func start(t *testing.T, nodes int, properties ...string) *cluster {
+	return wrap(t, target.Highwater(t, highwater, nodes, slices.Concat(smallCluster, properties)...))
+}
+
+func wrap(t *testing.T, running *target.Cluster, opts ...kgo.Opt) *cluster {
+	c := &cluster{Cluster: running, t: t, opts: opts}
+	c.adm = kadm.NewClient(c.client())
+	return c
+}
+
+func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
+	return c.Client(c.t, slices.Concat([]kgo.Opt{
+		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.UnknownTopicRetries(-1), kgo.FetchMaxWait(100 * time.Millisecond), kgo.ProducerLinger(0),
+	}, c.opts, opts)...)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// eventually repeats try until it returns nil.
+func eventually(t *testing.T, try func() error) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		if err := try(); err == nil {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatal(err)
+		}
+	}
+}
+
+// run runs a command against c, and checks its exit code. It returns all output.
+func (c *cluster) run(code int, args ...string) string {
+	c.t.Helper()
+	r := process.Run(c.t, patience, highwater, append(args, "-b", c.Bootstrap())...)
+	if r.Code != code {
+		c.t.Fatalf("%s: exit code %d, want %d\n%s%s", args, r.Code, code, r.Stdout, r.Stderr)
+	}
+	return r.Stdout + r.Stderr
+}
+
+// mirror creates a mirror of source in c.
+func (c *cluster) mirror(code int, name string, source *cluster, topics string, args ...string) string {
+	c.t.Helper()
+	return c.run(code, append([]string{
+		"mirror", "create", name, "--source", source.Bootstrap(), "--topics", topics, "--refresh", "200ms",
+	}, args...)...)
+}
+
+// await waits until check accepts the status of a mirror.
+func (c *cluster) await(name string, check func(*mirrors.Status) bool) (s *mirrors.Status) {
+	c.t.Helper()
+	eventually(c.t, func() error {
+		r := process.Run(c.t, patience, highwater, "mirror", "status", name, "--output", "json", "-b", c.Bootstrap())
+		if s = new(mirrors.Status); json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
+			return fmt.Errorf("unexpected status of mirror %s: %s%s", name, r.Stdout, r.Stderr)
+		}
+		if wrong := !s.Healthy() && s.State != "promoted"; (r.Code == 10) != wrong {
+			c.t.Fatalf("exit code %d for the status %s", r.Code, r.Stdout)
+		}
+		return nil
+	})
+	return s
+}
+
+// awaitPartition waits until partition 0 of a topic has a state, and a reason that contains the text.
+func (c *cluster) awaitPartition(name, topic, state, reason string) {
+	c.t.Helper()
+	c.await(name, func(s *mirrors.Status) bool {
+		return slices.ContainsFunc(s.Partitions, func(p mirrors.Partition) bool {
+			return p.Topic == topic && p.Partition == 0 && p.State == state && strings.Contains(p.Reason, reason)
+		})
+	})
+}
+
+func wantText(t *testing.T, output string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(output, text) {
+			t.Errorf("the output lacks %q:\n%s", text, output)
+		}
+	}
+}
+
+// createTopic takes configs as KEY=VALUE.
+func (c *cluster) createTopic(name string, partitions int32, configs ...string) {
+	c.t.Helper()
+	set := map[string]*string{}
+	for _, config := range configs {
+		key, value, _ := strings.Cut(config, "=")
+		set[key] = &value
+	}
+	_, err := c.adm.CreateTopic(c.t.Context(), partitions, -1, set, name)
+	must(c.t, err)
+}
+
+func (c *cluster) deleteTopic(name string) {
+	c.t.Helper()
+	_, err := c.adm.DeleteTopic(c.t.Context(), name)
+	must(c.t, err)
+}
+
+// write appends n records to partition 0.
+func (c *cluster) write(topic string, n int, value string) {
+	c.t.Helper()
+	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
+	defer cl.Close()
+	records := make([]*kgo.Record, n)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: []byte(value)}
+	}
+	must(c.t, cl.ProduceSync(c.t.Context(), records...).FirstErr())
+}
+
+// offsetsOf returns the start and end offsets of a topic's partitions as text.
+func (c *cluster) offsetsOf(topic string) (ends kadm.ListedOffsets, text string, err error) {
+	starts, err := c.adm.ListStartOffsets(c.t.Context(), topic)
+	if err == nil {
+		ends, err = c.adm.ListEndOffsets(c.t.Context(), topic)
+	}
+	for p := range int32(len(ends[topic])) {
+		text += fmt.Sprintf("[%d, %d) ", starts[topic][p].Offset, ends[topic][p].Offset)
+	}
+	if err == nil {
+		err = ends.Error()
+	}
+	return ends, text, err
+}
+
+// read returns one line for each record and marker that a read_committed consumer receives, sorted.
+func (c *cluster) read(topic string) (lines []string) {
+	c.t.Helper()
+	var ends kadm.ListedOffsets
+	eventually(c.t, func() (err error) { ends, _, err = c.offsetsOf(topic); return err })
+	starts, err := c.adm.ListStartOffsets(c.t.Context(), topic)
+	must(c.t, err)
+	pending := map[int32]int64{}
+	for p, end := range ends[topic] {
+		if end.Offset > starts[topic][p].Offset {
+			pending[p] = end.Offset
+		}
+	}
+	cl := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	defer cancel()
+	for len(pending) > 0 {
+		fetches := cl.PollFetches(ctx)
+		must(c.t, fetches.Err())
+		for r := range fetches.RecordsAll() {
+			lines = append(lines, fmt.Sprintf("%d %09d %d/%d %q %q %t %q codec %d", r.Partition, r.Offset,
+				r.Timestamp.UnixMilli(), r.Attrs.TimestampType(), r.Key, r.Value, r.Value == nil, r.Headers,
+				r.Attrs.CompressionType()))
+			if r.Offset+1 >= pending[r.Partition] {
+				delete(pending, r.Partition)
+			}
+		}
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// awaitOffsets waits until a topic has the same start and end offsets in both clusters.
+func awaitOffsets(t *testing.T, source, copied *cluster, topic string) {
+	t.Helper()
+	eventually(t, func() error {
+		_, want, _ := source.offsetsOf(topic)
+		if _, got, err := copied.offsetsOf(topic); err != nil || got != want {
+			return fmt.Errorf("topic %s has the offsets %s(%v), want %s", topic, got, err, want)
+		}
+		return nil
+	})
+}
+
+// wantSame waits until a topic has been copied, compares it, and returns the number of records.
+func wantSame(t *testing.T, source, copied *cluster, topic string) int {
+	t.Helper()
+	awaitOffsets(t, source, copied, topic)
+	want, got := source.read(topic), copied.read(topic)
+	for i := range min(len(want), len(got)) {
+		if want[i] != got[i] {
+			t.Fatalf("topic %s has %.200s, but its source has %.200s", topic, got[i], want[i])
+		}
+	}
+	if len(want) != len(got) {
+		t.Fatalf("topic %s has %d records, but its source has %d", topic, len(got), len(want))
+	}
+	return len(got)
+}
+
+// background calls step until the result is called, which waits for the last step.
+func background(t *testing.T, step func() error) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for ctx.Err() == nil && err == nil {
+			err = step()
+		}
+		done <- err
+	}()
+	return func() {
+		t.Helper()
+		cancel()
+		must(t, <-done)
+	}
+}

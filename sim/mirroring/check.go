@@ -1,0 +1,151 @@
+package mirroring
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// gapChecker watches the target's appends for skipped offsets, which a later trim would hide from readers (O141).
+type gapChecker struct{ *run }
+
+// Stepped implements event.Observer.
+func (*gapChecker) Stepped(*event.Event, []event.Effect) {}
+
+// Trimming implements event.Observer.
+func (*gapChecker) Trimming(event.TP, int64) {}
+
+// Applying implements event.Observer.
+func (*gapChecker) Applying([]byte) {}
+
+// Saved implements event.Observer.
+func (*gapChecker) Saved(event.Machine, any) {}
+
+// Appending implements event.Observer.
+func (c *gapChecker) Appending(tp event.TP, batch []byte) {
+	b := record.Batch(batch)
+	if !b.IsFiller() || b.BaseOffset() == 0 {
+		return
+	}
+	if t := c.target.topic(logTopic); t != nil && t.ID == tp.Topic {
+		c.fail("O141", "%s-%d: the copy skips offsets [%d, %d)", t.Name, tp.Partition, b.BaseOffset(), b.NextOffset())
+	}
+}
+
+// checkCopy reads a partition of the target, and compares it with the source's history. It returns nil if the read
+// fails. Records from offset limit on are the target's own.
+func (a *actor) checkCopy(at place, limit int64) *contents {
+	l, t := a.sourceLog(at), a.target.topic(at.topic)
+	if l == nil {
+		a.sleep(20 * ms)
+		return nil
+	}
+	got := a.read(a.target, at)
+	if got == nil || a.target.topic(at.topic) == nil || a.target.topic(at.topic).ID != t.ID {
+		return nil
+	}
+	copied := *got
+	copied.end = min(got.end, limit)
+	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool { return e.offset >= copied.end })
+	if got.start > l.deleted {
+		a.fail("O141", "%s starts at offset %d, but the source has deleted only up to %d", at, got.start, l.deleted)
+	}
+	checker, text := compare(&copied, l.entries, at.topic == tableTopic)
+	for i := 0; i < len(l.abandoned) && checker != ""; i++ {
+		checker, _ = compare(&copied, l.abandoned[i], false)
+	}
+	if a.Records += len(copied.records); checker != "" {
+		a.fail(checker, "%s %s", at, text)
+	}
+	return got
+}
+
+// compare returns the violated checker and a description, unless got is a valid copy of a prefix of history.
+func compare(got *contents, history []entry, compacted bool) (checker, text string) {
+	if got.end > int64(len(history)) {
+		return "O140", fmt.Sprintf("ends at offset %d, but the source has committed only %d", got.end, len(history))
+	}
+	has := make([]bool, got.end)
+	for _, e := range got.records {
+		if has[e.offset] = true; e != history[e.offset] {
+			return "O140", fmt.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
+		}
+	}
+	aborted, superseded := classify(history)
+	values := map[string]int64{} // by key: the offset of a value that a consumer of the copy would hold
+	open := map[int64]int64{}    // by producer: the offset of a record of the copy that awaits its marker
+	for _, e := range history[min(got.start, got.end):got.end] {
+		at := e.offset
+		value, holds := values[e.key]
+		first, inTxn := open[e.producer]
+		switch {
+		case !has[at] && !compacted:
+			return "O141", fmt.Sprintf("lacks offset %d", at)
+		case e.marker && !has[at] && inTxn:
+			return "O142", fmt.Sprintf("has a transaction at offset %d, but not its marker at %d", first, at)
+		case e.marker:
+			delete(open, e.producer)
+			continue
+		case aborted[at]:
+		case has[at] && !e.tombstone:
+			values[e.key] = at
+		case has[at]:
+			delete(values, e.key)
+		case superseded[at]:
+		case !e.tombstone:
+			return "O141", fmt.Sprintf("lacks offset %d, the latest value of key %s", at, e.key)
+		case holds:
+			return "O142", fmt.Sprintf("has key %s at offset %d, but not its tombstone at %d", e.key, value, at)
+		}
+		if has[at] && e.producer >= 0 {
+			open[e.producer] = at
+		}
+	}
+	return "", ""
+}
+
+// classify reports for each offset whether its transaction was aborted, and whether its key was written again.
+func classify(history []entry) (aborted, superseded []bool) {
+	aborted, superseded = make([]bool, len(history)), make([]bool, len(history))
+	aborts, written := map[int64]bool{}, map[string]bool{}
+	for at, e := range slices.Backward(history) {
+		if e.marker {
+			aborts[e.producer] = !e.commit
+			continue
+		}
+		aborted[at], superseded[at] = aborts[e.producer], written[e.key]
+		written[e.key] = written[e.key] || !aborted[at]
+	}
+	return aborted, superseded
+}
+
+// highWatermark returns the highest one of a partition's running replicas, and whether there is any.
+func (c *cluster) highWatermark(at place) (end int64, known bool) {
+	t := c.topic(at.topic)
+	for node := 0; t != nil && node < brokers; node++ {
+		if held, ok := c.Replica(event.NodeID(node), event.TP{Topic: t.ID, Partition: at.partition}); ok {
+			end, known = max(end, held.Replica.HighWatermark()), true
+		}
+	}
+	return end, known
+}
+
+// checkOffsets compares the target's offsets of the source's group with the ends of the copies (O144).
+func (a *actor) checkOffsets() {
+	offsets := a.offsets(a.target, sourceGroup)
+	for _, at := range a.target.places(logTopic) {
+		o, found := offsets[at]
+		latest := ask[*event.ListOffsetsReply](a, a.target, a.target.leader(at.topic, at.partition), &event.ListOffsets{
+			Partitions: []event.ListOffsetsPartition{
+				{Name: at.topic, Partition: at.partition, CurrentEpoch: -1, Timestamp: event.TimestampLatest},
+			},
+		})
+		end, _ := a.target.highWatermark(at) // a deposed leader's response may be lower
+		if found && latest != nil && latest.Partitions[0].Code == event.CodeNone &&
+			o.Offset > max(end, latest.Partitions[0].Offset) {
+			a.fail("O144", "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package mirroring
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+func (s *scenario) awaitPromoted(a *actor) {
+	a.retry("O147", func() string {
+		if s.isPromoted() {
+			return ""
+		}
+		return fmt.Sprint("the mirror has not been promoted: ",
+			s.target.LatestImage().Configs(event.ResourceMirror, mirrorName))
+	})
+}
+
+// promote promotes a mirror whose source has no clients. The target then has to catch up over a slow link.
+func (s *scenario) promote(a *actor) {
+	a.setState(metadata.MirrorPaused)
+	a.configure(s.target, event.ResourceMirror, mirrorName, metadata.MirrorRate, "20000")
+	last := place{logTopic, 1}
+	s.write(a, last, a.rand.Int32N(2)*300, a.fill)
+	ends := s.sourceEnds()
+	a.retry("liveness", func() string {
+		if !a.commit(s.source, sourceGroup, last, ends[last]) {
+			return "the source rejects commits"
+		}
+		return ""
+	})
+	if a.setState(metadata.MirrorPromoting); a.rand.IntN(2) == 0 {
+		s.injectFault(a, s.target)
+	}
+	s.awaitPromoted(a)
+	s.checkComplete(a, s.sourceEnds())
+	var want, got map[place]event.PartitionOffset
+	a.retry("liveness", func() string {
+		if want, got = a.offsets(s.source, sourceGroup), a.offsets(s.target, sourceGroup); want == nil || got == nil {
+			return "the group's offsets cannot be read"
+		}
+		return ""
+	})
+	for _, at := range s.places(s.source) {
+		if want[at] != got[at] {
+			s.fail("O145", "%s: the group's offset is %+v, but %+v in the source", at, got[at], want[at])
+		}
+	}
+	s.checkWritable(a)
+}
+
+// promoteLive starts a promotion too early. It must not complete without what the source had by then.
+func (s *scenario) promoteLive(a *actor) {
+	a.await(func() bool { return s.source.LatestImage() != nil })
+	ends := s.sourceEnds()
+	a.setState(metadata.MirrorPromoting)
+	a.sleep(a.between(0, 6*event.Second))
+	s.stopClients(a)
+	s.awaitPromoted(a)
+	s.checkComplete(a, ends)
+	s.checkWritable(a)
+}
+
+// checkComplete checks that the copies reach the given ends, and have the source's configs (O145).
+func (s *scenario) checkComplete(a *actor, ends map[place]int64) {
+	for _, at := range s.places(s.source) {
+		if s.target.leader(at.topic, at.partition) < 0 && !slices.Contains(s.places(s.target), at) {
+			s.fail("O145", "%s does not exist in the target", at)
+		}
+		if got := s.mustCheckCopy(a, at, math.MaxInt64); got.end < ends[at] {
+			s.fail("O145", "%s ends at offset %d, but the source had reached %d", at, got.end, ends[at])
+		}
+		for _, c := range s.source.LatestImage().Configs(event.ResourceTopic, at.topic) {
+			local := c.Key == "min.insync.replicas" || c.Key == metadata.UncleanElection
+			if slices.Contains(s.target.LatestImage().Configs(event.ResourceTopic, at.topic), c) == local {
+				s.fail("O145", "topic %s: config %s=%s is copied: %t", at.topic, c.Key, c.Value, local)
+			}
+		}
+	}
+}
+
+func (s *scenario) mustCheckCopy(a *actor, at place, limit int64) (got *contents) {
+	a.retry("liveness", func() string {
+		if got = a.checkCopy(at, limit); got == nil {
+			return fmt.Sprintf("%s cannot be read", at)
+		}
+		return ""
+	})
+	return got
+}
+
+// force promotes the mirror as the command does, while the source's clients are in the middle of transactions.
+func (s *scenario) force(a *actor) {
+	s.outageUntil = event.Never
+	a.setState(metadata.MirrorPaused)
+	s.stopClients(a)
+	ends := map[place]int64{}
+	for _, at := range s.places(s.target) {
+		a.retry("O147", func() string {
+			c := a.checkpoint(at)
+			if ends[at] = c.End; !c.Paused || !c.Settled {
+				return fmt.Sprintf("%s has not reported its last offset: %+v", at, c)
+			}
+			return ""
+		})
+	}
+	if a.setState(metadata.MirrorPromoted); a.rand.IntN(2) == 0 {
+		s.injectFault(a, s.target)
+	}
+	s.checkWritable(a)
+	for _, at := range s.places(s.target) {
+		got := s.mustCheckCopy(a, at, ends[at])
+		if slices.ContainsFunc(got.records, func(e entry) bool {
+			return e.offset >= ends[at] && e.key != localKey && (!e.marker || e.commit)
+		}) {
+			s.fail("O146", "%s has records of the source after its reported end, offset %d", at, ends[at])
+		}
+	}
+}
+
+const localKey = "local"
+
+// checkWritable writes to each promoted partition, and waits until read_committed consumers can see that (O146).
+func (s *scenario) checkWritable(a *actor) {
+	for _, at := range s.places(s.target) {
+		base := int64(-1)
+		a.retry("O146", func() string {
+			if base < 0 {
+				w := record.NewBuilder()
+				w.Add(startMs, []byte(localKey), []byte(localKey))
+				var code event.Code
+				if base, code = a.produce(s.target, at, w.Build(), nil); code != event.CodeNone {
+					return fmt.Sprintf("%s rejects writes with %d", at, code)
+				}
+			}
+			if got := a.read(s.target, at); got == nil || got.stable <= base {
+				return fmt.Sprintf("offset %d of %s is not stable", base, at)
+			}
+			return ""
+		})
+	}
+}

@@ -1,0 +1,293 @@
+package mirroring
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+const (
+	brokers        = 3
+	startMs        = 1_800_000_000_000
+	step           = 2 * event.Millisecond
+	requestTimeout = 3 * event.Second
+	ms             = event.Millisecond
+)
+
+// Result is the outcome of a run.
+type Result struct {
+	Scenario      Scenario
+	Checker, Text string // of the first failure; empty if the run passed
+	Records       int    // compared with the source's history
+	Faults        int
+	Simulated     event.Time
+}
+
+// run is the state of a simulation.
+type run struct {
+	Result
+	rand           *rand.Rand
+	now            event.Time
+	source, target *cluster
+	actors         []*actor
+	history        *history
+	outageUntil    event.Time // the link is down until then
+	done           bool
+}
+
+// cluster is one of the two worlds.
+type cluster struct {
+	*world.External
+	name  string
+	began event.Time // its clock when the run's was 0
+}
+
+// Run runs the simulation of a seed.
+func Run(seed uint64) Result {
+	r := &run{rand: rand.New(rand.NewPCG(seed, 0)), history: newHistory()}
+	r.Scenario = Scenario(seed % uint64(Scenarios))
+	r.source = r.newCluster("source", r.history.hooks())
+	r.target = r.newCluster("target", world.Hooks{Observer: &gapChecker{run: r}})
+	r.spawn(func(a *actor) {
+		newScenario(r).play(a)
+		r.done = true
+	})
+	for !r.done && r.Checker == "" {
+		r.now += step
+		for _, c := range []*cluster{r.source, r.target} {
+			c.AdvanceTo(c.began + r.now)
+			r.adoptFailure(c)
+		}
+		r.resumeActors()
+	}
+	for _, a := range r.actors {
+		a.stop()
+	}
+	if r.actors = nil; r.Checker == "" {
+		r.target.Settle()
+		r.adoptFailure(r.target)
+	}
+	r.Simulated = r.now
+	return r.Result
+}
+
+func (r *run) newCluster(name string, hooks world.Hooks) *cluster {
+	cfg := world.ExternalConfig{
+		Seed: r.rand.Uint64(), WallMs: startMs, CallMirror: r.callMirror,
+		Hooks: check.NewExternal(event.Never).Hooks().Then(hooks),
+		Configs: []event.ConfigEntry{
+			{Key: "log.cleaner.backoff.ms", Value: "200"}, {Key: "offsets.topic.num.partitions", Value: "2"},
+			{Key: "transaction.state.log.num.partitions", Value: "1"},
+		},
+	}
+	for i := range brokers {
+		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("%s-%d:9092", name, i))
+	}
+	c := &cluster{External: world.NewExternal(cfg), name: name}
+	c.began = c.Now()
+	c.SetWall(startMs + r.rand.Int64N(100))
+	return c
+}
+
+func (r *run) adoptFailure(c *cluster) {
+	if checker, text := c.Failure(); checker != "" {
+		r.fail(checker, "in the %s: %s", c.name, text)
+	}
+}
+
+// fail ends the run. Only the first failure is kept.
+func (r *run) fail(checker, format string, args ...any) {
+	if r.Checker == "" {
+		r.Checker, r.Text = checker, fmt.Sprintf("at %s: ", r.now)+fmt.Sprintf(format, args...)
+	}
+}
+
+// between returns a random duration from low up to high.
+func (r *run) between(low, high event.Time) event.Time {
+	return low + event.Time(r.rand.Int64N(int64(high-low)))
+}
+
+// actor is a client, written as a coroutine. Only one runs at a time.
+type actor struct {
+	*run
+	ready  func() bool
+	yield  func(struct{}) bool
+	resume func() (struct{}, bool)
+	stop   func()
+	ended  bool
+}
+
+// errEnded unwinds the stack of an actor when the run ends.
+var errEnded = errors.New("the run has ended")
+
+func (r *run) spawn(body func(*actor)) *actor {
+	a := &actor{run: r, ready: func() bool { return true }}
+	a.resume, a.stop = iter.Pull(func(yield func(struct{}) bool) {
+		defer func() {
+			if p := recover(); p != nil && p != any(errEnded) {
+				panic(p)
+			}
+		}()
+		a.yield = yield
+		body(a)
+	})
+	r.actors = append(r.actors, a)
+	return a
+}
+
+func (r *run) resumeActors() {
+	for i := 0; i < len(r.actors) && r.Checker == ""; i++ {
+		if a := r.actors[i]; a.ready() {
+			_, running := a.resume()
+			a.ended = !running
+		}
+	}
+	r.actors = slices.DeleteFunc(r.actors, func(a *actor) bool { return a.ended })
+}
+
+// await suspends the actor until a later step at which ready returns true.
+func (a *actor) await(ready func() bool) {
+	if a.ready = ready; !a.yield(struct{}{}) {
+		panic(errEnded)
+	}
+}
+
+func (a *actor) sleep(d event.Time) {
+	until := a.now + d
+	a.await(func() bool { return a.now >= until })
+}
+
+// retry calls try until it returns "". If that takes too long, the last result becomes a failure of the checker.
+func (a *actor) retry(checker string, try func() (obstacle string)) {
+	for deadline := a.now + 60*event.Second; ; a.sleep(100 * ms) {
+		obstacle := try()
+		if obstacle == "" {
+			return
+		}
+		if a.now > deadline {
+			a.fail(checker, "after 60 s, %s", obstacle)
+		}
+	}
+}
+
+// exchange sends req on a new connection, and returns the response or nil. dial is Dial or DialInternal.
+func (a *actor) exchange(dial func(int, func()) *world.Conn, node int, req kmsg.Request) kmsg.Response {
+	arrived := true
+	var conn *world.Conn
+	if node >= 0 {
+		conn = dial(node, func() { arrived = true })
+	}
+	if conn == nil {
+		a.sleep(20 * ms)
+		return nil
+	}
+	defer conn.Close()
+	api, _ := kafka.Lookup(kafka.Key(req.Key()))
+	req.SetVersion(min(api.Max, protocol.MaxVersion(req.Key())))
+	out, in := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0), []byte(nil)
+	conn.Send(out) // requests are smaller than the buffer
+	complete := func() bool { return len(in) >= 4 && len(in)-4 >= int(binary.BigEndian.Uint32(in)) }
+	deadline := a.now + requestTimeout
+	a.await(func() bool {
+		for arrived {
+			in = slices.Grow(in, 4096)
+			n := conn.Receive(in[len(in):cap(in)])
+			in, arrived = in[:len(in)+n], n > 0
+		}
+		return complete() || conn.Ended() || a.now >= deadline
+	})
+	resp, header := req.ResponseKind(), 8
+	if resp.IsFlexible() {
+		header++
+	}
+	if !complete() || resp.ReadFrom(in[header:]) != nil {
+		return nil
+	}
+	return resp
+}
+
+// request is exchange for an ordinary client. It returns nil if there is no response.
+func request[R kmsg.Response](a *actor, c *cluster, node int, req kmsg.Request) R {
+	resp, _ := a.exchange(c.Dial, node, req).(R)
+	return resp
+}
+
+// topic returns the newest metadata of a topic, or nil.
+func (c *cluster) topic(name string) *metadata.Topic {
+	if im := c.LatestImage(); im != nil {
+		return im.TopicNamed(name)
+	}
+	return nil
+}
+
+// leader returns the leader of a partition, or -1.
+func (c *cluster) leader(topic string, partition int32) int {
+	if t := c.topic(topic); t != nil && t.Partition(partition) != nil {
+		return int(t.Partition(partition).Leader)
+	}
+	return -1
+}
+
+// coordinator returns the coordinator of a key, or -1. It has the internal topic created if necessary.
+func (a *actor) coordinator(c *cluster, topic, key string) int {
+	if c.topic(topic) == nil {
+		req := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{key}}
+		if topic == metadata.TransactionsTopic {
+			req.CoordinatorType = 1
+		}
+		a.exchange(c.Dial, a.rand.IntN(brokers), req)
+	}
+	if t := c.topic(topic); t != nil {
+		return int(t.PartitionFor(key).Leader)
+	}
+	return -1
+}
+
+// callMirror executes a request of a target broker, as server/mirror does.
+func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResult)) {
+	r.spawn(func(a *actor) {
+		c, dial, cross := r.target, r.target.DialInternal, func() bool { return true }
+		if call.Source != nil {
+			c, dial, cross = r.source, r.source.Dial, a.crossLink
+		}
+		var resp kmsg.Response
+		if cross() {
+			node := int(call.Broker)
+			if keyed, ok := call.Request.(event.KeyedRequest); ok {
+				node = a.coordinator(c, metadata.OffsetsTopic, keyed.CoordinatorKey())
+			} else if node < 0 {
+				node = r.rand.IntN(brokers)
+			}
+			resp = a.exchange(dial, node, protocol.Encode(call.Request))
+		}
+		if resp == nil || !cross() {
+			respond(&event.MirrorResult{Error: "no response"})
+			return
+		}
+		respond(protocol.Decode(call.Request, resp))
+	})
+}
+
+// crossLink delays a message between the clusters, and reports whether it arrives.
+func (a *actor) crossLink() bool {
+	if a.sleep(a.between(5*ms, 40*ms)); a.rand.IntN(100) == 0 {
+		a.sleep(a.between(0, event.Second))
+	}
+	if a.now < a.outageUntil {
+		a.sleep(a.between(0, 500*ms))
+		return false
+	}
+	return true
+}
