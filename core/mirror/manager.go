@@ -92,7 +92,8 @@ func (m *Manager) adopt(im *metadata.Image) {
 		}
 		l := &link{m: m}
 		if i := slices.IndexFunc(old, func(l *link) bool { return l.Name == name && l.ID == def.ID }); i >= 0 {
-			l, old = old[i], slices.Delete(old, i, i+1)
+			l = old[i]
+			old = slices.Delete(old, i, i+1)
 		}
 		m.links = append(m.links, l)
 		l.update(def)

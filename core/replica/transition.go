@@ -19,7 +19,8 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 		if mutant.Enabled(mutant.StaleLimits) {
 			return false
 		}
-		r.assignment.Limits, r.assignment.Level = a.Limits, a.Level // configuration changes do not bump any epoch
+		// Configuration changes do not bump any epoch.
+		r.assignment.Limits, r.assignment.Level, r.assignment.Mirror = a.Limits, a.Level, a.Mirror
 		r.advanceHW()
 		return false
 	}

@@ -86,7 +86,8 @@ func Run(seed uint64) Result {
 func (r *run) newCluster(name string, hooks world.Hooks) *cluster {
 	cfg := world.ExternalConfig{
 		Seed: r.rand.Uint64(), WallMs: startMs, CallMirror: r.callMirror,
-		Hooks: check.NewExternal(event.Never).Hooks().Then(hooks),
+		DropResponse: func(int, int16) bool { return false },
+		Hooks:        check.NewExternal(event.Never).Hooks().Then(hooks),
 		Configs: []event.ConfigEntry{
 			{Key: "log.cleaner.backoff.ms", Value: "200"}, {Key: "offsets.topic.num.partitions", Value: "2"},
 			{Key: "transaction.state.log.num.partitions", Value: "1"},

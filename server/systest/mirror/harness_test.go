@@ -24,7 +24,7 @@ var highwater string
 func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_MIRROR", m, &highwater)) }
 
 // patience is how long anything may take on a busy machine.
-const patience = 2 * time.Minute
+const patience = time.Minute
 
 // cluster is a cluster with an admin client.
 type cluster struct {
