@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -59,6 +60,9 @@ func populatedSource() source {
 	}
 	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
 	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
+	n.Mirrors = &mirror.Stats{
+		Mirrors: []mirror.MirrorStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
+	}
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{
 		DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1,

@@ -211,6 +211,9 @@ func (s *store) update(ctx context.Context, decide func(*state) (result any, _ [
 		if err != nil || len(changes) == 0 {
 			return result, err
 		}
+		if s.image().IsMirrored(metadata.SchemasTopic) {
+			return nil, errorf(codeNotPermitted, "The registry is a read-only mirror: change the schema at its source.")
+		}
 		s.attempts++
 		write := fmt.Sprint(s.process, "-", s.attempts)
 		results[write] = result
