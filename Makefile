@@ -41,11 +41,7 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-<<<<<<< HEAD
-	$(MAKE) race interop differential web disks mirror
-=======
-	$(MAKE) race interop differential web disks monitoring containers
->>>>>>> main
+	$(MAKE) race interop differential web disks mirror monitoring containers
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.

@@ -122,16 +122,13 @@ var policy = []row{
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema",
 		"github.com/twmb/franz-go", "the schema registry is a Kafka client"},
-<<<<<<< HEAD
 	{"server/mirror/protocol", "core/event core/invariant core/mirror", "github.com/twmb/franz-go/pkg/kmsg",
 		"a mirror's requests are converted without I/O, because the simulator sends them too"},
 	{"server/mirror", "core/event core/metadata server/certs server/mirror/protocol", "github.com/twmb/franz-go",
 		"a mirror is a Kafka client of both clusters"},
 	{"server/admin/mirrors", "core/event core/metadata core/mirror", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
-=======
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
->>>>>>> main
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics",
