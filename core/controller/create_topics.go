@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -108,7 +109,7 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 		return nil, reject(event.CodeInvalidTopic,
 			"Topic %q collides with topic %q: metric names do not distinguish '.' from '_'.", t.Name, other)
 	}
-	if rej := c.checkConfigs(t.Configs); rej != nil {
+	if rej := cmp.Or(checkOrigin(im, t.Configs), c.checkConfigs(t.Configs)); rej != nil {
 		return nil, rej
 	}
 	return c.placeTopic(im, t, budget)
@@ -116,7 +117,8 @@ func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget 
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 	for i, entry := range configs {
-		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
+		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone &&
+			!isOrigin(entry) {
 			return &rejection{code, reason}
 		}
 		for _, before := range configs[:i] {
@@ -141,6 +143,9 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	})
 	for _, entry := range configs {
 		value, _, _ := metadata.ParseTopicConfig(entry, c.cfg.Settings) // validated by planTopic
+		if isOrigin(entry) {
+			value = entry.Value
+		}
 		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key, Value: value})
 	}
 	im = Draft(im, out)

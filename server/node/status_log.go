@@ -32,6 +32,7 @@ const maxNamePolls = 5
 // the loops do not log, because writing a log line can block.
 func (s *Server) logStatusChanges() {
 	w := statusLogger{server: s, workers: make([]workerStatus, len(s.counters.Workers))}
+	var mirrors mirrorLogger
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	began, ready, halted := time.Now(), s.Ready(), s.state.halt
@@ -52,6 +53,7 @@ func (s *Server) logStatusChanges() {
 			return
 		case now := <-ticker.C:
 			w.poll(now)
+			mirrors.poll(s.log, s.counters.Workers[0].Read().Mirrors, now)
 			if !s.isReady() && now.After(nextReport) {
 				nextReport = now.Add(startupReportInterval)
 				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))

@@ -123,6 +123,18 @@ func TestGUID(t *testing.T) {
 	}
 }
 
+func TestGUID_MatchesJavaSerializersText(t *testing.T) {
+	for source, printed := range map[string]string{
+		"oneof o {bool a=1;} bool b=2;": "bool b=2; oneof o {bool a=1;}",
+		"map<string,M> by_id=1;": "repeated .M.ByIdEntry by_id=1; " +
+			"message ByIdEntry {option map_entry=true; string key=1; .M value=2;}",
+	} {
+		if mustCompile(t, Protobuf, proto3(source)).GUID != mustCompile(t, Protobuf, proto3(printed)).GUID {
+			t.Errorf("%q differs from %q", printed, source)
+		}
+	}
+}
+
 func TestCompile_Refuses(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "valid")
 	os.WriteFile(file+".json", []byte("{}"), 0o600)
@@ -141,6 +153,7 @@ func TestCompile_Refuses(t *testing.T) {
 		{Protobuf, `import "` + file + `.proto";`, "not among"},
 		{Protobuf, `import "default";`, "not among"},
 		{Protobuf, proto3("bool a=1; bool b=1;"), "same tag"},
+		{Protobuf, proto3("repeated AEntry a=1; message AEntry {option map_entry=true;}"), "invalid map"},
 		{JSON, strings.Repeat(`{"not":`, 101), "nesting"},
 		{JSON, `{"$ref":"file://` + file + `.json"}`, "not among"},
 		{JSON, `{"$schema":"file://` + file + `.json"}`, "not among"},
@@ -163,10 +176,16 @@ var (
 	jsonSample  = closed(`"s":{"pattern":"^(?!x)"}`)
 )
 
+func twoFieldsOfType(name string) string {
+	return record(`{"name":"a","type":{"type":"fixed","size":1,"name":"` + name + `"}},{"name":"b","type":"` + name + `"}`)
+}
+
 // payloads lists a type, a schema, a payload, and either its JSON or its error.
 var payloads = [][5]string{
 	{Avro, avroSample, "\x02a\x02\x00\x00\x00\x01\x06\x02k\x01\x00",
 		`{"s":"a","next":{"s":"","next":null,"m":{}},"m":{"k":true}}`},
+	{Avro, twoFieldsOfType("map"), "ab", `{"a":"a","b":"b"}`},
+	{Avro, twoFieldsOfType("error"), "a", "", "field b: 1 bytes are needed"},
 	{Avro, `"bytes"`, "raw", `"raw"`},
 	{Avro, `{"type":"long","logicalType":"timestamp-millis"}`, "\x04", "2"},
 	{Avro, avroSample, "\x08a", "", "field s: 4 bytes are needed"},

@@ -22,12 +22,14 @@ import (
 
 const schemathesis, playwright = "schemathesis==4.32.5", "playwright-core@1.66.1"
 
-// outputDir returns the directory for screenshots, or skips the test.
+// outputDir returns the directory for screenshots, or skips the test. Tests that call it run in parallel, so that their
+// downloads overlap.
 func outputDir(t *testing.T) string {
 	dir := os.Getenv("HIGHWATER_WEB")
 	if dir == "" {
 		t.Skip("needs external tools: run make web")
 	}
+	t.Parallel()
 	return dir
 }
 
@@ -40,7 +42,7 @@ func run(t *testing.T, cmd *exec.Cmd) string {
 	return r.Stdout
 }
 
-func TestReadme_InteroperatesWithKcat(t *testing.T) {
+func TestTools_ReadmeWithKcat(t *testing.T) {
 	outputDir(t)
 	cluster, callers := start(t, 1, "")
 	callers[0].createTopic("orders", 3)
@@ -57,22 +59,23 @@ func TestReadme_InteroperatesWithKcat(t *testing.T) {
 		"GET /topics/orders/messages?partition=0&offset=1")
 }
 
-func TestSchemathesis(t *testing.T) {
+func TestTools_Schemathesis(t *testing.T) {
 	outputDir(t)
 	dir := cache.Dir(t, "schemathesis", []byte(schemathesis), func(dir string) {
 		cache.Run(t, ".", "python3", "-m", "venv", dir)
 		cache.Run(t, ".", dir+"/bin/pip", "install", "--no-compile", schemathesis)
 	})
 	_, callers := start(t, 1, "")
-	c, examples := callers[0], "100"
-	if testing.Short() {
-		examples = "10"
+	c, phases := callers[0], "examples,coverage"
+	if !testing.Short() {
+		phases += ",fuzzing"
 	}
 	c.createTopic("orders", 3)
 	c.want(200, "", `POST /topics/orders/messages {"messages":[{"partition":0,"value":""}]}`)
 	config := writeFile(t, "[parameters]\ntopic = \"orders\"\nwait_ms = 1\nduration_ms = 1\n")
 	cmd := exec.Command(dir+"/bin/schemathesis", "--config-file", config, "run", c.url+"/openapi.json",
-		"--max-examples", examples, "--seed", "1", "--phases", "examples,coverage,fuzzing", "--checks",
+		"--max-examples", "100", "--seed", "1", "--phases", phases, "--request-timeout", "60",
+		"--suppress-health-check", "too_slow", "--checks",
 		"not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance")
 	cmd.Dir = t.TempDir()
 	t.Log(run(t, cmd))
@@ -113,7 +116,7 @@ func startTraffic(t *testing.T, cluster *target.Cluster) {
 	}
 }
 
-func TestConsole(t *testing.T) {
+func TestTools_Console(t *testing.T) {
 	out := outputDir(t)
 	dir := cache.Dir(t, "playwright", []byte(playwright), func(dir string) {
 		cache.Run(t, dir, "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", playwright)
@@ -125,8 +128,7 @@ func TestConsole(t *testing.T) {
 	}
 	startTraffic(t, cluster)
 	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
-		secure.url,
-		strconv.Itoa(cluster.Nodes[2].PID()))
+		secure.url, strconv.Itoa(cluster.Nodes[2].PID()))
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))
 }

@@ -1,9 +1,10 @@
-// Drives the console in Chromium and saves a screenshot of every page. TestConsole prepares the clusters.
+// Drives the console in Chromium and saves a screenshot of every page. TestTools_Console prepares the clusters.
 const assert = require('node:assert/strict');
 const {chromium} = require('playwright-core');
 
 const [executablePath, out, broker, secureBroker, thirdBrokerPID] = process.argv.slice(2);
 const markup = '<img src=x onerror=alert(1)>';
+const timeout = 90_000; // 10,000 partitions take long on a busy machine
 let page;
 
 const go = route => page.goto(`${broker}/console/#/${route}`);
@@ -19,6 +20,17 @@ async function call(path, body) {
     body && {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify(body)});
   assert(response.ok, await response.clone().text());
   return response.json();
+}
+
+// eventually repeats task until it succeeds.
+async function eventually(task) {
+  for (const deadline = Date.now() + timeout; ; await page.waitForTimeout(200)) {
+    try {
+      return await task();
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
+  }
 }
 
 const steps = {
@@ -134,14 +146,18 @@ const steps = {
   },
 
   async manyPartitionsAndBrokerDown() {
-    await call('/console/api/topics', {name: 'wide', partitions: 10000, replicas: 1});
-    const {partition} = (await call('/topics/wide/metadata')).partitions.findLast(p => p.leader === 1);
-    await call('/topics/wide/messages', {messages: [{partition, value: encode('still readable')}]});
+    await eventually(async () => { // the creation can outlast a request
+      await call('/console/api/topics', {name: 'wide', partitions: 10000, replicas: 1}).catch(console.log);
+      const {partition} = (await call('/topics/wide/metadata')).partitions.findLast(p => p.leader === 1);
+      await call('/topics/wide/messages', {messages: [{partition, value: encode('still readable')}]});
+    });
+    const {partitions} = await call('/topics/wide/metadata');
+    const offline = partitions.filter(p => p.replicas[0] === 3).length.toLocaleString('en');
     process.kill(Number(thirdBrokerPID), 'SIGKILL');
     await page.emulateMedia({colorScheme: 'dark'});
     for (const [route, text] of Object.entries({
-      'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': /3,33\d offline/, 'groups': 'fulfilment',
-      'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
+      'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': `${offline} offline`,
+      'groups': 'fulfilment', 'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
     })) {
       const began = Date.now();
       await go(route);
@@ -151,21 +167,24 @@ const steps = {
     }
     await page.getByLabel('Filter').fill('offline');
     await click('Next');
-    await see(/51–100 of 3,33\d/);
+    await see(`51–100 of ${offline}`);
   },
 };
 
 (async () => {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu']}), problems = [];
   page = await browser.newPage({viewport: {width: 1200, height: 720}});
+  page.setDefaultTimeout(timeout);
   page.on('pageerror', error => problems.push(error.stack));
   page.on('console', m => m.type() === 'error' && !m.text().includes('status of') && problems.push(m.text()));
   page.on('request', r => r.url().includes('//127.0.0.1:') || problems.push(`external request to ${r.url()}`));
   for (const [name, step] of Object.entries(steps)) {
+    const began = Date.now();
     await step().catch(error => {
       problems.push(`${name}: ${error.stack}`);
       return save(`failed-${name}`);
     });
+    console.log(`${name}: ${Date.now() - began} ms`);
   }
   await browser.close();
   console.log(problems.join('\n'));
