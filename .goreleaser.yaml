@@ -8,11 +8,10 @@ builds:
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
     ldflags: [-s -w]
-    mod_timestamp: "{{ .CommitTimestamp }}"
     targets: [linux_amd64, linux_arm64, darwin_arm64]
 
 snapshot: # an untagged build sorts after the last tag and after earlier commits
-  version_template: '{{ trimprefix .Tag "v" }}+{{ .CommitTimestamp }}.{{ .ShortCommit }}'
+  version_template: '{{ trimprefix .Tag "v" }}+{{ .Env.COMMIT }}'
 
 archives:
   - files:

@@ -167,6 +167,7 @@ dist: bin/goreleaser ## build archives and deb and rpm packages in out/dist; on 
 		printf '\n=== %s\n\n' "$${dir#$$($(GO) env GOMODCACHE)/}"; \
 		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -exec cat {} +; \
 	done >out/THIRD_PARTY_LICENSES
+	COMMIT=$$(git log -1 --format=%ct.%h) \
 	bin/goreleaser release --clean --timeout 2h --skip=publish $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
 
 monitoring: ## test the alert rules and the dashboard with Prometheus and real brokers (SHORT=1 omits disk faults)
