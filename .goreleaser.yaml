@@ -19,7 +19,7 @@ archives:
       - README.md
       - {src: out/THIRD_PARTY_LICENSES, dst: THIRD_PARTY_LICENSES}
       - docs/operating/*.md
-      - docs/deploy/**/*
+      - docs/deploy/**
 
 nfpms:
   - formats: [deb, rpm]

@@ -162,7 +162,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	dumpOnSignal(cmd.ErrOrStderr(), server)
 	select {
 	case <-server.Ready():
-		notifySystemd(daemon.SdNotifyReady)
+		notifySystemd(daemon.SdNotifyReady + "\nSTATUS=ready")
 		printBanner(cmd.OutOrStdout(), server, &c)
 		o.printConsole(cmd.OutOrStdout())
 	case <-server.Done():
