@@ -75,7 +75,8 @@ func (n *network) add(t *testing.T, name string, im image) *container {
 	c := &container{image: im, namespace: n.name + "-" + number, ip: n.prefix + number, root: t.TempDir()}
 	run(t, "ip", "netns", "add", c.namespace)
 	t.Cleanup(func() { run(t, "ip", "netns", "delete", c.namespace) })
-	run(t, "ip", "link", "add", c.namespace, "up", "master", n.name, "type", "veth", "peer", "eth0", "netns", c.namespace)
+	run(t, "ip", "link", "add", c.namespace, "up", "master", n.name, "type", "veth",
+		"peer", "eth0", "netns", c.namespace)
 	run(t, "ip", "-n", c.namespace, "address", "add", c.ip+"/24", "dev", "eth0")
 	run(t, "ip", "-n", c.namespace, "link", "set", "eth0", "up")
 	run(t, "ip", "-n", c.namespace, "link", "set", "lo", "up")

@@ -128,9 +128,9 @@ func (s *statefulSet) addPod(t *testing.T, n *network, ordinal int) *container {
 	}
 	c, values := n.add(t, name+"."+s.Spec.ServiceName+".logs.svc", readImage(t)), map[string]string{}
 	for _, e := range spec.Env {
-		values["$("+e.Name+")"] = fields[e.From.Field.Path] +
-			regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(e.Value, func(ref string) string { return values[ref] })
-		c.env = append(c.env, e.Name+"="+values["$("+e.Name+")"])
+		value := fields[e.From.Field.Path] + regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(e.Value,
+			func(reference string) string { return values[reference] })
+		values["$("+e.Name+")"], c.env = value, append(c.env, e.Name+"="+value)
 	}
 	c.cmd = spec.Args
 	return c
