@@ -147,8 +147,8 @@ var policy = []row{
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report " +
-			"github.com/coreos/go-systemd",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys " +
+			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd",
 		"the binary combines all layers"},
 }
 

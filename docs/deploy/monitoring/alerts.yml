@@ -50,7 +50,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
-          description: Find it with `highwater topic describe`. Do not restart another broker.
+          description: Find it with `highwater topic describe`. Check `highwater cluster status --restart N` before any restart.
       - alert: HighwaterPartitionsDamaged
         expr: sum without (found) (highwater_partitions_offline) > 0
         for: 1m
