@@ -17,14 +17,14 @@ groups:
           summary: "{{ $labels.instance }} is not ready"
           description: The broker's /readyz gives the reason.
       - alert: HighwaterNoController
-        expr: max by (job) (highwater_controller) == 0
+        expr: max by (job) (highwater_controller_known) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no active controller"
           description: Leaders cannot be elected. Start the missing voters.
       - alert: HighwaterControllerUnreachable
-        expr: highwater_controller_known == 0 and on (job) max by (job) (highwater_controller) == 1
+        expr: highwater_controller_known == 0 and on (job) max by (job) (highwater_controller_known) == 1
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -170,12 +170,14 @@ func TestManifest_Kubernetes(t *testing.T) {
 		return out
 	}
 	client("", "topic", "create", "t", "-p", "12")
+	client(strings.Repeat(strings.Repeat("x", 100_000)+"\n", 240), "produce", "bulk")
 	var want []string
 	for i, c := range slices.Backward(n.containers) {
 		want = append(want, strconv.Itoa(i))
 		client(strconv.Itoa(i)+"\n", "produce", "t")
 		c.stop(t)
-		if i == 1 {
+		if i == 1 { // refilling takes several seconds
+			c.env = append(c.env, "HIGHWATER_FOLLOWER_REPLICATION_THROTTLED_RATE=3000000")
 			files, _ := filepath.Glob(filepath.Join(c.root, c.volume, "*"))
 			for _, f := range files {
 				must(t, os.RemoveAll(f))

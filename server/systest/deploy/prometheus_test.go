@@ -15,8 +15,8 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// prometheus is a Prometheus process with the shipped configuration and rules. It scrapes four times a second, and its
-// alerts fire without waiting.
+// prometheus is a Prometheus process with the shipped configuration and rules. It scrapes every second, and its alerts
+// fire without waiting.
 type prometheus struct{ address string }
 
 func findProgram(t *testing.T, name string) string {
@@ -31,7 +31,7 @@ func findProgram(t *testing.T, name string) string {
 func startPrometheus(t *testing.T, targets ...string) *prometheus {
 	t.Helper()
 	dir, p := t.TempDir(), &prometheus{process.FreeAddress(t)}
-	config := strings.ReplaceAll(shipped(t, "monitoring/prometheus.yml"), "15s", "250ms")
+	config := strings.ReplaceAll(shipped(t, "monitoring/prometheus.yml"), "15s", "1s")
 	config = regexp.MustCompile(`targets: .*`).ReplaceAllString(config, "targets: ["+strings.Join(targets, ", ")+"]")
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(shipped(t, "monitoring/alerts.yml"), "for: 0s")
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
