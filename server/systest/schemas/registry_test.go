@@ -77,6 +77,7 @@ func (b *broker) script(lines string) {
 func TestREST(t *testing.T) {
 	b := start(t)
 	b.script(`
+		GET / => 200 {}
 		GET /subjects => 200 []
 		GET /config => 200 "BACKWARD"
 		GET /schemas/ids/1 => 404 40403
@@ -98,6 +99,7 @@ func TestREST(t *testing.T) {
 		POST /subjects/a/versions null => 422 42201
 		POST /subjects/a/versions {"schema":"` + strings.Repeat("[", 1000) + `"} => 422 nesting
 		POST /subjects/a/versions {"schema":"` + strings.Repeat("x", 1<<20+1) + `"} => 422 42209
+		POST /subjects/a {"schema":"'int'","metadata":{"a":"` + strings.Repeat("x", 1<<16) + `"},"metadata":{}} => 422
 		POST /subjects/a/versions {"schema":"'float'","id":9} => 422 IMPORT
 		GET /config/a => 404 40408
 		PUT /config/a {"compatibility":"SIDEWAYS"} => 422 42203
@@ -227,6 +229,15 @@ func TestAutoCreatedTopicIgnoresDefaults(t *testing.T) {
 	b.script(`POST /subjects/a/versions {"schema":"'int'` + strings.Repeat(" ", 2000) + `"} => 200`)
 }
 
+func TestTopicWithRetentionIsNotWritten(t *testing.T) {
+	b := start(t)
+	b.must(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, nil, "__schemas"))
+	b.script(`
+		POST /subjects/a/versions {"schema":"'int'"} => 422 cleanup.policy
+		POST /console/api/topics/__schemas/configs {"name":"cleanup.policy","value":"compact"} => 200
+		POST /subjects/a/versions {"schema":"'int'"} => 200`)
+}
+
 func framed(id int, payload string) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(id)), payload...)
 }
@@ -294,6 +305,7 @@ func TestValidationAndCommands(t *testing.T) {
 	produce(framed(3, "\x04k"), good, "invalid key: does not match schema 3")
 	produce(nil, nil, "")
 
+	b.run("produce t -b "+b.Bootstrap(), "plain text", 1, "may lack a schema")
 	b.run("schema delete t-value", "", 0, "Deleted 1")
 	for name, want := range map[string]error{"t": kerr.InvalidRecord, "__schemas": kerr.InvalidTopicException} {
 		r := &kgo.Record{Topic: name, Key: framed(3, "\x00"), Value: good}
