@@ -1,6 +1,7 @@
 package platform
 
 import (
+	"errors"
 	"syscall"
 	"time"
 
@@ -30,7 +31,11 @@ func Pwrite(fd int, p []byte, offset int64, dsync bool) (int, error) {
 	if dsync {
 		flags = unix.RWF_DSYNC
 	}
-	return unix.Pwritev2(fd, [][]byte{p}, offset, flags)
+	n, err := unix.Pwritev2(fd, [][]byte{p}, offset, flags)
+	if errors.Is(err, unix.ENOSYS) && !dsync { // emulators such as qemu-user lack pwritev2
+		return unix.Pwrite(fd, p, offset)
+	}
+	return n, err
 }
 
 // Fdatasync makes the content and size of a file durable.
