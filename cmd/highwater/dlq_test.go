@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"testing"
 	"time"
@@ -84,6 +85,23 @@ func TestDeadLetterCommands(t *testing.T) {
 	f.run(cli.ExitOK, "copies t 0 3 5", "group reset copies --to end")
 	f.run(cli.ExitOK, "t 0 3 5 5 0", "group describe copies")
 	f.run(cli.ExitOK, "deleted", "group delete copies")
+}
+
+func TestDeadLetterCommands_LargeRecord(t *testing.T) {
+	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "1")
+	f := groupFixture{t, startServer(t).Address}
+	f.run(cli.ExitOK, "", "topic create t --partitions 1 --config max.message.bytes=2000000")
+	large := &kgo.Record{Topic: "t", Value: make([]byte, 1_999_900)}
+	rand.Read(large.Value)
+	if err := f.client(kgo.ProducerBatchMaxBytes(4<<20)).ProduceSync(t.Context(), large).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	f.run(cli.ExitOK, "", "group reset c --topic t --to 0")
+	f.run(cli.ExitOK, "", "topic create small")
+	f.run(cli.ExitError, "raise its max.message.bytes", "group skip c t:0 --to small")
+	f.run(cli.ExitOK, "moved t-0@0 to dlq.t-0@0", "group skip c t:0")
+	f.run(cli.ExitError, "--limit 1 --to", "dlq redrive dlq.t --to small")
+	f.run(cli.ExitOK, "1 record(s) to t", "dlq redrive dlq.t")
 }
 
 // rejectSecond consumes t in a new share group, and rejects offset 1.

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
@@ -167,34 +168,55 @@ func (g *shareGroup) describeOffsets(call *coordinator.Call, req *event.ShareOff
 			reply.Topics = append(reply.Topics, topic)
 		}
 	}
+	ends := map[event.TP]int64{} // -1 until known; a request may repeat a partition
 	var timeout coordinator.Timer
 	waiting := 0
 	respond := func() {
 		waiting = 0
 		g.rt.Cancel(&timeout)
+		for tp, o := range offsetsOf(reply) {
+			if end := ends[tp]; end < 0 || o.Start < 0 {
+				o.Lag = -1
+			} else {
+				o.Lag = max(o.Lag+end, 0)
+			}
+		}
 		g.rt.Reply(call, reply)
 	}
-	for _, t := range reply.Topics {
-		for i := range t.Partitions {
-			o := &t.Partitions[i]
-			tp := event.TP{Topic: t.ID, Partition: o.Partition}
-			s, found := g.states[tp]
-			if o.Start, o.Lag = -1, -1; !found || s.Start < 0 {
-				continue
-			}
-			o.Start, o.LeaderEpoch, o.Blocked = s.Start, s.LeaderEpoch, s.Blocked
-			waiting++
-			g.rt.RelayShare(&event.ShareOp{Kind: event.ShareFindEnd, TP: tp}, func(r *event.ShareResult) {
-				if waiting > 0 && r.Code == event.CodeNone {
-					o.Lag = max(r.End-s.Start-s.Finished, 0)
-				}
-				if waiting--; waiting == 0 {
-					respond()
-				}
-			})
+	for tp, o := range offsetsOf(reply) {
+		s, found := g.states[tp]
+		if o.Start = -1; !found || s.Start < 0 {
+			continue
 		}
+		o.Start, o.LeaderEpoch, o.Blocked = s.Start, s.LeaderEpoch, s.Blocked
+		o.Lag = -s.Start - s.Finished // respond adds the end
+		if _, asked := ends[tp]; asked {
+			continue
+		}
+		ends[tp] = -1
+		waiting++
+		g.rt.RelayShare(&event.ShareOp{Kind: event.ShareFindEnd, TP: tp}, func(r *event.ShareResult) {
+			if r.Code == event.CodeNone {
+				ends[tp] = r.End
+			}
+			if waiting--; waiting == 0 {
+				respond()
+			}
+		})
 	}
 	if g.rt.Schedule(&timeout, lagTimeout, respond); waiting == 0 {
 		respond()
+	}
+}
+
+func offsetsOf(reply *event.ShareOffsetsReply) iter.Seq2[event.TP, *event.ShareOffset] {
+	return func(yield func(event.TP, *event.ShareOffset) bool) {
+		for _, t := range reply.Topics {
+			for i := range t.Partitions {
+				if !yield(event.TP{Topic: t.ID, Partition: t.Partitions[i].Partition}, &t.Partitions[i]) {
+					return
+				}
+			}
+		}
 	}
 }

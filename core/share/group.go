@@ -150,19 +150,19 @@ func (m *Manager) session(req *event.ShareFetch, conn event.ConnID) (*session, e
 
 // hasRoom reports whether the limits allow req to extend s, or to create it if it is nil.
 func (m *Manager) hasRoom(s *session, req *event.ShareFetch) bool {
-	var added int64
+	added := 0
 	if s == nil {
 		if m.sessions >= int(m.cfg.Settings.Int32("group.share.max.share.sessions")) {
 			return false
 		}
-		added = sessionSize
+		added = sessionSize + len(req.Group) + len(req.Member)
 	}
 	for i := range req.Partitions {
 		if p := &req.Partitions[i]; !req.AcknowledgeOnly && (s == nil || !s.fetched[p.TP]) {
-			added += itemSize + partitionSize
+			added += itemSize + partitionSize + len(req.Group)
 		}
 	}
-	return added == 0 || m.cfg.Memory == 0 || m.memory+added <= m.cfg.Memory
+	return added == 0 || m.cfg.Memory == 0 || m.memory+int64(added) <= m.cfg.Memory
 }
 
 func (s *session) unbind() {

@@ -32,7 +32,7 @@ type Config struct {
 const (
 	sessionSize   = 512 // without its IDs and partitions
 	itemSize      = 256 // a partition of a session, with its part of a request
-	partitionSize = 768
+	partitionSize = 768 // without the group's ID, which outlives the sessions and is in each message
 	spanSize      = 48
 )
 

@@ -93,7 +93,7 @@ func (p *partition) maintain() event.Time {
 	} else if len(p.requests) > 0 {
 		p.load()
 	}
-	p.resize(&p.size, partitionSize+spanSize*(len(p.spans)+len(p.letters.queue)))
+	p.resize(&p.size, partitionSize+len(p.name)+spanSize*(len(p.spans)+len(p.letters.queue)))
 	if p.retry.until > p.now {
 		next = min(next, p.retry.until)
 	}

@@ -113,6 +113,21 @@ func TestSessions(t *testing.T) {
 	}
 }
 
+// A partition keeps its group's ID in memory after the session has closed.
+func TestSessions_GroupIDsCountAsMemory(t *testing.T) {
+	f, opened := newFixture(t), 0
+	for code := event.CodeNone; code == event.CodeNone && opened < 100; opened++ {
+		req := event.ShareFetch{
+			Group: fmt.Sprintf("%32000d", opened), Member: "m", Partitions: []event.ShareFetchPartition{{TP: f.tp}},
+		}
+		code = f.call(1, &req).(*event.ShareFetchReply).Code
+		f.call(1, &event.ShareFetch{Group: req.Group, Member: "m", Epoch: event.EpochLeave})
+	}
+	f.want(opened, 31) // of 1 MiB
+	f.sleep(61 * event.Second)
+	f.want(f.join().send(1).Code, 0)
+}
+
 func TestMembership(t *testing.T) {
 	f := newFixture(t)
 	a := f.join()
@@ -185,6 +200,17 @@ func TestOffsets_ChangesFenceTheLeader(t *testing.T) {
 	f.wantProgress(-1, -1, "")
 	b := f.join()
 	f.want(append(b.fetch(9), b.fetch(9)...), "[{0 3 1}]")
+}
+
+// One message for each entry would fill the relay, which the saves of all groups need.
+func TestOffsets_RepeatedPartitionIsLookedUpOnce(t *testing.T) {
+	f := newFixture(t)
+	f.produce(4, "v")
+	f.join().fetch(9)
+	topic := event.ShareTopicOffsets{Partitions: make([]event.ShareOffset, 1<<16+1)}
+	topic.Name = "t"
+	req := &event.ShareOffsets{GroupID: "g", Action: event.DescribeOffsets, Topics: []event.ShareTopicOffsets{topic}}
+	f.want(f.call(0, req).(*event.ShareOffsetsReply).Topics[0].Partitions[1<<16].Lag, 4)
 }
 
 const (

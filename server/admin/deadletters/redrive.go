@@ -19,6 +19,7 @@ type RedriveOptions struct {
 	To          string // replaces each letter's source topic, unless it is empty
 	SkipMissing bool   // continue after ErrMissing
 	DryRun      bool
+	Progress    func(last Position) // is called after each page, unless it is nil
 }
 
 // RedriveResult counts the letters that a redrive has handled, even if it then failed.
@@ -29,6 +30,9 @@ type RedriveResult struct {
 
 // ErrMissing is wrapped by the error for a letter whose content is lost.
 var ErrMissing = errors.New("it has no copy of its record, which has been deleted")
+
+// ErrRefused is wrapped by the error for a letter that its destination will never accept as it is.
+var ErrRefused = errors.New("its destination refuses it")
 
 // Redrive appends the record of each selected letter to its source partition, and then marks the letter as redriven.
 // If it is interrupted, the next call may append the records of one page again.
@@ -86,6 +90,9 @@ func (r *redrive) page(ctx context.Context, page []Letter) (err error) {
 	for group, at := range last {
 		err = errors.Join(err, r.commitAfter(ctx, progressGroup(group), at))
 	}
+	if err == nil && r.Progress != nil {
+		r.Progress(page[len(page)-1].Position)
+	}
 	return err
 }
 
@@ -106,8 +113,12 @@ func (r *redrive) letter(ctx context.Context, l *Letter) error {
 		content.Topic, content.Partition = to.Name, l.Source.Partition%int32(len(to.Partitions))
 		err = r.produce(ctx, content)
 	}
-	if err == nil {
+	switch {
+	case err == nil:
 		r.result.Written[to.Name]++
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.MessageTooLarge),
+		errors.Is(err, kerr.InvalidRecord), errors.Is(err, kerr.InvalidTopicException):
+		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return err
 }

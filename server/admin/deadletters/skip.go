@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -104,7 +106,7 @@ func (c Client) blockingRecord(ctx context.Context, o *SkipOptions) (*kgo.Record
 
 // write appends r as the letter l, and sets the position of l.
 func (c Client) write(ctx context.Context, l *Letter, r *kgo.Record) error {
-	partitions, err := c.ensureTopic(ctx, l.Topic)
+	partitions, err := c.ensureTopic(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -119,16 +121,21 @@ func (c Client) write(ctx context.Context, l *Letter, r *kgo.Record) error {
 	r.Topic, r.Partition, r.Timestamp = l.Topic, l.Source.Partition%max(partitions, 1), time.UnixMilli(l.Timestamp)
 	if err = c.produce(ctx, r); err == nil {
 		l.Partition, l.Offset = r.Partition, r.Offset
+	} else if errors.Is(err, kerr.MessageTooLarge) {
+		return fmt.Errorf("raise its max.message.bytes: %w", err)
 	}
 	return err
 }
 
 // ensureTopic creates a dead-letter topic, or checks that an existing one keeps every letter.
-func (c Client) ensureTopic(ctx context.Context, name string) (partitions int32, err error) {
-	adm := kadm.NewClient(c.Kafka)
+func (c Client) ensureTopic(ctx context.Context, l *Letter) (partitions int32, err error) {
+	adm, name := kadm.NewClient(c.Kafka), l.Topic
 	topic, err := logs.Lookup(ctx, c.Kafka, name)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		configs := map[string]*string{"cleanup.policy": new("delete"), metadata.DeadLetterEnable: new("true")}
+		if limit := batchLimit(ctx, adm, l.Source.Topic); limit > 0 { // size is a common reason for failing
+			configs["max.message.bytes"] = new(fmt.Sprint(min(limit+headerBytes, math.MaxInt32)))
+		}
 		created, err := adm.CreateTopic(ctx, -1, -1, configs, name)
 		return created.NumPartitions, err
 	} else if err != nil {
@@ -144,4 +151,20 @@ func (c Client) ensureTopic(ctx context.Context, name string) (partitions int32,
 		}
 	}
 	return int32(len(topic.Partitions)), err
+}
+
+// headerBytes is room for the headers of a letter, with the longest group ID.
+const headerBytes = 64 << 10
+
+// batchLimit returns the max.message.bytes of a topic, or 0 if the caller cannot read it.
+func batchLimit(ctx context.Context, adm *kadm.Client, topic string) (limit int64) {
+	described, _ := adm.DescribeTopicConfigs(ctx, topic) // the broker's default is the fallback
+	for _, d := range described {
+		for _, config := range d.Configs {
+			if config.Key == "max.message.bytes" {
+				limit, _ = strconv.ParseInt(config.MaybeValue(), 10, 64)
+			}
+		}
+	}
+	return limit
 }

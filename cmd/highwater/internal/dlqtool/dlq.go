@@ -101,9 +101,12 @@ highwater-redrive.GROUP, so a second run continues after the first.`,
   highwater dlq redrive dlq.orders --group billing --to orders-retry`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return o.run(cmd, func(c deadletters.Client) error {
+				r.Progress = reportProgress(cmd.ErrOrStderr())
 				result, err := c.Redrive(cmd.Context(), r)
 				if errors.Is(err, deadletters.ErrMissing) {
 					err = fmt.Errorf("%w\nContinue without it with --skip-missing", err)
+				} else if errors.Is(err, deadletters.ErrRefused) {
+					err = fmt.Errorf("%w\nSet it aside with --limit 1 --to ANOTHER-TOPIC, and then continue", err)
 				}
 				return errors.Join(err, o.Print(cmd.OutOrStdout(), result, func(w io.Writer) {
 					for _, topic := range cli.SortedKeys(result.Written) {
@@ -127,6 +130,17 @@ highwater-redrive.GROUP, so a second run continues after the first.`,
 	cmd.Flags().BoolVar(&r.SkipMissing, "skip-missing", false, "pass over dead letters whose records no longer exist")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "count the records without writing them")
 	return cmd
+}
+
+// reportProgress returns a function that prints a position at most every two seconds.
+func reportProgress(w io.Writer) func(deadletters.Position) {
+	printed := time.Now()
+	return func(last deadletters.Position) {
+		if time.Since(printed) >= 2*time.Second {
+			printed = time.Now()
+			cli.Linef(w, "reached %s", last)
+		}
+	}
 }
 
 // NewSkipCommand returns the `group skip` command.
