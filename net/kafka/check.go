@@ -53,6 +53,19 @@ func CheckResponse(h Header, body []byte) error {
 	return nil
 }
 
+// CountElements returns the number of array elements and unknown tags in a request frame, or 0 if it is invalid.
+func CountElements(frame []byte) int {
+	h, body, err := ReadHeader(frame)
+	if err != nil {
+		return 0
+	}
+	w := newScanner(h, body)
+	if w.fields(schemaOf(h.Key), true); w.err != nil {
+		return 0
+	}
+	return MaxElements - w.elements
+}
+
 func check(layout []field, h Header, body []byte) error {
 	w := newScanner(h, body)
 	w.fields(layout, true)

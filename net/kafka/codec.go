@@ -13,13 +13,18 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
+// MaxInflated is the default of Limits.Inflated, which no stored batch exceeds.
+const MaxInflated = 256 << 20
+
 // Limits bounds the resources used for decompression. Zero fields use their defaults.
 type Limits struct {
 	// A batch may decompress to Floor bytes plus Ratio times its compressed size. Real data reaches ratios of a few
 	// dozen, and decompression bombs a thousand or more. Defaults: Ratio 100, Floor 16 MiB.
 	Ratio, Floor int
-	// Inflated is the maximum decompressed size of a batch, in bytes. Default 256 MiB.
+	// Inflated is the maximum decompressed size of a batch, in bytes. Default MaxInflated.
 	Inflated int
+	// A request may decompress to Request bytes plus Ratio times its size. Default Inflated.
+	Request int
 	// Window is the maximum zstd window in bytes, which even a small batch can make the decoder allocate and keep.
 	// The default of 8 MiB follows RFC 8878 and covers compression levels up to 19.
 	Window int
@@ -33,7 +38,8 @@ func (l Limits) withDefaults() Limits {
 	}
 	or(&l.Ratio, 100)
 	or(&l.Floor, 16<<20)
-	or(&l.Inflated, 256<<20)
+	or(&l.Inflated, MaxInflated)
+	or(&l.Request, l.Inflated)
 	or(&l.Window, 8<<20)
 	return l
 }
@@ -43,7 +49,7 @@ func (l Limits) withDefaults() Limits {
 // CPU.
 func (l Limits) MaxInflatedPerRequest(request int) int {
 	l = l.withDefaults()
-	return l.Inflated + l.Ratio*request
+	return l.Request + l.Ratio*request
 }
 
 // maxInflated returns the decompressed bytes allowed for one batch.

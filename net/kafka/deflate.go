@@ -29,7 +29,7 @@ type streamWriter interface {
 
 // StoredLimits returns the limits for batches from a log. They bound the decompressed size but not the compression
 // ratio, which recompression can raise.
-func StoredLimits() Limits { return Limits{Floor: Limits{}.withDefaults().Inflated} }
+func StoredLimits() Limits { return Limits{Floor: MaxInflated} }
 
 // NewRecompressor returns a Recompressor.
 func NewRecompressor() *Recompressor {

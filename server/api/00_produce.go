@@ -84,6 +84,7 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 // validateProduce marks the invalid batches of a request. inflated is the decompression budget in bytes. Once it is
 // spent, the remaining batches get a retriable error, so a legitimate client still makes progress.
 func (a *API) validateProduce(c *produceCall, inflated int) {
+	defer a.lease.release()
 	list := c.request.Partitions
 	var again []bool
 	if len(list) > 1 {
@@ -133,6 +134,11 @@ func (a *API) validateBatch(acks, version int16, batch []byte, check kafka.Recor
 		return kafka.ValidationResult{
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
+	}
+	if check != nil {
+		a.lease.release() // the check may wait for a schema
+	} else if a.lease.pool != nil && len(batch) >= record.HeaderSize && record.Batch(batch).Codec() != record.CodecNone {
+		return a.lease.validate(batch, version)
 	}
 	return a.codec.ValidateWith(batch, version, check)
 }

@@ -16,6 +16,8 @@ import (
 type Config struct {
 	// Codec bounds the decompression of batches.
 	Codec kafka.Limits
+	// Codecs validates compressed batches, unless it is nil. It must have the same limits.
+	Codecs *CodecPool
 	// Host is nil if the API does not belong to a broker process.
 	Host Host
 }
@@ -35,6 +37,7 @@ type API struct {
 
 	host      Host
 	codec     *kafka.Codec
+	lease     codecLease
 	limits    kafka.Limits
 	table     kafka.Table
 	handlers  handlerTable
@@ -153,7 +156,7 @@ var brokerHandlers = handlerTable{
 func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
-		host: config.Host,
+		host: config.Host, lease: codecLease{pool: config.Codecs},
 	}
 }
 

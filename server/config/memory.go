@@ -31,6 +31,8 @@ const (
 	memoryCleaner      MemoryShare = 50
 	memoryConnections  MemoryShare = 250
 
+	MemoryDecompression MemoryShare = 100 // one decompressed batch, and as much again for decoders
+
 	MemoryRemoteCache MemoryShare = 60 // data and indexes from tiered storage, and upload buffers
 	MemoryHTTP        MemoryShare = 30 // bodies of HTTP requests and responses
 	MemorySchemas     MemoryShare = 20 // the schema registry

@@ -35,7 +35,7 @@ const (
 	NetworkError                            // a socket operation failed
 	ByBroker                                // requested by the core
 	BrokerStopped                           // the broker stopped
-	RequestMemoryFull                       // queued.max.request.bytes
+	RequestMemoryFull                       // no memory for requests being received or processed
 	SlowSender                              // a large request was not completed in time
 	AuthenticationFailed                    // TLS or SASL failed or timed out, or the session expired
 	ConnectionQuota                         // connection_creation_rate

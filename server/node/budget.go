@@ -12,7 +12,14 @@ type budget struct {
 	released sync.Cond
 	held     int64
 	limit    int64
-	stalled  int64 // the part of held whose holders are in acquireMore
+	stalled  int64           // the part of held whose holders are in acquireMore
+	queue    []*budgetWaiter // callers of acquire, oldest first
+}
+
+type budgetWaiter struct {
+	bytes    int64
+	since    time.Time
+	admitted chan struct{}
 }
 
 func newBudget(limit int64) *budget {
@@ -21,14 +28,34 @@ func newBudget(limit int64) *budget {
 	return b
 }
 
-// acquire blocks until n bytes are available, then reserves them.
+// nearlyUnused returns the usage up to which a request of any size is admitted.
+func (b *budget) nearlyUnused() int64 { return b.limit / 8 }
+
+func (b *budget) fits(n int64) bool { return b.held <= b.nearlyUnused() || b.held+n <= b.limit }
+
+// acquire blocks until n bytes are available, then reserves them. Callers are served in order, so that small requests
+// cannot starve a large one.
 func (b *budget) acquire(n int64) {
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	for b.held > b.limit/8 && b.held+n > b.limit {
-		b.released.Wait()
+	if len(b.queue) == 0 && b.fits(n) {
+		b.held += n
+		b.mu.Unlock()
+		return
 	}
-	b.held += n
+	w := &budgetWaiter{n, time.Now(), make(chan struct{})}
+	b.queue = append(b.queue, w)
+	b.mu.Unlock()
+	<-w.admitted
+}
+
+// longestWait returns how long the oldest caller of acquire has been blocked.
+func (b *budget) longestWait() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.queue) == 0 {
+		return 0
+	}
+	return time.Since(b.queue[0].since)
 }
 
 // acquireMore reserves n more bytes for a caller that already holds own bytes. It returns false on timeout. If all
@@ -61,7 +88,10 @@ func (b *budget) acquireMore(own, n int64, timeout time.Duration) bool {
 
 func (b *budget) release(n int64) {
 	b.mu.Lock()
-	b.held -= n
+	for b.held -= n; len(b.queue) > 0 && b.fits(b.queue[0].bytes); b.queue = b.queue[1:] {
+		b.held += b.queue[0].bytes
+		close(b.queue[0].admitted)
+	}
 	b.mu.Unlock()
 	b.released.Broadcast()
 }

@@ -43,7 +43,8 @@ type connection struct {
 	frameErr error           // framing error; no more input is accepted
 	pending  pendingRequests // dispatched to the core, not yet answered
 	replies  []reply         // from the loop, not yet encoded
-	held     int64           // bytes reserved in the server's request budget
+	admitted int64           // cost of the unanswered requests
+	held     int64           // the part of that that is reserved in the server's request budget
 	closed   bool
 	reason   string
 
@@ -74,12 +75,12 @@ type connection struct {
 	batch []reply // replies of the current turn; loop owner only
 }
 
-// reply is the response to request seq. Encoding fills in frameSize and bufs.
+// reply is the response to request seq. Encoding fills in cost and bufs.
 type reply struct {
-	seq       uint64
-	body      event.Body
-	frameSize int // size of the request, in bytes
-	bufs      [][]byte
+	seq  uint64
+	body event.Body
+	cost int64 // of the request
+	bufs [][]byte
 }
 
 func newConnection(socket net.Conn, s *Server, broker bool) *connection {
@@ -127,8 +128,7 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.closed, c.reason = true, detail
 	c.pending = pendingRequests{}
 	c.server.counters.Connections.Closed(reason)
-	held := c.held
-	c.held = 0
+	c.releaseRequestBudget()
 	memory := c.frames.Abandon()
 	for i := range c.replies {
 		memory = append(memory, event.HeldBy(c.replies[i].body)...)
@@ -141,7 +141,6 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.server.returnBuffers(memory)
 	c.warnClosed(reason, detail)
 	_ = c.socket.Close() // the socket may already be broken
-	c.server.requestBudget.release(held)
 }
 
 // wakeWriter signals the writer that replies are queued. It does not block.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/memory"
 )
@@ -53,7 +55,16 @@ func (s *Server) fitMemory(shards int) error {
 	}
 	s.receiveBudget.limit = s.config.QueuedBytes
 	s.requestBudget.limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
+}
+
+// limitDecompression bounds the decoders in use, and the size of a batch. The cleaner and the writers of dead letters
+// decompress a whole batch at a time.
+func limitDecompression(c *api.Config, budget config.MemoryBudget) {
+	share := budget.Of(config.MemoryDecompression)
+	c.Codec = kafka.Limits{Inflated: int(min(share, kafka.MaxInflated)), Request: kafka.MaxInflated}
+	c.Codecs = api.NewCodecPool(min(max(int(share/api.CodecBytes), 2), runtime.GOMAXPROCS(0)), c.Codec)
 }
 
 // limitMemory gives the core its shares of the budget. The read caches start empty, and governMemory sizes them.

@@ -32,6 +32,25 @@ func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
 	}
 }
 
+func TestBudget_SmallRequestsDoNotStarveLargeOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget(100)
+		b.acquire(50)
+		for _, n := range []int64{95, 10} {
+			go b.acquire(n)
+			time.Sleep(time.Second)
+		}
+		if b.inUse() != 50 || b.longestWait() != 2*time.Second {
+			t.Errorf("%d bytes are held after a wait of %v, want 50 and 2s", b.inUse(), b.longestWait())
+		}
+		for _, step := range [][2]int64{{50, 95}, {95, 10}} {
+			if b.release(step[0]); b.inUse() != step[1] {
+				t.Errorf("%d bytes are held, want %d", b.inUse(), step[1])
+			}
+		}
+	})
+}
+
 func TestMemoryPressure_DelaysOnlyRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests []request

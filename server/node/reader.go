@@ -215,7 +215,7 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}
 		case out.Body == nil:
 			c.counters.ServedImmediately(kafka.KeyOf(r.frame))
-			c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: out.Response})
+			c.localReplies = append(c.localReplies, reply{seq: r.seq, cost: r.cost, bufs: out.Response})
 		default:
 			if err := c.checkSender(out.Body); err != nil {
 				return expected, err
@@ -232,28 +232,4 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		}
 	}
 	return expected, nil
-}
-
-// reserveRequestBudget blocks until the requests fit in the server's budget. It returns false if the connection has
-// closed. Broker connections are exempt: they are few, and each has its own limits.
-func (c *connection) reserveRequestBudget(taken []request) bool {
-	if c.broker {
-		return true
-	}
-	bytes := int64(0)
-	for i := range taken {
-		bytes += int64(len(taken[i].frame))
-	}
-	c.server.pressure.delay(taken)
-	c.server.requestBudget.acquire(bytes)
-	c.mu.Lock()
-	ended := c.closed
-	if !ended {
-		c.held += bytes
-	}
-	c.mu.Unlock()
-	if ended {
-		c.server.requestBudget.release(bytes)
-	}
-	return !ended
 }

@@ -79,7 +79,7 @@ func (c *connection) reauthenticate(r request) error {
 		c.rejection = err
 		time.AfterFunc(rejectionLinger, func() { c.fail(err) })
 	}
-	c.localReplies = append(c.localReplies, reply{seq: r.seq, frameSize: len(r.frame), bufs: [][]byte{response}})
+	c.localReplies = append(c.localReplies, reply{seq: r.seq, cost: r.cost, bufs: [][]byte{response}})
 	return nil
 }
 

@@ -62,8 +62,9 @@ type Server struct {
 	loops         []*loop               // indexed by worker
 	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
 	state         *runState
-	requestBudget *budget // in-flight requests
-	receiveBudget *budget // partially received large requests
+	apiConfig     api.Config // of the client listeners
+	requestBudget *budget    // in-flight requests
+	receiveBudget *budget    // partially received large requests
 	buffers       *memory.Pool
 	pressure      memoryPressure
 	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
@@ -139,10 +140,11 @@ func newServer(c config.Config, o Options) *Server {
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), c.Partitions),
 	}
+	s.apiConfig.Host = s
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.apis.New = func() any { return api.New(api.Config{Host: s}) }
+	s.apis.New = func() any { return api.New(s.apiConfig) }
 	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
 	return s
 }

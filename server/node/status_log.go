@@ -45,6 +45,7 @@ func (s *Server) logStatusChanges() {
 		case now := <-ticker.C:
 			w.poll(now)
 			s.closeSlowReaders()
+			s.closeLongWaiters()
 		}
 	}
 }

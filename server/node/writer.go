@@ -61,7 +61,7 @@ func (c *connection) encode() error {
 	n, closing := 0, false
 	for ; n < len(replies) && !closing; n++ {
 		r, req := &replies[n], matched[n]
-		r.frameSize = len(req.frame)
+		r.cost = req.cost
 		r.bufs, closing = c.encodeMetered(a, &req, r.body)
 		c.counters.Served(req.pending.Key(), now-req.since, r.body)
 	}
@@ -109,13 +109,12 @@ func (c *connection) completeRequests(replies []reply) {
 	for i := range replies {
 		r := &replies[i]
 		c.frames.Respond(r.seq, r.bufs, event.HeldBy(r.body))
-		bytes += int64(r.frameSize)
+		bytes += r.cost
 	}
-	released := min(c.held, bytes) // 0 if the connection holds no budget
-	c.held -= released
+	c.admitted -= bytes
+	c.releaseRequestBudget()
 	c.canRead.Signal()
 	c.mu.Unlock()
-	c.server.requestBudget.release(released)
 }
 
 // output is response data taken from net/conn but not yet written to the socket.

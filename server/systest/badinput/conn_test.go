@@ -75,7 +75,12 @@ func framed(p []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, 
 // receive reads one response and returns the bytes after the correlation ID.
 func (w *rawConn) receive(correlation int32) []byte {
 	w.t.Helper()
-	if err := w.conn.SetDeadline(time.Now().Add(timeout)); err != nil {
+	return w.receiveWithin(correlation, timeout)
+}
+
+func (w *rawConn) receiveWithin(correlation int32, limit time.Duration) []byte {
+	w.t.Helper()
+	if err := w.conn.SetDeadline(time.Now().Add(limit)); err != nil {
 		w.t.Fatal(err)
 	}
 	var size [4]byte
