@@ -104,6 +104,31 @@ func TestDeadLetterCommands_LargeRecord(t *testing.T) {
 	f.run(cli.ExitOK, "1 record(s) to t", "dlq redrive dlq.t")
 }
 
+// A redrive sends batches, but stops exactly at a record that the destination refuses.
+func TestDeadLetterCommands_RefusedRecord(t *testing.T) {
+	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "1")
+	f := groupFixture{t, startServer(t).Address}
+	f.run(cli.ExitOK, "", "topic create t --partitions 1 --config cleanup.policy=compact")
+	f.run(cli.ExitOK, "", "topic create dlq.t --partitions 1")
+	f.run(cli.ExitOK, "", "topic create aside")
+	var letters []*kgo.Record
+	for i := range 300 {
+		letters = append(letters, &kgo.Record{Topic: "dlq.t", Key: fmt.Append(nil, i), Value: []byte("v")})
+		for key, value := range map[string]string{"topic": "t", "partition": "0", "offset": "0", "group": "g"} {
+			header := kgo.RecordHeader{Key: "__dlq.errors." + key, Value: []byte(value)}
+			letters[i].Headers = append(letters[i].Headers, header)
+		}
+	}
+	letters[3].Key = nil
+	if err := f.client().ProduceSync(t.Context(), letters...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	f.run(cli.ExitError, "dlq.t-0@3: its destination refuses it", "dlq redrive dlq.t")
+	f.run(cli.ExitOK, "1 record(s) to aside", "dlq redrive dlq.t --limit 1 --to aside")
+	f.run(cli.ExitOK, "296 record(s) to t", "dlq redrive dlq.t")
+	f.run(cli.ExitOK, "c t 0 - 299", "group reset c --topic t --to end")
+}
+
 // rejectSecond consumes t in a new share group, and rejects offset 1.
 func rejectSecond(f groupFixture, group string, configs ...string) {
 	f.run(cli.ExitOK, "reset=earliest",

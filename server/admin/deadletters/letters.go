@@ -30,7 +30,7 @@ type Client struct {
 // ClientOptions returns the options that writing records needs.
 func ClientOptions() []kgo.Opt {
 	return []kgo.Opt{
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(64 << 20), kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(64 << 20), kgo.ManualFlushing(),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.UnknownTopicRetries(20),
 	}
 }
@@ -191,16 +191,23 @@ func (c Client) readNext(ctx context.Context, at *logs.Cursor) (next *kgo.Record
 	return next, err
 }
 
-// produce writes one record. Unlike ProduceSync, it also returns if ctx ends while a request is in flight.
-func (c Client) produce(ctx context.Context, r *kgo.Record) error {
-	done := make(chan error, 1)
-	c.Kafka.Produce(ctx, r, func(_ *kgo.Record, err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
+// produce writes records to one partition, and returns how many precede the first failure. Unlike ProduceSync, it also
+// returns if ctx ends while a request is in flight.
+func (c Client) produce(ctx context.Context, records ...*kgo.Record) (int, error) {
+	results := make([]chan error, len(records))
+	for i, r := range records {
+		results[i] = make(chan error, 1)
+		c.Kafka.Produce(ctx, r, func(_ *kgo.Record, err error) { results[i] <- err })
 	}
+	if err := c.Kafka.Flush(ctx); err != nil {
+		return 0, err
+	}
+	for i, result := range results {
+		if err := <-result; err != nil {
+			return i, err
+		}
+	}
+	return len(records), nil
 }
 
 // commitAfter sets a group's offset to the one after at.

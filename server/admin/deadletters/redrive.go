@@ -72,15 +72,21 @@ func (r *redrive) page(ctx context.Context, page []Letter) (err error) {
 		return err
 	}
 	r.topics = map[string]*logs.Topic{}
-	last := map[string]Position{} // by group
-	for i := range page {
-		l := &page[i]
-		if failure := r.letter(ctx, l); errors.Is(failure, ErrMissing) && r.SkipMissing {
-			r.result.Missing++
-		} else if failure != nil {
-			err = fmt.Errorf("dead letter %s: %w", l.Position, failure)
-			break
+	handled := 0
+	for single := false; handled < len(page) && err == nil; {
+		var n int
+		n, err = r.writeRun(ctx, page[handled:], single)
+		if handled += n; errors.Is(err, ErrRefused) && !single {
+			single, err = true, nil // the destination may have refused only the size of the batch, or another record
+		} else if errors.Is(err, ErrMissing) && r.SkipMissing {
+			handled, r.result.Missing, err = handled+1, r.result.Missing+1, nil
 		}
+	}
+	if err != nil {
+		err = fmt.Errorf("dead letter %s: %w", page[handled].Position, err)
+	}
+	last := map[string]Position{} // by group
+	for _, l := range page[:handled] {
 		if !l.Redriven && !r.DryRun {
 			last[l.Group] = l.Position
 		}
@@ -103,24 +109,50 @@ func (r *redrive) topic(ctx context.Context, name string) (_ *logs.Topic, err er
 	return r.topics[name], err
 }
 
-func (r *redrive) letter(ctx context.Context, l *Letter) error {
+// writeRun writes the first letter and, unless single is set, those that follow it from the same partition. They have
+// one destination, so none is written after one that fails. It returns how many were written before the error.
+func (r *redrive) writeRun(ctx context.Context, letters []Letter, single bool) (n int, err error) {
+	var run []*kgo.Record
+	for i, size := 0, 0; i < len(letters) && size < pageBytes && (i == 0 || !single); i++ {
+		l := &letters[i]
+		if l.Source.Topic != letters[0].Source.Topic || l.Source.Partition != letters[0].Source.Partition {
+			break
+		}
+		var content *kgo.Record
+		if content, err = r.prepare(ctx, l); err != nil {
+			break
+		}
+		run, size = append(run, content), size+len(content.Key)+len(content.Value)
+	}
+	if n = len(run); !r.DryRun {
+		if written, failure := r.produce(ctx, run...); failure != nil {
+			n, err = written, failure
+		}
+	}
+	if n > 0 {
+		r.result.Written[run[0].Topic] += n
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.MessageTooLarge) ||
+		errors.Is(err, kerr.InvalidRecord) || errors.Is(err, kerr.InvalidTopicException) {
+		err = fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return n, err
+}
+
+// prepare returns a new record with the content and the destination of l.
+func (r *redrive) prepare(ctx context.Context, l *Letter) (*kgo.Record, error) {
 	content, err := r.contentOf(ctx, l)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	to, err := r.topic(ctx, cmp.Or(r.To, l.Source.Topic))
-	if err == nil && !r.DryRun {
-		content.Topic, content.Partition = to.Name, l.Source.Partition%int32(len(to.Partitions))
-		err = r.produce(ctx, content)
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case err == nil:
-		r.result.Written[to.Name]++
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.MessageTooLarge),
-		errors.Is(err, kerr.InvalidRecord), errors.Is(err, kerr.InvalidTopicException):
-		return fmt.Errorf("%w: %w", ErrRefused, err)
-	}
-	return err
+	return &kgo.Record{
+		Topic: to.Name, Partition: l.Source.Partition % int32(len(to.Partitions)),
+		Key: content.Key, Value: content.Value, Headers: content.Headers,
+	}, nil
 }
 
 func (r *redrive) contentOf(ctx context.Context, l *Letter) (content *kgo.Record, err error) {

@@ -119,7 +119,7 @@ func (c Client) write(ctx context.Context, l *Letter, r *kgo.Record) error {
 	add(event.DeadLetterGroup, l.Group)
 	add(event.DeadLetterMessage, l.Message)
 	r.Topic, r.Partition, r.Timestamp = l.Topic, l.Source.Partition%max(partitions, 1), time.UnixMilli(l.Timestamp)
-	if err = c.produce(ctx, r); err == nil {
+	if _, err = c.produce(ctx, r); err == nil {
 		l.Partition, l.Offset = r.Partition, r.Offset
 	} else if errors.Is(err, kerr.MessageTooLarge) {
 		return fmt.Errorf("raise its max.message.bytes: %w", err)
