@@ -135,9 +135,10 @@ func (a *API) validateBatch(acks, version int16, batch []byte, check kafka.Recor
 			Code: event.CodeInvalidRequiredAcks, Record: -1, Reason: "acks must be -1 (all), 1 (leader) or 0 (none)",
 		}
 	}
+	compressed := len(batch) >= record.HeaderSize && record.Batch(batch).Codec() != record.CodecNone
 	if check != nil {
 		a.lease.release() // the check may wait for a schema
-	} else if a.lease.pool != nil && len(batch) >= record.HeaderSize && record.Batch(batch).Codec() != record.CodecNone {
+	} else if compressed && a.lease.pool != nil {
 		return a.lease.validate(batch, version)
 	}
 	return a.codec.ValidateWith(batch, version, check)
