@@ -24,12 +24,22 @@ public class ShareConsumer {
                     if (type == AcknowledgeType.RENEW && !renewed.add(record.key())) {
                         type = AcknowledgeType.ACCEPT;
                     }
+                    if (type == AcknowledgeType.RENEW) { // renewals need their own commit; see share-groups.md
+                        commit(consumer);
+                    }
                     consumer.acknowledge(record, type);
+                    if (type == AcknowledgeType.RENEW) {
+                        commit(consumer);
+                    }
                     System.out.println(record.key() + " " + type.name() + " " + record.deliveryCount().get());
                     left--;
                 }
-                consumer.commitSync().values().forEach(error -> error.ifPresent(e -> { throw e; }));
+                commit(consumer);
             }
         }
+    }
+
+    private static void commit(KafkaShareConsumer<?, ?> consumer) {
+        consumer.commitSync().values().forEach(error -> error.ifPresent(e -> { throw e; }));
     }
 }
