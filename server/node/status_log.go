@@ -59,6 +59,7 @@ func (s *Server) logStatusChanges() {
 				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))
 			}
 			s.closeSlowReaders()
+			s.closeLongWaiters()
 		}
 	}
 }

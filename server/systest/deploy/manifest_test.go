@@ -128,9 +128,9 @@ func (s *statefulSet) addPod(t *testing.T, n *network, ordinal int) *container {
 	}
 	c, values := n.add(t, name+"."+s.Spec.ServiceName+".logs.svc", readImage(t)), map[string]string{}
 	for _, e := range spec.Env {
-		values["$("+e.Name+")"] = fields[e.From.Field.Path] +
-			regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(e.Value, func(ref string) string { return values[ref] })
-		c.env = append(c.env, e.Name+"="+values["$("+e.Name+")"])
+		value := fields[e.From.Field.Path] + regexp.MustCompile(`\$\(\w+\)`).ReplaceAllStringFunc(e.Value,
+			func(reference string) string { return values[reference] })
+		values["$("+e.Name+")"], c.env = value, append(c.env, e.Name+"="+value)
 	}
 	c.cmd = spec.Args
 	return c
@@ -170,12 +170,14 @@ func TestManifest_Kubernetes(t *testing.T) {
 		return out
 	}
 	client("", "topic", "create", "t", "-p", "12")
+	client(strings.Repeat(strings.Repeat("x", 100_000)+"\n", 240), "produce", "bulk")
 	var want []string
 	for i, c := range slices.Backward(n.containers) {
 		want = append(want, strconv.Itoa(i))
 		client(strconv.Itoa(i)+"\n", "produce", "t")
 		c.stop(t)
-		if i == 1 {
+		if i == 1 { // refilling takes several seconds
+			c.env = append(c.env, "HIGHWATER_FOLLOWER_REPLICATION_THROTTLED_RATE=3000000")
 			files, _ := filepath.Glob(filepath.Join(c.root, c.volume, "*"))
 			for _, f := range files {
 				must(t, os.RemoveAll(f))
