@@ -93,7 +93,7 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 			p.trims = append(p.trims, trimAck{w, i, start})
 		}
 		return true
-	case p.tier.state.Active: // the new start is committed to the metadata log first
+	case p.isTiered(): // the new start is committed to the metadata log first
 		p.trims = append(p.trims, trimAck{w, i, start})
 		p.tier.leader.Wake()
 		return true

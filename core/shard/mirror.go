@@ -48,7 +48,7 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 	case p.replica.HighWatermark() < p.log.Log().End():
 		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the end of the log is not committed yet"
 	default:
-		w.reply.Start, w.reply.End = p.log.Log().Start(), p.log.Log().End()
+		w.reply.Start, w.reply.End = p.logStart(), p.log.Log().End()
 	}
 	if w.reply.Start == w.reply.End {
 		out.SendMachine(w.from, w.requestID, &w.reply)

@@ -53,7 +53,7 @@ func (s *Shard) runRetention(out *event.Buf) {
 			return
 		}
 		p := s.partitions[r.from]
-		if p == nil || p.replica.Role() != replica.Leader || p.tier.state.Active {
+		if p == nil || p.replica.Role() != replica.Leader || p.isTiered() {
 			continue
 		}
 		segments += len(p.log.Log().Segments())

@@ -12,7 +12,7 @@ import (
 func LogStart(s *event.TierState, local int64) int64 {
 	// A local log can start after the remote one ends if it was trimmed, before tiering began, by an earlier leader
 	// whose followers never learned of that.
-	if !s.Active || local > s.End && (s.Start == s.End || local <= s.Activated) {
+	if !s.Active || local > s.End && local <= s.Activated {
 		return local
 	}
 	return min(s.Start, local) // a new start takes effect once the local log has it too

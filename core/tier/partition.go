@@ -209,8 +209,12 @@ func (p *Partition) proposeNext(local *Local) {
 
 // localStart returns where the local log should start.
 func (p *Partition) localStart(local *Local) int64 {
-	if !p.state.Active {
-		return local.DeleteBefore // accepted while tiering was being turned off
+	switch {
+	case p.state.Active:
+	case p.limits.Tier.Enabled || p.proposal != nil:
+		return 0
+	default:
+		return local.DeleteBefore // accepted while tiering was on
 	}
 	start, end := p.state.Start, p.state.End
 	if mutant.Enabled(mutant.TierTrimsUncommitted) {
@@ -240,7 +244,8 @@ func (p *Partition) localRetention() log.Retention {
 // and local records together.
 func (p *Partition) retentionStart(local *Local) int64 {
 	start, limits := p.state.Start, log.Retention{Bytes: p.limits.RetentionBytes, Ms: p.limits.RetentionMs}
-	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.manifest == nil && start < p.state.End {
+	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.manifest == nil && start < p.state.End ||
+		p.hasGap(local) {
 		return start
 	}
 	if start < p.state.End {
@@ -289,7 +294,7 @@ func (p *Partition) nextTask(local *Local) func() {
 			return p.sweepPage
 		}
 	}
-	if undecided || !p.m.owned || p.state.Version == 0 {
+	if undecided || !p.m.owned || p.state.Version == 0 || p.hasGap(local) {
 		return nil
 	}
 	end := p.uploadEnd(local)
@@ -345,7 +350,8 @@ func (p *Partition) loadManifest() {
 	})
 }
 
-// hasGap reports whether records between the remote and the local log are unaccounted for.
+// hasGap reports whether records between the remote and the local log are unaccounted for. The store may
+// still hold them, so nothing is deleted until an operator decides.
 func (p *Partition) hasGap(local *Local) bool {
 	return p.state.Active && local.Start > p.state.End && LogStart(&p.state, local.Start) < local.Start
 }

@@ -59,6 +59,9 @@ func (p *Partition) Probe(offset int64) (bytes int64, a Availability) {
 // limit bytes, but if whole is set the first is returned in any case. They come from a single segment, because a
 // restored topic can reuse the producer IDs of an earlier one.
 func (p *Partition) Read(from, to, limit int64, whole bool) (r Records, a Availability) {
+	if a := p.requireManifest(); a != Ready {
+		return r, a
+	}
 	r.Next = from
 	bytes, full := int64(0), false
 	for bytes == 0 && !full && r.Next < min(to, p.state.End) {

@@ -90,7 +90,7 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 	for _, r := range replicas {
 		s, want := r.current(), int64(0)
 		if s.role == replica.Leader && !s.stopping && !s.damaged && !s.rebuilding && !r.excluded &&
-			!s.tier.Active {
+			!s.tier.Active && !s.limits.Tier.Enabled {
 			want = m.retentionStart(s, m.isExpired)
 		}
 		switch done := max(s.start, r.trimming); {
