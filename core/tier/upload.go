@@ -11,10 +11,11 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// An upload takes no further segment once it has this many segments or bytes, so that it commits regularly.
+// An upload takes no further segment once it has this many segments or bytes, so that a leader change or an error
+// undoes little work.
 const (
 	maxUploadSegments = 64
-	maxUploadBytes    = 256 << 20
+	maxUploadBytes    = 64 << 20
 )
 
 // upload copies a range of the local log and writes the next manifest. If any step fails, its objects are orphans for

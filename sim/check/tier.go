@@ -128,24 +128,26 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	if held.Tier.Start == held.Tier.End && next.Start <= held.Tier.Activated {
 		return // retention may have trimmed the log before tiering began
 	}
-	kept := int64(0)
+	kept, failure := int64(0), ""
 	for end := l.End(); end > floor; {
 		b := c.log(held.TP).uploaded[end]
 		if end > l.Start() {
 			b = c.batches[batchKey{epochKey{held.TP, tier.EpochAt(l.Epochs(), end-1)}, end}]
 		}
-		if b == nil {
+		if b == nil || end <= next.Start && c.wall < b.MaxTimestamp() { // its whole segment then ages from the upload
 			return
 		}
 		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
-		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || c.wall < b.MaxTimestamp() || b.MaxTimestamp() < 0)
+		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0)
 		if end <= next.Start && !expired && (limits.RetentionBytes < 0 || kept < limits.RetentionBytes) {
-			c.failf("O133", held.TP, "the log start offset moves to %d, but no request asked for that, offset %d is "+
+			failure = fmt.Sprintf("the log start offset moves to %d, but no request asked for that, offset %d is "+
 				"%d ms old, and %d bytes follow it; retention.ms=%d, retention.bytes=%d", next.Start, end-1, age, kept,
 				limits.RetentionMs, limits.RetentionBytes)
-			return
 		}
 		kept, end = kept+int64(len(b)), b.BaseOffset()
+	}
+	if failure != "" {
+		c.failf("O133", held.TP, "%s", failure)
 	}
 }
 

@@ -50,13 +50,16 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// eventually waits until check returns nil.
+// eventually waits until check returns nil. It fails if the error stays the same for too long.
 func eventually(t testing.TB, check func() error) {
 	t.Helper()
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		if err := check(); err == nil {
+	for begun, last := time.Now(), ""; ; time.Sleep(100*time.Millisecond + time.Since(begun)/10) {
+		switch err := check(); {
+		case err == nil:
 			return
-		} else if time.Since(begun) > patience {
+		case err.Error() != last:
+			begun, last = time.Now(), err.Error()
+		case time.Since(begun) > patience:
 			t.Fatal(err)
 		}
 	}
@@ -134,7 +137,7 @@ func (c *cluster) await(topic string, holds func(admin.TieredPartition) bool) (l
 		must(c.t, json.Unmarshal([]byte(out), &status))
 		for _, p := range status.Partitions {
 			if !holds(p) {
-				return fmt.Errorf("unexpected state: %+v", p)
+				return fmt.Errorf("unexpected state: %+v", status.Partitions)
 			}
 		}
 		if list = status.Partitions; len(list) == 0 {
