@@ -96,6 +96,8 @@ type Config struct {
 	NewCodec func() compact.Codec
 	// NewConverter returns a shard's converter for compression.type. If it is nil, batches keep their codec.
 	NewConverter func() shard.Converter
+
+	draining bool // the broker only runs to be stopped for resharding, without an object store
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.

@@ -65,7 +65,7 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 	}
 	was := cfg
 	was.Quorum, was.Address = nil, "" // a standalone broker that is about to grow does so afterwards
-	was.Shards = all.Shards[:m.from:m.from]
+	was.Shards, was.draining = all.Shards[:m.from:m.from], true
 	var err error
 	m.old, err = New(was)
 	return m, err

@@ -14,6 +14,7 @@ import (
 type Config struct {
 	Machine    event.Machine
 	Configured bool       // the broker has an object store
+	Stopped    bool       // it does no work, as after Stop
 	Interval   event.Time // between passes over all partitions
 	Memory     int64      // bytes for upload buffers, manifests and the cache
 	CopyRate   int64      // limit on uploads in bytes per second; 0 for none
@@ -91,7 +92,7 @@ type request struct {
 func New(cfg Config) *Manager {
 	cfg.Interval, cfg.PageKeys = cmp.Or(cfg.Interval, 30*event.Second), cmp.Or(cfg.PageKeys, 1000)
 	cfg.Memory, cfg.BlockBytes = cmp.Or(cfg.Memory, 128<<20), cmp.Or(cfg.BlockBytes, 1<<20)
-	m := &Manager{cfg: cfg, requests: map[event.IOID]request{}}
+	m := &Manager{cfg: cfg, stopped: cfg.Stopped, requests: map[event.IOID]request{}}
 	m.partBytes = min(max(cfg.Memory/(4*uploadBuffers)/cfg.BlockBytes, 1), 8) * cfg.BlockBytes
 	m.cache = cache{limit: max(cfg.Memory-uploadBuffers*m.partBytes, m.partBytes), entries: map[cacheKey]*entry{}}
 	return m

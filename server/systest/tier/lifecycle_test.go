@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // Configs with which every record leaves the local disks at once.
@@ -50,6 +51,7 @@ func TestLookupsAndDeletion(t *testing.T) {
 	must(t, c.produce("t", 1, 0, 500))
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 500 })
 	c.Nodes[0].Kill(t)
+	c.Nodes[0].Process.(*process.Broker).AddArgs("--shards", "2") // resharding keeps the remote records too
 	c.Nodes[0].Start(t)
 	c.consume("t", 0, 500)
 	for timestamp, want := range map[int64]int64{

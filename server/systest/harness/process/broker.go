@@ -66,6 +66,9 @@ func (b *Broker) SetBinary(path string) { b.binary = path }
 // SetArgs replaces the extra arguments for subsequent starts.
 func (b *Broker) SetArgs(args ...string) { b.args = args }
 
+// AddArgs appends arguments for subsequent starts.
+func (b *Broker) AddArgs(args ...string) { b.args = append(slices.Clip(b.args), args...) }
+
 // OutputTail returns the last 20,000 bytes of the broker's stdout and stderr, across restarts.
 func (b *Broker) OutputTail() []byte {
 	text, err := os.ReadFile(b.log.Name())
