@@ -45,7 +45,8 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		var created []metadata.Record
 		if rej == nil {
 			created = c.topicRecords(draft, t, plan)
-			if rej = c.checkTiering(draft, Draft(draft, created[:1+len(t.Configs)]), t.Name); encodedSize(created) > bytes {
+			rej = c.checkTiering(draft, Draft(draft, created[:1+len(t.Configs)]), t.Name)
+			if encodedSize(created) > bytes {
 				rej = reject(event.CodePolicyViolation,
 					"The topics do not fit in one metadata batch: create fewer partitions per request.")
 			}
@@ -154,7 +155,8 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 		r := newPartitionRecord(im, minISR, topic, int32(p), replicas)
 		if out = append(out, r); t.Restore != nil {
 			r.LeaderEpoch = t.Restore.LeaderEpoch
-			out = append(out, &metadata.TierRecord{TP: event.TP{Topic: id, Partition: int32(p)}, State: t.Restore.States[p]})
+			tp := event.TP{Topic: id, Partition: int32(p)}
+			out = append(out, &metadata.TierRecord{TP: tp, State: t.Restore.States[p]})
 		}
 	}
 	return out

@@ -249,7 +249,9 @@ func (u *upload) verify(after string) {
 		u.putManifest()
 		return
 	}
-	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: after, Limit: p.m.cfg.PageKeys}
+	list := &event.ObjectRequest{
+		Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: after, Limit: p.m.cfg.PageKeys,
+	}
 	p.m.send(list, func(r *event.ObjectResult) {
 		for _, o := range r.Objects {
 			if after = o.Key; u.written[o.Key] == o.Size {

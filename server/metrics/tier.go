@@ -11,7 +11,8 @@ import (
 var (
 	tierLag = metric("tier_upload_lag_bytes",
 		"Bytes of led partitions that are due for upload, but not yet committed to remote storage.", "shard")
-	tierBytes      = metric("tier_remote_bytes", "Bytes of record batches of led partitions in remote storage.", "shard")
+	tierBytes = metric("tier_remote_bytes", "Bytes of record batches of led partitions in remote storage.",
+		"shard")
 	tierUploaded   = metric("tier_uploaded_bytes_total", "Bytes written to remote storage.", "shard")
 	tierDownloaded = metric("tier_downloaded_bytes_total", "Bytes read from remote storage.", "shard")
 	tierRequests   = metric("tier_requests_total", "Requests to remote storage.", "shard", "operation")

@@ -96,7 +96,8 @@ func (b *bucket) explain(err error) error {
 	case "NoSuchKey":
 		return ErrNotFound
 	case "NoSuchBucket":
-		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct the URL", b.name, b.client.EndpointURL())
+		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct the URL",
+			b.name, b.client.EndpointURL())
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken":
 		return fmt.Errorf("the store rejects the credentials (%s): check %s", code, sources)
 	case "AccessDenied":
@@ -106,7 +107,8 @@ func (b *bucket) explain(err error) error {
 		if request, ok := errors.AsType[*url.Error](err); ok {
 			err = request.Err // without the repeated URL
 		}
-		return fmt.Errorf("no response from %s: %v", b.client.EndpointURL(), err) //nolint:errorlint // not the caller's timeout
+		//nolint:errorlint // not the caller's timeout
+		return fmt.Errorf("no response from %s: %v", b.client.EndpointURL(), err)
 	default:
 		return fmt.Errorf("%s: %w", code, err)
 	}

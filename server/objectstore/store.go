@@ -49,7 +49,8 @@ func Open(c Config) (Store, error) {
 	u, err := url.Parse(c.URL)
 	switch {
 	case err != nil || u.User != nil || u.RawQuery != "" || u.Fragment != "": // the URL may hold a secret
-		return nil, errors.New("the URL must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials or options")
+		return nil, errors.New("the URL must be s3://BUCKET/PREFIX or file:///DIRECTORY, " +
+			"without credentials or options")
 	case u.Scheme == "file" && u.Host == "" && filepath.IsAbs(u.Path):
 		return &directory{root: filepath.Clean(u.Path)}, nil
 	case u.Scheme == "s3" && u.Host != "":

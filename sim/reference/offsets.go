@@ -42,7 +42,8 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 				if want.Code == event.CodeNone {
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
 				}
-				return got == want || want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.hasRemote()
+				return got == want ||
+					want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.hasRemote()
 			})
 		}); !ok {
 			m.failf("O63", "OffsetForLeaderEpoch of %+v got %+v, but %s", p, got, states)

@@ -180,7 +180,8 @@ func (w *World) tierConverged() bool {
 	}
 	interval := event.Time(t.IntervalMs) * event.Millisecond
 	pending := w.describeTierLag()
-	if s.checkAt = w.now + interval; pending != "" && w.now > max(w.healthySince, w.phaseAt)+300*interval+5*event.Second {
+	s.checkAt = w.now + interval
+	if pending != "" && w.now > max(w.healthySince, w.phaseAt)+300*interval+5*event.Second {
 		w.Fail("O135", "tiered storage did not converge after faults ended: "+pending)
 	}
 	return pending == ""

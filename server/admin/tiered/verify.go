@@ -141,7 +141,9 @@ func (v *Verifier) readSegment(
 			problems = append(problems, describe(s, key, fmt.Sprintf("has %d bytes instead of %d", listed, size)))
 		case !v.Quick:
 			data := load(key, size)
-			bad := slices.IndexFunc(part, func(b tier.Block) bool { return !b.Verify(data[min(int(b.Pos), len(data)):]) })
+			bad := slices.IndexFunc(part, func(b tier.Block) bool {
+				return !b.Verify(data[min(int(b.Pos), len(data)):])
+			})
 			if data != nil && bad >= 0 {
 				problems = append(problems, describe(s, key, fmt.Sprintf(
 					"is corrupt: the checksum of the block that ends at offset %d does not match", part[bad].End)))
@@ -193,7 +195,8 @@ func (v *Verifier) VerifyLive(
 		for range 10 {
 			t := admin.DescribeTiering(ctx, cl, []admin.Topic{topic})
 			if len(t.Partitions) == 0 {
-				return nil, fmt.Errorf("the leader of %s-%d no longer reports it as tiered: try again", topic.Name, number)
+				return nil, fmt.Errorf("the leader of %s-%d no longer reports it as tiered: try again",
+					topic.Name, number)
 			}
 			state := t.Partitions[0].State
 			if p != nil && state.Manifest == last.Manifest {
@@ -220,7 +223,9 @@ func (v *Verifier) VerifyLive(
 	for _, s := range p.Manifest.Segments {
 		if !now.Manifest.HasSegment(s.Index.ID) {
 			for _, key := range segmentKeys(p.TP, &s) {
-				r.Problems = slices.DeleteFunc(r.Problems, func(x string) bool { return x == describe(&s, key, "is missing") })
+				r.Problems = slices.DeleteFunc(r.Problems, func(x string) bool {
+					return x == describe(&s, key, "is missing")
+				})
 			}
 		}
 	}

@@ -88,7 +88,8 @@ func (b *tierBench) awaitLocal(topic string, records int64) {
 		described, err := admin.DescribeTopic(b.t.Context(), b.client, topic)
 		tierMust(b.t, err)
 		state := admin.DescribeTiering(b.t.Context(), b.client, []admin.Topic{described})
-		if p := state.Partitions; len(p) == 1 && p[0].PendingBytes == 0 && p[0].HighWatermark-p[0].LocalStart <= records {
+		p := state.Partitions
+		if len(p) == 1 && p[0].PendingBytes == 0 && p[0].HighWatermark-p[0].LocalStart <= records {
 			return
 		} else if time.Since(begun) > 5*time.Minute {
 			b.t.Fatalf("the upload does not finish: %+v", state)
@@ -238,7 +239,8 @@ func TestTierAddReplica(t *testing.T) {
 	b, records := startTier(t, 3, newTierServer(t).Endpoint()), tierRecords(3<<30)
 	adm, seconds := kadm.NewClient(b.client), map[string]float64{}
 	b.create("untiered", records, "segment.bytes=16777216")
-	b.create("tiered", records, "segment.bytes=16777216", "remote.storage.enable=true", "local.retention.bytes=16777216")
+	b.create("tiered", records, "segment.bytes=16777216", "remote.storage.enable=true",
+		"local.retention.bytes=16777216")
 	b.awaitLocal("tiered", 32<<20/tierRecord)
 	for _, topic := range []string{"tiered", "untiered"} {
 		partition := func() admin.Partition {

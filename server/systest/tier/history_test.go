@@ -87,7 +87,8 @@ func testHistory(t *testing.T, server *s3.Server) {
 	begun = time.Now()
 	c.consume("history", 0, end, end, end, end)
 	notePeak()
-	t.Logf("read it back in %s; peak resident memory of a broker %d MiB", time.Since(begun).Round(time.Second), peak>>20)
+	t.Logf("read it back in %s; peak resident memory of a broker %d MiB",
+		time.Since(begun).Round(time.Second), peak>>20)
 	if peak > 1<<30 {
 		t.Errorf("a broker used %d MiB, above its memory.max.bytes", peak>>20)
 	}

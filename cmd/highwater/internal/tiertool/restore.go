@@ -117,7 +117,8 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 		results = append(results, r)
 	}
 	progress.Clear()
-	err = errors.Join(append(failures, o.Print(cmd.OutOrStdout(), results, func(w io.Writer) { o.print(w, results) }))...)
+	printed := o.Print(cmd.OutOrStdout(), results, func(w io.Writer) { o.print(w, results) })
+	err = errors.Join(append(failures, printed)...)
 	if errors.Is(err, tiered.ErrIncomplete) {
 		return cli.WithCode(cli.ExitFinding, "%w\nRestore the remaining records with --allow-missing", err)
 	}
@@ -134,7 +135,7 @@ func (o *restoreOptions) requireOwner(ctx context.Context, store objectstore.Sto
 	case o.takeOver:
 		return tiered.TakeOver(ctx, store, cluster)
 	case owner == "":
-		return errors.New("the brokers have not claimed their store, or see another one under its URL: check their logs")
+		return errors.New("the brokers have not claimed their store, or see another at its URL: check their logs")
 	case o.from.URL != "":
 		return fmt.Errorf("the cluster's store belongs to cluster %q: give this cluster a prefix of its own", owner)
 	default:

@@ -18,7 +18,7 @@ func newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [TOPIC...]",
 		Short: "Check that every remote object exists and is intact",
-		Long: `Download the objects of tiered topics and check them against the manifests that the cluster has committed.
+		Long: `Download the objects of tiered topics and check them against the committed manifests.
 With --from, check what a restore from that store would find; no cluster is needed. The command reads
 the store itself, with the credentials in its own environment, and changes nothing. The exit code is 10
 if an object is missing or corrupt.`,

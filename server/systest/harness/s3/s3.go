@@ -123,7 +123,8 @@ func (s *Server) ready(ctx context.Context) error {
 		err = s.CreateBucket(ctx, Bucket)
 	}
 	if err == nil {
-		_, err = s.client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, 4096)), 4096, minio.PutObjectOptions{})
+		_, err = s.client.PutObject(ctx, Bucket, "ready", bytes.NewReader(make([]byte, 4096)), 4096,
+			minio.PutObjectOptions{})
 	}
 	return err
 }
