@@ -34,6 +34,7 @@ scripts:
   no-controller                 a majority of metadata voters is unreachable, so metadata cannot change
   broker-fenced                 a registered broker has not sent a recent heartbeat
   broker-unreachable            a broker does not respond at its advertised address, or shares it with another
+  disk-offline                  a running broker has replicas on a failed or missing disk
   partitions-unwritable         a leader rejects writes, for example because its disk is full or has failed
   partitions-offline            partitions have no leader and cannot be read or written
   partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records

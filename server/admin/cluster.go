@@ -33,9 +33,10 @@ type Broker struct {
 	Address  string `json:"address"`
 	Rack     string `json:"rack,omitempty"`
 	Fenced   bool   `json:"fenced"`
-	Leads    int    `json:"leads"`           // number of partitions it leads
-	Replicas int    `json:"replicas"`        // number of replicas it hosts
-	Error    string `json:"error,omitempty"` // why a request to Address failed
+	Leads    int    `json:"leads"`            // number of partitions it leads
+	Replicas int    `json:"replicas"`         // number of replicas it hosts
+	Offline  int    `json:"offline_replicas"` // all if it is fenced, and otherwise those on an offline disk
+	Error    string `json:"error,omitempty"`  // why a request to Address failed
 }
 
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
@@ -113,6 +114,9 @@ func (c *Cluster) addPartition(topic string, p *Partition, minISR int) {
 		}
 		if slices.Contains(p.Replicas, b.Node) {
 			b.Replicas++
+		}
+		if slices.Contains(p.Offline, b.Node) {
+			b.Offline++
 		}
 	}
 }

@@ -19,6 +19,7 @@ const (
 	FindingNoController    = "no-controller"
 	FindingBrokerFenced    = "broker-fenced"
 	FindingUnreachable     = "broker-unreachable"
+	FindingDiskOffline     = "disk-offline"
 	FindingUnwritable      = "partitions-unwritable"
 	FindingOffline         = "partitions-offline"
 	FindingRecovering      = "partitions-recovering"
@@ -44,8 +45,11 @@ func (c *Cluster) checkHealth() {
 		add(FindingNoController, 1, "no active controller, so metadata cannot change and brokers cannot join: %s",
 			q.Error)
 	}
-	var fenced, unreachable []string
+	var fenced, unreachable, diskless []string
 	for _, b := range c.Brokers {
+		if !b.Fenced && b.Offline > 0 {
+			diskless = append(diskless, fmt.Sprint(b.Node))
+		}
 		shares := func(o Broker) bool { return o.Node != b.Node && !o.Fenced && o.Address == b.Address }
 		switch {
 		case b.Fenced:
@@ -60,6 +64,8 @@ func (c *Cluster) checkHealth() {
 	add(FindingUnreachable, len(unreachable),
 		"cannot reach broker %s: check that it is running and that advertised.listeners is correct",
 		summarize(unreachable))
+	add(FindingDiskOffline, len(diskless),
+		"broker %s has replicas on a failed or missing disk (run 'cluster log-dirs' for details)", summarize(diskless))
 	add(FindingUnwritable, len(c.Unwritable), "%d of %d partitions have a leader that rejects writes: %s",
 		len(c.Unwritable), c.Partitions, summarize(c.Unwritable))
 	add(FindingOffline, len(c.Offline), "%d of %d partitions have no leader (run 'cluster elect' for details): %s",

@@ -28,6 +28,7 @@ func TestCheckHealth(t *testing.T) {
 		"a dead broker": {func(f *Cluster) {
 			f.Brokers[2].Fenced, f.Offline, f.UnderReplicated, f.UnderMinISR = true, []string{"a-0"},
 				[]string{"b-0", "b-1"}, []string{"b-0"}
+			f.Brokers[2].Offline = 6
 			f.Quorum.Members[2].SinceCaughtUpMs = 2 * maxVoterLagMs
 		}, []string{FindingBrokerFenced, FindingOffline, FindingUnderMinISR, FindingUnderReplicated,
 			FindingVoterLagging, FindingNoSpareVoter}},
@@ -37,6 +38,7 @@ func TestCheckHealth(t *testing.T) {
 		"voter with a new disk": {func(f *Cluster) {
 			f.Quorum.Members = append(f.Quorum.Members, QuorumMember{Node: 3, Directory: "new"})
 		}, []string{FindingVoterReplaced, FindingNoSpareVoter}},
+		"offline disk":   {func(f *Cluster) { f.Brokers[1].Offline = 3 }, []string{FindingDiskOffline}},
 		"shared address": {func(f *Cluster) { f.Brokers[1].Address = "h:0" }, []string{FindingUnreachable}},
 		"majority lost": {func(f *Cluster) {
 			f.Quorum.Leader, f.Quorum.Error = -1, "no leader"

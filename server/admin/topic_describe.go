@@ -33,8 +33,9 @@ type Partition struct {
 	Epoch         int32        `json:"leader_epoch"`
 	Replicas      []int32      `json:"replicas"`
 	ISR           []int32      `json:"isr"`
-	ELR           []int32      `json:"elr"`        // eligible leader replicas (KIP-966)
-	Recovering    bool         `json:"recovering"` // not all replicas have caught up since an unclean election
+	ELR           []int32      `json:"elr"`               // eligible leader replicas (KIP-966)
+	Offline       []int32      `json:"offline,omitempty"` // replicas on a fenced broker or an offline disk
+	Recovering    bool         `json:"recovering"`        // not all replicas have caught up since an unclean election
 	Start         int64        `json:"start"`
 	HighWatermark int64        `json:"high_watermark"`
 	End           int64        `json:"end"` // the leader's log end offset
@@ -129,7 +130,7 @@ func (t *Topic) addPartitions(partitions []kmsg.DescribeTopicPartitionsResponseT
 		p := Partition{
 			Partition: from.Partition, Leader: from.LeaderID, Epoch: from.LeaderEpoch,
 			Replicas: from.Replicas, ISR: from.ISR, ELR: from.EligibleLeaderReplicas, Recovering: api.Recovering(from),
-			Start: -1, HighWatermark: -1, End: -1,
+			Offline: from.OfflineReplicas, Start: -1, HighWatermark: -1, End: -1,
 		}
 		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
 			p.Error = err.Error()

@@ -92,6 +92,8 @@ type Config struct {
 	Set []string
 	// Warnings lists the settings that have no effect or are risky.
 	Warnings []Problem
+	// TopologyValid means that the listeners, their security and the quorum can be used even if Load failed.
+	TopologyValid bool
 	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
 	IgnoredEnv []string
 }

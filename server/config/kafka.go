@@ -28,10 +28,10 @@ func (c *Config) normalize(given []Setting) (settings []Setting) {
 	controller := strings.ToUpper(lookup(given, ControllerListeners).Value)
 	for _, s := range given {
 		switch key := aliases[s.Key]; {
-		case s.Value == "-1" && (key == NodeID || s.Key == QueuedBytes):
+		case s.Value == "-1" && (key == NodeID || s.Key == NodeID || s.Key == QueuedBytes):
 			c.warnf(s, "no effect: -1 selects the default")
 			continue
-		case key != "" && lookup(given, key).Key != "":
+		case key != "" && lookup(given, key).Key != "" && lookup(given, key).Value != "-1":
 			c.warnf(s, "no effect: %s is set", key)
 			continue
 		case key != "":

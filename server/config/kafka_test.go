@@ -47,6 +47,7 @@ func TestLoad_KafkaKeys(t *testing.T) {
 	for _, c := range []struct{ text, err, warning string }{
 		{text: "log.cleanup.policy=delete;log.message.timestamp.type=LogAppendTime;compression.type=lz4"},
 		{text: "max.connections=2147483647;log.cleaner.io.max.bytes.per.second=1.7976931348623157E308"},
+		{text: "node.id=-1;broker.id=4;process.roles=broker" + voters, warning: "-1 selects the default"},
 		{text: "process.roles=controller" + voters},
 		{text: "process.roles=broker;node.id=2" + voters},
 		{text: "process.roles=broker" + voters, err: "add the controller role"},

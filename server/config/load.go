@@ -132,7 +132,9 @@ func merge(settings []Setting) (Config, error) {
 		}
 	}
 	if topologyValid { // otherwise these would only report consequences
-		problems.add(Setting{}, c.resolveTopology(settings))
+		err := c.resolveTopology(settings)
+		problems.add(Setting{}, err)
+		c.TopologyValid = err == nil
 	}
 	if strings.EqualFold(c.Core[metadata.UncleanElection], "true") {
 		c.warnf(lookup(settings, metadata.UncleanElection),

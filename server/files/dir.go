@@ -36,7 +36,7 @@ func Open(root string) (*Dir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := checkNotForeign(root); err != nil {
+	if err := CheckNotForeign(root); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	if err := createRoot(root); err != nil {

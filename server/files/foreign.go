@@ -26,9 +26,9 @@ func (e *Foreign) Error() string {
 		"directory with --data. The directory was not modified", e.Root, e.Name)
 }
 
-// checkNotForeign rejects a directory that contains unrelated entries and no store. It accepts a missing directory,
+// CheckNotForeign rejects a directory that contains unrelated entries and no store. It accepts a missing directory,
 // and unrelated entries next to a store.
-func checkNotForeign(root string) error {
+func CheckNotForeign(root string) error {
 	info, err := os.Stat(root)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -92,5 +92,8 @@ func MarkReplacement(root string) error {
 	if len(stores) > 0 {
 		return fmt.Errorf("%s holds broker data, and only an empty directory can be a replacement", root)
 	}
+	if err := files.CheckNotForeign(root); err != nil {
+		return err
+	}
 	return writeMarker(root, files.ReplacementName, "")
 }

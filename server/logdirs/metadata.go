@@ -23,11 +23,16 @@ type metadataCopy struct {
 // compareUse orders the copies of one broker by when they were last used.
 func compareUse(a, b metadataCopy) int {
 	x, y := a.Hard.ShardIncarnations, b.Hard.ShardIncarnations // empty if the copy never matched the shards
-	return cmp.Or(len(x)-len(y), cmp.Compare(a.Hard.Term, b.Hard.Term), slices.Compare(x, y))
+	return cmp.Or(len(x)-len(y), cmp.Compare(a.Hard.Term, b.Hard.Term), slices.CompareFunc(x, y, func(m, n uint64) int {
+		if m == 0 || n == 0 { // the shard was offline whenever that copy was used
+			return 0
+		}
+		return cmp.Compare(m, n)
+	}))
 }
 
 // findMetadata selects the metadata store. There are two if a disk returns after its store was fetched again. Each has
-// its own voter identity, so either would be safe.
+// its own voter identity, so either would be safe, but only the more recent one has a vote.
 func (s *Set) findMetadata() error {
 	var copies []metadataCopy
 	for _, d := range s.holding(event.MetadataManager) {

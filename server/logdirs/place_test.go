@@ -62,3 +62,32 @@ func TestPlace(t *testing.T) {
 		})
 	}
 }
+
+func TestOpen_RejectsTwoPathsToOneDirectory(t *testing.T) {
+	a, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(a, link); err != nil {
+		t.Fatal(err)
+	}
+	if got := place(Config{Paths: []string{a, link}}); !strings.Contains(got, "are the same directory") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestMarkReplacement_RejectsUnrelatedFiles(t *testing.T) {
+	root := t.TempDir()
+	if err := os.Mkdir(filepath.Join(root, "highwater"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := MarkReplacement(root); err == nil {
+		t.Error("the parent of a data directory was marked")
+	}
+}
+
+// The disk with the first copy and shard 0 was missing for one start.
+func TestCompareUse_IgnoresOfflineShards(t *testing.T) {
+	var first, fetched metadataCopy
+	first.Hard.ShardIncarnations, fetched.Hard.ShardIncarnations = []uint64{5, 5}, []uint64{0, 6}
+	if compareUse(first, fetched) >= 0 || compareUse(fetched, first) <= 0 {
+		t.Error("the fetched copy is not the more recent one")
+	}
+}

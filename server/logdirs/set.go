@@ -74,6 +74,9 @@ func (s *Set) at(path string) *dir {
 }
 
 func (s *Set) open(d *dir) (err error) {
+	if err := s.checkDistinct(d); err != nil {
+		return err
+	}
 	if d.files, err = files.Open(d.Path); err == nil {
 		d.files.ShareOpenFiles(len(s.dirs))
 		d.stores, err = listStores(d.Path)
@@ -88,6 +91,18 @@ func (s *Set) open(d *dir) (err error) {
 		return err
 	}
 	d.Offline = err.Error()
+	return nil
+}
+
+// checkDistinct rejects a directory that is already open under another path.
+func (s *Set) checkDistinct(d *dir) error {
+	info, _ := os.Stat(d.Path) // SameFile is false for a missing directory
+	for _, open := range s.dirs[:slices.Index(s.dirs, d)] {
+		if other, _ := os.Stat(open.Path); os.SameFile(info, other) {
+			return fmt.Errorf("%s and %s are the same directory. Check the links and mounts, or remove one from "+
+				"log.dirs", open.Path, d.Path)
+		}
+	}
 	return nil
 }
 

@@ -79,5 +79,7 @@ func TestConfigCheck(t *testing.T) {
 	expectCommand(t, 10, "errors: 2", "config", "check", propertiesFile(t, "node.idd=1", "num.partitions=0"))
 	expectCommand(t, 10, "/absent.pem", "config", "check",
 		propertiesFile(t, "listeners=SSL://:1", "ssl.keystore.location=/absent.pem"))
+	expectCommand(t, 10, "errors: 2", "config", "check",
+		propertiesFile(t, "num.partitions=0", "listeners=SSL://:9092", "ssl.keystore.location=/absent.pem"))
 	expectCommand(t, 2, "/absent", "config", "check", "/absent")
 }

@@ -37,6 +37,7 @@ func (c *cluster) awaitHalfOffline(topic string) {
 		return ""
 	})
 	c.await("cluster log-dirs", 10, "offline")
+	c.await("cluster status", 10, "broker 1 has replicas on a failed or missing disk")
 	c.verify()
 }
 

@@ -57,7 +57,7 @@ func check(file string) (*report, error) {
 		return nil, err
 	}
 	r := &report{append([]config.Problem{}, problems...), append([]config.Problem{}, c.Warnings...)}
-	if !invalid {
+	if c.TopologyValid {
 		for _, err := range node.CheckConfig(&c) {
 			r.Errors = append(r.Errors, config.Problem{Message: err.Error()})
 		}
