@@ -28,7 +28,8 @@ func (c *Config) normalize(given []Setting) (settings []Setting) {
 	controller := strings.ToUpper(lookup(given, ControllerListeners).Value)
 	for _, s := range given {
 		switch key := aliases[s.Key]; {
-		case s.Value == "-1" && (key == NodeID || s.Key == NodeID || s.Key == QueuedBytes):
+		case s.Value == "-1" && (key == NodeID || s.Key == QueuedBytes),
+			s.Value == "-1" && s.Key == NodeID && lookup(given, "broker.id").Key != "":
 			c.warnf(s, "no effect: -1 selects the default")
 			continue
 		case key != "" && lookup(given, key).Key != "" && lookup(given, key).Value != "-1":
