@@ -118,7 +118,8 @@ const maxRestarts = 3
 // clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps
 // its directory ID, so the cluster would still trust it as a voter and ISR member.
 const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore it from an older copy, which lacks " +
-	"later votes and acknowledged records. If its data cannot be repaired and `highwater cluster status` shows a " +
+	"later votes and acknowledged records. A wrong release or setting, or a misplaced disk, needs only the remedy " +
+	"above. If its data cannot be repaired and `highwater cluster status` shows a " +
 	"leader for every partition, move the directory aside and start the broker with the same node ID and an empty " +
 	"directory. It will replicate its data from the other brokers. If it has several data directories, replace " +
 	"only the affected one: see docs/operating/disks.md"
