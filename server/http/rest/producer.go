@@ -20,6 +20,9 @@ import (
 // signature: it has only what a Kafka client sends, and the brokers authorize that.
 type producer struct{ producerState }
 
+// maxTokenBytes is enough for about 50,000 partitions.
+const maxTokenBytes = 1 << 20
+
 type producerState struct {
 	ID              int64                      `json:"i"`
 	Epoch           int16                      `json:"e"`
@@ -33,6 +36,9 @@ func (p *producer) MarshalText() ([]byte, error) {
 }
 
 func (p *producer) UnmarshalText(token []byte) error {
+	if len(token) > maxTokenBytes {
+		return fmt.Errorf("the token exceeds %d bytes: use one producer for fewer partitions", maxTokenBytes)
+	}
 	p.ID = -1
 	state, err := base64.RawURLEncoding.AppendDecode(nil, token)
 	if err != nil || json.Unmarshal(state, &p.producerState) != nil || p.ID < 0 || p.Epoch < 0 ||
@@ -87,6 +93,9 @@ func initTransactions(r *gateway.Request) (any, error) {
 	if err := gateway.CheckID("transactional_id", body.ID); err != nil {
 		return nil, err
 	}
+	if body.Timeout < 1 {
+		return nil, gateway.Invalidf("timeout_ms must be positive, not %d", body.Timeout)
+	}
 	return initProducer(r, &body.ID, body.Timeout)
 }
 
@@ -121,6 +130,10 @@ func endTransaction(r *gateway.Request, commit bool) (any, error) {
 			return err
 		}
 		p.ID, p.Epoch, p.Sequences = resp.ProducerID, resp.ProducerEpoch, nil
+		if resp.ErrorCode == kerr.InvalidTxnState.Code {
+			return fmt.Errorf("transaction %.100q has written nothing, has timed out, or has already ended: %w",
+				req.TransactionalID, kerr.InvalidTxnState)
+		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 }
