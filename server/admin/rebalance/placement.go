@@ -205,11 +205,10 @@ func (pl *placement) level(load func(*host) int64, shift func(from, to *host) bo
 	return changed
 }
 
-// balanceBytes levels the brokers' bytes, if they are outside the tolerance.
-func (pl *placement) balanceBytes() {
-	if !pl.within(hostBytes, 0) {
+// balanceBytes levels the brokers' bytes, if they are outside the tolerance. It reports whether it moved a replica.
+func (pl *placement) balanceBytes() bool {
+	return !pl.within(hostBytes, 0) &&
 		pl.level(hostWeight, func(from, to *host) bool { return moveBytes(from, to) || swapBytes(from, to) })
-	}
 }
 
 // moveBytes narrows the gap between two brokers by moving one replica. It prefers the size with which their replica
@@ -268,7 +267,7 @@ func nearest(list []*partition, low, ideal, high int64, accept func(*partition) 
 // needs its share of replicas to get its share of leaders. It reports whether it moved any.
 func (pl *placement) balanceReplicas() bool {
 	lower, upper := pl.goal(hostWeight)
-	return !pl.within(hostReplicas, 1) && pl.level(hostReplicas, func(from, to *host) bool {
+	return pl.level(hostReplicas, func(from, to *host) bool {
 		if len(from.replicas)-len(to.replicas) < 2 {
 			return false
 		}

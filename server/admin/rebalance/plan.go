@@ -77,7 +77,7 @@ func NewPlan(c *Cluster, tolerance float64) (*Plan, error) {
 	}
 	pl := newPlacement(c, tolerance)
 	pl.spreadOverRacks()
-	for pl.balanceBytes(); pl.balanceReplicas(); {
+	for moved := pl.balanceBytes(); (moved || !pl.within(hostReplicas, 1)) && pl.balanceReplicas(); {
 		pl.balanceBytes()
 	}
 	pl.balanceLeaders()
