@@ -106,7 +106,7 @@ var policy = []row{
 	{"server/admin", "core/event core/metadata net/kafka server/api server/config server/sasl",
 		"github.com/twmb/franz-go",
 		"administration is a Kafka client, shared by the command line and other front ends"},
-	{"server/admin/groups", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
+	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
 	{"server/admin/logs", "core/record net/kafka", "github.com/twmb/franz-go", "the log reader is a Kafka client"},
 	{"server/sasl", "core/event core/metadata net/kafka server/config",

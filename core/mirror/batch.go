@@ -43,12 +43,16 @@ func isCoherent(b record.Batch) bool {
 	return b.Control() == isMarker && (b.Transactional() || !isMarker) && (b.ProducerID() >= 0 || !b.Transactional())
 }
 
+// hop is added to a producer ID by each mirror, because a source can have both its own producers and mirrored ones.
+// No cluster allocates that many IDs.
+const hop = 1 << 48
+
 // convert moves the producer of b to a range that this cluster's producers cannot have. Its sequence numbers are then
 // useless, so the field keeps the source's leader epoch.
 func convert(b record.Batch) {
 	id := b.ProducerID()
 	if id >= 0 {
-		id |= event.MirroredProducers
+		id = (id+hop)&(event.MirroredProducers-1) | event.MirroredProducers
 	}
 	sequence := epochAsSequence(b.LeaderEpoch())
 	if mutant.Enabled(mutant.MirrorKeepsProducers) {

@@ -30,7 +30,7 @@ type Checkpoint struct {
 	Started   bool       // the first offset of the copy is fixed
 	Paused    bool       // the mirror was paused at Revision
 	Settled   bool       // End is the end of the log, and no append is pending
-	Drained   bool       // at Revision, the source had nothing after End and no open transaction
+	Drained   bool       // in the promotion of Revision, the source had nothing after End and no open transaction
 	Open      bool       // the source had an open transaction
 	SafeMs    int64      // the source did not remove a tombstone after End unless delete.retention.ms has passed since
 	SyncedMs  int64      // estimates when the source last ended at End; 0 if unknown
@@ -100,8 +100,8 @@ func (p *partition) checkpoint() Checkpoint {
 	l, c := p.link, p.progress
 	c.Revision, c.WrittenMs, c.Settled = l.Revision, l.m.wall, p.probed && p.backlog == 0
 	c.Paused = l.State == metadata.MirrorPaused
-	c.Drained = c.Settled && p.drainedAt == l.Revision && p.stopped == "" && c.End == p.position &&
-		p.start >= p.wantedStart()
+	c.Drained = l.State == metadata.MirrorPromoting && c.Settled && p.drainedAt == l.Revision && p.stopped == "" &&
+		c.End == p.position && p.start >= p.wantedStart()
 	switch c.State, c.Reason = Copying, ""; {
 	case p.stopped != "":
 		c.State, c.Reason = Stopped, p.stopped

@@ -18,7 +18,7 @@ func batch(base int64, epoch int32, producer int64) record.Batch {
 
 func TestConvert_KeepsRecordsAndEpoch(t *testing.T) {
 	for _, epoch := range []int32{-1, 0, 7, math.MaxInt32 - 1} {
-		for producer, want := range map[int64]int64{-1: -1, 0: 1 << 62, 1<<62 | 3: 1<<62 | 3} {
+		for producer, want := range map[int64]int64{-1: -1, 3: 1<<62 + hop + 3, 1<<62 + hop + 3: 1<<62 + 2*hop + 3} {
 			original := batch(9, epoch, producer)
 			got, code := Convert(slices.Clone(original))
 			if code != event.CodeNone || len(got) != 1 {

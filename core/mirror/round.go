@@ -21,6 +21,8 @@ type rounds struct {
 	current  *round // nil between rounds
 	at       event.Time
 	problems []string // of the last round
+	// unsettled counts the consecutive rounds that were unsettled.
+	unsettled int
 
 	topics, excluded, groups func(name string) bool
 
@@ -78,6 +80,8 @@ type round struct {
 	inFlight int
 	failed   bool // the remaining steps are pointless
 	hurry    bool
+	// unsettled is set if a problem is that a group coordinator did not respond, as is normal while it moves or loads.
+	unsettled bool
 
 	problems []string // things that are not mirrored, which prevent a promotion
 	notes    []string // things that are deliberately not mirrored
@@ -168,15 +172,25 @@ func (r *round) readProgress() {
 			r.done(func() {
 				if r.checkpoints = found; failure != "" {
 					r.abort(failure)
+					r.unsettled = true
 				}
 			})
 		})
 	})
 }
 
+// maxUnsettled is how many unsettled rounds are repeated at once, instead of being reported.
+const maxUnsettled = 6
+
 // finish stores the outcome in the mirror's configs, and promotes the mirror if that is due.
 func (r *round) finish() {
 	l, m := r.link, r.link.m
+	if l.rounds.unsettled++; !r.unsettled {
+		l.rounds.unsettled = 0
+	} else if l.rounds.unsettled <= maxUnsettled {
+		l.rounds.current, l.rounds.at, l.rounds.quiet = nil, m.now+promotingInterval, quiet{}
+		return
+	}
 	l.rounds.problems = limit(r.problems)
 	promote := r.mayPromote()
 	revision := strconv.FormatInt(l.Revision, 10)

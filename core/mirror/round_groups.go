@@ -33,6 +33,7 @@ func (r *round) onGroupsListed(broker event.NodeID, reply *event.ListGroupsReply
 		failure = describe(reply.Code)
 	}
 	if failure != "" {
+		r.unsettled = true
 		r.problem("cannot list the groups of source broker %d: %s", broker, failure)
 		return
 	}
@@ -70,6 +71,7 @@ func (r *round) syncGroups() {
 						failure = describe(reply.Code)
 					}
 					if failure != "" {
+						r.unsettled = true
 						r.problem("group %s: cannot read its offsets: %s", id, failure)
 						return
 					}
@@ -126,6 +128,7 @@ func (r *round) commit(req *event.OffsetCommit) {
 					}
 				}
 				if failure != "" {
+					r.unsettled = true
 					r.problem("group %s: cannot commit its offsets: %s", req.GroupID, failure)
 					delete(r.link.rounds.copied, req.GroupID)
 				} else if active {

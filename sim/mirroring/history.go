@@ -32,7 +32,7 @@ func entries(b record.Batch, from int64) (list []entry) {
 			e.timestamp = b.MaxTimestamp()
 		}
 		if b.Transactional() {
-			e.producer = b.ProducerID() &^ event.MirroredProducers
+			e.producer = b.ProducerID() & (1<<48 - 1) // a mirror changes the upper bits
 		}
 		for key, value := range r.Headers() {
 			e.headers += fmt.Sprintf("%q=%q ", key, value)

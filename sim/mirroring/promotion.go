@@ -25,7 +25,8 @@ func (s *scenario) promote(a *actor) {
 	a.setState(metadata.MirrorPaused)
 	a.configure(s.target, event.ResourceMirror, mirrorName, metadata.MirrorRate, "20000")
 	last := place{logTopic, 1}
-	s.write(a, last, a.rand.Int32N(2)*300, a.fill)
+	s.write(a, last, a.rand.Int32N(20), a.fill)
+	s.write(a, place{logTopic, 2}, a.rand.Int32N(500), a.fill) // the group's offsets do not show this backlog
 	ends := s.sourceEnds()
 	a.retry("liveness", func() string {
 		if !a.commit(s.source, sourceGroup, last, ends[last]) {

@@ -344,8 +344,12 @@ func (s *scenario) truncate(a *actor) {
 	end := s.sourceEnds()[at]
 	s.source.Crash(leader, false, 0)
 	s.source.Boot(follower)
-	for s.write(a, at, 5, a.fill); s.sourceEnds()[at] < end+5; {
-		s.write(a, at, 5, a.fill)
+	single := func(w *record.Builder) record.Batch { // so that no batch boundary gives the truncation away
+		w.Add(startMs, []byte("key"), []byte("replacement"))
+		return w.Build()
+	}
+	for s.write(a, at, 5, single); s.sourceEnds()[at] < end+5; {
+		s.write(a, at, 5, single)
 	}
 	if s.source.Boot(leader); a.rand.IntN(3) > 0 {
 		s.restartLeader(a, at)

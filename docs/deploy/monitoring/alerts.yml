@@ -137,3 +137,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot measure the lag of every group"
           description: Check for unavailable partitions, or raise group.lag.max.series.
+      - alert: HighwaterMirrorLagging
+        expr: max by (job, mirror, topic) (highwater_mirror_lag_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: See `highwater mirror status`. Set the threshold to what a forced promotion may lose.
+      - alert: HighwaterMirrorIncomplete
+        expr: sum by (job, mirror) (highwater_mirror_stopped_partitions or highwater_mirror_problems) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} cannot copy everything"
+          description: "`highwater mirror status` gives the reason and the remedy."

@@ -5,12 +5,15 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // Limits of one Monitor.Measure.
@@ -62,6 +65,9 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	listed.Groups = slices.DeleteFunc(listed.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
+		return strings.HasPrefix(g.Group, metadata.MirrorGroupPrefix) // holds checkpoints, not a consumer's position
+	})
 	types := map[string]string{}
 	for _, g := range listed.Groups {
 		if len(g.Group) <= maxMonitoredName && utf8.ValidString(g.Group) {

@@ -83,7 +83,9 @@ func TestMonitoring_Cluster(t *testing.T) {
 	process.Run(t, timeout, highwater, "topic", "create", "strict", "-b", first.Address) // for the panel of errors
 	checkDashboard(t, p, first)
 	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(shipped(t, "monitoring/alerts.yml"), -1) {
-		p.awaitData(t, name)
+		if !strings.HasPrefix(name, "highwater_mirror_") { // these need a mirror; see server/systest/mirror
+			p.awaitData(t, name)
+		}
 	}
 	p.awaitAlerts(t)
 

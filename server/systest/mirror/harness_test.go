@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -24,7 +25,7 @@ var highwater string
 func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_MIRROR", m, &highwater)) }
 
 // patience is how long anything may take on a busy machine.
-const patience = time.Minute
+const patience = 2 * time.Minute
 
 // cluster is a cluster with an admin client.
 type cluster struct {
@@ -136,8 +137,14 @@ func (c *cluster) createTopic(name string, partitions int32, configs ...string) 
 		key, value, _ := strings.Cut(config, "=")
 		set[key] = &value
 	}
-	_, err := c.adm.CreateTopic(c.t.Context(), partitions, -1, set, name)
+	created, err := c.adm.CreateTopic(c.t.Context(), partitions, -1, set, name)
 	must(c.t, err)
+	eventually(c.t, func() error { // Kafka responds before its brokers know the topic
+		if topics, err := c.adm.ListTopics(c.t.Context(), name); topics[name].ID != created.ID {
+			return fmt.Errorf("topic %s is not listed: %w", name, errors.Join(err, topics[name].Err))
+		}
+		return nil
+	})
 }
 
 func (c *cluster) deleteTopic(name string) {

@@ -122,6 +122,8 @@ func TestDisasterAndFailback(t *testing.T) {
 		}
 		return nil
 	})
+	wantText(t, get(t, "http://"+address+"/metrics"), "highwater_mirror_lag_seconds{", "highwater_mirror_problems{",
+		"highwater_mirror_stopped_partitions{")
 	wantText(t, get(t, "http://"+address+"/console/api/mirrors"), `"lag_records":5`)
 	east.Nodes[0].Kill(t)
 	west.run(0, "mirror", "resume", "dr")

@@ -62,7 +62,7 @@ func (s *shop) produce(c *cluster) (stop func()) {
 		commit := s.next%3 != 0
 		err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, records...).FirstErr(),
 			cl.EndTransaction(ctx, kgo.TransactionEndTry(commit)))
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(20 * time.Millisecond)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if commit {
@@ -73,11 +73,18 @@ func (s *shop) produce(c *cluster) (stop func()) {
 	return func() { end(); cl.Close() }
 }
 
-// consume runs a member of the group, which takes up to limit records at a time and then pauses.
-func (s *shop) consume(c *cluster, limit int, pause time.Duration) (stop func()) {
+// consume runs a member of the group. If it is slow, it leaves at least half of the records unread.
+func (s *shop) consume(c *cluster, slow bool) (stop func()) {
 	cl := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "payments"), kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	end := background(c.t, func() error {
+		limit := 1000
+		if committed, billed := s.counts(); slow {
+			if limit = committed/2 - billed; limit <= 0 {
+				time.Sleep(10 * time.Millisecond)
+				return nil
+			}
+		}
 		ctx, cancel := context.WithTimeout(c.t.Context(), 200*time.Millisecond)
 		defer cancel()
 		records := cl.PollRecords(ctx, limit).Records()
@@ -86,7 +93,6 @@ func (s *shop) consume(c *cluster, limit int, pause time.Duration) (stop func())
 			s.billed = append(s.billed, string(r.Value))
 		}
 		s.mu.Unlock()
-		time.Sleep(pause)
 		return cl.CommitRecords(c.t.Context(), records...)
 	})
 	return func() { end(); cl.Close() }
@@ -121,13 +127,13 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	kafka.createTopic("orders", 2)
 	kafka.createTopic("payments", 2)
 	var s shop
-	stopProducer, stopConsumer := s.produce(kafka), s.consume(kafka, 1, 100*time.Millisecond)
-	s.await(t, "the applications run", func(committed, billed int) bool { return committed > 100 && billed > 5 })
+	stopProducer, stopConsumer := s.produce(kafka), s.consume(kafka, true)
+	s.await(t, "the applications run", func(committed, billed int) bool { return committed > 20 && billed > 5 })
 
 	step() // create
 	before, _ := s.counts()
-	s.await(t, "more is written", func(committed, _ int) bool { return committed > before+100 })
-	ours.await("kafka", func(s *mirrors.Status) bool { return s.Healthy() && s.Seconds != nil && *s.Seconds < 2 })
+	s.await(t, "more is written", func(committed, _ int) bool { return committed > before+20 })
+	ours.await("kafka", func(s *mirrors.Status) bool { return s.Healthy() && s.Records != nil && *s.Records < 50 })
 	wantText(t, step(), "copying")
 	wantText(t, ours.run(3, "mirror", "promote", "kafka", "--wait", "2s"), "was not promoted, and is running again")
 
@@ -141,9 +147,9 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	wantSame(t, kafka, ours, "orders")
 	wantSame(t, kafka, ours, "payments")
 
-	stopProducer, stopConsumer = s.produce(ours), s.consume(ours, 1000, 0)
+	stopProducer, stopConsumer = s.produce(ours), s.consume(ours, false)
 	step() // delete
-	s.await(t, "more is written", func(committed, _ int) bool { return committed > atKafka+100 })
+	s.await(t, "more is written", func(committed, _ int) bool { return committed > atKafka+20 })
 	stopProducer()
 	s.await(t, "the group has read everything", func(committed, billed int) bool { return billed >= committed })
 	stopConsumer()
@@ -279,10 +285,7 @@ func testStops(t *testing.T, source, copied *cluster) {
 	source.deleteRecords("s.overtaken", 15)
 	source.deleteTopic("s.deleted")
 	source.deleteTopic("s.recreated")
-	eventually(t, func() error {
-		_, err := source.adm.CreateTopic(t.Context(), 1, -1, nil, "s.recreated")
-		return err
-	})
+	source.createTopic("s.recreated", 1)
 	source.write("s.recreated", 20, "second")
 	source.write("s.fine", 10, "second")
 	copied.run(0, "mirror", "resume", "stops")
