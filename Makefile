@@ -162,7 +162,8 @@ mirror: ## test mirroring in a two-cluster simulation (RUNS=70), on real brokers
 .PHONY: web
 web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (SHORT=1); screenshots go to out/web
 	@mkdir -p out/web
-	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m $(if $(SHORT),-short) ./server/systest/web
+	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m -parallel 3 -v \
+		$(if $(SHORT),-short -run ^TestTools_) ./server/systest/web
 
 .PHONY: dist monitoring containers
 GORELEASER_VERSION = 2.11.2
@@ -180,6 +181,7 @@ dist: bin/goreleaser ## build archives and deb and rpm packages in out/dist; on 
 		printf '\n=== %s\n\n' "$${dir#$$($(GO) env GOMODCACHE)/}"; \
 		find "$$dir/" -maxdepth 1 \( -iname 'licen[cs]e*' -o -iname 'notice*' \) -type f -exec cat {} +; \
 	done >out/THIRD_PARTY_LICENSES
+	COMMIT=$$(git log -1 --format=%ct.%h) \
 	bin/goreleaser release --clean --timeout 2h --skip=publish $(if $(shell git tag --points-at HEAD 'v*'),,--snapshot)
 
 monitoring: ## test the alert rules and the dashboard with Prometheus and real brokers (SHORT=1 omits disk faults)

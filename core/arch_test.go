@@ -133,7 +133,8 @@ var policy = []row{
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
-	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics",
+	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics " +
+		"server/schema",
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics", "core/event core/store core/shard core/broker core/mirror net/kafka",
@@ -156,8 +157,8 @@ var policy = []row{
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",
 		"github.com/spf13/cobra github.com/spf13/pflag github.com/twmb/franz-go github.com/dustin/go-humanize " +
-			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys github.com/jstemmer/go-junit-report " +
-			"github.com/coreos/go-systemd",
+			"github.com/klauspost/compress github.com/prometheus golang.org/x/sys " +
+			"github.com/jstemmer/go-junit-report github.com/coreos/go-systemd",
 		"the binary combines all layers"},
 }
 
