@@ -187,7 +187,8 @@ func TestStores(t *testing.T) {
 			}
 		}
 		for _, key := range []string{"t/1/c", "t/1/a", "t/1/b", "t/10/a"} {
-			must(t, store.Put(ctx, key, []byte("0123456789"), false))
+			// SeaweedFS stalls some writes for about 15 s after it has started.
+			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), false) })
 		}
 		must(t, store.Put(ctx, "t/1/a", []byte("other"), true))
 		for offset, text := range map[int64]string{0: "01234567", 7: "789", 10: ""} {
