@@ -104,7 +104,9 @@ func (o *offset) belongsTo(t *metadata.Topic) bool {
 }
 
 func (o *offset) describe() event.PartitionOffset {
-	p := event.PartitionOffset{Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata}
+	p := event.PartitionOffset{
+		Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata,
+	}
 	if o.leaderEpoch == mirroredEpoch {
 		p.LeaderEpoch = -1
 	}

@@ -74,7 +74,7 @@ func (c *Checkpoint) LagRecords() int64 {
 func (c *Checkpoint) LagMs(nowMs int64) int64 {
 	inContact := (c.State == Copying || c.State == Paused) && !c.IsStale(nowMs)
 	switch {
-	case inContact && c.LagRecords() == 0:
+	case inContact && c.LagRecords() == 0 && (c.State == Paused || c.WrittenMs-c.SyncedMs <= silenceMs):
 		return 0
 	case c.SyncedMs == 0:
 		return -1
@@ -91,6 +91,8 @@ const (
 	// A checkpoint is written every checkpointInterval if it has changed in more than its times.
 	checkpointInterval = 500 * event.Millisecond
 	idleCheckpointMs   = 10_000
+	// silenceMs is how long a fetch may take before the copy no longer counts as complete.
+	silenceMs = 2500
 	// maxCommitted is the number of partitions in one commit.
 	maxCommitted = 500
 )
@@ -157,7 +159,8 @@ func (l *link) readCheckpoints(then func(found map[event.TP]Checkpoint, failure 
 
 // load reads the checkpoints of partitions whose leader this broker has become.
 func (x *checkpointer) load(l *link) {
-	if x.loading || l.m.now < x.loadAt || !slices.ContainsFunc(l.partitions, func(p *partition) bool { return !p.loaded }) {
+	needed := slices.ContainsFunc(l.partitions, func(p *partition) bool { return !p.loaded })
+	if !needed || x.loading || l.m.now < x.loadAt {
 		return
 	}
 	x.loading = true

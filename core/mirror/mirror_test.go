@@ -96,6 +96,7 @@ func TestCheckpoint_LagMs(t *testing.T) {
 		sourceEnd, syncedMs, now, want int64
 	}{
 		{Copying, 10, 1000, 5000, 0},
+		{Copying, 10, 100, 5000, 2900}, // the source has not responded
 		{Copying, 11, 1000, 5000, 2000},
 		{Copying, 11, 0, 5000, -1},
 		{Copying, 10, 1000, 60_000, 59_000}, // the leader has stopped reporting

@@ -254,7 +254,8 @@ func (p *partition) append() {
 	for len(p.queue) > 0 && size < appendBytes && len(req.Items) < appendBatches {
 		b := p.queue[0]
 		p.queue[0], p.queue = nil, p.queue[1:]
-		size, timestamp, epoch, end = size+int64(len(b)), max(timestamp, b.MaxTimestamp()), sourceEpoch(b), b.NextOffset()
+		size, timestamp = size+int64(len(b)), max(timestamp, b.MaxTimestamp())
+		epoch, end = sourceEpoch(b), b.NextOffset()
 		req.Items = append(req.Items, event.ShardProduceItem{
 			TP: p.tp, Batch: b, Internal: true, Mirrored: true, LeaderEpoch: p.leaderEpoch,
 		})

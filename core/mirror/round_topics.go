@@ -82,7 +82,7 @@ func (r *round) syncTopics() {
 		for _, t := range chunk {
 			req.Resources = append(req.Resources, event.ConfigResource{Type: event.ResourceTopic, Name: t.Name})
 		}
-		ask(r, "read the source's topic configs", r.link.source(event.NoNode, req), func(d *event.DescribeConfigsReply) {
+		ask(r, "read the source's configs", r.link.source(event.NoNode, req), func(d *event.DescribeConfigsReply) {
 			for i, t := range chunk {
 				if found := &d.Resources[i]; found.Code == event.CodeNone {
 					r.syncTopic(t, found.Configs, defaults)
@@ -103,7 +103,8 @@ func (r *round) syncTopic(t *event.MetadataTopicReply, configs []event.Config, d
 	}
 	switch local := r.copyOf(t); {
 	case slices.Contains(upstream.Clusters, im.ClusterID()):
-		r.problem("topic %s: mirror loop: the source copies it from this cluster, with mirror %s", t.Name, upstream.Mirror)
+		r.problem("topic %s: mirror loop: the source copies it from this cluster, with mirror %s",
+			t.Name, upstream.Mirror)
 	case local != nil:
 		r.alterTopic(t, local, r.configOps(t.Name, configs, defaults))
 	case r.owns(t.Name):

@@ -83,6 +83,7 @@ func (s *stream) fetch() {
 	s.setBusy(asked, true)
 	m.buffered += size
 	sentAt, sentMs, revision := m.now, m.wall, l.Revision
+	rate := l.rate // by the time of the response, the broker may lead nothing and have no share
 	call(m, l.source(s.broker, req), func(r *event.FetchReply, failure string) {
 		m.buffered -= size
 		s.setBusy(asked, false)
@@ -102,8 +103,8 @@ func (s *stream) fetch() {
 		} else if bytes > size/4 {
 			s.size = size
 		}
-		if l.rate > 0 {
-			l.notBefore = max(l.notBefore, sentAt-tickInterval) + event.Time(bytes)*event.Second/event.Time(l.rate)
+		if rate > 0 && revision == l.Revision {
+			l.notBefore = max(l.notBefore, sentAt-tickInterval) + event.Time(bytes)*event.Second/event.Time(rate)
 		}
 		s.fetch()
 	})
@@ -192,12 +193,12 @@ func (s *stream) findStarts(asked []fetched) {
 	})
 }
 
-// measureIdle updates the lag of the partitions that are paused.
+// measureIdle updates the lag of the partitions that are paused, or held back by the rate limit.
 func (s *stream) measureIdle() {
 	m := s.link.m
 	var asked []fetched
 	for _, p := range s.partitions {
-		if p.probed && p.stopped == "" && !p.copying() {
+		if p.probed && p.stopped == "" && (!p.copying() || s.link.notBefore > m.now+event.Second) {
 			asked = append(asked, fetched{p, p.probes, p.source})
 		}
 	}
@@ -209,9 +210,11 @@ func (s *stream) measureIdle() {
 	call(m, s.listOffsets(asked, event.TimestampLatest), func(r *event.ListOffsetsReply, failure string) {
 		s.measuring = false
 		for i, f := range asked {
-			if failure == "" && r.Partitions[i].Code == event.CodeNone && !f.copying() {
+			if failure != "" || r.Partitions[i].Code != event.CodeNone {
+				continue
+			}
+			if f.observe(r.Partitions[i].Offset, sentMs); !f.copying() {
 				f.failure = ""
-				f.observe(r.Partitions[i].Offset, sentMs)
 			}
 		}
 	})

@@ -36,7 +36,8 @@ func collectMirrors(to chan<- prometheus.Metric, s *mirror.Stats) {
 
 func collectMirrorTopic(to chan<- prometheus.Metric, t mirror.TopicStats) {
 	gauge(to, mirrorLagRecords, t.LagRecords, t.Mirror, t.Topic)
-	to <- prometheus.MustNewConstMetric(mirrorLagSeconds, prometheus.GaugeValue, float64(t.LagMs)/1000, t.Mirror, t.Topic)
+	to <- prometheus.MustNewConstMetric(mirrorLagSeconds, prometheus.GaugeValue, float64(t.LagMs)/1000,
+		t.Mirror, t.Topic)
 	gauge(to, mirrorFailing, t.Failing, t.Mirror, t.Topic)
 	gauge(to, mirrorStopped, t.Stopped, t.Mirror, t.Topic)
 }

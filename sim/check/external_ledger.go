@@ -85,7 +85,8 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 				committed = min(committed, held.Replica.HighWatermark())
 			}
 			_, mirror := w.Image(node).Origin(t.Name) // a copy has the gaps of its source; see O141
-			if b.NextOffset() > committed || b.BaseOffset() > max(next, w.Rewritten(tp)) && mirror == event.NotMirrored {
+			skips := b.BaseOffset() > max(next, w.Rewritten(tp)) && mirror == event.NotMirrored
+			if b.NextOffset() > committed || skips {
 				return violation{"O14", fmt.Sprintf("%s-%d: broker %d served offsets [%d, %d), expected a batch from "+
 					"offset %d and below the high watermark %d",
 					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)}

@@ -71,7 +71,8 @@ func (a *actor) transact(id string, pick func() place, stop func() bool) {
 		TransactionalID: &id, TransactionTimeoutMillis: 30_000, ProducerID: -1, ProducerEpoch: -1,
 	}
 	for {
-		p := request[*kmsg.InitProducerIDResponse](a, a.source, a.coordinator(a.source, metadata.TransactionsTopic, id), init)
+		node := a.coordinator(a.source, metadata.TransactionsTopic, id)
+		p := request[*kmsg.InitProducerIDResponse](a, a.source, node, init)
 		if p == nil || p.ErrorCode != 0 {
 			a.sleep(100 * ms)
 			continue
@@ -89,7 +90,8 @@ func (a *actor) transactOnce(id string, p *kmsg.InitProducerIDResponse, pick fun
 	sequences := map[place]int32{}
 	for range 1 + a.rand.IntN(4) {
 		at, w := pick(), record.NewBuilder()
-		w.ProducerID, w.ProducerEpoch, w.BaseSequence, w.Transactional = p.ProducerID, p.ProducerEpoch, sequences[at], true
+		w.ProducerID, w.ProducerEpoch = p.ProducerID, p.ProducerEpoch
+		w.BaseSequence, w.Transactional = sequences[at], true
 		b := a.fill(w)
 		if _, code := a.produce(a.source, at, b, &id); code != event.CodeNone {
 			return false
@@ -174,7 +176,8 @@ func (a *actor) read(c *cluster, at place) *contents {
 	for next := got.start; ; {
 		resp := request[*kmsg.FetchResponse](a, c, leader, protocol.Encode(&event.Fetch{
 			MaxBytes: 1 << 19, Partitions: []event.FetchPartition{{
-				ID: t.ID, Partition: at.partition, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: next, MaxBytes: 1 << 19,
+				ID: t.ID, Partition: at.partition, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: next,
+				MaxBytes: 1 << 19,
 			}},
 		}))
 		if resp == nil || len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
@@ -191,8 +194,8 @@ func (a *actor) read(c *cluster, at place) *contents {
 	}
 }
 
-// admin repeats a request at any broker until it succeeds. code extracts the result, and done lists the errors that mean
-// that an earlier attempt has succeeded.
+// admin repeats a request at any broker until it succeeds. code extracts the result, and done lists the errors that
+// mean that an earlier attempt has succeeded.
 func admin[R kmsg.Response](a *actor, c *cluster, req kmsg.Request, code func(R) int16, done ...event.Code) {
 	a.retry("liveness", func() string {
 		got := noResponse
@@ -224,7 +227,8 @@ func (a *actor) deleteTopic(c *cluster, name string) {
 	req := &kmsg.DeleteTopicsRequest{
 		TimeoutMillis: 2000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: c.topic(name).ID}},
 	}
-	admin(a, c, req, func(r *kmsg.DeleteTopicsResponse) int16 { return r.Topics[0].ErrorCode }, event.CodeUnknownTopicID)
+	admin(a, c, req, func(r *kmsg.DeleteTopicsResponse) int16 { return r.Topics[0].ErrorCode },
+		event.CodeUnknownTopicID)
 }
 
 func (a *actor) addPartitions(name string, count int32) {
@@ -243,7 +247,8 @@ func (a *actor) configure(c *cluster, kind int8, name string, configs ...string)
 			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: configs[i], Value: &configs[i+1]})
 	}
 	admin(a, c, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}},
-		func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode }, event.CodePolicyViolation)
+		func(r *kmsg.IncrementalAlterConfigsResponse) int16 { return r.Resources[0].ErrorCode },
+		event.CodePolicyViolation)
 }
 
 func (a *actor) setState(state string) {
@@ -254,7 +259,8 @@ func (a *actor) setState(state string) {
 func (a *actor) deleteRecords(c *cluster, at place, offset int64) event.Code {
 	resp := request[*kmsg.DeleteRecordsResponse](a, c, c.leader(at.topic, at.partition), &kmsg.DeleteRecordsRequest{
 		TimeoutMillis: 2000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-			Topic: at.topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: at.partition, Offset: offset}},
+			Topic:      at.topic,
+			Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: at.partition, Offset: offset}},
 		}},
 	})
 	if resp == nil {

@@ -25,8 +25,9 @@ func entries(b record.Batch, from int64) (list []entry) {
 	m, isMarker := b.Marker()
 	_ = b.WalkStored(b.Records(), func(r *record.Record) error { // a malformed record then counts as missing
 		e := entry{
-			offset: b.BaseOffset() + int64(r.Index), timestamp: b.BaseTimestamp() + r.TimestampDelta, key: string(r.Key),
-			value: string(r.Value), tombstone: r.Value == nil, producer: -1, marker: isMarker, commit: m.Commit,
+			offset: b.BaseOffset() + int64(r.Index), timestamp: b.BaseTimestamp() + r.TimestampDelta,
+			key: string(r.Key), value: string(r.Value), tombstone: r.Value == nil,
+			producer: -1, marker: isMarker, commit: m.Commit,
 		}
 		if b.LogAppendTime() {
 			e.timestamp = b.MaxTimestamp()

@@ -29,7 +29,9 @@ const (
 
 // String returns the name of s.
 func (s Scenario) String() string {
-	return [...]string{"promoted", "promoted-live", "forced", "records-lost", "truncated", "recreated", "tombstone-lost"}[s]
+	return [...]string{
+		"promoted", "promoted-live", "forced", "records-lost", "truncated", "recreated", "tombstone-lost",
+	}[s]
 }
 
 const (
@@ -196,7 +198,8 @@ func (s *scenario) inspect(a *actor) {
 	if !s.moved {
 		s.moved = a.commit(s.target, movedGroup, first, movedOffset)
 	} else if o, ok := a.offsets(s.target, movedGroup)[first]; ok && o.Offset != movedOffset {
-		s.fail("O144", "%s: a local consumer committed offset %d, but its offset is now %d", first, movedOffset, o.Offset)
+		s.fail("O144", "%s: a local consumer committed offset %d, but its offset is now %d",
+			first, movedOffset, o.Offset)
 	}
 }
 
@@ -266,7 +269,8 @@ func (s *scenario) awaitStopped(a *actor, topic, reason string) {
 		since := startMs + int64(s.now/ms) + 100
 		a.retry("O147", func() string {
 			a.checkCopy(at, math.MaxInt64)
-			if c := a.checkpoint(at); c.State != mirror.Stopped || !strings.Contains(c.Reason, reason) || c.WrittenMs < since {
+			c := a.checkpoint(at)
+			if c.State != mirror.Stopped || !strings.Contains(c.Reason, reason) || c.WrittenMs < since {
 				return fmt.Sprintf("%s has not stopped with %q: %+v", at, reason, c)
 			}
 			return ""

@@ -85,7 +85,8 @@ func (c Client) Delete(ctx context.Context, name string) error {
 	if _, err := c.definition(ctx, name); err != nil {
 		return err
 	}
-	if err := c.apply(ctx, name, Configs{metadata.MirrorState: nil}, func(s *Status) bool { return s == nil }); err != nil {
+	gone := func(s *Status) bool { return s == nil }
+	if err := c.apply(ctx, name, Configs{metadata.MirrorState: nil}, gone); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)

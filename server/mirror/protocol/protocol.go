@@ -82,7 +82,8 @@ func encodeListOffsets(b *event.ListOffsets) kmsg.Request {
 	req.ReplicaID = -1
 	for _, from := range b.Partitions {
 		if _, listed := at[from.Name]; !listed {
-			at[from.Name], req.Topics = len(req.Topics), append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: from.Name})
+			at[from.Name] = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: from.Name})
 		}
 		p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[at[from.Name]]
 		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = from.Partition, from.CurrentEpoch, from.Timestamp
@@ -162,7 +163,9 @@ func decodeMetadata(r *kmsg.MetadataResponse) event.Body {
 				Partition: p.Partition, Leader: event.Leader{Node: event.NodeID(p.Leader), Epoch: p.LeaderEpoch},
 			})
 		}
-		slices.SortFunc(t.Partitions, func(a, b event.MetadataPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(t.Partitions, func(a, b event.MetadataPartition) int {
+			return cmp.Compare(a.Partition, b.Partition)
+		})
 		for i, p := range t.Partitions {
 			if int(p.Partition) != i {
 				t.Code = cmp.Or(t.Code, event.CodeLeaderNotAvailable)

@@ -79,7 +79,7 @@ func produceFor(t *testing.T, c *target.Cluster, topic string, d time.Duration, 
 		"--batch-size", "128KiB", "--duration", d.String(), "--limits-for", "0", "--output", "json",
 	}
 	if rate > 0 {
-		args = append(args, "--keep", "--rate", strconv.Itoa(int(rate/mirrorRecord)))
+		args = append(args, "--keep", "--rate", strconv.Itoa(int(rate)))
 	}
 	var report struct {
 		Records float64 `json:"records_per_s"`
@@ -87,6 +87,9 @@ func produceFor(t *testing.T, c *target.Cluster, topic string, d time.Duration, 
 	r := process.Run(t, 2*time.Minute, highwater, args...)
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || r.Code != 0 {
 		t.Errorf("bench produce: exit code %d, %v\n%s", r.Code, err, r.Stderr)
+	}
+	if report.Records*mirrorRecord < rate/2 {
+		t.Errorf("bench produce reached %.0f of %.0f bytes per second", report.Records*mirrorRecord, rate)
 	}
 	return report.Records * mirrorRecord
 }

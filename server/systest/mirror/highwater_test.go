@@ -90,7 +90,8 @@ func TestFailover(t *testing.T) {
 		t.Errorf("the copy has %d records, want %d", got, n)
 	}
 	_, peak := process.Memory(t, copied.Nodes[0].PID())
-	fmt.Printf("mirror: failover: %d records copied across 6 kills; a target broker's peak memory was %d MiB\n", n, peak>>20)
+	fmt.Printf("mirror: failover: %d records copied across 6 kills; a target broker's peak memory was %d MiB\n",
+		n, peak>>20)
 }
 
 // The source is lost, the mirror is forced, and the old source later takes over again.
@@ -192,7 +193,8 @@ func wantReadOnly(t *testing.T, c *cluster) {
 	}
 	origin := c.configs("orders")["mirror.origin"]
 	_, forged := c.adm.CreateTopic(ctx, 1, -1, map[string]*string{"mirror.origin": &origin}, "forged")
-	removed, err := c.adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "mirror.origin"}}, "orders")
+	removed, err := c.adm.AlterTopicConfigs(ctx,
+		[]kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "mirror.origin"}}, "orders")
 	must(t, err)
 	_, err = c.adm.AlterTopicConfigsState(ctx, nil, "orders")
 	must(t, err)

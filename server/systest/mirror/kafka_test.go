@@ -116,7 +116,9 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	step := func() string {
 		t.Helper()
 		cmd := process.Command(t.Context(), "sh", "-e", "-c", string(blocks[0][1]))
-		cmd.Env = []string{"PATH=" + filepath.Dir(highwater), "KAFKA=" + kafka.Bootstrap(), "HIGHWATER=" + ours.Bootstrap()}
+		cmd.Env = []string{
+			"PATH=" + filepath.Dir(highwater), "KAFKA=" + kafka.Bootstrap(), "HIGHWATER=" + ours.Bootstrap(),
+		}
 		r := process.RunCommand(t, patience, cmd)
 		if t.Logf("%s%s%s", blocks[0][1], r.Stderr, r.Stdout); r.Code != 0 {
 			t.Fatalf("exit code %d", r.Code)
@@ -157,7 +159,7 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	if slices.Sort(s.billed); !slices.Equal(s.committed, s.billed) || len(blocks) > 0 {
 		t.Fatalf("%d blocks of the guide are left\ncommitted: %q\nconsumed: %q", len(blocks), s.committed, s.billed)
 	}
-	fmt.Printf("mirror: migration from Kafka: %d records committed (%d at Kafka) and each consumed once (%d at Kafka)\n",
+	fmt.Printf("mirror: migration from Kafka: %d records committed (%d at Kafka), each consumed once (%d at Kafka)\n",
 		len(s.committed), atKafka, billedAtKafka)
 }
 
@@ -195,7 +197,8 @@ func testContents(t *testing.T, source, copied *cluster) {
 	source.createTopic("c.later", 1)
 	_, err := source.adm.UpdatePartitions(ctx, 3, "c.emptied")
 	must(t, err)
-	_, err = source.adm.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "segment.bytes", Value: new("2000000")}}, "c.log")
+	_, err = source.adm.AlterTopicConfigs(ctx,
+		[]kadm.AlterConfig{{Name: "segment.bytes", Value: new("2000000")}}, "c.log")
 	must(t, err)
 	for _, topic := range []string{"c.log", "c.emptied", "c.later"} {
 		wantSame(t, source, copied, topic)
@@ -290,7 +293,7 @@ func testStops(t *testing.T, source, copied *cluster) {
 	source.write("s.fine", 10, "second")
 	copied.run(0, "mirror", "resume", "stops")
 
-	copied.awaitPartition("stops", "s.overtaken", "stopped", "the source deleted offsets 10 to 14 before they were copied")
+	copied.awaitPartition("stops", "s.overtaken", "stopped", "deleted offsets 10 to 14 before they were copied")
 	copied.awaitPartition("stops", "s.recreated", "stopped", "the source topic was recreated")
 	copied.awaitPartition("stops", "s.deleted", "failing", "deleted from the source")
 	wantSame(t, source, copied, "s.fine")

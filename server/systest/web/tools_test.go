@@ -127,8 +127,12 @@ func TestTools_Console(t *testing.T) {
 		callers[0].createTopic(topic, 6)
 	}
 	startTraffic(t, cluster)
+	copied, mirrorCallers := start(t, 1, "")
+	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
+	process.Run(t, time.Minute, highwater, "mirror", "create", "east", "--source", cluster.Bootstrap(),
+		"--topics", "orders|payments", "-b", copied.Bootstrap())
 	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
-		secure.url, strconv.Itoa(cluster.Nodes[2].PID()))
+		secure.url, strconv.Itoa(cluster.Nodes[2].PID()), mirrorCallers[0].url)
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))
 }

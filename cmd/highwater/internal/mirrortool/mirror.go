@@ -136,8 +136,9 @@ func newCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME --source HOST:PORT --topics PATTERN",
 		Short: "Start copying from another cluster into this one",
-		Long: `The brokers of the target (-b) copy the matching topics from Highwater or Apache Kafka, with their offsets,
-configs and group offsets. The copies are read-only until the mirror is promoted. Mirroring is asynchronous.
+		Long: `The brokers of the target (-b) copy the matching topics from Highwater or Apache Kafka, with their
+offsets, configs and group offsets. The copies are read-only until the mirror is promoted. Mirroring is
+asynchronous.
 
 The command waits for the first contact with the source. If something cannot be mirrored, it says why and
 exits with 10; the mirror then exists and keeps trying.`,
@@ -178,7 +179,8 @@ func (o *options) reportChecked(cmd *cobra.Command, c mirrors.Client, name, verb
 	defer cancel()
 	s, err := c.Await(ctx, name, func(s *mirrors.Status) bool { return s.Checked || s.State == metadata.MirrorPaused })
 	if err != nil {
-		return cli.WithCode(cli.ExitTimeout, "mirror %q was %s, but has not examined its source yet: %w", name, verb, err)
+		return cli.WithCode(cli.ExitTimeout, "mirror %q was %s, but has not examined its source yet: %w",
+			name, verb, err)
 	}
 	if err := o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 		cli.Linef(w, "%s mirror %s: %d partition(s) from %s", verb, name, len(s.Partitions), cli.Text(s.Source))
@@ -246,7 +248,7 @@ A promotion cannot be undone.`,
 			printPartitions(w, s)
 			cli.Linef(w, "mirror %s is promoted: its topics are writable", name)
 			if force {
-				cli.Linef(w, "records that the source has from each END on are not here; it may have more than last known")
+				cli.Linef(w, "the source's records from each END on are lost here; it may have had more than last known")
 			}
 		})
 	})

@@ -45,9 +45,9 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status NAME",
 		Short: "Show the state and lag of each partition of a mirror",
-		Long: `END is the offset after the last copied record. LAG is the number of offsets that the source had beyond it
-when it was last asked, and TIME LAG the age of the oldest of them. The exit code is 10 if a partition is
-failing, stopped or unreported, or if something else cannot be mirrored.`,
+		Long: `END is the offset after the last copied record. LAG is the number of offsets that the source had
+beyond it when it was last asked, and TIME LAG the age of the oldest of them. The exit code is 10 if a
+partition is failing, stopped or unreported, or if something else cannot be mirrored.`,
 		Example: "  highwater mirror status east --output json",
 	}
 	return o.command(cmd, func(c mirrors.Client, name string) error {
@@ -108,7 +108,7 @@ func printPartitions(w io.Writer, s *mirrors.Status) {
 			cli.Linef(w, "%s: %s", name, printable(p.Reason))
 		}
 		if p.State == mirror.Stopped {
-			cli.Linef(w, "  To copy it again, delete topic %s in this cluster. To keep it, use promote --force.", p.Topic)
+			cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force.", p.Topic)
 		}
 	}
 }

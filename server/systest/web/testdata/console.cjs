@@ -2,7 +2,7 @@
 const assert = require('node:assert/strict');
 const {chromium} = require('playwright-core');
 
-const [executablePath, out, broker, secureBroker, thirdBrokerPID] = process.argv.slice(2);
+const [executablePath, out, broker, secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(2);
 const markup = '<img src=x onerror=alert(1)>';
 const timeout = 90_000; // 10,000 partitions take long on a busy machine
 let page;
@@ -132,6 +132,14 @@ const steps = {
     await click('Delete');
     await see('All topics');
     assert.equal((await fetch(`${broker}/topics/scratch/metadata`)).status, 404);
+  },
+
+  async mirrors() {
+    await page.goto(`${mirrorBroker}/console/#/mirrors`);
+    await page.getByRole('link', {name: 'east', exact: true}).click();
+    await see('copying');
+    await see(/topic orders already exists/);
+    await save('mirror');
   },
 
   async pages() {
