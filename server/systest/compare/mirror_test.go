@@ -19,7 +19,8 @@ import (
 const (
 	mirrorRoundTrip  = 80 * time.Millisecond
 	mirrorPartitions = 12
-	mirrorRecord     = 1024 // bytes
+	mirrorMemory     = "memory.max.bytes=20%" // four brokers share the machine
+	mirrorRecord     = 1024                   // bytes
 )
 
 // TestMirror mirrors from one broker to three, through a proxy that adds a round trip. Both results are relative to the
@@ -27,9 +28,9 @@ const (
 func TestMirror(t *testing.T) {
 	near, far := process.FreeAddress(t), process.FreeAddress(t)
 	delayTraffic(t, far, near, mirrorRoundTrip/2)
-	source := target.Highwater(t, highwater, 1, "listeners=PLAINTEXT://{address},FAR://"+near,
+	source := target.Highwater(t, highwater, 1, mirrorMemory, "listeners=PLAINTEXT://{address},FAR://"+near,
 		"advertised.listeners=FAR://"+far, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
-	copied := target.Highwater(t, highwater, 3)
+	copied := target.Highwater(t, highwater, 3, mirrorMemory)
 	from, to := kadm.NewClient(source.Client(t)), kadm.NewClient(copied.Client(t))
 	mirror := func(topic string) {
 		if r := process.Run(t, time.Minute, highwater, "mirror", "create", topic, "--source", far, "--topics", topic,
@@ -39,7 +40,7 @@ func TestMirror(t *testing.T) {
 	}
 	own := produceFor(t, copied, "own", 8*time.Second, 0)
 
-	produceFor(t, source, "backlog", 10*time.Second, own)
+	produceFor(t, source, "backlog", 8*time.Second, own)
 	total := sum(endOffsets(t, from, "backlog"))
 	mirror("backlog")
 	var begun time.Time
@@ -58,6 +59,11 @@ func TestMirror(t *testing.T) {
 	fmt.Printf("compare: mirror catch-up over an %s round trip, MB/s: %.0f, the target's own produce rate %.0f, "+
 		"ratio %.2f\n", mirrorRoundTrip, catchUp/1e6, own/1e6, catchUp/own)
 
+	// Free the disk space.
+	_, fromErr := from.DeleteTopic(t.Context(), "backlog") // first, or it would be copied again
+	if _, err := to.DeleteTopic(t.Context(), "backlog"); err != nil || fromErr != nil {
+		t.Fatal(err, fromErr)
+	}
 	mirror("live")
 	var rate float64
 	var load sync.WaitGroup
