@@ -192,8 +192,9 @@ func (x *checkpointer) save(l *link) {
 	var due []*partition
 	for _, p := range l.partitions {
 		c := p.checkpoint()
+		lagChanged := (c.LagMs(c.WrittenMs) == 0) != (p.saved.LagMs(p.saved.WrittenMs) == 0)
 		c.SafeMs, c.SyncedMs, c.WrittenMs = p.saved.SafeMs, p.saved.SyncedMs, p.saved.WrittenMs
-		if age := m.wall - c.WrittenMs; p.loaded && (c != p.saved || age < 0 || age >= idleCheckpointMs) {
+		if age := m.wall - c.WrittenMs; p.loaded && (c != p.saved || lagChanged || age < 0 || age >= idleCheckpointMs) {
 			due = append(due, p)
 		}
 	}

@@ -43,8 +43,7 @@ function renderMirror(view, name) {
       failed.slice(0, 10).map(p =>
         notice(p.state === 'stopped' ? 'bad' : 'warn', `${p.topic}-${p.partition} is ${p.state}`, p.reason)),
       m.problems.map(text => notice('bad', 'Not mirrored', text)), m.notes.map(text => notice('info', 'Note', text)));
-    fill(tiles, tile('State', m.state), tile('Source', m.source.split(',')[0]), tile('Lag', count(m.lag_records)),
-      tile('Time lag', seconds(m.lag_seconds)),
+    fill(tiles, tile('State', m.state), tile('Lag', count(m.lag_records)), tile('Time lag', seconds(m.lag_seconds)),
       tile('Rate limit', m.max_bytes_per_second ? byteRate(m.max_bytes_per_second) : 'None'));
     partitions.show(m.partitions);
   });
