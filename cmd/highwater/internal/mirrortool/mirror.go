@@ -248,7 +248,7 @@ A promotion cannot be undone.`,
 			printPartitions(w, s)
 			cli.Linef(w, "mirror %s is promoted: its topics are writable", name)
 			if force {
-				cli.Linef(w, "the source's records from each END on are lost here; it may have had more than last known")
+				cli.Linef(w, "the source's records from each END on are lost; it may have had more than last known")
 			}
 		})
 	})
