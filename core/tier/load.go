@@ -3,6 +3,7 @@ package tier
 import (
 	"fmt"
 	"sort"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -22,13 +23,17 @@ const (
 type readers struct {
 	waiters []func()
 	streams [4]stream // most recently used first
-	// failure is why the offsets [from, to) could not be read, until they can or are deleted.
+	// failure is why the offsets [from, to) could not be read, until they can, they are deleted, or it expires.
 	failure  string
 	from, to int64
+	expires  event.Time
 }
 
+// requestErrorMemory is how long a failed request is reported. Its reader may have left, so that nothing repeats it.
+const requestErrorMemory = 30 * event.Second
+
 func (r *readers) problem(p *Partition) string {
-	if r.failure == "" || !p.state.Active || r.to <= p.state.Start {
+	if r.failure == "" || !p.state.Active || r.to <= p.state.Start || p.m.now >= r.expires {
 		return ""
 	}
 	return fmt.Sprintf("offsets [%d, %d) cannot be read: %s", r.from, r.to, r.failure)
@@ -37,8 +42,15 @@ func (r *readers) problem(p *Partition) string {
 // noteRead records the outcome of loading or verifying the offsets [from, to).
 func (p *Partition) noteRead(from, to int64, failure string) {
 	if r := &p.readers; failure != "" || r.failure != "" && from <= r.from && r.from < to {
-		r.failure, r.from, r.to = failure, from, to
+		r.failure, r.from, r.to, r.expires = failure, from, to, event.Never
 		p.Wake()
+	}
+}
+
+// noteFailedLoad records that the request with result r did not load the offsets [from, to).
+func (p *Partition) noteFailedLoad(from, to int64, failure string, r *event.ObjectResult) {
+	if p.noteRead(from, to, failure); r.Error != "" && !r.NotFound {
+		p.readers.expires = p.m.now + requestErrorMemory
 	}
 }
 
@@ -115,7 +127,9 @@ func (p *Partition) index(s Segment, prefetch bool) ([]Block, Availability) {
 				e.index, err = s.DecodeIndex(get.Data[:r.N])
 				failure := m.badObject(get.Key, r, err)
 				if failure != "" {
-					p.noteRead(s.Base, s.End, failure)
+					p.noteFailedLoad(s.Base, s.End, failure, r)
+				} else if strings.Contains(p.readers.failure, get.Key) { // the index was repaired
+					p.noteRead(s.Base, s.End, "")
 				}
 				p.loaded(e, failure)
 			})
@@ -166,7 +180,7 @@ func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool)
 		m.stats.LentBuffers--
 		failure := m.badObject(get.Key, r, nil)
 		if e.data = get.Data[:r.N]; failure != "" {
-			p.noteRead(from, to, failure)
+			p.noteFailedLoad(from, to, failure, r)
 		}
 		p.loaded(e, failure)
 	})

@@ -35,6 +35,8 @@ const (
 	commitRetry = 500 * event.Millisecond
 	// maxRetry is the longest wait after a failed request.
 	maxRetry = 5 * event.Second
+	// hungCheck is how long the check of the owner may take before it is reported. A file system has no timeouts.
+	hungCheck = 30 * event.Second
 )
 
 // Stats holds a Manager's metrics. The counters are totals since startup.
@@ -65,8 +67,10 @@ type Manager struct {
 
 	stopped      bool
 	cluster      string
-	owned        bool   // the last check found that the prefix belongs to this cluster
-	checking     bool   // a check is in flight
+	owned        bool // the last check found that the prefix belongs to this cluster
+	wasOwned     bool // some check since startup found that
+	checking     bool // a check is in flight
+	checkStarted event.Time
 	storeProblem string // why the last check failed
 	nextPass     event.Time
 
@@ -208,17 +212,21 @@ func (m *Manager) beginPass() {
 	m.nextPass = m.now + m.cfg.Interval
 	m.cache.expire(m)
 	if m.checking { // the store is slow, and retention must not wait for it
+		if m.now-m.checkStarted >= hungCheck {
+			m.storeProblem = fmt.Sprintf("no response from the store in remote.storage.url for %ds: check the store",
+				hungCheck/event.Second)
+		}
 		m.wakeAll()
 		return
 	}
-	m.checking = true
+	m.checking, m.checkStarted = true, m.now
 	m.checkOwner(true)
 }
 
 func (m *Manager) wakeAll() {
 	m.out.Touch(len(m.partitions) / plansPerStep)
 	for _, p := range m.partitions {
-		p.backingOff = false
+		p.backingOff, p.tookActive = false, false
 		p.Wake()
 	}
 }
@@ -228,6 +236,9 @@ func (m *Manager) checkOwner(claim bool) {
 	data := make([]byte, 64)
 	m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: OwnerKey, Data: data}, func(r *event.ObjectResult) {
 		switch owner := strings.TrimSpace(string(data[:r.N])); {
+		case r.NotFound && m.wasOwned: // uploads to an empty mount point would be lost when the store returns
+			m.endCheck("the object " + OwnerKey + " has disappeared from remote.storage.url: mount or repair the " +
+				"store, or restart the broker to claim it again")
 		case r.NotFound && claim:
 			m.out.Hit("tier/prefix-claimed")
 			put := &event.ObjectRequest{
@@ -251,7 +262,7 @@ func (m *Manager) checkOwner(claim bool) {
 
 func (m *Manager) endCheck(problem string) {
 	m.checking, m.owned, m.storeProblem = false, problem == "" && !m.stopped, problem
-	if !m.owned {
+	if m.wasOwned = m.wasOwned || m.owned; !m.owned {
 		m.retrySoon()
 	}
 	m.wakeAll()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -60,12 +61,13 @@ type Partition struct {
 
 	busy       bool    // a task is running: an upload, a page of a sweep, or the load of the manifest
 	backingOff bool    // a task has failed since the last pass
+	tookActive bool    // an upload has included the active segment since the last pass
 	uploaded   *upload // finished, and waiting to become the proposal
 	sweep      sweep
 	readers    readers
 
-	due, waiting, polled bool // listed in the Manager's field of that name
-	taskProblem          string
+	due, waiting, polled bool   // listed in the Manager's field of that name
+	taskProblem          string // why the last upload, or load of the manifest, failed
 	reported             contribution
 }
 
@@ -107,7 +109,7 @@ func (p *Partition) Close() {
 
 // Assign applies a later assignment of the same leader epoch.
 func (p *Partition) Assign(a *event.Assignment) {
-	p.name, p.limits, p.partitions, p.configs = a.Name, a.Limits, a.Tier.Partitions, a.Tier.Configs
+	p.name, p.limits, p.partitions, p.configs = a.Name, a.Limits, a.Tier.Partitions, restoreConfigs(a)
 	old, proposed := p.state, p.proposal
 	if p.state = a.Tier.State; p.state.Version != old.Version {
 		p.endProposal()
@@ -123,6 +125,23 @@ func (p *Partition) Assign(a *event.Assignment) {
 		p.setManifest(next)
 	}
 	p.Wake()
+}
+
+// restoreConfigs returns the configs for a manifest: the topic's overrides, and the retention that it inherits. Without
+// that, a cluster with shorter defaults would delete the history as soon as it restored the topic.
+func restoreConfigs(a *event.Assignment) []event.ConfigEntry {
+	configs := slices.Clip(a.Tier.Configs)
+	inherit := func(key string, limit int64) {
+		if !a.Limits.Deleted || limit < 0 {
+			limit = -1
+		}
+		if !slices.ContainsFunc(configs, func(c event.ConfigEntry) bool { return c.Key == key }) {
+			configs = append(configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(limit, 10)})
+		}
+	}
+	inherit("retention.bytes", a.Limits.RetentionBytes)
+	inherit("retention.ms", a.Limits.RetentionMs)
+	return configs
 }
 
 func (p *Partition) setManifest(next *Manifest) {
@@ -299,11 +318,23 @@ func (p *Partition) nextTask(local *Local) func() {
 	}
 	end := p.uploadEnd(local)
 	uploadDue := p.state.Active && p.limits.Tier.Enabled && (end > p.state.End || p.manifestIsStale())
+	if !uploadDue {
+		p.taskProblem = "" // whatever failed is no longer needed
+	}
+	// Once per pass is enough for the active segment. Otherwise each write to it could add a segment to the manifest.
+	active := local.Log.Active().Base
+	if p.tookActive && end > active {
+		end = active
+		uploadDue = uploadDue && (end > p.state.End || p.manifestIsStale())
+	}
 	switch {
 	case p.sweep.isDue(p.m.now) && (!uploadDue || !p.sweep.ranLast):
 		return p.sweepPage
 	case uploadDue:
-		return func() { p.beginUpload(end) }
+		return func() {
+			p.tookActive = p.tookActive || end > max(active, p.state.End)
+			p.beginUpload(end)
+		}
 	}
 	return nil
 }
@@ -316,9 +347,15 @@ func (p *Partition) manifestIsStale() bool {
 
 func (p *Partition) beginTask() { p.busy, p.sweep.ranLast, p.m.tasks = true, false, p.m.tasks+1 }
 
-// endTask ends the running task. problem is why it failed, or "".
+// endTask ends the running task. problem is why it failed, or "". Sweeps and uploads alternate, so each keeps its own
+// problem, which the success of the other does not hide.
 func (p *Partition) endTask(problem string) {
-	p.busy, p.taskProblem, p.backingOff, p.m.tasks = false, problem, problem != "", p.m.tasks-1
+	if p.sweep.ranLast {
+		p.sweep.problem = problem
+	} else {
+		p.taskProblem = problem
+	}
+	p.busy, p.backingOff, p.m.tasks = false, problem != "", p.m.tasks-1
 	if p.backingOff {
 		p.m.retrySoon()
 	}
@@ -362,7 +399,7 @@ func (p *Partition) problem(local *Local) string {
 			"metadata: restore the topic under another name, or give up the older records with DeleteRecords",
 			p.state.End, local.Start)
 	}
-	return cmp.Or(p.readers.problem(p), p.taskProblem)
+	return cmp.Or(p.readers.problem(p), p.taskProblem, p.sweep.problem)
 }
 
 func (p *Partition) report(c contribution) {

@@ -21,6 +21,7 @@ type sweep struct {
 	after    string     // position of the full sweep
 	front    bool       // deleted segments wait at the front of the listing
 	ranLast  bool       // the last task was a page of the sweep
+	problem  string     // why the last page failed
 }
 
 func (s *sweep) isDue(now event.Time) bool { return s.front || now >= s.nextFull }

@@ -9,7 +9,6 @@ package objectstore
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -48,12 +47,12 @@ type Config struct {
 func Open(c Config) (Store, error) {
 	u, err := url.Parse(c.URL)
 	switch {
-	case err != nil || u.User != nil || u.RawQuery != "" || u.Fragment != "": // the URL may hold a secret
-		return nil, errors.New("the URL must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials or options")
+	case err != nil || u.User != nil || u.RawQuery != "" || u.Fragment != "":
 	case u.Scheme == "file" && u.Host == "" && filepath.IsAbs(u.Path):
 		return &directory{root: filepath.Clean(u.Path)}, nil
-	case u.Scheme == "s3" && u.Host != "":
+	case u.Scheme == "s3" && u.Host != "" && !strings.Contains(u.Host, ":"):
 		return openS3(c, u.Host, strings.Trim(u.Path, "/"))
 	}
-	return nil, fmt.Errorf("%q must be s3://BUCKET/PREFIX or file:///DIRECTORY", c.URL)
+	// The URL may hold a secret, so the error does not quote it.
+	return nil, errors.New("the URL must be s3://BUCKET/PREFIX or file:///DIRECTORY, without credentials or options")
 }

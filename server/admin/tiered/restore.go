@@ -107,7 +107,12 @@ func (r *Restorer) Restore(ctx context.Context, t *Topic, name string) (reports 
 			return reports, errors.Join(err, r.discard(context.WithoutCancel(ctx), restored.ID))
 		}
 	}
-	return reports, r.create(ctx, t, name, restored, false)
+	// The request may have taken effect despite an error, so the copy cannot be discarded.
+	if err = r.create(ctx, t, name, restored, false); err != nil && r.Target != nil {
+		err = fmt.Errorf("%w\nIf the topic does not appear, delete the unused copy under %s in the cluster's store",
+			err, tier.TopicPrefix(restored.ID))
+	}
+	return reports, err
 }
 
 func (r *Restorer) checkComplete(reports []Report) error {

@@ -3,6 +3,7 @@
 package tiered
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/tier"
@@ -38,37 +40,60 @@ type Partition struct {
 }
 
 // Scan finds the topics in a store, sorted by name; all of them if names is empty. Of several with the same name,
-// such as a deleted one that is not purged yet, it returns the one that was written last.
+// such as a deleted one that is not purged yet, it returns the one that was written last, with a note on each of the
+// others. An entry of names may also be a topic ID as it appears in keys, which selects that topic.
 func Scan(ctx context.Context, store objectstore.Store, names []string) ([]*Topic, error) {
 	dirs, err := store.Directories(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	found := map[string]*Topic{}
+	found := map[string][]*Topic{}
 	for _, dir := range dirs {
 		id, err := hex.DecodeString(dir)
 		if err != nil || len(id) != len(event.UUID{}) {
 			continue
 		}
-		t, err := scanTopic(ctx, store, event.UUID(id), names)
+		byID, wanted := slices.Contains(names, dir), names
+		if byID {
+			wanted = nil
+		}
+		t, err := scanTopic(ctx, store, event.UUID(id), wanted)
 		if err != nil {
 			return nil, err
 		}
 		if t == nil {
 			continue
 		}
-		if other := found[t.Latest.Topic]; other == nil || other.Latest.Written < t.Latest.Written {
-			found[t.Latest.Topic] = t
+		name := t.Latest.Topic
+		if byID {
+			name = dir
 		}
+		found[name] = append(found[name], t)
 	}
 	for _, name := range names {
 		if found[name] == nil {
 			return nil, fmt.Errorf("the store has no readable manifest of topic %q", name)
 		}
 	}
-	return slices.SortedFunc(maps.Values(found), func(a, b *Topic) int {
-		return strings.Compare(a.Latest.Topic, b.Latest.Topic)
-	}), nil
+	var topics []*Topic
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		topics = append(topics, newest(found[name]))
+	}
+	slices.SortStableFunc(topics, func(a, b *Topic) int { return strings.Compare(a.Latest.Topic, b.Latest.Topic) })
+	return topics, nil
+}
+
+// newest returns the topic that was written last, and adds a note about each of the others.
+func newest(topics []*Topic) *Topic {
+	t := slices.MaxFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Latest.Written, b.Latest.Written) })
+	for _, other := range topics {
+		if p := t.Partitions[0]; other != t {
+			p.Notes = append(p.Notes, fmt.Sprintf("an older topic of this name was last written at %s: to select it, "+
+				"give its ID %s in place of the name", time.UnixMilli(other.Latest.Written).UTC().Format(time.RFC3339),
+				other.ID))
+		}
+	}
+	return t
 }
 
 // scanTopic returns nil if the topic has no manifest, or is not wanted.

@@ -72,7 +72,7 @@ is 10 if objects are missing or corrupt.`,
 	flags.Int16Var(&o.Replicas, "replicas", -1, "replication factor; -1 for the cluster's default")
 	flags.StringArrayVar(&o.configs, "config", nil, "set a topic config, as `KEY=VALUE`; may be repeated")
 	flags.BoolVar(&o.AllowMissing, "allow-missing", false,
-		"restore despite missing or corrupt objects, whose records then cannot be read")
+		"restore despite missing or corrupt objects; without --from, objects that no manifest names are deleted")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "show what would be restored")
 	return cmd
 }
