@@ -146,8 +146,8 @@ func listPartition(ctx context.Context, store objectstore.Store, tp event.TP) (*
 }
 
 // scanPartition selects the newest manifest whose objects all exist. It need not be the committed one: every manifest
-// extends the one that was committed when it was written, and lists only committed records. A newer one without its
-// objects is the late write of a deposed leader.
+// extends the one that was committed when it was written, and lists only committed records. A newer one without any
+// complete new segment is the late write of a deposed leader.
 func scanPartition(ctx context.Context, store objectstore.Store, tp event.TP) (*Partition, error) {
 	for attempt := 1; ; attempt++ {
 		p, err := listPartition(ctx, store, tp)
@@ -176,7 +176,10 @@ func (p *Partition) selectManifest(ctx context.Context, store objectstore.Store)
 			p.Problems = append(p.Problems, fmt.Sprintf("object %s is corrupt: %v", key, err))
 			continue
 		}
-		missing := p.missing(m)
+		missing := p.missing(m.Segments...)
+		if len(missing) == 0 && p.Manifest != nil && p.hasSegmentFrom(m.End()) {
+			break // the newer manifest is damaged, and falling back would silently drop intact records
+		}
 		if p.Manifest == nil || len(missing) == 0 {
 			p.Manifest, p.Ref = m, tier.RefTo(id, data)
 		}
@@ -196,9 +199,16 @@ func (p *Partition) selectManifest(ctx context.Context, store objectstore.Store)
 	return nil
 }
 
-// missing describes the objects of m that are not listed.
-func (p *Partition) missing(m *tier.Manifest) (problems []string) {
-	for _, s := range m.Segments {
+// hasSegmentFrom reports whether p.Manifest has a segment at or after offset whose objects are all listed.
+func (p *Partition) hasSegmentFrom(offset int64) bool {
+	return slices.ContainsFunc(p.Manifest.Segments, func(s tier.Segment) bool {
+		return s.Base >= offset && len(p.missing(s)) == 0
+	})
+}
+
+// missing describes the objects of segments that are not listed.
+func (p *Partition) missing(segments ...tier.Segment) (problems []string) {
+	for _, s := range segments {
 		for _, key := range segmentKeys(p.TP, &s) {
 			if _, listed := p.Sizes[key]; !listed {
 				problems = append(problems, describe(&s, key, "is missing"))
