@@ -65,6 +65,10 @@ type Config struct {
 	SnapshotPiece int32
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
+	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
+	// TierBlockBytes and TierPageKeys. Zero keeps the defaults of tier.Config.
+	TierBytes, TierBlockBytes int64
+	TierPageKeys              int
 	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
 	ShareBytes int64
 	// MirrorBytes limits the records that mirrors have fetched and not yet committed; see mirror.Config.Memory.
@@ -92,6 +96,8 @@ type Config struct {
 	NewCodec func() compact.Codec
 	// NewConverter returns a shard's converter for compression.type. If it is nil, batches keep their codec.
 	NewConverter func() shard.Converter
+
+	draining bool // the broker only runs to be stopped for resharding, without an object store
 }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.

@@ -39,9 +39,13 @@ func (c *Controller) CreateTopics(im *metadata.Image, req *event.CreateTopics) (
 		if countTopic(req.Topics, t.Name) > 1 {
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", t.Name)
 		}
+		if rej == nil {
+			rej = checkRestore(draft, t, len(plan))
+		}
 		var created []metadata.Record
 		if rej == nil {
 			created = c.topicRecords(draft, t, plan)
+			rej = c.checkTiering(draft, Draft(draft, created[:1+len(t.Configs)]), t.Name)
 			if encodedSize(created) > bytes {
 				rej = reject(event.CodePolicyViolation,
 					"The topics do not fit in one metadata batch: create fewer partitions per request.")
@@ -130,6 +134,9 @@ func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 // topicRecords returns the topic, config and partition records that create one topic.
 func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan [][]event.NodeID) []metadata.Record {
 	id := c.newTopicID(im)
+	if t.Restore != nil {
+		id = t.Restore.ID
+	}
 	out := []metadata.Record{&metadata.TopicRecord{Name: t.Name, ID: id}}
 	configs := slices.SortedFunc(slices.Values(t.Configs), func(a,
 		b event.ConfigEntry) int {
@@ -145,7 +152,12 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	im = Draft(im, out)
 	minISR, topic := im.MinISR(), im.Topic(id)
 	for p, replicas := range plan {
-		out = append(out, newPartitionRecord(im, minISR, topic, int32(p), replicas))
+		r := newPartitionRecord(im, minISR, topic, int32(p), replicas)
+		if out = append(out, r); t.Restore != nil {
+			r.LeaderEpoch = t.Restore.LeaderEpoch
+			tp := event.TP{Topic: id, Partition: int32(p)}
+			out = append(out, &metadata.TierRecord{TP: tp, State: t.Restore.States[p]})
+		}
 	}
 	return out
 }

@@ -202,6 +202,8 @@ type ShardAssign struct {
 	Throttle ThrottleRates
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
+	Cluster     string // the cluster ID
+	Purges      []UUID // all deleted topics whose objects this shard removes from remote storage
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.
@@ -232,6 +234,7 @@ type Assignment struct {
 	Throttled bool
 	Mirror    MirrorRole
 	Level     Level // the finalized feature level
+	Tier      TierAssignment
 }
 
 // TopicLimits holds the topic configuration that shards enforce.
@@ -252,6 +255,7 @@ type TopicLimits struct {
 	Deleted        bool
 	RetentionBytes int64
 	RetentionMs    int64
+	Tier           TierLimits
 }
 
 // ShardReady reports that a shard has finished recovery, with its directory ID and the logs it found.

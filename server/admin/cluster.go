@@ -88,6 +88,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
 	c.checkDeadLetters(ctx, cl)
+	c.checkTiering(ctx, cl, topics)
 	return c, topics, nil
 }
 

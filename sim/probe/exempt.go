@@ -27,6 +27,27 @@ var Exempt = map[string]string{
 	"shard/producer-page-inherited": needsTransactions,
 	"shard/txn-verified-again":      needsTransactions,
 
+	"shard/log-restarted-at-tier": needsTiering,
+	"shard/read-overtaken":        needsTiering,
+	"shard/remote-lookup":         needsTiering,
+	"shard/remote-read":           needsTiering,
+	"shard/remote-read-waits":     needsTiering,
+	"tier/cache-full":             needsTiering,
+	"tier/disabled":               needsTiering,
+	"tier/evicted":                needsTiering,
+	"tier/manifest-loaded":        needsTiering,
+	"tier/object-corrupt":         needsTiering,
+	"tier/objects-deleted":        needsTiering,
+	"tier/prefix-claimed":         needsTiering,
+	"tier/topic-purged":           needsTiering,
+	"tier/upload-abandoned":       needsTiering,
+	"tier/upload-incomplete":      needsTiering,
+	"tier/uploaded":               needsTiering,
+	"world/object-corrupted":      needsTiering,
+	"world/object-delayed":        needsTiering,
+	"world/object-late":           needsTiering,
+	"world/object-lost":           needsTiering,
+
 	"shard/compacted":              needsCompaction,
 	"shard/compaction-failed":      needsCompaction,
 	"shard/compaction-interrupted": needsCompaction,
@@ -39,5 +60,7 @@ var Exempt = map[string]string{
 }
 
 const needsTransactions = "needs the clients and limits of the profile transactions-clusters"
+
+const needsTiering = "needs a tiered topic; the profile tier-clusters reaches it"
 
 const needsCompaction = "needs a compacted topic; the profile compaction-clusters reaches it"
