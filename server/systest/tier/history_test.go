@@ -103,7 +103,9 @@ func testHistory(t *testing.T, server *s3.Server) {
 	c.run(0, "tier restore --take-over", "restored topic history")
 	var ends []int64
 	for i, p := range c.await("history", func(admin.TieredPartition) bool { return true }) {
-		if ends = append(ends, p.HighWatermark); p.LogStart != 0 || p.HighWatermark != state[i].RemoteEnd {
+		// A later leader may have uploaded more, because its segments end elsewhere.
+		ends = append(ends, p.HighWatermark)
+		if p.LogStart != 0 || p.HighWatermark < state[i].RemoteEnd || p.HighWatermark > end {
 			t.Fatalf("restored %+v, but the old cluster had %+v", p, state[i])
 		}
 	}
