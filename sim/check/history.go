@@ -58,7 +58,7 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 			return from, damaged[partitionKey{ids[id], partition}]
 		}, HasRetention: func(id string, _ int32) bool {
 			at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
-			return at >= 0 && !p.Header.Topics[at].RetainsAll()
+			return at >= 0 && (!p.Header.Topics[at].RetainsAll() || p.Header.Topics[at].Tiered != nil && mayExpire(p))
 		}, LeaderChanged: func(id string, partition int32) bool {
 			return outcomes.leaderChanged[partitionKey{ids[id], partition}]
 		}})

@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -112,6 +113,14 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 			}
 		}
 	}
+}
+
+// mayExpire reports whether a wrong clock can make records reach the default retention.ms, which a tiered partition
+// applies in every pass. O133 then judges the log start offset alone.
+func mayExpire(p *fault.Plan) bool {
+	const dayMs = 86_400_000
+	return slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) ||
+		slices.ContainsFunc(p.Faults, func(f fault.Fault) bool { return f.Do == fault.DoClockJump })
 }
 
 // checkProposal checks that a leader uploads only stable records (O130), and deletes only what it may (O133).
