@@ -165,6 +165,10 @@ web: ## test the HTTP API and the console with kcat, schemathesis and Chromium (
 	HIGHWATER_WEB=$(CURDIR)/out/web $(GO) test -count=1 -vet=off -timeout 30m -parallel 3 -v \
 		$(if $(SHORT),-short -run ^TestTools_) ./server/systest/web
 
+.PHONY: tier
+tier: ## test tiered storage with 5 GiB on MinIO and SeaweedFS (SHORT=1: a small load on MinIO); needs micromamba
+	HIGHWATER_TIER=1 $(GO) test -count=1 -vet=off -timeout 2h -parallel 4 $(if $(SHORT),-short,-v) ./server/systest/tier
+
 .PHONY: dist monitoring containers
 GORELEASER_VERSION = 2.11.2
 

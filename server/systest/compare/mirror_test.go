@@ -19,7 +19,8 @@ import (
 const (
 	mirrorRoundTrip  = 80 * time.Millisecond
 	mirrorPartitions = 12
-	mirrorRecord     = 1024 // bytes
+	mirrorMemory     = "memory.max.bytes=20%" // four brokers share the machine
+	mirrorRecord     = 1024                   // bytes
 )
 
 // TestMirror mirrors from one broker to three, through a proxy that adds a round trip. Both results are relative to the
@@ -27,9 +28,9 @@ const (
 func TestMirror(t *testing.T) {
 	near, far := process.FreeAddress(t), process.FreeAddress(t)
 	delayTraffic(t, far, near, mirrorRoundTrip/2)
-	source := target.Highwater(t, highwater, 1, "listeners=PLAINTEXT://{address},FAR://"+near,
+	source := target.Highwater(t, highwater, 1, mirrorMemory, "listeners=PLAINTEXT://{address},FAR://"+near,
 		"advertised.listeners=FAR://"+far, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
-	copied := target.Highwater(t, highwater, 3)
+	copied := target.Highwater(t, highwater, 3, mirrorMemory)
 	from, to := kadm.NewClient(source.Client(t)), kadm.NewClient(copied.Client(t))
 	mirror := func(topic string) {
 		if r := process.Run(t, time.Minute, highwater, "mirror", "create", topic, "--source", far, "--topics", topic,
@@ -39,7 +40,7 @@ func TestMirror(t *testing.T) {
 	}
 	own := produceFor(t, copied, "own", 8*time.Second, 0)
 
-	produceFor(t, source, "backlog", 10*time.Second, own)
+	produceFor(t, source, "backlog", 8*time.Second, own)
 	total := sum(endOffsets(t, from, "backlog"))
 	mirror("backlog")
 	var begun time.Time
@@ -58,6 +59,11 @@ func TestMirror(t *testing.T) {
 	fmt.Printf("compare: mirror catch-up over an %s round trip, MB/s: %.0f, the target's own produce rate %.0f, "+
 		"ratio %.2f\n", mirrorRoundTrip, catchUp/1e6, own/1e6, catchUp/own)
 
+	// Free the disk space.
+	_, fromErr := from.DeleteTopic(t.Context(), "backlog") // first, or it would be copied again
+	if _, err := to.DeleteTopic(t.Context(), "backlog"); err != nil || fromErr != nil {
+		t.Fatal(err, fromErr)
+	}
 	mirror("live")
 	var rate float64
 	var load sync.WaitGroup
@@ -79,7 +85,7 @@ func produceFor(t *testing.T, c *target.Cluster, topic string, d time.Duration, 
 		"--batch-size", "128KiB", "--duration", d.String(), "--limits-for", "0", "--output", "json",
 	}
 	if rate > 0 {
-		args = append(args, "--keep", "--rate", strconv.Itoa(int(rate/mirrorRecord)))
+		args = append(args, "--keep", "--rate", strconv.Itoa(int(rate)))
 	}
 	var report struct {
 		Records float64 `json:"records_per_s"`
@@ -87,6 +93,9 @@ func produceFor(t *testing.T, c *target.Cluster, topic string, d time.Duration, 
 	r := process.Run(t, 2*time.Minute, highwater, args...)
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || r.Code != 0 {
 		t.Errorf("bench produce: exit code %d, %v\n%s", r.Code, err, r.Stderr)
+	}
+	if report.Records*mirrorRecord < rate/2 {
+		t.Errorf("bench produce reached %.0f of %.0f bytes per second", report.Records*mirrorRecord, rate)
 	}
 	return report.Records * mirrorRecord
 }
