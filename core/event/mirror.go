@@ -58,7 +58,7 @@ type ProbeMirror struct {
 type MirrorProbed struct {
 	Failure
 	Start, End int64
-	Last       []byte // the header of the last batch; nil if the log is empty
+	Last       []byte // the header of the last batch; nil if the local log is empty
 }
 
 func (*MirrorCall) body()   {}

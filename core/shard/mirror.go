@@ -50,7 +50,7 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 	default:
 		w.reply.Start, w.reply.End = p.logStart(), p.log.Log().End()
 	}
-	if w.reply.Start == w.reply.End {
+	if w.reply.Code != event.CodeNone || p.log.Log().Start() == w.reply.End {
 		out.SendMachine(w.from, w.requestID, &w.reply)
 		return
 	}
