@@ -17,8 +17,8 @@
 //
 // Invariants:
 //
-//	MI-1  A batch is appended only at the offset that it has in the source, and only if the source still has the leader
-//	      epoch of the batch before it. The log is therefore a prefix of the source's. (by construction)
+//	MI-1  A batch is appended only at the offset that it has in the source, and only if the source still has the
+//	      leader epoch of the batch before it. The log is therefore a prefix of the source's. (by construction)
 //	MI-2  Offsets are skipped only before the first copied record, or if compaction at the source cannot have removed
 //	      a tombstone or marker among them. (by construction)
 //	MI-3  A copied group offset is not above the committed end of its partition. (by construction)

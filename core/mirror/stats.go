@@ -2,12 +2,12 @@ package mirror
 
 // Stats describes the mirrored partitions that a broker leads. It is sampled once per second, and immutable.
 type Stats struct {
-	Mirrors []MirrorStats
+	Mirrors []LinkStats
 	Topics  []TopicStats
 }
 
-// MirrorStats describes a broker's part of one mirror.
-type MirrorStats struct {
+// LinkStats describes a broker's part of one mirror.
+type LinkStats struct {
 	Name  string
 	Bytes uint64 // copied since the broker started
 	// Problems lists what the last round could not mirror. It is empty except on the mirror's coordinator.
@@ -31,7 +31,7 @@ func (m *Manager) Stats() *Stats { return m.stats }
 func (m *Manager) measure() *Stats {
 	s := &Stats{}
 	for _, l := range m.links {
-		s.Mirrors = append(s.Mirrors, MirrorStats{Name: l.Name, Bytes: l.copied, Problems: l.rounds.problems})
+		s.Mirrors = append(s.Mirrors, LinkStats{Name: l.Name, Bytes: l.copied, Problems: l.rounds.problems})
 		for i, p := range l.partitions {
 			if i == 0 || p.topic != l.partitions[i-1].topic {
 				s.Topics = append(s.Topics, TopicStats{Mirror: l.Name, Topic: p.topic})

@@ -9,8 +9,8 @@ import (
 
 // The commands of tiered storage use two client APIs, each with the tagged field tagTier:
 //
-//	CreateTopics request, per topic       topic_id leader_epoch state...
-//	ListOffsets response, per partition   state log_start local_start high_watermark remote_bytes pending_bytes problem
+//	CreateTopics request, per topic      topic_id leader_epoch state...
+//	ListOffsets response, per partition  state log_start local_start high_watermark remote_bytes pending_bytes problem
 
 // SetRestoredTopic makes t a request to restore r, unless that is nil.
 func SetRestoredTopic(t *kmsg.CreateTopicsRequestTopic, r *event.RestoredTopic) {

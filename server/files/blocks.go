@@ -67,7 +67,7 @@ func ReadBlocks(fd int, p []byte, offset int64) (int, error) {
 // Fdatasync makes the content and the size of fd durable.
 func Fdatasync(fd int) error {
 	for {
-		if err := platform.Fdatasync(fd); err != unix.EINTR {
+		if err := platform.Fdatasync(fd); !errors.Is(err, unix.EINTR) {
 			return err
 		}
 	}

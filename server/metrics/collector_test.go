@@ -61,7 +61,7 @@ func populatedSource() source {
 	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
 	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
 	n.Mirrors = &mirror.Stats{
-		Mirrors: []mirror.MirrorStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
+		Mirrors: []mirror.LinkStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
 	}
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{

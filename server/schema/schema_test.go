@@ -177,7 +177,8 @@ var (
 )
 
 func twoFieldsOfType(name string) string {
-	return record(`{"name":"a","type":{"type":"fixed","size":1,"name":"` + name + `"}},{"name":"b","type":"` + name + `"}`)
+	return record(`{"name":"a","type":{"type":"fixed","size":1,"name":"` + name + `"}},` +
+		`{"name":"b","type":"` + name + `"}`)
 }
 
 // payloads lists a type, a schema, a payload, and either its JSON or its error.

@@ -41,7 +41,7 @@ func zstdBatch(t *testing.T, noise, zeros int) []byte {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:noise]) // cannot fail
 	builder := record.NewBuilder()
 	builder.Add(1000, []byte("k"), value)
-	plain := record.Batch(builder.Build())
+	plain := builder.Build()
 	w, err := zstd.NewWriter(nil, zstd.WithWindowSize(8<<20), zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		t.Fatal(err)

@@ -219,7 +219,7 @@ func awaitOffsets(t *testing.T, source, copied *cluster, topic string) {
 	eventually(t, func() error {
 		_, want, _ := source.offsetsOf(topic)
 		if _, got, err := copied.offsetsOf(topic); err != nil || got != want {
-			return fmt.Errorf("topic %s has the offsets %s(%v), want %s", topic, got, err, want)
+			return errors.Join(err, fmt.Errorf("topic %s has the offsets %s, want %s", topic, got, want))
 		}
 		return nil
 	})

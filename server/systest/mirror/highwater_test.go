@@ -169,7 +169,7 @@ func (c *cluster) awaitCommitted(group string, offset int64) {
 	eventually(c.t, func() error {
 		offsets, err := c.adm.FetchOffsets(c.t.Context(), group)
 		if o, _ := offsets.Lookup("orders", 0); o.At != offset || o.LeaderEpoch != -1 {
-			return fmt.Errorf("group %s has %+v (%v), want offset %d without an epoch", group, o, err, offset)
+			return errors.Join(err, fmt.Errorf("group %s has %+v, want offset %d without an epoch", group, o, offset))
 		}
 		return nil
 	})

@@ -178,8 +178,8 @@ func (p *producer) acked(r *kgo.Record, number int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if errors.Is(err, kerr.InvalidRecord) { // the client drops the broker's reason and the record's index
-		err = fmt.Errorf("%w\nThis record or another in its batch may lack a schema that the topic validates, or a key "+
-			"in a compacted topic", err)
+		err = fmt.Errorf("%w\nThis record or another in its batch may lack a schema that the topic validates, or a "+
+			"key in a compacted topic", err)
 	}
 	if err != nil {
 		p.fail(fmt.Errorf("line %d: %w", number, err))

@@ -88,7 +88,7 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 	if err != nil {
 		return err
 	}
-	if o.Kafka, o.Restorer.Timeout, o.Source = cl, o.Client.Timeout, own; o.from.URL != "" {
+	if o.Kafka, o.Timeout, o.Source = cl, o.Client.Timeout, own; o.from.URL != "" {
 		if o.Source, err = o.openSource(); err != nil {
 			return err
 		}
