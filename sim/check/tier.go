@@ -143,7 +143,8 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 		if end > l.Start() {
 			b = c.batches[batchKey{epochKey{held.TP, tier.EpochAt(l.Epochs(), end-1)}, end}]
 		}
-		if b == nil || end <= next.Start && c.wall < b.MaxTimestamp() { // its whole segment then ages from the upload
+		// A segment with a future timestamp ages from its upload. The leader may have decided a moment ago.
+		if b == nil || end <= next.Start && c.wall-2 < b.MaxTimestamp() {
 			return
 		}
 		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
