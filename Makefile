@@ -38,10 +38,12 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) sim SEEDS=1-5000 PROFILE=groups-clusters
 	$(MAKE) sim SEEDS=1-5000 PROFILE=transactions
 	$(MAKE) sim SEEDS=1-5000 PROFILE=transactions-clusters
+	$(MAKE) sim SEEDS=1-2000 PROFILE=tier
+	$(MAKE) sim SEEDS=1-2000 PROFILE=tier-clusters
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential web disks mirror operations monitoring containers
+	$(MAKE) race interop differential web disks tier mirror operations monitoring containers
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.

@@ -85,6 +85,7 @@
 //	O134 A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded ones.
 //	O135 After faults end, all sealed segments are uploaded, local retention is applied, and no orphan or
 //	     object of a deleted topic remains (sim/world).
+//	O136 A leader appends only at or above the committed end of remote storage, also after an unclean election.
 //	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
 //	     reports what that block held and loses nothing else (store_trial.go).
 //	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).

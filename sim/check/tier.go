@@ -15,8 +15,8 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// tierChecker compares the object store with the metadata log and with what leaders appended (O130 to O134). Its maps
-// are never iterated.
+// tierChecker compares the object store with the metadata log and with what leaders appended (O130 to O134, O136). Its
+// maps are never iterated.
 type tierChecker struct {
 	event.Observer
 	w          *world.World
@@ -77,6 +77,11 @@ func (c *tierChecker) Appending(tp event.TP, data []byte) {
 	b := record.Batch(data)
 	if key := (batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}); c.batches[key] == nil {
 		c.batches[key] = slices.Clone(b)
+	}
+	held, ok := c.w.Replica(event.NodeID(c.node), tp)
+	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && b.BaseOffset() < held.Tier.End {
+		c.failf("O136", tp, "the leader appends at offset %d, but remote storage ends at %d", b.BaseOffset(),
+			held.Tier.End)
 	}
 }
 

@@ -24,7 +24,7 @@ var blackBox = []string{
 	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
 	"O100", "O101",
 	"O120", "O121", "O122", "O123", "O124",
-	"O130", "O131", "O132", "O133", "O134", "O135",
+	"O130", "O131", "O132", "O133", "O134", "O135", "O136",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }

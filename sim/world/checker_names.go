@@ -95,6 +95,7 @@ var checkers = []Checker{
 	{"O133", "tiered-retention", "the start of a tiered log advances only as retention or DeleteRecords allows"},
 	{"O134", "tiered-reads", "a fetch from a tiered topic returns exactly the appended bytes"},
 	{"O135", "tier-convergence", "after faults end, sealed segments are uploaded and orphans are deleted"},
+	{"O136", "tiered-offsets", "a leader never reuses an offset that remote storage holds"},
 	{"O80", "aborted-read", "read_committed returns no record of an aborted or open transaction"},
 	{"O81", "partial-transaction", "if one effect of a transaction is visible, all are"},
 	{"O82", "lost-transaction", "read_committed returns every record of a committed transaction"},
