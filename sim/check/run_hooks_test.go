@@ -22,6 +22,7 @@ func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
 		}
 	}
 	p := fault.Cluster(3)
+	fault.DrawTiering(&p.Header) // for OnObject
 	p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent, Nth: 5}})
 	if r := Run(p, world.Options{Hooks: hooks}, Options{}); r.Verdict != world.VerdictOK {
 		t.Fatal(r.Text)
