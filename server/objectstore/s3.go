@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -33,10 +34,14 @@ const (
 	retryBackoff   = 100 * time.Millisecond
 )
 
+// hashPiece is the number of bytes that are hashed without yielding.
+const hashPiece = 64 << 10
+
 // bucket is a Store in S3.
 type bucket struct {
 	client       minio.Core
-	name, prefix string // prefix is "" or ends with a slash
+	name, prefix string        // prefix is "" or ends with a slash
+	hashing      chan struct{} // has an element for each running call of contentMD5
 }
 
 func openS3(c Config, name, prefix string) (Store, error) {
@@ -68,7 +73,10 @@ func openS3(c Config, name, prefix string) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint: %w", err)
 	}
-	return &bucket{client: *client, name: name, prefix: strings.TrimPrefix(prefix+"/", "/")}, nil
+	return &bucket{
+		client: *client, name: name, prefix: strings.TrimPrefix(prefix+"/", "/"),
+		hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+	}, nil
 }
 
 // do runs an operation that transfers size bytes, and repeats it after errors that may be transient.
@@ -138,7 +146,7 @@ func (b *bucket) Get(ctx context.Context, key string, offset int64, dst []byte) 
 }
 
 func (b *bucket) Put(ctx context.Context, key string, data []byte, ifAbsent bool) error {
-	sum := md5.Sum(data) // Content-MD5 is the one checksum that every S3 server verifies
+	sum := b.contentMD5(data)
 	return b.do(ctx, "put", key, len(data), func(ctx context.Context) error {
 		options := minio.PutObjectOptions{DisableContentSha256: true}
 		if ifAbsent {
@@ -146,13 +154,25 @@ func (b *bucket) Put(ctx context.Context, key string, data []byte, ifAbsent bool
 		}
 		body := &lentReader{reader: bytes.NewReader(data)}
 		defer body.revoke()
-		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, body, int64(len(data)),
-			base64.StdEncoding.EncodeToString(sum[:]), "", options)
+		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, body, int64(len(data)), sum, "", options)
 		if ifAbsent && minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
 			return nil
 		}
 		return err
 	})
+}
+
+// contentMD5 returns the header value for the one checksum that every S3 server verifies. A data object takes over
+// 10 ms to hash, so this leaves most processors to the event loops, and yields between pieces.
+func (b *bucket) contentMD5(data []byte) string {
+	b.hashing <- struct{}{}
+	defer func() { <-b.hashing }()
+	hash := md5.New()
+	for piece := range slices.Chunk(data, hashPiece) {
+		hash.Write(piece)
+		runtime.Gosched()
+	}
+	return base64.StdEncoding.EncodeToString(hash.Sum(nil))
 }
 
 // lentReader reads a buffer until it is revoked. net/http may still read a request's body after the request has failed.

@@ -51,10 +51,11 @@ func tierRecords(bytes int64) int64 {
 	return bytes / tierRecord
 }
 
-func startTier(t *testing.T, nodes int, endpoint string) *tierBench {
-	b := &tierBench{t: t, value: make([]byte, tierRecord), Cluster: target.Highwater(t, highwater, nodes,
+func startTier(t *testing.T, nodes int, endpoint string, settings ...string) *tierBench {
+	settings = append(settings,
 		"remote.storage.url=s3://"+s3.Bucket+"/bench", "remote.storage.s3.endpoint="+endpoint, "num.shards=1",
-		"remote.log.manager.task.interval.ms=1000", "memory.max.bytes=4GiB")}
+		"remote.log.manager.task.interval.ms=1000", "memory.max.bytes=4GiB")
+	b := &tierBench{t: t, value: make([]byte, tierRecord), Cluster: target.Highwater(t, highwater, nodes, settings...)}
 	b.client = b.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(2048),
 		kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b.value) // never fails
@@ -203,7 +204,15 @@ func TestTierColdRead(t *testing.T) {
 
 // TestTierProduceLatency measures acks=all latency at 32 MB/s, alternately with and without uploads.
 func TestTierProduceLatency(t *testing.T) {
-	b, window := startTier(t, 1, newTierServer(t).Endpoint()), 10*time.Second
+	s3.UseCredentials()
+	t.Run("shared", func(t *testing.T) { measureUploadLatency(t, "on the same disk", s3.New(t, s3.MinIO)) })
+	t.Run("isolated", func(t *testing.T) {
+		measureUploadLatency(t, "in memory at the lowest priority", s3.NewIsolated(t, s3.MinIO))
+	})
+}
+
+func measureUploadLatency(t *testing.T, placement string, store *s3.Server) {
+	b, window := startTier(t, 1, store.Endpoint(), strings.Fields(*peerSettings)...), 10*time.Second
 	if testing.Short() {
 		window = 2 * time.Second
 	}
@@ -230,8 +239,8 @@ func TestTierProduceLatency(t *testing.T) {
 		b.awaitLocal("tiered", 1<<62)
 	}
 	with, without := p99Millis(latencies["tiered"]), p99Millis(latencies["untiered"])
-	fmt.Printf("compare: produce p99 at 32 MB/s with the store on the same host, ms: with uploads %.2f, without %.2f, "+
-		"ratio %.3g\n", with, without, with/without)
+	fmt.Printf("compare: produce p99 at 32 MB/s with the store %s, ms: with uploads %.2f, without %.2f, "+
+		"ratio %.3g\n", placement, with, without, with/without)
 }
 
 // TestTierAddReplica measures the time from a reassignment until the new replica is in sync.

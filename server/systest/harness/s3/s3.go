@@ -55,11 +55,28 @@ type Server struct {
 // New installs an implementation if necessary, starts it and creates Bucket.
 func New(t testing.TB, implementation string) *Server {
 	t.Helper()
+	return newServer(t, implementation, t.TempDir())
+}
+
+// NewIsolated is like New, but the server keeps its objects in memory and has the lowest priority. It then competes
+// with brokers as little as a server on their host can.
+func NewIsolated(t testing.TB, implementation string) *Server {
+	t.Helper()
+	dir, err := os.MkdirTemp("/dev/shm", "highwater-s3-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a failure leaves only a temporary directory
+	return newServer(t, implementation, dir, "nice", "-n", "19")
+}
+
+// newServer keeps the objects in dir. wrapper precedes the server's command line.
+func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Server {
+	t.Helper()
 	bin := filepath.Join(cache.Dir(t, "s3", []byte(implementation), func(dir string) {
 		cache.Run(t, dir, "micromamba", "create", "-y", "-q", "-p", filepath.Join(dir, "env"), "-c", "conda-forge",
 			implementation)
 	}), "env", "bin")
-	dir := t.TempDir()
 	s := &Server{Address: process.FreeAddress(t), log: filepath.Join(t.TempDir(), "log")}
 	if s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}; implementation != MinIO {
 		port := func(address string) string { return address[len("127.0.0.1:"):] }
@@ -74,6 +91,7 @@ func New(t testing.TB, implementation string) *Server {
 			s.args = append(s.args, "-"+flag+"="+port(process.FreeAddress(t)))
 		}
 	}
+	s.args = append(wrapper, s.args...)
 	var err error
 	s.client, err = minio.New(s.Address, &minio.Options{
 		Creds: credentials.NewStaticV4(Key, Secret, ""), Region: "us-east-1", MaxRetries: 1,
