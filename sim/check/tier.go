@@ -121,7 +121,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 }
 
 // mayExpire reports whether a wrong clock can make records reach the default retention.ms, which a tiered partition
-// applies in every pass. O133 then judges the log start offset alone.
+// applies in every pass. O133 then checks the log start offset alone.
 func mayExpire(p *fault.Plan) bool {
 	const dayMs = 86_400_000
 	return slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) ||

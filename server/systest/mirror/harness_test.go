@@ -24,8 +24,8 @@ var highwater string
 
 func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_MIRROR", m, &highwater)) }
 
-// patience is how long anything may take on a busy machine.
-const patience = 2 * time.Minute
+// timeout is how long anything may take on a busy machine.
+const timeout = 2 * time.Minute
 
 // cluster is a cluster with an admin client.
 type cluster struct {
@@ -67,7 +67,7 @@ func must(t *testing.T, err error) {
 // eventually repeats try until it returns nil.
 func eventually(t *testing.T, try func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
 		if err := try(); err == nil {
 			return
 		} else if time.Now().After(deadline) {
@@ -79,7 +79,7 @@ func eventually(t *testing.T, try func() error) {
 // run runs a command against c, and checks its exit code. It returns all output.
 func (c *cluster) run(code int, args ...string) string {
 	c.t.Helper()
-	r := process.Run(c.t, patience, highwater, append(args, "-b", c.Bootstrap())...)
+	r := process.Run(c.t, timeout, highwater, append(args, "-b", c.Bootstrap())...)
 	if r.Code != code {
 		c.t.Fatalf("%s: exit code %d, want %d\n%s%s", args, r.Code, code, r.Stdout, r.Stderr)
 	}
@@ -98,7 +98,7 @@ func (c *cluster) mirror(code int, name string, source *cluster, topics string, 
 func (c *cluster) await(name string, check func(*mirrors.Status) bool) (s *mirrors.Status) {
 	c.t.Helper()
 	eventually(c.t, func() error {
-		r := process.Run(c.t, patience, highwater, "mirror", "status", name, "--output", "json", "-b", c.Bootstrap())
+		r := process.Run(c.t, timeout, highwater, "mirror", "status", name, "--output", "json", "-b", c.Bootstrap())
 		if s = new(mirrors.Status); json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
 			return fmt.Errorf("unexpected status of mirror %s: %s%s", name, r.Stdout, r.Stderr)
 		}
@@ -195,7 +195,7 @@ func (c *cluster) read(topic string) (lines []string) {
 	}
 	cl := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	for len(pending) > 0 {
 		fetches := cl.PollFetches(ctx)

@@ -77,7 +77,7 @@ func TestFailover(t *testing.T) {
 		node.Start(t)
 		eventually(t, func() error {
 			for _, c := range []*cluster{source, copied} {
-				if r := process.Run(t, patience, highwater, "cluster", "status", "-b", c.Bootstrap()); r.Code != 0 {
+				if r := process.Run(t, timeout, highwater, "cluster", "status", "-b", c.Bootstrap()); r.Code != 0 {
 					return errors.New(r.Stdout + r.Stderr)
 				}
 			}

@@ -119,7 +119,7 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 		cmd.Env = []string{
 			"PATH=" + filepath.Dir(highwater), "KAFKA=" + kafka.Bootstrap(), "HIGHWATER=" + ours.Bootstrap(),
 		}
-		r := process.RunCommand(t, patience, cmd)
+		r := process.RunCommand(t, timeout, cmd)
 		if t.Logf("%s%s%s", blocks[0][1], r.Stderr, r.Stdout); r.Code != 0 {
 			t.Fatalf("exit code %d", r.Code)
 		}

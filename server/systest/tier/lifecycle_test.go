@@ -136,7 +136,7 @@ func TestReadCommitted(t *testing.T) {
 	check := func(c *cluster, topic string) {
 		cl := c.Client(t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.FetchMaxPartitionBytes(500<<10), kgo.KeepControlRecords())
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		var got []string
 		for end := int64(0); end < 9*8; {

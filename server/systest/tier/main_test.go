@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 	os.Exit(process.MainIfSet("HIGHWATER_TIER", m, &highwater))
 }
 
-// patience limits every wait. It is generous, to allow for slow machines.
-const patience = 3 * time.Minute
+// timeout limits every wait. It is generous, to allow for slow machines.
+const timeout = 3 * time.Minute
 
 func implementations() []string {
 	if testing.Short() {
@@ -59,7 +59,7 @@ func eventually(t testing.TB, check func() error) {
 			return
 		case err.Error() != last:
 			begun, last = time.Now(), err.Error()
-		case time.Since(begun) > patience:
+		case time.Since(begun) > timeout:
 			t.Fatal(err)
 		}
 	}
@@ -105,7 +105,7 @@ func (c *cluster) run(code int, line string, texts ...string) string {
 }
 
 func (c *cluster) try(code int, line string, texts ...string) (string, error) {
-	r := process.Run(c.t, 10*patience, highwater, append(strings.Fields(line), "-b", c.Bootstrap())...)
+	r := process.Run(c.t, 10*timeout, highwater, append(strings.Fields(line), "-b", c.Bootstrap())...)
 	for _, text := range append(texts, "") {
 		if r.Code != code || !strings.Contains(r.Stdout+r.Stderr, text) {
 			return "", fmt.Errorf("%s: exit code %d, expected %d and %q:\n%s%s", line, r.Code, code, text, r.Stdout,
@@ -215,7 +215,7 @@ func (c *cluster) consume(topic string, from int64, ends ...int64) {
 		kgo.FetchMaxPartitionBytes(4<<20))
 	defer cl.Close()
 	for want := []byte(nil); left > 0; {
-		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 		fetches := cl.PollFetches(ctx)
 		cancel()
 		if err := fetches.Err(); err != nil {
