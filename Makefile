@@ -47,9 +47,9 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
-# SHORT=1 also excludes the command line and the single-threaded codecs, which take minutes.
+# SHORT=1 also excludes the command line, the single-threaded codecs and most other system tests, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|net/kafka|server/api)$$)')
+	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|simtool|docs|net/kafka|server/api|systest/(compare|differential|disks|groups|interop|mirror|operations|schemas|tier|transactions))$$)')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
 lint: ## check formatting and run golangci-lint (includes go vet)
