@@ -66,6 +66,11 @@ func authorization(s *session) {
 		}
 		s.idle = []net.Conn{sockets[trial.Host]}
 		outcome := authztest.OutcomeOf(s.send(fixture.Request(trial), trial.Version)())
+		// The fixture's group is not a share group, and Kafka then omits the denied topics; see known.txt.
+		changesShare := trial.Key == kmsg.AlterShareGroupOffsets || trial.Key == kmsg.DeleteShareGroupOffsets
+		if s.isKafka && changesShare && trial.Want == event.CodeTopicAuthorizationFailed {
+			trial.Want = event.CodeNone
+		}
 		trial.Check(s, outcome)
 		s.steps = append(s.steps, step{trial.Name, trial.Version, fmt.Sprint(outcome)})
 	}

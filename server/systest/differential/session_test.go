@@ -39,6 +39,7 @@ type session struct {
 	random *rand.Rand
 	pinned map[kmsg.Key]int16 // versions that override those of the round
 
+	isKafka  bool
 	address  string
 	versions versions
 	idle     []net.Conn
@@ -52,6 +53,7 @@ func newSession(t *testing.T, c *target.Cluster, v versions, name string, round 
 	return &session{
 		T: t, name: name, round: round, random: rand.New(rand.NewPCG(uint64(round), 0)), address: c.Bootstrap(),
 		versions: v, pinned: map[kmsg.Key]int16{}, topicIDs: map[string][16]byte{}, aliases: map[string][]any{},
+		isKafka: c.IsKafka,
 	}
 }
 
