@@ -62,7 +62,7 @@ func New(t testing.TB, implementation string) *Server {
 // with brokers as little as a server on their host can.
 func NewIsolated(t testing.TB, implementation string) *Server {
 	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "highwater-s3-")
+	dir, err := os.MkdirTemp("/dev/shm", "highwater-s3-") //nolint:usetesting // t.TempDir is on disk
 	if err != nil {
 		t.Fatal(err)
 	}
