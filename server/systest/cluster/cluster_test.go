@@ -121,16 +121,22 @@ func TestCluster_SurvivesKilledBroker(t *testing.T) {
 	awaitSameTopics(t, brokers, names)
 }
 
+// loseJournal creates a topic, kills b and removes the journal of one of its stores. It returns the topic names.
+func loseJournal(t *testing.T, b *process.Broker, store string) []string {
+	t.Helper()
+	create(t, b, "before")
+	b.Kill(t)
+	if err := os.RemoveAll(b.Data + "/" + store + "/journal"); err != nil {
+		t.Fatal(err)
+	}
+	return []string{"before"}
+}
+
 // A broker that lost its metadata journal fetches the metadata from the quorum.
 func TestCluster_LostMetadataJournalIsFetchedAgain(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
-	victim, names := brokers[0], []string{"before"}
-	create(t, victim, names[0])
-	victim.Kill(t)
-	if err := os.RemoveAll(victim.Data + "/home/journal"); err != nil {
-		t.Fatal(err)
-	}
+	victim, names := brokers[0], loseJournal(t, brokers[0], "home")
 	victim.Start(t)
 	if !strings.Contains(victim.Output(), "set a copy of the metadata log aside") {
 		t.Errorf("the broker did not report the discarded metadata log: %s", victim.Output())
@@ -142,12 +148,7 @@ func TestCluster_LostMetadataJournalIsFetchedAgain(t *testing.T) {
 func TestCluster_LostJournalErrorGivesRemedy(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
-	victim, names := brokers[0], []string{"before"}
-	create(t, victim, names[0])
-	victim.Kill(t)
-	if err := os.RemoveAll(victim.Data + "/shard-0/journal"); err != nil {
-		t.Fatal(err)
-	}
+	victim, names := brokers[0], loseJournal(t, brokers[0], "shard-0")
 	victim.Launch(t)
 	if up, _ := victim.AwaitReadyOrExit(timeout); up ||
 		!strings.Contains(victim.Output(), "do not restore it from an older copy") {

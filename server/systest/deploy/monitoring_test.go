@@ -147,7 +147,7 @@ func TestMonitoring_Corruption(t *testing.T) {
 
 func TestMonitoring_Disk(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short")
+		t.Skip("disk faults are omitted by SHORT=1: run make monitoring")
 	}
 	t.Parallel()
 	disk := device.New(t, "ext4")
