@@ -174,24 +174,38 @@ func TestTierColdRead(t *testing.T) {
 	b := startTier(t, 1, proxy.Endpoint)
 	b.create("cold", records, "remote.storage.enable=true", "local.retention.bytes=0", "segment.bytes=134217728")
 	b.awaitLocal("cold", 0)
-	download(t, proxy.Endpoint) // warms the server for both sides
-	for _, delay := range []time.Duration{0, 50 * time.Millisecond} {
-		proxy.Delay.Store(int64(delay))
-		plain, f := download(t, proxy.Endpoint), b.restart("cold")
-		begun := time.Now()
+	f := b.restart("cold")
+	read := func() float64 {
+		begun, requests := time.Now(), proxy.Requests.Load()
 		for offset := int64(0); offset < records; {
 			var err error
 			offset, err = f.fetch("cold", offset, 4<<20)
 			tierMust(t, err)
 		}
-		rate := float64(records*tierRecord) / time.Since(begun).Seconds()
+		// The topic is far larger than the cache, so each pass evicts the records that the next one starts with.
+		if n, objects := proxy.Requests.Load()-requests, records*tierRecord>>23; n < objects && !testing.Short() {
+			t.Fatalf("%d requests read %d objects, so some records came from the cache", n, objects)
+		}
+		return float64(records*tierRecord) / time.Since(begun).Seconds()
+	}
+	fmt.Printf("compare: first cold sequential read of new processes, MB/s: plain download %.0f, Highwater %.0f\n",
+		download(t, proxy.Endpoint)/1e6, read()/1e6)
+	for _, delay := range []time.Duration{0, 50 * time.Millisecond} {
+		proxy.Delay.Store(int64(delay))
+		var plain, rates []float64
+		for range 3 {
+			plain, rates = append(plain, download(t, proxy.Endpoint)/1e6), append(rates, read()/1e6)
+		}
+		slices.Sort(plain)
+		slices.Sort(rates)
 		fmt.Printf("compare: cold sequential read with %s added per request, MB/s: Highwater %.0f, plain download "+
-			"with 16 requests in flight %.0f, ratio %.3g\n", delay, rate/1e6, plain/1e6, rate/plain)
+			"with 16 requests in flight %.0f, ratio of medians %.3g\n", delay, rates, plain, rates[1]/plain[1])
 	}
 
 	const delay = 200 * time.Millisecond // long enough that the number of round trips decides the time
 	proxy.Delay.Store(int64(delay))
-	f, slowest := b.restart("cold"), time.Duration(0)
+	f = b.restart("cold")
+	var slowest time.Duration
 	for i := int64(7); i >= 0; i-- { // backwards, away from the read-ahead
 		begun := time.Now()
 		_, err := f.fetch("cold", records*i/8+records/32, 1)
@@ -205,10 +219,10 @@ func TestTierColdRead(t *testing.T) {
 // TestTierProduceLatency measures acks=all latency at 32 MB/s, alternately with and without uploads.
 func TestTierProduceLatency(t *testing.T) {
 	s3.UseCredentials()
-	t.Run("shared", func(t *testing.T) { measureUploadLatency(t, "on the same disk", s3.New(t, s3.MinIO)) })
 	t.Run("isolated", func(t *testing.T) {
 		measureUploadLatency(t, "in memory at the lowest priority", s3.NewIsolated(t, s3.MinIO))
 	})
+	t.Run("shared", func(t *testing.T) { measureUploadLatency(t, "on the same disk", s3.New(t, s3.MinIO)) })
 }
 
 func measureUploadLatency(t *testing.T, placement string, store *s3.Server) {
