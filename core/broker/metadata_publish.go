@@ -167,6 +167,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	if !slices.Equal(purges, mm.publisher.purges) {
 		toAll, mm.publisher.purges = true, purges
 	}
+	remoteRecords := full && mm.image.HasRemoteRecords()
 	for s, m := range parts {
 		if m == nil && toAll {
 			m = &event.ShardAssign{}
@@ -177,7 +178,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		if m.Throttle, m.Cluster = throttle, mm.image.ClusterID(); s == 0 {
 			m.Purges = purges
 		}
-		m.Full, m.BrokerEpoch = full, mm.image.Broker(mm.node).Epoch
+		m.Full, m.BrokerEpoch, m.RemoteRecords = full, mm.image.Broker(mm.node).Epoch, remoteRecords
 		mm.publisher.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
 	}
 }

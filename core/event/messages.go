@@ -204,6 +204,8 @@ type ShardAssign struct {
 	BrokerEpoch int64
 	Cluster     string // the cluster ID
 	Purges      []UUID // all deleted topics whose objects this shard removes from remote storage
+	// RemoteRecords is set in a full assignment if any partition of the cluster has records in remote storage.
+	RemoteRecords bool
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.

@@ -63,6 +63,8 @@ type TierLimits struct {
 	CopyDisabled bool // remote.log.copy.disable
 	// LocalBytes and LocalMs are the effective local retention limits. A negative value means no limit.
 	LocalBytes, LocalMs int64
+	// LagBytes and LagMs are remote.copy.lag.bytes and remote.copy.lag.ms. -1 follows local retention.
+	LagBytes, LagMs int64
 }
 
 // TierAssignment is the part of an Assignment that concerns tiered storage. It is zero for a partition that is not
@@ -147,6 +149,7 @@ type ObjectRequest struct {
 	Offset   int64
 	Data     []byte
 	IfAbsent bool
+	Spread   Time // for a put, how long it may take, so that it does not use the processors in one burst
 	After    string
 	Limit    int
 	Keys     []string

@@ -16,6 +16,16 @@ const maxExpiredSegments = 32
 // future, it ages from when RetentionStart first saw it at its current size, so that bad timestamps cannot keep it
 // forever.
 func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more bool) {
+	return l.expire(r, bound, wall, maxExpiredSegments)
+}
+
+// FirstRetained is RetentionStart without a limit on the number of segments, for callers that delete nothing.
+func (l *Log) FirstRetained(r Retention, bound, wall int64) int64 {
+	start, _ := l.expire(r, bound, wall, len(l.segments))
+	return start
+}
+
+func (l *Log) expire(r Retention, bound, wall int64, limit int) (start int64, more bool) {
 	excess := int64(-1) // bytes over the size limit
 	if r.Bytes >= 0 {
 		excess = -r.Bytes
@@ -35,7 +45,7 @@ func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more 
 			break
 		}
 		excess -= g.Size
-		if start = max(start, g.End); i+1 == maxExpiredSegments {
+		if start = max(start, g.End); i+1 == limit {
 			return start, true
 		}
 	}

@@ -130,6 +130,18 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: ignored + "files are preallocated when that is faster.",
 	},
 	{
+		Name: "remote.copy.lag.bytes", Type: event.ConfigTypeLong, Default: "-1", Broker: "log.remote.copy.lag.bytes",
+		Rule: atLeast(-1),
+		Doc: "A sealed segment is uploaded once this many bytes follow it, or after remote.copy.lag.ms; " +
+			"-1 follows local.retention.bytes.",
+	},
+	{
+		Name: "remote.copy.lag.ms", Type: event.ConfigTypeLong, Default: "0", Broker: "log.remote.copy.lag.ms",
+		Rule: atLeast(-1),
+		Doc: "A sealed segment is uploaded once its newest record is this old, or after remote.copy.lag.bytes; " +
+			"-1 follows local.retention.ms.",
+	},
+	{
 		Name: "remote.log.copy.disable", Type: event.ConfigTypeBoolean, Default: "false",
 		Doc: "Whether a tiered topic stops copying segments to remote storage.",
 	},

@@ -77,6 +77,18 @@ func (im *Image) IsPurging(id event.UUID) bool {
 	return found
 }
 
+// HasRemoteRecords reports whether any partition has records in remote storage. It visits all partitions.
+func (im *Image) HasRemoteRecords() bool {
+	for t := range im.Topics() {
+		for p := range t.partitions.all() {
+			if p.Tier.Start < p.Tier.End {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Purger returns the broker that deletes the objects of Purges: the first unfenced one that holds data, or NoLeader.
 func (im *Image) Purger() event.NodeID {
 	for b := range im.Brokers() {
@@ -127,6 +139,7 @@ func (s *Settings) tierLimits(set []event.ConfigEntry, total *event.TopicLimits)
 		Enabled: true, CopyDisabled: s.topicText(RemoteCopyDisable, set) == "true",
 		LocalBytes: local("local.retention.bytes", total.RetentionBytes, total.Deleted),
 		LocalMs:    local("local.retention.ms", total.RetentionMs, total.Deleted),
+		LagBytes:   s.topicNumber("remote.copy.lag.bytes", set), LagMs: s.topicNumber("remote.copy.lag.ms", set),
 	}
 }
 
@@ -149,7 +162,13 @@ func (s *Settings) CheckTiering(topic string, before, after []event.ConfigEntry)
 	}
 	for _, unit := range [...]string{"bytes", "ms"} {
 		local, total := s.topicNumber("local.retention."+unit, after), s.topicNumber("retention."+unit, after)
+		lag, kept := s.topicNumber("remote.copy.lag."+unit, after), local
+		if local == -2 {
+			kept = total
+		}
 		switch {
+		case kept >= 0 && lag > kept:
+			return fmt.Sprintf("remote.copy.lag.%s (%d) must not exceed local retention (%d).", unit, lag, kept)
 		case local == -2:
 		case total >= 0 && (local == -1 || local > total):
 			return fmt.Sprintf("local.retention.%s (%d) must not exceed retention.%[1]s (%[3]d).", unit, local, total)

@@ -31,6 +31,9 @@ func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *
 	out.Touch(len(m.Assign) + len(m.Removed))
 	s.brokerEpoch = m.BrokerEpoch
 	s.tier.SetCluster(m.Cluster, m.Purges)
+	if m.RemoteRecords {
+		s.tier.ExpectOwner()
+	}
 	s.throttles.setRates(s.now, m.Throttle)
 	requeueThrottled(s.followerSessions) // their followers may have joined the ISR
 	for i := range m.Assign {

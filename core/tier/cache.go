@@ -19,7 +19,7 @@ const (
 type cache struct {
 	limit     int64 // bytes
 	used      int64
-	manifests int64               // bytes of the loaded manifests, which take up to half of the limit from it
+	manifests int64               // bytes of manifests, which take up to half of the limit from the entries
 	entries   map[cacheKey]*entry // lookups only
 	list      []*entry
 }

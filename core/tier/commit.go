@@ -10,8 +10,8 @@ import (
 // that timed out may still take effect. It ends when the assignment has its version, or with the leader epoch.
 type proposal struct {
 	state    event.TierState
-	manifest *Manifest // set if state names a new one
-	sendAt   event.Time
+	manifest *Manifest // set if state names a new one, unless it was unloaded
+	made, sendAt   event.Time
 }
 
 // commitQueue batches the proposals of a shard, with one request in flight.
@@ -24,7 +24,8 @@ type commitQueue struct {
 // propose starts to commit the next state of p, which must have no proposal.
 func (p *Partition) propose(state event.TierState, manifest *Manifest) {
 	state.Version = p.state.Version + 1
-	p.proposal = &proposal{state: state, manifest: manifest, sendAt: p.m.now}
+	p.proposal = &proposal{state: state, manifest: manifest, made: p.m.now, sendAt: p.m.now}
+	p.countManifests()
 	q := &p.m.commits
 	at := slices.IndexFunc(q.partitions, func(other *Partition) bool { return other.proposal.sendAt > p.m.now })
 	if at < 0 {
@@ -37,6 +38,7 @@ func (p *Partition) endProposal() {
 	if q := &p.m.commits; p.proposal != nil {
 		i := slices.Index(q.partitions, p)
 		q.partitions, p.proposal = slices.Delete(q.partitions, i, i+1), nil
+		p.countManifests()
 	}
 }
 

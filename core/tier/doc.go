@@ -28,5 +28,6 @@
 //
 // The package does no I/O and does not know the local store. It reaches the log through Replica.
 //
-// Start with partition.go, then upload.go, sweep.go and read.go. The object formats are in format.go.
+// Start with partition.go, then upload.go, sweep.go and read.go. The object formats are in format.go, and
+// manifests.go limits their memory.
 package tier

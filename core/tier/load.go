@@ -71,23 +71,6 @@ func (p *Partition) notifyReaders() {
 	}
 }
 
-// requireManifest loads the manifest for a reader, which does not wait for one of maxTasks.
-func (p *Partition) requireManifest() Availability {
-	switch {
-	case p.closed || p.m.stopped:
-		return Failed
-	case p.manifest != nil:
-		return Ready
-	case p.busy:
-	case p.m.now < p.reloadAt:
-		return Failed
-	default:
-		p.beginTask()
-		p.loadManifest()
-	}
-	return Loading
-}
-
 // use returns the availability of e, which is nil if there was no memory for it, and keeps it in the cache.
 func (p *Partition) use(e *entry, prefetch bool) Availability {
 	switch {

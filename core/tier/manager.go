@@ -20,7 +20,9 @@ type Config struct {
 	CopyRate   int64      // limit on uploads in bytes per second; 0 for none
 	BlockBytes int64      // batches are read, verified and cached in blocks of about this size
 	PageKeys   int        // keys per listing or deletion; 0 means 1000, the most that S3 allows
-	Alloc      func(size int) *event.Buffer
+	// ManifestBytes limits the manifests in memory; 0 means half of the cache.
+	ManifestBytes int64
+	Alloc         func(size int) *event.Buffer
 }
 
 // Limits per shard.
@@ -68,7 +70,7 @@ type Manager struct {
 	stopped      bool
 	cluster      string
 	owned        bool // the last check found that the prefix belongs to this cluster
-	wasOwned     bool // some check since startup found that
+	wasOwned     bool // some check has found that, before or since startup
 	checking     bool // a check is in flight
 	checkStarted event.Time
 	storeProblem string // why the last check failed
@@ -77,6 +79,7 @@ type Manager struct {
 	partitions []*Partition // sorted by TP
 	due        []*Partition // to be planned
 	waiting    []*Partition // for one of maxTasks
+	loaded     []*Partition // those with manifestBytes, oldest first
 	polled     []*Partition
 	nextPoll   event.Time
 	tasks      int
@@ -99,6 +102,7 @@ func New(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, stopped: cfg.Stopped, requests: map[event.IOID]request{}}
 	m.partBytes = min(max(cfg.Memory/(4*uploadBuffers)/cfg.BlockBytes, 1), 8) * cfg.BlockBytes
 	m.cache = cache{limit: max(cfg.Memory-uploadBuffers*m.partBytes, m.partBytes), entries: map[cacheKey]*entry{}}
+	m.cfg.ManifestBytes = cmp.Or(cfg.ManifestBytes, m.cache.limit/2)
 	return m
 }
 
@@ -112,6 +116,10 @@ func (m *Manager) SetCluster(id string, deleted []event.UUID) {
 	m.cluster = id
 	m.purger.set(m, deleted)
 }
+
+// ExpectOwner records that the cluster has remote records. A store without an owner is then the wrong one, or is not
+// mounted, and the Manager does not claim it.
+func (m *Manager) ExpectOwner() { m.wasOwned = true }
 
 // Stop ends all work and releases all buffers, except those of requests in flight until they complete.
 func (m *Manager) Stop() {
@@ -157,6 +165,9 @@ func (m *Manager) Run(tick bool) {
 			p.plan(len(m.waiting) == 0)
 		}
 		m.out.Touch(1)
+	}
+	if !m.canStartWaiting() {
+		m.unloadManifests()
 	}
 	if tick {
 		m.uploads.run(m)
@@ -238,7 +249,7 @@ func (m *Manager) checkOwner(claim bool) {
 		switch owner := strings.TrimSpace(string(data[:r.N])); {
 		case r.NotFound && m.wasOwned: // uploads to an empty mount point would be lost when the store returns
 			m.endCheck("the object " + OwnerKey + " has disappeared from remote.storage.url: mount or repair the " +
-				"store, or restart the broker to claim it again")
+				"store, or claim it again with 'highwater tier claim'")
 		case r.NotFound && claim:
 			m.out.Hit("tier/prefix-claimed")
 			put := &event.ObjectRequest{

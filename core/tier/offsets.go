@@ -38,10 +38,10 @@ func EpochAt(epochs []log.EpochEntry, offset int64) int32 {
 
 // EpochAt returns the leader epoch of a remote record, or -1 if that is not known yet.
 func (p *Partition) EpochAt(offset int64) int32 {
-	if p.manifest == nil {
+	if p.summary == nil {
 		return -1
 	}
-	return EpochAt(p.manifest.Epochs, offset)
+	return EpochAt(p.summary.Epochs, offset)
 }
 
 // EndOffsetFor returns the largest leader epoch that is at most epoch, and its end offset (KIP-279), for an epoch that
@@ -54,10 +54,10 @@ func (p *Partition) EndOffsetFor(epoch int32, local int64) (found int32, end int
 		return epoch, start, true
 	case local == p.state.End && epoch >= p.state.LastEpoch:
 		return p.state.LastEpoch, local, true
-	case p.manifest == nil:
+	case p.summary == nil:
 		return epoch, local, false
 	}
-	epochs := p.manifest.Epochs
+	epochs := p.summary.Epochs
 	switch n := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > epoch }); {
 	case n == 0 || n < len(epochs) && epochs[n].Start <= start:
 		return epoch, start, true

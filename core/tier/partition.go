@@ -2,7 +2,6 @@ package tier
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -54,10 +53,13 @@ type Partition struct {
 	state      event.TierState
 	proposal   *proposal
 
-	manifest    *Manifest // the one that state names; nil until it is loaded
-	remoteBytes int64     // of its segments
-	reloadAt    event.Time
-	sequence    int64 // last ObjectID.Sequence used
+	manifest      *Manifest  // the one that state names; nil unless it is loaded
+	summary       *summary   // of that manifest; nil until it has been loaded once
+	manifestBytes int64      // p's part of cache.manifests
+	awaited       bool       // a reader waits for the manifest
+	readUntil     event.Time // until then it stays loaded for that reader
+	reloadAt      event.Time // after a failed load
+	sequence      int64      // last ObjectID.Sequence used
 
 	busy       bool    // a task is running: an upload, a page of a sweep, or the load of the manifest
 	backingOff bool    // a task has failed since the last pass
@@ -84,7 +86,8 @@ func (m *Manager) Lead(a *event.Assignment, replica Replica, previous *Partition
 	if p.state.Manifest == (event.ObjectRef{}) {
 		p.setManifest(&Manifest{Start: -1})
 	} else if previous != nil && previous.state.Manifest == p.state.Manifest {
-		p.setManifest(previous.manifest)
+		p.manifest, p.summary = previous.manifest, previous.summary
+		p.countManifests()
 	}
 	m.partitions = slices.Insert(m.partitions, m.position(p.tp), p)
 	p.Assign(a)
@@ -96,14 +99,13 @@ func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Close ends p, because its replica no longer leads. Requests in flight complete without further effects.
 func (p *Partition) Close() {
-	m, manifest := p.m, p.manifest
+	m := p.m
 	p.closed = true
 	i := m.position(p.tp)
 	m.partitions = slices.Delete(m.partitions, i, i+1)
 	p.endProposal()
 	p.notifyReaders()
-	p.setManifest(nil)
-	p.manifest = manifest // for the next Lead
+	p.countManifests()
 	p.report(contribution{})
 }
 
@@ -142,18 +144,6 @@ func restoreConfigs(a *event.Assignment) []event.ConfigEntry {
 	inherit("retention.bytes", a.Limits.RetentionBytes)
 	inherit("retention.ms", a.Limits.RetentionMs)
 	return configs
-}
-
-func (p *Partition) setManifest(next *Manifest) {
-	if p.manifest != nil {
-		p.m.cache.manifests -= int64(len(p.manifest.Segments)) * segmentSize
-	}
-	if p.manifest, p.remoteBytes = next, 0; next != nil {
-		p.m.cache.manifests += int64(len(next.Segments)) * segmentSize
-		for i := range next.Segments {
-			p.remoteBytes += next.Segments[i].Size
-		}
-	}
 }
 
 // Wake makes the next Run plan p.
@@ -195,7 +185,7 @@ func (p *Partition) plan(turn bool) {
 	} else if task != nil && !p.waiting {
 		p.waiting, p.m.waiting = true, append(p.m.waiting, p)
 	}
-	p.report(contribution{p.remoteBytes, p.pendingBytes(&local), p.problem(&local)})
+	p.report(contribution{p.remoteBytes(), p.pendingBytes(&local), p.problem(&local)})
 }
 
 func (p *Partition) proposeNext(local *Local) {
@@ -242,7 +232,7 @@ func (p *Partition) localStart(local *Local) int64 {
 		}
 	}
 	// Local records are the only good copy if the store is no longer the one that they were uploaded to.
-	if !p.m.owned || p.manifest == nil || !p.limits.Tier.Enabled {
+	if !p.m.owned || p.summary == nil || !p.limits.Tier.Enabled {
 		return start
 	}
 	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.m.wall)
@@ -263,26 +253,30 @@ func (p *Partition) localRetention() log.Retention {
 // and local records together.
 func (p *Partition) retentionStart(local *Local) int64 {
 	start, limits := p.state.Start, log.Retention{Bytes: p.limits.RetentionBytes, Ms: p.limits.RetentionMs}
-	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.manifest == nil && start < p.state.End ||
+	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.summary == nil && start < p.state.End ||
 		p.hasGap(local) {
 		return start
 	}
 	if start < p.state.End {
 		excess := int64(-1)
 		if limits.Bytes >= 0 {
-			excess = p.remoteBytes + local.Log.BytesBetween(p.state.End, local.Log.End()) - limits.Bytes
+			excess = p.remoteBytes() + local.Log.BytesBetween(p.state.End, local.Log.End()) - limits.Bytes
 		}
 		if mutant.Enabled(mutant.TierCountsTwice) {
 			if limits.Bytes >= 0 {
 				excess += local.Log.BytesBetween(local.Start, p.state.End)
 			}
 		}
-		for i := range p.manifest.Segments {
-			s := &p.manifest.Segments[i]
+		segments := cmp.Or(p.manifest, &p.summary.Manifest).Segments
+		for i := range segments {
+			s := &segments[i]
 			if s.End > start && s.Size > excess && !s.expired(limits.Ms, p.m.wall) {
 				return start
 			}
 			start, excess = max(start, s.End), excess-s.Size
+		}
+		if p.manifest == nil { // the new start makes the manifest stale, and so has it loaded
+			return start
 		}
 	}
 	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.m.wall)
@@ -304,12 +298,12 @@ func (p *Partition) nextTask(local *Local) func() {
 	switch {
 	case p.busy || p.backingOff:
 		return nil
-	case p.manifest == nil:
+	case p.summary == nil:
 		return p.loadManifest
 	}
 	undecided := p.proposal != nil || p.uploaded != nil
 	if mutant.Enabled(mutant.TierSweepsUndecided) {
-		if undecided && p.m.owned && p.state.Version > 0 && !p.sweep.ranLast {
+		if undecided && p.m.owned && p.manifest != nil && p.state.Version > 0 && !p.sweep.ranLast {
 			return p.sweepPage
 		}
 	}
@@ -328,11 +322,13 @@ func (p *Partition) nextTask(local *Local) func() {
 		uploadDue = uploadDue && (end > p.state.End || p.manifestIsStale())
 	}
 	switch {
+	case p.manifest == nil && (uploadDue || p.sweep.isDue(p.m.now)):
+		return p.loadManifest
 	case p.sweep.isDue(p.m.now) && (!uploadDue || !p.sweep.ranLast):
 		return p.sweepPage
 	case uploadDue:
 		return func() {
-			p.tookActive = p.tookActive || end > max(active, p.state.End)
+			p.tookActive, p.sweep.ranLast = p.tookActive || end > max(active, p.state.End), false
 			p.beginUpload(end)
 		}
 	}
@@ -341,16 +337,16 @@ func (p *Partition) nextTask(local *Local) func() {
 
 // manifestIsStale reports whether a restore would now bring back deleted records or old configuration.
 func (p *Partition) manifestIsStale() bool {
-	return p.manifest.Start != p.state.Start || p.manifest.Topic != p.name || p.manifest.Partitions != p.partitions ||
-		!slices.Equal(p.manifest.Configs, p.configs)
+	return p.summary.Start != p.state.Start || p.summary.Topic != p.name || p.summary.Partitions != p.partitions ||
+		!slices.Equal(p.summary.Configs, p.configs)
 }
 
-func (p *Partition) beginTask() { p.busy, p.sweep.ranLast, p.m.tasks = true, false, p.m.tasks+1 }
+func (p *Partition) beginTask() { p.busy, p.sweep.running, p.m.tasks = true, false, p.m.tasks+1 }
 
 // endTask ends the running task. problem is why it failed, or "". Sweeps and uploads alternate, so each keeps its own
 // problem, which the success of the other does not hide.
 func (p *Partition) endTask(problem string) {
-	if p.sweep.ranLast {
+	if p.sweep.running {
 		p.sweep.problem = problem
 	} else {
 		p.taskProblem = problem
@@ -360,31 +356,6 @@ func (p *Partition) endTask(problem string) {
 		p.m.retrySoon()
 	}
 	p.Wake()
-}
-
-func (p *Partition) loadManifest() {
-	ref := p.state.Manifest
-	key, data := ManifestKey(p.tp, ref.ID), make([]byte, ref.Size)
-	p.m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: data}, func(r *event.ObjectResult) {
-		if p.closed || p.state.Manifest != ref {
-			p.endTask("")
-			return
-		}
-		manifest, err := DecodeManifest(data[:r.N])
-		if err == nil && RefTo(ref.ID, data[:r.N]) != ref {
-			err = errors.New("it is not the manifest that was committed")
-		}
-		problem := p.m.badObject(key, r, err)
-		if p.reloadAt = p.m.now + failureMemory; problem == "" {
-			p.m.out.Hit("tier/manifest-loaded")
-			p.setManifest(manifest)
-		} else if p.state.Start == p.state.End && (r.Error == "" || r.NotFound) { // it lists only deleted records
-			p.setManifest(&Manifest{Start: -1})
-			problem = ""
-		}
-		p.endTask(problem)
-		p.notifyReaders()
-	})
 }
 
 // hasGap reports whether records between the remote and the local log are unaccounted for. The store may
@@ -419,10 +390,10 @@ func (p *Partition) Status() *event.TierStatus {
 	local := p.replica.Local()
 	s := &event.TierStatus{
 		State: p.state, LogStart: LogStart(&p.state, local.Log.Start()), LocalStart: local.Log.Start(),
-		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes, PendingBytes: p.pendingBytes(&local),
+		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes(), PendingBytes: p.pendingBytes(&local),
 		Problem: cmp.Or(p.m.StoreProblem(), p.problem(&local)),
 	}
-	if p.manifest == nil {
+	if p.summary == nil {
 		s.RemoteBytes = -1
 	}
 	return s

@@ -20,7 +20,8 @@ type sweep struct {
 	nextFull event.Time // 0 at first, so that each leader starts with a full sweep
 	after    string     // position of the full sweep
 	front    bool       // deleted segments wait at the front of the listing
-	ranLast  bool       // the last task was a page of the sweep
+	ranLast  bool       // a page has run since the last upload
+	running  bool       // the partition's task is a page
 	problem  string     // why the last page failed
 }
 
@@ -49,7 +50,7 @@ func (p *Partition) sweepPage() {
 	s, m := &p.sweep, p.m
 	front := s.front
 	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), Limit: m.cfg.PageKeys}
-	if s.ranLast = true; !front {
+	if s.ranLast, s.running = true, true; !front {
 		list.After = s.after
 	}
 	m.send(list, func(r *event.ObjectResult) {

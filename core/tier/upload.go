@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -45,6 +46,26 @@ type uploadQueue struct {
 	ready     []*upload // can read their next block, if they have or get a buffer
 	buffers   int       // in use
 	notBefore event.Time
+
+	pace      int64 // bytes per second
+	paceUntil event.Time
+}
+
+// minPace is the lowest rate, in bytes per second, to which a shard's uploads are slowed.
+const minPace = 16 << 20
+
+// maxSpread keeps a put far below the timeouts of stores, however low the limit on the rate is.
+const maxSpread = event.Second
+
+// duration returns how long the shard should take to upload size bytes. At full speed, copying, hashing and sending a
+// segment would compete with produce requests for the processors, so uploads aim to finish what is due in one interval.
+// The pace is kept for that long, because it would otherwise fall with the backlog.
+func (q *uploadQueue) duration(m *Manager, size int64) event.Time {
+	pace := max(int64(float64(m.stats.PendingBytes)/float64(m.cfg.Interval)*float64(event.Second)), minPace)
+	if pace >= q.pace || m.now >= q.paceUntil {
+		q.pace, q.paceUntil = pace, m.now+m.cfg.Interval
+	}
+	return event.Time(size) * event.Second / event.Time(min(q.pace, cmp.Or(m.cfg.CopyRate, q.pace)))
 }
 
 func (q *uploadQueue) first() int {
@@ -67,8 +88,8 @@ func (q *uploadQueue) run(m *Manager) {
 	}
 }
 
-// uploadEnd returns the offset up to which records are due for upload: the sealed segments, and the active one if
-// local retention would delete it (TS-1).
+// uploadEnd returns the offset up to which records are due for upload: the sealed segments that have reached the copy
+// lag, and all that local retention would delete (TS-1).
 func (p *Partition) uploadEnd(local *Local) int64 {
 	if !p.limits.Tier.Enabled || p.limits.Tier.CopyDisabled || p.state.Active && local.Start > p.state.End {
 		return 0
@@ -78,7 +99,11 @@ func (p *Partition) uploadEnd(local *Local) int64 {
 		stable = local.Committed
 	}
 	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.m.wall)
-	return min(max(local.Log.Segments()[local.Log.Find(stable)].Base, expired), stable)
+	sealed := local.Log.Segments()[local.Log.Find(stable)].Base
+	if t := &p.limits.Tier; t.LagBytes != 0 && t.LagMs != 0 {
+		sealed = min(sealed, local.Log.FirstRetained(log.Retention{Bytes: t.LagBytes, Ms: t.LagMs}, stable, p.m.wall))
+	}
+	return min(max(sealed, expired), stable)
 }
 
 func (p *Partition) pendingBytes(local *Local) int64 {
@@ -184,10 +209,7 @@ func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
 	s.End, s.Size, s.MaxTimestamp = b.End, s.Size+int64(b.Size), max(s.MaxTimestamp, b.MaxTimestamp)
 	u.blocks, u.next, u.bytes, u.filled = append(u.blocks, b), b.End, u.bytes+b.Length(), u.filled+b.Length()
 	m.out.Touch(int(b.Length() / event.BlockSize))
-	if rate := m.cfg.CopyRate; rate > 0 {
-		q := &m.uploads
-		q.notBefore = max(q.notBefore, m.now-pollInterval) + event.Time(b.Length())*event.Second/event.Time(rate)
-	}
+	m.uploads.notBefore = max(m.uploads.notBefore, m.now-pollInterval) + m.uploads.duration(m, b.Length())
 	if u.filled+m.cfg.BlockBytes > m.partBytes {
 		u.putPart()
 	}
@@ -214,7 +236,10 @@ func (u *upload) endSegment() {
 
 func (u *upload) put(key string, data []byte, release func()) {
 	u.written[key], u.pending = int64(len(data)), u.pending+1
-	u.p.m.send(&event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data}, func(r *event.ObjectResult) {
+	m := u.p.m
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data}
+	put.Spread = min(m.uploads.duration(m, int64(len(data))), maxSpread)
+	m.send(put, func(r *event.ObjectResult) {
 		if release(); r.Error != "" {
 			u.fail(r.Error)
 		}

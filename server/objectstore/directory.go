@@ -46,10 +46,10 @@ func (d *directory) Get(_ context.Context, key string, offset int64, dst []byte)
 	return n, d.explain("get", key, err)
 }
 
-func (d *directory) Put(_ context.Context, key string, data []byte, ifAbsent bool) error {
-	err := d.put(key, data, ifAbsent)
+func (d *directory) Put(_ context.Context, key string, data []byte, o PutOptions) error {
+	err := d.put(key, data, o.IfAbsent)
 	if errors.Is(d.explain("put", key, err), ErrNotFound) { // Delete has just removed the empty directory
-		err = d.put(key, data, ifAbsent)
+		err = d.put(key, data, o.IfAbsent)
 	}
 	return d.explain("put", key, err)
 }

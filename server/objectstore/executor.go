@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -51,7 +52,7 @@ func (x *Executor) run(r *event.ObjectRequest, result *event.ObjectResult) (err 
 	case r.Op == event.ObjectGet:
 		result.N, err = x.store.Get(x.ctx, r.Key, r.Offset, r.Data)
 	case r.Op == event.ObjectPut:
-		err = x.store.Put(x.ctx, r.Key, r.Data, r.IfAbsent)
+		err = x.store.Put(x.ctx, r.Key, r.Data, PutOptions{IfAbsent: r.IfAbsent, Spread: time.Duration(r.Spread)})
 	case r.Op == event.ObjectList:
 		result.Objects, err = x.store.List(x.ctx, r.Key, r.After, r.Limit)
 	default:

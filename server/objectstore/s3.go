@@ -1,7 +1,6 @@
 package objectstore
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/md5"
@@ -16,7 +15,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -41,7 +39,7 @@ const hashPiece = 64 << 10
 type bucket struct {
 	client       minio.Core
 	name, prefix string        // prefix is "" or ends with a slash
-	hashing      chan struct{} // has an element for each running call of contentMD5
+	hashing      chan struct{} // has an element for each piece that is being hashed
 }
 
 func openS3(c Config, name, prefix string) (Store, error) {
@@ -145,17 +143,17 @@ func (b *bucket) Get(ctx context.Context, key string, offset int64, dst []byte) 
 	return n, err
 }
 
-func (b *bucket) Put(ctx context.Context, key string, data []byte, ifAbsent bool) error {
-	sum := b.contentMD5(data)
+func (b *bucket) Put(ctx context.Context, key string, data []byte, o PutOptions) error {
+	sum := b.contentMD5(newBodyReader(ctx, data, o.Spread/2))
 	return b.do(ctx, "put", key, len(data), func(ctx context.Context) error {
 		options := minio.PutObjectOptions{DisableContentSha256: true}
-		if ifAbsent {
+		if o.IfAbsent {
 			options.SetMatchETagExcept("*")
 		}
-		body := &lentReader{reader: bytes.NewReader(data)}
+		body := newBodyReader(ctx, data, o.Spread/2)
 		defer body.revoke()
 		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, body, int64(len(data)), sum, "", options)
-		if ifAbsent && minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
+		if o.IfAbsent && minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
 			return nil
 		}
 		return err
@@ -164,33 +162,15 @@ func (b *bucket) Put(ctx context.Context, key string, data []byte, ifAbsent bool
 
 // contentMD5 returns the header value for the one checksum that every S3 server verifies. A data object takes over
 // 10 ms to hash, so this leaves most processors to the event loops, and yields between pieces.
-func (b *bucket) contentMD5(data []byte) string {
-	b.hashing <- struct{}{}
-	defer func() { <-b.hashing }()
-	hash := md5.New()
-	for piece := range slices.Chunk(data, hashPiece) {
-		hash.Write(piece)
+func (b *bucket) contentMD5(body io.Reader) string {
+	hash, piece := md5.New(), make([]byte, hashPiece)
+	for n, err := body.Read(piece); err == nil; n, err = body.Read(piece) {
+		b.hashing <- struct{}{}
+		hash.Write(piece[:n])
 		runtime.Gosched()
+		<-b.hashing
 	}
 	return base64.StdEncoding.EncodeToString(hash.Sum(nil))
-}
-
-// lentReader reads a buffer until it is revoked. net/http may still read a request's body after the request has failed.
-type lentReader struct {
-	mu     sync.Mutex
-	reader *bytes.Reader
-}
-
-func (r *lentReader) Read(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.reader.Read(p)
-}
-
-func (r *lentReader) revoke() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.reader.Reset(nil)
 }
 
 func (b *bucket) list(ctx context.Context, prefix string, o minio.ListObjectsOptions) ([]event.ObjectInfo, error) {

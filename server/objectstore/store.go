@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -21,9 +22,8 @@ import (
 type Store interface {
 	// Get fills dst with the bytes of key from offset, or with as many as exist. A missing object is ErrNotFound.
 	Get(ctx context.Context, key string, offset int64, dst []byte) (n int, err error)
-	// Put stores data atomically and durably, and verifies that it arrived intact. With ifAbsent, an existing object
-	// stays if the store supports that, and the call succeeds.
-	Put(ctx context.Context, key string, data []byte, ifAbsent bool) error
+	// Put stores data atomically and durably, and verifies that it arrived intact.
+	Put(ctx context.Context, key string, data []byte, options PutOptions) error
 	// List returns up to limit objects under the directory prefix, or all if limit is 0. after is "", or a key in that
 	// directory that the results follow.
 	List(ctx context.Context, prefix, after string, limit int) ([]event.ObjectInfo, error)
@@ -31,6 +31,14 @@ type Store interface {
 	Directories(ctx context.Context, prefix string) ([]string, error)
 	// Delete removes up to 1000 objects, which need not exist.
 	Delete(ctx context.Context, keys []string) error
+}
+
+// PutOptions modify a Put.
+type PutOptions struct {
+	// IfAbsent keeps an existing object if the store supports that. The call then succeeds.
+	IfAbsent bool
+	// Spread is how long the call should take, so that it uses the processors evenly. A directory ignores it.
+	Spread time.Duration
 }
 
 // ErrNotFound is wrapped by the error for a missing object. A missing bucket or root directory is another error.

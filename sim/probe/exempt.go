@@ -36,6 +36,7 @@ var Exempt = map[string]string{
 	"tier/disabled":               needsTiering,
 	"tier/evicted":                needsTiering,
 	"tier/manifest-loaded":        needsTiering,
+	"tier/manifest-unloaded":      needsTiering,
 	"tier/object-corrupt":         needsTiering,
 	"tier/objects-deleted":        needsTiering,
 	"tier/prefix-claimed":         needsTiering,

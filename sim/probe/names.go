@@ -231,6 +231,7 @@ var Names = []string{
 	"tier/disabled",
 	"tier/evicted",
 	"tier/manifest-loaded",
+	"tier/manifest-unloaded",
 	"tier/object-corrupt",
 	"tier/objects-deleted",
 	"tier/prefix-claimed",

@@ -62,7 +62,7 @@ func Cluster(ctx context.Context, cl *kgo.Client) (id string, c objectstore.Conf
 
 // TakeOver makes a cluster the owner of a store. The previous owner stops using it at its next check.
 func TakeOver(ctx context.Context, store objectstore.Store, cluster string) error {
-	return store.Put(ctx, tier.OwnerKey, []byte(cluster+"\n"), false)
+	return store.Put(ctx, tier.OwnerKey, []byte(cluster+"\n"), objectstore.PutOptions{})
 }
 
 // Restorer creates topics from the objects in a store.
@@ -125,7 +125,8 @@ func (r *Restorer) checkComplete(reports []Report) error {
 // copyTopic copies the referenced objects of t to the topic ID to, and adds the problems that it finds to reports.
 func (r *Restorer) copyTopic(ctx context.Context, t *Topic, to event.UUID, reports []Report) error {
 	keep := func(key string, data []byte) error {
-		return r.Target.Put(ctx, tier.TopicPrefix(to)+strings.TrimPrefix(key, tier.TopicPrefix(t.ID)), data, false)
+		key = tier.TopicPrefix(to) + strings.TrimPrefix(key, tier.TopicPrefix(t.ID))
+		return r.Target.Put(ctx, key, data, objectstore.PutOptions{})
 	}
 	for i, p := range t.Partitions {
 		problems, err := (&Verifier{Store: r.Source, Step: r.Step}).readSegments(ctx, p, keep)

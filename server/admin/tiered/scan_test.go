@@ -15,7 +15,7 @@ func newStore(t *testing.T) (store objectstore.Store, put func(key string, data 
 		t.Fatal(err)
 	}
 	return store, func(key string, data []byte) {
-		if err := store.Put(t.Context(), key, data, false); err != nil {
+		if err := store.Put(t.Context(), key, data, objectstore.PutOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}

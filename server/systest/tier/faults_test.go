@@ -188,9 +188,9 @@ func TestStores(t *testing.T) {
 		}
 		for _, key := range []string{"t/1/c", "t/1/a", "t/1/b", "t/10/a"} {
 			// SeaweedFS stalls some writes for about 15 s after it has started.
-			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), false) })
+			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), objectstore.PutOptions{}) })
 		}
-		must(t, store.Put(ctx, "t/1/a", []byte("other"), true))
+		must(t, store.Put(ctx, "t/1/a", []byte("other"), objectstore.PutOptions{IfAbsent: true}))
 		for offset, text := range map[int64]string{0: "01234567", 7: "789", 10: ""} {
 			n, err := store.Get(ctx, "t/1/a", offset, buf)
 			want("get", string(buf[:n]), text, err)
