@@ -66,9 +66,9 @@ type Config struct {
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
-	// TierBlockBytes and TierPageKeys. Zero keeps the defaults of tier.Config.
-	TierBytes, TierBlockBytes int64
-	TierPageKeys              int
+	// the other three. Zero keeps the defaults of tier.Config.
+	TierBytes, TierBlockBytes, TierManifestBytes int64
+	TierPageKeys                                 int
 	// ShareBytes limits the state of share groups over all shards; see share.Config.Memory.
 	ShareBytes int64
 	// MirrorBytes limits the records that mirrors have fetched and not yet committed; see mirror.Config.Memory.

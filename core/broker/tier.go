@@ -14,7 +14,7 @@ func (c *Config) tierConfig(s *metadata.Settings) tier.Config {
 	t := tier.Config{
 		Configured: s.String(metadata.RemoteURL) != "", Memory: c.TierBytes / shards, BlockBytes: c.TierBlockBytes,
 		Interval: event.Time(s.Int64(metadata.RemoteInterval)) * event.Millisecond, PageKeys: c.TierPageKeys,
-		Stopped: c.draining,
+		Stopped: c.draining, ManifestBytes: c.TierManifestBytes,
 	}
 	if rate := s.Int64(metadata.RemoteCopyRate); rate < math.MaxInt64 {
 		t.CopyRate = max(rate/shards, 1)

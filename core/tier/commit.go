@@ -9,9 +9,9 @@ import (
 // proposal is a state that the leader has asked the controller to commit. It is never withdrawn, because a request
 // that timed out may still take effect. It ends when the assignment has its version, or with the leader epoch.
 type proposal struct {
-	state    event.TierState
-	manifest *Manifest // set if state names a new one, unless it was unloaded
-	made, sendAt   event.Time
+	state        event.TierState
+	manifest     *Manifest // set if state names a new one, unless it was unloaded
+	made, sendAt event.Time
 }
 
 // commitQueue batches the proposals of a shard, with one request in flight.

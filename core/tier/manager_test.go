@@ -218,3 +218,35 @@ func TestProblem_OfAReadEnds(t *testing.T) {
 	probe()
 	r.wantProblem("")
 }
+
+func TestOwner_EmptyStoreIsNotClaimedAfterARestart(t *testing.T) {
+	r := newRig(t)
+	r.objects, r.m = map[string][]byte{}, New(r.m.cfg)
+	r.m.Begin(r.now, 0, &r.out)
+	r.m.SetCluster("a", nil)
+	r.m.ExpectOwner()
+	r.p = r.m.Lead(&r.a, r, nil)
+	r.run(2 * event.Second)
+	if r.wantProblem("has disappeared"); len(r.objects) > 0 {
+		t.Fatalf("%d objects were written to the empty store", len(r.objects))
+	}
+}
+
+func TestUpload_PaceFollowsTheBacklog(t *testing.T) {
+	m := New(Config{Interval: 10 * event.Second})
+	for _, step := range []struct {
+		at      event.Time
+		pending int64
+		want    event.Time // for 16 MiB
+	}{
+		{0, 1 << 20, event.Second},
+		{event.Second, 1600 << 20, event.Second / 10},
+		{10 * event.Second, 320 << 20, event.Second / 10},
+		{11 * event.Second, 320 << 20, event.Second / 2},
+	} {
+		m.now, m.stats.PendingBytes = step.at, step.pending
+		if got := m.uploads.duration(m, 16<<20); got != step.want {
+			t.Errorf("step %+v: got %d", step, got)
+		}
+	}
+}

@@ -16,6 +16,8 @@ type TierLimits struct {
 	BlockBytes int64      `json:"block_bytes"`
 	PageKeys   int        `json:"page_keys"`
 	Latency    event.Time `json:"latency"` // of a request, at most
+	// ManifestBytes limits the manifests that a shard keeps in memory; 0 for the default.
+	ManifestBytes int64 `json:"manifest_bytes,omitempty"`
 
 	// Until faults end, one in this many requests has each fault; 0 for none.
 	Errors    int `json:"errors,omitempty"`    // it fails without effect
@@ -33,6 +35,7 @@ type TieredTopic struct {
 	LocalBytes string `json:"local_bytes"`
 	LocalMs    string `json:"local_ms"`
 	Toggled    bool   `json:"toggled,omitempty"` // the admin turns tiering off and on, which deletes remote records
+	Lagged     bool   `json:"lagged,omitempty"`  // segments are uploaded only when local retention needs it
 }
 
 func drawTierProfile(seed uint64, name string) Profile {
@@ -51,6 +54,8 @@ func DrawTiering(h *Header) {
 		Latency: event.Time(s.LogBetween(100, 3000)) * event.Microsecond,
 		Errors:  rate(), Ambiguous: rate(), Delays: rate(), Lost: rate(), Corrupt: rate(),
 	}
+	limits := NewRand(h.Seed, StreamKnobs, 132).Seq()
+	h.Tier.ManifestBytes = Pick[int64](limits, 0, 0, 64, 512)
 	if h.NodeCount() > 1 {
 		h.Tier.IntervalMs *= 8 // cluster runs last longer
 	}
@@ -64,6 +69,7 @@ func DrawTiering(h *Header) {
 		}
 		t.Tiered = &TieredTopic{LocalBytes: Pick(s, "0", "1024", "1024", "-2"), LocalMs: Pick(s, "-2", "-2", "1")}
 		t.Tiered.Toggled = i == 1 && !t.ToDelete && s.OneIn(3)
+		t.Tiered.Lagged = t.Tiered.LocalBytes != "-2" && limits.OneIn(6)
 		if h.Store.LargestBatch == 0 {
 			t.Segment = min(t.Segment, 16384)
 		}

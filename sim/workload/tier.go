@@ -32,10 +32,14 @@ func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
 	if t == nil {
 		return nil
 	}
-	return []kmsg.CreateTopicsRequestTopicConfig{
+	configs := []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "remote.storage.enable", Value: new("true")},
 		{Name: "remote.log.delete.on.disable", Value: new("true")},
 		{Name: "local.retention.bytes", Value: &t.LocalBytes},
 		{Name: "local.retention.ms", Value: &t.LocalMs},
 	}
+	if t.Lagged {
+		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: "remote.copy.lag.ms", Value: new("-1")})
+	}
+	return configs
 }

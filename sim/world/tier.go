@@ -44,6 +44,7 @@ type objectCall struct {
 // configureTier applies the plan's limits. Copies of a broker that only recover a disk get no store.
 func configureTier(c *broker.Config, t *fault.TierLimits, shards int, background bool) {
 	c.TierBytes, c.TierBlockBytes, c.TierPageKeys = t.Memory*int64(shards), t.BlockBytes, t.PageKeys
+	c.TierManifestBytes = t.ManifestBytes
 	if background {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.RemoteURL, Value: "s3://simulated"},
 			event.ConfigEntry{Key: metadata.RemoteInterval, Value: strconv.FormatInt(t.IntervalMs, 10)})

@@ -91,11 +91,32 @@ func TestUnusableStore(t *testing.T) {
 		must(t, os.Mkdir(dir, 0o700))
 		c.checkRecovery(200)
 	})
+	t.Run("empty mount point", func(t *testing.T) {
+		t.Parallel()
+		dir := filepath.Join(t.TempDir(), "mount")
+		must(t, os.Mkdir(dir, 0o700))
+		c := start(t, 1, objectstore.Config{URL: "file://" + dir})
+		c.createTopic("old", 1, 1, allRemote...)
+		must(t, c.produce("old", 1, 0, 10))
+		c.await("old", func(p admin.TieredPartition) bool { return p.RemoteEnd == 10 })
+		c.Nodes[0].Kill(t)
+		must(t, os.Rename(dir, dir+".unmounted"))
+		must(t, os.Mkdir(dir, 0o700))
+		c.Nodes[0].Start(t)
+		c.checkLocalService("has disappeared")
+		if keys := c.keys(""); len(keys) > 0 {
+			t.Errorf("the broker wrote to the empty directory: %q", keys)
+		}
+		c.run(0, "tier claim", "belongs to cluster")
+		c.checkRecovery(200)
+	})
 	t.Run("another cluster's prefix", func(t *testing.T) {
 		t.Parallel()
 		owner := start(t, 1, at(s3.Bucket+"/shared"))
 		owner.awaitKeys(func(n int) bool { return n == 1 })
-		start(t, 1, at(s3.Bucket+"/shared")).checkLocalService("belongs to cluster")
+		second := start(t, 1, at(s3.Bucket+"/shared"))
+		second.checkLocalService("belongs to cluster")
+		second.run(1, "tier claim", "not to this one")
 		if keys := owner.keys(""); len(keys) != 1 {
 			t.Errorf("the second cluster wrote to the prefix: %q", keys)
 		}

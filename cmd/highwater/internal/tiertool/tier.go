@@ -21,7 +21,8 @@ import (
 
 // NewCommand returns the `tier` command.
 func NewCommand() *cobra.Command {
-	return cli.Group("tier", "Inspect, verify and restore tiered storage", newStatus(), newVerify(), newRestore())
+	return cli.Group("tier", "Inspect, verify and restore tiered storage",
+		newStatus(), newVerify(), newRestore(), newClaim())
 }
 
 type options struct {
