@@ -61,7 +61,7 @@ const maxSpread = event.Second
 // segment would compete with produce requests for the processors, so uploads aim to finish what is due in one interval.
 // The pace is kept for that long, because it would otherwise fall with the backlog.
 func (q *uploadQueue) duration(m *Manager, size int64) event.Time {
-	pace := max(int64(float64(m.stats.PendingBytes)/float64(m.cfg.Interval)*float64(event.Second)), minPace)
+	pace := max(m.stats.PendingBytes*1000/int64(max(m.cfg.Interval/event.Millisecond, 1)), minPace)
 	if pace >= q.pace || m.now >= q.paceUntil {
 		q.pace, q.paceUntil = pace, m.now+m.cfg.Interval
 	}

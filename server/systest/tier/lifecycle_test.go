@@ -109,6 +109,21 @@ func TestTurningTieringOnAndOff(t *testing.T) {
 	c.consume("t", 200, 400)
 }
 
+func TestCopyLag(t *testing.T) {
+	t.Parallel()
+	c := start(t, 1, directory(t))
+	c.createTopic("t", 1, 1, "segment.bytes=1048576", "remote.copy.lag.ms=-1", "remote.copy.lag.bytes=3145728")
+	must(t, c.produce("t", 1, 0, 512))
+	// 192 records fill the lag, and fewer than 64 a segment.
+	p := c.await("t", func(p admin.TieredPartition) bool { return p.PendingBytes == 0 && p.RemoteEnd > 512-192-64 })
+	if p[0].RemoteEnd > 512-191 {
+		t.Errorf("uploads reach offset %d of 512, which is within the lag", p[0].RemoteEnd)
+	}
+	c.run(1, "topic alter t --config local.retention.bytes=1048576", "must not exceed local retention")
+	c.run(0, "topic alter t --config remote.copy.lag.ms=60000") // the records are an hour old
+	c.await("t", func(p admin.TieredPartition) bool { return p.RemoteEnd > 512-64 })
+}
+
 // TestReadCommitted reads remote transactions, also after they are copied to another cluster.
 func TestReadCommitted(t *testing.T) {
 	t.Parallel()
