@@ -167,7 +167,7 @@ func (m *Manager) Run(tick bool) {
 		m.out.Touch(1)
 	}
 	if !m.canStartWaiting() {
-		m.unloadManifests()
+		m.unloadManifests(false)
 	}
 	if tick {
 		m.uploads.run(m)

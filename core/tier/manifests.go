@@ -68,21 +68,27 @@ func (p *Partition) countManifests() {
 	c.manifests, p.manifestBytes = c.manifests+bytes-p.manifestBytes, bytes
 }
 
-// unloadManifests frees the oldest manifests that are not in use, until the rest are within their limit.
-func (m *Manager) unloadManifests() {
+// unloadManifests frees the oldest manifests that are not in use, until the rest are within their limit. forReader
+// also frees those whose readers have had a result, so that readers take turns. It reports whether it made room.
+func (m *Manager) unloadManifests(forReader bool) bool {
 	for i := 0; i < len(m.loaded) && m.cache.manifests > m.cfg.ManifestBytes; {
 		p := m.loaded[i]
-		if p.busy || p.uploaded != nil || m.now < p.readUntil || p.proposal != nil && m.now < p.proposal.made+holdTime {
+		read := m.now < p.readUntil && (p.awaited || !forReader)
+		if read || p.busy || p.uploaded != nil || p.proposal != nil && m.now < p.proposal.made+holdTime {
 			i++
 			continue
 		}
 		m.out.Hit("tier/manifest-unloaded")
-		if p.manifest = nil; p.proposal != nil {
+		if p.manifest, p.awaited = nil, false; p.proposal != nil {
 			p.proposal.manifest = nil // it is loaded from the store once it is committed
 		}
 		p.countManifests()
 	}
+	return m.cache.manifests <= m.cfg.ManifestBytes
 }
+
+// noteServed records that a reader has had a result, and may continue.
+func (p *Partition) noteServed() { p.awaited, p.readUntil = false, p.m.now+holdTime }
 
 // requireManifest loads the manifest for a reader, which does not wait for one of maxTasks.
 func (p *Partition) requireManifest() Availability {
@@ -95,7 +101,7 @@ func (p *Partition) requireManifest() Availability {
 	case p.busy:
 	case m.now < p.reloadAt:
 		return Failed
-	case m.cache.manifests > m.cfg.ManifestBytes:
+	case !m.unloadManifests(true):
 		p.poll()
 	default:
 		p.beginTask()
@@ -124,14 +130,15 @@ func (p *Partition) loadManifest() {
 			m.out.Hit("tier/manifest-loaded")
 		} else if p.state.Start == p.state.End && (r.Error == "" || r.NotFound) { // it lists only deleted records
 			manifest, problem = &Manifest{Start: -1}, ""
+			p.sweep.restart()
 		} else {
 			manifest, p.reloadAt = nil, m.now+failureMemory
 		}
 		if manifest != nil || r.Error == "" || r.NotFound { // a summary outlasts an outage, but not a loss
 			p.setManifest(manifest)
 		}
-		if p.awaited && manifest != nil {
-			p.awaited, p.readUntil = false, m.now+holdTime
+		if p.awaited {
+			p.readUntil = m.now + holdTime
 		}
 		if manifest != nil && !p.waiting { // its task comes next, or the manifest might be unloaded first
 			p.waiting, m.waiting = true, slices.Insert(m.waiting, 0, p)

@@ -56,8 +56,8 @@ type Partition struct {
 	manifest      *Manifest  // the one that state names; nil unless it is loaded
 	summary       *summary   // of that manifest; nil until it has been loaded once
 	manifestBytes int64      // p's part of cache.manifests
-	awaited       bool       // a reader waits for the manifest
-	readUntil     event.Time // until then it stays loaded for that reader
+	awaited       bool       // a reader has asked for the manifest, and has had no result yet
+	readUntil     event.Time // until then it stays loaded for its readers
 	reloadAt      event.Time // after a failed load
 	sequence      int64      // last ObjectID.Sequence used
 
@@ -321,10 +321,12 @@ func (p *Partition) nextTask(local *Local) func() {
 		end = active
 		uploadDue = uploadDue && (end > p.state.End || p.manifestIsStale())
 	}
+	// An unreadable manifest is replaced before its objects are deleted, or a restore would find them missing.
+	sweepDue := p.sweep.isDue(p.m.now) && (p.summary.Start >= 0 || p.state.Manifest == event.ObjectRef{})
 	switch {
-	case p.manifest == nil && (uploadDue || p.sweep.isDue(p.m.now)):
+	case p.manifest == nil && (uploadDue || sweepDue):
 		return p.loadManifest
-	case p.sweep.isDue(p.m.now) && (!uploadDue || !p.sweep.ranLast):
+	case sweepDue && (!uploadDue || !p.sweep.ranLast):
 		return p.sweepPage
 	case uploadDue:
 		return func() {

@@ -98,6 +98,7 @@ func (p *Partition) Read(from, to, limit int64, whole bool) (r Records, a Availa
 			}
 		}
 	}
+	p.noteServed()
 	r.Aborted = r.Aborted.Among(r.Batches)
 	p.prefetch(r.Next, p.readers.advance(from, r.Next, bytes))
 	return r, Ready
@@ -186,6 +187,7 @@ func (p *Partition) Find(l *Lookup) (batches [][]byte, a Availability) {
 			return nil, a
 		}
 	}
+	p.noteServed()
 	if l.straddling != nil {
 		batches = append(batches, l.straddling)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -240,7 +241,11 @@ func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
 	}
 	limits, l := &held.Replica.Assignment().Limits.Tier, held.Log
 	stable := min(held.Producers().LastStable(held.Replica.HighWatermark()), l.Flushed())
-	switch sealed := min(l.Segments()[l.Find(stable)].Base, stable); {
+	sealed := min(l.Segments()[l.Find(stable)].Base, stable)
+	if limits.LagMs < 0 { // only what exceeds the local size limit is certainly due
+		sealed = min(sealed, l.FirstRetained(log.Retention{Bytes: limits.LocalBytes, Ms: -1}, stable, 0))
+	}
+	switch {
 	case p.Tier.Active != limits.Enabled:
 		return "has not applied remote.storage.enable"
 	case !p.Tier.Active || len(held.Damage) > 0:
