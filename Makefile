@@ -43,13 +43,13 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
-	$(MAKE) race interop differential web disks tier mirror operations monitoring containers
+	$(MAKE) race interop differential web disks tier mirror operations monitoring containers soak
 	$(MAKE) mutants fuzz PLANS=
 
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
 # SHORT=1 also excludes the command line, the single-threaded codecs and most other system tests, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|torture|web)$$$(if $(SHORT),|/(cmd/highwater|simtool|docs|net/kafka|server/api|systest/(compare|differential|disks|groups|interop|mirror|operations|schemas|tier|transactions))$$)')
+	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|soak|torture|web)$$$(if $(SHORT),|/(cmd/highwater|simtool|docs|net/kafka|server/api|systest/(compare|differential|disks|groups|interop|mirror|operations|schemas|tier|transactions))$$)')
 	$(GO) test -tags invariants -short ./core/... ./sim/...
 
 lint: ## check formatting and run golangci-lint (includes go vet)
@@ -134,6 +134,12 @@ torture: ## inject random faults into 3 real brokers (ROUNDS=10, SEED=); writes 
 	$(GO) test -count=1 -timeout 4h -v -run '^TestTorture$$' ./server/systest/torture >out/torture/log \
 		|| { cat out/torture/log; exit 1; }; \
 	grep '^torture:' out/torture/log
+
+.PHONY: soak
+soak: ## run every feature on real brokers under faults, and check that memory is flat (DURATION=1h, SEED=); needs micromamba
+	@rm -rf out/soak; mkdir -p out/soak
+	cd server/systest/soak && HIGHWATER_SOAK=$(CURDIR)/out/soak HIGHWATER_SOAK_DURATION=$(DURATION) \
+	HIGHWATER_SOAK_SEED=$(SEED) $(GO) test -vet=off -timeout 0
 
 damage: ## test every kind of damage to a real broker's files; regenerates docs/operating/damage.md
 	@mkdir -p out; $(GO) test -count=1 -timeout 20m -parallel 8 -v -run '^TestTable$$' ./server/systest/damage -update >out/damage \

@@ -104,6 +104,8 @@ var policy = []row{
 		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests record a history for the binary's checker"},
+	{"server/systest/soak", "linearizability/history server/systest/torture server/systest/harness/*",
+		"github.com/twmb/franz-go", "the soak test uses clients and the binary, not broker internals"},
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
 		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},

@@ -18,9 +18,6 @@ import (
 // hangs.
 const requestTimeout = 500 * time.Millisecond
 
-// pause is the time between two records of a producer.
-const pause = 4 * time.Millisecond
-
 // size returns the length of record n, in bytes.
 func size(n uint64) int { return int(n * 7919 % 300) }
 
@@ -45,7 +42,7 @@ func (w *Workload) Produce(ctx context.Context) error {
 	w.running.Go(func() {
 		for n := uint64(0); ctx.Err() == nil; n++ {
 			w.send(cl, client, n)
-			time.Sleep(pause)
+			time.Sleep(w.Pause)
 		}
 	})
 	return nil
@@ -81,7 +78,7 @@ func (w *Workload) ProduceOnce(ctx context.Context, partition int32) error {
 	w.running.Go(func() {
 		defer cl.Close()
 		leader := int32(-1)
-		for n := uint64(0); ctx.Err() == nil; time.Sleep(pause) {
+		for n := uint64(0); ctx.Err() == nil; time.Sleep(w.Pause) {
 			if leader < 0 {
 				leader = w.leader(ctx, cl, partition)
 				continue

@@ -19,6 +19,9 @@ import (
 
 // Workload runs clients against one topic and records their history.
 type Workload struct {
+	// Pause is the time between two records of a producer. It may be changed until the first one starts.
+	Pause time.Duration
+
 	seeds      string // comma-separated bootstrap addresses
 	topic      string
 	id         kadm.TopicID
@@ -50,7 +53,7 @@ const minGap = 50 * time.Millisecond
 func NewWorkload(ctx context.Context, seeds, topic string, partitions int) (*Workload, error) {
 	w := &Workload{
 		seeds: seeds, topic: topic, partitions: partitions, acked: make([]int, partitions),
-		last: make([]time.Time, partitions),
+		last: make([]time.Time, partitions), Pause: 4 * time.Millisecond,
 	}
 	cl, err := ledger.Connect(seeds)
 	if err != nil {

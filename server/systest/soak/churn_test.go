@@ -1,0 +1,89 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/highwater-log/highwater/server/systest/torture"
+)
+
+// startChurn keeps creating and deleting topics, and reassigning partitions.
+func (s *soak) startChurn() {
+	topics, n := s.newCounter("topics"), 0
+	s.writers.repeat("churn", time.Second, func(context.Context) error {
+		n++
+		topic := fmt.Sprint("churn-", n)
+		checked, err := s.checkHistory(topic)
+		if err != nil {
+			return fmt.Errorf("%s: %w", topic, err)
+		} else if checked {
+			topics.add()
+		}
+		return retry(s.ctx, func() error {
+			_, err := kadm.NewClient(s.admin).DeleteTopic(s.ctx, topic)
+			if errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return nil
+			}
+			return err
+		})
+	})
+	moves := s.newCounter("moves")
+	lasting := []string{"bulk", "events", "staged", "output", "table", "__consumer_offsets", "__transaction_state"}
+	s.writers.repeat("reassignment", 15*time.Second, func(context.Context) error {
+		defer moves.add()
+		return s.move(lasting[rand.N(len(lasting))], rand.Int32N(partitions))
+	})
+}
+
+// checkHistory creates a topic, runs the clients of the torture test on it while a partition moves, and checks their
+// history. checked is false if a fault has interrupted the creation.
+func (s *soak) checkHistory(topic string) (checked bool, err error) {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	seeds := strings.Join([]string{s.brokers[0].plaintext, s.brokers[1].plaintext, s.brokers[2].plaintext}, ",")
+	w, err := torture.NewWorkload(ctx, seeds, topic, 2)
+	if err != nil {
+		return false, nil
+	}
+	w.Pause = 100 * time.Millisecond
+	writing, stop := context.WithCancel(ctx)
+	err = errors.Join(w.Produce(writing), w.ProduceOnce(writing, 0), w.Consume(writing), w.AwaitAcks(ctx, 25),
+		s.move(topic, 0), w.AwaitAcks(ctx, 25))
+	stop()
+	ops, finishErr := w.Finish(ctx)
+	if err = errors.Join(err, finishErr); err != nil {
+		return false, err
+	}
+	return true, torture.CheckHistory(ops).Err()
+}
+
+// move removes a random replica of a partition, and then adds it again, so that it is copied from scratch.
+func (s *soak) move(topic string, partition int32) error {
+	adm, replicas := kadm.NewClient(s.admin), []int32{1, 2, 3}
+	rand.Shuffle(members, func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
+	for _, target := range [][]int32{replicas[:2], replicas} {
+		var req kadm.AlterPartitionAssignmentsReq
+		req.Assign(topic, partition, target)
+		if err := retry(s.ctx, func() error {
+			results, err := adm.AlterPartitionAssignments(s.ctx, req)
+			if err = errors.Join(err, results.Error()); err != nil {
+				return fmt.Errorf("assign %s-%d to %v: %w", topic, partition, target, err)
+			}
+			topics, err := adm.ListTopics(s.ctx, topic)
+			if p := topics[topic].Partitions[partition]; len(p.Replicas) != len(target) || len(p.ISR) != len(target) {
+				return errors.Join(err, fmt.Errorf("the move to %v is unfinished: %+v", target, p))
+			}
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// mustBeZero lists the metrics that show damage or divergence.
+var mustBeZero = strings.Fields(`replica_mismatches_total replicas_stopped_total replica_unclean_truncations_total
+	scrub_damage_found_total read_verification_failures_total tier_bad_objects_total compaction_failures_total
+	disk_failed mirror_stopped_partitions`)
+
+// mustBePositive lists the metrics that show background work which clients cannot see.
+var mustBePositive = strings.Fields(`compaction_removed_records_total tier_uploaded_bytes_total
+	tier_downloaded_bytes_total scrubbed_bytes_total user_throttled_seconds_total group_lag_offsets`)
+
+// metrics is one scrape. Series are summed by name, without the prefix highwater_.
+type metrics map[string]float64
+
+// resource is something that a broker could leak.
+type resource struct {
+	name  string
+	value func(metrics) float64
+	// quantile selects the sample that stands for a period. A low one approximates the heap after a collection.
+	quantile float64
+	// slack is the growth that is allowed in addition to maxGrowth.
+	slack float64
+}
+
+// maxGrowth is the factor by which a resource may grow between the third and fourth tenths of a run and the last two.
+const maxGrowth = 1.1
+
+var resources = []resource{
+	{"RSS MiB", func(m metrics) float64 { return m["process_resident_memory_bytes"] / (1 << 20) }, 0.5, 8},
+	{"heap MiB", func(m metrics) float64 { return m["go_memstats_heap_alloc_bytes"] / (1 << 20) }, 0.1, 2},
+	{"goroutines", func(m metrics) float64 { return m["go_goroutines"] }, 0.5, 10},
+	{"files", func(m metrics) float64 { return m["process_open_fds"] }, 0.5, 10},
+}
+
+// minDuration is the shortest run in which brokers reach a steady state by its third tenth.
+const minDuration = 30 * time.Minute
+
+// monitor scrapes the brokers, and watches the workloads' progress.
+type monitor struct {
+	*soak
+	mu       sync.Mutex
+	samples  map[*broker]*[10][][]float64 // by tenth of the run: the values of resources
+	positive map[string]bool
+}
+
+func (s *soak) startMonitor() *monitor {
+	m := &monitor{soak: s, samples: map[*broker]*[10][][]float64{}, positive: map[string]bool{}}
+	for _, b := range s.all() {
+		m.samples[b] = new([10][][]float64)
+	}
+	for _, b := range s.all() {
+		s.writers.repeat("metrics of "+b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b) })
+	}
+	s.writers.repeat("progress", time.Minute, func(context.Context) error {
+		report("%s %s; broker 1: %s", time.Since(s.begun).Round(time.Minute), s.progress(),
+			strings.Join(strings.Fields(m.row(s.brokers[0], m.tenth())), " "))
+		for _, c := range s.counters {
+			for p := range c.changed {
+				if idle := time.Since(time.Unix(c.changed[p].Load(), 0)); idle > timeout {
+					return fmt.Errorf("%s has not advanced in partition %d for %s", c.name, p, idle.Round(time.Second))
+				}
+			}
+		}
+		return nil
+	})
+	return m
+}
+
+func (m *monitor) tenth() int { return min(int(10*time.Since(m.begun)/m.duration), 9) }
+
+func (m *monitor) scrape(ctx context.Context, b *broker) error {
+	status, page, err := m.send(ctx, "admin", b.url+"/metrics", nil)
+	if err != nil || status != http.StatusOK {
+		return nil // the broker is down
+	}
+	scraped := metrics{}
+	for line := range strings.Lines(string(page)) {
+		if value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:]), 64); err == nil {
+			scraped[strings.TrimPrefix(line[:strings.IndexAny(line, "{ ")], "highwater_")] += value
+		}
+	}
+	for _, name := range mustBeZero {
+		if scraped[name] != 0 {
+			return fmt.Errorf("highwater_%s is %v", name, scraped[name])
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, name := range mustBePositive {
+		m.positive[name] = m.positive[name] || scraped[name] > 0
+	}
+	var sample []float64
+	for _, r := range resources {
+		sample = append(sample, r.value(scraped))
+	}
+	tenth := &m.samples[b][m.tenth()]
+	*tenth = append(*tenth, sample)
+	return nil
+}
+
+// usage returns a broker's use of resources[i] from one tenth up to another, or 0 without samples.
+func (m *monitor) usage(b *broker, i, from, to int) float64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var values []float64
+	for _, sample := range slices.Concat(m.samples[b][from:to]...) {
+		values = append(values, sample[i])
+	}
+	if slices.Sort(values); len(values) == 0 {
+		return 0
+	}
+	return values[int(resources[i].quantile*float64(len(values)))]
+}
+
+func (m *monitor) row(b *broker, tenth int) (text string) {
+	for i, r := range resources {
+		text += fmt.Sprintf(" %s %.1f", r.name, m.usage(b, i, tenth, tenth+1))
+	}
+	return text
+}
+
+func (m *monitor) printTable() {
+	report("%-22s%7d%7d%7d%7d%7d%7d%7d%7d%7d%7d", "tenth of the run", 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
+	for _, b := range m.all() {
+		for i, r := range resources {
+			line := fmt.Sprintf("%-10s%-12s", b.name, r.name)
+			for tenth := range 10 {
+				line += fmt.Sprintf("%7.1f", m.usage(b, i, tenth, tenth+1))
+			}
+			report("%s", line)
+		}
+	}
+}
+
+// checkActivity returns an error if a workload or a kind of background work has done nothing.
+func (m *monitor) checkActivity() (err error) {
+	for _, c := range m.counters {
+		if c.total.Load() == 0 {
+			err = errors.Join(err, fmt.Errorf("the workload %s has completed nothing", c.name))
+		}
+	}
+	for _, name := range mustBePositive {
+		if !m.positive[name] {
+			err = errors.Join(err, fmt.Errorf("highwater_%s was never positive", name))
+		}
+	}
+	return err
+}
+
+// checkMemory returns an error if broker 1 uses more of a resource at the end of the run than early in it.
+func (m *monitor) checkMemory() (err error) {
+	if m.duration < minDuration {
+		report("growth was not checked: that needs a run of %s", minDuration)
+		return nil
+	}
+	for i, r := range resources {
+		early, late := m.usage(m.brokers[0], i, 2, 4), m.usage(m.brokers[0], i, 8, 10)
+		limit := early*maxGrowth + r.slack
+		report("broker 1, %s: %.1f early, %.1f late, limit %.1f", r.name, early, late, limit)
+		if late > limit || late == 0 {
+			err = errors.Join(err, fmt.Errorf("broker 1, %s: %.1f has become %.1f", r.name, early, late))
+		}
+	}
+	return err
+}

@@ -1,0 +1,196 @@
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/s3"
+)
+
+// highwater is the path of the binary under test.
+var highwater string
+
+func TestMain(m *testing.M) {
+	if os.Getenv("HIGHWATER_SOAK") == "" {
+		os.Exit(m.Run())
+	}
+	s3.UseCredentials()
+	os.Exit(process.Main(m, &highwater))
+}
+
+// timeout limits every wait, and the time for which a workload may make no progress.
+const timeout = 3 * time.Minute
+
+// soak is the state of a run.
+type soak struct {
+	*cluster
+	duration time.Duration
+	begun    time.Time
+
+	writers, readers tasks
+	counters         []*counter
+	drained          []func() error // each returns nil once a reader has everything that the writers wrote
+}
+
+func TestSoak(t *testing.T) {
+	dir := os.Getenv("HIGHWATER_SOAK")
+	if dir == "" {
+		t.Skip("takes an hour; run make soak")
+	}
+	duration, err1 := time.ParseDuration(cmp.Or(os.Getenv("HIGHWATER_SOAK_DURATION"), "1h"))
+	seed, err2 := strconv.ParseUint(cmp.Or(os.Getenv("HIGHWATER_SOAK_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	report("DURATION=%s SEED=%d", duration, seed)
+	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now()}
+	s.writers.init(s.cluster)
+	s.readers.init(s.cluster)
+
+	bulk, events := s.startBulk(), s.startEvents()
+	s.startGroups(events)
+	s.startShareGroup(events)
+	s.startTransactions(events)
+	table := s.startTable()
+	s.startHTTP()
+	s.startChurn()
+	s.run(s.mirror, "mirror create copy --topics bulk|output|table --source %s --source-config %s",
+		s.brokers[0].Address, s.clientConfig("app"))
+	m := s.startMonitor()
+	defer m.printTable()
+
+	s.injectFaults(rand.New(rand.NewPCG(seed, 0)))
+	s.writers.stop()
+	for _, check := range s.drained {
+		s.await(check)
+	}
+	s.readers.stop()
+	report("totals: %s", s.progress())
+	s.must(m.checkActivity())
+	s.promoteAndCompare(bulk, events, table)
+	report("tier verify:\n%s", s.run(s.brokers[0], "tier verify"))
+	s.stopAndVerify()
+	report("CPU: %.2f cores on average", cpuTime().Seconds()/time.Since(s.begun).Seconds())
+	s.must(m.checkMemory())
+	s.must(s.ctx.Err())
+}
+
+func report(format string, args ...any) { fmt.Printf("soak: "+format+"\n", args...) }
+
+// cpuTime returns the time that this process and its finished children have used.
+func cpuTime() (total time.Duration) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var usage syscall.Rusage
+		syscall.Getrusage(who, &usage)
+		total += time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+	}
+	return total
+}
+
+// retention is the time for which the topics that are not tiered keep records and tombstones.
+func (s *soak) retention() int64 { return max(s.duration/12, 90*time.Second).Milliseconds() }
+
+// tasks is a set of goroutines that stop together.
+type tasks struct {
+	cluster *cluster
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+func (g *tasks) init(c *cluster) {
+	g.cluster = c
+	g.ctx, g.cancel = context.WithCancel(c.ctx)
+	c.Cleanup(func() {
+		c.fail(errors.New("the test has ended"))
+		g.running.Wait()
+	})
+}
+
+// repeat calls step at most once per period, until the tasks stop. An error fails the run.
+func (g *tasks) repeat(name string, period time.Duration, step func(context.Context) error) {
+	g.running.Go(func() {
+		for next := time.Now(); sleep(g.ctx, time.Until(next)); {
+			next = time.Now().Add(period)
+			if err := step(g.ctx); err != nil && !errors.Is(err, context.Canceled) {
+				g.cluster.fail(fmt.Errorf("%s: %w", name, err))
+			}
+		}
+	})
+}
+
+func (g *tasks) stop() {
+	g.cancel()
+	late := time.AfterFunc(timeout, func() { g.cluster.fail(errors.New("a workload does not finish")) })
+	g.running.Wait()
+	late.Stop()
+	g.cluster.must(g.cluster.ctx.Err())
+}
+
+// sleep waits for d, and reports whether ctx is still live.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// retry calls try until it succeeds, and returns its last error after the timeout.
+func retry(ctx context.Context, try func() error) error {
+	for begun := time.Now(); ; {
+		err := try()
+		if err == nil || time.Since(begun) > timeout {
+			return err
+		}
+		if !sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+}
+
+// counter counts what a workload has completed. It must keep growing.
+type counter struct {
+	name    string
+	total   atomic.Int64
+	changed [partitions]atomic.Int64 // Unix time
+}
+
+func (s *soak) newCounter(name string) *counter {
+	c := &counter{name: name}
+	c.add()
+	c.total.Store(0)
+	s.counters = append(s.counters, c)
+	return c
+}
+
+func (c *counter) add() {
+	c.total.Add(1)
+	for p := range c.changed {
+		c.changed[p].Store(time.Now().Unix())
+	}
+}
+
+// addIn is add for a workload that must advance in every partition.
+func (c *counter) addIn(partition int32) {
+	c.total.Add(1)
+	c.changed[partition].Store(time.Now().Unix())
+}
+
+func (s *soak) progress() (line string) {
+	for _, c := range s.counters {
+		line += fmt.Sprintf(" %s=%d", c.name, c.total.Load())
+	}
+	return line[1:]
+}
