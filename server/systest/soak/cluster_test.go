@@ -258,7 +258,7 @@ func (c *cluster) checkProcesses() {
 
 var (
 	errorLine    = regexp.MustCompile(`(?m)^(panic: |fatal error: |.* level=ERROR ).*$`)
-	expectedLine = regexp.MustCompile(`partitions have no leader`)
+	expectedLine = regexp.MustCompile(`partitions have no leader|tiered storage is failing.*no response from`)
 )
 
 // checkOutput appends a broker's new output to its log file, and returns the first error in it that no fault explains.

@@ -100,7 +100,11 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 	var slowest time.Duration
 	start := func(f fault, victim int) (end func()) {
 		counts[f.name]++
-		fmt.Printf("%s %s, broker %d\n", time.Now().Format("15:04:05.000"), f.name, victim+1)
+		line := time.Now().Format("15:04:05.000 ") + f.name
+		if f.scope != restartsAll && f.scope != outside {
+			line += fmt.Sprint(", broker ", victim+1)
+		}
+		fmt.Println(line)
 		return f.inject(victim)
 	}
 	sleep(s.ctx, 10*time.Second)

@@ -25,6 +25,7 @@ const (
 
 	tiered    = "remote.storage.enable=true segment.bytes=4194304 local.retention.bytes=4194304"
 	validated = "confluent.value.schema.validation=true schema.validation.mode=payload"
+	schema    = `{"type":"record","name":"Event","fields":[{"name":"payload","type":"bytes"}]}`
 )
 
 // offsets has an offset or a record number for each partition.
@@ -40,7 +41,7 @@ type stream struct {
 	acked offsets
 }
 
-// value returns record n of a partition. It has the Avro type bytes, and schema ID 1.
+// value returns record n of a partition. It matches schema, which has ID 1.
 func (st *stream) value(partition int32, n int64) []byte {
 	payload := history.NewValue(int(partition), uint64(n)).Append(nil, st.size/2+int(n*7919)%st.size)
 	return append(binary.AppendVarint([]byte{0, 0, 0, 0, 1}, int64(len(payload))), payload...)
@@ -96,7 +97,10 @@ func poll(ctx context.Context, cl *kgo.Client) ([]*kgo.Record, error) {
 	defer cancel()
 	fetches := cl.PollFetches(ctx)
 	for _, e := range fetches.Errors() {
-		if loss := new(kgo.ErrDataLoss); errors.As(e.Err, &loss) || slices.ContainsFunc([]error{
+		// franz-go also reports a loss after markers in a new leader epoch; see findings/franz-go-false-data-loss.sh.
+		// In these topics, the reader of output detects a real one.
+		_, loss := errors.AsType[*kgo.ErrDataLoss](e.Err)
+		if loss && e.Topic != "staged" && e.Topic != "output" || slices.ContainsFunc([]error{
 			kerr.OffsetOutOfRange, kerr.CorruptMessage, kerr.SaslAuthenticationFailed, kerr.TopicAuthorizationFailed,
 			kerr.GroupAuthorizationFailed, kerr.UnknownServerError,
 		}, func(fatal error) bool { return errors.Is(e.Err, fatal) }) {
@@ -225,7 +229,7 @@ func (s *soak) startEvents() *stream {
 
 func (s *soak) registerSchema(topic string) {
 	var registered struct{ ID int }
-	s.must(s.request(s.ctx, "admin", "/subjects/"+topic+"-value/versions", map[string]string{"schema": `"bytes"`},
+	s.must(s.request(s.ctx, "admin", "/subjects/"+topic+"-value/versions", map[string]string{"schema": schema},
 		http.StatusOK, &registered))
 	if registered.ID != 1 {
 		s.Fatalf("the schema has ID %d, want 1", registered.ID)
