@@ -30,6 +30,8 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 			}
 		case op.Key == metadata.MirrorState && op.Op == event.ConfigDelete:
 			return deleteMirror(im, &old, a)
+		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigDelete && len(r.Ops) == 1:
+			return promoteTopic(im, r.Name, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix))
 		default:
 			if rej := applyMirrorOp(a, op); rej != nil {
 				return nil, rej
@@ -95,13 +97,14 @@ func checkMirror(m *metadata.Mirror) *rejection {
 	const code = event.CodeInvalidConfig
 	s := &m.Source
 	sasl := strings.HasPrefix(s.Protocol, "SASL_")
+	needsToken := sasl && s.Mechanism == "OAUTHBEARER" && s.TokenEndpoint == ""
 	switch {
 	case s.Servers == "" || m.Topics == "" || m.State == "":
 		return reject(code, "Mirror %q needs %s, %s and %s.",
 			m.Name, metadata.MirrorServers, metadata.MirrorTopics, metadata.MirrorState)
-	case sasl && s.Mechanism == "OAUTHBEARER" && s.Token == "":
-		return reject(code, "OAUTHBEARER needs %s.", metadata.MirrorToken)
-	case sasl && s.Mechanism != "OAUTHBEARER" && (s.User == "" || s.Password == ""):
+	case needsToken && s.Token == "":
+		return reject(code, "OAUTHBEARER needs %s or %s.", metadata.MirrorToken, metadata.MirrorTokenEndpoint)
+	case sasl && !needsToken && (s.User == "" || s.Password == ""):
 		return reject(code, "%s needs %s and %s.", s.Mechanism, metadata.MirrorUser, metadata.MirrorPassword)
 	}
 	for address := range strings.SplitSeq(s.Servers, ",") {
@@ -109,7 +112,7 @@ func checkMirror(m *metadata.Mirror) *rejection {
 			return reject(code, "The source address %q is not HOST:PORT.", address)
 		}
 	}
-	for _, expr := range []string{m.Topics, m.Exclude, m.Groups} {
+	for _, expr := range []string{m.Topics, m.Exclude, m.SkipDeleted, m.Groups, m.ExcludeGroups} {
 		if _, _, err := coordinator.CompileRegex(expr); err != nil {
 			return reject(code, "The regular expression %.200q is invalid: %.200s.", expr, err.Error())
 		}
@@ -128,6 +131,18 @@ func deleteMirror(im *metadata.Image, m *metadata.Mirror, a *configChange) ([]me
 		a.addRecord(entry.Key, "", true)
 	}
 	return a.records, nil
+}
+
+// promoteTopic makes one topic of a mirror writable, whatever its source has.
+func promoteTopic(im *metadata.Image, mirror, topic string) ([]metadata.Record, *rejection) {
+	o, role := im.Origin(topic)
+	if role != event.Mirrored || o.Mirror != mirror {
+		return nil, reject(event.CodeInvalidConfig, "Mirror %q does not write topic %.255q.", mirror, topic)
+	}
+	o.MirrorID = 0
+	return []metadata.Record{&metadata.ConfigRecord{
+		Type: event.ResourceTopic, Name: topic, Key: metadata.OriginConfig, Value: o.String(),
+	}}, nil
 }
 
 func isOrigin(entry event.ConfigEntry) bool { return entry.Key == metadata.OriginConfig }

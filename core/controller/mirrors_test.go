@@ -92,3 +92,17 @@ func TestAlterMirror_Lifecycle(t *testing.T) {
 		t.Error("a new mirror has adopted a topic of an earlier one with its name")
 	}
 }
+
+func TestAlterMirror_PromotesOneTopic(t *testing.T) {
+	im, m := withMirror(t)
+	im, _ = createMirrored(im, "other", m)
+	im, _ = changeMirror(im, "second", mirrorOps()...)
+	promote := event.ConfigOp{Op: event.ConfigDelete, Key: metadata.MirrorTopicPrefix + "t"}
+	if after, reason := changeMirror(im, "second", promote); reason == "" || !after.IsMirrored("t") {
+		t.Error("a mirror has promoted the topic of another")
+	}
+	im, reason := changeMirror(im, "m", promote)
+	if _, role := im.Origin("t"); role != event.Promoted || !im.IsMirrored("other") || len(im.TopicsOf(&m)) != 1 {
+		t.Errorf("the topic has role %d, and the mirror %d topics: %s", role, len(im.TopicsOf(&m)), reason)
+	}
+}

@@ -23,7 +23,8 @@ func MirrorManager() Machine { return Machine{Role: RoleMirror} }
 type MirrorSource struct {
 	Servers                string // HOST:PORT,...
 	Protocol, Mechanism    string // security.protocol and sasl.mechanism
-	User, Password, Token  string
+	User, Password, Token  string // with a TokenEndpoint, User and Password are the OAuth client's ID and secret
+	TokenEndpoint, Scope   string // for OAUTHBEARER without a Token
 	Roots, Chain, Key      string // PEM
 	SkipHostnameValidation bool
 }
@@ -58,7 +59,8 @@ type ProbeMirror struct {
 type MirrorProbed struct {
 	Failure
 	Start, End int64
-	Last       []byte // the header of the last batch; nil if the local log is empty
+	Last       []byte          // the header of the last batch; nil if the local log is empty
+	Open       []ProducerState // the producers whose transactions are open at End
 }
 
 func (*MirrorCall) body()   {}

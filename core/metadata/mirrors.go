@@ -19,16 +19,21 @@ const (
 	MirrorUser          = "sasl.username"
 	MirrorPassword      = "sasl.password"
 	MirrorToken         = "sasl.oauthbearer.token"
+	MirrorTokenEndpoint = "sasl.oauthbearer.token.endpoint.url"
+	MirrorScope         = "sasl.oauthbearer.scope"
 	MirrorRoots         = "ssl.truststore.certificates"
 	MirrorChain         = "ssl.keystore.certificate.chain"
 	MirrorKey           = "ssl.keystore.key"
 	MirrorHostnameCheck = "ssl.endpoint.identification.algorithm"
 	MirrorTopics        = "topics"
 	MirrorExclude       = "topics.exclude"
+	MirrorSkipDeleted   = "topics.skip.deleted"
 	MirrorGroups        = "groups"
+	MirrorExcludeGroups = "groups.exclude"
 	MirrorRate          = "max.bytes.per.second"
 	MirrorReplicas      = "replication.factor"
 	MirrorRefresh       = "refresh.interval.ms"
+	MirrorQuietPeriod   = "promotion.quiet.period.ms"
 	MirrorState         = "state" // deleting it deletes the mirror
 
 	// The controller sets these two. A request that sets the revision fails unless that is the current value.
@@ -43,7 +48,7 @@ const (
 	MirrorWaiting      = MirrorStatusPrefix + "waiting"
 
 	// MirrorTopicPrefix and a topic name form a key that DescribeConfigs adds for each topic of the mirror. The value
-	// is the topic's ID, a space and its partition count.
+	// is the topic's ID, a space and its partition count. Deleting the key promotes that topic alone, by force.
 	MirrorTopicPrefix = "topic."
 )
 
@@ -69,12 +74,15 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorProtocol, Type: text, Rule: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")},
 		{Name: MirrorMechanism, Type: text, Rule: oneOf("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")},
 		{Name: MirrorUser, Type: secret}, {Name: MirrorPassword, Type: secret}, {Name: MirrorToken, Type: secret},
+		{Name: MirrorTokenEndpoint, Type: secret}, {Name: MirrorScope, Type: text},
 		{Name: MirrorRoots, Type: secret}, {Name: MirrorChain, Type: secret}, {Name: MirrorKey, Type: secret},
 		{Name: MirrorHostnameCheck, Type: text, Rule: oneOf("https", "none")},
 		{Name: MirrorTopics, Type: text}, {Name: MirrorExclude, Type: text}, {Name: MirrorGroups, Type: text},
+		{Name: MirrorSkipDeleted, Type: text}, {Name: MirrorExcludeGroups, Type: text},
 		{Name: MirrorRate, Type: number, Rule: between(0, 1<<40)},
 		{Name: MirrorReplicas, Type: number, Rule: between(1, 1<<15-1)},
 		{Name: MirrorRefresh, Type: number, Rule: between(100, hourMs)},
+		{Name: MirrorQuietPeriod, Type: number, Rule: between(1000, hourMs)},
 		{Name: MirrorState, Type: text, Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted)},
 		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
 		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
@@ -109,11 +117,20 @@ type Mirror struct {
 	State    string
 	Source   event.MirrorSource
 	// Regular expressions for whole names. An empty one matches nothing.
-	Topics, Exclude, Groups string
-	Rate                    int64 // bytes per second; 0 for no limit
-	Replicas                int16 // of new topics; -1 for the cluster's default
-	Refresh                 event.Time
+	Topics, Exclude, Groups, ExcludeGroups string
+	// SkipDeleted is the same for the topics whose copies continue after records that the source has deleted.
+	SkipDeleted string
+
+	Rate     int64 // bytes per second; 0 for no limit
+	Replicas int16 // of new topics; -1 for the cluster's default
+	Refresh  event.Time
+	// QuietPeriod is how long the source must stay unchanged before a promotion. A mirror cannot stop the source's
+	// clients, so this is its evidence that the operator has.
+	QuietPeriod event.Time
 }
+
+// DefaultQuietPeriod is the default of Mirror.QuietPeriod.
+const DefaultQuietPeriod = 3 * event.Second
 
 // Mirror returns the named mirror, and whether it exists.
 func (im *Image) Mirror(name string) (Mirror, bool) {
@@ -131,10 +148,13 @@ func (im *Image) Mirror(name string) (Mirror, bool) {
 			Mechanism: cmp.Or(text(MirrorMechanism), "SCRAM-SHA-512"), User: text(MirrorUser),
 			Password: text(MirrorPassword), Token: text(MirrorToken), Roots: text(MirrorRoots),
 			Chain: text(MirrorChain), Key: text(MirrorKey), SkipHostnameValidation: text(MirrorHostnameCheck) == "none",
+			TokenEndpoint: text(MirrorTokenEndpoint), Scope: text(MirrorScope),
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
-		Replicas: int16(cmp.Or(number(MirrorReplicas), -1)),
-		Refresh:  event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
+		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
+		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
+		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),
+		Refresh:     event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
 	}, len(set) > 0
 }
 
@@ -162,7 +182,7 @@ const OriginConfig = "mirror.origin"
 // Origin records which source topic a mirror has created a topic for.
 type Origin struct {
 	Mirror    string
-	MirrorID  int64
+	MirrorID  int64      // 0 if the topic has been promoted on its own
 	Topic     event.UUID // the ID of the source topic
 	CreatedMs int64      // Unix milliseconds
 	Clusters  []string   // IDs of the clusters that the records pass through, ending with the source

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -66,6 +67,9 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 	}
 	return value, ""
 }
+
+// LargestBatch returns the limit on max.message.bytes, which is the size of the largest batch that a log can hold.
+func (s *Settings) LargestBatch() int64 { return cmp.Or(s.maxBatch, maxInt32) }
 
 // brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.
 func brokerTable() []ConfigDef {

@@ -32,6 +32,8 @@ type Checkpoint struct {
 	Settled   bool       // End is the end of the log, and no append is pending
 	Drained   bool       // in the promotion of Revision, the source had nothing after End and no open transaction
 	Open      bool       // the source had an open transaction
+	Overtaken bool       // the copy has stopped because the source deleted the records after End
+	Skipped   Range      // the last offsets that the copy skipped because the source had deleted them
 	SafeMs    int64      // the source did not remove a tombstone after End unless delete.retention.ms has passed since
 	SyncedMs  int64      // estimates when the source last ended at End; 0 if unknown
 	WrittenMs int64
@@ -39,8 +41,11 @@ type Checkpoint struct {
 	Reason    string // for Failing and Stopped
 }
 
+// Range is the offsets [From, To).
+type Range struct{ From, To int64 }
+
 const (
-	checkpointFormat = "1 %s %d %d %d %t %t %t %t %t %d %d %d %s"
+	checkpointFormat = "1 %s %d %d %d %t %t %t %t %t %t %d %d %d %d %d %s"
 	// maxReason keeps a checkpoint well within the default offset.metadata.max.bytes.
 	maxReason = 500
 )
@@ -48,7 +53,8 @@ const (
 // Metadata encodes everything but End.
 func (c *Checkpoint) Metadata() string {
 	return fmt.Sprintf(checkpointFormat+"\n%.*s", c.Topic, c.Revision, c.Epoch, c.SourceEnd, c.Started, c.Paused,
-		c.Settled, c.Drained, c.Open, c.SafeMs, c.SyncedMs, c.WrittenMs, c.State, maxReason, c.Reason)
+		c.Settled, c.Drained, c.Open, c.Overtaken, c.Skipped.From, c.Skipped.To, c.SafeMs, c.SyncedMs, c.WrittenMs,
+		c.State, maxReason, c.Reason)
 }
 
 // ParseCheckpoint decodes a committed offset. ok is false if it is not a checkpoint of the given topic.
@@ -56,7 +62,8 @@ func ParseCheckpoint(topic event.UUID, offset int64, text string) (c Checkpoint,
 	var id string
 	text, c.Reason, _ = strings.Cut(text, "\n")
 	_, err := fmt.Sscanf(text, checkpointFormat, &id, &c.Revision, &c.Epoch, &c.SourceEnd, &c.Started, &c.Paused,
-		&c.Settled, &c.Drained, &c.Open, &c.SafeMs, &c.SyncedMs, &c.WrittenMs, &c.State)
+		&c.Settled, &c.Drained, &c.Open, &c.Overtaken, &c.Skipped.From, &c.Skipped.To, &c.SafeMs, &c.SyncedMs,
+		&c.WrittenMs, &c.State)
 	c.Topic, c.End = topic, offset
 	return c, err == nil && offset >= 0 && id == hex.EncodeToString(topic[:])
 }
@@ -177,6 +184,7 @@ func (x *checkpointer) load(l *link) {
 				}
 			}
 			p.loaded = failure == ""
+			p.resumeOvertaken()
 			p.advance()
 		}
 	})

@@ -15,6 +15,9 @@ type link struct {
 	partitions []*partition // those that this broker leads, by topic name and number
 	streams    []*stream
 	copied     uint64 // bytes committed since the link was created
+	skipped    uint64 // deleted offsets that were skipped since then
+
+	skipsDeleted func(topic string) bool
 
 	rate      int64      // this broker's share of Rate
 	notBefore event.Time // of the next fetch, by rate
@@ -31,6 +34,7 @@ func (l *link) update(def metadata.Mirror) {
 	m := l.m
 	if def.Revision != l.Revision {
 		l.refreshAt, l.notBefore, l.checkpointer.saveAt = m.now, m.now, m.now
+		l.skipsDeleted = compile(def.SkipDeleted)
 		l.rounds.reset(&def)
 	}
 	l.Mirror = def
@@ -44,6 +48,7 @@ func (l *link) update(def metadata.Mirror) {
 	for _, t := range m.image.TopicsOf(&def) {
 		origin, _ := m.image.Origin(t.Name)
 		policy := m.settings.Limits(m.image.Configs(event.ResourceTopic, t.Name)).Compaction
+		skipsDeleted := l.skipsDeleted(t.Name)
 		total += int64(t.Count())
 		for x := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: x.Number}
@@ -56,7 +61,8 @@ func (l *link) update(def metadata.Mirror) {
 			} else {
 				p, l.refreshAt = newPartition(l, t.Name, tp, x.LeaderEpoch, origin), m.now
 			}
-			p.tombstoneMs = policy.DeleteRetentionMs
+			p.tombstoneMs, p.skipsDeleted = policy.DeleteRetentionMs, skipsDeleted
+			p.resumeOvertaken()
 			l.partitions = append(l.partitions, p)
 		}
 	}

@@ -16,6 +16,8 @@ const (
 	appendBatches = 256
 	maxAppends    = 4 // in flight
 	appendTimeout = 30 * event.Second
+	// maxDoublings limits the backoff after failed appends, each of which wastes what was fetched for it.
+	maxDoublings = 5
 )
 
 // partition copies one partition, during one leader epoch of this broker.
@@ -23,12 +25,13 @@ const (
 //	      committed         end      position
 //	log ------|--appending---|--empty--|--------- source
 type partition struct {
-	link        *link
-	topic       string
-	tp          event.TP
-	leaderEpoch int32
-	origin      metadata.Origin
-	tombstoneMs int64 // delete.retention.ms
+	link         *link
+	topic        string
+	tp           event.TP
+	leaderEpoch  int32
+	origin       metadata.Origin
+	tombstoneMs  int64 // delete.retention.ms
+	skipsDeleted bool  // see metadata.Mirror.SkipDeleted
 
 	source     event.Leader // the partition's leader in the source
 	stream     *stream      // nil if that is unknown
@@ -41,6 +44,7 @@ type partition struct {
 	trimming bool
 	requests int // probes and appends in flight
 	probes   int // started so far; a fetch that precedes the last is void
+	rejected int // consecutive appends that failed
 	retryAt  event.Time
 	failure  string // why the last attempt failed
 	stopped  string // why the partition will never continue
@@ -53,6 +57,7 @@ type partition struct {
 	queue       []record.Batch
 	backlog     int64 // bytes queued or being appended
 	sourceStart int64
+	skip        *skip // nil unless deleted offsets are being skipped
 	sample      sample
 	drainedAt   int64 // the revision at which the last fetch found nothing left, or 0
 
@@ -136,6 +141,8 @@ func (p *partition) onProbed(r *event.MirrorProbed) {
 	c.End = r.End
 	c.Started = c.Started || r.End > 0 && (last == nil || !last.IsFiller() || c.Epoch >= 0)
 	p.probed, p.fresh, p.start, p.end, p.position, p.epoch = true, !c.Started, r.Start, r.End, r.End, c.Epoch
+	p.drainedAt = 0
+	p.beginSkip(r.Open)
 	if p.stream != nil {
 		p.stream.fetch()
 	}
@@ -143,8 +150,19 @@ func (p *partition) onProbed(r *event.MirrorProbed) {
 
 func (p *partition) failLocally(f event.Failure) {
 	p.fail("cannot append: " + cmp.Or(f.Reason, describe(f.Code)))
-	p.probed, p.retryAt = false, p.link.m.now+backoff
+	p.retryAt = p.link.m.now + backoff<<min(p.rejected, maxDoublings)
+	p.rewind()
+}
+
+// rewind discards what has been fetched, so that the copy continues from the end of the log.
+func (p *partition) rewind() {
+	p.probed, p.skip = false, nil
 	p.discardQueue()
+}
+
+func (p *partition) enqueue(b record.Batch) {
+	p.queue, p.end = append(p.queue, b), b.NextOffset()
+	p.hold(int64(len(b)))
 }
 
 // accept queues the batches of a successful fetch, which was sent at the wall time sentMs.
@@ -164,15 +182,17 @@ func (p *partition) accept(r *event.FetchPartitionReply, sentMs int64) {
 		}
 		p.position, p.epoch = b.NextOffset(), b.LeaderEpoch()
 		if b.Count() > 0 {
-			p.fill(b.BaseOffset())
-			p.queue, p.end, p.fresh = append(p.queue, b), b.NextOffset(), false
-			p.hold(int64(len(b)))
+			if !p.fill(b.BaseOffset()) {
+				return
+			}
+			p.enqueue(b)
 		}
 	}
+	// A source that is itself a copy looks empty until it has found its own first offset.
+	undecided := p.fresh && r.HighWatermark == 0 && len(p.origin.Clusters) > 1
 	// A consumer cannot cross a gap that no batch follows, so such a gap is filled only if it ends the source's log.
-	if p.position == r.HighWatermark {
-		p.fill(p.position)
-		p.fresh = false
+	if p.position == r.HighWatermark && !undecided && !p.fill(p.position) {
+		return
 	}
 	if p.sourceStart = r.LogStart; p.backlog == 0 {
 		c.Started, p.failure = !p.fresh, ""
@@ -193,6 +213,9 @@ func (p *partition) check(b record.Batch, fresh bool) string {
 			b.BaseOffset(), b.NextOffset(), p.end)
 	case b.BaseOffset()-p.end > maxGap:
 		return fmt.Sprintf("the source's next offset, %d, is too large", b.BaseOffset())
+	case int64(len(b)) > p.link.m.settings.LargestBatch():
+		return fmt.Sprintf("the source's batch [%d, %d) has %d bytes, but a log here can hold at most %d in one",
+			b.BaseOffset(), b.NextOffset(), len(b), p.link.m.settings.LargestBatch())
 	case compacted && !fresh && behindMs > p.tombstoneMs: // MI-2
 		return fmt.Sprintf("the source has compacted offsets from %d, and may have removed tombstones or transaction "+
 			"markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
@@ -201,17 +224,21 @@ func (p *partition) check(b record.Batch, fresh bool) string {
 	return ""
 }
 
-// fill queues fillers up to offset to.
-func (p *partition) fill(to int64) {
+// fill queues fillers up to offset to, which fixes the first offset of the copy. If it cannot, it rewinds the partition
+// and returns false.
+func (p *partition) fill(to int64) bool {
+	if !p.endSkip(to) {
+		return false
+	}
 	epoch := p.epoch
 	if p.fresh { // tells the next leader that nothing has been copied
 		epoch = -1
 	}
 	for _, b := range fillers(p.end, to, epoch) {
-		p.queue = append(p.queue, b)
-		p.hold(int64(len(b)))
+		p.enqueue(b)
 	}
-	p.end = to
+	p.fresh = false
+	return true
 }
 
 // onOutOfRange handles a fetch that the source's leader has rejected. start is that leader's log start offset.
@@ -227,8 +254,12 @@ func (p *partition) onOutOfRange(start int64) {
 		p.stop(fmt.Sprintf("the source's first offset, %d, is too large", start))
 	case fresh:
 		p.position, p.epoch = start, -1
+	case p.skipsDeleted:
+		p.rewind()
+		p.skip = &skip{to: start}
 	default:
 		p.stop(fmt.Sprintf("the source deleted offsets %d to %d before they were copied", p.position, start-1))
+		p.progress.Overtaken = true
 	}
 }
 
@@ -267,10 +298,11 @@ func (p *partition) append() {
 		for _, result := range r.Results {
 			if result.Code != event.CodeNone && p.probed {
 				p.failLocally(event.Failure{Code: result.Code, Reason: result.Reason})
+				p.rejected++
 			}
 		}
 		if c := &p.progress; p.probed && end > c.End {
-			c.End, c.Epoch, c.Started, p.failure = end, epoch, true, ""
+			c.End, c.Epoch, c.Started, p.failure, p.rejected = end, epoch, true, "", 0
 			c.SyncedMs = max(c.SyncedMs, min(timestamp, m.wall))
 			p.link.copied += uint64(size)
 			p.passSample()

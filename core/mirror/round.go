@@ -24,7 +24,7 @@ type rounds struct {
 	// unsettled counts the consecutive rounds that were unsettled.
 	unsettled int
 
-	topics, excluded, groups func(name string) bool
+	topics, groups func(name string) bool // whether the mirror selects one
 
 	copied   map[event.GroupID]uint64 // digest of each group's last copied offsets; never iterated
 	active   map[event.GroupID]bool   // groups whose members here have prevented the last commit; never iterated
@@ -34,14 +34,20 @@ type rounds struct {
 
 // reset starts again for a new revision.
 func (x *rounds) reset(def *metadata.Mirror) {
-	compile := func(expr string) func(string) bool {
-		matches, _, err := coordinator.CompileRegex(expr)
-		if err != nil { // the controller has validated it
-			return func(string) bool { return false }
-		}
-		return matches
+	selects := func(include, exclude string) func(string) bool {
+		included, excluded := compile(include), compile(exclude)
+		return func(name string) bool { return included(name) && !excluded(name) }
 	}
-	*x = rounds{topics: compile(def.Topics), excluded: compile(def.Exclude), groups: compile(def.Groups)}
+	*x = rounds{topics: selects(def.Topics, def.Exclude), groups: selects(def.Groups, def.ExcludeGroups)}
+}
+
+// compile returns a function that reports whether a whole name matches a pattern of a mirror.
+func compile(expr string) func(name string) bool {
+	matches, _, err := coordinator.CompileRegex(expr)
+	if err != nil || expr == "" { // the controller has validated it
+		return func(string) bool { return false }
+	}
+	return matches
 }
 
 // coordinatorOf returns the broker that runs the rounds of a mirror, or event.NoNode.

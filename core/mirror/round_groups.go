@@ -106,7 +106,7 @@ func (r *round) translate(
 			switch {
 			case o.Code != event.CodeNone:
 				r.problem("group %s: cannot read its offset in %s-%d: %s", id, t.Name, o.Partition, describe(o.Code))
-			case o.Offset >= 0 && c.Started && c.State != Stopped:
+			case (o.Offset == 0 || o.Offset > 0 && c.Started) && c.State != Stopped:
 				addOffset(commit, t.Name, o.Partition, offset, o.Metadata)
 				sum += digest(1, t.ID, o.Partition, offset, o.Metadata) // the source's order may vary
 			}

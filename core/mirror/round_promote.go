@@ -10,10 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// quietPeriod is how long the source must stay unchanged before a promotion. A mirror cannot stop the source's clients,
-// so this is its evidence that the operator has.
-const quietPeriod = 3 * event.Second
-
 // quiet records since when consecutive rounds have found the target complete and the source unchanged.
 type quiet struct {
 	valid bool
@@ -111,7 +107,7 @@ func (r *round) mayPromote() bool {
 		r.waiting = "the source is still being written: stop its producers"
 	case q.valid && r.moved != "":
 		r.waiting = fmt.Sprintf("group %.255s is still committing offsets at the source: stop its members", r.moved)
-	case q.valid && l.m.now >= q.since+quietPeriod:
+	case q.valid && l.m.now >= q.since+l.QuietPeriod:
 		return true
 	default:
 		if r.waiting = "confirming that the source has stopped changing"; q.valid {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -30,7 +31,9 @@ func (r *round) readSource() {
 			t := &reply.Topics[i]
 			listed[t.Name] = true
 			switch {
-			case !r.owns(t.Name) && (isInternal(t) || !l.rounds.topics(t.Name) || l.rounds.excluded(t.Name)):
+			case !r.owns(t.Name) && (isInternal(t) || !l.rounds.topics(t.Name)):
+			case r.hasPromoted(t.Name):
+				r.note("topic %s has been promoted, so it is no longer copied", t.Name)
 			case t.Code != event.CodeNone:
 				r.problem("topic %s: %s", t.Name, describe(t.Code))
 			case t.ID.IsZero():
@@ -44,7 +47,7 @@ func (r *round) readSource() {
 				r.problem("topic %s has been deleted from the source, or the mirror's user may not describe it", t.Name)
 			}
 		}
-		if len(r.topics)+len(r.problems) == 0 {
+		if len(r.topics)+len(r.problems)+len(r.notes) == 0 {
 			r.note("no topic that the mirror's user may describe matches %s", l.Topics)
 		}
 	})
@@ -60,6 +63,12 @@ func isInternal(t *event.MetadataTopicReply) bool {
 func (r *round) owns(topic string) bool {
 	o, _ := r.link.m.image.Origin(topic)
 	return o.Mirror == r.link.Name && o.MirrorID == r.link.ID
+}
+
+// hasPromoted reports whether the named topic was promoted without the rest of this mirror.
+func (r *round) hasPromoted(topic string) bool {
+	o, _ := r.link.m.image.Origin(topic)
+	return o.Mirror == r.link.Name && o.MirrorID == 0
 }
 
 // copyOf returns the topic that mirrors t, or nil.
@@ -97,9 +106,10 @@ func (r *round) syncTopics() {
 func (r *round) syncTopic(t *event.MetadataTopicReply, configs []event.Config, defaults map[string]string) {
 	l, im := r.link, r.link.m.image
 	l.m.out.Touch(len(configs))
-	var upstream metadata.Origin
-	if i := slices.IndexFunc(configs, func(c event.Config) bool { return c.Key == metadata.OriginConfig }); i >= 0 {
-		upstream, _ = metadata.ParseOrigin(configs[i].Value)
+	upstream, _ := metadata.ParseOrigin(valueOf(configs, metadata.OriginConfig)) // zero unless the source is a copy
+	if im.SchemaValidation(t.Name) != (metadata.SchemaValidation{}) && im.TopicNamed(metadata.SchemasTopic) == nil {
+		r.note("topic %s validates schemas, but this cluster has none: mirror %s too, or register them",
+			t.Name, metadata.SchemasTopic)
 	}
 	switch local := r.copyOf(t); {
 	case slices.Contains(upstream.Clusters, im.ClusterID()):
@@ -117,6 +127,14 @@ func (r *round) syncTopic(t *event.MetadataTopicReply, configs []event.Config, d
 			Clusters: append(upstream.Clusters, r.cluster.ClusterID),
 		})
 	}
+}
+
+// valueOf returns the value of a config, or "".
+func valueOf(configs []event.Config, key string) string {
+	if i := slices.IndexFunc(configs, func(c event.Config) bool { return c.Key == key }); i >= 0 {
+		return configs[i].Value
+	}
+	return ""
 }
 
 // isLocal reports whether a topic config describes the cluster rather than the records.
@@ -140,6 +158,9 @@ func (r *round) configOps(topic string, source []event.Config, defaults map[stri
 		if isLocal(c.Key) || !known && !explicit {
 			continue
 		}
+		if c.Key == "max.message.bytes" {
+			c.Value = r.limitBatchSize(topic, c.Value)
+		}
 		value, code, reason := fallback, event.CodeNone, ""
 		if c.Value != fallback || !known {
 			value, code, reason = metadata.ParseTopicConfig(event.ConfigEntry{Key: c.Key, Value: c.Value}, m.settings)
@@ -154,7 +175,45 @@ func (r *round) configOps(topic string, source []event.Config, defaults map[stri
 			ops = append(ops, event.ConfigOp{Op: event.ConfigDelete, Key: c.Key})
 		}
 	}
-	return ops
+	return append(ops, r.tierOps(topic, source, defaults)...)
+}
+
+// limitBatchSize returns the value of max.message.bytes that is closest to the source's. With the default instead,
+// producers would fail after a promotion.
+func (r *round) limitBatchSize(topic, value string) string {
+	limit := r.link.m.settings.LargestBatch()
+	if n, err := strconv.ParseInt(value, 10, 64); err != nil || n <= limit {
+		return value
+	}
+	r.note("topic %s: max.message.bytes is %d here, the highest possible value, instead of %s", topic, limit, value)
+	return strconv.FormatInt(limit, 10)
+}
+
+// tierOps returns the changes that tier the copy of a tiered topic, whose history may not fit on local disks. They are
+// only initial values: once the copy has remote.storage.enable, its tiered storage configs are the operator's.
+func (r *round) tierOps(topic string, source []event.Config, defaults map[string]string) (ops []event.ConfigOp) {
+	m := r.link.m
+	isSet := func(key string) bool {
+		return slices.ContainsFunc(m.image.Configs(event.ResourceTopic, topic), func(e event.ConfigEntry) bool {
+			return e.Key == key
+		})
+	}
+	if valueOf(source, metadata.RemoteEnable) != "true" || isSet(metadata.RemoteEnable) {
+		return nil
+	}
+	if m.settings.String(metadata.RemoteURL) == "" {
+		r.note("topic %s is tiered at the source, but all of it is on local disks here: this cluster has no %s",
+			topic, metadata.RemoteURL)
+		return nil
+	}
+	const followsTotal = "-2"
+	for _, key := range [...]string{"local.retention.bytes", "local.retention.ms"} {
+		if value := valueOf(source, key); value != "" && value != followsTotal && defaults[key] == followsTotal &&
+			!isSet(key) {
+			ops = append(ops, event.ConfigOp{Key: key, Value: value})
+		}
+	}
+	return append(ops, event.ConfigOp{Key: metadata.RemoteEnable, Value: "true"})
 }
 
 func (r *round) createTopic(t *event.MetadataTopicReply, ops []event.ConfigOp, origin metadata.Origin) {

@@ -8,8 +8,9 @@ type Stats struct {
 
 // LinkStats describes a broker's part of one mirror.
 type LinkStats struct {
-	Name  string
-	Bytes uint64 // copied since the broker started
+	Name    string
+	Bytes   uint64 // copied since the broker started
+	Skipped uint64 // deleted offsets that were skipped since then
 	// Problems lists what the last round could not mirror. It is empty except on the mirror's coordinator.
 	Problems []string
 }
@@ -31,7 +32,9 @@ func (m *Manager) Stats() *Stats { return m.stats }
 func (m *Manager) measure() *Stats {
 	s := &Stats{}
 	for _, l := range m.links {
-		s.Mirrors = append(s.Mirrors, LinkStats{Name: l.Name, Bytes: l.copied, Problems: l.rounds.problems})
+		s.Mirrors = append(s.Mirrors, LinkStats{
+			Name: l.Name, Bytes: l.copied, Skipped: l.skipped, Problems: l.rounds.problems,
+		})
 		for i, p := range l.partitions {
 			if i == 0 || p.topic != l.partitions[i-1].topic {
 				s.Topics = append(s.Topics, TopicStats{Mirror: l.Name, Topic: p.topic})

@@ -255,6 +255,7 @@ const (
 	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
+	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 )
 
 // Variants are correct alternative behaviors. A checker that fails under one has a false positive.
@@ -482,6 +483,7 @@ func (c ID) String() string {
 		MirrorRewindsLocal:      "mirror-rewinds-local",
 		MirrorPromotesEarly:     "mirror-promotes-early",
 		MirrorLeavesOpen:        "mirror-leaves-open",
+		MirrorSkipsMarkers:      "mirror-skips-markers",
 
 		VariantInline:          "inline-only",
 		VariantSmallGroups:     "small-groups",

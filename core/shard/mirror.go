@@ -47,8 +47,10 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 		w.reply.Code = event.CodeNotLeaderOrFollower
 	case p.replica.HighWatermark() < p.log.Log().End():
 		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the end of the log is not committed yet"
+	case p.log.Rebuilding():
+		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the leader is still restoring its producer state"
 	default:
-		w.reply.Start, w.reply.End = p.logStart(), p.log.Log().End()
+		w.reply.Start, w.reply.End, w.reply.Open = p.logStart(), p.log.Log().End(), openMirrored(p)
 	}
 	if w.reply.Code != event.CodeNone || p.log.Log().Start() == w.reply.End {
 		out.SendMachine(w.from, w.requestID, &w.reply)
@@ -75,6 +77,16 @@ func (w *mirrorProbe) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.B
 	out.SendMachine(w.from, w.requestID, &w.reply)
 }
 
+// openMirrored returns the source's producers that have an open transaction in the log of p.
+func openMirrored(p *partition) (open []event.ProducerState) {
+	for x := range p.producers().Describe() {
+		if x.TxnStart >= 0 && x.ID&event.MirroredProducers != 0 {
+			open = append(open, x)
+		}
+	}
+	return open
+}
+
 // abortMirrored aborts the transactions that a forced promotion has left open in the log of leader p. No coordinator
 // of this cluster knows them. The caller repeats it while any is open, so the response is not needed.
 func abortMirrored(s *Shard, p *partition, out *event.Buf) {
@@ -82,13 +94,11 @@ func abortMirrored(s *Shard, p *partition, out *event.Buf) {
 		return
 	}
 	m := &event.ShardProduce{Acks: 1, Wait: event.Second, Deadline: s.now + event.Second}
-	for x := range p.producers().Describe() {
-		if x.TxnStart >= 0 && x.ID&event.MirroredProducers != 0 {
-			m.Items = append(m.Items, event.ShardProduceItem{
-				TP: p.tp, Batch: record.NewMarker(event.Marker{Producer: x.Producer}, s.wall), Internal: true,
-				LeaderEpoch: p.replica.Epoch(),
-			})
-		}
+	for _, x := range openMirrored(p) {
+		m.Items = append(m.Items, event.ShardProduceItem{
+			TP: p.tp, Batch: record.NewMarker(event.Marker{Producer: x.Producer}, s.wall), Internal: true,
+			LeaderEpoch: p.replica.Epoch(),
+		})
 	}
 	if len(m.Items) > 0 {
 		s.onProduce(&event.Event{From: event.MirrorManager()}, m, out)

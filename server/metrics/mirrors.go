@@ -30,6 +30,7 @@ func collectMirrors(to chan<- prometheus.Metric, s *mirror.Stats) {
 	}
 	for _, m := range s.Mirrors {
 		to <- prometheus.MustNewConstMetric(mirrorBytes, prometheus.CounterValue, float64(m.Bytes), m.Name)
+		to <- prometheus.MustNewConstMetric(mirrorSkipped, prometheus.CounterValue, float64(m.Skipped), m.Name)
 		gauge(to, mirrorProblems, len(m.Problems), m.Name)
 	}
 }

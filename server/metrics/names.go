@@ -39,7 +39,9 @@ var (
 	mirrorFailing  = metric("mirror_failing_partitions", "Partitions with an error that is retried.", "mirror", "topic")
 	mirrorStopped  = metric("mirror_stopped_partitions", "Partitions whose copy cannot continue.", "mirror", "topic")
 	mirrorProblems = metric("mirror_problems", "Topics, groups and other things that cannot be mirrored.", "mirror")
-	mirrorBytes    = metric("mirror_copied_bytes_total", "Bytes of batches copied from the source.", "mirror")
+	mirrorSkipped  = metric("mirror_skipped_records_total", "Offsets that the source deleted before they were copied.",
+		"mirror")
+	mirrorBytes = metric("mirror_copied_bytes_total", "Bytes of batches copied from the source.", "mirror")
 )
 
 // Consumer group metrics.

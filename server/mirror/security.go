@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
+	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -16,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // sourceOptions returns the client options for a source. Its errors quote no secret.
@@ -29,7 +31,11 @@ func sourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.DialTLSConfig(c))
 	}
 	if strings.HasPrefix(s.Protocol, "SASL_") {
-		opts = append(opts, kgo.SASL(mechanism(s)))
+		m, err := mechanism(s)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.SASL(m))
 	}
 	return opts, nil
 }
@@ -54,14 +60,20 @@ func tlsConfig(s *event.MirrorSource) (*tls.Config, error) {
 	return c, nil
 }
 
-func mechanism(s *event.MirrorSource) sasl.Mechanism {
-	switch s.Mechanism {
-	case "PLAIN":
-		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism()
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism()
-	case "OAUTHBEARER":
-		return oauth.Auth{Token: s.Token}.AsMechanism()
+func mechanism(s *event.MirrorSource) (kgosasl.Mechanism, error) {
+	switch {
+	case s.Mechanism == "PLAIN":
+		return plain.Auth{User: s.User, Pass: s.Password}.AsMechanism(), nil
+	case s.Mechanism == "SCRAM-SHA-256":
+		return scram.Auth{User: s.User, Pass: s.Password}.AsSha256Mechanism(), nil
+	case s.Mechanism == "SCRAM-SHA-512":
+		return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism(), nil
+	case s.TokenEndpoint == "":
+		return oauth.Auth{Token: s.Token}.AsMechanism(), nil
 	}
-	return scram.Auth{User: s.User, Pass: s.Password}.AsSha512Mechanism()
+	next, err := sasl.TokenSource(s.TokenEndpoint, s.User, s.Password, s.Scope)
+	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+		token, err := next()
+		return oauth.Auth{Token: token}, err
+	}), err
 }

@@ -67,7 +67,7 @@ func (m *mirrorLogger) poll(log *slog.Logger, stats *coremirror.Stats, now time.
 	for _, t := range stats.Topics {
 		attrs := []any{"mirror", t.Mirror, "topic", t.Topic, "partition", t.Partition, "reason", t.Reason}
 		if t.Stopped > 0 && due(t.Topic+"\nstopped", 0) {
-			log.Error("mirroring has stopped: delete the topic here to copy it again", attrs...)
+			log.Error("mirroring has stopped: see highwater mirror status for the remedies", attrs...)
 		} else if t.Stopped == 0 && t.Failing > 0 && due(t.Topic+"\nfailing", mirrorWarningDelay) {
 			log.Warn("mirroring is failing, and is being retried", attrs...)
 		}

@@ -29,7 +29,7 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	if !b.IsFiller() || b.BaseOffset() == 0 {
 		return
 	}
-	if t := c.target.topic(logTopic); t != nil && t.ID == tp.Topic {
+	if t := c.target.topic(logTopic); t != nil && t.ID == tp.Topic && !c.maySkip(tp.Partition, b.NextOffset()) {
 		c.fail("O141", "%s-%d: the copy skips offsets [%d, %d)", t.Name, tp.Partition, b.BaseOffset(), b.NextOffset())
 	}
 }

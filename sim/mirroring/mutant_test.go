@@ -21,6 +21,7 @@ func TestMutants_AreKilled(t *testing.T) {
 		{mutant.MirrorIgnoresDivergence, mirroring.Truncated, "O140"},
 		{mutant.MirrorSkipsDeleted, mirroring.RecordsLost, "O141"},
 		{mutant.MirrorMissesTombstones, mirroring.TombstoneLost, "O142"},
+		{mutant.MirrorSkipsMarkers, mirroring.RecordsLost, "O142"},
 		{mutant.MirrorWritable, mirroring.Promoted, "O143"},
 		{mutant.MirrorOffsetsUnclamped, mirroring.Promoted, "O144"},
 		{mutant.MirrorRewindsLocal, mirroring.Promoted, "O144"},

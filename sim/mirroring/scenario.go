@@ -101,7 +101,11 @@ func (s *scenario) play(a *actor) {
 	s.awaitCaughtUp(a)
 	if topic, reason := s.breakSource(a); topic != "" {
 		s.awaitStopped(a, topic, reason)
-		a.deleteTopic(s.target, topic)
+		if s.Scenario == RecordsLost && a.rand.IntN(2) == 0 {
+			s.skipDeleted(a)
+		} else {
+			a.deleteTopic(s.target, topic)
+		}
 	}
 	s.stopClients(a)
 	s.promote(a)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -182,10 +183,12 @@ func (c Client) Await(ctx context.Context, name string, done func(*Status) bool)
 // ErrIncomplete is wrapped by the error for a promotion that was withdrawn.
 var ErrIncomplete = errors.New("was not promoted")
 
-// Promote makes the topics of a mirror writable once they have all records and offsets of a source that has stopped
-// changing. It passes each status to progress. If ctx ends first or a partition has stopped, it restores the previous
-// state, so that the mirror is not promoted unattended.
-func (c Client) Promote(ctx context.Context, name string, progress func(*Status)) (*Status, error) {
+// Promote makes the topics of a mirror writable once they have all records and offsets of a source that has not
+// changed for the quiet period. It passes each status to progress. If ctx ends first or a partition has stopped, it
+// restores the previous state, so that the mirror is not promoted unattended.
+func (c Client) Promote(
+	ctx context.Context, name string, quiet time.Duration, progress func(*Status),
+) (*Status, error) {
 	before, err := c.Describe(ctx, name)
 	if err != nil || before.State == metadata.MirrorPromoted {
 		return before, err
@@ -193,7 +196,10 @@ func (c Client) Promote(ctx context.Context, name string, progress func(*Status)
 	promoted := func(s *Status) bool { return s != nil && s.State == metadata.MirrorPromoted }
 	stopped := func(p Partition) bool { return p.State == mirror.Stopped }
 	s := before
-	if err = c.SetState(ctx, name, metadata.MirrorPromoting); err == nil {
+	if err = c.Alter(ctx, name, Configs{
+		metadata.MirrorState:       new(metadata.MirrorPromoting),
+		metadata.MirrorQuietPeriod: new(strconv.FormatInt(quiet.Milliseconds(), 10)),
+	}); err == nil {
 		s, err = c.Await(ctx, name, func(s *Status) bool {
 			progress(s)
 			return promoted(s) || slices.ContainsFunc(s.Partitions, stopped)
@@ -255,6 +261,26 @@ func (c Client) Force(ctx context.Context, name string) (*Status, error) {
 	}
 	if s, err = c.Describe(ctx, name); err != nil {
 		return nil, fmt.Errorf("mirror %q has been promoted, but its last offsets are unavailable: %w", name, err)
+	}
+	return s, nil
+}
+
+// ForceTopic makes one topic of a mirror writable without asking the source, while the mirror continues with the
+// others. The result has only that topic's partitions, as they were last reported.
+func (c Client) ForceTopic(ctx context.Context, name, topic string) (*Status, error) {
+	s, err := c.Describe(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	inTopic := func(p Partition) bool { return p.Topic == topic }
+	if err := c.apply(ctx, name, Configs{metadata.MirrorTopicPrefix + topic: nil}, func(s *Status) bool {
+		return s == nil || !slices.ContainsFunc(s.Partitions, inTopic)
+	}); err != nil {
+		return nil, err
+	}
+	s.Partitions = slices.DeleteFunc(s.Partitions, func(p Partition) bool { return !inTopic(p) })
+	for i := range s.Partitions {
+		s.Partitions[i].State = metadata.MirrorPromoted
 	}
 	return s, nil
 }

@@ -31,14 +31,16 @@ const Unreported = "unreported"
 
 // Status describes a mirror. It has no secrets.
 type Status struct {
-	Name     string `json:"name"`
-	State    string `json:"state"`
-	Source   string `json:"source"`
-	Protocol string `json:"security_protocol"`
-	Topics   string `json:"topics"`
-	Exclude  string `json:"exclude"`
-	Groups   string `json:"groups"`
-	Rate     int64  `json:"max_bytes_per_second"` // 0 for no limit
+	Name          string `json:"name"`
+	State         string `json:"state"`
+	Source        string `json:"source"`
+	Protocol      string `json:"security_protocol"`
+	Topics        string `json:"topics"`
+	Exclude       string `json:"exclude"`
+	Groups        string `json:"groups"`
+	ExcludeGroups string `json:"exclude_groups"`
+	SkipDeleted   string `json:"skip_deleted"`
+	Rate          int64  `json:"max_bytes_per_second"` // 0 for no limit
 	// Checked is set once the mirror has examined the source with its current definition.
 	Checked  bool     `json:"checked"`
 	Problems []string `json:"problems"` // what cannot be mirrored
@@ -70,10 +72,20 @@ type Partition struct {
 	Lag
 	// SyncedAt estimates the time up to which the source's records have been copied.
 	SyncedAt *time.Time `json:"synced_at"`
+	// Skipped is the last range of offsets that the source deleted before they were copied, if the copy continued.
+	Skipped *Offsets `json:"skipped,omitempty"`
+	// Overtaken is set if the copy has stopped at deleted offsets, which the mirror could be allowed to skip.
+	Overtaken bool `json:"-"`
 	// Final is set if the mirror has been paused or promoted, and has copied nothing after End.
 	Final bool `json:"final"`
 
 	topicID event.UUID
+}
+
+// Offsets is a range of offsets, including both ends.
+type Offsets struct {
+	First int64 `json:"first_offset"`
+	Last  int64 `json:"last_offset"`
 }
 
 // Healthy reports whether everything that the mirror selects is being copied, or has been.
@@ -115,7 +127,36 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Status, error)
 		return nil, fmt.Errorf("read the progress of mirror %q: %w", name, err)
 	}
 	s.addProgress(offsets, time.Now().UnixMilli())
-	return s, nil
+	return s, s.markHidden(ctx, cl)
+}
+
+// markHidden finds the partitions that only seem to be starting, because the caller may not see their checkpoints.
+func (s *Status) markHidden(ctx context.Context, cl *kgo.Client) error {
+	req, hidden := kmsg.NewPtrMetadataRequest(), map[string]bool{}
+	for _, p := range s.Partitions {
+		if p.Partition == 0 && p.End == nil {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.Topic})
+		}
+	}
+	if len(req.Topics) == 0 {
+		return nil
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return fmt.Errorf("describe the topics of mirror %q: %w", s.Name, err)
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			hidden[*t.Topic] = true
+		}
+	}
+	for i := range s.Partitions {
+		if p := &s.Partitions[i]; hidden[p.Topic] {
+			p.State, p.Reason = Unreported, "to see its status, your user needs Describe on the topic in this cluster"
+			s.Unhealthy++
+		}
+	}
+	return nil
 }
 
 // readDefinition returns a status without progress.
@@ -149,6 +190,7 @@ func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*S
 	s.Protocol, s.Rate = cmp.Or(values[metadata.MirrorProtocol], "PLAINTEXT"), number(metadata.MirrorRate)
 	s.Topics, s.Exclude = values[metadata.MirrorTopics], values[metadata.MirrorExclude]
 	s.Groups, s.revision = values[metadata.MirrorGroups], number(metadata.MirrorRevision)
+	s.ExcludeGroups, s.SkipDeleted = values[metadata.MirrorExcludeGroups], values[metadata.MirrorSkipDeleted]
 	s.Checked = number(metadata.MirrorChecked) == s.revision
 	lines := func(key string) []string {
 		return strings.FieldsFunc(values[key], func(r rune) bool { return r == '\n' })
@@ -199,7 +241,10 @@ func (s *Status) addProgress(offsets kadm.OffsetResponses, nowMs int64) {
 }
 
 func (s *Status) addCheckpoint(p *Partition, c *mirror.Checkpoint, nowMs int64) {
-	p.State, p.Reason, p.End = c.State, c.Reason, new(c.End)
+	p.State, p.Reason, p.End, p.Overtaken = c.State, c.Reason, new(c.End), c.Overtaken
+	if c.Skipped.To > 0 {
+		p.Skipped = &Offsets{c.Skipped.From, c.Skipped.To - 1}
+	}
 	switch {
 	case s.State == metadata.MirrorPromoted: // the checkpoint is the last one
 		p.State, nowMs = metadata.MirrorPromoted, c.WrittenMs

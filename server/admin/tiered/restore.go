@@ -170,7 +170,9 @@ func (r *Restorer) discard(ctx context.Context, id event.UUID) error {
 func (r *Restorer) create(ctx context.Context, t *Topic, name string, restored *event.RestoredTopic, check bool) error {
 	configs := map[string]string{}
 	for _, c := range t.Latest.Configs {
-		if c.Key != metadata.LeaderThrottledReplicas && c.Key != metadata.FollowerThrottledReplicas {
+		switch c.Key {
+		case metadata.LeaderThrottledReplicas, metadata.FollowerThrottledReplicas, metadata.OriginConfig:
+		default:
 			configs[c.Key] = c.Value
 		}
 	}

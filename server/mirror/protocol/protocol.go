@@ -206,11 +206,22 @@ func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse) event.Body {
 			reply.Partitions[i].Code = event.CodeThrottlingQuotaExceeded
 		}
 	}
+	total := 0
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			total += len(p.RecordBatches)
+		}
+	}
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
 			i, asked := at[event.TP{Topic: t.TopicID, Partition: p.Partition}]
 			if !asked {
 				continue
+			}
+			// The core counts only a partition's own bytes, so one whose appends are slow must not keep the whole
+			// response in memory.
+			if len(p.RecordBatches) < total/2 {
+				p.RecordBatches = slices.Clone(p.RecordBatches)
 			}
 			batches, code := mirror.Convert(p.RecordBatches)
 			reply.Partitions[i] = event.FetchPartitionReply{

@@ -48,6 +48,8 @@ func TestContentsAndStops(t *testing.T) {
 	source, copied := start(t, 1, "log.retention.hours=1000"), start(t, 1)
 	testContents(t, source, copied)
 	testStops(t, source, copied)
+	testSkips(t, source, copied)
+	testGroups(t, source, copied)
 }
 
 // Every broker of both clusters is killed in turn, under load.

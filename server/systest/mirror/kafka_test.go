@@ -26,7 +26,8 @@ func TestKafka(t *testing.T) {
 	kafka := target.Kafka(t, 1, append(smallCluster, "log.retention.hours=1000")...)
 	ours := target.Highwater(t, highwater, 3, smallCluster...)
 	for name, test := range map[string]func(t *testing.T, source, copied *cluster){
-		"guide": testGuide, "contents": testContents, "stops": testStops,
+		"guide": testGuide, "contents": testContents, "stops": testStops, "skips": testSkips, "configs": testConfigs,
+		"groups": testGroups, "oversized": testOversized,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -305,7 +306,13 @@ func testStops(t *testing.T, source, copied *cluster) {
 	wantText(t, copied.run(10, "mirror", "promote", "stops"), "has stopped")
 	wantText(t, copied.run(1, "mirror", "delete", "stops"), "still writes 4 topic(s)")
 
-	for _, topic := range []string{"s.deleted", "s.existing", "s.overtaken", "s.recreated"} {
+	wantText(t, copied.run(2, "mirror", "promote", "stops", "--force", "--topic", "s.existing"), "does not write")
+	wantText(t, copied.run(0, "mirror", "promote", "stops", "--force", "--topic", "s.deleted"), "at least 10")
+	copied.write("s.deleted", 1, "kept")
+	if got := copied.read("s.deleted"); len(got) != 11 {
+		t.Errorf("the promoted topic has %q", got)
+	}
+	for _, topic := range []string{"s.existing", "s.overtaken", "s.recreated"} {
 		copied.deleteTopic(topic)
 	}
 	for _, topic := range []string{"s.existing", "s.overtaken", "s.recreated"} {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/sasl"
 )
 
 // HTTPClient returns a client for a broker's HTTP listener, with the TLS settings in a --command-config file.
@@ -28,7 +27,11 @@ func (s security) authorize(r *http.Request) error {
 	case s.tls != nil && r.URL.Scheme != "https" && host != "localhost" && !net.ParseIP(host).IsLoopback():
 		return Usagef("%s is SASL_SSL, so credentials are not sent to %s without TLS: use https://", keyProtocol, host)
 	case s.sasl[0].Name() == config.OAuthBearer:
-		token, err := sasl.ReadSecretFile(s.properties[keyTokenFile])
+		next, err := s.properties.tokenSource()
+		if err != nil {
+			return err
+		}
+		token, err := next()
 		r.Header.Set("Authorization", "Bearer "+token)
 		return err
 	default:

@@ -35,16 +35,23 @@ const (
 	keyPassword  = "sasl.password"
 	keyJAAS      = "sasl.jaas.config"
 	keyTokenFile = "sasl.oauthbearer.token.file"
+
+	keyTokenEndpoint = "sasl.oauthbearer.token.endpoint.url"
+	keyClientID      = "sasl.oauthbearer.client.credentials.client.id"
+	keyClientSecret  = "sasl.oauthbearer.client.credentials.client.secret"
+	keyScope         = "sasl.oauthbearer.scope"
 )
 
 var clientKeys = []string{
 	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
-	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile,
+	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile, keyTokenEndpoint, keyClientID,
+	keyClientSecret, keyScope,
 }
 
 // librdkafkaKeys maps librdkafka's names to Kafka's.
 var librdkafkaKeys = map[string]string{
 	"ssl.ca.location": config.Truststore, "ssl.certificate.location": config.Keystore, "sasl.mechanisms": keyMechanism,
+	"sasl.oauthbearer.client.id": keyClientID, "sasl.oauthbearer.client.secret": keyClientSecret,
 }
 
 var (
@@ -150,14 +157,11 @@ func (p properties) mechanism() (kgosasl.Mechanism, error) {
 	user, password := p[keyUser], p[keyPassword]
 	switch name := strings.ToUpper(cmp.Or(p[keyMechanism], config.ScramSHA512)); {
 	case name == config.OAuthBearer:
-		token := func(context.Context) (oauth.Auth, error) { // read each time, because tokens are renewed
-			text, err := sasl.ReadSecretFile(p[keyTokenFile])
-			return oauth.Auth{Token: text}, err
-		}
-		if _, err := token(context.Background()); err != nil {
-			return nil, fmt.Errorf("%s: %w", keyTokenFile, err)
-		}
-		return oauth.Oauth(token), nil
+		next, err := p.tokenSource()
+		return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+			token, err := next()
+			return oauth.Auth{Token: token}, err
+		}), err
 	case user == "" || password == "":
 		return nil, fmt.Errorf("%s needs %s and %s", name, keyUser, keyPassword)
 	case name == config.Plain:
@@ -168,4 +172,19 @@ func (p properties) mechanism() (kgosasl.Mechanism, error) {
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), nil
 	}
 	return nil, errors.New(keyMechanism + " must be SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER")
+}
+
+// tokenSource returns a function that gives the token for a login. It does not contact a token endpoint yet.
+func (p properties) tokenSource() (func() (string, error), error) {
+	switch {
+	case p[keyTokenEndpoint] == "":
+		next := func() (string, error) { return sasl.ReadSecretFile(p[keyTokenFile]) } // tokens are renewed
+		if _, err := next(); err != nil {
+			return nil, fmt.Errorf("%s: %w", keyTokenFile, err)
+		}
+		return next, nil
+	case p[keyClientID] == "" || p[keyClientSecret] == "":
+		return nil, fmt.Errorf("%s needs %s and %s", keyTokenEndpoint, keyClientID, keyClientSecret)
+	}
+	return sasl.TokenSource(p[keyTokenEndpoint], p[keyClientID], p[keyClientSecret], p[keyScope])
 }

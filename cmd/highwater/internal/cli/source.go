@@ -27,6 +27,7 @@ func ReadSourceConfig(file string) (map[string]*string, error) {
 		metadata.MirrorProtocol: new(strings.ToUpper(p[keyProtocol])), metadata.MirrorMechanism: nil,
 		metadata.MirrorUser: nil, metadata.MirrorPassword: nil, metadata.MirrorToken: nil, metadata.MirrorRoots: nil,
 		metadata.MirrorChain: nil, metadata.MirrorKey: nil, metadata.MirrorHostnameCheck: nil,
+		metadata.MirrorTokenEndpoint: nil, metadata.MirrorScope: nil,
 	}
 	if protocol.TLS() {
 		err = p.addSourceTLS(configs)
@@ -72,6 +73,12 @@ func (p properties) addSourceSASL(configs map[string]*string) error {
 	}
 	if configs[metadata.MirrorMechanism] = new(m.Name()); m.Name() != config.OAuthBearer {
 		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyUser]), new(p[keyPassword])
+		return nil
+	}
+	if p[keyTokenEndpoint] != "" {
+		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyClientID]), new(p[keyClientSecret])
+		configs[metadata.MirrorTokenEndpoint] = new(p[keyTokenEndpoint])
+		configs[metadata.MirrorScope] = new(p[keyScope])
 		return nil
 	}
 	token, err := sasl.ReadSecretFile(p[keyTokenFile])

@@ -63,11 +63,12 @@ func (o *options) command(cmd *cobra.Command, run func(c mirrors.Client, name st
 
 // definition holds the flags that define a mirror.
 type definition struct {
-	source                  []string
-	file, rate              string
-	topics, exclude, groups string
-	replicas                int16
-	refresh                 time.Duration
+	source                       []string
+	file, rate                   string
+	topics, exclude, skipDeleted string
+	groups, excludeGroups        string
+	replicas                     int16
+	refresh                      time.Duration
 
 	configs mirrors.Configs // for the flags that were given
 }
@@ -80,6 +81,9 @@ func (d *definition) addFlags(cmd *cobra.Command, required ...string) {
 	f.StringVar(&d.topics, "topics", "", "regular expression for the whole names of the topics to copy")
 	f.StringVar(&d.exclude, "exclude", "", "regular expression for topics to leave out")
 	f.StringVar(&d.groups, "groups", ".*", `regular expression for the groups whose offsets to copy; "" for none`)
+	f.StringVar(&d.excludeGroups, "exclude-groups", "", "regular expression for groups to leave out")
+	f.StringVar(&d.skipDeleted, "skip-deleted", "",
+		"regular expression for topics that continue if the source deletes records before they are copied")
 	f.StringVar(&d.rate, "max-rate", "0", "limit in bytes per second for the whole mirror, such as 50MB; 0 for none")
 	f.Int16Var(&d.replicas, "replication-factor", 0, "replicas of new topics (default: that of the target)")
 	f.DurationVar(&d.refresh, "refresh", 5*time.Second, "how often to copy group offsets and look for changed topics")
@@ -109,6 +113,8 @@ func (d *definition) parse(given func(flag string) bool) error {
 		{"topics", metadata.MirrorTopics, d.topics},
 		{"exclude", metadata.MirrorExclude, d.exclude},
 		{"groups", metadata.MirrorGroups, d.groups},
+		{"exclude-groups", metadata.MirrorExcludeGroups, d.excludeGroups},
+		{"skip-deleted", metadata.MirrorSkipDeleted, d.skipDeleted},
 		{"max-rate", metadata.MirrorRate, strconv.FormatUint(rate, 10)},
 		{"replication-factor", metadata.MirrorReplicas, strconv.Itoa(int(d.replicas))},
 		{"refresh", metadata.MirrorRefresh, strconv.FormatInt(d.refresh.Milliseconds(), 10)},
@@ -211,30 +217,51 @@ func (o *options) printState(cmd *cobra.Command, name, state string) error {
 func newPromote() *cobra.Command {
 	var o options
 	var force bool
-	var wait time.Duration
+	var topic string
+	var wait, quiet time.Duration
 	cmd := &cobra.Command{
 		Use:   "promote NAME",
 		Short: "End a mirror and make its topics writable",
 		Long: `Stop the source's producers and consumers first. The command waits until the target has every record and
-group offset, no transaction is open, and the source has not changed for 3 seconds. If it is interrupted or
---wait passes, the mirror continues as before.
+group offset, no transaction is open, and the source has not changed for --quiet-period. If it is interrupted
+or --wait passes, the mirror continues as before.
 
 --force does not ask the source. Records that have not been copied are lost to this cluster, and transactions
-that are open in the copy are aborted. The report shows where each copy ends, and its last known lag.
+that are open in the copy are aborted. The report shows where each copy ends, and its last known lag. With
+--topic, it promotes only that topic, for example to keep one that has stopped, and the mirror continues.
 
 A promotion cannot be undone.`,
 		Example: "  highwater mirror promote east\n  highwater mirror promote east --force --output json",
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "promote now, and lose what has not been copied")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Minute, "how long to wait for the target to have everything")
+	cmd.Flags().DurationVar(&quiet, "quiet-period", time.Duration(metadata.DefaultQuietPeriod),
+		"how long the source must stay unchanged; make it longer than its producers ever pause")
+	cmd.Flags().StringVar(&topic, "topic", "", "with --force, promote only this `TOPIC`")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		switch {
+		case cmd.Flags().Changed("topic") && (topic == "" || !force):
+			return cli.Usagef("--topic needs the name of a topic, and --force")
+		case quiet < time.Second || quiet > time.Hour:
+			return cli.Usagef("--quiet-period is %s, but must be from 1s to 1h", quiet)
+		case cmd.Flags().Changed("quiet-period") && quiet >= wait:
+			return cli.Usagef("--wait (%s) must be longer than --quiet-period (%s)", wait, quiet)
+		}
+		return nil
+	}
 	return o.command(cmd, func(c mirrors.Client, name string) (err error) {
 		var s *mirrors.Status
-		if force {
+		outcome := "mirror " + name + " is promoted: its topics are writable"
+		switch {
+		case topic != "":
+			s, err = c.ForceTopic(cmd.Context(), name, topic)
+			outcome = "topic " + topic + " is promoted and writable; mirror " + name + " no longer copies it"
+		case force:
 			s, err = c.Force(cmd.Context(), name)
-		} else {
+		default:
 			ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 			defer cancel()
-			s, err = c.Promote(ctx, name, showWaiting(cmd.ErrOrStderr()))
+			s, err = c.Promote(ctx, name, quiet, showWaiting(cmd.ErrOrStderr()))
 		}
 		switch {
 		case errors.Is(err, mirrors.ErrIncomplete) && errors.Is(err, context.DeadlineExceeded):
@@ -246,7 +273,7 @@ A promotion cannot be undone.`,
 		}
 		return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 			printPartitions(w, s)
-			cli.Linef(w, "mirror %s is promoted: its topics are writable", name)
+			cli.Linef(w, "%s", outcome)
 			if force {
 				cli.Linef(w, "the source's records from each END on are lost; it may have had more than last known")
 			}

@@ -70,10 +70,15 @@ func printStatus(w io.Writer, s *mirrors.Status) {
 		row("state", s.State)
 		row("source", fmt.Sprintf("%s (%s)", cli.Text(s.Source), s.Protocol))
 		row("topics", printable(s.Topics))
-		if s.Exclude != "" {
-			row("exclude", printable(s.Exclude))
+		optional := func(name, pattern string) {
+			if pattern != "" {
+				row(name, printable(pattern))
+			}
 		}
+		optional("exclude", s.Exclude)
+		optional("skip deleted", s.SkipDeleted)
 		row("groups", printable(s.Groups))
+		optional("exclude groups", s.ExcludeGroups)
 		if s.Rate > 0 {
 			row("max rate", humanize.Bytes(uint64(s.Rate))+"/s")
 		}
@@ -89,12 +94,18 @@ func printPartitions(w io.Writer, s *mirrors.Status) {
 		row("TOPIC", "PARTITION", "STATE", "END", "SOURCE END", "LAG", "TIME LAG")
 		for _, p := range s.Partitions {
 			end := number(p.End)
-			if s.State == metadata.MirrorPromoted && !p.Final && p.End != nil {
+			if p.State == metadata.MirrorPromoted && !p.Final && p.End != nil {
 				end = "at least " + end
 			}
 			row(p.Topic, p.Partition, p.State, end, number(p.SourceEnd), number(p.Records), seconds(p.Seconds))
 		}
 	})
+	for _, p := range s.Partitions {
+		if p.Skipped != nil {
+			cli.Linef(w, "%s-%d: skipped offsets %d to %d, which the source had deleted", p.Topic, p.Partition,
+				p.Skipped.First, p.Skipped.Last)
+		}
+	}
 	for i := 0; i < len(s.Partitions); {
 		p, same := &s.Partitions[i], 0
 		for i++; i < len(s.Partitions) && s.Partitions[i].Topic == p.Topic && s.Partitions[i].Reason == p.Reason; i++ {
@@ -107,9 +118,14 @@ func printPartitions(w io.Writer, s *mirrors.Status) {
 		if p.Reason != "" {
 			cli.Linef(w, "%s: %s", name, printable(p.Reason))
 		}
-		if p.State == mirror.Stopped {
-			cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force.", p.Topic)
+		if p.State != mirror.Stopped {
+			continue
 		}
+		if p.Overtaken {
+			cli.Linef(w, "  To continue without those records, use alter --skip-deleted.")
+		}
+		cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force --topic %[1]s.",
+			p.Topic)
 	}
 }
 

@@ -42,6 +42,8 @@ function renderMirror(view, name) {
     fill(notices, m.waiting && notice('info', 'The promotion is waiting', m.waiting),
       failed.slice(0, 10).map(p =>
         notice(p.state === 'stopped' ? 'bad' : 'warn', `${p.topic}-${p.partition} is ${p.state}`, p.reason)),
+      m.partitions.filter(p => p.skipped).slice(0, 10).map(p => notice('warn', `${p.topic}-${p.partition} has a gap`,
+        `The source deleted offsets ${p.skipped.first_offset} to ${p.skipped.last_offset} before they were copied.`)),
       m.problems.map(text => notice('bad', 'Not mirrored', text)), m.notes.map(text => notice('info', 'Note', text)));
     fill(tiles, tile('State', m.state), tile('Lag', count(m.lag_records)), tile('Time lag', seconds(m.lag_seconds)),
       tile('Rate limit', m.max_bytes_per_second ? byteRate(m.max_bytes_per_second) : 'None'));
