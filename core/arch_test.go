@@ -132,7 +132,7 @@ var policy = []row{
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",
 		"github.com/twmb/franz-go", "tier administration is a Kafka client that also reads the object store"},
-	{"server/mirror/protocol", "core/event core/invariant core/mirror", "github.com/twmb/franz-go/pkg/kmsg",
+	{"server/mirror/protocol", "core/event core/invariant core/mirror core/record", "github.com/twmb/franz-go/pkg/kmsg",
 		"a mirror's requests are converted without I/O, because the simulator sends them too"},
 	{"server/mirror", "core/event core/metadata server/certs server/mirror/protocol server/sasl",
 		"github.com/twmb/franz-go",
