@@ -290,7 +290,8 @@ func (c *cluster) launch(b *broker) {
 // stopAndVerify stops all processes, and verifies the brokers' files.
 func (c *cluster) stopAndVerify() {
 	c.checkProcesses()
-	if log := c.brokers[0].Output(); !strings.Contains(log, "audit: denied") || !strings.Contains(log, "audit: change") {
+	log := c.brokers[0].Output()
+	if !strings.Contains(log, "audit: denied") || !strings.Contains(log, "audit: change") {
 		c.Error("the audit log of broker 1 lacks denials or changes")
 	}
 	for _, b := range c.all() {

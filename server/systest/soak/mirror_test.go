@@ -30,7 +30,7 @@ func (s *soak) promoteAndCompare(bulk, events *stream, tb *table) {
 		for p := range partitions {
 			// Retention deletes up to half of bulk, in segments whose boundaries differ between the clusters.
 			if starts[p] = max(starts[p], copyStarts[p]); starts[p] > ends[p]*2/3 || ends != copyEnds {
-				s.Fatalf("%s has the offsets %v to %v, and its copy %v to %v", topic, starts, ends, copyStarts, copyEnds)
+				s.Fatalf("%s spans %v to %v, and its copy %v to %v", topic, starts, ends, copyStarts, copyEnds)
 			}
 		}
 		want, got := s.digest(source, topic, st, starts, ends), s.digest(copied, topic, st, starts, ends)

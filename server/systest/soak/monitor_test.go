@@ -61,7 +61,7 @@ func (s *soak) startMonitor() *monitor {
 		m.samples[b] = new([10][][]float64)
 	}
 	for _, b := range s.all() {
-		s.writers.repeat("metrics of "+b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b) })
+		s.writers.repeat(b.name, 3*time.Second, func(ctx context.Context) error { return m.scrape(ctx, b) })
 	}
 	s.writers.repeat("progress", time.Minute, func(context.Context) error {
 		report("%s %s; broker 1: %s", time.Since(s.begun).Round(time.Minute), s.progress(),
@@ -87,7 +87,8 @@ func (m *monitor) scrape(ctx context.Context, b *broker) error {
 	}
 	scraped := metrics{}
 	for line := range strings.Lines(string(page)) {
-		if value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:]), 64); err == nil {
+		text := strings.TrimSpace(line[strings.LastIndexByte(line, ' ')+1:])
+		if value, err := strconv.ParseFloat(text, 64); err == nil {
 			scraped[strings.TrimPrefix(line[:strings.IndexAny(line, "{ ")], "highwater_")] += value
 		}
 	}
