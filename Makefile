@@ -40,6 +40,7 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 	$(MAKE) sim SEEDS=1-5000 PROFILE=transactions-clusters
 	$(MAKE) sim SEEDS=1-2000 PROFILE=tier
 	$(MAKE) sim SEEDS=1-2000 PROFILE=tier-clusters
+	$(MAKE) sim SEEDS=1-700 PROFILE=mirror
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h -tags mutants ./sim/regress ./cmd/highwater/internal/simtool
 	ROUNDS=10 .ci/crash
 	$(MAKE) determinism SEEDS=1-200
@@ -155,10 +156,10 @@ differential: ## send the same requests to Apache Kafka and Highwater and compar
 	grep '^differential:' out/differential/log
 
 .PHONY: mirror
-mirror: ## test mirroring in a two-cluster simulation (RUNS=70), on real brokers and from Apache Kafka (SHORT=1)
-	@mkdir -p out; { $(GO) test -count=1 -timeout 2h -v -run Seeds ./sim/mirroring -seeds $(if $(SHORT),7,$(or $(RUNS),70)) \
-		&& HIGHWATER_MIRROR=1 $(GO) test -count=1 -vet=off -parallel 5 -v $(if $(SHORT),-short) ./server/systest/mirror; \
-		} >out/mirror || { grep -Ev '^=== |--- PASS' out/mirror; exit 1; }; \
+mirror: ## test mirroring on real brokers and from Apache Kafka (SHORT=1); `make sim PROFILE=mirror` simulates it
+	@mkdir -p out; HIGHWATER_MIRROR=1 \
+	$(GO) test -count=1 -vet=off -parallel 5 -v $(if $(SHORT),-short) ./server/systest/mirror >out/mirror \
+		|| { grep -Ev '^=== |--- PASS' out/mirror; exit 1; }; \
 	grep '^mirror:' out/mirror
 
 .PHONY: web

@@ -30,6 +30,9 @@ func seedCount(n uint64) uint64 {
 
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
+		if profile == fault.Mixed || profile == fault.Mirror {
+			continue // the first repeats other profiles, and package mirroring runs the second
+		}
 		t.Run(profile, func(t *testing.T) {
 			seeds := seedCount(4)
 			if p, _ := fault.ProfileOf(0, profile); p.Compacted || p.Groups {

@@ -39,6 +39,7 @@ const (
 	ReplicaCut      Family = "cut-off"   // partitions that separate a replica from its peers
 	DiskLoss        Family = "disk-loss" // one of several disks fails, is missing or is replaced
 	Rolling         Family = "rolling"   // clean restarts of all nodes in turn
+	StaleLeader     Family = "unclean"   // crashes that lead to the unclean election of a replica that is far behind
 )
 
 // familySpec describes how to generate a family.
@@ -85,6 +86,7 @@ var families = []familySpec{
 	{ReplicaCut, StreamReplicaCut, 7100, (*generator).addReplicaCuts},
 	{DiskLoss, StreamDiskLoss, 10_500, (*generator).addDiskLosses},
 	{Rolling, StreamRolling, 10_600, (*generator).addRollingRestarts},
+	{StaleLeader, StreamStaleLeader, 13_600, (*generator).addStaleLeader},
 }
 
 func specOf(f Family) *familySpec {

@@ -3,6 +3,7 @@ package fault
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -121,6 +122,29 @@ func TestProfiles(t *testing.T) {
 	for _, name := range Profiles() {
 		if p, _ := ProfileOf(1, name); p.Name == name && p.Weight > 0 && seen[name] < 10 {
 			t.Errorf("profile %s was picked for %d of 1000 seeds, want at least 10", name, seen[name])
+		}
+	}
+}
+
+func TestMixed_SelectsEveryWorkload(t *testing.T) {
+	seen := map[string]bool{}
+	for seed := range uint64(5000) {
+		p, _ := ProfileOf(seed, Mixed)
+		seen[p.Name] = true
+	}
+	covered := []string{Mixed, AnySingle, AnyCluster, "full", "older"} // the faults of the last two are part of "all"
+	for _, name := range Profiles() {
+		if !seen[name] && !slices.Contains(covered, name) {
+			t.Errorf("%s never selects the profile %s", Mixed, name)
+		}
+	}
+}
+
+func TestTier_AlwaysHasTieredTopic(t *testing.T) {
+	for seed := range uint64(200) {
+		h := &generate(seed, []string{Tier, TierCluster}[seed%2]).Header
+		if DrawTiering(h); h.Topics[0].Tiered == nil {
+			t.Errorf("seed %d: the first topic is not tiered: %+v", seed, h.Topics)
 		}
 	}
 }

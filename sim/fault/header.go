@@ -89,6 +89,12 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Transactions {
 		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())
 	}
+	if p.Tiered {
+		h.Topics[0].Compacted = nil // a compacted topic cannot be tiered
+	}
+	if p.Enabled(seed, StaleLeader) {
+		allowStaleLeader(&h)
+	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
 	}

@@ -38,8 +38,11 @@ var mix = []string{
 	Policies, PoliciesCluster,
 	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
 	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
-	Share, ShareCluster,
+	Share, ShareCluster, Tier, TierCluster,
 }
+
+// mirrorOneIn is the share of seeds for which Mixed selects Mirror, whose runs are several times as long as others.
+const mirrorOneIn = 64
 
 // profiles lists all profiles. Most include crashes, because other faults matter most when volatile state is lost
 // too.
@@ -123,7 +126,7 @@ func Profiles() []string {
 	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
 		TransactionsCluster}
 	names = append(names, Policies, PoliciesCluster)
-	names = append(names, Share, ShareCluster, Tier, TierCluster)
+	names = append(names, Share, ShareCluster, Tier, TierCluster, Mirror)
 	for i := range profiles {
 		names = append(names, profiles[i].Name)
 	}
@@ -133,7 +136,13 @@ func Profiles() []string {
 // ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	if name == Mixed {
-		name = mix[NewRand(seed, StreamProfile, 26).Below(0, len(mix))]
+		r := NewRand(seed, StreamProfile, 26)
+		if name = mix[r.Below(0, len(mix))]; r.Below(1, mirrorOneIn) == 0 {
+			name = Mirror
+		}
+	}
+	if name == Mirror {
+		return Profile{Name: Mirror}, true
 	}
 	if name == "" || name == AnySingle || name == AnyCluster {
 		return drawProfile(seed, name == AnyCluster), true

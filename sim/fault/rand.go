@@ -65,6 +65,7 @@ const (
 	StreamReplicaCut
 	StreamDiskLoss
 	StreamRolling
+	StreamStaleLeader
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

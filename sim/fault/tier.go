@@ -1,6 +1,10 @@
 package fault
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // These names select a profile by seed, like AnySingle and AnyCluster, and make the topics tiered. Some runs have
 // transactions, a share group or unclean elections.
@@ -38,6 +42,9 @@ type TieredTopic struct {
 func drawTierProfile(seed uint64, name string) Profile {
 	p, variant := drawBaseProfile(seed, name, name == TierCluster), NewRand(seed, StreamProfile, 130).Below(0, 8)
 	p.Tiered, p.Transactions, p.Share, p.Policies = true, variant < 2, variant == 2, variant == 3 || variant == 4
+	if variant == 5 && p.Cluster && !p.BadDisk {
+		p.Families = append(slices.Clone(p.Families), Chance{StaleLeader, 1, 1})
+	}
 	return p
 }
 
@@ -68,4 +75,34 @@ func DrawTiering(h *Header) {
 			t.Segment = min(t.Segment, 16384)
 		}
 	}
+}
+
+// allowStaleLeader gives the first topic two replicas, either of which may lead alone, and small segments.
+func allowStaleLeader(h *Header) {
+	if t := &h.Topics[0]; h.NodeCount() > 1 {
+		t.Replicas, t.MinInsync, t.Unclean, t.Segment = 2, 1, true, 4096
+	}
+}
+
+// addStaleLeader keeps one replica of the first partition down while the other uploads, and then kills the other. An
+// unclean election then gives the partition a leader that lacks uploaded records. If that replica was an isolated
+// leader, it has different records at their offsets.
+func (g *generator) addStaleLeader() {
+	if g.nodes == 1 {
+		return
+	}
+	millis := func(low, high int) event.Time { return event.Time(g.Between(low, high)) * event.Millisecond }
+	on := Trigger{Role: RoleFollower, Point: AtEvent, Nth: g.LogBetween(1, 300)}
+	if g.OneIn(2) {
+		isolated := g.add(Fault{
+			Do: DoPartition, Isolate: true, For: millis(2000, 4000),
+			On: Trigger{Role: RoleLeader, Point: AtProduce, Nth: g.LogBetween(1, 10)},
+		})
+		on = Trigger{SameNode: true, Point: AtProduce, Nth: g.Between(4, 16), After: isolated.ID}
+	}
+	stale := g.addCrash(DoKill)
+	stale.On, stale.For = on, millis(5000, 8000)
+	on = Trigger{Role: RoleLastInSync, Point: AtProduce, Nth: g.Between(10, 40), After: stale.ID}
+	last := g.addCrash(DoKill)
+	last.On, last.For = on, millis(6000, 9000)
 }

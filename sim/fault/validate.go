@@ -47,6 +47,12 @@ var (
 // to the operations that it can run.
 func (p *Plan) Validate(operations map[string][]string) error {
 	h := &p.Header
+	if p.IsMirror() {
+		if len(p.Ops)+len(p.Faults) > 0 {
+			return fmt.Errorf("profile %s takes no operations or faults: its seed determines them", Mirror)
+		}
+		return nil
+	}
 	if err := h.validate(slices.Sorted(maps.Keys(operations))); err != nil {
 		return fmt.Errorf("header: %w", err)
 	}

@@ -48,7 +48,11 @@ func (a *actor) produce(c *cluster, at place, b record.Batch, txn *string) (base
 	if resp == nil {
 		return -1, noResponse
 	}
-	return resp.Topics[0].Partitions[0].BaseOffset, event.Code(resp.Topics[0].Partitions[0].ErrorCode)
+	p := &resp.Topics[0].Partitions[0]
+	if p.ErrorCode == 0 {
+		a.Acked++
+	}
+	return p.BaseOffset, event.Code(p.ErrorCode)
 }
 
 // fill adds random records to w. Few keys make compaction frequent, and rare keys leave values that only a tombstone

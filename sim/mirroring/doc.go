@@ -18,5 +18,5 @@
 //	O146  After any promotion, the topics take writes and have no open transaction.
 //	O147  After faults end, every partition catches up, or has stopped for the reason that the scenario gave it.
 //
-// A run depends only on its seed. Start with scenario.go.
+// A run depends only on its seed. `highwater sim` runs it as the profile fault.Mirror. Start with scenario.go.
 package mirroring

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/mirroring"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Each mutant must violate its checker in one of the first seeds of a scenario, which must pass without it.
@@ -32,12 +33,12 @@ func TestMutants_AreKilled(t *testing.T) {
 			for i := range uint64(budget) {
 				seed := i*uint64(mirroring.Scenarios) + uint64(c.scenario)
 				mutant.Enable(c.bug)
-				r := mirroring.Run(seed)
+				r := mirroring.Run(seed, world.Options{})
 				mutant.Enable(mutant.None)
 				if r.Checker != c.checker {
 					continue
 				}
-				if clean := mirroring.Run(seed); clean.Checker != "" {
+				if clean := mirroring.Run(seed, world.Options{}); clean.Checker != "" {
 					t.Errorf("seed %d fails without the mutant: %s %s", seed, clean.Checker, clean.Text)
 				}
 				t.Logf("killed by %s in run %d: %s", r.Checker, i+1, r.Text)

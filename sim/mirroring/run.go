@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"math/rand/v2"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -23,16 +25,15 @@ const (
 	startMs        = 1_800_000_000_000
 	step           = 2 * event.Millisecond
 	requestTimeout = 3 * event.Second
+	timeLimit      = 1800 * event.Second // far above the length of any scenario
 	ms             = event.Millisecond
 )
 
-// Result is the outcome of a run.
+// Result is the outcome of a run. It has no client history.
 type Result struct {
-	Scenario      Scenario
-	Checker, Text string // of the first failure; empty if the run passed
-	Records       int    // compared with the source's history
-	Faults        int
-	Simulated     event.Time
+	world.Result
+	Scenario Scenario
+	Records  int // compared with the source's history
 }
 
 // run is the state of a simulation.
@@ -54,12 +55,13 @@ type cluster struct {
 	began event.Time // its clock when the run's was 0
 }
 
-// Run runs the simulation of a seed.
-func Run(seed uint64) Result {
+// Run runs the simulation of a seed. Of opt, it uses Probes and Trace, whose lines begin with the cluster's name.
+func Run(seed uint64, opt world.Options) *Result {
 	r := &run{rand: rand.New(rand.NewPCG(seed, 0)), history: newHistory()}
+	r.Seed, r.Label, r.Verdict, r.Injected = seed, fault.LabelSurvive, world.VerdictOK, map[string]int{}
 	r.Scenario = Scenario(seed % uint64(Scenarios))
-	r.source = r.newCluster("source", r.history.hooks())
-	r.target = r.newCluster("target", world.Hooks{Observer: &gapChecker{run: r}})
+	r.source = r.newCluster("source", opt, r.history.hooks())
+	r.target = r.newCluster("target", opt, world.Hooks{Observer: &gapChecker{run: r}})
 	r.spawn(func(a *actor) {
 		newScenario(r).play(a)
 		r.done = true
@@ -70,7 +72,9 @@ func Run(seed uint64) Result {
 			c.AdvanceTo(c.began + r.now)
 			r.adoptFailure(c)
 		}
-		r.resumeActors()
+		if r.resumeActors(); r.now > timeLimit {
+			r.fail("liveness", "the scenario has not ended")
+		}
 	}
 	for _, a := range r.actors {
 		a.stop()
@@ -79,19 +83,25 @@ func Run(seed uint64) Result {
 		r.target.Settle()
 		r.adoptFailure(r.target)
 	}
-	r.Simulated = r.now
-	return r.Result
+	r.source.AddTo(&r.Result.Result)
+	r.target.AddTo(&r.Result.Result)
+	result := r.Result // a copy, which does not keep the clusters in memory
+	result.Simulated = r.now
+	return &result
 }
 
-func (r *run) newCluster(name string, hooks world.Hooks) *cluster {
+func (r *run) newCluster(name string, opt world.Options, hooks world.Hooks) *cluster {
 	cfg := world.ExternalConfig{
-		Seed: r.rand.Uint64(), WallMs: startMs, CallMirror: r.callMirror,
+		Seed: r.rand.Uint64(), WallMs: startMs, CallMirror: r.callMirror, Probes: opt.Probes,
 		DropResponse: func(int, int16) bool { return false },
 		Hooks:        check.NewExternal(event.Never).Hooks().Then(hooks),
 		Configs: []event.ConfigEntry{
 			{Key: "log.cleaner.backoff.ms", Value: "200"}, {Key: "offsets.topic.num.partitions", Value: "2"},
 			{Key: "transaction.state.log.num.partitions", Value: "1"},
 		},
+	}
+	if opt.Trace != nil {
+		cfg.Trace = prefixWriter{opt.Trace, name + " "}
 	}
 	for i := range brokers {
 		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("%s-%d:9092", name, i))
@@ -100,6 +110,17 @@ func (r *run) newCluster(name string, hooks world.Hooks) *cluster {
 	c.began = c.Now()
 	c.SetWall(startMs + r.rand.Int64N(100))
 	return c
+}
+
+// prefixWriter puts a prefix before the data of each write.
+type prefixWriter struct {
+	out    io.Writer
+	prefix string
+}
+
+func (w prefixWriter) Write(p []byte) (int, error) {
+	n, err := w.out.Write(append([]byte(w.prefix), p...))
+	return max(0, n-len(w.prefix)), err
 }
 
 func (r *run) adoptFailure(c *cluster) {
@@ -111,7 +132,16 @@ func (r *run) adoptFailure(c *cluster) {
 // fail ends the run. Only the first failure is kept.
 func (r *run) fail(checker, format string, args ...any) {
 	if r.Checker == "" {
-		r.Checker, r.Text = checker, fmt.Sprintf("at %s: ", r.now)+fmt.Sprintf(format, args...)
+		r.Verdict, r.Checker = world.VerdictFail, checker
+		r.Text = fmt.Sprintf(format, args...) + fmt.Sprintf("; at %s in scenario %s", r.now, r.Scenario)
+	}
+}
+
+// countFault counts a fault by its action in package fault.
+func (r *run) countFault(do string) {
+	r.Faults++
+	if r.Injected[do]++; do == fault.DoKill || do == fault.DoPowerLoss {
+		r.Crashes++
 	}
 }
 
@@ -138,7 +168,7 @@ func (r *run) spawn(body func(*actor)) *actor {
 	a.resume, a.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			if p := recover(); p != nil && p != any(errEnded) {
-				panic(p)
+				r.fail("panic", "%v", p)
 			}
 		}()
 		a.yield = yield

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // Scenario is what happens after a period of random faults.
@@ -137,8 +138,11 @@ func (s *scenario) startClients() {
 // injectFault disturbs one broker of c, and returns when it runs again.
 func (s *scenario) injectFault(a *actor, c *cluster) {
 	node, d := a.rand.IntN(brokers), a.between(50*ms, 4*event.Second)
-	s.Faults++
-	switch kind := a.rand.IntN(6); kind {
+	kind := a.rand.IntN(6)
+	s.countFault([...]string{
+		fault.DoPowerLoss, fault.DoKill, fault.DoKill, fault.DoPause, fault.DoPartition, fault.DoPartition,
+	}[kind])
+	switch kind {
 	case 0, 1, 2:
 		c.Crash(node, kind == 0, a.rand.Uint64())
 		defer func() {
@@ -159,7 +163,8 @@ func (s *scenario) injectFault(a *actor, c *cluster) {
 // interrupt takes the link down for a while, or pauses the mirror.
 func (s *scenario) interrupt(a *actor) {
 	d := a.between(100*ms, 2*event.Second)
-	if s.Faults++; a.rand.IntN(3) > 0 || s.Scenario == PromotedLive || s.Scenario == Forced {
+	if a.rand.IntN(3) > 0 || s.Scenario == PromotedLive || s.Scenario == Forced {
+		s.countFault(fault.DoPartition)
 		s.outageUntil = max(s.outageUntil, s.now+d)
 		a.sleep(d)
 		return

@@ -25,6 +25,7 @@ var blackBox = []string{
 	"O100", "O101",
 	"O120", "O121", "O122", "O123", "O124",
 	"O130", "O131", "O132", "O133", "O134", "O135", "O136",
+	"O140", "O141", "O142", "O143", "O144", "O145", "O146", "O147",
 	"O70", "O71", "O72", "O73", "O74",
 	"O41", "O42", // visible as the memory and disk reads of the process
 }
@@ -81,6 +82,8 @@ func profileOf(c mutant.ID) string {
 		return fault.TierCluster
 	case between(mutant.TierTrimsUncommitted, mutant.TierCountsTwice):
 		return fault.Tier
+	case between(mutant.MirrorWritable, mutant.MirrorLeavesOpen):
+		return fault.Mirror
 	case c == mutant.VoterAddressesOnly:
 		return "replicas"
 	case between(mutant.StaleController, mutant.ServeBehind),

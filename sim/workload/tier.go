@@ -39,3 +39,14 @@ func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
 		{Name: "local.retention.ms", Value: &t.LocalMs},
 	}
 }
+
+// ProlongProduces aims most batches at the first partition, and spreads them over the outages of fault.StaleLeader.
+func ProlongProduces(h *fault.Header, ops []fault.Op) {
+	s := fault.NewRand(h.Seed, fault.StreamStaleLeader, 1).Seq()
+	for i := range ops {
+		if op := &ops[i]; op.Do == DoProduce && !s.OneIn(8) {
+			op.Topic, op.Partition, op.Pause = 0, 0, event.Time(s.Between(50, 500))*event.Millisecond
+			op.Acks = fault.Pick[int16](s, 1, 1, -1)
+		}
+	}
+}

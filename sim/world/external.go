@@ -3,6 +3,7 @@ package world
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -22,6 +23,8 @@ type ExternalConfig struct {
 	Addrs   []string            // advertised HOST:PORT of each node
 	Configs []event.ConfigEntry // static broker configs
 	Hooks   Hooks
+	Trace   io.Writer // as in Options
+	Probes  bool      // likewise
 	// DropResponse is called for each response of the core to a client. If it returns true, the node closes the
 	// connection instead.
 	DropResponse func(node int, apiKey int16) bool
@@ -59,7 +62,8 @@ func NewExternal(cfg ExternalConfig) *External {
 		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
 	}}
 	x := &External{
-		World: newWorld(plan, Options{Hooks: cfg.Hooks}), cfg: cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
+		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes}),
+		cfg:   cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
 		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
@@ -111,6 +115,23 @@ func (x *External) SetWall(ms int64) { x.plan.Header.WallMs += ms - x.trueWallMs
 // Failure returns the first failure, as passed to Fail, or empty strings. Unless it was a panic, the world keeps
 // running, so that clients can finish.
 func (x *External) Failure() (checker, text string) { return x.result.Checker, x.result.Text }
+
+// AddTo ends the trace, and adds the world's digest, events, step costs and probes to r.
+func (x *External) AddTo(r *Result) {
+	x.trace.Close()
+	r.Digest, r.Events = rand.Mix2(r.Digest, x.trace.Digest()), r.Events+x.event
+	for kind, cost := range x.result.Costs {
+		if kind == len(r.Costs) {
+			r.Costs = append(r.Costs, 0)
+		}
+		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for _, name := range x.result.Probes {
+		if !slices.Contains(r.Probes, name) {
+			r.Probes = append(r.Probes, name)
+		}
+	}
+}
 
 // Next returns the time of the next scheduled event, or event.Never.
 func (x *External) Next() event.Time {

@@ -15,12 +15,15 @@ var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Messages:
 var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300}
 
 // Generate returns the plan for a seed. If profile is empty, the seed selects a single-broker profile. An unknown
-// profile is an error.
+// profile is an error. fault.Mirror, and rarely fault.Mixed, give a plan that only package mirroring can run.
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
 		return nil, fmt.Errorf("unknown profile %q: valid profiles are %s",
 			profile, strings.Join(fault.Profiles(), ", "))
+	}
+	if p.Name == fault.Mirror {
+		return fault.MirrorPlan(seed), nil
 	}
 	plan := &fault.Plan{Header: fault.NewHeader(seed, p)}
 	size, want := workload.DefaultSize, expected
@@ -45,6 +48,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	plan.Faults = fault.Faults(&plan.Header, p, want)
 	if p.Enabled(seed, fault.Churn) {
 		workload.SpreadProduces(&plan.Header, plan.Ops)
+	}
+	if p.Enabled(seed, fault.StaleLeader) {
+		workload.ProlongProduces(&plan.Header, plan.Ops)
 	}
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)

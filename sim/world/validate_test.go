@@ -55,6 +55,9 @@ func TestRun_RejectsMistakes(t *testing.T) {
 func TestPinned_RepeatsTheRun(t *testing.T) {
 	for seed := range uint64(6) {
 		p, _ := Generate(seed, fault.Mixed)
+		if p.IsMirror() {
+			continue
+		}
 		first := Run(p, Options{Pin: true})
 		if again := Run(first.Pinned, Options{}); again.Digest != first.Digest ||
 			again.Faults != first.Faults {

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -88,7 +89,11 @@ type World struct {
 
 // Run executes a plan until it completes or fails. A plan that Validate rejects fails with checker InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
-	if err := Validate(plan); err != nil {
+	err := Validate(plan)
+	if plan.IsMirror() {
+		err = errors.New("the plan has two clusters: run it with package mirroring")
+	}
+	if err != nil {
 		return &Result{Seed: plan.Header.Seed, Verdict: VerdictFail, Checker: InvalidPlan, Text: err.Error()}
 	}
 	w := newWorld(plan, opt)

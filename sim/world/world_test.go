@@ -51,6 +51,9 @@ func runWithoutUncleanHistory(p *fault.Plan) *Result {
 
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
+		if profile == fault.Mixed || profile == fault.Mirror {
+			continue // the first repeats other profiles, and package mirroring runs the second
+		}
 		t.Run(profile, func(t *testing.T) {
 			acked, crashes, fired, stale := 0, 0, 0, 0
 			n := seedCount(4)

@@ -60,6 +60,19 @@ func TestMutant_LeavesBundle(t *testing.T) {
 	runSim(t, "replay "+f.Bundle, cli.ExitUsage, "shrunk.plan has SHA-256")
 }
 
+func TestMutant_MirrorFailureNamesItsReplay(t *testing.T) {
+	t.Chdir(t.TempDir())
+	f := sweepMutant(t, "mirror-writable", "--profile mirror --seeds 7").Failures[0]
+	if f.CheckerID != "O143" || f.Bundle != "" {
+		t.Errorf("got %+v, want a violation of O143 and no bundle", f)
+	}
+	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim")+" --plan p --trace t", cli.ExitIncorrect, f.Digest)
+	runSim(t, "replay p --strict", cli.ExitIncorrect, "checker="+f.Checker)
+	if trace := readText(t, "t"); !strings.HasPrefix(trace, "source ") || !strings.Contains(trace, "\ntarget ") {
+		t.Errorf("the trace lacks a cluster: %.200s", trace)
+	}
+}
+
 // pageChecks sets the title to the names of the checks that fail.
 const pageChecks = `<script>
 const all = s => [...document.querySelectorAll(s)], box = e => e.getBoundingClientRect(), lanes = all(".lane");

@@ -17,7 +17,6 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
 )
@@ -63,7 +62,7 @@ type mutationRun struct {
 
 func newSimMutants() *cobra.Command {
 	var from string
-	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable}}
+	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: runSampled, Enable: mutant.Enable}}
 	cmd := &cobra.Command{
 		Use:   "mutants",
 		Short: "Check that the simulator detects each mutant (deliberate bug)",
@@ -185,7 +184,7 @@ func parseFirstSeed(text string) (uint64, error) {
 // saveKillingPlan writes the plan that killed a mutant to dir.
 func saveKillingPlan(cmd *cobra.Command, dir string, out *mutation.Outcome, small bool) error {
 	p := out.Killer
-	if small {
+	if small && !p.IsMirror() {
 		mutant.Enable(out.Mutant)
 		defer mutant.Enable(mutant.None)
 		q, stats, err := shrinkPlan(cmd, p, time.Minute)

@@ -36,6 +36,9 @@ is 0 if the report was written, whatever the verdict.`,
 			if err != nil {
 				return err
 			}
+			if err := needOneCluster(p, "a timeline"); err != nil {
+				return err
+			}
 			r, t, err := explain(p, partition)
 			if err != nil {
 				return cli.Usagef("%s: %w", args[0], err)

@@ -85,7 +85,7 @@ func newFailure(r *world.Result, profile string) failure {
 		Seed: r.Seed, Checker: world.DescribeChecker(r.Checker).Name, CheckerID: r.Checker, Text: r.Text,
 		Event: r.Event, Digest: formatDigest(r),
 		Signature: (&fault.Verdict{Checker: r.Checker, Text: r.Text}).Signature(),
-		Replay:    fmt.Sprintf("highwater sim run --seed %d --profile %s%s", r.Seed, profile, mutantArgument()),
+		Replay:    replayCommand(r.Seed, profile),
 	}
 }
 

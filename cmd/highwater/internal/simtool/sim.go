@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -39,7 +40,32 @@ Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 11 inva
 
 // runChecked runs a plan with all checkers enabled.
 func runChecked(p *fault.Plan, opt world.Options) *world.Result {
+	if p.IsMirror() {
+		return &mirroring.Run(p.Header.Seed, opt).Result
+	}
 	return check.Run(p, opt, check.Options{SearchWindows: true, Recovery: true})
+}
+
+// runSampled runs a plan for a sweep, in which only some seeds get the expensive checkers.
+func runSampled(p *fault.Plan) *world.Result {
+	if p.IsMirror() {
+		return runChecked(p, world.Options{Probes: true})
+	}
+	return check.Sampled(p)
+}
+
+// needOneCluster returns a usage error if p is of the mirror profile, which lacks the named feature.
+func needOneCluster(p *fault.Plan, feature string) error {
+	if !p.IsMirror() {
+		return nil
+	}
+	return cli.Usagef("seed %d has the profile %s, for which %s is unavailable; to repeat the run with a trace: "+
+		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature, replayCommand(p.Header.Seed, fault.Mirror))
+}
+
+// replayCommand returns the command line that repeats the run of a seed.
+func replayCommand(seed uint64, profile string) string {
+	return fmt.Sprintf("highwater sim run --seed %d --profile %s%s", seed, profile, mutantArgument())
 }
 
 // runOptions holds the output file flags of `sim run` and `sim replay`.
@@ -57,6 +83,9 @@ func (w *runOptions) addFlags(cmd *cobra.Command) {
 
 // run executes the plan and writes the requested files.
 func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wall time.Duration, err error) {
+	if err := needOneCluster(p, "--history"); err != nil && w.history != "" {
+		return nil, 0, err
+	}
 	opt := world.Options{Probes: true}
 	if w.trace == "-" {
 		opt.Trace = cmd.OutOrStdout()
@@ -326,5 +355,14 @@ Cluster (the suffix -calm disables faults; -all adds disk errors):
   disks              several disks per broker, which fail, go missing or are replaced
   upgrade            the same, with rolling upgrades, rollbacks and finalization
   replicas-bad-disk  corruption on one disk, which must not lose data
-  groups-clusters    consumer groups (for a single broker, use groups)
-  transactions       exactly-once processing (for a cluster, use transactions-clusters)`
+
+Workloads, with the faults of any profile above (add the suffix -clusters for a cluster):
+  compaction         compacted topics
+  policies           topic codecs, large batches, throttles and unclean elections
+  groups, share      consumer groups, or a share group
+  transactions       exactly-once processing
+  tier               tiered storage, with a faulty object store
+
+Two clusters:
+  mirror             mirroring and promotion. The plan holds only the seed, so a run can be repeated
+                     and traced, but not shrunk, and it has no history or timeline`

@@ -21,7 +21,6 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
@@ -40,7 +39,7 @@ type sweepRun struct {
 }
 
 func newSimSweep() *cobra.Command {
-	s := sweepRun{Config: sweep.Config{Run: check.Sampled}}
+	s := sweepRun{Config: sweep.Config{Run: runSampled}}
 	cmd := &cobra.Command{
 		Use:   "sweep --seeds LIST",
 		Short: "Run one simulation for each seed",
@@ -162,11 +161,15 @@ func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
 		}
 		seen[f.Signature] = true
 		dir := filepath.Join(s.keep, fmt.Sprintf("%s-%d", s.Profile, f.Seed))
-		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
 		p, err := world.Generate(f.Seed, s.Profile)
 		if err != nil {
 			return err
 		}
+		if err := needOneCluster(p, "shrinking"); err != nil {
+			cli.Linef(cmd.ErrOrStderr(), "no bundle: %v", err)
+			continue
+		}
+		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
 		p.Header.Commit = report.Commit
 		if err := writeBundle(dir, f, p, shrinkConfig(cmd.Context(), budget, s.Jobs)); err != nil {
 			return fmt.Errorf("bundle of seed %d: %w", f.Seed, err)

@@ -3,6 +3,7 @@ package simtool
 import (
 	"bytes"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -89,6 +90,16 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	} {
 		editFile(t, "1", "edited", c.old, c.replacement)
 		runSim(t, "merge edited 2", c.code, c.want)
+	}
+}
+
+func TestMirror_RepeatsButDoesNotShrink(t *testing.T) {
+	t.Chdir(t.TempDir())
+	swept := runSim(t, "sweep --profile mirror --seeds 2 --digests", 0, "seeds=1 failed=0")
+	digest := regexp.MustCompile(`seed=2 digest=\w+`).FindString(swept)
+	runSim(t, "run --profile mirror --seed 2 --plan p", 0, digest+" events=")
+	for _, line := range []string{"shrink p", "report p", "replay p --history h"} {
+		runSim(t, line, cli.ExitUsage, "highwater sim run --seed 2 --profile mirror --trace")
 	}
 }
 
