@@ -130,7 +130,7 @@ func newSimRun() *cobra.Command {
 		Long:  "Run the simulation generated from one seed.\n\n" + profileHelp,
 		Example: `  highwater sim run --seed 7
   highwater sim run --seed 7 --profile rot --trace - | less
-  highwater sim run --seed 7 --history h.ndjson && highwater check h.ndjson`,
+  highwater sim run --seed 7 --profile drawn --history h.ndjson && highwater check h.ndjson`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := world.Generate(seed, profile)
