@@ -187,6 +187,11 @@ func (s *session) close() {
 			p.save()
 			p.notify()
 		}
+		for _, r := range p.requests {
+			if r.session == s {
+				r.discardRecords()
+			}
+		}
 	}
 	s.closed = true
 	s.setFetching(nil)

@@ -201,6 +201,17 @@ func (r *request) finish() {
 	r.respond(reply)
 }
 
+// discardRecords returns the buffers of a request whose session has closed. It cannot deliver them, and may wait for a
+// read or a snapshot for longer than the broker runs.
+func (r *request) discardRecords() {
+	for i := range r.items {
+		if x := &r.items[i]; x.p != nil {
+			x.p.returnBuffers(x.held)
+			x.Records, x.held = nil, nil
+		}
+	}
+}
+
 // settle completes the result of x, and detaches the request from its partition.
 func (r *request) settle(x *item) {
 	p := x.p
