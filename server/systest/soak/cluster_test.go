@@ -28,6 +28,7 @@ const (
 	members      = 3
 	memoryBudget = 256 << 20 // the least that two shards accept
 	password     = "soak-secret"
+	clock        = "15:04:05.000"
 )
 
 // commonProperties apply to both clusters. Periodic work runs often, so that a run sees many cycles of it.
@@ -65,7 +66,7 @@ group.share.record.lock.duration.ms=10000
 type cluster struct {
 	*testing.T
 	ctx  context.Context // ends at the first failure
-	fail context.CancelCauseFunc
+	fail func(error)
 	dir  string
 
 	brokers []*broker // the source cluster
@@ -89,7 +90,13 @@ type broker struct {
 
 func startCluster(t *testing.T, dir string) *cluster {
 	c := &cluster{T: t, dir: dir, network: torture.NewNetwork(t), store: s3.New(t, s3.MinIO)}
-	c.ctx, c.fail = context.WithCancelCause(t.Context())
+	ctx, cancel := context.WithCancelCause(t.Context())
+	c.ctx, c.fail = ctx, func(err error) {
+		if ctx.Err() == nil {
+			report("FAILED at %s: %v", time.Now().Format(clock), err)
+		}
+		cancel(err)
+	}
 	files := target.NewCertificates(t, members)
 	c.tls, c.ca = files.Client, files.CA
 	c.tls.ServerName = "localhost"
@@ -153,7 +160,7 @@ func (c *cluster) must(err error) {
 	c.Helper()
 	if err != nil {
 		c.fail(err)
-		c.Fatalf("at %s: %v", time.Now().Format(time.TimeOnly), context.Cause(c.ctx))
+		c.Fatal(context.Cause(c.ctx))
 	}
 }
 
@@ -208,7 +215,7 @@ func (c *cluster) run(b *broker, format string, args ...any) string {
 }
 
 func (c *cluster) command(args ...string) (string, error) {
-	r := process.RunCommand(c, 5*timeout, process.Command(c.ctx, highwater, args...))
+	r := process.Run(c, 5*timeout, highwater, args...)
 	if r.Code != 0 {
 		return "", fmt.Errorf("%s: exit code %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
 	}

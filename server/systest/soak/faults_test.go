@@ -100,7 +100,7 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 	var slowest time.Duration
 	start := func(f fault, victim int) (end func()) {
 		counts[f.name]++
-		line := time.Now().Format("15:04:05.000 ") + f.name
+		line := time.Now().Format(clock) + " " + f.name
 		if f.scope != restartsAll && f.scope != outside {
 			line += fmt.Sprint(", broker ", victim+1)
 		}

@@ -112,10 +112,7 @@ type tasks struct {
 func (g *tasks) init(c *cluster) {
 	g.cluster = c
 	g.ctx, g.cancel = context.WithCancel(c.ctx)
-	c.Cleanup(func() {
-		c.fail(errors.New("the test has ended"))
-		g.running.Wait()
-	})
+	c.Cleanup(g.running.Wait)
 }
 
 // repeat calls step at most once per period, until the tasks stop. An error fails the run.
