@@ -46,7 +46,11 @@ type Partition struct {
 
 // Lookup returns the current metadata of a topic, without creating it.
 func Lookup(ctx context.Context, cl *kgo.Client, name string) (*Topic, error) {
-	topics, err := lookup(ctx, cl, []kmsg.MetadataRequestTopic{{Topic: &name}})
+	return lookupAt(ctx, cl.SeedBrokers()[0], name)
+}
+
+func lookupAt(ctx context.Context, b *kgo.Broker, name string) (*Topic, error) {
+	topics, err := lookup(ctx, b, []kmsg.MetadataRequestTopic{{Topic: &name}})
 	if len(topics) == 0 {
 		return nil, fmt.Errorf("topic %q: %w", name, cmp.Or(err, errOmitted))
 	}
@@ -54,10 +58,10 @@ func Lookup(ctx context.Context, cl *kgo.Client, name string) (*Topic, error) {
 }
 
 // List returns all topics that the client may describe.
-func List(ctx context.Context, cl *kgo.Client) ([]*Topic, error) { return lookup(ctx, cl, nil) }
+func List(ctx context.Context, cl *kgo.Client) ([]*Topic, error) { return lookup(ctx, cl.SeedBrokers()[0], nil) }
 
-func lookup(ctx context.Context, cl *kgo.Client, want []kmsg.MetadataRequestTopic) (topics []*Topic, err error) {
-	resp, err := cl.SeedBrokers()[0].RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: want})
+func lookup(ctx context.Context, b *kgo.Broker, want []kmsg.MetadataRequestTopic) (topics []*Topic, err error) {
+	resp, err := b.RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: want})
 	if err != nil {
 		return nil, err
 	}

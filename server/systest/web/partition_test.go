@@ -1,0 +1,41 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/highwater-log/highwater/server/systest/harness/ledger"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/torture"
+)
+
+// A leader that is cut off does not know that it was replaced. Status 416 for its successor's offsets would make a
+// reader discard a valid position.
+func TestReadFromReplacedLeader(t *testing.T) {
+	t.Parallel()
+	network, port := torture.NewNetwork(t), process.FreeAddress(t)[len("127.0.0.1"):]
+	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), network.Route, "--http", "127.0.0.{id}"+port)
+	at := func(id int) caller {
+		return caller{t, fmt.Sprint("http://127.0.0.", id, port), http.Header{}, &http.Client{}}
+	}
+	at(1).createTopic("t", 1)
+	must(0, ledger.AwaitReplicas(t.Context(), "t", brokers[0].Address, brokers[1].Address, brokers[2].Address))
+	const read = "GET /topics/t/messages?offset=1"
+	leader := func(asked int) int {
+		return int(must(ledger.Replicas(t.Context(), "t", brokers[asked-1].Address))[0].Leader)
+	}
+	old := leader(1)
+	at(old).want(416, "ends at 0", read)
+
+	other := old%3 + 1
+	network.Cut(old, other)
+	network.Cut(old, other%3+1)
+	for leader(other) == old {
+		time.Sleep(50 * time.Millisecond)
+	}
+	at(other).await(200, "", "POST /topics/t/messages {"+repeated(2, `{"value":""}`)+"}")
+	time.AfterFunc(time.Second, network.Restore)
+	at(old).want(200, `"offset":1`, read)
+}
