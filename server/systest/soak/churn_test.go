@@ -57,8 +57,12 @@ func (s *soak) checkHistory(topic string) (checked bool, err error) {
 	err = errors.Join(w.Produce(writing), w.ProduceOnce(writing, 0), w.Consume(writing), w.AwaitAcks(ctx, 25),
 		s.move(topic, 0), w.AwaitAcks(ctx, 25))
 	stop()
-	ops, finishErr := w.Finish(ctx)
-	if err = errors.Join(err, finishErr); err != nil {
+	// The checker requires the final reads to be current, but a leader that is cut off serves an old high watermark.
+	if err = errors.Join(err, s.takeHealthy()); err != nil {
+		return false, err
+	}
+	ops, err := w.Finish(ctx)
+	if s.healthy <- struct{}{}; err != nil {
 		return false, err
 	}
 	return true, torture.CheckHistory(ops).Err()

@@ -38,6 +38,9 @@ type soak struct {
 	duration time.Duration
 	begun    time.Time
 
+	// healthy holds a token while no fault is active. Taking it postpones the next fault.
+	healthy chan struct{}
+
 	writers, readers tasks
 	counters         []*counter
 	drained          []func() error // each returns nil once a reader has everything that the writers wrote
@@ -54,7 +57,8 @@ func TestSoak(t *testing.T) {
 		t.Fatal(err)
 	}
 	report("DURATION=%s SEED=%d", duration, seed)
-	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now()}
+	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now(), healthy: make(chan struct{}, 1)}
+	s.healthy <- struct{}{}
 	s.writers.init(s.cluster)
 	s.readers.init(s.cluster)
 
