@@ -58,7 +58,9 @@ func lookupAt(ctx context.Context, b *kgo.Broker, name string) (*Topic, error) {
 }
 
 // List returns all topics that the client may describe.
-func List(ctx context.Context, cl *kgo.Client) ([]*Topic, error) { return lookup(ctx, cl.SeedBrokers()[0], nil) }
+func List(ctx context.Context, cl *kgo.Client) ([]*Topic, error) {
+	return lookup(ctx, cl.SeedBrokers()[0], nil)
+}
 
 func lookup(ctx context.Context, b *kgo.Broker, want []kmsg.MetadataRequestTopic) (topics []*Topic, err error) {
 	resp, err := b.RetriableRequest(ctx, &kmsg.MetadataRequest{Topics: want})
