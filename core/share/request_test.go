@@ -8,7 +8,7 @@ import (
 )
 
 func TestSession_CloseReturnsTheBuffersOfItsRequests(t *testing.T) {
-	m := &Manager{cfg: Config{Shards: 1}, out: &event.Buf{}}
+	m := &Manager{cfg: Config{Shards: 1}, out: &event.Buf{}, byConn: map[event.ConnID][]*session{}}
 	g := &group{Manager: m, partitions: map[event.TP]*partition{}}
 	s, p := &session{group: g}, &partition{group: g}
 	r := &request{session: s, reading: true, items: []item{{p: p, held: []*event.Buffer{{}}}}}
