@@ -61,6 +61,9 @@ func (r *round) syncGroups() {
 	for _, t := range r.topics {
 		topics[t.Name] = r.copyOf(t)
 	}
+	if l.Groups != "" && len(r.groups) == 0 && !r.unsettled { // missing ACLs must show before the promotion
+		r.note("no consumer group that the mirror's user may describe matches %s", l.Groups)
+	}
 	slices.Sort(r.groups)
 	for _, id := range slices.Compact(r.groups) {
 		req := &event.OffsetFetch{GroupID: id, All: true, RequireStable: promoting}

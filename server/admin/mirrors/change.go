@@ -193,6 +193,10 @@ func (c Client) Promote(
 	if err != nil || before.State == metadata.MirrorPromoted {
 		return before, err
 	}
+	if before.Checked && before.Healthy() && len(before.Partitions) == 0 {
+		return before, fmt.Errorf("mirror %q %w: it has no topics; check its pattern and its user's ACLs, or delete it",
+			name, ErrIncomplete)
+	}
 	promoted := func(s *Status) bool { return s != nil && s.State == metadata.MirrorPromoted }
 	stopped := func(p Partition) bool { return p.State == mirror.Stopped }
 	s := before

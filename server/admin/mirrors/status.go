@@ -121,13 +121,27 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Status, error)
 	}
 	var offsets kadm.OffsetResponses
 	if len(s.Partitions) > 0 {
-		offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
+		offsets, err = readCheckpoints(ctx, cl, name)
 	}
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	if err != nil {
 		return nil, fmt.Errorf("read the progress of mirror %q: %w", name, err)
 	}
 	s.addProgress(offsets, time.Now().UnixMilli())
 	return s, s.markHidden(ctx, cl)
+}
+
+// readCheckpoints returns the offsets of a mirror's group. It tries until ctx ends, because the group's coordinator
+// moves when a broker fails, which is when operators look.
+func readCheckpoints(ctx context.Context, cl *kgo.Client, name string) (kadm.OffsetResponses, error) {
+	for {
+		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
+		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
+			return offsets, nil
+		}
+		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable || sleep(ctx, pollInterval) != nil {
+			return nil, err
+		}
+	}
 }
 
 // markHidden finds the partitions that only seem to be starting, because the caller may not see their checkpoints.

@@ -71,6 +71,7 @@ func TestFailover(t *testing.T) {
 	for _, node := range slices.Concat(copied.Nodes, source.Nodes) {
 		node.Kill(t)
 		killed := time.Now()
+		copied.run(0, "mirror", "list") // waits for the next coordinator of the checkpoints
 		copied.await("m", func(s *mirrors.Status) bool {
 			return s.Healthy() && !slices.ContainsFunc(s.Partitions, func(p mirrors.Partition) bool {
 				return p.SyncedAt == nil || p.SyncedAt.Before(killed.Add(time.Second))

@@ -137,6 +137,12 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	before, _ := s.counts()
 	s.await(t, "more is written", func(committed, _ int) bool { return committed > before+20 })
 	ours.await("kafka", func(s *mirrors.Status) bool { return s.Healthy() && s.Records != nil && *s.Records < 50 })
+	eventually(t, func() error {
+		if offsets, err := ours.adm.FetchOffsets(t.Context(), "billing"); len(offsets) == 0 {
+			return errors.Join(err, errors.New("the group has not been copied"))
+		}
+		return nil
+	})
 	wantText(t, step(), "copying")
 	wantText(t, ours.run(3, "mirror", "promote", "kafka", "--wait", "2s"), "was not promoted, and is running again")
 
