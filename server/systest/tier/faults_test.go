@@ -91,11 +91,32 @@ func TestUnusableStore(t *testing.T) {
 		must(t, os.Mkdir(dir, 0o700))
 		c.checkRecovery(200)
 	})
+	t.Run("empty mount point", func(t *testing.T) {
+		t.Parallel()
+		dir := filepath.Join(t.TempDir(), "mount")
+		must(t, os.Mkdir(dir, 0o700))
+		c := start(t, 1, objectstore.Config{URL: "file://" + dir})
+		c.createTopic("old", 1, 1, allRemote...)
+		must(t, c.produce("old", 1, 0, 10))
+		c.await("old", func(p admin.TieredPartition) bool { return p.RemoteEnd == 10 })
+		c.Nodes[0].Kill(t)
+		must(t, os.Rename(dir, dir+".unmounted"))
+		must(t, os.Mkdir(dir, 0o700))
+		c.Nodes[0].Start(t)
+		c.checkLocalService("has disappeared")
+		if keys := c.keys(""); len(keys) > 0 {
+			t.Errorf("the broker wrote to the empty directory: %q", keys)
+		}
+		c.run(0, "tier claim", "belongs to cluster")
+		c.checkRecovery(200)
+	})
 	t.Run("another cluster's prefix", func(t *testing.T) {
 		t.Parallel()
 		owner := start(t, 1, at(s3.Bucket+"/shared"))
 		owner.awaitKeys(func(n int) bool { return n == 1 })
-		start(t, 1, at(s3.Bucket+"/shared")).checkLocalService("belongs to cluster")
+		second := start(t, 1, at(s3.Bucket+"/shared"))
+		second.checkLocalService("belongs to cluster")
+		second.run(1, "tier claim", "not to this one")
 		if keys := owner.keys(""); len(keys) != 1 {
 			t.Errorf("the second cluster wrote to the prefix: %q", keys)
 		}
@@ -188,9 +209,9 @@ func TestStores(t *testing.T) {
 		}
 		for _, key := range []string{"t/1/c", "t/1/a", "t/1/b", "t/10/a"} {
 			// SeaweedFS stalls some writes for about 15 s after it has started.
-			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), false) })
+			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), objectstore.PutOptions{}) })
 		}
-		must(t, store.Put(ctx, "t/1/a", []byte("other"), true))
+		must(t, store.Put(ctx, "t/1/a", []byte("other"), objectstore.PutOptions{IfAbsent: true}))
 		for offset, text := range map[int64]string{0: "01234567", 7: "789", 10: ""} {
 			n, err := store.Get(ctx, "t/1/a", offset, buf)
 			want("get", string(buf[:n]), text, err)
