@@ -99,10 +99,14 @@ func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, callTimeout)
 	defer cancel()
 	req := protocol.Encode(call.Request)
-	if call.Broker == event.NoNode {
-		return cl.Request(ctx, req)
+	if call.Broker != event.NoNode {
+		return cl.Broker(int(call.Broker)).Request(ctx, req)
 	}
-	return cl.Broker(int(call.Broker)).Request(ctx, req)
+	resp, err := cl.Request(ctx, req)
+	if _, routed := req.(*kmsg.OffsetFetchRequest); routed && err != nil {
+		cl.ForceMetadataRefresh() // the client keeps a failed coordinator until it leaves the list of brokers
+	}
+	return resp, err
 }
 
 func (c *Caller) acquire(key clientKey) (*client, error) {

@@ -141,6 +141,7 @@ func readCheckpoints(ctx context.Context, cl *kgo.Client, name string) (kadm.Off
 		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable || sleep(ctx, pollInterval) != nil {
 			return nil, err
 		}
+		cl.ForceMetadataRefresh() // the client keeps a failed coordinator until it leaves the list of brokers
 	}
 }
 

@@ -1,0 +1,42 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	servermirror "github.com/highwater-log/highwater/server/mirror"
+)
+
+// A broker that only reads checkpoints must find their next coordinator. See findings/franz-go-stale-coordinator.sh.
+func TestCallerFollowsCoordinator(t *testing.T) {
+	skipIfShort(t)
+	c := start(t, 3)
+	c.createTopic("orders", 1)
+	c.commit("g", 1)
+	found := c.adm.FindGroupCoordinators(t.Context(), "g")
+	must(t, found.Error())
+	coordinator, responses := found["g"].NodeID, make(chan event.Event, 1)
+	caller := servermirror.NewCaller(t.Context(), servermirror.Config{
+		Seed: c.Nodes[coordinator%3].Address, Dial: new(net.Dialer).DialContext, Recover: func() {},
+		Deliver: func(ev event.Event) { responses <- ev },
+	})
+	read := func() error {
+		caller.Send(event.RequestID{}, &event.MirrorCall{
+			Broker: event.NoNode, Request: &event.OffsetFetch{GroupID: "g", All: true},
+		})
+		result := (<-responses).Body.(*event.MirrorResult)
+		if result.Error != "" {
+			return errors.New(result.Error)
+		}
+		if reply := result.Reply.(*event.OffsetFetchReply); len(reply.Topics) != 1 {
+			return fmt.Errorf("the response is %+v", reply)
+		}
+		return nil
+	}
+	eventually(t, read)
+	c.Nodes[coordinator-1].Kill(t)
+	eventually(t, read)
+}
