@@ -38,6 +38,9 @@ type soak struct {
 	duration time.Duration
 	begun    time.Time
 
+	// healthy holds a token while no fault is active. Taking it postpones the next fault.
+	healthy chan struct{}
+
 	writers, readers tasks
 	counters         []*counter
 	drained          []func() error // each returns nil once a reader has everything that the writers wrote
@@ -54,7 +57,8 @@ func TestSoak(t *testing.T) {
 		t.Fatal(err)
 	}
 	report("DURATION=%s SEED=%d", duration, seed)
-	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now()}
+	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now(), healthy: make(chan struct{}, 1)}
+	s.healthy <- struct{}{}
 	s.writers.init(s.cluster)
 	s.readers.init(s.cluster)
 
@@ -112,10 +116,7 @@ type tasks struct {
 func (g *tasks) init(c *cluster) {
 	g.cluster = c
 	g.ctx, g.cancel = context.WithCancel(c.ctx)
-	c.Cleanup(func() {
-		c.fail(errors.New("the test has ended"))
-		g.running.Wait()
-	})
+	c.Cleanup(g.running.Wait)
 }
 
 // repeat calls step at most once per period, until the tasks stop. An error fails the run.
