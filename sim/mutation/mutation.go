@@ -82,7 +82,7 @@ func profileOf(c mutant.ID) string {
 		return fault.TierCluster
 	case between(mutant.TierTrimsUncommitted, mutant.TierCountsTwice):
 		return fault.Tier
-	case between(mutant.MirrorWritable, mutant.MirrorLeavesOpen):
+	case between(mutant.MirrorWritable, mutant.MirrorSkipsMarkers):
 		return fault.Mirror
 	case c == mutant.VoterAddressesOnly:
 		return "replicas"
