@@ -128,7 +128,7 @@ func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *ev
 		return
 	}
 	if len(m.BootstrapVoters) == 0 {
-		return // the responder is still standalone
+		return // the responder is still standalone, or its cluster has had no election yet
 	}
 	out.Hit("broker/cluster-joined")
 	mm.discovery = discovery{}
@@ -136,7 +136,7 @@ func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *ev
 }
 
 // introduce builds the response to Introduce from the durable hard state.
-func (mm *metadataManager) introduce() *event.Introduced {
+func (mm *metadataManager) introduce(sender event.NodeID, out *event.Buf) *event.Introduced {
 	hard := mm.store.Hard()
 	m := &event.Introduced{
 		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
@@ -144,6 +144,11 @@ func (mm *metadataManager) introduce() *event.Introduced {
 	}
 	if m.Cluster.IsZero() {
 		m.BootstrapVoters = mm.quorum
+	} else if hard.Term == 0 && len(hard.BootstrapVoters) > 1 && !hasNode(hard.BootstrapVoters, sender) {
+		// Until the first election this may be the only record of the cluster. If it were wiped, the voters would
+		// bootstrap another, without asking the sender.
+		out.Hit("broker/observer-waits-for-election")
+		m.BootstrapVoters = nil
 	}
 	return m
 }

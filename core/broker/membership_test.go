@@ -160,6 +160,27 @@ func TestMembership_ObserversFollowNewControllerAtOnce(t *testing.T) {
 	}
 }
 
+// The voters bootstrap another cluster if the first one's only record is wiped, so an observer must not have joined it.
+func TestMembership_ObserverJoinsAfterTheFirstElection(t *testing.T) {
+	c := newStoppedCluster(t, 4)
+	hasCluster := func(n event.NodeID) bool { return !c.at(n).broker.manager.store.Hard().Cluster.IsZero() }
+	for n := range event.NodeID(3) {
+		c.launch(n+1, 1, 2, 3)
+	}
+	c.run(func() bool { return hasCluster(1) })
+	c.kill(c.at(2), true)
+	c.kill(c.at(3), true)
+	c.launch(4, 1, 2, 3)
+	if c.wait(event.Second); hasCluster(4) {
+		t.Fatal("the observer has joined a cluster that one voter knows")
+	}
+	c.kill(c.at(1), true)
+	for n := range event.NodeID(3) {
+		c.launch(n+1, 1, 2, 3)
+	}
+	c.run(c.ready)
+}
+
 func TestMembership_UnregisteredBrokerIsForgotten(t *testing.T) {
 	c := startWithVoters(t, 2, 1)
 	c.kill(c.at(2), false)

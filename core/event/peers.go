@@ -33,7 +33,7 @@ type Introduce struct {
 type Introduced struct {
 	Self            Voter
 	Cluster         UUID    // zero if the responder has not joined a cluster
-	BootstrapVoters []Voter // the cluster's initial voters (none if standalone), or else the configured ones
+	BootstrapVoters []Voter // the cluster's initial voters (none if it cannot be joined yet), or the configured ones
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.

@@ -33,6 +33,9 @@ type observedGroup struct {
 	epoch   int32            // highest leader epoch of a responding coordinator
 	deposed map[int][]uint64 // event numbers of the responses that a node sent after it was replaced
 	lostAt  uint64           // event number of the first response after an unclean election
+	// unresolvedAt is the event number of the last KIP-848 response from a coordinator that did not have the topic. The
+	// simulated classic leader, unlike a real one, assigns partitions before they exist, and an upgrade drops those.
+	unresolvedAt uint64
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
 	latest map[string]string
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
@@ -122,6 +125,9 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		g.lostAt = min(g.lostAt, w.Event())
 		return violation{}
 	}
+	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
+		g.unresolvedAt = w.Event()
+	}
 	m, isNew := senderOf(req)
 	switch code, memberID := membershipResult(reply); {
 	case code == event.CodeNone && g.joins[m.InstanceID] == req:
@@ -139,7 +145,7 @@ func (c *groupChecker) onEnd(w *world.World) violation {
 		for p := range int32(fault.GroupPartitions) {
 			ops := c.groups[id].selectOps(all, id, p)
 			// Generations start again when a group is deleted or changes type.
-			v := checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
+			v := c.groups[id].checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
 			if v == (violation{}) {
 				v = c.checkOffsets(ops)
 			}
@@ -168,7 +174,7 @@ func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition i
 	return ops
 }
 
-func checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
+func (g *observedGroup) checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
 	for _, a := range ops {
 		if a.Do != workload.DoHeartbeat {
 			continue
@@ -180,7 +186,7 @@ func checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
 				return violation{"O50", fmt.Sprintf("a partition has two owners in one generation: %+v and %+v", a, b)}
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				return violation{"O51", fmt.Sprintf("stale commit %+v was accepted after assignment %+v", b, a)}
-			case laterCommit && b.Assigned < a.Invoke:
+			case laterCommit && g.unresolvedAt <= b.Assigned && b.Assigned < a.Invoke:
 				return violation{"O75", fmt.Sprintf("commit %+v was accepted after the partition moved: %+v", b, a)}
 			}
 		}

@@ -115,6 +115,35 @@ func (a *actor) transactOnce(id string, p *kmsg.InitProducerIDResponse, pick fun
 	return true
 }
 
+// abortHanging aborts the open transactions of a source partition, as an operator does once an unclean election has
+// lost their markers (KIP-664). The producers must have stopped.
+func (a *actor) abortHanging(at place) {
+	a.retry("liveness", func() string {
+		leader := a.source.leader(at.topic, at.partition)
+		resp := request[*kmsg.DescribeProducersResponse](a, a.source, leader, &kmsg.DescribeProducersRequest{
+			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: at.topic, Partitions: []int32{at.partition}}},
+		})
+		if resp == nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			return fmt.Sprintf("the producers of %s cannot be described", at)
+		}
+		for _, p := range resp.Topics[0].Partitions[0].ActiveProducers {
+			if p.CurrentTxnStartOffset >= 0 {
+				a.exchange(a.source.Dial, leader, &kmsg.WriteTxnMarkersRequest{
+					Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+						ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch),
+						CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
+						Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{
+							{Topic: at.topic, Partitions: []int32{at.partition}},
+						},
+					}},
+				})
+				return fmt.Sprintf("producer %d has an open transaction in %s", p.ProducerID, at)
+			}
+		}
+		return ""
+	})
+}
+
 // ask sends a request in the form that a mirror uses, and returns the response or nil.
 func ask[R event.Body](a *actor, c *cluster, node int, req event.Body) (reply R) {
 	if resp := a.exchange(c.Dial, node, protocol.Encode(req)); resp != nil {

@@ -108,7 +108,9 @@ func (s *scenario) play(a *actor) {
 			a.deleteTopic(s.target, topic)
 		}
 	}
-	s.stopClients(a)
+	if s.stopClients(a); s.Scenario == Truncated {
+		a.abortHanging(place{lateTopic, 0})
+	}
 	s.promote(a)
 }
 

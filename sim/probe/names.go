@@ -16,6 +16,7 @@ var Names = []string{
 	"broker/metadata-log-failed",
 	"broker/metadata-no-space",
 	"broker/metadata-repaired",
+	"broker/observer-waits-for-election",
 	"broker/old-shards-drained",
 	"broker/refusals-committed",
 	"broker/shard-offline",
