@@ -17,10 +17,10 @@ func newClaim() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "claim",
 		Short: "Resume the use of a store that has lost its owner",
-		Long: `Write the cluster's ID to its store, if that has no owner. Brokers do this themselves only while the cluster has
-no remote records, because an empty store is otherwise the wrong one, or is not mounted. Use this command
-after you have emptied or replaced the store on purpose. It accesses the store itself, with the credentials
-in its own environment.`,
+		Long: `Write the cluster's ID to its store, if that has no owner. Brokers do this themselves only while
+the cluster has no remote records, because an empty store is otherwise the wrong one, or is not mounted.
+Use this command after you have emptied or replaced the store on purpose. It accesses the store itself,
+with the credentials in its own environment.`,
 		Example: "  highwater tier claim",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
