@@ -82,33 +82,13 @@ func (c *Cursor) fetch(
 	case len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0:
 		p := &resp.Topics[0].Partitions[0]
 		if p.ErrorCode == kerr.OffsetOutOfRange.Code && c.Offset >= max(p.LogStartOffset, 0) {
-			return nil, cmp.Or(c.confirmLeader(ctx, cl), error(kerr.OffsetOutOfRange))
+			return nil, cmp.Or(c.Topic.ConfirmLeader(ctx, cl, c.Partition), error(kerr.OffsetOutOfRange))
 		}
 		return p, kerr.ErrorForCode(p.ErrorCode)
 	case resp.ThrottleMillis > 0:
 		return nil, kerr.ThrottlingQuotaExceeded
 	}
 	return nil, errOmitted
-}
-
-// confirmLeader returns a retriable error unless the other in-sync replicas know of no later leader. A leader that was
-// replaced without noticing lacks its successor's records, and unlike a consumer, a cursor has no leader epoch with
-// which to detect that.
-func (c *Cursor) confirmLeader(ctx context.Context, cl *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
-	defer cancel()
-	at := c.Topic.Partitions[c.Partition]
-	for _, replica := range at.ISR {
-		if replica == at.Leader {
-			continue
-		}
-		seen, err := lookupAt(ctx, cl.Broker(int(replica)), c.Topic.Name)
-		if err != nil || seen.Check(c.Partition) != nil || seen.Partitions[c.Partition].Epoch > at.Epoch {
-			return fmt.Errorf("broker %d does not confirm that broker %d is still the leader: %w", replica, at.Leader,
-				kerr.LeaderNotAvailable)
-		}
-	}
-	return nil
 }
 
 func (c *Cursor) walk(ctx context.Context, p *kmsg.FetchResponseTopicPartition, visit func(Record) bool) error {

@@ -91,6 +91,26 @@ func (t *Topic) Check(partition int32) error {
 	return nil
 }
 
+// ConfirmLeader returns a retriable error unless the other in-sync replicas of a partition know of no later leader.
+// A leader that was replaced without noticing lacks its successor's records, so it rejects valid offsets and sequence
+// numbers. Kafka clients avoid it by remembering leader epochs, which a caller without state cannot do.
+func (t *Topic) ConfirmLeader(ctx context.Context, cl *kgo.Client, partition int32) error {
+	ctx, cancel := context.WithTimeout(ctx, brokerTimeout)
+	defer cancel()
+	at := t.Partitions[partition]
+	for _, replica := range at.ISR {
+		if replica == at.Leader {
+			continue
+		}
+		seen, err := lookupAt(ctx, cl.Broker(int(replica)), t.Name)
+		if err != nil || seen.Check(partition) != nil || seen.Partitions[partition].Epoch > at.Epoch {
+			return fmt.Errorf("broker %d does not confirm that broker %d is still the leader: %w", replica, at.Leader,
+				kerr.LeaderNotAvailable)
+		}
+	}
+	return nil
+}
+
 // Only returns a copy of t in which the other partitions have no leader, so that Offsets skips them.
 func (t *Topic) Only(partitions ...int32) *Topic {
 	only := *t

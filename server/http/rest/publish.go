@@ -212,7 +212,11 @@ func (p *publication) sendTo(
 	}
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, result := range t.Partitions {
-			p.batches[result.Partition].applyResult(&result)
+			b := p.batches[result.Partition]
+			// Status 409 ends a producer, so it must not result from the outdated state of a replaced leader.
+			if b.applyResult(&result); b.err != nil && gateway.Classify(b.err).Status == http.StatusConflict {
+				b.err = cmp.Or(p.topic.ConfirmLeader(ctx, cl, result.Partition), b.err)
+			}
 		}
 	}
 	return nil
