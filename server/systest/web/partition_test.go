@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,8 +13,8 @@ import (
 )
 
 // A leader that is cut off does not know that it was replaced. Status 416 for its successor's offsets would make a
-// reader discard a valid position.
-func TestReadFromReplacedLeader(t *testing.T) {
+// reader discard a valid position, and 409 for a later sequence number would end a producer.
+func TestReplacedLeader(t *testing.T) {
 	t.Parallel()
 	network, port := torture.NewNetwork(t), process.FreeAddress(t)[len("127.0.0.1"):]
 	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), network.Route, "--http", "127.0.0.{id}"+port)
@@ -22,12 +23,16 @@ func TestReadFromReplacedLeader(t *testing.T) {
 	}
 	at(1).createTopic("t", 1)
 	must(0, ledger.AwaitReplicas(t.Context(), "t", brokers[0].Address, brokers[1].Address, brokers[2].Address))
-	const read = "GET /topics/t/messages?offset=1"
+	const read = "GET /topics/t/messages?offset=3"
 	leader := func(asked int) int {
 		return int(must(ledger.Replicas(t.Context(), "t", brokers[asked-1].Address))[0].Leader)
 	}
 	old := leader(1)
-	at(old).want(416, "ends at 0", read)
+	publish := func(id int, producer string) string {
+		return token(at(id).want(200, "", "POST /topics/t/messages {"+producer+","+repeated(2, `{"value":""}`)+"}"))
+	}
+	producer := publish(old, token(at(old).want(200, "", "POST /producers/init {}")))
+	at(old).want(416, "ends at 2", read)
 
 	other := old%3 + 1
 	network.Cut(old, other)
@@ -35,7 +40,10 @@ func TestReadFromReplacedLeader(t *testing.T) {
 	for leader(other) == old {
 		time.Sleep(50 * time.Millisecond)
 	}
-	at(other).await(200, "", "POST /topics/t/messages {"+repeated(2, `{"value":""}`)+"}")
+	producer = publish(other, producer)
 	time.AfterFunc(time.Second, network.Restore)
-	at(old).want(200, `"offset":1`, read)
+	var reading sync.WaitGroup
+	reading.Go(func() { at(old).want(200, `"offset":3`, read) })
+	publish(old, producer)
+	reading.Wait()
 }
