@@ -36,6 +36,7 @@ type tieredLog struct {
 	keys     []string               // of the committed manifest and its objects
 	uploaded map[int64]record.Batch // since tiering was last enabled, by next offset
 	segments map[event.ObjectID][]string
+	manifest []tier.Segment // the committed one
 }
 
 // attachTierChecker adds a tierChecker to hooks that have an Observer.
@@ -142,6 +143,10 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	if held.Tier.Start == held.Tier.End && next.Start <= held.Tier.Activated {
 		return // retention may have trimmed the log before tiering began
 	}
+	if end := c.skipFutureSegment(held, floor); min(end, next.Start) > floor {
+		c.w.Hit("check/future-timestamp-deleted")
+		floor = end
+	}
 	kept, failure := int64(0), ""
 	for end := l.End(); end > floor; {
 		b := c.log(held.TP).uploaded[end]
@@ -166,13 +171,31 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	}
 }
 
+// skipFutureSegment returns floor, or the end of the segment that floor divides if that has a future timestamp. Such a
+// segment does not age from its timestamps, even if the future one is that of a record below floor.
+func (c *tierChecker) skipFutureSegment(held *shard.ReplicaView, floor int64) int64 {
+	next := floor
+	visit := func(base, end, timestamp int64) {
+		if base < floor && timestamp > c.wall-2 {
+			next = max(next, end)
+		}
+	}
+	for _, s := range held.Log.Segments() {
+		visit(s.Base, s.End, s.MaxTimestamp)
+	}
+	for _, s := range c.log(held.TP).manifest {
+		visit(s.Base, s.End, s.MaxTimestamp)
+	}
+	return next
+}
+
 // checkCommitted checks that the objects of a committed state hold what leaders appended (O130).
 func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	l := c.log(tp)
 	for _, key := range l.keys {
 		delete(c.referenced, key)
 	}
-	if l.state, l.keys = state, nil; !state.Active {
+	if l.state, l.keys, l.manifest = state, nil, nil; !state.Active {
 		clear(l.uploaded)
 	}
 	if state.Manifest == (event.ObjectRef{}) {
@@ -187,6 +210,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	if l.keys = append(l.keys, key); state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
 		c.failf("O130", tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start, m.End(), state)
 	}
+	l.manifest = m.Segments
 	for _, s := range m.Segments {
 		if l.segments[s.Index.ID] == nil {
 			l.segments[s.Index.ID] = c.checkSegment(tp, &s)

@@ -42,6 +42,7 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 		a.sleep(20 * ms)
 		return nil
 	}
+	running := !a.isPromoted()
 	got := a.read(a.target, at)
 	if got == nil || a.target.topic(at.topic) == nil || a.target.topic(at.topic).ID != t.ID {
 		return nil
@@ -51,6 +52,11 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool { return e.offset >= copied.end })
 	if got.start > l.deleted {
 		a.fail("O141", "%s starts at offset %d, but the source has deleted only up to %d", at, got.start, l.deleted)
+	}
+	if running && got.start == 0 { // a copy begins with a filler, which it trims a moment later
+		if copied.start = min(got.end, l.deleted); len(got.records) > 0 {
+			copied.start = min(copied.start, got.records[0].offset)
+		}
 	}
 	checker, text := compare(&copied, l.entries, at.topic == tableTopic)
 	for i := 0; i < len(l.abandoned) && checker != ""; i++ {

@@ -178,8 +178,8 @@ func (s *scenario) interrupt(a *actor) {
 	a.setState(metadata.MirrorRunning)
 }
 
-func (s *scenario) isPromoted() bool {
-	im := s.target.LatestImage()
+func (r *run) isPromoted() bool {
+	im := r.target.LatestImage()
 	if im == nil {
 		return false
 	}

@@ -27,6 +27,8 @@ var Exempt = map[string]string{
 	"shard/producer-page-inherited": needsTransactions,
 	"shard/txn-verified-again":      needsTransactions,
 
+	"check/future-timestamp-deleted": needsTiering,
+
 	"shard/log-restarted-at-tier": needsTiering,
 	"shard/read-overtaken":        needsTiering,
 	"shard/remote-lookup":         needsTiering,

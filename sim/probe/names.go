@@ -24,6 +24,7 @@ var Names = []string{
 	"broker/voter-back",
 	"broker/voter-replaced",
 	"check/follower-starts-above-leader",
+	"check/future-timestamp-deleted",
 	"check/halt-cleared-by-power-loss",
 	"journal/corrupt-header",
 	"journal/corrupt-payload",
