@@ -24,7 +24,8 @@ import (
 //	  | -- c, 1, 2, 3 -----> saves the same        |
 //
 // A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer. So
-// does a broker that is not among its own configured voters; it never bootstraps.
+// does a broker that is not among its own configured voters; it never bootstraps, and joins only once the cluster
+// has committed a record.
 //
 // A standalone directory that is first started with voters also waits until all the others show a new directory. It
 // then keeps its cluster ID and becomes the only bootstrap voter.
@@ -128,15 +129,15 @@ func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *ev
 		return
 	}
 	if len(m.BootstrapVoters) == 0 {
-		return // the responder is still standalone
+		return // the responder is still standalone, or knows of no committed record
 	}
 	out.Hit("broker/cluster-joined")
 	mm.discovery = discovery{}
 	mm.saveIdentity(m.Cluster, m.BootstrapVoters, out)
 }
 
-// introduce builds the response to Introduce from the durable hard state.
-func (mm *metadataManager) introduce() *event.Introduced {
+// introduce builds the response to a broker's Introduce from the durable hard state.
+func (mm *metadataManager) introduce(to event.NodeID) *event.Introduced {
 	hard := mm.store.Hard()
 	m := &event.Introduced{
 		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
@@ -144,6 +145,10 @@ func (mm *metadataManager) introduce() *event.Introduced {
 	}
 	if m.Cluster.IsZero() {
 		m.BootstrapVoters = mm.quorum
+	} else if !hasNode(m.BootstrapVoters, to) && (mm.log == nil || mm.log.HighWatermark() == 0) {
+		// This directory may have the only copy of the cluster ID. If it is lost, the voters bootstrap again, and an
+		// observer that had saved the first ID could never join them.
+		m.BootstrapVoters = nil
 	}
 	return m
 }

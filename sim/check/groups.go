@@ -36,6 +36,9 @@ type observedGroup struct {
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
 	latest map[string]string
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
+	// premature holds the classic generations that were assigned partitions of a topic that the coordinator did not
+	// know yet. A conversion to the consumer protocol drops such partitions, as in Kafka, so they have no owner.
+	premature []int32
 }
 
 func newGroupChecker() *groupChecker {
@@ -122,6 +125,11 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		g.lostAt = min(g.lostAt, w.Event())
 		return violation{}
 	}
+	if sync, ok := req.(*event.SyncGroup); ok && id == workload.MigratingGroup &&
+		w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
+		w.Hit("check/assigned-before-topic")
+		g.premature = append(g.premature, sync.Generation)
+	}
 	m, isNew := senderOf(req)
 	switch code, memberID := membershipResult(reply); {
 	case code == event.CodeNone && g.joins[m.InstanceID] == req:
@@ -162,6 +170,9 @@ func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition i
 		isRead := op.Do == workload.DoFetchOffsets || op.Do == workload.DoHeartbeat
 		if isRead && slices.ContainsFunc(g.deposed[op.Node], during) {
 			op.Invoke = 0
+		}
+		if op.Do == workload.DoCommit && slices.Contains(g.premature, op.Generation) {
+			op.Assigned = op.Return // no move can precede the commit
 		}
 		ops = append(ops, op)
 	}

@@ -1,5 +1,11 @@
 package fault
 
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
 // These names select a profile by seed, like AnySingle and AnyCluster, and add consumer groups.
 const (
 	Groups        = "groups"
@@ -51,5 +57,18 @@ func (g *generator) addCoordinatorFaults(h *Header, members []int) {
 			Role: RoleLeader, Group: h.Clients[client].Group, Point: Pick(g.Seq, AtRequest, AtReply, AtReplied),
 			ByClient: true, Client: client, Nth: g.Between(1, 50),
 		}
+	}
+}
+
+const defaultGroupSessionMs = 400
+
+// GroupSession returns the session and rebalance timeout of group members, in milliseconds.
+func (h *Header) GroupSession() int32 { return cmp.Or(h.GroupSessionMs, defaultGroupSessionMs) }
+
+// fitGroupSession extends the session on a slow network. A coordinator responds only once its records are replicated,
+// which can take several round trips. A member whose session ends before that could never join.
+func fitGroupSession(h *Header) {
+	if ms := int32(12 * (h.PeerNet.Min + h.PeerNet.Tail + h.MessageDelay) / event.Millisecond); ms > h.GroupSession() {
+		h.GroupSessionMs = ms
 	}
 }

@@ -85,6 +85,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
 	if p.Groups {
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
+		fitGroupSession(&h)
 	}
 	if p.Transactions {
 		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())

@@ -65,6 +65,8 @@ type Header struct {
 	RetentionCheckMs int64 `json:"retention_check_ms,omitempty"`
 	// Groups is set if the run has consumer groups.
 	Groups bool `json:"groups,omitempty"`
+	// GroupSessionMs is the session and rebalance timeout of their members; 0 for the default. See GroupSession.
+	GroupSessionMs int32 `json:"group_session_ms,omitempty"`
 	// GroupExpiry is set if coordinators look for expired offsets and groups during the run.
 	GroupExpiry bool `json:"group_expiry,omitempty"`
 	// Tier is set if the run has an object store.

@@ -347,6 +347,7 @@ func (s *scenario) breakSource(a *actor) (topic, reason string) {
 // records at those offsets, and the target may have another leader.
 func (s *scenario) truncate(a *actor) {
 	at := place{lateTopic, 0}
+	s.stopClients(a) // a lost marker would leave a transaction open at the source, which prevents the promotion
 	a.configure(s.source, event.ResourceTopic, lateTopic, metadata.UncleanElection, "true")
 	leader, replicas := s.source.leader(lateTopic, 0), s.source.topic(lateTopic).Partition(0).Replicas
 	follower := int(replicas[0]+replicas[1]) - leader

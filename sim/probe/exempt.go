@@ -6,6 +6,8 @@ var Exempt = map[string]string{
 	"world/final-read-awaits-damaged-leader": "rare; the witness of a plan in sim/regress",
 	"world/only-durable-slot-spared":         "rare; the witness of a plan in sim/regress",
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
+	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
+	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
 	"world/slow-catch-up":                    "rare; the witness of a plan in sim/regress",
 
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +

@@ -42,6 +42,8 @@ type Client struct {
 
 	history []*history.Op
 	err     error
+
+	groupSessionMs int32
 }
 
 // retryTime returns when to retry a request that failed at m.
@@ -104,7 +106,7 @@ func NewReader(id int, h *fault.Header) *Client {
 func newClient(id int, h *fault.Header, spec fault.Client) *Client {
 	c := &Client{
 		id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, conns: make([]conn, h.NodeCount()),
-		bootstrap: spec.Bootstrap,
+		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(),
 	}
 	if len(c.bootstrap) == 0 {
 		c.bootstrap = []int{0}

@@ -22,8 +22,6 @@ const (
 )
 
 const (
-	// GroupSessionMs is the session and rebalance timeout of all members.
-	GroupSessionMs = 400
 	// BriefRetentionMs is the retention time of a DoBriefCommit.
 	BriefRetentionMs = 100
 )

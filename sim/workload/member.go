@@ -181,7 +181,7 @@ func (g *member) consumerHeartbeat(c *Client, sent Moment) {
 	}
 	req := &kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance, MemberEpoch: g.Generation,
-		RebalanceTimeoutMillis: GroupSessionMs, SubscribedTopicNames: []string{c.topics[0].Name},
+		RebalanceTimeoutMillis: c.groupSessionMs, SubscribedTopicNames: []string{c.topics[0].Name},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	if c.id%3 == 0 {

@@ -27,7 +27,7 @@ func (g *member) join(c *Client, m Moment) {
 	}
 	callGroup(g, c, m, &kmsg.JoinGroupRequest{
 		Version: int16(8 + c.id%2), Group: c.spec.Group, MemberID: g.ID, InstanceID: g.instance,
-		ProtocolType: "consumer", SessionTimeoutMillis: GroupSessionMs, RebalanceTimeoutMillis: GroupSessionMs,
+		ProtocolType: "consumer", SessionTimeoutMillis: c.groupSessionMs, RebalanceTimeoutMillis: c.groupSessionMs,
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
 	}, func(m Moment, r *kmsg.JoinGroupResponse) {
 		if event.Code(r.ErrorCode) == event.CodeMemberIDRequired {

@@ -19,6 +19,10 @@ func (n *node) replaceDisk() {
 	n.restart(disk.Crash{}, 200*event.Millisecond)
 	n.wipe()
 	n.damaged = false
+	// The internal topics have a min.insync.replicas of 1, so this may have been their last in-sync replica.
+	if n.w.electionsDue = true; n.w.phase == phaseRejoin {
+		n.w.hit("world/bad-disk-replaced-late")
+	}
 }
 
 // awaitingScrub reports whether the bad disk may still hold undetected damage. The scrubber gets time for two full

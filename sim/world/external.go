@@ -70,7 +70,7 @@ func NewExternal(cfg ExternalConfig) *External {
 	x.hooks = x.hooks.Then(Hooks{
 		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
 	})
-	x.uncleanElected = map[event.TP]bool{} // disables startUncleanElections
+	x.electionsDue = false
 	for node := range x.nodes {
 		x.Boot(node)
 	}

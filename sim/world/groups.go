@@ -12,7 +12,7 @@ import (
 )
 
 // groupConfigs returns short group timeouts and a small __consumer_offsets.
-func groupConfigs(expiry bool) []event.ConfigEntry {
+func groupConfigs(h *fault.Header, expiry bool) []event.ConfigEntry {
 	configs := []event.ConfigEntry{
 		{Key: "offsets.topic.num.partitions", Value: "2"},
 		{Key: "offsets.topic.segment.bytes", Value: "4096"},
@@ -21,7 +21,7 @@ func groupConfigs(expiry bool) []event.ConfigEntry {
 		{Key: "group.min.session.timeout.ms", Value: "1"},
 		{Key: "group.consumer.heartbeat.interval.ms", Value: "50"},
 		{Key: "group.consumer.assignment.interval.ms", Value: "20"},
-		{Key: "group.consumer.session.timeout.ms", Value: strconv.Itoa(workload.GroupSessionMs)},
+		{Key: "group.consumer.session.timeout.ms", Value: strconv.Itoa(int(h.GroupSession()))},
 	}
 	if expiry {
 		configs = append(configs, event.ConfigEntry{Key: "offsets.retention.check.interval.ms", Value: "150"},

@@ -155,8 +155,8 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 			event.ConfigEntry{Key: "producer.id.expiration.check.interval.ms", Value: strconv.FormatInt(ms/2+1, 10)})
 	}
 	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
-	if n.w.plan.Header.Groups {
-		c.Configs = append(c.Configs, groupConfigs(n.w.plan.Header.GroupExpiry && background)...)
+	if h := &n.w.plan.Header; h.Groups {
+		c.Configs = append(c.Configs, groupConfigs(h, h.GroupExpiry && background)...)
 	}
 	if h := &n.w.plan.Header; h.Share != nil {
 		configureShare(&c, h, n.shards())
@@ -168,8 +168,8 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
 			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})
 	}
-	if limits := n.w.plan.Header.Transactions; limits != nil {
-		configureTransactions(&c, limits)
+	if h := &n.w.plan.Header; h.Transactions != nil {
+		configureTransactions(&c, h)
 	}
 	c.LogDirs, c.MaxLevel = n.logDirs(), n.w.Release(n.id)
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece

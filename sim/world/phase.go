@@ -61,7 +61,7 @@ func (w *World) advancePhase() {
 		}
 	case phaseRejoin:
 		w.checkElection()
-		if w.checkConverged() {
+		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() {
 			w.enterReadPhase()
 		}
 	case phaseRead:

@@ -13,7 +13,7 @@ import (
 // configureShare applies the limits of the plan's share group.
 func configureShare(c *broker.Config, h *fault.Header, shards int) {
 	if h.Transactions == nil && !h.Groups {
-		c.Configs = append(c.Configs, groupConfigs(false)...)
+		c.Configs = append(c.Configs, groupConfigs(h, false)...)
 	}
 	set := func(key string, value int) {
 		c.Configs = append(c.Configs, event.ConfigEntry{Key: "group." + key, Value: strconv.Itoa(value)})

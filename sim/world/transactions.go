@@ -9,8 +9,9 @@ import (
 )
 
 // configureTransactions gives the broker small internal topics, whose markers expire quickly, and the plan's limits.
-func configureTransactions(c *broker.Config, limits *fault.TxnLimits) {
-	c.Configs = append(append(c.Configs, groupConfigs(false)...),
+func configureTransactions(c *broker.Config, h *fault.Header) {
+	limits := h.Transactions
+	c.Configs = append(append(c.Configs, groupConfigs(h, false)...),
 		event.ConfigEntry{Key: "transaction.state.log.num.partitions", Value: "2"},
 		event.ConfigEntry{Key: "transaction.state.log.segment.bytes", Value: "4096"},
 		event.ConfigEntry{Key: "log.cleaner.delete.retention.ms", Value: "20"})

@@ -12,13 +12,13 @@ import (
 )
 
 // startUncleanElections simulates an operator who forces a leader for each partition that was lost with wiped disks.
-// The cluster must then converge again. Only the first call has an effect. It reports whether it started any
-// election.
+// The cluster must then converge again. Only the first call has an effect, unless a bad disk has been replaced
+// since. It reports whether it started any election.
 func (w *World) startUncleanElections() bool {
-	if w.uncleanElected != nil {
+	if !w.electionsDue {
 		return false
 	}
-	w.uncleanElected = map[event.TP]bool{}
+	w.electionsDue = false
 	var elections []workload.UncleanElection
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {

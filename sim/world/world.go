@@ -69,7 +69,8 @@ type World struct {
 	damage         *Damage    // damage to data with no second copy on its disk; nil if none
 	converter      converter
 	autoElected    []event.TP        // see noteUncleanElections
-	uncleanElected map[event.TP]bool // nil until startUncleanElections has run
+	uncleanElected map[event.TP]bool // by the operator; never iterated
+	electionsDue   bool              // see startUncleanElections
 
 	rewritten map[event.TP]int64 // see Rewritten; never iterated
 
@@ -122,6 +123,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.buf.Probing = opt.Probes || w.faults.NeedsProbes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
+	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
 	w.rewritten = map[event.TP]int64{}
 	w.groupPartitions = map[string]event.TP{}
 	w.createNodes()
