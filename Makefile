@@ -25,11 +25,13 @@ run: build ## run one broker on 127.0.0.1:9092, with data in ./highwater-data
 bin/gotestsum:
 	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
 
+# `make lint` runs go vet.
 test: bin/gotestsum ## run all tests except the long ones, and list what was skipped and why
-	bin/gotestsum --format standard-quiet -- -p 4 ./...
+	bin/gotestsum --format standard-quiet -- -vet=off -p 4 ./...
 
 nightly: ## run the long tests: gigabytes of data, larger clusters and long sweeps
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -p 1 -timeout 2h -v -run '^TestNightly_' ./server/...
+	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -timeout 1h ./core/store ./sim/check ./sim/world
 	$(MAKE) sim SEEDS=1-20000
 	$(MAKE) sim SEEDS=1-20000 PROFILE=clusters
 	$(MAKE) sim SEEDS=1-5000 PROFILE=compaction

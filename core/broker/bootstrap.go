@@ -24,8 +24,7 @@ import (
 //	  | -- c, 1, 2, 3 -----> saves the same        |
 //
 // A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer. So
-// does a broker that is not among its own configured voters; it never bootstraps, and joins only once the cluster
-// has committed a record.
+// does a broker that is not among its own configured voters; it never bootstraps.
 //
 // A standalone directory that is first started with voters also waits until all the others show a new directory. It
 // then keeps its cluster ID and becomes the only bootstrap voter.
@@ -129,15 +128,15 @@ func (mm *metadataManager) onIntroduced(seq uint64, m *event.Introduced, out *ev
 		return
 	}
 	if len(m.BootstrapVoters) == 0 {
-		return // the responder is still standalone, or knows of no committed record
+		return // the responder is still standalone, or its cluster has had no election yet
 	}
 	out.Hit("broker/cluster-joined")
 	mm.discovery = discovery{}
 	mm.saveIdentity(m.Cluster, m.BootstrapVoters, out)
 }
 
-// introduce builds the response to a broker's Introduce from the durable hard state.
-func (mm *metadataManager) introduce(to event.NodeID) *event.Introduced {
+// introduce builds the response to Introduce from the durable hard state.
+func (mm *metadataManager) introduce(sender event.NodeID, out *event.Buf) *event.Introduced {
 	hard := mm.store.Hard()
 	m := &event.Introduced{
 		Self: event.Voter{VoterID: event.VoterID{Node: mm.node, Directory: hard.Directory}}, Cluster: hard.Cluster,
@@ -145,9 +144,10 @@ func (mm *metadataManager) introduce(to event.NodeID) *event.Introduced {
 	}
 	if m.Cluster.IsZero() {
 		m.BootstrapVoters = mm.quorum
-	} else if !hasNode(m.BootstrapVoters, to) && (mm.log == nil || mm.log.HighWatermark() == 0) {
-		// This directory may have the only copy of the cluster ID. If it is lost, the voters bootstrap again, and an
-		// observer that had saved the first ID could never join them.
+	} else if hard.Term == 0 && len(hard.BootstrapVoters) > 1 && !hasNode(hard.BootstrapVoters, sender) {
+		// Until the first election this may be the only record of the cluster. If it were wiped, the voters would
+		// bootstrap another, without asking the sender.
+		out.Hit("broker/observer-waits-for-election")
 		m.BootstrapVoters = nil
 	}
 	return m

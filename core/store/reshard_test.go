@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -247,9 +248,9 @@ func (f *reshardFixture) check(to int) {
 // This test crashes after every single operation of several reshards. The next attempt resumes or restarts the
 // reshard, and no partition may lose anything (S-17).
 func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
-	seeds := int64(4)
-	if testing.Short() {
-		seeds = 1
+	seeds := int64(1)
+	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
+		seeds = 4
 	}
 	probes, crashes := map[string]int{}, 0
 	for seed := range seeds {

@@ -28,17 +28,26 @@ func seedCount(n uint64) uint64 {
 	return n
 }
 
+// profileSeeds returns the number of seeds for each profile. Sweeps run many more.
+func profileSeeds() uint64 {
+	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
+		return 4
+	}
+	return 1
+}
+
 func TestRun_EveryProfilePasses(t *testing.T) {
-	for _, profile := range fault.Profiles() {
+	for i, profile := range fault.Profiles() {
 		if profile == fault.Mixed || profile == fault.Mirror {
 			continue // the first repeats other profiles, and package mirroring runs the second
 		}
 		t.Run(profile, func(t *testing.T) {
-			seeds := seedCount(4)
+			seeds := seedCount(profileSeeds())
 			if p, _ := fault.ProfileOf(0, profile); p.Compacted || p.Groups {
 				seeds = min(seeds, 4) // these runs are several times longer
 			}
-			for seed := range seeds {
+			for n := range seeds {
+				seed := uint64(i)*seeds + n // equal seeds would give all profiles the same topics and sizes
 				r := Run(plan(t, seed, profile), world.Options{}, Options{SearchWindows: true, Recovery: true})
 				if r.Verdict != world.VerdictOK || r.Text != "" {
 					t.Errorf("%s: %s", r.Line(), r.Text)

@@ -33,12 +33,12 @@ type observedGroup struct {
 	epoch   int32            // highest leader epoch of a responding coordinator
 	deposed map[int][]uint64 // event numbers of the responses that a node sent after it was replaced
 	lostAt  uint64           // event number of the first response after an unclean election
+	// unresolvedAt is the event number of the last KIP-848 response from a coordinator that did not have the topic. The
+	// simulated classic leader, unlike a real one, assigns partitions before they exist, and an upgrade drops those.
+	unresolvedAt uint64
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
 	latest map[string]string
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
-	// premature holds the classic generations that were assigned partitions of a topic that the coordinator did not
-	// know yet. A conversion to the consumer protocol drops such partitions, as in Kafka, so they have no owner.
-	premature []int32
 }
 
 func newGroupChecker() *groupChecker {
@@ -125,10 +125,10 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		g.lostAt = min(g.lostAt, w.Event())
 		return violation{}
 	}
-	if sync, ok := req.(*event.SyncGroup); ok && id == workload.MigratingGroup &&
-		w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
-		w.Hit("check/assigned-before-topic")
-		g.premature = append(g.premature, sync.Generation)
+	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
+		if g.unresolvedAt = w.Event(); id == workload.MigratingGroup {
+			w.Hit("check/assigned-before-topic")
+		}
 	}
 	m, isNew := senderOf(req)
 	switch code, memberID := membershipResult(reply); {
@@ -147,7 +147,7 @@ func (c *groupChecker) onEnd(w *world.World) violation {
 		for p := range int32(fault.GroupPartitions) {
 			ops := c.groups[id].selectOps(all, id, p)
 			// Generations start again when a group is deleted or changes type.
-			v := checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
+			v := c.groups[id].checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
 			if v == (violation{}) {
 				v = c.checkOffsets(ops)
 			}
@@ -171,15 +171,12 @@ func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition i
 		if isRead && slices.ContainsFunc(g.deposed[op.Node], during) {
 			op.Invoke = 0
 		}
-		if op.Do == workload.DoCommit && slices.Contains(g.premature, op.Generation) {
-			op.Assigned = op.Return // no move can precede the commit
-		}
 		ops = append(ops, op)
 	}
 	return ops
 }
 
-func checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
+func (g *observedGroup) checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
 	for _, a := range ops {
 		if a.Do != workload.DoHeartbeat {
 			continue
@@ -191,7 +188,7 @@ func checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
 				return violation{"O50", fmt.Sprintf("a partition has two owners in one generation: %+v and %+v", a, b)}
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				return violation{"O51", fmt.Sprintf("stale commit %+v was accepted after assignment %+v", b, a)}
-			case laterCommit && b.Assigned < a.Invoke:
+			case laterCommit && g.unresolvedAt <= b.Assigned && b.Assigned < a.Invoke:
 				return violation{"O75", fmt.Sprintf("commit %+v was accepted after the partition moved: %+v", b, a)}
 			}
 		}

@@ -49,6 +49,14 @@ func runWithoutUncleanHistory(p *fault.Plan) *Result {
 	return r
 }
 
+// profileSeeds returns the number of seeds for each profile. Sweeps run many more.
+func profileSeeds() uint64 {
+	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
+		return 4
+	}
+	return 1
+}
+
 func TestRun_EveryProfilePasses(t *testing.T) {
 	for _, profile := range fault.Profiles() {
 		if profile == fault.Mixed || profile == fault.Mirror {
@@ -56,7 +64,7 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 		}
 		t.Run(profile, func(t *testing.T) {
 			acked, crashes, fired, stale := 0, 0, 0, 0
-			n := seedCount(4)
+			n := seedCount(profileSeeds())
 			for seed := range n {
 				p := plan(t, seed, profile)
 				r := runWithoutUncleanHistory(p)

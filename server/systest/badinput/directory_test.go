@@ -106,6 +106,7 @@ func bumpVersion(content []byte) {
 }
 
 func TestDamagedDirectories(t *testing.T) {
+	t.Parallel()
 	p := newFixtures(t)
 	for _, c := range []struct {
 		name     string
@@ -224,6 +225,7 @@ func TestDamagedDirectories(t *testing.T) {
 
 // A broker refuses to start, or to change its shard count, if any shard directory is missing.
 func TestMissingShardDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	b := process.New(t, highwater, data, "--shards", "4")
@@ -265,6 +267,7 @@ func TestMissingShardDirectory(t *testing.T) {
 // A broker that is killed at any point of its first start can start again: a store that was never created is not
 // treated as lost.
 func TestKillDuringFirstStart(t *testing.T) {
+	t.Parallel()
 	for i := range 8 {
 		after := time.Duration(4000+1500*i) * time.Microsecond
 		data := filepath.Join(t.TempDir(), "data")

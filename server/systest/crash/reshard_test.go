@@ -20,7 +20,12 @@ func TestKillNine_DuringReshard(t *testing.T) {
 	binary, err := process.Build(t.TempDir())
 	must(t, err)
 	for _, loop := range []string{"auto", "posix"} {
-		t.Run("disk loop "+loop, func(t *testing.T) { killDuringReshard(t, binary, loop) })
+		t.Run("disk loop "+loop, func(t *testing.T) {
+			if loop == "posix" {
+				skipUnlessRounds(t)
+			}
+			killDuringReshard(t, binary, loop)
+		})
 	}
 }
 

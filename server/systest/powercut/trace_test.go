@@ -35,8 +35,8 @@ func TestAcksFollowDurableWrites(t *testing.T) {
 }
 
 // The trace check must detect a broker that acknowledges before the flush.
-func TestAcksFollowDurableWrites_DetectsAckBeforeFlush(t *testing.T) {
-	early, acked := runTraced(t, build(t, "mutants"), 16, 25, "--mutant", "ack-before-flush")
+func TestNightly_TraceDetectsAckBeforeFlush(t *testing.T) {
+	early, acked := runTraced(t, process.BuildMutants(t), 16, 25, "--mutant", "ack-before-flush")
 	t.Logf("%d of %d acknowledgements came early", len(early), acked)
 	if len(early) == 0 {
 		t.Error("no early acknowledgement detected")
