@@ -126,7 +126,9 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		return violation{}
 	}
 	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
-		g.unresolvedAt = w.Event()
+		if g.unresolvedAt = w.Event(); id == workload.MigratingGroup {
+			w.Hit("check/assigned-before-topic")
+		}
 	}
 	m, isNew := senderOf(req)
 	switch code, memberID := membershipResult(reply); {

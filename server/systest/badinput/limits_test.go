@@ -75,6 +75,7 @@ func TestFirstRequest_Timeout(t *testing.T) {
 }
 
 func TestConnections_IdleTimeout(t *testing.T) {
+	t.Parallel()
 	r := newHarnessWithConfig(t, "connections.max.idle.ms=3000")
 	w := dial(t, r.Address)
 	roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target))
@@ -220,6 +221,7 @@ func TestSlowReaders_BoundedMemory(t *testing.T) {
 // Clients that request huge fetches and never read share a bounded amount of memory and are eventually disconnected.
 // Other clients are served meanwhile.
 func TestSlowReaders_AreDisconnected(t *testing.T) {
+	t.Parallel()
 	r := newHarnessWithConfig(t, "queued.max.response.bytes=8MiB")
 	r.control.t = t
 	const batches, records = 30, 40_000
@@ -304,6 +306,7 @@ func flood(t *testing.T, w *rawConn, p []byte, limit int) (sent int) {
 // Many unfinished large requests share a bounded amount of memory. Connections that cannot get memory are closed, and
 // small requests are still served.
 func TestPartialRequests_BoundedMemory(t *testing.T) {
+	t.Parallel()
 	r := newHarnessWithConfig(t, "queued.max.request.bytes=16MiB", "socket.request.max.bytes=8MiB")
 	const connections, each = 60, 6 << 20
 	var conns []*rawConn

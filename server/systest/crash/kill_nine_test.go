@@ -26,6 +26,13 @@ func rounds(t *testing.T) int {
 	return n
 }
 
+// skipUnlessRounds leaves a variation of a test to .ci/crash, which sets the number of rounds.
+func skipUnlessRounds(t *testing.T) {
+	if os.Getenv("HIGHWATER_CRASH_ROUNDS") == "" {
+		t.Skip("a further configuration: set HIGHWATER_CRASH_ROUNDS, as .ci/crash does")
+	}
+}
+
 func TestKillNine(t *testing.T) {
 	binary, err := process.Build(t.TempDir())
 	if err != nil {
@@ -33,6 +40,9 @@ func TestKillNine(t *testing.T) {
 	}
 	for _, x := range []struct{ loop, shards string }{{"auto", "1"}, {"auto", "4"}, {"posix", "2"}} {
 		t.Run("disk loop "+x.loop+" and "+x.shards+" shards", func(t *testing.T) {
+			if x.shards == "1" {
+				skipUnlessRounds(t)
+			}
 			killNine(t, binary, x.loop, x.shards)
 		})
 	}

@@ -53,10 +53,10 @@ func requireDevice(t *testing.T, kind string) {
 	}
 }
 
-// build compiles the binary with the given build tags.
-func build(t *testing.T, tags ...string) string {
+// build compiles the binary.
+func build(t *testing.T) string {
 	t.Helper()
-	binary, err := process.Build(t.TempDir(), tags...)
+	binary, err := process.Build(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,9 +146,9 @@ func TestPowerCut_DetectsDroppedFlushes(t *testing.T) {
 }
 
 // The harness must detect a broker that acknowledges a journal frame on submission, before it is durable.
-func TestPowerCut_DetectsAckBeforeFlush(t *testing.T) {
+func TestNightly_PowerCutDetectsAckBeforeFlush(t *testing.T) {
 	requireDevice(t, "ext4")
-	r := newHarness(t, "ext4", build(t, "mutants"), 1, seedOf(t), "--mutant", "ack-before-flush")
+	r := newHarness(t, "ext4", process.BuildMutants(t), 1, seedOf(t), "--mutant", "ack-before-flush")
 	r.expectViolation(t, 30)
 }
 

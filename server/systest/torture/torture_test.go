@@ -203,15 +203,8 @@ func TestTorture(t *testing.T) {
 }
 
 // The harness must detect the duplicates that result when brokers lose producer state during recovery.
-func TestTorture_DetectsDuplicates(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts real brokers")
-	}
-	binary, err := brokers.Build(t.TempDir(), "mutants")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := newHarness(t, binary, "--mutant", "producers-forgotten")
+func TestNightly_TortureDetectsDuplicates(t *testing.T) {
+	r := newHarness(t, brokers.BuildMutants(t), "--mutant", "producers-forgotten")
 	for kill := range 2 {
 		r.killAll()
 		ctx, cancel := context.WithTimeout(t.Context(), limit)

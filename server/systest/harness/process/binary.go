@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -12,16 +13,30 @@ import (
 	"time"
 )
 
-// Build compiles the binary into dir with the given build tags, and returns its path.
+// Build compiles the binary into dir with the given build tags, and returns its path. Unlike go build, go run keeps
+// the executable in the build cache, so all test packages share one link step.
 func Build(dir string, tags ...string) (string, error) {
 	path := filepath.Join(dir, "highwater")
-	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-tags="+strings.Join(tags, ","), "-o",
-		path,
-		"github.com/highwater-log/highwater/cmd/highwater")
+	build := exec.Command("go", "run", "-buildvcs=false", "-tags="+strings.Join(tags, ","), "-exec=cp",
+		"github.com/highwater-log/highwater/cmd/highwater", path)
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build: %w\n%s", err, out)
 	}
 	return path, nil
+}
+
+// BuildMutants returns the path of a binary that accepts --mutant. That compiles the whole core a second time, so it
+// skips the test unless HIGHWATER_NIGHTLY is set.
+func BuildMutants(t testing.TB) string {
+	t.Helper()
+	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
+		t.Skip("needs a build with mutants: set HIGHWATER_NIGHTLY=1")
+	}
+	path, err := Build(t.TempDir(), "mutants")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // Result is the outcome of a command.
