@@ -52,8 +52,8 @@ nightly: ## run the long tests: gigabytes of data, larger clusters and long swee
 # System tests that only drive a built binary are excluded: the race detector would not see the broker.
 # SHORT=1 also excludes the command line, the single-threaded codecs and most other system tests, which take minutes.
 race: ## run concurrent packages with the race detector, and single-threaded ones with expensive invariant checks
-	$(GO) test -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|soak|torture|web)$$$(if $(SHORT),|/(cmd/highwater|simtool|docs|net/kafka|server/api|systest/(compare|differential|disks|groups|interop|mirror|operations|schemas|tier|transactions))$$)')
-	$(GO) test -tags invariants -short ./core/... ./sim/...
+	$(GO) test -vet=off -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '/(core|sim|linearizability)(/|$$)|/server/systest/(badinput|cluster|crash|damage|deploy|diskfull|powercut|soak|torture|web)$$$(if $(SHORT),|/(cmd/highwater|simtool|docs|net/kafka|server/api|systest/(compare|differential|disks|groups|interop|mirror|operations|schemas|scrape|tier|transactions))$$)')
+	$(GO) test -vet=off -tags invariants -short ./core/... $(if $(SHORT),./sim/world,./sim/...)
 
 lint: ## check formatting and run golangci-lint (includes go vet)
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
@@ -68,7 +68,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	CGO_ENABLED=0 $(GO) build -trimpath -tags mutants -o $(BIN)-mutants ./cmd/highwater
-	$(GO) test -count=1 -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest ./sim/mirroring ./cmd/highwater/internal/simtool
+	$(GO) test -count=1 -vet=off -tags mutants -run Mutant ./core/... ./sim/world ./sim/highwatertest ./sim/mirroring ./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 .PHONY: examples bench-failover
