@@ -76,6 +76,7 @@ func (p *Partition) use(e *entry, prefetch bool) Availability {
 	switch {
 	case e == nil && !prefetch:
 		p.m.out.Hit("tier/cache-full")
+		p.awaited = false // the cache may be full of blocks whose reader needs the room of this manifest
 		p.poll()
 		return Loading
 	case e == nil || e.loading:
