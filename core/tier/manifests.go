@@ -129,6 +129,7 @@ func (p *Partition) loadManifest() {
 		if problem == "" {
 			m.out.Hit("tier/manifest-loaded")
 		} else if p.state.Start == p.state.End && (r.Error == "" || r.NotFound) { // it lists only deleted records
+			m.out.Hit("tier/empty-manifest-unreadable")
 			manifest, problem = &Manifest{Start: -1}, ""
 			p.sweep.restart()
 		} else {

@@ -232,6 +232,7 @@ var Names = []string{
 	"store/truncated",
 	"tier/cache-full",
 	"tier/disabled",
+	"tier/empty-manifest-unreadable",
 	"tier/evicted",
 	"tier/manifest-loaded",
 	"tier/manifest-unloaded",
