@@ -99,6 +99,9 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 // deletes.
 func NewReader(id int, h *fault.Header) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second})
+	if h.Tier != nil { // a remote read can wait a second for cache memory, and polling would use up the run's events
+		c.spec.MaxWait = 100
+	}
 	c.role = newFinalReader(h)
 	return c
 }

@@ -63,7 +63,7 @@ func (r *finalReader) pump(c *Client, m Moment) {
 	case r.reachedEnd:
 		r.listOffsets(c, m, t, r.partition, event.TimestampLatest, nil)
 	default:
-		r.fetch(c, m, &fault.Op{Topic: r.topic, Partition: r.partition}, 0)
+		r.fetch(c, m, &fault.Op{Topic: r.topic, Partition: r.partition}, c.spec.MaxWait)
 	}
 	r.last = c.history[len(c.history)-1]
 	r.last.Final = true

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ type objectStore struct {
 	count    uint64
 	writes   int                   // puts and deletes that have yet to take effect
 	listed   map[string]event.Time // when each prefix was last listed; never iterated
+	idleAt   event.Time            // first check of convergence, which follows the clients' last write
 	checkAt  event.Time            // next check of convergence
 }
 
@@ -182,8 +184,8 @@ func (w *World) tierConverged() bool {
 	}
 	interval := event.Time(t.IntervalMs) * event.Millisecond
 	pending := w.describeTierLag()
-	s.checkAt = w.now + interval
-	if pending != "" && w.now > max(w.healthySince, w.phaseAt)+300*interval+5*event.Second {
+	s.idleAt, s.checkAt = cmp.Or(s.idleAt, w.now), w.now+interval
+	if pending != "" && w.now > max(w.healthySince, s.idleAt)+300*interval+5*event.Second {
 		w.Fail("O135", "tiered storage did not converge after faults ended: "+pending)
 	}
 	return pending == ""
