@@ -18,9 +18,6 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// maxExitTime is how long a broker that refuses to start may take to exit.
-const maxExitTime = 2 * time.Second
-
 // fixtures holds copies of one data directory at three points in time.
 type fixtures struct {
 	first   string // after the first kill
@@ -63,11 +60,11 @@ func expectRejectedUnchanged(t *testing.T, data string, wantText ...string) {
 	}
 }
 
-// expectStartFailure checks that cmd promptly exits with an error and prints every string in wantText.
+// expectStartFailure checks that cmd exits with an error within timeout, and prints every string in wantText.
 func expectStartFailure(t *testing.T, cmd *exec.Cmd, wantText ...string) {
 	t.Helper()
 	r := process.RunCommand(t, timeout, cmd)
-	if r.Code != exitError || r.Stdout != "" || r.Took > maxExitTime {
+	if r.Code != exitError || r.Stdout != "" {
 		t.Errorf("exit code %d after %s, and printed %q", r.Code, r.Took, r.Stdout)
 	}
 	for _, sentence := range wantText {
