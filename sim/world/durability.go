@@ -36,7 +36,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 			continue
 		}
 		name, tp := n.resolve(p)
-		if w.IsExternal() && n.hasDeleted(tp, a.BaseOffset) {
+		if (w.IsExternal() || n.isUploaded(tp, a.BaseOffset)) && n.hasDeleted(tp, a.BaseOffset) {
 			continue
 		}
 		if !n.badDiskDamaged() && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
@@ -107,6 +107,13 @@ func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*n
 		}
 	}
 	return copies
+}
+
+// isUploaded reports whether the upload of the batch at offset is committed. A retry of it can reach a new replica that
+// never had it on disk. O130 and O131 check the copy in the object store.
+func (n *node) isUploaded(tp event.TP, offset int64) bool {
+	_, p := n.w.Image(n.id).Partition(tp)
+	return p != nil && p.Tier.Start <= offset && offset < p.Tier.End
 }
 
 // ownDisk returns the node's own disk, even while it is swapped into another node.

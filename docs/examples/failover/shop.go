@@ -20,7 +20,8 @@ type Shop struct {
 
 // Publish publishes the orders, one per interval.
 func (s Shop) Publish(ctx context.Context, orders []string, interval time.Duration) error {
-	var opts []kgo.Opt
+	// By default franz-go gives up if a broker disconnects during the first request of a connection.
+	opts := []kgo.Opt{kgo.AlwaysRetryEOF()}
 	if s.NoIdempotence {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
