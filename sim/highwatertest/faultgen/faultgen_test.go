@@ -28,7 +28,7 @@ func TestSchedule_LosesNothing(t *testing.T) {
 		rapid.SyncTest(t, func(t *rapid.T) {
 			c := ht.New(t, ht.Config{Seed: seed, Topics: map[string]int{"t": 1}})
 			client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial), kgo.ConsumeTopics("t"),
-				kgo.ConsumerGroup("g"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+				kgo.ConsumerGroup("g"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AlwaysRetryEOF())
 			if err != nil {
 				t.Fatal(err)
 			}
