@@ -24,7 +24,7 @@ import (
 //	  | -- c, 1, 2, 3 -----> saves the same        |
 //
 // A broker that later returns with a new directory is not among the bootstrap voters and starts as an observer. So
-// does a broker that is not among its own configured voters; it never bootstraps.
+// does a broker that is not among its own configured voters; it never bootstraps, and joins after the first election.
 //
 // A standalone directory that is first started with voters also waits until all the others show a new directory. It
 // then keeps its cluster ID and becomes the only bootstrap voter.
