@@ -40,6 +40,9 @@ func (r *register) Handle(c *coordinator.Call) {
 		r.p.Write([]byte("k"), []byte(r.value))
 		r.p.Reply(c, &event.GroupReply{})
 	case *event.DescribeGroup:
+		if req.GroupID == "confirmed" {
+			r.p.ConfirmLeader([]byte("unused"))
+		}
 		r.p.Reply(c, &event.DescribeGroupReply{State: r.value})
 	}
 }
@@ -91,6 +94,22 @@ func TestRuntime_ResponsesWaitForCommit(t *testing.T) {
 	if len(h.Log) != 2 {
 		t.Errorf("got %d batches, want the two later writes to share the second", len(h.Log))
 	}
+}
+
+// CO-6. The write that is in flight may have been replicated before the reads arrived, so it does not count.
+func TestRuntime_ConfirmLeader(t *testing.T) {
+	h := newHarness()
+	confirm := func() *coordinatortest.Result { return h.Call(&event.DescribeGroup{GroupID: "confirmed"}) }
+	h.Paused = true
+	a, first, second := h.set("a"), confirm(), confirm()
+	h.Paused = false
+	h.Advance(0)
+	h.expect(t, "0 0a 0a log=a", a, first, second)
+	if len(h.Log) != 2 || len(h.Records()) != 2 {
+		t.Errorf("got %d batches and %d records, want the reads to share one tombstone", len(h.Log), len(h.Records()))
+	}
+	h.Failure = event.CodeRequestTimedOut
+	h.expect(t, "0a 15 log=a", h.get(), confirm())
 }
 
 // CO-4

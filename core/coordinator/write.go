@@ -87,6 +87,15 @@ func (p *Partition) WriteMarker(m event.Marker) {
 	p.countRecord()
 }
 
+// ConfirmLeader makes the next Reply wait for a write that is appended after this call. A leader that has been replaced
+// without noticing cannot commit one, so the response reflects every write that a client has seen complete (CO-6).
+// If no other record is about to be sent, it writes a tombstone for unusedKey, which must never have a value.
+func (p *Partition) ConfirmLeader(unusedKey []byte) {
+	if p.open.Count() == 0 {
+		p.Write(unusedKey, nil)
+	}
+}
+
 // AfterCommit calls f once all records written so far are committed, however many attempts that takes. The caller
 // must have written a record in this step.
 func (p *Partition) AfterCommit(f func()) { p.actions = append(p.actions, heldAction{f, p.written}) }

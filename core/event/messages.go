@@ -83,7 +83,7 @@ type ShardFetchItem struct {
 	Offset           int64
 	MaxBytes         int32
 	ReadCommitted    bool
-	// AllowFollower is set if this broker is a follower in the consumer's rack and may serve it (KIP-392). If this
+	// AllowFollower is set if this broker is in the consumer's rack, and may serve it as a follower (KIP-392). If this
 	// broker is the leader in another rack, RackReplicas lists the in-sync replicas in the consumer's rack.
 	AllowFollower bool
 	RackReplicas  []NodeID

@@ -28,6 +28,7 @@
 //	G-7  A static member receives a new member ID only once the stored group no longer has its old one.
 //	G-8  A share group's snapshot is replaced only by a later one from the leader that loaded it last.
 //	     (checked in simulation)
+//	G-9  An OffsetFetch with RequireStable reflects every commit that completed before it, on any coordinator.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

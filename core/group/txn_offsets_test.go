@@ -115,3 +115,15 @@ func TestTxnOffsets_AreFencedByGeneration(t *testing.T) {
 	h.is("unknown member", h.stage(0, commitOf(event.Member{MemberID: "z"}, a.generation, "t", 1, 0)), 25)
 	h.is("no member", h.stage(0, adminCommit("t", 1)), 0)
 }
+
+// G-9. A deposed coordinator's writes time out.
+func TestTxnOffsets_StableFetchNeedsLeadership(t *testing.T) {
+	h := newHarness(t)
+	h.Call(adminCommit("t", 1))
+	h.is("leader", h.fetchStable(), 0)
+	h.Reload()
+	h.is("groups", len(h.c.groups), 1)
+	h.Failure = event.CodeRequestTimedOut
+	h.is("deposed, without RequireStable", h.offset("t"), 1)
+	h.is("deposed", h.fetchStable(), event.CodeCoordinatorNotAvailable)
+}

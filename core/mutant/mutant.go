@@ -112,6 +112,7 @@ const (
 	TxnEpochOverflows         // the last epoch gets no new producer ID (KAFKA-19367)
 	TxnMarkersEarly           // markers are sent before the outcome is committed
 	TxnOffsetsAppliedEarly    // offsets take effect in memory before their transaction (KAFKA-15784)
+	TxnStableUnconfirmed      // a deposed coordinator serves an OffsetFetch with RequireStable
 	TxnMarkerDropped          // a marker is not retried if its partition has moved (KAFKA-5610)
 
 	CredentialNotReplaced   // a new password leaves the old credential in place
@@ -415,6 +416,7 @@ func (c ID) String() string {
 		TxnEpochOverflows:         "txn-epoch-overflows",
 		TxnMarkersEarly:           "txn-markers-early",
 		TxnOffsetsAppliedEarly:    "txn-offsets-applied-early",
+		TxnStableUnconfirmed:      "txn-stable-unconfirmed",
 		TxnMarkerDropped:          "txn-marker-dropped",
 
 		CredentialNotReplaced:   "credential-not-replaced",

@@ -86,7 +86,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		}
 		w.items[i].want = event.ShardFetchItem{
 			Index: i, TP: at.tp, CurrentEpoch: p.CurrentEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.follower, RackReplicas: at.rackReplicas,
+			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.inRack, RackReplicas: at.rackReplicas,
 			ReadCommitted: req.ReadCommitted,
 		}
 		parts[at.shard] = append(parts[at.shard], w.items[i].want)

@@ -49,7 +49,7 @@ func TestFetch_FindsReplicasNearTheConsumer(t *testing.T) {
 		code       event.Code
 	}{
 		{"no rack", "", 1, false, nil, event.CodeNone},
-		{"the leader's rack", "r", 1, false, nil, event.CodeNone},
+		{"the leader's rack", "r", 1, true, nil, event.CodeNone}, // the shard may already be a follower
 		{"another rack", "b", 1, false, []event.NodeID{3, 4}, event.CodeNone},
 		{"rack of an out-of-sync replica", "c", 1, false, nil, event.CodeNone},
 		{"a rack without brokers", "x", 1, false, nil, event.CodeNone},

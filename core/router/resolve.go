@@ -41,8 +41,10 @@ type location struct {
 	shard  int
 	code   event.Code
 	leader event.Leader
-	// For a consumer with a rack (KIP-392): follower is set if this broker is a follower in that rack. If this broker
-	// is the leader in another rack, rackReplicas lists the in-sync replicas in the consumer's.
+	// For a consumer with a rack (KIP-392): inRack is set if this broker is in that rack, and follower if it is also
+	// a follower. The shard may learn first that a leader has become one. If this broker is the leader in another rack,
+	// rackReplicas lists the in-sync replicas in the consumer's.
+	inRack       bool
 	follower     bool
 	rackReplicas []event.NodeID
 }
@@ -66,6 +68,7 @@ func (rt *Router) locateForFetch(p *event.FetchPartition, rack string) location 
 			}
 		}
 	}
+	at.inRack = here
 	return at
 }
 

@@ -110,7 +110,18 @@ func (c *Coordinator) handleProducer(call *coordinator.Call, id event.Transactio
 }
 
 func (c *Coordinator) fail(call *coordinator.Call, code event.Code) {
+	c.confirmRejection(code)
 	c.rt.Reply(call, call.Request.ErrorReply(event.Failure{Code: code}))
+}
+
+// confirmRejection must precede a response with the given code. A deposed coordinator does not know the producer's
+// latest epoch or transaction, and the errors that it would derive from its state are fatal to either (TX-6).
+func (c *Coordinator) confirmRejection(code event.Code) {
+	switch code {
+	case event.CodeProducerFenced, event.CodeInvalidProducerIDMapping, event.CodeInvalidTxnState,
+		event.CodeTransactionAbortable:
+		c.rt.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
+	}
 }
 
 // waitList holds calls that cannot be served yet.

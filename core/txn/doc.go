@@ -16,6 +16,7 @@
 //	TX-4  No producer gets the highest epoch, so a marker can always fence it.
 //	TX-5  A producer's request succeeds only after a write commits, which a deposed coordinator cannot do.
 //	      Verifications carry the coordinator epoch instead.
+//	TX-6  A request is rejected for its producer ID, epoch or transaction state only after a write commits.
 //
 // Start reading at coordinator.go, then transaction.go and markers.go.
 package txn

@@ -111,12 +111,14 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 		if reply.Items[i] = code; code == event.CodeNone && !t.partitions.contains(p) {
 			reply.Items[i] = event.CodeTransactionAbortable
 		}
+		c.confirmRejection(reply.Items[i])
 	}
 	return reply
 }
 
 func (c *Coordinator) addOffsets(t *transaction, req *event.AddOffsetsToTxn) event.Code {
 	if code := t.check(req.TransactionalID, req.Producer); code != event.CodeNone {
+		c.confirmRejection(code)
 		return code
 	}
 	count := c.cfg.offsetsPartitions // the client's next FindCoordinator may create the topic
@@ -161,6 +163,7 @@ func (c *Coordinator) verify(t *transaction, calls ...*coordinator.Call) {
 	}
 	for _, call := range calls {
 		_, code := c.checkPartition(t, call.Request.(*event.VerifyTxn))
+		c.confirmRejection(code)
 		c.rt.Reply(call, &event.TxnResult{Code: code, CoordinatorEpoch: c.rt.Epoch()})
 	}
 }

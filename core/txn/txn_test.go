@@ -201,7 +201,7 @@ func TestRetriedCommit_NeedsAWrite(t *testing.T) {
 	h.is("retry when deposed", h.do(end(1, 0, true)), "&{16 -1 -1}")
 }
 
-func TestBadInput_WritesNothing(t *testing.T) {
+func TestBadInput_ChangesNothing(t *testing.T) {
 	h := newHarness(t)
 	h.do(&event.InitProducerID{TransactionalID: "y", TimeoutMs: 1})
 	huge := add(0, "wide")
@@ -226,7 +226,22 @@ func TestBadInput_WritesNothing(t *testing.T) {
 	} {
 		h.is(fmt.Sprintf("%T", req), fmt.Sprint(h.do(req))[:len(want)], want)
 	}
-	h.is("records", len(h.Records()), 2)
+	for _, r := range h.Records()[2:] {
+		h.is("record", [][]byte{r.Key, r.Value}, [][]byte{appendKey(nil, ""), nil})
+	}
+}
+
+// TX-6. The successor has granted epoch 1, and the writes of the deposed coordinator time out.
+func TestDeposedCoordinator_ReturnsOnlyRetriableErrors(t *testing.T) {
+	for _, req := range []event.Rejectable{
+		initAs(epoch(1)), end(2, 1, true), end(1, 0, true), add(1, "t", 0),
+		&event.AddOffsetsToTxn{TransactionalID: "new"},
+		&event.VerifyTxn{TransactionalID: "x", Producer: epoch(1)},
+	} {
+		h := newHarness(t)
+		h.Failure = event.CodeRequestTimedOut
+		h.is(fmt.Sprint(req), h.do(req), req.ErrorReply(event.Failure{Code: event.CodeCoordinatorNotAvailable}))
+	}
 }
 
 func TestIdleID_Expires(t *testing.T) {

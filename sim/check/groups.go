@@ -160,14 +160,14 @@ func (c *groupChecker) onEnd(w *world.World) violation {
 }
 
 // selectOps returns the operations on one partition that may have succeeded. A replaced coordinator may serve an old
-// state, so its reads and assignments count as invoked at the start of the run.
+// state, so its assignments, and its reads without RequireStable, count as invoked at the start of the run.
 func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition int32) (ops []workload.GroupOp) {
 	for _, op := range all {
 		if op.Group != id || op.Partition != partition || op.Rejected || op.Return >= g.lostAt {
 			continue
 		}
 		during := func(at uint64) bool { return op.Invoke <= at && at <= op.Return }
-		isRead := op.Do == workload.DoFetchOffsets || op.Do == workload.DoHeartbeat
+		isRead := op.Do == workload.DoFetchOffsets && !op.Stable || op.Do == workload.DoHeartbeat
 		if isRead && slices.ContainsFunc(g.deposed[op.Node], during) {
 			op.Invoke = 0
 		}

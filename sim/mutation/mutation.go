@@ -72,7 +72,7 @@ func profileOf(c mutant.ID) string {
 	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
 	switch {
 	case c == mutant.TxnMarkerDropped, c == mutant.TxnMarkerUnfenced, c == mutant.TxnVerifiedOnce,
-		c == mutant.TxnMarkersEarly:
+		c == mutant.TxnMarkersEarly, c == mutant.TxnStableUnconfirmed:
 		return fault.TransactionsCluster
 	case between(mutant.TxnUnverified, mutant.TxnMarkerDropped):
 		return fault.Transactions

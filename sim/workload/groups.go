@@ -47,6 +47,7 @@ type GroupOp struct {
 	Invoke, Return        uint64 // event numbers; Return is 0 if the outcome is unknown
 	Assigned              uint64 // for a member's commit: the Return of the assignment that it relies on
 	Rejected              bool
+	Stable                bool // a fetch with RequireStable
 }
 
 // GroupHistory returns the group operations of the client.

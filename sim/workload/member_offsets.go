@@ -59,6 +59,7 @@ func (g *member) deleteGroup(c *Client, m Moment) {
 func (g *member) fetchOffsets(c *Client, sent Moment) {
 	t := kmsg.OffsetFetchRequestTopic{Topic: c.topics[0].Name, Partitions: allPartitions()}
 	req := &kmsg.OffsetFetchRequest{Version: 7, Group: c.spec.Group, Topics: []kmsg.OffsetFetchRequestTopic{t}}
+	req.RequireStable = sent.Event%2 == 0
 	callGroup(g, c, sent, req, func(m Moment, r *kmsg.OffsetFetchResponse) {
 		if !g.succeeded(c, r.ErrorCode) {
 			return
@@ -66,7 +67,7 @@ func (g *member) fetchOffsets(c *Client, sent Moment) {
 		brief := false
 		for _, p := range r.Topics[0].Partitions {
 			op := g.record(c, sent, DoFetchOffsets, MemberState{}, p.Partition)
-			op.Offset, op.Return = p.Offset, m.Event
+			op.Offset, op.Return, op.Stable = p.Offset, m.Event, req.RequireStable
 			brief = brief || p.Metadata != nil && *p.Metadata == DoBriefCommit
 		}
 		g.mustRead = g.mustRead && g.awaitsExpiry && brief
