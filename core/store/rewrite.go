@@ -112,7 +112,7 @@ func (rw *Rewriter) write(n int64, out *event.Buf) RewriteStatus {
 	x, f := rw.job, rw.job.file
 	name := rw.pathOf(x.p, event.FileSegment, f)
 	switch {
-	case f.busy:
+	case f.busy, rw.segments.parts.hasPendingDeletion(x.p.tp): // the directory is still that of a deleted partition
 	case x.noSpace:
 		return RewriteNoSpace
 	case n > 0 && !f.exists:

@@ -1,0 +1,37 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+)
+
+// A replica that is moved away and back has the directory name of its predecessor. A replacement written there before
+// the old directory is removed would be removed with it.
+func TestRewrite_WaitsForRemovalOfOldDirectory(t *testing.T) {
+	w, tp := newFilledWorld(t, 12, 200), testTP(0)
+	w.checkpoint()
+	w.do(op{kind: "delete", tp: tp})
+	w.do(op{kind: "create", tp: tp})
+	w.do(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 200)})
+	p, rw := w.store.Get(tp), w.store.Rewriter()
+	rw.Roll(p, &w.out)
+	rw.Begin(p, 0)
+	rw.Add(w.model()[tp].batches[0])
+	for rw.Commit(log.Compaction{}, &w.out) != RewriteDone {
+		for _, e := range w.out.Effects() {
+			if e.File.Kind == event.FileSegment && e.File.TP() == tp && w.store.parts.hasPendingDeletion(tp) {
+				t.Fatalf("%v of %s precedes the removal of the old directory", e.Op, e.File.Path())
+			}
+		}
+		w.turn()
+		w.step()
+	}
+	w.checkpoint()
+	w.drainAndKill()
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("the store is %v: %s", state, w.store.Refusal().Text)
+	}
+	w.verify()
+}
