@@ -182,7 +182,8 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 	default:
 		d.FailReads(file, at, -1)
 		bad.text = "an unreadable block"
-		bad.refuse = bad.refuse || file.Kind == event.FileChunk && at == 0
+		// A later frame may have reused the chunk. A header can have several blocks.
+		bad.refuse = bad.refuse || file.Kind == event.FileChunk && f.Offset == 0 && header
 	}
 	bad.text += fmt.Sprintf(" at byte %d of %s, in frame %d with %+v", at, file.Path(), f.Seq, f.Entries)
 	return bad

@@ -83,6 +83,7 @@ type transactor struct {
 	busy         bool
 	notBefore    event.Time
 	coordinators map[destination]int   // never iterated
+	former       map[string]int        // by group: the last coordinator that failed; never iterated
 	positions    map[destination]int64 // of reads; never iterated
 
 	op   *fault.Op
@@ -118,6 +119,7 @@ type txnCall struct {
 func newTransactor(c *Client, h *fault.Header) *transactor {
 	return &transactor{
 		c: c, h: h, maxAttempts: 10, coordinators: map[destination]int{}, positions: map[destination]int64{},
+		former: map[string]int{},
 	}
 }
 
@@ -233,6 +235,9 @@ func (x *transactor) onResult(call *txnCall, code event.Code) {
 }
 
 func (x *transactor) retry(call *txnCall) bool {
+	if broker, known := x.coordinators[call.to]; known && call.broker == noLeader && call.to.keyType == 0 {
+		x.former[call.to.key] = broker
+	}
 	delete(x.coordinators, call.to)
 	x.notBefore, x.stale, x.uncertain = x.c.retryTime(x.now), call.to.topic != nil, true
 	call.broker = noLeader

@@ -124,6 +124,9 @@ func (x *transactor) fetchOffset(group string, then func(event.Code)) {
 		}
 		return p.ErrorCode
 	}, then)
+	if former, ok := x.former[group]; ok && !x.final && x.rand.OneIn(2) {
+		x.pending.broker = former // as after a FindCoordinator response from a broker with old metadata
+	}
 }
 
 // consume reads the input of the transaction, from its group's committed offset.
