@@ -19,7 +19,7 @@ import (
 func freePorts(t *testing.T, nodes int) int {
 	t.Helper()
 	for range 100 {
-		port := 10_000 + rand.N(19_000) // outgoing connections take ports from 32768 on
+		port := 10_000 + rand.N(2_000) // other tests take ports from 16000 on
 		if devcluster.CheckPorts(port, nodes) == nil {
 			return port
 		}

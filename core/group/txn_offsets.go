@@ -222,7 +222,11 @@ func (g *group) deleteStaged() {
 // fetchStableOffsets is fetchOffsets with an error for each offset that an open transaction may change (KIP-447).
 // A processor resumes at these offsets, so those of a deposed coordinator would make it repeat committed work (G-9).
 func (c *Coordinator) fetchStableOffsets(req *event.OffsetFetch) *event.OffsetFetchReply {
-	if req.RequireStable && !mutant.Enabled(mutant.TxnStableUnconfirmed) {
+	confirm := req.RequireStable
+	if mutant.Enabled(mutant.TxnStableUnconfirmed) {
+		confirm = false
+	}
+	if confirm {
 		c.buf = appendOffsetKey(c.buf[:0], "", "", -1) // no topic has an empty name
 		c.rt.ConfirmLeader(c.buf)
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -42,9 +43,10 @@ func (n *node) provenDirectBlocks(m event.Machine) (blocks []blockRef) {
 		if file.Kind != event.FileSegment || file.Store != m {
 			return true
 		}
+		segment, _ := n.disk.Image(file)
 		for i := range frames {
 			if x := &frames[i]; x.Incarnation != super.Incarnation || x.Seq >= durable ||
-				!hasDirectEntry(x.Entries, file.TP(), off) {
+				!hasDirectEntry(x.Entries, file.TP(), segment, off) {
 				continue
 			}
 			for at := off; at < off+length; at += event.BlockSize {
@@ -58,10 +60,12 @@ func (n *node) provenDirectBlocks(m event.Machine) (blocks []blockRef) {
 	return blocks
 }
 
-// hasDirectEntry reports whether an entry describes a direct write of tp that starts within a block of byte off.
-func hasDirectEntry(entries []journal.Entry, tp event.TP, off int64) bool {
+// hasDirectEntry reports whether an entry describes a direct write of tp that starts within a block of byte off of
+// segment. Entries do not name their segment, and another one may have a write at the same position.
+func hasDirectEntry(entries []journal.Entry, tp event.TP, segment []byte, off int64) bool {
 	for _, e := range entries {
-		if e.Kind == journal.EntryDirect && e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize {
+		if e.Kind == journal.EntryDirect && e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize &&
+			e.Pos+record.HeaderSize <= int64(len(segment)) && record.Batch(segment[e.Pos:]).BaseOffset() == e.Base {
 			return true
 		}
 	}

@@ -78,19 +78,22 @@ func (b *Broker) OutputTail() []byte {
 	return text[max(0, len(text)-20_000):]
 }
 
-// usedAddresses holds the addresses chosen by FreeAddress, which may not be bound yet.
-var usedAddresses sync.Map
+// reservations holds a UDP socket on each address chosen by FreeAddress. It keeps all test processes from choosing the
+// address again while its broker is down, and does not conflict with the broker's TCP listener.
+var reservations sync.Map
 
 // FreeAddress returns an unused loopback address. The port is below the ephemeral range, so that the kernel does not
-// assign it to another socket while the broker is down.
+// assign it to another socket while the broker is down. The tests of the dev command use the ports below 16000.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
-	const least, most = 10_000, 32_767
+	const least, most = 16_000, 32_767
 	for range 1000 {
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(least+rand.N(most-least+1)))
-		if _, taken := usedAddresses.LoadOrStore(address, true); taken {
+		reservation, err := net.ListenPacket("udp", address)
+		if err != nil {
 			continue
 		}
+		reservations.Store(address, reservation)
 		if l, err := net.Listen("tcp", address); err == nil {
 			_ = l.Close() // it was never used
 			return address
