@@ -26,8 +26,8 @@ bin/gotestsum:
 	GOBIN=$(CURDIR)/bin $(GO) install gotest.tools/gotestsum@v1.13.0
 
 # `make lint` runs go vet.
-test: bin/gotestsum ## run all tests except the long ones, and list what was skipped and why
-	bin/gotestsum --format standard-quiet -- -vet=off -p 4 ./...
+test: bin/gotestsum ## test every package, and list what was skipped and why (FULL=1 adds slower tests, as in CI)
+	bin/gotestsum --format standard-quiet -- -vet=off -p 4 $(if $(FULL),,-short) ./...
 
 nightly: ## run the long tests: gigabytes of data, larger clusters and long sweeps
 	HIGHWATER_NIGHTLY=1 $(GO) test -count=1 -p 1 -timeout 2h -v -run '^TestNightly_' ./server/...

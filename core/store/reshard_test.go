@@ -248,6 +248,9 @@ func (f *reshardFixture) check(to int) {
 // This test crashes after every single operation of several reshards. The next attempt resumes or restarts the
 // reshard, and no partition may lose anything (S-17).
 func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
+	if testing.Short() {
+		t.Skip("recovers after every step; run make test FULL=1")
+	}
 	seeds := int64(1)
 	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
 		seeds = 4

@@ -96,7 +96,7 @@ const (
 // recorded in testdata/counterexamples.txt.
 func TestRules_AreNeeded(t *testing.T) {
 	if testing.Short() {
-		t.Skip("explores a million states")
+		t.Skip("explores a million states; run make test FULL=1")
 	}
 	var traces, list strings.Builder
 	list.WriteString("| | rule | without it | steps |\n|---|---|---|---|\n")

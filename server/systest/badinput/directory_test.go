@@ -103,6 +103,9 @@ func bumpVersion(content []byte) {
 }
 
 func TestDamagedDirectories(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts a broker many times; run make test FULL=1")
+	}
 	t.Parallel()
 	p := newFixtures(t)
 	for _, c := range []struct {
@@ -222,6 +225,9 @@ func TestDamagedDirectories(t *testing.T) {
 
 // A broker refuses to start, or to change its shard count, if any shard directory is missing.
 func TestMissingShardDirectory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts a broker many times; run make test FULL=1")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")

@@ -70,6 +70,9 @@ type fault struct {
 
 // TestFailover_ProcessFaults measures produce downtime when a broker is killed, paused or restarted.
 func TestFailover_ProcessFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts real brokers many times; run make test FULL=1")
+	}
 	t.Parallel() // runs alone under make failover
 	kill, start := func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }
 	freeze, thaw := func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }

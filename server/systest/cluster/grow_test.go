@@ -96,6 +96,9 @@ func startLoad(t *testing.T, address string) (check func(stage string)) {
 
 // Follows docs/operating/scaling.md under load: from a standalone broker to three, to six, and back to one.
 func TestCluster_GrowsAndShrinks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts real brokers many times; run make test FULL=1")
+	}
 	t.Parallel()
 	brokers := map[int]*process.Broker{}
 	for i, data := range process.DataDirs(t, 6) {

@@ -306,6 +306,9 @@ func (h *repairHarness) readWhile(s *testTopic, while func()) {
 // The test flips bits on one, two or all three replicas, first on running and then on killed brokers. If any replica
 // is intact, the others are repaired from it. Otherwise reads return the preceding records and then a storage error.
 func TestCorruption_RepairedFromIntactReplica(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts real brokers many times; run make test FULL=1")
+	}
 	t.Parallel()
 	const sealed, active, last = 5, 35, 37
 	x := newRepairHarness(t)

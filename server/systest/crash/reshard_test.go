@@ -17,6 +17,9 @@ import (
 // between. No acknowledged record may be lost or duplicated. The producer is idle during a change, because it treats
 // repeated disconnects as a fatal error. One round has five changes, so it counts as five rounds.
 func TestKillNine_DuringReshard(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts a broker many times; run make test FULL=1")
+	}
 	binary, err := process.Build(t.TempDir())
 	must(t, err)
 	for _, loop := range []string{"auto", "posix"} {

@@ -13,6 +13,9 @@ var update = flag.Bool("update", false, "run all rows and regenerate docs/operat
 
 // TestTable fails if a row is unexpectedly WRONG, or worse than documented. It logs rows that have improved.
 func TestTable(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts a broker for each kind of damage; run make test FULL=1")
+	}
 	p := newFixture(t)
 	rows, known := p.rows(t), readPage(t)
 	rowsDir := t.TempDir()

@@ -18,6 +18,9 @@ const roundsOnDisk = 20
 func TestMain(m *testing.M) { os.Exit(device.Main(m)) }
 
 func TestDiskFull(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills a real file system; run make test FULL=1")
+	}
 	rounds, kinds := 2, []string{"ext4"}
 	if text := os.Getenv("HIGHWATER_DISKFULL_ROUNDS"); text != "" {
 		var err error

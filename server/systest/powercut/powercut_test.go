@@ -64,6 +64,9 @@ func build(t *testing.T) string {
 }
 
 func TestPowerCut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("cuts the power of real brokers; run make test FULL=1")
+	}
 	for _, kind := range fileSystems() {
 		t.Run(kind, func(t *testing.T) { cutPower(t, kind, 1) })
 	}
@@ -71,6 +74,9 @@ func TestPowerCut(t *testing.T) {
 
 // TestPowerCut_WholeCluster cuts the power of all three brokers at once.
 func TestPowerCut_WholeCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("cuts the power of real brokers; run make test FULL=1")
+	}
 	for _, kind := range fileSystems() {
 		t.Run(kind, func(t *testing.T) { cutPower(t, kind, 3) })
 	}
@@ -139,6 +145,9 @@ func (h *harness) finish(t *testing.T) {
 
 // The harness must detect the data loss caused by a device that ignores flushes.
 func TestPowerCut_DetectsDroppedFlushes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("cuts the power of real brokers; run make test FULL=1")
+	}
 	requireDevice(t, "ext4")
 	r := newHarness(t, "ext4", build(t), 1, seedOf(t))
 	r.disk.DropFlushes(true)

@@ -186,7 +186,7 @@ func (h *harness) write(name string, content func(io.Writer) error) {
 
 func TestTorture(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts real brokers")
+		t.Skip("injects faults into real brokers; run make test FULL=1")
 	}
 	report := &Report{Seed: envUint(t, "HIGHWATER_TORTURE_SEED", uint64(rand.Uint32())), Partitions: members}
 	fmt.Printf("torture: SEED=%d\n", report.Seed)
