@@ -58,9 +58,9 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 			copied.start = min(copied.start, got.records[0].offset)
 		}
 	}
-	checker, text := compare(&copied, l.entries, at.topic == tableTopic)
+	checker, text := compare(&copied, l.entries, at.topic == tableTopic, limit < got.end)
 	for i := 0; i < len(l.abandoned) && checker != ""; i++ {
-		checker, _ = compare(&copied, l.abandoned[i], false)
+		checker, _ = compare(&copied, l.abandoned[i], false, false)
 	}
 	if a.Records += len(copied.records); checker != "" {
 		a.fail(checker, "%s %s", at, text)
@@ -68,8 +68,9 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 	return got
 }
 
-// compare returns the violated checker and a description, unless got is a valid copy of a prefix of history.
-func compare(got *contents, history []entry, compacted bool) (checker, text string) {
+// compare returns the violated checker and a description, unless got is a valid copy of a prefix of history. If
+// forced is set, a promotion has aborted the transactions that are open at the end of got.
+func compare(got *contents, history []entry, compacted, forced bool) (checker, text string) {
 	if got.end > int64(len(history)) {
 		return "O140", fmt.Sprintf("ends at offset %d, but the source has committed only %d", got.end, len(history))
 	}
@@ -80,6 +81,9 @@ func compare(got *contents, history []entry, compacted bool) (checker, text stri
 		}
 	}
 	aborted, superseded := classify(history)
+	if forced {
+		abortOpen(history[:got.end], aborted)
+	}
 	values := map[string]int64{} // by key: the offset of a value that a consumer of the copy would hold
 	open := map[int64]int64{}    // by producer: the offset of a record of the copy that awaits its marker
 	for _, e := range history[min(got.start, got.end):got.end] {
@@ -125,6 +129,16 @@ func classify(history []entry) (aborted, superseded []bool) {
 		written[e.key] = written[e.key] || !aborted[at]
 	}
 	return aborted, superseded
+}
+
+// abortOpen marks the records of the transactions that have no marker in prefix.
+func abortOpen(prefix []entry, aborted []bool) {
+	ended := map[int64]bool{-1: true}
+	for at, e := range slices.Backward(prefix) {
+		if ended[e.producer] = ended[e.producer] || e.marker; !ended[e.producer] {
+			aborted[at] = true
+		}
+	}
 }
 
 // highWatermark returns the highest one of a partition's running replicas, and whether there is any.
