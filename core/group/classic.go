@@ -181,6 +181,7 @@ func (g *classicGroup) member(id event.Member) (*classicMember, event.Code) {
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
+		g.confirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone

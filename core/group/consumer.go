@@ -177,6 +177,7 @@ func (g *consumerGroup) member(id event.Member) (*consumerMember, event.Code) {
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
+		g.confirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone

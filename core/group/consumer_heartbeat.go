@@ -84,6 +84,7 @@ func (g *consumerGroup) sender(req *event.ConsumerHeartbeat) (*consumerMember, e
 		case static == nil || static == m:
 			return m, event.Failure{}
 		case m != nil || static.epoch != event.EpochStaticLeave && !static.classic():
+			g.confirmLeader() // G-10
 			return nil, failure(event.CodeUnreleasedInstanceID, "Instance ID %s belongs to member %s.",
 				req.InstanceID, static.MemberID)
 		default:

@@ -118,6 +118,11 @@ func TestConsumer_RejectedHeartbeatsChangeNothing(t *testing.T) {
 		c := *a
 		test.change(&c)
 		h.is(fmt.Sprint("case ", i), c.heartbeat(), test.want)
+		if test.want == event.CodeFencedInstanceID || test.want == event.CodeUnreleasedInstanceID {
+			written++ // G-10
+			last := h.Records()[len(h.Records())-1]
+			h.is("record", [][]byte{last.Key, last.Value}, [][]byte{appendOffsetKey(nil, "", "", -1), nil})
+		}
 		h.is("batches", len(h.Log), written)
 	}
 }

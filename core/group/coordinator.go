@@ -77,8 +77,10 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		if g != nil {
 			code = g.membership.heartbeat(req)
 		}
-		c.rt.ReplyNow(call, &event.GroupReply{Code: code})
-		return
+		if code != event.CodeFencedInstanceID { // which waits for a write below (G-10)
+			c.rt.ReplyNow(call, &event.GroupReply{Code: code})
+			return
+		}
 	}
 	if f := c.rt.Unwritable(); f.Code != event.CodeNone {
 		switch req := call.Request.(type) {
@@ -91,6 +93,8 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		return
 	}
 	switch req := call.Request.(type) {
+	case *event.Heartbeat:
+		c.fail(call, event.CodeFencedInstanceID)
 	case *event.JoinGroup:
 		c.fail(call, c.joinGroup(call, req))
 	case *event.SyncGroup:
@@ -136,6 +140,11 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		c.groups[req.CoordinatorKey()].recharge()
 	}
 	c.scheduleExpiry()
+}
+
+// confirmLeader must precede a response that would do harm if this coordinator has been replaced (ADR 0064).
+func (c *Coordinator) confirmLeader() {
+	c.rt.ConfirmLeader(appendOffsetKey(nil, "", "", -1)) // no topic has an empty name
 }
 
 // fail responds with code, unless call is nil or code is CodeNone.

@@ -29,6 +29,7 @@
 //	G-8  A share group's snapshot is replaced only by a later one from the leader that loaded it last.
 //	     (checked in simulation)
 //	G-9  An OffsetFetch with RequireStable reflects every commit that completed before it, on any coordinator.
+//	G-10  A static member is told that another process has its instance ID only after a write commits.
 //
 // Start reading at coordinator.go, then offsets.go and classic_join.go.
 package group

@@ -64,3 +64,30 @@ func TestFailover_TombstoneExpiresDuringLoading(t *testing.T) {
 	h.wait(1)
 	h.is("offsets", []int64{h.offset("t"), h.offset("u")}, "[-1 2]")
 }
+
+// G-10. The successor has admitted the member "new", and the writes of the deposed coordinator time out.
+func TestFailover_DeposedCoordinatorFencesNoStaticMember(t *testing.T) {
+	member := event.Member{MemberID: "new", InstanceID: "i"}
+	classic := func(req event.Rejectable) func(*harness) event.Rejectable {
+		return func(h *harness) event.Rejectable { h.stable("i"); return req }
+	}
+	consumer := func(epoch int32) func(*harness) event.Rejectable {
+		return func(h *harness) event.Rejectable {
+			h.consumer("old", "i").heartbeat()
+			next := h.consumer("new", "i")
+			next.Epoch = epoch
+			return &next.ConsumerHeartbeat
+		}
+	}
+	for name, prepare := range map[string]func(*harness) event.Rejectable{
+		"heartbeat":         classic(&event.Heartbeat{GroupID: "g", Member: member}),
+		"commit":            classic(commitOf(member, 1, "t", 1, 0)),
+		"KIP-848 join":      consumer(event.EpochJoin),
+		"KIP-848 heartbeat": consumer(1),
+	} {
+		h := newHarness(t)
+		req := prepare(h)
+		h.Failure = event.CodeRequestTimedOut
+		h.is(name, h.Call(req).Reply, req.ErrorReply(event.Failure{Code: event.CodeCoordinatorNotAvailable}))
+	}
+}

@@ -227,8 +227,7 @@ func (c *Coordinator) fetchStableOffsets(req *event.OffsetFetch) *event.OffsetFe
 		confirm = false
 	}
 	if confirm {
-		c.buf = appendOffsetKey(c.buf[:0], "", "", -1) // no topic has an empty name
-		c.rt.ConfirmLeader(c.buf)
+		c.confirmLeader()
 	}
 	reply, g := c.fetchOffsets(req), c.groups[string(req.GroupID)]
 	if !req.RequireStable || g == nil || len(g.staged) == 0 {
