@@ -4,10 +4,13 @@ package mirror
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -170,11 +173,32 @@ func explain(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
 		text = fmt.Sprintf("%s: %v", op.Addr, op.Err)
 	}
+	remedy := func(key string) string { return " (set " + key + " with highwater mirror alter --source-config)" }
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
+	_, misnamed := errors.AsType[x509.HostnameError](err)
+	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return "authentication failed: " + text + " (set the credentials with highwater mirror alter --source-config)"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):
-		return "the broker closed the connection: it is restarting, or security.protocol does not match its listener"
+		return "authentication failed: " + text + remedy("the credentials")
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return "the listener does not offer the SASL mechanism" + remedy("sasl.mechanism")
+	case errors.Is(err, kerr.IllegalSaslState):
+		return "the listener does not use SASL" + remedy("security.protocol")
+	case plaintext:
+		return "the listener does not use TLS" + remedy("security.protocol")
+	case strings.Contains(text, "speaking to a tls endpoint"): // franz-go has no type for this
+		return "the listener requires TLS" + remedy("security.protocol")
+	case untrusted:
+		return "the broker's certificate is signed by an unknown authority" + remedy("ssl.truststore.location")
+	case misnamed:
+		return text + " (use a name in the certificate, both for --source and in the source's advertised.listeners)"
+	case strings.Contains(text, "remote error: tls: ") && strings.Contains(text, "certificate"): // nor crypto/tls
+		return "the broker requires a valid client certificate from an authority that it trusts: " + text +
+			remedy("ssl.keystore.location")
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET),
+		errors.Is(err, syscall.EPIPE):
+		return "the broker closed the connection: it is restarting, security.protocol does not match its listener, " +
+			"or it requires another client certificate"
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("no response within %s", callTimeout)
 	}
