@@ -122,7 +122,8 @@ var policy = []row{
 		"dead-letter administration is a Kafka client, which shares only names with the core"},
 	{"server/admin/rebalance", "core/event core/metadata server/admin", "github.com/twmb/franz-go",
 		"rebalancing is a Kafka client, which shares only names with the core"},
-	{"server/admin/transactions", "", "github.com/twmb/franz-go", "transaction administration is a Kafka client"},
+	{"server/admin/transactions", "server/admin", "github.com/twmb/franz-go",
+		"transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
 	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +

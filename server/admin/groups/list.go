@@ -45,7 +45,12 @@ func (p Pattern) matches(name string) bool {
 func List(ctx context.Context, cl *kgo.Client, pattern Pattern) ([]Listing, error) {
 	list := []Listing{}
 	var errs []error
-	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	shards := cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest())
+	hasLeft := func(s kgo.ResponseShard) bool { return admin.HasLeft(s.Meta) }
+	if slices.ContainsFunc(shards, hasLeft) && ctx.Err() == nil {
+		shards = cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest())
+	}
+	for _, shard := range shards {
 		err := shard.Err
 		if resp, ok := shard.Resp.(*kmsg.ListGroupsResponse); ok && err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)

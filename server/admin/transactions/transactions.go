@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // Transaction is a transactional ID as its coordinator sees it.
@@ -37,7 +39,12 @@ type Filter struct {
 
 // List describes the matching IDs, in order. It fails if any coordinator is unavailable.
 func List(ctx context.Context, cl *kgo.Client, f Filter) ([]Transaction, error) {
-	listed, err := kadm.NewClient(cl).ListTransactionsByTxPattern(ctx, f.ProducerIDs, f.States, f.Pattern)
+	adm := kadm.NewClient(cl)
+	listed, err := adm.ListTransactionsByTxPattern(ctx, f.ProducerIDs, f.States, f.Pattern)
+	if failed, ok := errors.AsType[*kadm.ShardErrors](err); ok &&
+		slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return admin.HasLeft(e.Broker) }) {
+		listed, err = adm.ListTransactionsByTxPattern(ctx, f.ProducerIDs, f.States, f.Pattern)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list transactions: %w", err)
 	}

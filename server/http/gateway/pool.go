@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // ClientID is the Kafka client ID of all HTTP requests.
@@ -69,7 +71,7 @@ func (p *pool) take(caller Caller) *client {
 	var err error
 	c.Client, err = kgo.NewClient(kgo.SeedBrokers(p.seed), kgo.Dialer(p.dialer(caller)),
 		kgo.ClientID(ClientID), kgo.WithContext(ctx), kgo.WithHooks(c), kgo.DisableClientMetrics(),
-		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2), admin.FollowFailovers(),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return 10 * time.Millisecond << min(tries, 6) }))
 	if err != nil {
 		panic(err) // the options are constant

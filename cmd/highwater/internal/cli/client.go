@@ -41,7 +41,7 @@ func (c *Client) AddClientFlags(cmd *cobra.Command) {
 const clientID = "highwater"
 
 // Reach waits up to the timeout for any bootstrap broker to respond. It returns the bootstrap addresses with that
-// broker first, and a Dialer that works until ctx is done.
+// broker first and without those that hang, and a Dialer that works until ctx is done.
 func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err error) {
 	if c.Timeout <= 0 {
 		return nil, nil, Usagef("--timeout must be positive, not %s", c.Timeout)
@@ -68,7 +68,7 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 	if c.dialer == nil {
 		c.dialer = d
 	}
-	return slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first]), d, nil
+	return d.withoutHung(slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first])), d, nil
 }
 
 // Open connects to the cluster. The client's requests fail once ctx is done, and the caller must close it.
@@ -81,7 +81,10 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(clientID),
 		kgo.RetryTimeout(c.Timeout),
-		kgo.RetryBackoffFn(func(tries int) time.Duration { return 40 * time.Millisecond << min(tries, 6) }),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { // a short timeout must not be spent in one pause
+			return min(40*time.Millisecond<<min(tries, 6), c.Timeout/10)
+		}),
+		admin.FollowFailovers(),
 		kgo.Dialer(d.Dial),
 		kgo.SASL(d.SASL()...),
 		kgo.WithContext(ctx), // a request's own context does not end the wait for a connection's first response

@@ -14,8 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 )
 
-// probeWait is how long a dial waits for a broker's first response before the client tries another broker.
-const probeWait = 750 * time.Millisecond
+const (
+	// probeWait is how long a dial waits for a broker's first response before the client tries another broker.
+	probeWait = 750 * time.Millisecond
+	// seedWait is how long the other bootstrap brokers have to respond after the first.
+	seedWait = 100 * time.Millisecond
+)
 
 // Dialer keeps a client away from hung brokers, which accept connections but never respond. It probes each address
 // once in the background, and dials fail with a retriable error while the probe is overdue. A broker that is only slow
@@ -84,21 +88,38 @@ func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
 	return index, err
 }
 
+// withoutHung removes the addresses whose probes do not end within seedWait. A client takes turns between its seeds,
+// so it would wait for each of them, even after the cluster has fenced the broker. It still finds a broker that was
+// only slow in the cluster's metadata.
+func (d *Dialer) withoutHung(seeds []string) []string {
+	deadline := time.Now().Add(seedWait)
+	return slices.DeleteFunc(seeds, func(address string) bool { return !d.probe(address).await(d.ctx, deadline) })
+}
+
+// await reports whether the probe has ended by the deadline, or by the end of ctx.
+func (p *probe) await(ctx context.Context, deadline time.Time) bool {
+	select {
+	case <-p.done:
+	case <-time.After(time.Until(deadline)):
+	case <-ctx.Done():
+	}
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // Dial connects to a broker, with TLS if that is configured. It is suitable for kgo.Dialer.
 func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	p := d.probe(address)
-	select {
-	case <-p.done:
-	case <-time.After(time.Until(p.overdue)):
-	case <-ctx.Done():
+	switch p := d.probe(address); {
+	case p.await(ctx, p.overdue):
+		return d.connect(ctx, network, address)
+	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	select {
-	case <-p.done:
-		return d.connect(ctx, network, address)
-	default:
-		return nil, fmt.Errorf("broker %s does not respond: %w", address, os.ErrDeadlineExceeded)
-	}
+	return nil, fmt.Errorf("broker %s does not respond: %w", address, os.ErrDeadlineExceeded)
 }
 
 // SASL returns the mechanism, if any, with which the caller must authenticate the connections from Dial.
