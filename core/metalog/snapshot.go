@@ -211,17 +211,21 @@ func (l *Log) EndSnapshot(out *event.Buf) bool {
 	return l.draft.ended
 }
 
-// advanceSnapshot stores downloaded data, promotes a local draft once it is durable, and trims the log to it.
+// advanceSnapshot promotes a local draft once it is durable, trims the log to it, and stores downloaded data.
 func (l *Log) advanceSnapshot(out *event.Buf) {
-	l.storeDeferredPiece(out)
-	if d := l.draft; d != nil {
-		l.appendDownloaded(out)
-		if d = l.draft; d != nil && d.ended && d.local && d.part.Log().Flushed() == d.part.Log().End() {
-			out.Hit("metalog/snapshot-made")
-			l.latest, l.draft = d.snapshot, nil
-			l.dropCache(out)
-		}
+	if d := l.draft; d != nil && d.ended && d.local && d.part.Log().Flushed() == d.part.Log().End() {
+		out.Hit("metalog/snapshot-made")
+		l.latest, l.draft = d.snapshot, nil
+		l.dropCache(out)
 	}
+	l.trimToSnapshot(out)
+	if l.storeDeferredPiece(out); l.draft != nil {
+		l.appendDownloaded(out)
+	}
+}
+
+// trimToSnapshot trims the log to the latest snapshot, and then deletes the previous one.
+func (l *Log) trimToSnapshot(out *event.Buf) {
 	if l.base == l.latest.id {
 		return
 	}
@@ -242,7 +246,7 @@ func (l *Log) advanceSnapshot(out *event.Buf) {
 // storePiece buffers a snapshot piece from the leader, creating the draft if necessary.
 func (l *Log) storePiece(id event.SnapshotID, position int64, out *event.Buf) {
 	if position == 0 || l.draft == nil || l.draft.id != id || l.draft.local {
-		if l.store.AppendCapacity() <= 0 { // the reserve is only for operations that free space
+		if !l.canStartDownload() {
 			out.Hit("metalog/snapshot-comes-too-early")
 			l.deferred = deferredPiece{id, position, l.piece}
 			l.deferred.piece.Bytes = slices.Clone(l.piece.Bytes)
@@ -257,16 +261,20 @@ func (l *Log) storePiece(id event.SnapshotID, position int64, out *event.Buf) {
 	d.last = d.upTo == l.piece.Size
 }
 
-// deferredPiece is a snapshot piece that waits until there is space to create the draft.
+// canStartDownload reports whether there is room for a draft. The journal's reserve is only for operations that free
+// space, and both slots are in use until the log is trimmed to the latest snapshot.
+func (l *Log) canStartDownload() bool { return l.store.AppendCapacity() > 0 && l.base == l.latest.id }
+
+// deferredPiece is a snapshot piece that waits until the draft can be created.
 type deferredPiece struct {
 	id       event.SnapshotID
 	position int64
 	piece    event.FetchSnapshotReply // Bytes is empty if nothing is deferred
 }
 
-// storeDeferredPiece retries the deferred piece once space is available.
+// storeDeferredPiece retries the deferred piece once the draft can be created.
 func (l *Log) storeDeferredPiece(out *event.Buf) {
-	if e := l.deferred; len(e.piece.Bytes) > 0 && l.store.AppendCapacity() > 0 {
+	if e := l.deferred; len(e.piece.Bytes) > 0 && l.canStartDownload() {
 		l.piece = e.piece
 		l.storePiece(e.id, e.position, out)
 		l.piece = event.FetchSnapshotReply{}

@@ -25,3 +25,29 @@ func TestLog_SnapshotPieceWaitsForJournalSpace(t *testing.T) {
 		t.Errorf("got draft %+v after space was freed, want one for %+v", d, id)
 	}
 }
+
+// Between a new snapshot and the trim of the log, both slots are needed. A download must not replace either.
+func TestLog_SnapshotPieceWaitsForFreeSlot(t *testing.T) {
+	m := newMember(t)
+	m.becomeLeader()
+	download := event.SnapshotID{End: 1 << 20, Epoch: 1}
+	for round := range 2 {
+		m.do(func(out *event.Buf) { m.log.Append(batch(0, 0, "x"), out) })
+		m.do(func(out *event.Buf) {
+			m.log.BeginSnapshot(event.SnapshotID{End: m.log.End(), Epoch: m.log.part.Log().LastEpoch()}, out)
+			if m.log.EndSnapshot(out); round == 1 {
+				m.log.latest, m.log.draft = m.log.draft.snapshot, nil // as once the footer is durable
+				m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(download.End, download.Epoch, "x")}
+				m.log.storePiece(download, 0, out)
+			}
+		})
+		m.wait(100 * event.Millisecond)
+	}
+	if d := m.log.draft; d == nil || d.id != download {
+		t.Errorf("got draft %+v after the trim, want one for %+v", d, download)
+	}
+	want := m.log.latest.id
+	if m.openLog(); m.log.Base() != want {
+		t.Errorf("got snapshot %+v after a restart, want %+v", m.log.Base(), want)
+	}
+}

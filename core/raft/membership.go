@@ -81,7 +81,7 @@ func (r *Raft) AddVoter(now event.Time, id event.VoterID) (outputs []Output, cod
 	case other != nil:
 		return r.finish(), event.CodeDuplicateVoter, fmt.Sprintf(
 			"node %d is already a voter with directory %v: remove that voter first", id.Node, other.id.Directory)
-	case o == nil || !r.isRecent(o.lastCaughtUp):
+	case o == nil || !r.isRecent(o.lastCaughtUp) || !r.isRecent(o.lastContact): // a held fetch may predate a pause
 		return r.finish(), event.CodeRequestTimedOut,
 			fmt.Sprintf("node %d has not recently caught up with the metadata log: start it with this directory and "+
 				"retry once it has caught up", id.Node)

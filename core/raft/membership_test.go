@@ -241,3 +241,16 @@ func TestKIP853_LeaderTracksReplicaProgress(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
+
+// A voter that has failed since its last fetch could leave the quorum without a majority.
+func TestAddVoter_HeldFetchIsNotContact(t *testing.T) {
+	r, _ := newEstablishedLeader(t, 1)
+	fetchFrom(r, 4, 4, 1)
+	r.RetryFetch(2*r.cfg.FetchTimeout, event.Packet{
+		Cluster: r.cfg.Cluster, From: id(4), To: r.cfg.Self,
+		Message: event.QuorumFetch{CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: 1, LastFetchedEpoch: 4},
+	})
+	if _, code, reason := r.AddVoter(r.now, id(4)); code != event.CodeRequestTimedOut {
+		t.Errorf("got code %d, %q, want a rejection", code, reason)
+	}
+}

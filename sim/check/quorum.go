@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -9,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -103,6 +105,9 @@ func (q *quorumChecker) onStopped(w *world.World) violation {
 	}
 	log := map[int64]metadataBatch{}
 	for node := range q.seen {
+		if mayCorruptMetadata(w.Plan(), node) {
+			continue // a snapshot repairs the log, but leaves the corrupt bytes below its start
+		}
 		for _, info := range w.Disk(node).Files() {
 			if f := info.File; f.Kind != event.FileSegment || f.Store != event.MetadataManager ||
 				f.TP() != metadata.LogTP() {
@@ -127,6 +132,13 @@ func (q *quorumChecker) onStopped(w *world.World) violation {
 		}
 	}
 	return violation{}
+}
+
+// mayCorruptMetadata reports whether the plan damages the metadata segments of node.
+func mayCorruptMetadata(p *fault.Plan, node int) bool {
+	return p.Header.HasBadDisk(node) && slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+		return f.Metadata && f.Where == fault.InSegment && f.DestroysData()
+	})
 }
 
 // lostPartitions returns the partitions that were lost with wiped disks: those that have no leader or had an unclean

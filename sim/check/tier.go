@@ -158,7 +158,8 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 			return
 		}
 		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
-		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0)
+		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0 ||
+			c.expiredWhileFuture(held.TP, end, limits.RetentionMs))
 		if end <= next.Start && !expired && (limits.RetentionBytes < 0 || kept < limits.RetentionBytes) {
 			failure = fmt.Sprintf("the log start offset moves to %d, but no request asked for that, offset %d is "+
 				"%d ms old, and %d bytes follow it; retention.ms=%d, retention.bytes=%d", next.Start, end-1, age, kept,
@@ -169,6 +170,14 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	if failure != "" {
 		c.failf("O133", held.TP, "%s", failure)
 	}
+}
+
+// expiredWhileFuture reports whether the uploaded segment with offset end-1 has aged by retentionMs while its timestamp
+// was in the future. The leader may have decided then, and sent its proposal only after the previous one completed.
+func (c *tierChecker) expiredWhileFuture(tp event.TP, end, retentionMs int64) bool {
+	return slices.ContainsFunc(c.log(tp).manifest, func(s tier.Segment) bool {
+		return s.Base < end && end <= s.End && s.Uploaded+retentionMs < min(s.MaxTimestamp, c.latest[c.node])
+	})
 }
 
 // skipFutureSegment returns floor, or the end of the segment that floor divides if that has a future timestamp. Such a
