@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/tier"
@@ -211,7 +212,15 @@ func (w *pendingLookup) findRemote(s *Shard, i int, l *tier.Lookup, deadline eve
 			out.Hit("shard/remote-lookup")
 			done = store.ReadDone{Batches: batches}
 		case a == tier.Loading && s.now < deadline:
-			p.tier.leader.Wait(func() { w.findRemote(s, i, l, deadline, s.out) })
+			start := p.logStart()
+			p.tier.leader.Wait(func() {
+				if len(l.Local) > 0 && p.logStart() > max(start, record.Batch(l.Local[0]).BaseOffset()) {
+					s.out.Hit("shard/remote-lookup-restarted") // the local match may have been deleted meanwhile
+					s.beginLookup(w, i, s.out)
+					return
+				}
+				w.findRemote(s, i, l, deadline, s.out)
+			})
 			return
 		default:
 			done.Code = event.CodeKafkaStorageError

@@ -34,6 +34,7 @@ var Exempt = map[string]string{
 	"shard/log-restarted-at-tier":    needsTiering,
 	"shard/read-overtaken":           needsTiering,
 	"shard/remote-lookup":            needsTiering,
+	"shard/remote-lookup-restarted":  needsTiering,
 	"shard/remote-read":              needsTiering,
 	"shard/remote-read-waits":        needsTiering,
 	"tier/cache-full":                needsTiering,

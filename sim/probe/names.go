@@ -113,6 +113,7 @@ var Names = []string{
 	"shard/read-overtaken",
 	"shard/read-stale-epoch",
 	"shard/remote-lookup",
+	"shard/remote-lookup-restarted",
 	"shard/remote-read",
 	"shard/remote-read-waits",
 	"shard/repair-below-log-start",
