@@ -93,7 +93,8 @@
 //	O50        A partition has one owner per group generation or member epoch.
 //	O51        A commit is rejected once another member owns the partition in a later generation.
 //	O52        The committed offset of each group and partition is a linearizable register, which only deletion and
-//	           the end of the retention time reset. A replaced coordinator may return an earlier value.
+//	           the end of the retention time reset. A replaced coordinator may return an earlier value,
+//	           but not with RequireStable.
 //	O55        Every replica and fetch response of a compacted partition is a subsequence of what its leaders
 //	           appended. O4, O17 and O22 compare bytes only above the compacted part.
 //	O56        After the final shutdown, every replica of a compacted partition gives each key the same latest
