@@ -77,15 +77,15 @@
 //	O122       Acquired records are in the response, committed, and within the record and delivery limits.
 //	O123       When a share group reports no lag, every record was accepted or has a dead letter.
 //	O124       A dead letter's record was rejected or reached the delivery limit, and a copy has its content.
-//	O130 Every committed manifest names objects that exist and hold, without gaps, the batches that leaders
-//	     appended below the last stable offset (tier.go).
-//	O131 No object is overwritten, or deleted while the committed manifest names it.
-//	O132 A leader deletes local records only below the committed end of remote storage.
-//	O133 The start of a tiered log advances only as total retention or DeleteRecords allows.
-//	O134 A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded ones.
-//	O135 After faults end, all sealed segments are uploaded, local retention is applied, and no orphan or
-//	     object of a deleted topic remains (sim/world).
-//	O136 A leader appends only at or above the committed end of remote storage, also after an unclean election.
+//	O130  Every committed manifest names objects that exist and hold, without gaps, the batches that leaders
+//	      appended below the last stable offset (tier.go).
+//	O131  No object is overwritten, or deleted while the committed manifest names it.
+//	O132  A leader deletes local records only below the committed end of remote storage.
+//	O133  The start of a tiered log advances only as total retention or DeleteRecords allows.
+//	O134  A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded ones.
+//	O135  After faults end, all sealed segments are uploaded, local retention is applied, and no orphan or
+//	      object of a deleted topic remains (sim/world).
+//	O136  A leader appends only at or above the committed end of remote storage, also after an unclean election.
 //	O70  A copy of a running store recovers the same logs. With one bad block in its journal or direct writes, it
 //	     reports what that block held and loses nothing else (store_trial.go).
 //	O71  A journal chunk is overwritten only when the checkpoint on disk covers all its frames (journal.go).

@@ -30,8 +30,8 @@
 //	     and restarts. (credentials.go)
 //	O91  A request is allowed or denied as the committed ACLs say, and a revoked permission stays revoked. (acls.go)
 //	O92  An acknowledged ACL or quota change is committed, and survives failover, snapshots and restarts. (acls.go)
-//	O105 A feature level is used only once all brokers support it and the user has stored it. (levels.go)
-//	O106 Replicas on a replaced disk are not electable, and directories are described correctly. (log_dirs.go)
+//	O105  A feature level is used only once all brokers support it and the user has stored it. (levels.go)
+//	O106  Replicas on a replaced disk are not electable, and directories are described correctly. (log_dirs.go)
 //
 // Logs of internal topics are not modelled. Nor are the contents of compacted batches, or a log after unrepairable
 // damage or an unclean election; package check covers those.
