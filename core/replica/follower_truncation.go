@@ -10,6 +10,11 @@ import (
 // decideTruncation implements follower truncation when the leader reports a diverging epoch. A follower never
 // truncates below its high watermark: it goes offline instead or, after an unclean election, resets its log.
 func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDecision {
+	if resp.DivergingEpoch < 0 && r.hw < resp.LogStart && !r.mayDiscardCommitted() {
+		// No local record is in the leader's log. Truncating to the high watermark would end this log below offsets
+		// that were committed and then deleted, and this replica would use them again if it were elected next.
+		return FetchDecision{Action: Reset, To: resp.LogStart}
+	}
 	to := r.truncationOffset(resp)
 	if mutant.Enabled(mutant.ReplicaTruncateToWatermark) {
 		to = r.hw

@@ -152,6 +152,19 @@ func TestReplica_DivergingFetchIsNoProgress(t *testing.T) {
 	}
 }
 
+// The leader has committed and deleted offsets 0 to 2, which the follower does not know. An electable follower must not
+// end below them even briefly, because as leader it would assign them again.
+func TestReplica_NoCommonEpochResetsToLeaderStart(t *testing.T) {
+	f, _ := newTestReplica(0, 0, 0, 1)
+	f.Assign(0, assignment(2, 2, 1), 7)
+	o := f.OnFetchResponse(0, responseFrom(9, event.ReplicaResponse{
+		LeaderEpoch: 2, Offset: 4, LastEpoch: 1, Diverging: true, DivergingEpoch: -1, DivergingEnd: 3, LogStart: 3,
+	}), nil)
+	if o.Action != Reset || o.To != 3 {
+		t.Fatalf("got %+v, want a reset to offset 3", o)
+	}
+}
+
 // A response for an earlier epoch or a different log end is dropped, even if it calls for truncation.
 func TestReplica_DropsStaleResponses(t *testing.T) {
 	f, b := newTestReplica(0, 0, 1, 1)

@@ -135,7 +135,8 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 	}
 	if a.Code != event.CodeNone || a.Diverging {
 		p.clearPositions(f)
-		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && p.replica.Assignment().Recovering {
+		mayReset := a.DivergingEpoch < 0 || p.replica.Assignment().Recovering
+		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && mayReset {
 			if f.readyBytes < fetchMaxBytes {
 				a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
 				f.readyBytes += len(a.Producers)

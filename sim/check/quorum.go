@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -145,6 +146,15 @@ func mayCorruptMetadata(p *fault.Plan, node int) bool {
 // election. A leaderless partition that the faults do not explain is a violation.
 func (q *quorumChecker) lostPartitions(w *world.World) (map[partitionKey]bool, violation) {
 	lost := map[partitionKey]bool{}
+	for _, offset := range slices.Sorted(maps.Keys(q.images)) { // for topics that have been deleted since
+		for t := range q.images[offset].Topics() {
+			for p := range t.Partitions() {
+				if w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Number}) {
+					lost[partitionKey{t.Name, p.Number}] = true
+				}
+			}
+		}
+	}
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
 			unclean := w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Number})

@@ -13,7 +13,7 @@ import (
 // resourceChecker checks the memory that caches keep alive (O41) and the bytes read per operation (O42).
 type resourceChecker struct {
 	events       int
-	largestBatch int64                  // in any produce request so far
+	largestBatch int64                  // in any produce request or coordinator's write so far
 	fetches      map[request]*fetchCost // in progress; never iterated
 }
 

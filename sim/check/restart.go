@@ -144,17 +144,23 @@ func (l *restartChecker) onRecovered() {
 	}
 }
 
-// internalWrites is an Observer that also shows a restartChecker the batches that coordinators send.
+// internalWrites is an Observer that also shows two checkers the batches that coordinators send.
 type internalWrites struct {
 	event.Observer
-	restarts *restartChecker
+	restarts  *restartChecker
+	resources *resourceChecker
 }
 
 // Stepped implements event.Observer.
 func (o internalWrites) Stepped(ev *event.Event, effects []event.Effect) {
-	if m, ok := ev.Body.(*event.ShardProduce); ok && o.restarts.current != nil {
+	if m, ok := ev.Body.(*event.ShardProduce); ok {
 		for i := range m.Items {
-			if item := &m.Items[i]; item.Internal || ev.From.Role == event.RoleRelay {
+			item := &m.Items[i]
+			if !item.Internal && ev.From.Role != event.RoleRelay {
+				continue
+			}
+			o.resources.largestBatch = max(o.resources.largestBatch, int64(len(item.Batch)))
+			if o.restarts.current != nil {
 				o.restarts.onBatch(o.restarts.current.bootEvent, item.Batch) // only the incarnation matters
 			}
 		}

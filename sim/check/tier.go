@@ -25,6 +25,7 @@ type tierChecker struct {
 	latest     map[int]int64   // highest wall time of each node, whose clock can jump back
 	image      *metadata.Image // the newest that any node has applied
 	batches    map[batchKey]record.Batch
+	appended   map[batchKey]event.Time
 	partitions map[event.TP]*tieredLog
 	deletions  map[partitionKey]int64 // highest offset of a DeleteRecords request
 	referenced map[string]event.TP    // by key
@@ -44,6 +45,7 @@ func attachTierChecker(h world.Hooks) world.Hooks {
 	c := &tierChecker{
 		Observer: h.Observer, batches: map[batchKey]record.Batch{}, partitions: map[event.TP]*tieredLog{},
 		deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{}, latest: map[int]int64{},
+		appended: map[batchKey]event.Time{},
 	}
 	h.Observer = c
 	return h.Then(world.Hooks{OnEvent: c.onEvent, OnObject: c.onObject, OnReply: c.onReply})
@@ -77,7 +79,7 @@ func (c *tierChecker) Appending(tp event.TP, data []byte) {
 	c.Observer.Appending(tp, data)
 	b := record.Batch(data)
 	if key := (batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}); c.batches[key] == nil {
-		c.batches[key] = slices.Clone(b)
+		c.batches[key], c.appended[key] = slices.Clone(b), c.w.Now()
 	}
 	held, ok := c.w.Replica(event.NodeID(c.node), tp)
 	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && b.BaseOffset() < held.Tier.End {
@@ -154,12 +156,12 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 			b = c.batches[batchKey{epochKey{held.TP, tier.EpochAt(l.Epochs(), end-1)}, end}]
 		}
 		// A segment with a future timestamp ages from its upload. The leader may have decided a moment ago.
-		if b == nil || end <= next.Start && c.wall-2 < b.MaxTimestamp() {
+		if b == nil || end <= next.Start &&
+			(c.wall-2 < b.MaxTimestamp() || c.expiredWhileFuture(held.TP, b, a.Limits.RetentionMs)) {
 			return
 		}
 		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
-		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0 ||
-			c.expiredWhileFuture(held.TP, end, limits.RetentionMs))
+		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0)
 		if end <= next.Start && !expired && (limits.RetentionBytes < 0 || kept < limits.RetentionBytes) {
 			failure = fmt.Sprintf("the log start offset moves to %d, but no request asked for that, offset %d is "+
 				"%d ms old, and %d bytes follow it; retention.ms=%d, retention.bytes=%d", next.Start, end-1, age, kept,
@@ -172,12 +174,12 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	}
 }
 
-// expiredWhileFuture reports whether the uploaded segment with offset end-1 has aged by retentionMs while its timestamp
-// was in the future. The leader may have decided then, and sent its proposal only after the previous one completed.
-func (c *tierChecker) expiredWhileFuture(tp event.TP, end, retentionMs int64) bool {
-	return slices.ContainsFunc(c.log(tp).manifest, func(s tier.Segment) bool {
-		return s.Base < end && end <= s.End && s.Uploaded+retentionMs < min(s.MaxTimestamp, c.latest[c.node])
-	})
+// expiredWhileFuture reports whether b had been in the log for retentionMs while its timestamp was still in the
+// future. The leader may have decided then, and sent its proposal only once the controller could take it.
+func (c *tierChecker) expiredWhileFuture(tp event.TP, b record.Batch, retentionMs int64) bool {
+	appended := c.appended[batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}]
+	due := c.wall - int64((c.w.Now()-appended)/event.Millisecond) + retentionMs
+	return retentionMs >= 0 && due <= c.wall && due-2 < b.MaxTimestamp()
 }
 
 // skipFutureSegment returns floor, or the end of the segment that floor divides if that has a future timestamp. Such a
