@@ -26,7 +26,8 @@
 // The invariants below are checked in production, or enforced by rejecting the request where a peer could violate
 // them. REPL1 to REPL17 are separate: they are the rules of the replication protocol.
 //
-//	R-1  The high watermark never decreases within a process, and log start <= high watermark <= log end.
+//	R-1  Only an unclean election lowers the high watermark within a process, and
+//	     log start <= high watermark <= log end.
 //	R-2  Only the leader advances the high watermark, to at most its own flushed offset, and only while
 //	     |ISR| >= min(min.insync.replicas, |replicas|).
 //	R-3  A leader appends only in its own epoch, beginning at the epoch's start offset.

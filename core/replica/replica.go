@@ -164,7 +164,7 @@ func (r *Replica) checkInvariants() {
 	}
 }
 
-// setHW raises the high watermark. Only UpdateHighWatermark may lower it, after an unclean election.
+// setHW raises the high watermark. Only an unclean election may lower it.
 func (r *Replica) setHW(hw int64) {
 	if hw < r.hw {
 		invariant.Violated("R-1: high watermark decreases from %d to %d", r.hw, hw)

@@ -165,6 +165,19 @@ func TestReplica_NoCommonEpochResetsToLeaderStart(t *testing.T) {
 	}
 }
 
+// A follower's high watermark can be ahead of its flush. After an unclean election it has the only copy that counts.
+func TestReplica_UncleanLeaderExposesOnlyFlushedRecords(t *testing.T) {
+	r, b := newTestReplica(0, 0)
+	r.Assign(0, assignment(2, 2, 1), 7)
+	b.recs = append(b.recs, rec{2, 9})
+	r.UpdateHighWatermark(3)
+	a := assignment(1, 3, 1)
+	a.Recovering = true
+	if r.Assign(0, a, 7); r.Role() != Leader || r.HighWatermark() != 2 {
+		t.Fatalf("got role %v and high watermark %d, want a leader with 2", r.Role(), r.HighWatermark())
+	}
+}
+
 // A response for an earlier epoch or a different log end is dropped, even if it calls for truncation.
 func TestReplica_DropsStaleResponses(t *testing.T) {
 	f, b := newTestReplica(0, 0, 1, 1)

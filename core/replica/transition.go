@@ -86,6 +86,9 @@ func (r *Replica) becomeLeader(now event.Time) {
 		return
 	}
 	r.transitionTo(now, Leader, "elected")
+	if r.assignment.Recovering { // no other electable replica may have the records that this one has yet to flush
+		r.hw = min(r.hw, max(r.log.Flushed(), r.log.Start()))
+	}
 	r.epochStart = r.log.End()
 	r.reconcilePeers()
 	r.advanceHW()
