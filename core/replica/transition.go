@@ -86,7 +86,9 @@ func (r *Replica) becomeLeader(now event.Time) {
 		return
 	}
 	r.transitionTo(now, Leader, "elected")
-	if r.assignment.Recovering { // no other electable replica may have the records that this one has yet to flush
+	// A follower's high watermark can be ahead of its flush. After an unclean election this replica is the whole ISR,
+	// so a power loss would remove those records after consumers had read them.
+	if r.assignment.Recovering {
 		r.hw = min(r.hw, max(r.log.Flushed(), r.log.Start()))
 	}
 	r.epochStart = r.log.End()
