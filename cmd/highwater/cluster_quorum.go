@@ -77,7 +77,8 @@ voters or were removed. A voter that lost its data directory regains its vote au
 		Example: `  highwater cluster add-voter 4`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if m.Node, err = parseNodeID(args[0]); err != nil {
+			m.Node, err = parseNodeID(args[0])
+			if err != nil {
 				return err
 			}
 			var listener *config.Address
@@ -115,7 +116,8 @@ few of the remaining voters are reachable to form a majority.`,
 		Example: `  highwater cluster remove-voter 3 && highwater cluster unregister-broker 3`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if m.Node, err = parseNodeID(args[0]); err != nil {
+			m.Node, err = parseNodeID(args[0])
+			if err != nil {
 				return err
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {

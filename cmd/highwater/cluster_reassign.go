@@ -36,7 +36,8 @@ func parseMove(arg string) (m admin.Move, err error) {
 	if !ok {
 		return m, cli.Usagef("%q is not TOPIC=NODE,NODE... or TOPIC:PARTITION=NODE,NODE...", arg)
 	}
-	if m.Selector, err = parseSelector(name); err != nil {
+	m.Selector, err = parseSelector(name)
+	if err != nil {
 		return m, err
 	}
 	for text := range strings.SplitSeq(list, ",") {
@@ -119,19 +120,22 @@ func (r *reassigner) run(cmd *cobra.Command, args []string) error {
 	var moves []admin.Assignment
 	var err error
 	if r.plan != "" {
-		if moves, err = readReassignmentPlan(r.plan); err != nil {
+		moves, err = readReassignmentPlan(r.plan)
+		if err != nil {
 			return err
 		}
 	}
 	requested := make([]admin.Move, len(args))
 	for i, arg := range args {
-		if requested[i], err = parseMove(arg); err != nil {
+		requested[i], err = parseMove(arg)
+		if err != nil {
 			return err
 		}
 	}
 	return r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 		if named {
-			if moves, err = admin.PlanMoves(ctx, cl, requested); err != nil {
+			moves, err = admin.PlanMoves(ctx, cl, requested)
+			if err != nil {
 				return err
 			}
 		}

@@ -149,7 +149,8 @@ func pollN(f groupFixture, cl *kgo.Client, n int) (records []*kgo.Record) {
 	defer cancel()
 	for len(records) < n {
 		fetches := cl.PollFetches(ctx)
-		if records = append(records, fetches.Records()...); fetches.Err() != nil {
+		records = append(records, fetches.Records()...)
+		if fetches.Err() != nil {
 			f.Fatal(fetches.Err())
 		}
 	}

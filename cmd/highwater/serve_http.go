@@ -38,7 +38,8 @@ type monitoring struct {
 func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	b := cli.ReadBuild()
 	o := &monitoring{registry: metrics.NewRegistry(metrics.Build{Version: b.Version, Revision: b.Revision, Go: b.Go})}
-	if o.config = c; c.HTTP == nil {
+	o.config = c
+	if c.HTTP == nil {
 		return o, nil
 	}
 	connections, _ := files.HTTPSockets()

@@ -23,7 +23,8 @@ func Find(im *metadata.Image, f event.ACLFilter) (found []*metadata.ACLRecord, e
 		candidates = im.ACLsOf(f.Resource, f.Pattern, f.Name, f.Principal)
 	}
 	for r := range candidates {
-		if examined++; matches(&f, &r.ACL) {
+		examined++
+		if matches(&f, &r.ACL) {
 			found = append(found, r)
 		}
 	}

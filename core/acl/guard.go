@@ -143,7 +143,8 @@ func (a access) require(op event.ACLOperation, kind event.ACLResource, name stri
 	if a.may(op, kind, name) {
 		return event.CodeNone
 	}
-	if a.guard.denials++; a.guard.denials == 1 {
+	a.guard.denials++
+	if a.guard.denials == 1 {
 		a.guard.firstDenial = fmt.Sprintf("%s on %s %.255s", op, kind, name)
 	}
 	return code

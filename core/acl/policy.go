@@ -36,7 +36,8 @@ func NewPolicy(s *metadata.Settings) *Policy {
 // SplitPrincipals splits the value of super.users.
 func SplitPrincipals(list string) (principals []string) {
 	for p := range strings.SplitSeq(list, ";") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			principals = append(principals, p)
 		}
 	}

@@ -29,7 +29,8 @@ func (a access) batch(req *event.GroupBatch) Decision {
 	part, decisions := &event.GroupBatch{}, make([]Decision, len(req.Items))
 	for i, item := range req.Items {
 		d := a.screenKeyed(item)
-		if decisions[i] = d; d.Request != nil {
+		decisions[i] = d
+		if d.Request != nil {
 			part.Items = append(part.Items, d.Request.(event.KeyedRequest))
 		} else if d.Reply == nil {
 			return Decision{}
@@ -39,7 +40,8 @@ func (a access) batch(req *event.GroupBatch) Decision {
 		served := r.Items
 		r.Items = make([]event.Body, len(decisions))
 		for i, d := range decisions {
-			if r.Items[i] = d.Reply; d.Request != nil {
+			r.Items[i] = d.Reply
+			if d.Request != nil {
 				r.Items[i], served = served[0], served[1:]
 				d.Finish(r.Items[i])
 			}

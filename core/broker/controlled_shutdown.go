@@ -122,7 +122,8 @@ func (mm *metadataManager) onHeartbeat(from event.ConnID, b *event.BrokerHeartbe
 		return mm.renewSession(from, b)
 	}
 	heartbeat := *b
-	if heartbeat.WantShutdown = isInactive(known); !heartbeat.WantShutdown {
+	heartbeat.WantShutdown = isInactive(known)
+	if !heartbeat.WantShutdown {
 		mm.active.queueShutdown(b.Broker)
 	}
 	reply := mm.renewSession(from, &heartbeat)

@@ -46,7 +46,8 @@ func (b *Broker) Mismatches() (list []shard.Mismatch) {
 // Replica returns the broker's replica of tp. Call it only if all workers run on one thread.
 func (b *Broker) Replica(tp event.TP) (held shard.ReplicaView, ok bool) {
 	for _, c := range b.workers {
-		if held, ok = c.shard.Replica(tp); ok {
+		held, ok = c.shard.Replica(tp)
+		if ok {
 			break
 		}
 	}

@@ -33,7 +33,8 @@ func TestBroker_StopsWithMetadataReadPending(t *testing.T) {
 		}
 		w.run(func() bool { return w.halted != nil })
 		out.Reset()
-		if mm.log.DiscardRead(&out); len(out.Effects()) > 0 || w.halted.Halt != event.HaltClean {
+		mm.log.DiscardRead(&out)
+		if len(out.Effects()) > 0 || w.halted.Halt != event.HaltClean {
 			t.Errorf("completed=%v: halted with %v and %d unreleased buffers",
 				completed, w.halted.Halt, len(out.Effects()))
 		}
@@ -100,7 +101,8 @@ func TestCluster_RequestOfDisconnectedClientIsNotRetried(t *testing.T) {
 	w.conn++
 	c.create(w, "later", 1)
 	end := w.now + event.Second
-	if c.run(func() bool { return w.now > end }); w.broker.manager.image.TopicNamed("abandoned") != nil {
+	c.run(func() bool { return w.now > end })
+	if w.broker.manager.image.TopicNamed("abandoned") != nil {
 		t.Error("the request was forwarded to the next controller")
 	}
 }

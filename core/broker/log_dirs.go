@@ -31,7 +31,8 @@ func logDirOf(dirs []event.LogDir, shard int) event.LogDir {
 
 // onShardFailed schedules the heartbeat that reports a shard as offline.
 func (mm *metadataManager) onShardFailed(i int) {
-	if mm.offline[i] = true; mm.ready[i] == nil {
+	mm.offline[i] = true
+	if mm.ready[i] == nil {
 		mm.ready[i] = &event.ShardReady{}
 	}
 	if mm.phase == serving && !mm.readOnly {

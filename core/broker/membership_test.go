@@ -48,7 +48,8 @@ func (c *cluster) mustAdmin(w *world, body event.Body) {
 	c.t.Helper()
 	var r event.AdminReply
 	for range 10 {
-		if r = c.admin(w, body); r.Code == event.CodeNone {
+		r = c.admin(w, body)
+		if r.Code == event.CodeNone {
 			return
 		}
 		c.wait(500 * event.Millisecond)
@@ -171,7 +172,8 @@ func TestMembership_ObserverJoinsAfterTheFirstElection(t *testing.T) {
 	c.kill(c.at(2), true)
 	c.kill(c.at(3), true)
 	c.launch(4, 1, 2, 3)
-	if c.wait(event.Second); hasCluster(4) {
+	c.wait(event.Second)
+	if hasCluster(4) {
 		t.Fatal("the observer has joined a cluster that one voter knows")
 	}
 	c.kill(c.at(1), true)
@@ -204,7 +206,8 @@ func TestController_QueueIsBoundedWhileDiskHangs(t *testing.T) {
 
 func TestPublisher_ChangesAreBounded(t *testing.T) {
 	p := publisher{image: metadata.New(event.UUID{1}), touched: make([]event.TP, maxUnpublishedChanges+1)}
-	if p.recordChanges(p.image.Edit()); len(p.touched) > 0 || !p.all {
+	p.recordChanges(p.image.Edit())
+	if len(p.touched) > 0 || !p.all {
 		t.Errorf("got %d changes and all = %v, want a full assignment instead", len(p.touched), p.all)
 	}
 }

@@ -193,7 +193,8 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	}
 	for i := range mm.pending {
 		j := &mm.pending[i]
-		if next = min(next, j.deadline); j.retryAt > mm.now {
+		next = min(next, j.deadline)
+		if j.retryAt > mm.now {
 			next = min(next, j.retryAt)
 		}
 	}

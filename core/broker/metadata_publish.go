@@ -175,7 +175,8 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		if m == nil {
 			continue
 		}
-		if m.Throttle, m.Cluster = throttle, mm.image.ClusterID(); s == 0 {
+		m.Throttle, m.Cluster = throttle, mm.image.ClusterID()
+		if s == 0 {
 			m.Purges = purges
 		}
 		m.Full, m.BrokerEpoch, m.RemoteRecords = full, mm.image.Broker(mm.node).Epoch, remoteRecords

@@ -86,7 +86,8 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	}
 	if len(s.batches) == 0 {
 		var records []metadata.Record
-		if records, s.next = s.image.Records(s.next, snapshotRecords); len(records) == 0 {
+		records, s.next = s.image.Records(s.next, snapshotRecords)
+		if len(records) == 0 {
 			if mm.log.EndSnapshot(out) {
 				*s = snapshotWriter{}
 			}

@@ -44,7 +44,8 @@ func parse(text string) (batches []record.Batch) {
 func render(t *testing.T, b record.Batch) string {
 	text, latest := []byte(strings.Repeat(".", int(b.LastOffsetDelta())+1)), int64(-1)
 	err := b.WalkStored(b.Records(), func(r *record.Record) error {
-		if text[r.Index], latest = r.Key[0], b.BaseOffset()+int64(r.Index); r.Value == nil {
+		text[r.Index], latest = r.Key[0], b.BaseOffset()+int64(r.Index)
+		if r.Value == nil {
 			text[r.Index] -= 'a' - 'A'
 		}
 		return nil
@@ -106,7 +107,8 @@ func TestPass_FillersDoNotOverflow(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if p.Flush(emit); !slices.Equal(ends, []int64{n, 2 * n, 3 * n}) {
+	p.Flush(emit)
+	if !slices.Equal(ends, []int64{n, 2 * n, 3 * n}) {
 		t.Errorf("fillers end at %v", ends)
 	}
 }

@@ -11,7 +11,8 @@ func TestKeyMap_MatchesLinearSearch(t *testing.T) {
 	for end := base; end < base+2*limit*offsetsPerKey; end++ {
 		m, keys := newKeyMap(base, limit*KeyBytes), make([]byte, end)
 		for i := range keys {
-			if keys[i] = byte(i * i / 50 % limit); i >= base && !m.put(keys[i:i+1], int64(i)) {
+			keys[i] = byte(i * i / 50 % limit)
+			if i >= base && !m.put(keys[i:i+1], int64(i)) {
 				t.Fatalf("key %d does not fit", keys[i])
 			}
 		}

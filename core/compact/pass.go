@@ -169,7 +169,8 @@ func (p *Pass) filterRecords(b record.Batch) (record.Batch, error) {
 	if b.Codec() == record.CodecNone {
 		return b.WithRecords(p.kept, count, maxTimestamp), nil
 	}
-	if p.deflated, err = p.cfg.Codec.Deflate(b.Codec(), p.kept, p.deflated); err != nil {
+	p.deflated, err = p.cfg.Codec.Deflate(b.Codec(), p.kept, p.deflated)
+	if err != nil {
 		return nil, err
 	}
 	if size := int64(record.HeaderSize + len(p.deflated)); size > p.cfg.MaxBatch {
@@ -210,7 +211,8 @@ func (p *Pass) walk(b record.Batch, f func(offset int64, r *record.Record)) (err
 		if p.cfg.Codec == nil {
 			return errors.New("the batch is compressed, but no codec is configured")
 		}
-		if p.inflated, err = p.cfg.Codec.Inflate(b, p.inflated); err != nil {
+		p.inflated, err = p.cfg.Codec.Inflate(b, p.inflated)
+		if err != nil {
 			return err
 		}
 		records = p.inflated

@@ -65,7 +65,8 @@ func GroupEnd(l *log.Log, limits *event.TopicLimits, from, end int64) int64 {
 	span := min(limits.SegmentMs, limits.RetentionMs)
 	n, size := 1, first.Size
 	for ; segments[n].Base < end; n++ {
-		if size += segments[n].Size; size > limits.SegmentBytes ||
+		size += segments[n].Size
+		if size > limits.SegmentBytes ||
 			expires && segments[n].MaxTimestamp-first.First > span {
 			break
 		}

@@ -40,7 +40,8 @@ func (c *Controller) CreateACLs(im *metadata.Image, req *event.CreateACLs) ([]me
 		r := &metadata.ACLRecord{ID: event.UUID{1}, ACL: a}
 		binary.BigEndian.PutUint64(r.ID[8:], uint64(im.Offset())+1+uint64(len(records)))
 		records, added[a] = append(records, r), true
-		switch size += encodedSize(records[len(records)-1:]); {
+		size += encodedSize(records[len(records)-1:])
+		switch {
 		case len(a.Name)+len(a.Principal)+len(a.Host) > maxACLText:
 			reply.Fail(overLimit("The name, principal and host of an ACL may have at most %d bytes.", maxACLText))
 		case size > c.cfg.MaxBytes:
@@ -64,7 +65,8 @@ func (c *Controller) DeleteACLs(im *metadata.Image, req *event.DeleteACLs) ([]me
 		0
 	for i, f := range req.Filters {
 		found, examined, failure := acl.Find(im, f)
-		if matched, work = matched+len(found), work+examined; matched > limit || work > maxACLsExamined {
+		matched, work = matched+len(found), work+examined
+		if matched > limit || work > maxACLsExamined {
 			reply.Fail(overLimit("A request may delete %d ACLs and examine %d: use fewer or narrower filters.",
 				limit, maxACLsExamined))
 			return nil, reply

@@ -139,7 +139,8 @@ func (c *Controller) alterLogger(im *metadata.Image, r *event.ConfigAlteration) 
 		if op.Key != metadata.RootLogger {
 			return nil, reject(event.CodeInvalidConfig, "Logger %s does not exist: the only logger is root.", op.Key)
 		}
-		switch op.Key, op.Value = metadata.LoggingLevel, strings.ToLower(op.Value); op.Value {
+		op.Key, op.Value = metadata.LoggingLevel, strings.ToLower(op.Value)
+		switch op.Value {
 		case "trace":
 			op.Value = "debug"
 		case "fatal":
@@ -284,7 +285,8 @@ func editList(list, elements string, add bool) string {
 	}
 	var out []string
 	for element := range strings.SplitSeq(list, ",") {
-		if element = strings.TrimSpace(element); !skip[element] {
+		element = strings.TrimSpace(element)
+		if !skip[element] {
 			out, skip[element] = append(out, element), true
 		}
 	}

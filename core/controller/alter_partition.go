@@ -26,7 +26,8 @@ func (c *Controller) AlterPartition(
 			continue
 		}
 		var change metadata.Record
-		switch reply.Codes[i] = validateProposal(im, req, q); reply.Codes[i] {
+		reply.Codes[i] = validateProposal(im, req, q)
+		switch reply.Codes[i] {
 		case event.CodeNone:
 			change = acceptProposal(im, minISR, req.Broker, q)
 		case event.CodeIneligibleReplica:
@@ -37,7 +38,8 @@ func (c *Controller) AlterPartition(
 		default:
 			continue
 		}
-		if budget -= encodedSize([]metadata.Record{change}); budget < 0 {
+		budget -= encodedSize([]metadata.Record{change})
+		if budget < 0 {
 			reply.Codes[i] = event.CodeRequestTimedOut
 			continue
 		}

@@ -153,7 +153,8 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	minISR, topic := im.MinISR(), im.Topic(id)
 	for p, replicas := range plan {
 		r := newPartitionRecord(im, minISR, topic, int32(p), replicas)
-		if out = append(out, r); t.Restore != nil {
+		out = append(out, r)
+		if t.Restore != nil {
 			r.LeaderEpoch = t.Restore.LeaderEpoch
 			tp := event.TP{Topic: id, Partition: int32(p)}
 			out = append(out, &metadata.TierRecord{TP: tp, State: t.Restore.States[p]})

@@ -28,7 +28,8 @@ func (c *Controller) AlterCredentials(
 		}
 		own, added, rej := alterUser(im, changes)
 		own = withDecoyKey(own, key)
-		if size += encodedSize(own); size > c.cfg.MaxBytes {
+		size += encodedSize(own)
+		if size > c.cfg.MaxBytes {
 			rej = tooLarge
 		} else if count+added > maxCredentials {
 			rej = reject(event.CodePolicyViolation, "The cluster is at its limit of %d credentials.", maxCredentials)
@@ -80,7 +81,8 @@ func alterUser(
 			records = append(records, &metadata.RemoveCredentialRecord{User: c.User, Mechanism: c.Mechanism})
 			continue
 		}
-		if records = append(records, metadata.NewCredential(c)); !exists {
+		records = append(records, metadata.NewCredential(c))
+		if !exists {
 			added++
 		}
 	}

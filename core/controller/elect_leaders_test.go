@@ -97,7 +97,8 @@ func TestElectLeaders_Unclean(t *testing.T) {
 		{"+1 +3", "2 [1 2 3] []", []event.NodeID{1, 2, 3}, false},
 		{"-3", "2 [1 2] []", nil, false},
 	} {
-		if im = applyEvents(t, im, c.events); c.in != nil {
+		im = applyEvents(t, im, c.events)
+		if c.in != nil {
 			im = proposeISR(t, im, c.in...)
 		}
 		if p := im.TopicNamed("t").Partition(0); formatLeadership(im) != c.want || p.Recovering != c.recovering {

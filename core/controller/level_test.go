@@ -19,7 +19,8 @@ func TestNewConfigsNeedFinalization(t *testing.T) {
 		t.Errorf("level 1: got %d records and %+v, want a rejection with the remedy", len(records), got)
 	}
 	finalized := Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level2)})
-	if records, reply = controller().Decide(finalized, 1, req); len(records) == 0 {
+	records, reply = controller().Decide(finalized, 1, req)
+	if len(records) == 0 {
 		t.Errorf("level 2: got %+v, want the topic", reply)
 	}
 	_, registered := controller().Register(finalized, &event.RegisterBroker{Broker: 9})

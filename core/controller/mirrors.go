@@ -45,7 +45,8 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 		return a.records, nil
 	}
 	revision := strconv.FormatInt(max(im.Offset(), old.Revision)+1, 10)
-	if a.addRecord(metadata.MirrorRevision, revision, false); !exists {
+	a.addRecord(metadata.MirrorRevision, revision, false)
+	if !exists {
 		a.addRecord(metadata.MirrorID, revision, false)
 	}
 	next, _ := Draft(im, a.records).Mirror(r.Name)

@@ -34,7 +34,8 @@ func withMirror(t *testing.T) (*metadata.Image, metadata.Mirror) {
 	im, reason := changeMirror(Draft(cluster(1), []metadata.Record{metadata.LevelRecord(event.Level2)}), "m",
 		mirrorOps(set("security.protocol", "SASL_SSL"), set("sasl.username", "u"), set("sasl.password", "secret"))...)
 	m, _ := im.Mirror("m")
-	if im, _ = createMirrored(im, "t", m); reason != "" || !im.IsMirrored("t") {
+	im, _ = createMirrored(im, "t", m)
+	if reason != "" || !im.IsMirrored("t") {
 		t.Fatalf("no mirrored topic: %s", reason)
 	}
 	return im, m
@@ -84,7 +85,8 @@ func TestAlterMirror_Lifecycle(t *testing.T) {
 	if _, reason := changeMirror(im, "m", set("state", "running")); !strings.Contains(reason, "has been promoted") {
 		t.Errorf("resuming a promoted mirror: got %q", reason)
 	}
-	if im, _ = changeMirror(im, "m", unset("state")); len(im.Configs(event.ResourceMirror, "m")) > 0 {
+	im, _ = changeMirror(im, "m", unset("state"))
+	if len(im.Configs(event.ResourceMirror, "m")) > 0 {
 		t.Errorf("a deleted mirror has %v", im.Configs(event.ResourceMirror, "m"))
 	}
 	im, _ = changeMirror(im, "m", mirrorOps()...)

@@ -122,7 +122,8 @@ func (s *partitionChange) electLeader(im *metadata.Image, candidates []event.Nod
 				eligible = true
 			}
 			if eligible && s.canHost(im, n) {
-				if s.leader = n; !slices.Contains(s.isr, n) {
+				s.leader = n
+				if !slices.Contains(s.isr, n) {
 					s.setISR([]event.NodeID{n})
 				}
 				return

@@ -57,7 +57,8 @@ func applyEvents(t testing.TB, im *metadata.Image, line string) *metadata.Image 
 			records, _ = c.Register(im, r)
 		case '~':
 			var resp *event.AdminReply
-			if records, resp = c.UnregisterBroker(im, &event.UnregisterBroker{Broker: n}); resp.Code != event.CodeNone {
+			records, resp = c.UnregisterBroker(im, &event.UnregisterBroker{Broker: n})
+			if resp.Code != event.CodeNone {
 				t.Logf("%s: %s", word, resp.Reason)
 			}
 		}
@@ -172,7 +173,8 @@ func TestAlterConfigs_EndsEligibility(t *testing.T) {
 			if reply.Resources[0].Code != event.CodeNone {
 				t.Fatalf("%s: %+v", name, reply)
 			}
-			if im = Draft(im, records); formatLeadership(im) == "1 [1 2 3] []" {
+			im = Draft(im, records)
+			if formatLeadership(im) == "1 [1 2 3] []" {
 				im = applyEvents(t, im, "-2 -3")
 			}
 		}
@@ -200,7 +202,8 @@ func TestAlterConfigs_EndsEligibilityByDefault(t *testing.T) {
 			im = applyEvents(t, im, "-2 -3")
 		}
 		records, _ := c.AlterConfigs(im, &event.AlterConfigs{Resources: []event.ConfigAlteration{step.r}})
-		if im = Draft(im, records); formatLeadership(im) != step.want {
+		im = Draft(im, records)
+		if formatLeadership(im) != step.want {
 			t.Errorf("%+v: %s, want %s", step.r, formatLeadership(im), step.want)
 		}
 	}

@@ -25,7 +25,8 @@ func (c *Controller) AlterQuotas(im *metadata.Image, req *event.AlterQuotas) ([]
 		if reason == "" && seen[entity] {
 			reason = "The request names this entity twice."
 		}
-		if reason = cmp.Or(reason, badQuotas(entity, entry.Values)); reason != "" {
+		reason = cmp.Or(reason, badQuotas(entity, entry.Values))
+		if reason != "" {
 			reply.Items[i] = invalidRequest(reason)
 			continue
 		}
@@ -37,7 +38,8 @@ func (c *Controller) AlterQuotas(im *metadata.Image, req *event.AlterQuotas) ([]
 				count++
 			}
 		}
-		switch size += encodedSize(records[first:]); {
+		size += encodedSize(records[first:])
+		switch {
 		case size > c.cfg.MaxBytes:
 			reply.Fail(overLimit("Only %d of these entities fit in one request: split it.", i))
 			return nil, reply

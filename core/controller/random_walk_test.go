@@ -69,7 +69,8 @@ func (w *walk) commit(records []metadata.Record) {
 	read := make([]metadata.Record, len(records))
 	for i, r := range records {
 		var err error
-		if read[i], err = metadata.Decode(metadata.Append(nil, r)); err != nil {
+		read[i], err = metadata.Decode(metadata.Append(nil, r))
+		if err != nil {
 			w.Fatal(err)
 		}
 	}
@@ -177,7 +178,8 @@ func (w *walk) leaveISR() {
 	records, reply := w.c.AlterPartition(w.im, &event.AlterPartition{
 		Broker: n, Epoch: b.Epoch, Partitions: []event.ISRProposal{q},
 	})
-	if w.commit(records); reply.Codes[0] == event.CodeNone {
+	w.commit(records)
+	if reply.Codes[0] == event.CodeNone {
 		w.data[tp].has[n] = -1
 	}
 }
@@ -187,7 +189,8 @@ func (w *walk) reassign() {
 	r := event.Reassignment{PartitionNamed: rapid.SampledFrom([]event.PartitionNamed{
 		{Name: "three"}, {Name: "three", Partition: 1}, {Name: "two"}, {Name: "one"},
 	}).Draw(w.T, "moved")}
-	if r.Cancel = rapid.IntRange(0, 3).Draw(w.T, "cancel") == 0; !r.Cancel {
+	r.Cancel = rapid.IntRange(0, 3).Draw(w.T, "cancel") == 0
+	if !r.Cancel {
 		r.Replicas = rapid.Permutation([]event.NodeID{1, 2, 3, 4}).Draw(w.T,
 			"to")[:rapid.IntRange(1, walkBrokers).Draw(w.T, "replicas")]
 	}

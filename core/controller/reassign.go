@@ -46,7 +46,8 @@ func (c *Controller) decideEachPartition(im *metadata.Image, names []event.Parti
 			rej = reject(event.CodePolicyViolation,
 				"The changes do not fit in one metadata batch: retry the remaining partitions.")
 		}
-		if results[i] = partitionResult(q, rej); rej == nil {
+		results[i] = partitionResult(q, rej)
+		if rej == nil {
 			budget -= encodedSize(changes)
 			records = append(records, changes...)
 		}
@@ -87,7 +88,8 @@ func reassign(
 ) ([]metadata.Record, *rejection) {
 	to := slices.Clone(r.Replicas)
 	if r.Cancel {
-		if to = originalReplicas(s.old); !s.old.IsReassigning() {
+		to = originalReplicas(s.old)
+		if !s.old.IsReassigning() {
 			return nil, reject(event.CodeNoReassignmentInProgress, "Partition %d of topic %q is not being reassigned.",
 				r.Partition, r.Name)
 		}

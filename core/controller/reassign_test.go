@@ -216,10 +216,12 @@ func TestReassign_RemovalBumpsLeaderEpoch(t *testing.T) {
 	im := replicatedCluster(t, "2")
 	epoch := func() int32 { return im.TopicNamed("t").Partition(0).LeaderEpoch }
 	before := epoch()
-	if im = move(t, im, to(1, 2)); epoch() != before+1 {
+	im = move(t, im, to(1, 2))
+	if epoch() != before+1 {
 		t.Errorf("after removing 3, %s: got leader epoch %d, want %d + 1", formatPlacement(im), epoch(), before)
 	}
-	if im = move(t, im, to(1, 2, 3)); epoch() != before+1 {
+	im = move(t, im, to(1, 2, 3))
+	if epoch() != before+1 {
 		t.Errorf("after adding 3, %s: got leader epoch %d, want it unchanged", formatPlacement(im), epoch())
 	}
 }

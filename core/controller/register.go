@@ -122,7 +122,8 @@ func removeFromISRAndELR(im *metadata.Image, n event.NodeID, lost func(event.TP)
 				continue
 			}
 			s := newPartitionChange(minISR, t, p)
-			if s.removeLostReplica(n); p.Leader == n || p.Leader == metadata.NoLeader {
+			s.removeLostReplica(n)
+			if p.Leader == n || p.Leader == metadata.NoLeader {
 				s.electLeader(im, p.Replicas)
 			}
 			records = s.appendIfChanged(records)

@@ -16,7 +16,8 @@ func (c *Controller) CommitTier(im *metadata.Image, req *event.CommitTier) ([]me
 	}
 	records, budget := []metadata.Record(nil), c.cfg.MaxBytes
 	add := func(r metadata.Record) {
-		if budget -= encodedSize([]metadata.Record{r}); budget >= 0 {
+		budget -= encodedSize([]metadata.Record{r})
+		if budget >= 0 {
 			records = append(records, r)
 		}
 	}

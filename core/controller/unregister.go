@@ -47,7 +47,8 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 				slices.ContainsFunc(p.ELR, another) {
 				continue
 			}
-			if alone++; alone == 1 {
+			alone++
+			if alone == 1 {
 				name, number = t.Name, p.Number
 			}
 		}

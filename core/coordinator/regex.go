@@ -46,7 +46,8 @@ func CompileRegex(expr string) (matches func(name string) bool, size int, err er
 	if err != nil {
 		return nil, 0, err
 	}
-	if size = regexSize(tree); size > maxRegexSize {
+	size = regexSize(tree)
+	if size > maxRegexSize {
 		return nil, 0, fmt.Errorf("it expands to %d elements, and the limit is %d", size, maxRegexSize)
 	}
 	re, err := regexp.Compile(expr)

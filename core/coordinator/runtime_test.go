@@ -23,7 +23,8 @@ type register struct {
 func (r *register) Loaded() {}
 
 func (r *register) Replay(_, value []byte) error {
-	if r.value = string(value); r.value == "unreadable" {
+	r.value = string(value)
+	if r.value == "unreadable" {
 		return errors.New("bad value")
 	}
 	return nil
@@ -160,7 +161,8 @@ func TestRuntime_BacklogAndBatchesAreBounded(t *testing.T) {
 	h.Paused = true
 	accepted := 0
 	for h.set(strings.Repeat("x", 5000+accepted%2*25_000)).Reply == nil {
-		if accepted++; accepted > 20 {
+		accepted++
+		if accepted > 20 {
 			t.Fatal("writes are still accepted")
 		}
 	}

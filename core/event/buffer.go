@@ -47,7 +47,8 @@ func (b *Buf) Drop(m *Buffer) {
 	if m.users <= 0 {
 		panic("V-6: buffer dropped after release") //pure:ok invariant violation; no imports here
 	}
-	if m.users--; m.users == 0 {
+	m.users--
+	if m.users == 0 {
 		b.effects = append(b.effects, Effect{Op: OpRelease, Memory: m})
 	}
 }

@@ -218,7 +218,8 @@ func (g *classicGroup) leave(members []event.Member) []event.Code {
 			id = m.Member
 		}
 		var m *classicMember
-		if m, codes[i] = g.member(id); m != nil {
+		m, codes[i] = g.member(id)
+		if m != nil {
 			leaving[m] = true
 		}
 	}

@@ -167,7 +167,8 @@ func (g *classicGroup) rebalance() {
 				g.renewSession(m)
 			}
 		}
-		if g.delaying = g.empty() && g.cfg.initialDelay > 0; g.delaying {
+		g.delaying = g.empty() && g.cfg.initialDelay > 0
+		if g.delaying {
 			g.delayJoin(g.cfg.initialDelay, g.rebalanceTimeout())
 		} else {
 			g.rt.Schedule(&g.phase, g.rebalanceTimeout(), g.completeJoin)
@@ -254,7 +255,8 @@ func (g *classicGroup) selectProtocol() (best string) {
 		if !ok {
 			invariant.Violated("G-4: the members of group %q have no common protocol", g.id)
 		}
-		if votes[name]++; votes[name] > votes[best] {
+		votes[name]++
+		if votes[name] > votes[best] {
 			best = name
 		}
 	}

@@ -20,7 +20,8 @@ func (g *classicGroup) sync(call *coordinator.Call, req *event.SyncGroup) event.
 	}
 	if m.unsynced {
 		m.unsynced = false
-		if g.unsynced--; g.unsynced == 0 {
+		g.unsynced--
+		if g.unsynced == 0 {
 			g.rt.Cancel(&g.phase)
 		}
 	}

@@ -167,7 +167,8 @@ func (g *consumerGroup) reconcile(m *consumerMember, owned partitions) bool {
 	} else {
 		g.release(m, lost)
 		m.state, m.epoch, m.revoking = memberStable, g.assignmentEpoch, nil
-		if m.assigned = g.acquire(m, m.target); len(m.assigned) < len(m.target) {
+		m.assigned = g.acquire(m, m.target)
+		if len(m.assigned) < len(m.target) {
 			m.state = memberUnreleased
 		}
 	}

@@ -121,7 +121,8 @@ func (g *consumerGroup) leave(members []event.Member) []event.Code {
 			id = m.Member
 		}
 		var m *consumerMember
-		if m, codes[i] = g.member(id); m != nil {
+		m, codes[i] = g.member(id)
+		if m != nil {
 			g.remove(m)
 		}
 	}

@@ -142,7 +142,8 @@ func (g *consumerGroup) advance(m *consumerMember, req *event.ConsumerHeartbeat)
 	if f := g.checkRoom(m, next); f.Code != event.CodeNone {
 		return req.ErrorReply(f)
 	}
-	if m = g.update(m, next); m.state != memberRevoking {
+	m = g.update(m, next)
+	if m.state != memberRevoking {
 		g.rt.Cancel(&m.rebalance) // it may have been a classic member
 	}
 	g.renewSession(m)

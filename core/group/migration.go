@@ -77,7 +77,8 @@ func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 	}
 	// Between the two rounds of a cooperative rebalance, a member may still own partitions that are assigned to none.
 	for _, m := range g.sortedMembers() {
-		if m.revoking = g.acquire(m, m.revoking.without(m.assigned.has)); len(m.revoking) > 0 {
+		m.revoking = g.acquire(m, m.revoking.without(m.assigned.has))
+		if len(m.revoking) > 0 {
 			m.state = memberRevoking
 		}
 	}

@@ -30,7 +30,8 @@ func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *even
 	for _, t := range req.Topics {
 		topic := c.topic(t.MetadataTopic)
 		for _, p := range t.Partitions {
-			switch code = event.CodeNone; {
+			code = event.CodeNone
+			switch {
 			case topic == nil || topic.Partition(p.Partition) == nil || !c.rt.Image().IsMirrored(topic.Name):
 				code = event.CodeUnknownTopicOrPartition
 			case !known || subscribed[topic.Name]:

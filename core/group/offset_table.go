@@ -92,7 +92,8 @@ func (t *offsetTable) remove(topic string, partition int32) bool {
 		return false
 	}
 	x.bytes -= x.offsets[j].footprint()
-	if x.offsets = slices.Delete(x.offsets, j, j+1); len(x.offsets) == 0 {
+	x.offsets = slices.Delete(x.offsets, j, j+1)
+	if len(x.offsets) == 0 {
 		*t = slices.Delete(*t, i, i+1)
 	}
 	return true

@@ -44,7 +44,8 @@ func (s *protocolSupport) add(ps protocols, delta int) {
 		*s = protocolSupport{}
 	}
 	for _, p := range ps {
-		if (*s)[p.Name] += delta; (*s)[p.Name] == 0 {
+		(*s)[p.Name] += delta
+		if (*s)[p.Name] == 0 {
 			delete(*s, p.Name)
 		}
 	}

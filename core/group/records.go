@@ -168,7 +168,8 @@ func (g *group) replayClassic(value []byte) error {
 		}
 		m.client = event.Client{ClientID: d.string(), ClientHost: d.string()}
 		m.rebalanceMs = d.Int32()
-		if m.sessionMs = m.rebalanceMs; v >= 1 { // version 0 has one timeout for both
+		m.sessionMs = m.rebalanceMs
+		if v >= 1 { // version 0 has one timeout for both
 			m.sessionMs = d.Int32()
 		}
 		m.protocols, m.assignment = protocols{{Name: cg.protocol, Metadata: d.bytes()}}, d.bytes()

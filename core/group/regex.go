@@ -81,7 +81,8 @@ func (r *regexMatcher) continueScan(rt *coordinator.Partition, s *regexScan) {
 			s.matched = append(s.matched, name)
 		}
 		work += s.size * len(name)
-		if s.next++; s.next == len(s.names) {
+		s.next++
+		if s.next == len(s.names) {
 			r.results[s.exprs[0]] = regexResult{s.matched, s.namesHash}
 			s.exprs, s.next, s.matched = s.exprs[1:], 0, nil
 		}

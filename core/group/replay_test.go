@@ -57,7 +57,8 @@ func TestReplay_ReproducesState(t *testing.T) {
 				"offsets.retention.minutes", "1", "offsets.retention.check.interval.ms", "7000")}
 			for range 400 {
 				w.step()
-				if w.checkOwners(); w.rng.Chance(1, 12) {
+				w.checkOwners()
+				if w.rng.Chance(1, 12) {
 					w.checkReload()
 				}
 			}

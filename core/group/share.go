@@ -138,7 +138,8 @@ func (g *shareGroup) bumpEpoch() {
 // assign brings the assignment up to date with the metadata.
 func (g *shareGroup) assign() {
 	if offset := g.rt.Image().Offset(); g.assignedFor != offset {
-		if g.assignedFor = offset; g.distribute() != g.topicsHash {
+		g.assignedFor = offset
+		if g.distribute() != g.topicsHash {
 			g.bumpEpoch()
 		}
 	}

@@ -80,7 +80,8 @@ func (g *group) replayShare(kind int16, k decoder, value []byte) error {
 		sg = newShareGroup(g)
 	}
 	d := newDecoder(value)
-	switch d.version(0, 0); kind {
+	d.version(0, 0)
+	switch kind {
 	case keyShareGroup:
 		sg.epoch, sg.topicsHash = d.Int32(), d.Int64()
 	case keyShareMember:

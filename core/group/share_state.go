@@ -132,7 +132,8 @@ func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
 	}
 	for i := range reply.Topics {
 		t := &reply.Topics[i]
-		if deleted[t.ID] = req.Action == event.DeleteOffsets; deleted[t.ID] && !stored[t.ID] {
+		deleted[t.ID] = req.Action == event.DeleteOffsets
+		if deleted[t.ID] && !stored[t.ID] {
 			t.Code = event.CodeUnknownTopicOrPartition
 		}
 		for j := range t.Partitions {
@@ -185,7 +186,8 @@ func (g *shareGroup) describeOffsets(call *coordinator.Call, req *event.ShareOff
 	}
 	for tp, o := range offsetsOf(reply) {
 		s, found := g.states[tp]
-		if o.Start = -1; !found || s.Start < 0 {
+		o.Start = -1
+		if !found || s.Start < 0 {
 			continue
 		}
 		o.Start, o.LeaderEpoch, o.Blocked = s.Start, s.LeaderEpoch, s.Blocked
@@ -199,12 +201,14 @@ func (g *shareGroup) describeOffsets(call *coordinator.Call, req *event.ShareOff
 			if r.Code == event.CodeNone {
 				ends[tp] = r.End
 			}
-			if waiting--; waiting == 0 {
+			waiting--
+			if waiting == 0 {
 				respond()
 			}
 		})
 	}
-	if g.rt.Schedule(&timeout, lagTimeout, respond); waiting == 0 {
+	g.rt.Schedule(&timeout, lagTimeout, respond)
+	if waiting == 0 {
 		respond()
 	}
 }

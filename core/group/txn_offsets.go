@@ -25,7 +25,8 @@ type stagedOffset struct {
 func (s *stagedOffsets) set(topic string, partition int32, list []stagedOffset) {
 	switch {
 	case len(list) == 0:
-		if delete((*s)[topic], partition); len((*s)[topic]) == 0 {
+		delete((*s)[topic], partition)
+		if len((*s)[topic]) == 0 {
 			delete(*s, topic)
 		}
 	case *s == nil:

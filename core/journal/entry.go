@@ -90,7 +90,8 @@ func decodeEntries(p []byte, n int) (list []Entry, ok bool) {
 	}
 	list = make([]Entry, n)
 	for i := range list {
-		if list[i], ok = decodeEntry(p[i*entrySize:]); !ok {
+		list[i], ok = decodeEntry(p[i*entrySize:])
+		if !ok {
 			return nil, false
 		}
 	}

@@ -59,7 +59,8 @@ func TestFrame_Version1IsRead(t *testing.T) {
 		t.Fatalf("encoding differs from the version 1 golden file (%v):\n%s", err, got)
 	}
 	got, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset)
-	if got.CRC = h.CRC; !ok || !reflect.DeepEqual(got, h) {
+	got.CRC = h.CRC
+	if !ok || !reflect.DeepEqual(got, h) {
 		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
 	}
 	binary.BigEndian.PutUint16(p[4:], frameVersion+1)

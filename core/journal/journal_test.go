@@ -384,7 +384,8 @@ func TestJournal_SealsDoNotSpendTheReserve(t *testing.T) {
 	}
 	b.j.ForceSubmit(last, 0, &b.out)
 	b.endTurn()
-	if b.finishAll(); b.j.Durable() <= last {
+	b.finishAll()
+	if b.j.Durable() <= last {
 		t.Errorf("forced frame %d, but the durable bound is %d", last, b.j.Durable())
 	}
 }

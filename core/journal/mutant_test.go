@@ -50,10 +50,12 @@ func TestMutants_BreakTheirProperties(t *testing.T) {
 	}
 	defer mutant.Enable(mutant.None)
 	for _, tt := range tests {
-		if mutant.Enable(mutant.None); !tt.holds() {
+		mutant.Enable(mutant.None)
+		if !tt.holds() {
 			t.Errorf("%v: property fails with the mutant disabled", tt.bug)
 		}
-		if mutant.Enable(tt.bug); tt.holds() {
+		mutant.Enable(tt.bug)
+		if tt.holds() {
 			t.Errorf("%v: mutant survived", tt.bug)
 		}
 	}

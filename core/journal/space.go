@@ -41,7 +41,8 @@ func (j *Journal) deferring() bool {
 // shutdown is waiting for them.
 func (j *Journal) ForceSubmit(seq uint64, now event.Time, out *event.Buf) {
 	held := j.deferring()
-	if j.forced = max(j.forced, seq+1); held {
+	j.forced = max(j.forced, seq+1)
+	if held {
 		out.Hit("journal/reserve-spent")
 		j.EndTurn(now, out)
 	}

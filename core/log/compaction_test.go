@@ -31,7 +31,8 @@ func TestCompaction_CopyFromSeveralLeaders(t *testing.T) {
 			l.Append(record.Filler(l.End(), l.End()+10, 0))
 		}
 		var err error
-		if l, _, err = Decode(l.settings, l.AppendTo(nil)); err != nil {
+		l, _, err = Decode(l.settings, l.AppendTo(nil))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

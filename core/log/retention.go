@@ -45,7 +45,8 @@ func (l *Log) expire(r Retention, bound, wall int64, limit int) (start int64, mo
 			break
 		}
 		excess -= g.Size
-		if start = max(start, g.End); i+1 == limit {
+		start = max(start, g.End)
+		if i+1 == limit {
 			return start, true
 		}
 	}

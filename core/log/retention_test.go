@@ -80,7 +80,8 @@ func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 			t.Fatalf("%s: expired on the first check", name)
 		}
 		var err error
-		if l, _, err = Decode(l.settings, l.AppendTo(nil)); err != nil {
+		l, _, err = Decode(l.settings, l.AppendTo(nil))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if got := at(1_100); got != 0 {
@@ -98,7 +99,8 @@ func TestRetentionStart_UnusableTimestamps(t *testing.T) {
 			t.Errorf("%s: an append did not reset the idle time", name)
 		}
 		l = logWithTimestamps(10, ts)
-		if at(1 << 50); at(1_000) != 0 || at(1_100) != 0 || at(1_101) != 1 {
+		at(1 << 50)
+		if at(1_000) != 0 || at(1_100) != 0 || at(1_101) != 1 {
 			t.Errorf("%s: wrong expiry after the clock jumped back", name)
 		}
 	}

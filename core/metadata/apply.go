@@ -136,7 +136,8 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	value := r.Value
 	if d := findConfig(table, r.Key); d != nil && !r.Null {
 		var reason string
-		if value, reason = d.Parse(r.Value); reason != "" {
+		value, reason = d.Parse(r.Value)
+		if reason != "" {
 			return errors.New(reason) // guessing a value, such as a retention time, could delete data
 		}
 	}

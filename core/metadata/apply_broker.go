@@ -54,10 +54,12 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 		return err
 	}
 	b := *old
-	if b.Fenced, err = changeFlag(b.Fenced, r.Fenced); err != nil {
+	b.Fenced, err = changeFlag(b.Fenced, r.Fenced)
+	if err != nil {
 		return err
 	}
-	if b.InControlledShutdown, err = changeFlag(b.InControlledShutdown, r.InControlledShutdown); err != nil {
+	b.InControlledShutdown, err = changeFlag(b.InControlledShutdown, r.InControlledShutdown)
+	if err != nil {
 		return err
 	}
 	if r.Offline != nil {

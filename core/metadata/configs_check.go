@@ -15,7 +15,8 @@ func ParseTopicConfig(c event.ConfigEntry, s *Settings) (value string, code even
 	if c.Null {
 		return "", event.CodeInvalidConfig, fmt.Sprintf("Null value not supported for topic configs: %s", c.Key)
 	}
-	if value, reason = s.parse(d, c.Value); reason != "" {
+	value, reason = s.parse(d, c.Value)
+	if reason != "" {
 		return "", event.CodeInvalidConfig, reason
 	}
 	return value, event.CodeNone, ""
@@ -24,10 +25,12 @@ func ParseTopicConfig(c event.ConfigEntry, s *Settings) (value string, code even
 // ParseBrokerConfig returns the canonical value of a dynamic broker config. As in Kafka, every error is
 // INVALID_REQUEST (KAFKA-13609).
 func ParseBrokerConfig(c event.ConfigEntry, s *Settings) (value string, code event.Code, reason string) {
-	if code, reason = s.CheckDynamic(c.Key); code != event.CodeNone {
+	code, reason = s.CheckDynamic(c.Key)
+	if code != event.CodeNone {
 		return "", code, reason
 	}
-	if value, reason = s.parse(findConfig(s.table, c.Key), c.Value); reason != "" {
+	value, reason = s.parse(findConfig(s.table, c.Key), c.Value)
+	if reason != "" {
 		return "", event.CodeInvalidRequest, reason
 	}
 	return value, event.CodeNone, ""
@@ -70,7 +73,8 @@ func (s *Settings) List(kind int8, key string, set []event.ConfigEntry) (value s
 		value, _ = s.topicValue(d, set)
 		return value, true
 	}
-	if value, ok = valueOf(set, key); !ok {
+	value, ok = valueOf(set, key)
+	if !ok {
 		value, _ = s.lookup(key)
 	}
 	return value, true

@@ -71,14 +71,16 @@ func KnownGroupConfig(key string) (event.Code, string) {
 
 // ParseGroupConfig returns the canonical value of a group config, or event.CodeInvalidConfig and a message.
 func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code event.Code, reason string) {
-	if code, reason = KnownGroupConfig(c.Key); code != event.CodeNone {
+	code, reason = KnownGroupConfig(c.Key)
+	if code != event.CodeNone {
 		return "", code, reason
 	}
 	d := findConfig(groupConfigs(), c.Key)
 	if d.Broker != "" {
 		d.Rule = between(s.Int64(d.limitName("min")), s.Int64(d.limitName("max")))
 	}
-	if value, reason = d.Parse(c.Value); reason == "" {
+	value, reason = d.Parse(c.Value)
+	if reason == "" {
 		reason = checkShareConfig(c.Key, value)
 	}
 	if reason != "" {

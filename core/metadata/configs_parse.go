@@ -18,7 +18,8 @@ func (d *ConfigDef) Parse(text string) (value, reason string) {
 	if limit := MaxValue(d.Name); len(text) > limit {
 		return "", fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", d.Name, limit)
 	}
-	if value, reason = d.parseType(trim(text)); reason != "" {
+	value, reason = d.parseType(trim(text))
+	if reason != "" {
 		return "", fmt.Sprintf("Invalid value %q for configuration %s: %s.", text, d.Name, reason)
 	}
 	if !d.supports(value) {
@@ -37,7 +38,8 @@ func (d *ConfigDef) supports(value string) bool {
 func (d *ConfigDef) parseType(text string) (value, reason string) {
 	switch d.Type {
 	case event.ConfigTypeBoolean:
-		if value = strings.ToLower(text); value != "true" && value != "false" {
+		value = strings.ToLower(text)
+		if value != "true" && value != "false" {
 			return "", "it must be true or false"
 		}
 		return value, ""
@@ -78,14 +80,16 @@ func (r Rule) parseList(text string) (value, reason string) {
 	var list []string
 	seen := map[string]bool{}
 	for element := range strings.SplitSeq(text, ",") {
-		if element = trim(element); element == "" {
+		element = trim(element)
+		if element == "" {
 			return "", "it must not have empty elements"
 		}
 		if reason := r.checkChoice(element); reason != "" {
 			return "", reason
 		}
 		if r.Replicas {
-			if element = parseReplica(element); element == "" {
+			element = parseReplica(element)
+			if element == "" {
 				return "", "it must be * or a list of PARTITION:BROKER"
 			}
 		}

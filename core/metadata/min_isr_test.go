@@ -36,7 +36,8 @@ func TestMinISR(t *testing.T) {
 					Type: event.ResourceBroker, Name: "10", Value: c.another,
 				},
 			} {
-				if r.Key = "min.insync.replicas"; r.Value != "" {
+				r.Key = "min.insync.replicas"
+				if r.Value != "" {
 					im = commit(t, im, r)
 				}
 			}

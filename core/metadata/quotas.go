@@ -112,7 +112,8 @@ func (im *Image) QuotaCount() int { return im.quotas.count }
 
 func (e *Edit) setQuota(r *QuotaRecord) error {
 	entity, reason := NewQuotaEntity(r.Entity)
-	if reason = cmp.Or(reason, BadQuota(entity, r.QuotaValue)); reason != "" {
+	reason = cmp.Or(reason, BadQuota(entity, r.QuotaValue))
+	if reason != "" {
 		return errors.New(reason)
 	}
 	if r.Remove {

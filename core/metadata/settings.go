@@ -106,7 +106,8 @@ func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 
 // value returns a broker config's effective value and source, converting from a unit synonym if necessary.
 func (s *Settings) value(name string) (value string, source int8) {
-	if value, source = s.lookup(name); source != event.SourceDefault {
+	value, source = s.lookup(name)
+	if source != event.SourceDefault {
 		return value, source
 	}
 	if d := findConfig(s.table, name); d != nil {

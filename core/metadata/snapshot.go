@@ -24,7 +24,8 @@ func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 		return k, v, e, false
 	}
 	l := s.spine[e.leaf]
-	if next = (entry{e.leaf, e.at + 1}); next.at == len(l.keys) {
+	next = (entry{e.leaf, e.at + 1})
+	if next.at == len(l.keys) {
 		next = entry{e.leaf + 1, 0}
 	}
 	return l.keys[e.at], l.vals[e.at], next, true
@@ -87,7 +88,8 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 			return nil, SnapshotCursor{part: at.part, item: after}, true
 		}
 		next.partition = more
-		if records = []Record{im.partitionRecord(t, p)}; p.Tier.Version > 0 {
+		records = []Record{im.partitionRecord(t, p)}
+		if p.Tier.Version > 0 {
 			records = append(records, &TierRecord{TP: event.TP{Topic: t.ID, Partition: p.Number}, State: p.Tier})
 		}
 		return records, next, true

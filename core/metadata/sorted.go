@@ -76,7 +76,8 @@ func (s *sorted[K, V]) seek(k K) entry {
 func (s *sorted[K, V]) before(k K) (v V, ok bool) {
 	at, i, _ := s.find(k)
 	if i == 0 {
-		if at--; at < 0 {
+		at--
+		if at < 0 {
 			return v, false
 		}
 		i = len(s.spine[at].keys)

@@ -195,7 +195,8 @@ func (t *TierRecord) encode(w *wire.Writer, _ int16) {
 func (t *TierRecord) decode(r *wire.Reader, _ int16) {
 	t.TP = event.TP{Topic: r.UUID(), Partition: r.Int32()}
 	var ok bool
-	if t.State, ok = event.DecodeTierState(r.Raw(event.TierStateSize)); !ok {
+	t.State, ok = event.DecodeTierState(r.Raw(event.TierStateSize))
+	if !ok {
 		r.Fail(errors.New("invalid tiered state"))
 	}
 	r.SkipTags()

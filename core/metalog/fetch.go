@@ -73,7 +73,8 @@ func (l *Log) serveFetch(p event.Packet, m event.QuorumFetchReply, out *event.Bu
 func (r *fetchRead) reply(done store.ReadDone, out *event.Buf) {
 	p := r.response
 	m := p.Message.(event.QuorumFetchReply)
-	if m.ErrorCode = done.Code; done.Code == event.CodeNone {
+	m.ErrorCode = done.Code
+	if done.Code == event.CodeNone {
 		m.Records = [][]byte{slices.Concat(done.Batches...)}
 	}
 	done.Drop(out)
@@ -173,7 +174,8 @@ func (l *Log) pollRead(r store.Read, out *event.Buf) (done store.ReadDone, now b
 	}
 	l.cookies++
 	r.Cookie = l.cookies
-	if done, now = l.store.Read(r, out); !now {
+	done, now = l.store.Read(r, out)
+	if !now {
 		l.reading = r.Cookie
 	}
 	return done, now && done.Code != event.CodeNotLeaderOrFollower

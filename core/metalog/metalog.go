@@ -165,7 +165,8 @@ func (l *Log) HandleResponse(now event.Time, number uint64, p event.Packet, out 
 // RequestFailed reports that an outgoing request will get no response. connRefused means that nothing is listening at
 // the destination.
 func (l *Log) RequestFailed(now event.Time, number uint64, connRefused bool, out *event.Buf) {
-	if l.now = now; number != l.lastFetchID {
+	l.now = now
+	if number != l.lastFetchID {
 		return // the retry timer resends other requests
 	}
 	if connRefused {

@@ -81,7 +81,8 @@ func (l *Log) recoverSnapshots(out *event.Buf) error {
 			l.latest = s
 		}
 	}
-	if l.part = l.store.Get(l.cfg.TP); l.part == nil { // a new directory, or a crash during a log reset
+	l.part = l.store.Get(l.cfg.TP)
+	if l.part == nil { // a new directory, or a crash during a log reset
 		out.Hit("metalog/created")
 		l.part = l.store.Create(l.cfg.TP, l.latest.id.End, out)
 	}
@@ -219,7 +220,8 @@ func (l *Log) advanceSnapshot(out *event.Buf) {
 		l.dropCache(out)
 	}
 	l.trimToSnapshot(out)
-	if l.storeDeferredPiece(out); l.draft != nil {
+	l.storeDeferredPiece(out)
+	if l.draft != nil {
 		l.appendDownloaded(out)
 	}
 }
@@ -381,7 +383,8 @@ func (l *Log) loadCache(out *event.Buf) {
 		done, now := l.store.Read(store.Read{
 			TP: s.source.part.TP(), From: s.next, To: end, Bytes: fetchBytes, Whole: true, Cookie: cacheCookie,
 		}, out)
-		if s.reading = !now; now {
+		s.reading = !now
+		if now {
 			l.onCacheRead(done, out)
 		}
 	}

@@ -17,7 +17,8 @@ func TestLog_SnapshotPieceWaitsForJournalSpace(t *testing.T) {
 			m.log.Append(batch(0, 0, "x"), out)
 		}
 		m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(id.End, id.Epoch, "x")}
-		if m.log.storePiece(id, 0, out); m.log.draft != nil {
+		m.log.storePiece(id, 0, out)
+		if m.log.draft != nil {
 			t.Error("a draft was started without journal space")
 		}
 	})
@@ -35,7 +36,8 @@ func TestLog_SnapshotPieceWaitsForFreeSlot(t *testing.T) {
 		m.do(func(out *event.Buf) { m.log.Append(batch(0, 0, "x"), out) })
 		m.do(func(out *event.Buf) {
 			m.log.BeginSnapshot(event.SnapshotID{End: m.log.End(), Epoch: m.log.part.Log().LastEpoch()}, out)
-			if m.log.EndSnapshot(out); round == 1 {
+			m.log.EndSnapshot(out)
+			if round == 1 {
 				m.log.latest, m.log.draft = m.log.draft.snapshot, nil // as once the footer is durable
 				m.log.piece = event.FetchSnapshotReply{Size: 1000, Bytes: batch(download.End, download.Epoch, "x")}
 				m.log.storePiece(download, 0, out)
@@ -47,7 +49,8 @@ func TestLog_SnapshotPieceWaitsForFreeSlot(t *testing.T) {
 		t.Errorf("got draft %+v after the trim, want one for %+v", d, download)
 	}
 	want := m.log.latest.id
-	if m.openLog(); m.log.Base() != want {
+	m.openLog()
+	if m.log.Base() != want {
 		t.Errorf("got snapshot %+v after a restart, want %+v", m.log.Base(), want)
 	}
 }

@@ -111,7 +111,8 @@ func (p *partition) checkpoint() Checkpoint {
 	c.Paused = l.State == metadata.MirrorPaused
 	c.Drained = l.State == metadata.MirrorPromoting && c.Settled && p.drainedAt == l.Revision && p.stopped == "" &&
 		c.End == p.position && p.start >= p.wantedStart()
-	switch c.State, c.Reason = Copying, ""; {
+	c.State, c.Reason = Copying, ""
+	switch {
 	case p.stopped != "":
 		c.State, c.Reason = Stopped, p.stopped
 	case p.failure != "":
@@ -173,13 +174,15 @@ func (x *checkpointer) load(l *link) {
 	x.loading = true
 	asked := slices.DeleteFunc(slices.Clone(l.partitions), func(p *partition) bool { return p.loaded })
 	l.readCheckpoints(func(found map[event.TP]Checkpoint, failure string) {
-		if x.loading = false; failure != "" {
+		x.loading = false
+		if failure != "" {
 			x.loadAt = l.m.now + backoff
 		}
 		for _, p := range asked {
 			p.fail(failure)
 			if c, ok := found[p.tp]; ok {
-				if p.progress = c; c.State == Stopped {
+				p.progress = c
+				if c.State == Stopped {
 					p.stopped = c.Reason
 				}
 			}

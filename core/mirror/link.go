@@ -72,7 +72,8 @@ func (l *link) update(def metadata.Mirror) {
 			p.close()
 		}
 	}
-	if l.rate = 0; def.Rate > 0 {
+	l.rate = 0
+	if def.Rate > 0 {
 		l.rate = max(def.Rate*int64(len(l.partitions))/max(total, 1), 1)
 	}
 }
@@ -155,7 +156,8 @@ func (p *partition) locate(t *event.MetadataTopicReply) {
 	case t.ID != p.origin.Topic:
 		reason := fmt.Sprintf("the source topic was recreated: its ID is %s, not %s",
 			metadata.IDString(t.ID), metadata.IDString(p.origin.Topic))
-		if p.mismatches = mismatches + 1; p.mismatches >= recreatedAfter {
+		p.mismatches = mismatches + 1
+		if p.mismatches >= recreatedAfter {
 			p.stop(reason)
 		}
 		p.fail(reason)

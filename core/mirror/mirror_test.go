@@ -38,7 +38,8 @@ func TestConvert_StopsAtUnusableBatch(t *testing.T) {
 	good := batch(0, 0, -1)
 	change := func(at int, value byte, seal bool) []byte {
 		b := slices.Clone(good)
-		if b[at] = value; seal {
+		b[at] = value
+		if seal {
 			b.Seal()
 		}
 		return b

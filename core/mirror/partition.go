@@ -122,7 +122,8 @@ func (p *partition) advance() {
 
 // onProbed continues the copy from the end of the log (MI-1).
 func (p *partition) onProbed(r *event.MirrorProbed) {
-	if p.requests--; r.Code != event.CodeNone {
+	p.requests--
+	if r.Code != event.CodeNone {
 		p.failLocally(r.Failure)
 		return
 	}
@@ -194,7 +195,8 @@ func (p *partition) accept(r *event.FetchPartitionReply, sentMs int64) {
 	if p.position == r.HighWatermark && !undecided && !p.fill(p.position) {
 		return
 	}
-	if p.sourceStart = r.LogStart; p.backlog == 0 {
+	p.sourceStart = r.LogStart
+	if p.backlog == 0 {
 		c.Started, p.failure = !p.fresh, ""
 	}
 	p.observe(r.HighWatermark, sentMs)
@@ -265,7 +267,8 @@ func (p *partition) onOutOfRange(start int64) {
 
 // observe notes that the source's log ended at or before offset end at the wall time ms.
 func (p *partition) observe(end, ms int64) {
-	if p.progress.SourceEnd = max(end, p.position); p.sample.ms == 0 || end <= p.progress.End {
+	p.progress.SourceEnd = max(end, p.position)
+	if p.sample.ms == 0 || end <= p.progress.End {
 		p.sample = sample{end, ms}
 	}
 	p.passSample()
@@ -328,7 +331,8 @@ func (p *partition) trim() {
 		Deadline: m.now + appendTimeout, Index: []int{0}, TP: []event.TP{p.tp}, Mirrored: true,
 		Items: []event.DeleteRecordsPartition{{Offset: to}},
 	}, func(r *event.ShardDeletedRecords) {
-		if p.trimming = false; r.Results[0].Code == event.CodeNone {
+		p.trimming = false
+		if r.Results[0].Code == event.CodeNone {
 			p.start = max(p.start, to)
 		} else {
 			p.retryAt = m.now + backoff

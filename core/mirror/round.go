@@ -128,7 +128,8 @@ func (r *round) next() {
 
 // done ends a task. It calls then unless the round has been abandoned.
 func (r *round) done(then func()) {
-	if r.inFlight--; r.link.rounds.current == r {
+	r.inFlight--
+	if r.link.rounds.current == r {
 		then()
 		r.next()
 	}
@@ -176,7 +177,8 @@ func (r *round) readProgress() {
 	r.tasks = append(r.tasks, func() {
 		r.link.readCheckpoints(func(found map[event.TP]Checkpoint, failure string) {
 			r.done(func() {
-				if r.checkpoints = found; failure != "" {
+				r.checkpoints = found
+				if failure != "" {
 					r.abort(failure)
 					r.unsettled = true
 				}
@@ -191,7 +193,8 @@ const maxUnsettled = 6
 // finish stores the outcome in the mirror's configs, and promotes the mirror if that is due.
 func (r *round) finish() {
 	l, m := r.link, r.link.m
-	if l.rounds.unsettled++; !r.unsettled {
+	l.rounds.unsettled++
+	if !r.unsettled {
 		l.rounds.unsettled = 0
 	} else if l.rounds.unsettled <= maxUnsettled {
 		l.rounds.current, l.rounds.at, l.rounds.quiet = nil, m.now+promotingInterval, quiet{}
@@ -209,7 +212,8 @@ func (r *round) finish() {
 	set(metadata.MirrorChecked, revision)
 	set(metadata.MirrorProblems, strings.Join(l.rounds.problems, "\n"))
 	set(metadata.MirrorNotes, strings.Join(limit(r.notes), "\n"))
-	if set(metadata.MirrorWaiting, r.waiting); promote {
+	set(metadata.MirrorWaiting, r.waiting)
+	if promote {
 		set(metadata.MirrorState, metadata.MirrorPromoted)
 	}
 	end := func(*event.AlterConfigsReply) { // the next round repeats a change that failed

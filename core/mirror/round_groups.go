@@ -54,7 +54,8 @@ func (r *round) syncGroups() {
 	promoting := l.State == metadata.MirrorPromoting
 	previous, all := x.copied, promoting || l.m.now >= x.copiedAt+recommitInterval
 	active := x.active
-	if x.copied, x.active = map[event.GroupID]uint64{}, map[event.GroupID]bool{}; all {
+	x.copied, x.active = map[event.GroupID]uint64{}, map[event.GroupID]bool{}
+	if all {
 		x.copiedAt = l.m.now
 	}
 	topics := map[string]*metadata.Topic{}
@@ -82,7 +83,8 @@ func (r *round) syncGroups() {
 					if len(commit.Topics) > 0 && sum != previous[id] {
 						r.moved = id
 					}
-					if x.copied[id] = sum; len(commit.Topics) > 0 && (all || active[id] || sum != previous[id]) {
+					x.copied[id] = sum
+					if len(commit.Topics) > 0 && (all || active[id] || sum != previous[id]) {
 						r.commit(commit)
 					}
 				})

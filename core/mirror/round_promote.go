@@ -110,7 +110,8 @@ func (r *round) mayPromote() bool {
 	case q.valid && l.m.now >= q.since+l.QuietPeriod:
 		return true
 	default:
-		if r.waiting = "confirming that the source has stopped changing"; q.valid {
+		r.waiting = "confirming that the source has stopped changing"
+		if q.valid {
 			return false
 		}
 	}

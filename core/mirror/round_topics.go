@@ -21,7 +21,8 @@ func (r *round) readSource() {
 	l := r.link
 	ask(r, "reach the source", l.source(event.NoNode, &event.Metadata{All: true}), func(reply *event.MetadataReply) {
 		im := l.m.image
-		if r.cluster = reply; reply.ClusterID == im.ClusterID() {
+		r.cluster = reply
+		if reply.ClusterID == im.ClusterID() {
 			r.abort("mirror loop: the source is this cluster")
 			return
 		}

@@ -39,7 +39,8 @@ func (p *partition) beginSkip(open []event.ProducerState) {
 // because a log can start within a batch. If the markers do not fit, it rewinds the partition and returns false.
 func (p *partition) endSkip(next int64) bool {
 	s, gap := p.skip, next-p.end
-	if p.skip = nil; s == nil || gap == 0 {
+	p.skip = nil
+	if s == nil || gap == 0 {
 		return true
 	}
 	if gap < int64(len(s.open)) {

@@ -77,7 +77,8 @@ func (s *stream) fetch() {
 			})
 		}
 	}
-	if m.out.Touch(len(s.partitions)); len(asked) == 0 {
+	m.out.Touch(len(s.partitions))
+	if len(asked) == 0 {
 		return
 	}
 	s.setBusy(asked, true)
@@ -98,7 +99,8 @@ func (s *stream) fetch() {
 			return
 		}
 		bytes := s.onFetched(asked, r, sentMs, revision)
-		if s.size = size / 2; bytes > size/2 && m.now-sentAt < slowFetch {
+		s.size = size / 2
+		if bytes > size/2 && m.now-sentAt < slowFetch {
 			s.size = 4 * size
 		} else if bytes > size/4 {
 			s.size = size
@@ -150,7 +152,8 @@ func (s *stream) onFetched(asked []fetched, r *event.FetchReply, sentMs, revisio
 				"epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.epoch, p.position))
 		default:
 			p.accept(result, sentMs)
-			if p.drainedAt = 0; p.position == result.HighWatermark && result.LastStable == result.HighWatermark {
+			p.drainedAt = 0
+			if p.position == result.HighWatermark && result.LastStable == result.HighWatermark {
 				p.drainedAt = revision
 			}
 			p.progress.Open = result.LastStable < result.HighWatermark
@@ -213,7 +216,8 @@ func (s *stream) measureIdle() {
 			if failure != "" || r.Partitions[i].Code != event.CodeNone {
 				continue
 			}
-			if f.observe(r.Partitions[i].Offset, sentMs); !f.copying() {
+			f.observe(r.Partitions[i].Offset, sentMs)
+			if !f.copying() {
 				f.failure = ""
 			}
 		}

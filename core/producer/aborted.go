@@ -136,7 +136,8 @@ func (s *Search) Next() (offset int64, more bool) {
 // Continue looks for markers in the batches that follow those seen so far.
 func (s *Search) Continue(pieces [][]byte) {
 	for b := range record.Batches(pieces) {
-		if s.next = b.NextOffset(); b.Control() {
+		s.next = b.NextOffset()
+		if b.Control() {
 			s.resolve(b)
 		}
 	}

@@ -66,7 +66,8 @@ func readInts(p []byte, values ...*int64) (rest []byte, ok bool) {
 		if len(p) < 8 {
 			return nil, false
 		}
-		if *v, p = int64(binary.LittleEndian.Uint64(p)), p[8:]; *v < 0 {
+		*v, p = int64(binary.LittleEndian.Uint64(p)), p[8:]
+		if *v < 0 {
 			return nil, false
 		}
 	}
@@ -110,7 +111,8 @@ func (t *Table) loadTrailer(p []byte) (rest []byte, ok bool) {
 		last := int64(0)
 		for i := range *list {
 			x := &(*list)[i]
-			if p, ok = readInts(p, &x.Producer, &x.First, &x.Marker); !ok || x.Marker <= max(x.First, last) {
+			p, ok = readInts(p, &x.Producer, &x.First, &x.Marker)
+			if !ok || x.Marker <= max(x.First, last) {
 				return nil, false
 			}
 			last = x.Marker
@@ -132,7 +134,8 @@ func (e *entry) appendExtension(dst []byte) []byte {
 	if mutant.Enabled(mutant.TxnOpenUnsaved) {
 		s.close()
 	}
-	if dst = appendInts(dst, e.timestamp); s == (txnState{}) {
+	dst = appendInts(dst, e.timestamp)
+	if s == (txnState{}) {
 		return append(dst, 0)
 	}
 	dst = appendInts(appendFlags(dst, s.open), s.first, s.markerEnd)
@@ -147,10 +150,12 @@ func (e *entry) loadExtension(p []byte) (rest []byte, ok bool) {
 	}
 	e.timestamp = optionalTime(p)
 	flags, s := p[timeSize], &e.txn
-	if p = p[extensionSize:]; flags == 0 {
+	p = p[extensionSize:]
+	if flags == 0 {
 		return p, true
 	}
-	if p, _ = readInts(p, &s.first, &s.markerEnd); len(p) < 8 || flags&^flagTxn != flagPresent {
+	p, _ = readInts(p, &s.first, &s.markerEnd)
+	if len(p) < 8 || flags&^flagTxn != flagPresent {
 		return nil, false
 	}
 	s.open, s.coordinator = flags&flagTxn != 0, int32(binary.LittleEndian.Uint32(p))
@@ -204,7 +209,8 @@ func (t *Table) load(p []byte) error {
 	for range n {
 		e := entry{timestamp: -1}
 		var ok bool
-		if p, ok = e.load(p, absent); ok && extended {
+		p, ok = e.load(p, absent)
+		if ok && extended {
 			p, ok = e.loadExtension(p)
 		}
 		if !ok || e.isEmpty() {
@@ -221,7 +227,8 @@ func (t *Table) load(p []byte) error {
 	slices.SortFunc(t.open, compareOpen)
 	if extended {
 		var ok bool
-		if p, ok = t.loadTrailer(p); !ok {
+		p, ok = t.loadTrailer(p)
+		if !ok {
 			return fmt.Errorf("%w: invalid list of transactions", ErrState)
 		}
 	}

@@ -117,7 +117,8 @@ func (e *entry) truncate(below int64) {
 			n, kept = n+1, all
 		}
 	}
-	if e.n, e.run = n, max(e.run-(all-kept), min(kept, maxRun)); n == 0 {
+	e.n, e.run = n, max(e.run-(all-kept), min(kept, maxRun))
+	if n == 0 {
 		e.run = 0
 	}
 }

@@ -33,7 +33,8 @@ func (t *Table) Page(offset, cursor int64, maxBytes int) []byte {
 			}
 			e = t.entries[i]
 			e.txn.close()
-			if e.truncate(offset); !e.isEmpty() {
+			e.truncate(offset)
+			if !e.isEmpty() {
 				f(&e)
 			}
 		}

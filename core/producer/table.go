@@ -63,7 +63,8 @@ func (t *Table) Keep(below int64) {
 	for i := t.oldest; i != none; {
 		e := &t.entries[i]
 		next := e.next
-		if e.truncate(below); e.isEmpty() {
+		e.truncate(below)
+		if e.isEmpty() {
 			t.remove(i)
 		}
 		i = next

@@ -56,7 +56,8 @@ func TestTransactions_MatchTheLog(t *testing.T) {
 					break
 				}
 			}
-			if table.Release(0, hw); table.LastStable(hw) != stable {
+			table.Release(0, hw)
+			if table.LastStable(hw) != stable {
 				t.Fatalf("high watermark %d: last stable offset %d, want %d", hw, table.LastStable(hw), stable)
 			}
 		}

@@ -167,7 +167,8 @@ func (w *world) steps(left bounds) (all []step) {
 	}
 	both := func(s step) {
 		all = append(all, s)
-		if s.powerLoss = true; left.crashes > 0 {
+		s.powerLoss = true
+		if left.crashes > 0 {
 			all = append(all, s)
 		}
 	}
@@ -242,7 +243,8 @@ func (w *world) do(s step, left *bounds) bool {
 				voters = append(voters, w.nodes[v])
 			}
 		}
-		if w.runElection(n, voters, s.epoch); n.raft.role != Leader {
+		w.runElection(n, voters, s.epoch)
+		if n.raft.role != Leader {
 			return false
 		}
 	}

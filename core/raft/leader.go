@@ -52,10 +52,12 @@ func (r *Raft) handleFetch(p *event.Packet) {
 		r.reply(p, a)
 		return
 	}
-	if v.end = max(v.end, f.FetchOffset); f.FetchOffset >= v.leaderEndAtFetch {
+	v.end = max(v.end, f.FetchOffset)
+	if f.FetchOffset >= v.leaderEndAtFetch {
 		v.lastCaughtUp = max(v.lastCaughtUp, v.lastFetch)
 	}
-	if v.lastFetch, v.leaderEndAtFetch = r.now, r.log.End(); f.FetchOffset >= v.leaderEndAtFetch {
+	v.lastFetch, v.leaderEndAtFetch = r.now, r.log.End()
+	if f.FetchOffset >= v.leaderEndAtFetch {
 		v.lastCaughtUp = r.now
 	}
 	r.advanceHW()

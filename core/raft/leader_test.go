@@ -14,10 +14,12 @@ func TestCheckQuorum_IgnoresContactsFromBeforeAPause(t *testing.T) {
 	r.timers.Set(fetchTimer, event.Second)
 	r.recordContact(&r.voters[1])
 	r.now = 5 * event.Second
-	if r.recordContact(&r.voters[2]); r.NextDeadline() > r.now {
+	r.recordContact(&r.voters[2])
+	if r.NextDeadline() > r.now {
 		t.Error("two of five voters, the leader included, restarted the timeout")
 	}
-	if r.recordContact(&r.voters[3]); r.NextDeadline() <= r.now {
+	r.recordContact(&r.voters[3])
+	if r.NextDeadline() <= r.now {
 		t.Error("a majority did not restart the timeout")
 	}
 }

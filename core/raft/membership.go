@@ -59,7 +59,8 @@ func (r *Raft) applyVoterSet() {
 		r.updateLeaderTimers()
 		return
 	}
-	if r.reconcileObserverRole(); r.role == Unattached || r.role == Voted { // at startup
+	r.reconcileObserverRole()
+	if r.role == Unattached || r.role == Voted { // at startup
 		r.timers.Set(electionTimer, r.now+r.randomElectionTimeout())
 		r.maybeSkipElectionWait()
 	}

@@ -58,7 +58,8 @@ func TestThesis4_1_VotersAreInEffectAtOnce(t *testing.T) {
 	if r.hw != 1 {
 		t.Error("record committed by only two of four voters")
 	}
-	if fetchFrom(r, 4, 4, 2); r.hw != 2 {
+	fetchFrom(r, 4, 4, 2)
+	if r.hw != 2 {
 		t.Errorf("three of four voters have the record: got high watermark %d, want 2", r.hw)
 	}
 
@@ -78,14 +79,16 @@ func TestThesis4_1_FewerVotersCommitAtOnce(t *testing.T) {
 	r, b := newEstablishedLeader(t, 2)
 	b.recs = append(slices.Clip(b.recs), rec{epoch: 4})
 	b.disk = b.recs
-	if r.LogChanged(r.now); r.hw != 1 {
+	r.LogChanged(r.now)
+	if r.hw != 1 {
 		t.Fatalf("got high watermark %d before node 2 fetched, want 1", r.hw)
 	}
 	outputs, _, reason := r.RemoveVoter(r.now, id(2))
 	if reason != "" {
 		t.Fatal(reason)
 	}
-	if applyVoterChange(t, r, b, outputs); r.hw != 3 || r.NextDeadline() != event.Never {
+	applyVoterChange(t, r, b, outputs)
+	if r.hw != 3 || r.NextDeadline() != event.Never {
 		t.Errorf("only voter: got high watermark %d and deadline %v, want 3 and none", r.hw, r.NextDeadline())
 	}
 }
@@ -169,7 +172,8 @@ func TestThesis4_2_2_RemovedLeaderResignsAfterCommit(t *testing.T) {
 		t.Fatal(reason)
 	}
 	applyVoterChange(t, r, b, outputs)
-	if fetchFrom(r, 2, 4, 2); r.hw != 1 || r.role != Leader {
+	fetchFrom(r, 2, 4, 2)
+	if r.hw != 1 || r.role != Leader {
 		t.Errorf("one of two remaining voters has the record: got high watermark %d, role %v, want 1, Leader",
 			r.hw, r.role)
 	}

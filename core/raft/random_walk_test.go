@@ -422,7 +422,8 @@ func TestRaft_ASuccessorWinsAtOnce(t *testing.T) {
 				}
 			}
 			for _, n := range w.nodes {
-				if w.tick(n); rng.IntN(4) == 0 {
+				w.tick(n)
+				if rng.IntN(4) == 0 {
 					w.persist(n)
 					w.flush(n)
 				}

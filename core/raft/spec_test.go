@@ -126,11 +126,13 @@ func TestSection5_2_VotesOfOlderEpochsDoNotCount(t *testing.T) {
 		}
 		sync(r)
 	}
-	if receiveFrom(r, 2,
-		event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: noLeader(5)}); r.role != Candidate {
+	receiveFrom(r, 2,
+		event.VoteReply{ReplicaEpoch: 5, VoteGranted: true, Leader: noLeader(5)})
+	if r.role != Candidate {
 		t.Errorf("vote of epoch 5 in epoch 6: got role %v, want Candidate", r.role)
 	}
-	if receiveFrom(r, 2, event.VoteReply{ReplicaEpoch: 6, VoteGranted: true, Leader: noLeader(6)}); r.role != Leader {
+	receiveFrom(r, 2, event.VoteReply{ReplicaEpoch: 6, VoteGranted: true, Leader: noLeader(6)})
+	if r.role != Leader {
 		t.Errorf("two votes in epoch 6: got role %v, want Leader", r.role)
 	}
 }
@@ -151,7 +153,8 @@ func TestFigure2_VotesAreDurableBeforeTheyCount(t *testing.T) {
 	if r.role != Candidate {
 		t.Errorf("sole voter before its vote is durable: got %v, want Candidate", r.role)
 	}
-	if sync(r); r.role != Leader {
+	sync(r)
+	if r.role != Leader {
 		t.Errorf("sole voter: got %v, want Leader", r.role)
 	}
 }
@@ -217,7 +220,8 @@ func TestSection5_4_2_OnlyOwnEpochsAreCommittedByCounting(t *testing.T) {
 		t.Errorf("got high watermark %d from replicas of epoch 2, want 0", r.hw)
 	}
 	fetchFrom(r, 2, 4, 3)
-	if fetchFrom(r, 3, 4, 3); r.hw != 3 {
+	fetchFrom(r, 3, 4, 3)
+	if r.hw != 3 {
 		t.Errorf("got high watermark %d, want 3", r.hw)
 	}
 }
@@ -227,10 +231,12 @@ func TestSection5_4_2_OnlyOwnEpochsAreCommittedByCounting(t *testing.T) {
 func TestThesis10_2_1_TheLeaderCountsWhatItFlushed(t *testing.T) {
 	r, b := newTestRaft(3, HardState{Epoch: 3})
 	elect(t, r, b)
-	if fetchFrom(r, 2, 4, 1); r.hw != 0 {
+	fetchFrom(r, 2, 4, 1)
+	if r.hw != 0 {
 		t.Errorf("one durable copy: got high watermark %d, want 0", r.hw)
 	}
-	if fetchFrom(r, 3, 4, 1); r.hw != 1 {
+	fetchFrom(r, 3, 4, 1)
+	if r.hw != 1 {
 		t.Errorf("two durable copies: got high watermark %d, want 1", r.hw)
 	}
 }
@@ -244,14 +250,16 @@ func TestThesis6_2_ALeaderWithoutItsMajorityStepsDown(t *testing.T) {
 	r.now = at - 1
 	fetchFrom(r, 2, -1, 0)
 	r.Tick(at - 1)
-	if fetchFrom(r, 3, -1, 0); r.timers.At(fetchTimer) <= at {
+	fetchFrom(r, 3, -1, 0)
+	if r.timers.At(fetchTimer) <= at {
 		t.Error("contact with a majority did not reset the fetch timeout")
 	}
 	at = r.timers.At(fetchTimer)
 	r.now = at - 1
 	fetchFrom(r, 2, -1, 0)
 	fetchFrom(r, 2, -1, 0)
-	if r.Tick(at); r.role != Resigned {
+	r.Tick(at)
+	if r.role != Resigned {
 		t.Errorf("one of four followers in contact: got %v, want Resigned", r.role)
 	}
 }
@@ -274,8 +282,9 @@ func TestThesis3_10_MostCaughtUpVoterIsSuccessor(t *testing.T) {
 	for first, want := range map[event.NodeID]Role{1: Prospective, 3: Unattached} {
 		r, _ := newTestRaft(3, HardState{Epoch: 4})
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
-		if receiveFrom(r, 2,
-			event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{first, 3}}); r.role != want {
+		receiveFrom(r, 2,
+			event.EndQuorumEpoch{LeaderEpoch: 4, PreferredSuccessors: []event.NodeID{first, 3}})
+		if r.role != want {
 			t.Errorf("unexpected role %v when the first successor is %d", r.role, first)
 		}
 	}
@@ -290,10 +299,12 @@ func TestThesis3_10_AResignedLeaderStaysResigned(t *testing.T) {
 		RequestEpoch: 4, LastFetchedEpoch: -1, Leader: event.Leader{Node: 2, Epoch: 4},
 	})
 	receiveFrom(r, 3, event.QuorumEpochReply{RequestEpoch: 4, Leader: event.Leader{Node: 2, Epoch: 4}})
-	if receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4}); r.role != Unattached {
+	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
+	if r.role != Unattached {
 		t.Errorf("got role %v, want Unattached", r.role)
 	}
-	if receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 5}); r.role != Follower {
+	receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 5})
+	if r.role != Follower {
 		t.Errorf("next epoch: got role %v, want Follower", r.role)
 	}
 }
@@ -403,7 +414,8 @@ func TestKIP853_ReplacedDiskFetchesFromOthers(t *testing.T) {
 		if o.Kind != Send {
 			continue
 		}
-		if fetches++; o.Packet.To.Node == 1 {
+		fetches++
+		if o.Packet.To.Node == 1 {
 			t.Fatalf("%v", o)
 		}
 	}

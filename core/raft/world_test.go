@@ -112,7 +112,8 @@ func (b *memLog) compact(hw int64, trim bool) bool {
 	if hw <= b.newest.End || b.Flushed() < b.End() {
 		return false
 	}
-	if b.newest = b.snapshot(hw); trim {
+	b.newest = b.snapshot(hw)
+	if trim {
 		b.base = b.newest
 	}
 	b.durable = b.snapshots

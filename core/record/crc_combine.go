@@ -23,7 +23,8 @@ func product(a, b uint32) (p uint32) {
 			p ^= b
 		}
 		carry := b & 1
-		if b >>= 1; carry != 0 {
+		b >>= 1
+		if carry != 0 {
 			b ^= castagnoliBits
 		}
 	}

@@ -59,7 +59,8 @@ func TestFullWindow_BatchesRequestsAndFailsThemTogether(t *testing.T) {
 	if len(got) != 2 || len(got[1].Body.(*event.RelayTxn).Markers) != maxBatch {
 		t.Fatalf("got %v, want a result and a full batch", got)
 	}
-	if got = step(a, event.KindResponse, got[1].RequestID, nil); len(got) != maxBatch+1 {
+	got = step(a, event.KindResponse, got[1].RequestID, nil)
+	if len(got) != maxBatch+1 {
 		t.Fatalf("got %d results, want %d", len(got), maxBatch+1)
 	}
 }

@@ -64,7 +64,8 @@ func (r *Relay) enqueue(node event.NodeID, req request) {
 		req.done(unreachable(req.body))
 		return
 	}
-	if l.queue = append(l.queue, req); len(l.queue) == 1 {
+	l.queue = append(l.queue, req)
+	if len(l.queue) == 1 {
 		r.ready = append(r.ready, l)
 	}
 }
@@ -150,7 +151,8 @@ func (r *Relay) onRequest(id event.RequestID, m *event.RelayTxn) {
 	result := func(i int) callback {
 		return func(res event.Body) {
 			reply.Results[i] = *res.(*event.TxnResult)
-			if remaining--; remaining == 0 {
+			remaining--
+			if remaining == 0 {
 				r.out.Reply(id, reply)
 			}
 		}

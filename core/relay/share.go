@@ -47,7 +47,8 @@ func (r *Relay) onShareRequest(id event.RequestID, m *event.RelayShare) {
 	for i := range m.Ops {
 		r.route(&m.Ops[i], false, func(res event.Body) {
 			reply.Results[i] = *res.(*event.ShareResult)
-			if remaining--; remaining == 0 {
+			remaining--
+			if remaining == 0 {
 				r.out.Reply(id, reply)
 			}
 		})

@@ -93,7 +93,8 @@ func (c *cluster) start(id event.NodeID) {
 		panic(reply.Reason)
 	}
 	for _, r := range records {
-		if c.commit(r); len(c.history) > 0 && c.im.Broker(id).Epoch == reply.Epoch && c.im.Offset() == reply.Epoch {
+		c.commit(r)
+		if len(c.history) > 0 && c.im.Broker(id).Epoch == reply.Epoch && c.im.Offset() == reply.Epoch {
 			c.applied[id] = len(c.history) - 1
 		}
 	}

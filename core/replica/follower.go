@@ -129,7 +129,8 @@ func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 	if r.role != Follower {
 		return
 	}
-	if leaderHW = min(leaderHW, r.log.End()); r.mayDiscardCommitted() && leaderHW < r.hw {
+	leaderHW = min(leaderHW, r.log.End())
+	if r.mayDiscardCommitted() && leaderHW < r.hw {
 		r.hw = max(leaderHW, r.log.Start()) // an unclean election can lower the high watermark
 	}
 	r.setHW(max(r.hw, leaderHW))

@@ -23,7 +23,8 @@ func TestReplica_FencedFollowerDoesNotKeepAnotherOutOfTheISR(t *testing.T) {
 			if _, ok := r.ProposeISRChange(now); !ok {
 				continue
 			}
-			if a.PartitionEpoch++; r.pendingISR.has(2) {
+			a.PartitionEpoch++
+			if r.pendingISR.has(2) {
 				rejections++
 			} else {
 				a.ISR = []event.NodeID{1, 3}

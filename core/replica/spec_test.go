@@ -173,7 +173,8 @@ func TestReplica_UncleanLeaderExposesOnlyFlushedRecords(t *testing.T) {
 	r.UpdateHighWatermark(3)
 	a := assignment(1, 3, 1)
 	a.Recovering = true
-	if r.Assign(0, a, 7); r.Role() != Leader || r.HighWatermark() != 2 {
+	r.Assign(0, a, 7)
+	if r.Role() != Leader || r.HighWatermark() != 2 {
 		t.Fatalf("got role %v and high watermark %d, want a leader with 2", r.Role(), r.HighWatermark())
 	}
 }
@@ -229,17 +230,20 @@ func TestReplica_NeverTruncatesCommittedRecords(t *testing.T) {
 // REPL16: an incarnation leads only under epochs granted after its registration.
 func TestReplica_DoesNotLeadEpochOfEarlierIncarnation(t *testing.T) {
 	r, _ := newTestReplica(0, 5)
-	if r.Assign(0, assignment(1, 5, 1), 7); r.Role() != Offline {
+	r.Assign(0, assignment(1, 5, 1), 7)
+	if r.Role() != Offline {
 		t.Errorf("leads epoch 5, which its log holds already")
 	}
 	r, _ = newTestReplica(0, 0)
-	if r.Assign(0, assignment(1, 5, 1), 8); r.Role() != Offline {
+	r.Assign(0, assignment(1, 5, 1), 8)
+	if r.Role() != Offline {
 		t.Errorf("leads epoch 5, which was granted to its predecessor: the log may have lost all of it")
 	}
-	if r.Assign(0, event.Assignment{
+	r.Assign(0, event.Assignment{
 		Leader: 1, LeaderEpoch: 6, PartitionEpoch: 2, LeaderBrokerEpoch: 8,
 		Replicas: []event.NodeID{1}, ISR: []event.NodeID{1},
-	}, 8); r.Role() != Leader {
+	}, 8)
+	if r.Role() != Leader {
 		t.Errorf("does not lead the epoch that was granted to it: %s", r.Reason())
 	}
 }
@@ -372,7 +376,8 @@ func TestReplica_StepsDownOnProposalResponse(t *testing.T) {
 		t.Errorf("got role %s and leader %+v, want offline and none", r.Role(), r.LeaderHint())
 	}
 	a.Leader, a.LeaderEpoch, a.PartitionEpoch = 2, 2, 2
-	if r.Assign(4, a, 7); r.Role() != Follower {
+	r.Assign(4, a, 7)
+	if r.Role() != Follower {
 		t.Errorf("got role %s, want follower", r.Role())
 	}
 }

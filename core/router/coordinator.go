@@ -163,7 +163,8 @@ func mergeGroupLists(results []event.Body) event.Body {
 
 func (w *coordinatorWait) onResult(rt *Router, _ *event.Event, m *event.CoordinatorResult, out *event.Buf) {
 	w.results[m.Index] = m.Reply
-	if w.remaining--; w.remaining == 0 {
+	w.remaining--
+	if w.remaining == 0 {
 		rt.finish(w.requestID, w.merge(w.results), out)
 	}
 }

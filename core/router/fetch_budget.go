@@ -28,7 +28,8 @@ func (w *fetchWait) startReads(rt *Router, out *event.Buf) {
 		r.Code, r.Leader = s.Code, s.Leader
 		r.HighWatermark, r.LastStable, r.LogStart = s.HighWatermark, s.LastStable, s.LogStart
 		r.Diverging, r.DivergingEpoch, r.DivergingEnd = s.Diverging, s.DivergingEpoch, s.DivergingEnd
-		switch r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred; {
+		r.HasPreferred, r.Preferred = s.HasPreferred, s.Preferred
+		switch {
 		case s.HasPreferred:
 			out.Hit("router/preferred-replica")
 		case item.at.follower && w.expired && s.Code == event.CodeNone && item.want.Offset > s.HighWatermark:
@@ -115,7 +116,8 @@ func (w *fetchWait) enforceBudget(out *event.Buf) {
 			if int64(len(piece)) > left {
 				out.Hit("router/fetch-cut")
 				r.Records = r.Records[:n]
-				if piece = wholeBatches(piece[:max(left, 0)]); len(piece) > 0 {
+				piece = wholeBatches(piece[:max(left, 0)])
+				if len(piece) > 0 {
 					r.Records = append(r.Records, piece)
 					left -= int64(len(piece))
 				}
@@ -130,7 +132,8 @@ func (w *fetchWait) enforceBudget(out *event.Buf) {
 func wholeBatches(p []byte) []byte {
 	for rest := p; ; {
 		var err error
-		if _, rest, err = record.Parse(rest); err != nil {
+		_, rest, err = record.Parse(rest)
+		if err != nil {
 			return p[:len(p)-len(rest)]
 		}
 	}

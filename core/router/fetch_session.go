@@ -89,7 +89,8 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 		return nil, nil, false
 	}
 	rt.sessions.touch(s, now)
-	if rt.sessions.update(s, req); len(s.parts) == 0 {
+	rt.sessions.update(s, req)
+	if len(s.parts) == 0 {
 		rt.sessions.end(s)
 	}
 	parts = make([]event.FetchPartition, len(s.parts))
@@ -168,7 +169,8 @@ func (ss *sessions) update(s *session, req *event.Fetch) {
 // touch advances the session's epoch and marks it most recently used.
 func (ss *sessions) touch(s *session, now event.Time) {
 	s.used = now
-	if s.epoch++; s.epoch < 0 { // wrapped around
+	s.epoch++
+	if s.epoch < 0 { // wrapped around
 		s.epoch = 1
 	}
 	ss.unlink(s)

@@ -41,7 +41,8 @@ func collect[R any](rt *Router, g *gather, all []R, index []int, results []R, ou
 	for i, at := range index {
 		all[at] = results[i]
 	}
-	if g.shards--; g.shards == 0 {
+	g.shards--
+	if g.shards == 0 {
 		rt.finish(g.requestID, g.reply, out)
 	}
 }

@@ -27,7 +27,8 @@ func (rt *Router) endpoint(t event.RequestID, b *metadata.Broker) (_ event.Broke
 	}
 	i := 0
 	if client := rt.identity(t); client != nil {
-		if i = endpointIndex(b.Endpoints, client.Listener); i < 0 {
+		i = endpointIndex(b.Endpoints, client.Listener)
+		if i < 0 {
 			return event.Broker{}, false
 		}
 	}

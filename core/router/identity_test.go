@@ -52,7 +52,8 @@ func TestAddresses_FollowTheClientsListener(t *testing.T) {
 	if f := serve(&event.UnregisterBroker{}).(*event.Forward); f.Client != client {
 		t.Errorf("forwarded for %+v", f.Client)
 	}
-	if rt.Step(&event.Event{Kind: event.KindConnClosed}, &event.Buf{}); len(rt.identities) > 0 {
+	rt.Step(&event.Event{Kind: event.KindConnClosed}, &event.Buf{})
+	if len(rt.identities) > 0 {
 		t.Error("the identity outlived its connection")
 	}
 }

@@ -38,10 +38,12 @@ func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs,
 
 func (w *logDirsWait) onDescribed(rt *Router, ev *event.Event, m *event.ShardDescribedSizes, out *event.Buf) {
 	d := &w.result.Dirs[rt.logDirOf(int(ev.From.Index))]
-	if d.Replicas = append(d.Replicas, m.Replicas...); m.Failed {
+	d.Replicas = append(d.Replicas, m.Replicas...)
+	if m.Failed {
 		d.Code = event.CodeKafkaStorageError
 	}
-	if w.shards--; w.shards == 0 {
+	w.shards--
+	if w.shards == 0 {
 		rt.finish(w.requestID, w.reply, out)
 	}
 }

@@ -51,7 +51,8 @@ func checkQuotaFilters(filters []event.QuotaFilter) event.Failure {
 		failure := event.Failure{Code: event.CodeInvalidRequest}
 		switch {
 		case f.Type != event.QuotaUser && f.Type != event.QuotaClientID && f.Type != event.QuotaIP:
-			if failure.Reason = "The entity type must be user, client-id or ip."; f.Type != "" {
+			failure.Reason = "The entity type must be user, client-id or ip."
+			if f.Type != "" {
 				failure.Code = event.CodeUnsupportedVersion
 			}
 		case slices.ContainsFunc(filters[:i], func(o event.QuotaFilter) bool { return o.Type == f.Type }):

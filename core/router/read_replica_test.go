@@ -17,7 +17,8 @@ func newRackFixture(t *testing.T, leads ...event.NodeID) *fixture {
 	at := s.im.Offset()
 	apply := func(r metadata.Record) {
 		t.Helper()
-		if at++; e.Apply(at, 1, r) != nil {
+		at++
+		if e.Apply(at, 1, r) != nil {
 			t.Fatalf("cannot apply %+v", r)
 		}
 	}

@@ -140,7 +140,8 @@ func (rt *Router) onRequest(ev *event.Event, out *event.Buf) {
 
 // serve authorizes a request and dispatches it along its declared route.
 func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, out *event.Buf) {
-	if req = rt.authorize(t, req, out); req == nil {
+	req = rt.authorize(t, req, out)
+	if req == nil {
 		return
 	}
 	switch req.Descriptor().Route {

@@ -112,7 +112,8 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	default:
 		before := c.stats.BytesRead + c.stats.BytesWritten
 		c.process(ev.Wall, out)
-		if c.at = ev.Now; c.cfg.Rate > 0 {
+		c.at = ev.Now
+		if c.cfg.Rate > 0 {
 			c.at += event.Time(c.stats.BytesRead+c.stats.BytesWritten-before) * event.Second / event.Time(c.cfg.Rate)
 		}
 	}
@@ -131,7 +132,8 @@ func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
 	})
 	c.at = now
 	for cost := 0; at < len(list) && !c.store.Full(); at++ {
-		if c.from = list[at].TP(); cost > cleanerStepSegments {
+		c.from = list[at].TP()
+		if cost > cleanerStepSegments {
 			return
 		}
 		cost += len(list[at].Log().Segments())
@@ -213,7 +215,8 @@ func (c *cleaner) endPass(out *event.Buf) {
 func (c *cleaner) startRead(out *event.Buf) {
 	x, l := c.job, c.job.log.Log()
 	if !x.scanned && x.next >= x.pass.End {
-		if x.scanned, x.next = true, l.Start(); x.next >= x.pass.End {
+		x.scanned, x.next = true, l.Start()
+		if x.next >= x.pass.End {
 			c.endPass(out)
 			return
 		}
@@ -244,7 +247,8 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 		if mutant.Enabled(mutant.TxnAbortedDisplaces) {
 			aborted = nil
 		}
-		if x.pass.Aborted, c.reading = aborted, false; code != event.CodeNone {
+		x.pass.Aborted, c.reading = aborted, false
+		if code != event.CodeNone {
 			c.endPass(out)
 		}
 	}, out)
@@ -256,7 +260,8 @@ func (c *cleaner) process(wall int64, out *event.Buf) {
 	in := &x.input
 	for limit := x.pass.Work + cleanerStepBytes; len(in.Batches) > 0 && x.pass.Work < limit; {
 		b := firstBatch(in.Batches)
-		if in.Batches[0] = in.Batches[0][len(b):]; len(in.Batches[0]) == 0 {
+		in.Batches[0] = in.Batches[0][len(b):]
+		if len(in.Batches[0]) == 0 {
 			in.Batches = in.Batches[1:]
 		}
 		if err := c.processBatch(b); err != nil {
@@ -264,7 +269,8 @@ func (c *cleaner) process(wall int64, out *event.Buf) {
 			return
 		}
 		c.stats.BytesRead += uint64(len(b))
-		if x.next = b.NextOffset(); !x.scanned && x.next >= x.pass.End {
+		x.next = b.NextOffset()
+		if !x.scanned && x.next >= x.pass.End {
 			in.Batches = nil
 		}
 	}
@@ -304,7 +310,8 @@ func (c *cleaner) write(wall int64, out *event.Buf) {
 		x.pass.Flush(c.emit)
 		status = c.store.Rewriter().Commit(x.pass.State(l.Compaction(), x.end, wall), out)
 	}
-	switch c.writing = status == store.RewritePending; {
+	c.writing = status == store.RewritePending
+	switch {
 	case status == store.RewriteNoSpace:
 		c.fail(reasonNoSpace, out)
 	case c.writing || x.next < x.end:

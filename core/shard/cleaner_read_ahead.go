@@ -49,7 +49,8 @@ func (a *readAhead) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf
 
 // claim passes the result to receiver, now or when it arrives.
 func (a *readAhead) claim(receiver readReceiver, out *event.Buf) {
-	if a.receiver = receiver; a.result != nil {
+	a.receiver = receiver
+	if a.result != nil {
 		receiver.onRead(a.shard, 0, a.result, out)
 	}
 }
@@ -59,7 +60,8 @@ func (a *readAhead) discard(out *event.Buf) {
 	if a == nil {
 		return
 	}
-	if a.discarded = true; a.result != nil {
+	a.discarded = true
+	if a.result != nil {
 		a.result.Drop(out)
 	}
 }

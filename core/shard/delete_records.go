@@ -87,7 +87,8 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 		return true
 	case start <= p.logStart():
 		// Readers already see the current start, so report no less, once every possible next leader has it.
-		if start = p.logStart(); start <= p.lowWatermark() {
+		start = p.logStart()
+		if start <= p.lowWatermark() {
 			s.completeTrimItem(w, i, event.CodeNone, start, out)
 		} else {
 			p.trims = append(p.trims, trimAck{w, i, start})
@@ -160,7 +161,8 @@ func (s *Shard) completeTrimItem(w *pendingTrim, i int, code event.Code, low int
 		return // already timed out
 	}
 	*r = event.DeleteRecordsPartitionReply{Code: code, LowWatermark: low}
-	if w.remaining--; w.remaining > 0 {
+	w.remaining--
+	if w.remaining > 0 {
 		return
 	}
 	s.deadlines.Cancel(w.key)

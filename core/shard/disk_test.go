@@ -29,14 +29,16 @@ func (d *fakeDisk) apply(e *event.Effect) (done event.Event, ok bool) {
 	case event.OpAllocateFile, event.OpTruncateFile:
 		done.Status = d.resize(e)
 	case event.OpWriteFile:
-		if done.Status = d.write(e); done.Status == event.StatusOK {
+		done.Status = d.write(e)
+		if done.Status == event.StatusOK {
 			done.N = e.Length
 		}
 	case event.OpReadFile:
 		d.read(e, &done)
 	case event.OpStatFile:
 		p, found := d.files[e.File]
-		if done.N = int64(len(p)); !found {
+		done.N = int64(len(p))
+		if !found {
 			done.Status = event.StatusNotFound
 		}
 	case event.OpRenameFile:
@@ -48,7 +50,8 @@ func (d *fakeDisk) apply(e *event.Effect) (done event.Event, ok bool) {
 			}
 		}
 	case event.OpListDir:
-		if done.Files = d.entries(e.File); len(done.Files) == 0 {
+		done.Files = d.entries(e.File)
+		if len(done.Files) == 0 {
 			done.Status = event.StatusNotFound
 		}
 	case event.OpSyncFile, event.OpSyncDir, event.OpSyncFs:

@@ -107,7 +107,8 @@ func (s *Shard) removeFromFetcher(p *partition) {
 		f.unflushed--
 	}
 	p.followerState = followerState{}
-	if f.size--; f.size == 0 {
+	f.size--
+	if f.size == 0 {
 		s.fetchers = slices.DeleteFunc(s.fetchers, func(x *fetcher) bool { return x == f })
 	}
 }
@@ -199,7 +200,8 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 		size = s.throttles.follower.portion(cmp.Or(s.cfg.CatchUpBytes, size))
 	}
 	wait := fetchMaxWait
-	if f.pipeline.allowed = false; f.unflushed > 0 {
+	f.pipeline.allowed = false
+	if f.unflushed > 0 {
 		out.Hit("shard/fetch-pipelined")
 		f.pipeline.early, wait = true, 0
 	}
@@ -229,7 +231,8 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 		wait := s.held.isFor(p)
 		if len(p.log.Damaged()) > 0 {
 			if ok = ok && s.safeToRepair(p); ok {
-				if next.ReplicaState, wait = s.buildRepairRequest(p, &next.ReplicaState, out); wait {
+				next.ReplicaState, wait = s.buildRepairRequest(p, &next.ReplicaState, out)
+				if wait {
 					p.retryAt = s.now + fetchBackoff/4 // can take seconds: direct writes wait for a checkpoint
 				}
 			}

@@ -23,7 +23,8 @@ const pipelineShare = 16
 
 // onResponse is called before a response is applied. flushed tells whether all earlier ones are durable.
 func (pl *pipeline) onResponse(m *event.ReplicaFetched, flushed bool, maxFrame int) {
-	if pl.early = false; !flushed {
+	pl.early = false
+	if !flushed {
 		return
 	}
 	size := 0

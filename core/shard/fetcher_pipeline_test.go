@@ -20,7 +20,8 @@ func TestFetcher_PipelinesOneResponse(t *testing.T) {
 		for seq := range uint64(4) {
 			leader.now = c.now
 			leader.produce(1, seq+1, -1, batch(1, size, -1, 0), 1)
-			if c.collect(leader); seq > 0 {
+			c.collect(leader)
+			if seq > 0 {
 				c.run(event.Millisecond)
 			}
 		}
@@ -30,7 +31,8 @@ func TestFetcher_PipelinesOneResponse(t *testing.T) {
 				led.HighWatermark(), want)
 		}
 		follower.stalled = false
-		if c.run(event.Millisecond); led.HighWatermark() != 4 {
+		c.run(event.Millisecond)
+		if led.HighWatermark() != 4 {
 			t.Errorf("%d-byte records: high watermark %d after the flush, want 4", size, led.HighWatermark())
 		}
 	}

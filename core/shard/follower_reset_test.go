@@ -33,12 +33,14 @@ func checkFollowerReset(t *testing.T) error {
 			},
 		}}})
 	r.wait(20 * event.Millisecond)
-	if _, states = r.takeLastFetch(); len(states) > 0 {
+	_, states = r.takeLastFetch()
+	if len(states) > 0 {
 		return fmt.Errorf("follower reported %+v before the log reset was durable", states)
 	}
 	r.drainIO()
 	r.wait(20 * event.Millisecond)
-	if _, states = r.takeLastFetch(); len(states) != 1 || states[0].LogStart != 50 || states[0].Flushed != 50 {
+	_, states = r.takeLastFetch()
+	if len(states) != 1 || states[0].LogStart != 50 || states[0].Flushed != 50 {
 		return fmt.Errorf("after the reset, follower reported %+v, want log start and flushed end 50", states)
 	}
 	return nil

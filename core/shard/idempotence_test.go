@@ -121,7 +121,8 @@ func TestResetLog_InheritsAllProducers(t *testing.T) {
 		ok := r.s.resetLog(p, producers, leader.Page(producers, 0, firstPage), &r.out)
 		for ok {
 			r.drainAndSeal()
-			if p = restart(); p.producers().Missing() > 0 && r.s.Stats().Producers.Incomplete != 1 {
+			p = restart()
+			if p.producers().Missing() > 0 && r.s.Stats().Producers.Incomplete != 1 {
 				t.Error("the election of an incomplete replica was not counted")
 			}
 			page := leader.Page(producers, p.producers().Missing(), int(r.s.store.MaxBatch()))

@@ -67,28 +67,32 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			r.Code = event.CodeRequestTimedOut
 		}
 	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {
-		if r.Code = checkLeader(p, -1); r.Code == event.CodeNone && p.tier.leader != nil {
+		r.Code = checkLeader(p, -1)
+		if r.Code == event.CodeNone && p.tier.leader != nil {
 			r.Tier = p.tier.leader.Status()
 		} else if problem := s.tier.StoreProblem(); r.Code == event.CodeNone && problem != "" {
 			r.Tier = &event.TierStatus{Problem: problem}
 		}
 	} else if w.ofReplica {
 		lookupReplicaOffset(p, w.items[i].Timestamp, r)
-	} else if r.Code = w.check(p, i); r.Code == event.CodeNone {
-		end := p.replica.HighWatermark()
-		if w.stable {
-			end = p.lastStable(end)
-		}
-		if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
-			w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
-			cookie := s.nextCookie()
-			s.reads[cookie] = readTarget{w, i}
-			s.store.FindTimestamp(w.tps[i], ts, end, cookie, out)
-			return
-		}
-		lookupSpecialOffset(p, w.items[i].Timestamp, r)
-		if w.stable && w.items[i].Timestamp == event.TimestampLatest {
-			r.Offset = min(r.Offset, end)
+	} else {
+		r.Code = w.check(p, i)
+		if r.Code == event.CodeNone {
+			end := p.replica.HighWatermark()
+			if w.stable {
+				end = p.lastStable(end)
+			}
+			if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
+				w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
+				cookie := s.nextCookie()
+				s.reads[cookie] = readTarget{w, i}
+				s.store.FindTimestamp(w.tps[i], ts, end, cookie, out)
+				return
+			}
+			lookupSpecialOffset(p, w.items[i].Timestamp, r)
+			if w.stable && w.items[i].Timestamp == event.TimestampLatest {
+				r.Offset = min(r.Offset, end)
+			}
 		}
 	}
 	w.finish(s, out)
@@ -125,7 +129,8 @@ func lookupSpecialOffset(p *partition, special int64, r *event.ListOffsetsPartit
 	case event.TimestampEarliestLocal:
 		r.Offset, r.Epoch = p.log.Log().Start(), epochOf(p, p.log.Log().Start())
 	case event.TimestampLatest:
-		if r.Offset, r.Code = latestOffset(p); r.Code == event.CodeNone {
+		r.Offset, r.Code = latestOffset(p)
+		if r.Code == event.CodeNone {
 			r.Epoch = p.replica.Epoch()
 		}
 	case event.TimestampLatestTiered, event.TimestampPendingUpload:
@@ -172,7 +177,8 @@ func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event
 // epochs are committed (KIP-207).
 func (w *pendingLookup) complete(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.response.Results[i]
-	if r.Code = done.Code; r.Code == event.CodeNone {
+	r.Code = done.Code
+	if r.Code == event.CodeNone {
 		if len(done.Batches) == 0 {
 			_, r.Code = latestOffset(w.contexts[i].p)
 		} else {

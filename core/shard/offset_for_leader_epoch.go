@@ -18,7 +18,8 @@ func (s *Shard) findEpochEnd(tp event.TP, item *event.EpochPartition) event.Epoc
 		r.Code = codeNotHosted
 		return r
 	}
-	if r.Code = checkLeader(p, item.CurrentEpoch); r.Code != event.CodeNone {
+	r.Code = checkLeader(p, item.CurrentEpoch)
+	if r.Code != event.CodeNone {
 		return r
 	}
 	epoch, end, exact := endOfEpoch(p, item.Epoch)
@@ -42,7 +43,8 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 	if epoch < 0 || epoch > p.replica.Epoch() {
 		return -1, -1, true
 	}
-	if known, end = p.replica.EndOffsetFor(epoch); known >= 0 {
+	known, end = p.replica.EndOffsetFor(epoch)
+	if known >= 0 {
 		return known, end, true
 	}
 	if p.tier.leader != nil {

@@ -82,7 +82,8 @@ func (s *Shard) onProduce(ev *event.Event, m *event.ShardProduce, out *event.Buf
 	w := s.newProduce(ev, m)
 	if len(s.blocked) > 0 || !s.tryProduce(w, out) {
 		out.Hit("shard/produce-held")
-		if s.blocked = append(s.blocked, w); !s.blocked[0].preparing {
+		s.blocked = append(s.blocked, w)
+		if !s.blocked[0].preparing {
 			s.count.blocked++
 		}
 	}
@@ -195,7 +196,8 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			"the file system of the data directory is full; nothing was appended"), out)
 		return true
 	}
-	if w.preparing = admission == store.AwaitSegment; admission != store.Admitted {
+	w.preparing = admission == store.AwaitSegment
+	if admission != store.Admitted {
 		if mutant.Enabled(mutant.StateBeforeAppend) {
 			p.producers().Apply(batch)
 		}

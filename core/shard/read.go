@@ -132,7 +132,8 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		s.beginRead(w, i, s.now+remoteReadWait, out)
 		return
 	}
-	if r.Code = done.Code; done.Code == event.CodeNone {
+	r.Code = done.Code
+	if done.Code == event.CodeNone {
 		r.Records = done.Batches
 		w.data.Purged = max(w.data.Purged, w.contexts[i].log.Log().Compaction().Purged)
 	}
@@ -144,7 +145,8 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 		return
 	}
 	findAborted(s, w.contexts[i].p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
-		if r.Aborted, r.Code = aborted.ForFetch(), code; code != event.CodeNone {
+		r.Aborted, r.Code = aborted.ForFetch(), code
+		if code != event.CodeNone {
 			r.Records = nil
 		}
 		w.finish(s, out)

@@ -85,7 +85,8 @@ func TestListOffsets_BoundsBatchesInResponse(t *testing.T) {
 	r.message(2, 0, m)
 	held, resolved := 0, 0
 	for _, p := range lastMessage[*event.ShardListedOffsets](r).Results {
-		if held += len(p.Batch); p.Timestamp == 1000 {
+		held += len(p.Batch)
+		if p.Timestamp == 1000 {
 			resolved++
 		}
 	}

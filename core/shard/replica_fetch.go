@@ -131,7 +131,8 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 // onRead stores the records read for partition i.
 func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	a := &x.reply.Partitions[i]
-	if a.Code = done.Code; done.Code == event.CodeNone {
+	a.Code = done.Code
+	if done.Code == event.CodeNone {
 		a.Records = done.Batches
 		x.contexts[i].p.describeCompaction(a, s.now)
 	}
@@ -142,7 +143,8 @@ func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out 
 // finish marks one read as done and sends the response after the last. Partitions whose leadership changed during the
 // read get an error instead of records (REPL13).
 func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
-	if x.remaining--; x.remaining > 0 {
+	x.remaining--
+	if x.remaining > 0 {
 		return
 	}
 	for i, rc := range x.contexts {

@@ -11,10 +11,12 @@ func TestPositions_AreKeptPerSession(t *testing.T) {
 	if _, ok := p.takePosition(catchUp); ok || len(p.positions) != 1 {
 		t.Fatal("a response in one session removed the position of the other")
 	}
-	if p.clearPositions(catchUp); len(p.positions) != 1 {
+	p.clearPositions(catchUp)
+	if len(p.positions) != 1 {
 		t.Fatal("a late request in one session removed the position of the other")
 	}
-	if p.clearPositions(&session{node: 2}); len(p.positions) != 0 {
+	p.clearPositions(&session{node: 2})
+	if len(p.positions) != 0 {
 		t.Error("a new session kept the position of the one that it replaced")
 	}
 }

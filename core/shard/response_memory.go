@@ -25,7 +25,8 @@ func (m *responseMemory) available(bytes int64) int64 {
 // pin records that a response references the buffers.
 func (m *responseMemory) pin(held []*event.Buffer) {
 	for _, b := range held {
-		if b.Responses++; b.Responses == 1 {
+		b.Responses++
+		if b.Responses == 1 {
 			m.pinned += int64(len(b.Bytes))
 		}
 	}
@@ -34,7 +35,8 @@ func (m *responseMemory) pin(held []*event.Buffer) {
 // unpin records that a response no longer references the buffers.
 func (m *responseMemory) unpin(held []*event.Buffer) {
 	for _, b := range held {
-		if b.Responses--; b.Responses == 0 {
+		b.Responses--
+		if b.Responses == 0 {
 			m.pinned -= int64(len(b.Bytes))
 		}
 		if b.Responses < 0 || m.pinned < 0 {

@@ -48,7 +48,8 @@ func (s *Shard) runRetention(out *event.Buf) {
 	partitions, segments := 0, 0
 	for ; at < len(list); at++ {
 		r.from = list[at].TP()
-		if partitions++; partitions > retentionStepPartitions || segments > retentionStepSegments {
+		partitions++
+		if partitions > retentionStepPartitions || segments > retentionStepSegments {
 			r.at = s.now
 			return
 		}

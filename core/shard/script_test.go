@@ -129,7 +129,8 @@ func (r *harness) command(verb string, words []string) {
 	case "stop":
 		r.step(event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardStop{}})
 	case "more", "turn":
-		if r.more = verb == "more"; !r.more {
+		r.more = verb == "more"
+		if !r.more {
 			r.step(event.Event{Kind: event.KindTick})
 		}
 	default:

@@ -324,7 +324,8 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 func (s *Shard) stop(out *event.Buf) {
 	s.tier.Stop()
 	if s.store.State() == store.ReadOnly {
-		if s.terminated = true; s.cfg.FailsAlone {
+		s.terminated = true
+		if s.cfg.FailsAlone {
 			out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
 		} else {
 			out.Halt(event.HaltDisk, s.store.Refusal().Text)

@@ -30,7 +30,8 @@ func TestStats_CountAppendsAndBlockedRequests(t *testing.T) {
 		t.Errorf("with writes in flight: %+v", s)
 	}
 	r.drainIO()
-	if s = r.s.Stats(); s.Blocked != 0 || s.TotalBlocked == 0 || s.Batches != 1+many || s.Records != 3+many ||
+	s = r.s.Stats()
+	if s.Blocked != 0 || s.TotalBlocked == 0 || s.Batches != 1+many || s.Records != 3+many ||
 		s.Store.InFlight != 0 {
 		t.Errorf("after writes completed: %+v", s)
 	}

@@ -57,7 +57,8 @@ func (s *Shard) assignTier(p *partition, a *event.Assignment) {
 		previous.Assign(a)
 		return
 	}
-	if p.closeTier(); p.replica.Role() == replica.Leader && (a.Limits.Tier.Enabled || a.Tier.State.Version > 0) {
+	p.closeTier()
+	if p.replica.Role() == replica.Leader && (a.Limits.Tier.Enabled || a.Tier.State.Version > 0) {
 		p.tier.leader = s.tier.Lead(a, tieredReplica{s, p}, previous)
 	}
 }

@@ -38,7 +38,8 @@ func TestCleaner_RemovesAbortedRecordsAndThenMarkers(t *testing.T) {
 				}
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("at %d s: offsets %v remain, want %v", r.now/event.Second, got, want)
 		}
 		write("a") // stays open, so it displaces nothing
@@ -59,7 +60,8 @@ func TestFollowCompaction_RestartsIfTheMarkerMayBeGone(t *testing.T) {
 		r.write(0, 0).expect("verify")
 		r.result(event.CodeNone).expect("0")
 		resp.Compaction.Purged, resp.LeaderEpoch = next.purged, next.epoch
-		if r.s.followCompaction(p, &resp, &r.out); r.s.Stats().Cleaner.Resets != next.resets {
+		r.s.followCompaction(p, &resp, &r.out)
+		if r.s.Stats().Cleaner.Resets != next.resets {
 			t.Errorf("%+v: got %d resets", next, r.s.Stats().Cleaner.Resets)
 		}
 	}

@@ -131,7 +131,8 @@ func TestOpenTransaction_IsReportedAfterARestart(t *testing.T) {
 		t.Errorf("producers %+v, want %+v", got, want)
 	}
 	r.abort(2).expect("3")
-	if r.wait(event.Second); r.s.Stats().Transactions != (TransactionStats{}) {
+	r.wait(event.Second)
+	if r.s.Stats().Transactions != (TransactionStats{}) {
 		t.Errorf("stats %+v after the marker, want zero", r.s.Stats().Transactions)
 	}
 }

@@ -67,7 +67,8 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 		st.HighWatermark = log.End()
 	}
 	st.LastStable = p.lastStable(st.HighWatermark)
-	switch st.Code = checkReadable(p, item.CurrentEpoch, item.AllowFollower); {
+	st.Code = checkReadable(p, item.CurrentEpoch, item.AllowFollower)
+	switch {
 	case st.Code != event.CodeNone:
 		st.Leader = p.replica.LeaderHint()
 	case p.replica.Role() == replica.Follower:
@@ -89,7 +90,8 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 	case item.Offset > log.End():
 		st.Code = event.CodeOffsetOutOfRange
 	default:
-		if st.Preferred, st.HasPreferred = s.preferredReadReplica(p, item); !st.HasPreferred {
+		st.Preferred, st.HasPreferred = s.preferredReadReplica(p, item)
+		if !st.HasPreferred {
 			st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, &st))
 		}
 	}

@@ -65,7 +65,8 @@ func (r *request) read(x *item, offset int64) {
 		if !p.dropped && r.fetching == r {
 			r.onRead(x, &grant.Item, &data.Results[0])
 		}
-		if r.reads++; r.records == before {
+		r.reads++
+		if r.records == before {
 			p.returnBuffers(data.Held)
 		} else {
 			x.held = append(x.held, data.Held...)
@@ -82,7 +83,8 @@ func (r *request) onRead(x *item, read *event.ShardFetchItem, data *event.FetchP
 	}
 	switch {
 	case data.Code == event.CodeOffsetOutOfRange:
-		if x.unsaved = true; read.Offset < data.LogStart {
+		x.unsaved = true
+		if read.Offset < data.LogStart {
 			r.out.Hit("share/start-deleted")
 			p.skip(0, data.LogStart)
 		} else if read.Offset > data.HighWatermark { // after an unclean election, or an operator's mistake
@@ -95,7 +97,8 @@ func (r *request) onRead(x *item, read *event.ShardFetchItem, data *event.FetchP
 	case len(data.Records) == 0:
 		x.next = noEnd
 	default:
-		if x.unsaved = true; r.acquire(x, read.Offset, data) >= end {
+		x.unsaved = true
+		if r.acquire(x, read.Offset, data) >= end {
 			p.watch(end)
 		}
 	}
@@ -115,7 +118,8 @@ func (r *request) acquire(x *item, offset int64, data *event.FetchPartitionReply
 			batches, bytes, offsets = batches+1, bytes+int64(len(b)), offsets+b.NextOffset()-b.BaseOffset()
 			p.batchBytes, p.batchOffsets = bytes/batches, offsets/batches
 			p.skip(offset, b.BaseOffset())
-			if offset = b.NextOffset(); aborted.excludes(b) || b.Control() || b.Count() == 0 {
+			offset = b.NextOffset()
+			if aborted.excludes(b) || b.Control() || b.Count() == 0 {
 				p.skip(b.BaseOffset(), offset)
 			}
 			if !r.acquireBatch(x, b) {
@@ -146,7 +150,8 @@ func (r *request) acquireBatch(x *item, b record.Batch) bool {
 		}
 		n := s.end - first
 		if r.req.Strict {
-			if n = min(n, int64(r.req.MaxRecords)-r.records); s.deliveries == 0 {
+			n = min(n, int64(r.req.MaxRecords)-r.records)
+			if s.deliveries == 0 {
 				n = min(n, max(p.start+p.maxLocks-first, 1))
 			}
 		}
@@ -160,7 +165,8 @@ func (r *request) acquireBatch(x *item, b record.Batch) bool {
 		count := min(s.deliveries+1, maxDeliveries)
 		p.set(first, first+n, status{acquired, count, r.lock})
 		x.addAcquired(event.Acquired{First: first, Last: first + n - 1, Deliveries: int16(count)})
-		if r.records += n; r.isolated || first+n < s.end || r.req.Strict && r.satisfied() {
+		r.records += n
+		if r.isolated || first+n < s.end || r.req.Strict && r.satisfied() {
 			break
 		}
 	}

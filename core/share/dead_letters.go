@@ -115,7 +115,8 @@ func (p *partition) endAttempt(n int, problem string) {
 	}
 	if n == 0 {
 		// A save also reveals that the group was deleted or reset, so it is repeated even if nothing has changed.
-		if d.retry.fail(p.now); d.blocked != problem || p.now >= p.usedAt+idleTime {
+		d.retry.fail(p.now)
+		if d.blocked != problem || p.now >= p.usedAt+idleTime {
 			d.blocked, p.usedAt = problem, p.now
 			p.save()
 		}
@@ -203,7 +204,8 @@ func (b *letterBatch) addCopies(batch record.Batch) {
 	}
 	if err != nil || batch.WalkStored(records, func(r *record.Record) error {
 		offset := batch.BaseOffset() + int64(r.Index)
-		if b.addReferences(offset, omittedDeleted); len(b.queue) > 0 && b.queue[0].offset == offset {
+		b.addReferences(offset, omittedDeleted)
+		if len(b.queue) > 0 && b.queue[0].offset == offset {
 			b.add(r, "")
 		}
 		return nil

@@ -90,7 +90,8 @@ func (f *fixture) call(conn event.ConnID, req event.Body) event.Body {
 }
 
 func (f *fixture) want(got, want any) {
-	if f.Helper(); fmt.Sprint(got) != fmt.Sprint(want) {
+	f.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
 		f.Fatalf("got %v, want %v", got, want)
 	}
 }

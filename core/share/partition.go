@@ -151,7 +151,8 @@ func (p *partition) load() {
 		if !p.succeeded(r.Code) {
 			return
 		}
-		if p.token, p.letters.blocked, p.malformed = r.State.Token, r.State.Blocked, false; r.State.Start < 0 {
+		p.token, p.letters.blocked, p.malformed = r.State.Token, r.State.Blocked, false
+		if r.State.Start < 0 {
 			timestamp, _ := metadata.ResetTimestamp(p.reset, p.wall)
 			p.findStart(timestamp)
 			return
@@ -160,7 +161,8 @@ func (p *partition) load() {
 			r.State.Spans = nil
 		}
 		var err error
-		if p.window, err = restore(&r.State); err != nil {
+		p.window, err = restore(&r.State)
+		if err != nil {
 			p.malformed = true
 			p.retry.fail(p.now)
 		}

@@ -81,7 +81,8 @@ func (r *request) addItem(tp event.TP) *item {
 	x := &r.items[len(r.items)-1]
 	if r.check(x) && (!r.req.AcknowledgeOnly || r.partitions[tp] != nil) {
 		x.p = r.partition(tp)
-		if x.p.requests = append(x.p.requests, r); !x.p.loaded() {
+		x.p.requests = append(x.p.requests, r)
+		if !x.p.loaded() {
 			r.wake(&x.p.task)
 		}
 	}
@@ -92,7 +93,8 @@ func (r *request) addItem(tp event.TP) *item {
 func (r *request) addListed(part *event.ShareFetchPartition) {
 	x := r.addItem(part.TP)
 	loaded := x.p != nil && x.p.loaded()
-	if x.listed = true; !r.req.AcknowledgeOnly && !r.fetched[x.TP] {
+	x.listed = true
+	if !r.req.AcknowledgeOnly && !r.fetched[x.TP] {
 		// An operator may have changed the start offset since the last consumer left. A save detects that.
 		r.fetched[x.TP], x.unsaved = true, loaded
 	}
@@ -105,7 +107,8 @@ func (r *request) addListed(part *event.ShareFetchPartition) {
 	case !loaded:
 		x.Ack = failure(event.CodeInvalidRecordState, "This leader has not delivered records to the member.")
 	default:
-		if x.Ack = x.p.acknowledge(r.session, part.Acks); x.Ack.Code == event.CodeNone {
+		x.Ack = x.p.acknowledge(r.session, part.Acks)
+		if x.Ack.Code == event.CodeNone {
 			x.acked, x.unsaved = true, true
 		}
 	}
@@ -124,7 +127,8 @@ func (r *request) check(x *item) bool {
 	case p == nil:
 		x.Code = event.CodeUnknownTopicOrPartition
 	case p.Leader != r.cfg.Node:
-		if x.Code = event.CodeNotLeaderOrFollower; p.Leader >= 0 {
+		x.Code = event.CodeNotLeaderOrFollower
+		if p.Leader >= 0 {
 			x.Leader = event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}
 		}
 	case x.p != nil && x.p.malformed:

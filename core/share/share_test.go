@@ -66,7 +66,8 @@ func TestAcquire_SplitsRedeliveries(t *testing.T) {
 			got += fmt.Sprintf("%d-%d:%d ", held[0].First, held[0].Last, held[0].Deliveries)
 			a.ack(held[0].First, held[0].Last, event.AckRelease)
 		}
-		if f.wantProgress(8, 0, ""); !strings.HasPrefix(got+"end", want) {
+		f.wantProgress(8, 0, "")
+		if !strings.HasPrefix(got+"end", want) {
 			t.Errorf("limit %d: got %s, want %s", limit, got, want)
 		}
 	}

@@ -81,7 +81,8 @@ func (w *window) between(from, to int64) iter.Seq2[int64, span] {
 	return func(yield func(int64, span) bool) {
 		for at := max(from, w.start); at < to; {
 			s := w.spans[w.index(at)]
-			if s.end = min(s.end, to); !yield(at, s) {
+			s.end = min(s.end, to)
+			if !yield(at, s) {
 				return
 			}
 			at = max(s.end, w.start)
@@ -111,7 +112,8 @@ func (w *window) set(from, to int64, next status) {
 	} else if w.spans[j].status != next {
 		parts = append(parts, span{to, next})
 	}
-	if w.spans = slices.Replace(w.spans, i, j, parts...); w.spans[0].state == finished {
+	w.spans = slices.Replace(w.spans, i, j, parts...)
+	if w.spans[0].state == finished {
 		w.start, w.spans = w.spans[0].end, w.spans[1:]
 	}
 }

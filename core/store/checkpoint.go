@@ -217,7 +217,8 @@ func (c *checkpointer) saveImage(out *event.Buf) {
 		}
 	}
 	image, change := c.image, c.updateHardState
-	if c.image = nil; c.state == Opening {
+	c.image = nil
+	if c.state == Opening {
 		change = c.recovery.recordNewIncarnation
 	}
 	c.publish(image, change, c.finish, out)

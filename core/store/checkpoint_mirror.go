@@ -69,7 +69,8 @@ func decodeMirrored(settings log.Settings, halves [2]half) (c checkpointCopy) {
 	var payloads [2][]byte
 	newest := 0
 	for i, h := range halves {
-		if payloads[i], c.halfErrs[i] = format.Unwrap(format.MagicCheckpoint, h.data); h.err != nil {
+		payloads[i], c.halfErrs[i] = format.Unwrap(format.MagicCheckpoint, h.data)
+		if h.err != nil {
 			c.halfErrs[i] = h.err
 		}
 		if errors.Is(c.halfErrs[i], format.ErrNewerVersion) {
@@ -98,7 +99,8 @@ func decodeMirrored(settings log.Settings, halves [2]half) (c checkpointCopy) {
 		format.VersionOf(halves[0].data) < mirroredSinceVersion {
 		c.halfErrs[1] = nil // an old, unmirrored file of one block
 	}
-	if c.image, c.err = decodePayload(settings, payloads[newest]); c.err != nil {
+	c.image, c.err = decodePayload(settings, payloads[newest])
+	if c.err != nil {
 		c.image = nil
 	}
 	return c
@@ -112,7 +114,8 @@ func decodeUnmirrored(settings log.Settings, halves [2]half) (c checkpointCopy) 
 		}
 	}
 	whole := slices.Concat(halves[0].data, halves[1].data)
-	if c.image, c.err = decodeImage(settings, whole); c.err != nil {
+	c.image, c.err = decodeImage(settings, whole)
+	if c.err != nil {
 		c.image = nil
 	} else if format.VersionOf(whole) >= mirroredSinceVersion {
 		c.halfErrs[1] = format.ErrEmpty // the second half was never written
@@ -127,7 +130,8 @@ func (d *diskIO) writeMirrored(file event.File, content []byte, then func(*event
 	clear(memory.Bytes[copy(memory.Bytes, content):size])
 	waits := 2
 	written := func(out *event.Buf) {
-		if waits--; waits > 0 {
+		waits--
+		if waits > 0 {
 			return
 		}
 		out.Drop(memory)

@@ -193,7 +193,8 @@ func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
 		default:
 			w.crash(w.rng.Intn(2) == 0)
 		}
-		if w.checkpointsIntact = seed/2%2 == 0; w.checkpointsIntact {
+		w.checkpointsIntact = seed/2%2 == 0
+		if w.checkpointsIntact {
 			w.checkHalves()
 		} else if w.rng.Intn(2) == 0 {
 			w.corruptHalf()

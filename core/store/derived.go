@@ -67,7 +67,8 @@ func (d *derivedState) maybeSnapshot(state Derived, b record.Batch, committed, i
 	if n := len(d.snapshots); n > 0 {
 		interval = max(interval, snapshotSpacing*int64(len(d.snapshots[n-1].state)))
 	}
-	if d.appended += int64(len(b)); d.appended >= interval {
+	d.appended += int64(len(b))
+	if d.appended >= interval {
 		d.addSnapshot(derivedSnapshot{b.NextOffset(), state.AppendTo(nil)}, committed)
 	}
 }
@@ -108,7 +109,8 @@ func (d *derivedState) load(state []byte, end int64) {
 	if d.current == nil {
 		return
 	}
-	if d.stale = d.current.Load(state) != nil || d.stale; !d.stale {
+	d.stale = d.current.Load(state) != nil || d.stale
+	if !d.stale {
 		d.addSnapshot(derivedSnapshot{end, slices.Clone(state)}, -1)
 	}
 }

@@ -387,7 +387,8 @@ func TestDirect_ACrashInARecoveryMakesNoMoreDamage(t *testing.T) {
 		w.corruptBatch(2)
 		w.start()
 		for range steps {
-			if ended = w.store.State() == Ready; ended {
+			ended = w.store.State() == Ready
+			if ended {
 				break
 			}
 			w.step()

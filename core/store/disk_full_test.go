@@ -30,7 +30,8 @@ func (w *world) fill(capacity int64) {
 		if len(w.store.writer.inFlight) > 0 {
 			w.step()
 		}
-		if w.step(); n > 100_000 {
+		w.step()
+		if n > 100_000 {
 			w.fatal("the disk never filled, with %d bytes free initially", capacity)
 		}
 	}
@@ -80,7 +81,8 @@ func TestStore_FullAndFreedAgain(t *testing.T) {
 				if n%100 == 0 {
 					w.free()
 				}
-				if w.step(); n > 100_000 {
+				w.step()
+				if n > 100_000 {
 					w.fatal("still stalled after freeing space: %d of %d bytes used, %d retries queued",
 						w.disk.used(), w.disk.limit, len(w.store.disk.retries.waiting))
 				}
@@ -145,7 +147,8 @@ func TestInheritCapacity_LeavesSpaceForBatch(t *testing.T) {
 	known := make([]byte, max(0, w.store.InheritCapacity(len(b))))
 	w.store.Delete(tp, &w.out)
 	p := w.store.Inherit(tp, b.BaseOffset(), known, &w.out)
-	if b.Stamp(p.Log().End(), 0); w.store.AppendCapacity() < int64(len(b)) {
+	b.Stamp(p.Log().End(), 0)
+	if w.store.AppendCapacity() < int64(len(b)) {
 		t.Errorf("after inheriting %d bytes: got capacity %d, want at least %d",
 			len(known), w.store.AppendCapacity(), len(b))
 	}

@@ -175,7 +175,8 @@ func (d *fakeDisk) complete(now event.Time) *event.Event {
 				ev.Data[i] ^= 0x40
 			}
 		}
-		if ev.N = to - from; ev.N < e.Length {
+		ev.N = to - from
+		if ev.N < e.Length {
 			ev.Status = event.StatusShort
 		}
 	case event.OpSyncFs:

@@ -127,7 +127,8 @@ func FuzzHalves(f *testing.F) {
 		if a.directory == b.directory {
 			want = max(want, b.generation)
 		}
-		if c.selectDirectory(a.directory); c.image.directory != a.directory || c.image.generation != want {
+		c.selectDirectory(a.directory)
+		if c.image.directory != a.directory || c.image.generation != want {
 			t.Fatalf("got generation %d of %s, want %d of %s", c.image.generation, c.image.directory, want, a.directory)
 		}
 	})

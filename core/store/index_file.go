@@ -141,7 +141,8 @@ func (ix *indexer) load(p *Partition, f *segmentFile, out *event.Buf) {
 			ix.handleIncomplete(p, f, log.Index{}, out)
 			return
 		}
-		if f.indexedBytes = covers; covers < g.Index.From {
+		f.indexedBytes = covers
+		if covers < g.Index.From {
 			ix.handleIncomplete(p, f, x, out)
 			return
 		}

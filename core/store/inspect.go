@@ -153,7 +153,8 @@ func (f *Files) validateDirect(s *Store, rec *journal.Recovery) {
 		}
 		file := a.d.File(f.Machine, rec.Frames[a.frame].Entries[a.entry].TP)
 		data, err := f.Segment(file, a.d.From(), a.d.To()-a.d.From())
-		if a.middle = data; err != nil {
+		a.middle = data
+		if err != nil {
 			a.reason, a.unreadable = fmt.Sprintf("read %s at %d: %v", file.Path(), a.d.From(), err), true
 		}
 	}
@@ -268,7 +269,8 @@ func inspectPartition(
 			Index: f.canTrustIndex(),
 		}
 		if found {
-			if seg.Written = min(written[n].bytes, g.Size); seg.Written == written[n].bytes {
+			seg.Written = min(written[n].bytes, g.Size)
+			if seg.Written == written[n].bytes {
 				seg.Sum = written[n].sum
 			}
 		}

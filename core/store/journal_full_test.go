@@ -34,7 +34,8 @@ func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
 			}
 		}
 		for n := 0; len(w.store.writer.inFlight) > 0 || !w.store.journal.Idle(); n++ {
-			if w.step(); n > 5000 {
+			w.step()
+			if n > 5000 {
 				w.fatal("journal stalled: checkpoint in phase %d waits for %d files and frame %d; durable bound is %d",
 					w.store.ckpt.phase, w.store.ckpt.pendingFiles, w.store.ckpt.last, w.store.journal.Durable())
 			}

@@ -124,7 +124,8 @@ func (p *Partition) intactEnd() int64 {
 
 // markDamaged records the part of d that is at or above the log start offset.
 func (p *Partition) markDamaged(d Damage) {
-	if d.From = max(d.From, p.log.Start()); d.To <= d.From {
+	d.From = max(d.From, p.log.Start())
+	if d.To <= d.From {
 		return
 	}
 	for i := range p.damage {

@@ -353,7 +353,8 @@ func (lr *logReader) pin(f *segmentFile) {
 
 func (lr *logReader) unpin(p *Partition, f *segmentFile) {
 	lr.inFlight--
-	if f.readers--; f.readers == 0 {
+	f.readers--
+	if f.readers == 0 {
 		lr.segments.enqueue(p)
 	}
 }

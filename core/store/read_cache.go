@@ -138,7 +138,8 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	for x := cf.at(from); x != nil && from < to; x = cf.at(from) {
 		from = x.end()
 	}
-	if to = cf.gapEnd(from, to); from >= to {
+	to = cf.gapEnd(from, to)
+	if from >= to {
 		return 0
 	}
 	memory.Retain()
@@ -147,7 +148,8 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	}
 	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory}
 	cf.cache, cf.spans = rc, slices.Insert(cf.spans, cf.search(from), x)
-	if l.push(x); l == &rc.probation {
+	l.push(x)
+	if l == &rc.probation {
 		rc.unread += x.cost()
 	}
 	return to - from
@@ -169,7 +171,8 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 	if !rc.isEnabled() || !wanted || to <= f.written || first == nil || last == nil {
 		return to, to
 	}
-	if start = first.pos; start < f.written {
+	start = first.pos
+	if start < f.written {
 		start = first.end()
 	}
 	end = last.end()

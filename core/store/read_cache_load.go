@@ -126,7 +126,8 @@ func (lr *logReader) readAhead(c *cursor, size int64, out *event.Buf) {
 		}
 		out.Hit("store/read-ahead")
 		w.want = f.cached.gapEnd(pos, pos+size) - w.pos
-		if rc.startLoad(f, w, nil, out); w.readEnd <= pos {
+		rc.startLoad(f, w, nil, out)
+		if w.readEnd <= pos {
 			return
 		}
 		pos = w.readEnd

@@ -60,7 +60,8 @@ func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 			w.appendAndFlush(13_000)
 		}
 		w.readCached(0, 20)
-		if w.store.SetCacheBytes(0, &w.out); w.store.Usage().CacheBytes != 0 {
+		w.store.SetCacheBytes(0, &w.out)
+		if w.store.Usage().CacheBytes != 0 {
 			t.Error("a cache of size 0 holds buffers")
 		}
 	}
@@ -73,7 +74,8 @@ func TestReadCache_ConcurrentReadersShareOneRead(t *testing.T) {
 	for range 10 {
 		w.store.Read(Read{TP: testTP(0), To: 1 << 20, Bytes: 8 << 10, Cached: true}, &w.out)
 	}
-	if w.awaitReads(10); read[event.FileSegment] > 16<<10 {
+	w.awaitReads(10)
+	if read[event.FileSegment] > 16<<10 {
 		t.Errorf("ten readers of the same 8 KiB read %d bytes", read[event.FileSegment])
 	}
 }

@@ -104,7 +104,8 @@ func (c *cursor) fromMemory(f *segmentFile) record.Batch {
 		c.memory, c.span = b.memory, nil
 		return b.batch
 	}
-	if c.span = c.cachedSpan(f); c.span == nil {
+	c.span = c.cachedSpan(f)
+	if c.span == nil {
 		return nil
 	}
 	c.memory = c.span.memory

@@ -132,7 +132,8 @@ func (r *recovery) readControlFile(f event.FileInfo, out *event.Buf) {
 		size, read := halfSize(f.Size), int64(0)
 		r.readHalves(f, size, format.MagicCheckpoint, func(i int, data []byte, err error) {
 			halves[i] = half{data, err}
-			if read += size; read >= f.Size {
+			read += size
+			if read >= f.Size {
 				e.images[f.File.Base&1] = decodeMirrored(r.settings(), halves)
 			}
 		}, out)
@@ -322,7 +323,8 @@ func (r *recovery) loadImage(m *image) {
 		p := r.parts.newPartition(x.tp, 0)
 		p.log, p.hw, p.hwRecorded = x.log, x.hw, x.hw
 		p.applied = journalPosition{Seq: m.seq, Count: x.count}
-		if p.damage = x.damage; len(p.damage) > 0 {
+		p.damage = x.damage
+		if len(p.damage) > 0 {
 			p.noteDamageChange()
 			if end := p.damage[len(p.damage)-1].To; end > p.log.End() { // older builds ended the log at the damage
 				p.log.SkipTo(end)

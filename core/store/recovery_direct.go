@@ -31,7 +31,8 @@ func (r *recovery) listDirectEntries(rec *journal.Recovery) (list []directEntry)
 			if e := &f.Entries[k]; e.Kind == journal.EntryDirect && !r.isCheckpointed(rec, i, k) {
 				a := directEntry{frame: i, entry: k}
 				var err error
-				if a.d, a.head, a.tail, err = format.ReadDescriptor(e.Pos, f.Payload[k]); err != nil {
+				a.d, a.head, a.tail, err = format.ReadDescriptor(e.Pos, f.Payload[k])
+				if err != nil {
 					a.reason = err.Error()
 				}
 				list = append(list, a)
@@ -124,7 +125,8 @@ func (r *recovery) validateDirectEntries(rec *journal.Recovery, list []directEnt
 		f := &rec.Frames[a.frame]
 		var batches []byte
 		if ok := false; a.reason == "" {
-			if batches, ok = a.d.Assemble(a.head, a.middle, a.tail); !ok {
+			batches, ok = a.d.Assemble(a.head, a.middle, a.tail)
+			if !ok {
 				a.reason = "its bytes in the segment do not match their checksum"
 			}
 		}

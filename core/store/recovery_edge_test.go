@@ -77,11 +77,13 @@ func TestOpen_ResumesWhenFullDiskIsFreed(t *testing.T) {
 		w.step()
 	}
 	w.disk.limit = w.disk.used()
-	if w.runFor(5 * event.Second); w.store.State() != Opening || w.disk.noSpaceErrors == 0 {
+	w.runFor(5 * event.Second)
+	if w.store.State() != Opening || w.disk.noSpaceErrors == 0 {
 		t.Fatalf("test setup: the store is %v, want it to wait for space", w.store.State())
 	}
 	w.disk.limit = 0
-	if w.runFor(5 * event.Second); w.store.State() != Ready {
+	w.runFor(5 * event.Second)
+	if w.store.State() != Ready {
 		t.Errorf("the store is %v after space was freed, want ready", w.store.State())
 	}
 }
@@ -94,7 +96,8 @@ func TestHasWork_TruncationAfterDirectWrites(t *testing.T) {
 	if f.hasWork(1) {
 		t.Error("a finished segment has work")
 	}
-	if f.length *= 2; !f.hasWork(1) {
+	f.length *= 2
+	if !f.hasWork(1) {
 		t.Error("a segment whose file is too long has no work")
 	}
 }

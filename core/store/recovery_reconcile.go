@@ -331,7 +331,8 @@ func (r *recovery) beginIncarnation(out *event.Buf) {
 		out.Hit("store/ring-rewritten")
 		at := holes[0]
 		n := min(at.To-at.From, event.BlockSize)
-		if holes[0].From += n; holes[0].From >= at.To {
+		holes[0].From += n
+		if holes[0].From >= at.To {
 			r.recovered.Unreadable = holes[1:]
 		}
 		file := event.File{Kind: event.FileChunk, Store: r.cfg.Machine, Base: at.Chunk}

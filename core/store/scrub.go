@@ -90,7 +90,8 @@ func (sc *scrubber) start(now event.Time, incarnation uint64, out *event.Buf) {
 	before := scrubStartByte(incarnation, all)
 	for _, p := range sc.parts.live {
 		for _, f := range p.files {
-			if before -= f.size; before < 0 {
+			before -= f.size
+			if before < 0 {
 				sc.first = scrubPosition{p.tp, f.base}
 				sc.next = sc.first
 				return
@@ -222,13 +223,15 @@ func (sc *scrubber) recheckSegment(p *Partition, f *segmentFile, out *event.Buf)
 		sc.scrubSegment(p, f, 0, true)
 		return
 	}
-	if sc.cursor = nil; start >= p.log.End() {
+	sc.cursor = nil
+	if start >= p.log.End() {
 		return
 	}
 	out.Hit("store/scrub-skipped-deleted")
 	sc.reading = true
 	sc.reader.locate(p, start, func(base, pos int64, reason string, _ *event.Buf) {
-		if sc.reading = false; reason == cursorDone && p.file(base) == f && f.isFullyWritten() {
+		sc.reading = false
+		if reason == cursorDone && p.file(base) == f && f.isFullyWritten() {
 			sc.scrubSegment(p, f, pos, true)
 		}
 	}, out)

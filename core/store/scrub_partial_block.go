@@ -30,7 +30,8 @@ func (sc *scrubber) scrubPartialBlock(p *Partition, f *segmentFile, out *event.B
 	sc.disk.readVerified(file, floorBlock(size), size, valid, func(block []byte, _ string, out *event.Buf) {
 		sc.reading = false
 		// If the segment has changed, the append rewrites the block anyway.
-		if end(out); valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
+		end(out)
+		if valid(block) || !unchanged() || sc.writer.capacity() <= 0 {
 			return
 		}
 		out.Hit("store/head-rewritten")

@@ -93,7 +93,8 @@ func TestScrub_ChangesNothing(t *testing.T) {
 		size += p.files[0].size
 	}
 	w.disk.watch = func(e *event.Effect) {
-		if read += e.Length; e.Op != event.OpReadFile || len(w.disk.inFlight) > 0 {
+		read += e.Length
+		if e.Op != event.OpReadFile || len(w.disk.inFlight) > 0 {
 			t.Errorf("got %v of %s with %d others in flight, want a single read",
 				e.Op, e.File.Path(), len(w.disk.inFlight))
 		}
@@ -314,11 +315,13 @@ func TestScrub_BeginsWhereReadersDo(t *testing.T) {
 	w.trimTo(batches[200].BaseOffset())
 	w.store.cfg.ScrubPeriod = event.Second
 	w.runScrubRound()
-	if w.runScrubRound(); len(p.Damaged()) > 0 {
+	w.runScrubRound()
+	if len(p.Damaged()) > 0 {
 		t.Fatalf("%+v", p.Damaged())
 	}
 	w.modifyFile(segmentOf(0), corrupt(250*512+200, 250*512+201))
-	if w.runScrubRound(); len(p.Damaged()) != 1 || p.Damaged()[0].From != batches[250].BaseOffset() {
+	w.runScrubRound()
+	if len(p.Damaged()) != 1 || p.Damaged()[0].From != batches[250].BaseOffset() {
 		t.Errorf("got damage %+v, want damage from offset %d", p.Damaged(), batches[250].BaseOffset())
 	}
 }

@@ -17,7 +17,8 @@ func (w *world) patch(donor []record.Batch) (requested int, m PatchStatus) {
 			return requested, m
 		}
 		var next int64
-		switch next, m = w.store.Patch(p, &w.out); m {
+		next, m = w.store.Patch(p, &w.out)
+		switch m {
 		case PatchImpossible:
 			return requested, m
 		case PatchNeedsBatches:

@@ -112,7 +112,8 @@ func (c *cursor) verifyToNextMark(data []byte, f *segmentFile) (reason string) {
 	if c.checksum == 0 {
 		c.checksum = c.p.checksumAt(f, c.pos)
 	}
-	if c.verifiedTo = at; c.ignoreMarks || want == 0 || c.checksum == 0 {
+	c.verifiedTo = at
+	if c.ignoreMarks || want == 0 || c.checksum == 0 {
 		return ""
 	}
 	sum, rest := c.checksum, data[:min(at-c.pos, int64(len(data)))]

@@ -185,7 +185,8 @@ func TestInspect_ABlockOfAnotherLogIsFound(t *testing.T) {
 		held := Unindexed(seg)
 		if index {
 			var err error
-			if held, err = InspectIndex(seg, w.disk.durable[indexOf(0)]); err != nil {
+			held, err = InspectIndex(seg, w.disk.durable[indexOf(0)])
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

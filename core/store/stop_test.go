@@ -22,7 +22,8 @@ func TestStop_SleepsWhileWaitingForSeal(t *testing.T) {
 		if len(w.disk.inFlight) > 0 {
 			continue
 		}
-		if ticks++; ticks > 10 {
+		ticks++
+		if ticks > 10 {
 			t.Fatalf("still stopping after %d ticks: deadline %v at %v", ticks, w.store.NextDeadline(), w.now)
 		}
 	}

@@ -185,7 +185,8 @@ func (p *Partition) dropDamageFrom(to int64) {
 	}
 	var left []Damage
 	for _, d := range p.damage {
-		if d.To = min(d.To, to); d.From < d.To {
+		d.To = min(d.To, to)
+		if d.From < d.To {
 			left = append(left, d)
 		}
 	}

@@ -57,7 +57,8 @@ func TestTrim_CrashAtEveryStep(t *testing.T) {
 				t.Fatalf("crash after %d steps: log start offset regressed from %d to %d", step, acked, start)
 			}
 			w.verify()
-			if moved++; start == 0 {
+			moved++
+			if start == 0 {
 				moved, kept = moved-1, kept+1
 			}
 			for range 300 {

@@ -109,7 +109,8 @@ func (lw *logWriter) applyTruncate(p *Partition, to, size int64, seq uint64, out
 	f.invalidateIndex()
 	f.sealed, f.exact = false, false
 	p.markBusy(f)
-	if f.unresolved = unresolved; unresolved {
+	f.unresolved = unresolved
+	if unresolved {
 		f.size = f.written // an upper bound: a position in the unwritten part would be known
 		f.dropExtentsFrom(f.size)
 		f.durable, f.target = min(f.durable, f.size), min(f.target, f.size)

@@ -141,7 +141,8 @@ func (r *truncationResolver) consume(data []byte, reason string, out *event.Buf)
 			return
 		}
 	}
-	if r.tries++; r.tries < maxReadAttempts {
+	r.tries++
+	if r.tries < maxReadAttempts {
 		r.readNext(r.reader.cfg.MaxReadBytes, out)
 		return
 	}

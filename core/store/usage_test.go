@@ -22,7 +22,8 @@ func (w *world) countReads() map[event.FileKind]int64 {
 func (w *world) awaitReads(n int) (done []ReadDone) {
 	for {
 		w.disk.submit(&w.out)
-		if done = append(done, w.store.TakeReads()...); len(done) == n {
+		done = append(done, w.store.TakeReads()...)
+		if len(done) == n {
 			return done
 		}
 		w.store.OnIO(w.disk.complete(w.now), &w.out)
@@ -51,7 +52,8 @@ func TestTail_ReleasesItsList(t *testing.T) {
 	for i := range int64(10_000) {
 		x.push(tailBatch{base: i, next: i + 1})
 	}
-	if x.dropBelow(9_999, &event.Buf{}); cap(x.list) > 256 || x.startingAt(9_999) == nil {
+	x.dropBelow(9_999, &event.Buf{})
+	if cap(x.list) > 256 || x.startingAt(9_999) == nil {
 		t.Errorf("got %d batches in a list for %d, want the last in a short list", len(x.live()), cap(x.list))
 	}
 }
@@ -144,7 +146,8 @@ func TestRecovery_BoundsOperationsInFlight(t *testing.T) {
 	w.stop()
 	most := 0
 	w.disk.watch = func(*event.Effect) { most = max(most, len(w.store.disk.pending)) }
-	if w.reopen(); most != maxRecoveryOps {
+	w.reopen()
+	if most != maxRecoveryOps {
 		t.Errorf("%d operations were in flight, want %d", most, maxRecoveryOps)
 	}
 	for _, p := range w.store.Partitions()[1:] {

@@ -446,7 +446,8 @@ func (w *world) verify() {
 	var reason string
 	for n := len(w.ops); n >= w.durableOps; n-- {
 		m := w.base.after(w.ops[:n])
-		if reason = w.differs(m, got); reason == "" {
+		reason = w.differs(m, got)
+		if reason == "" {
 			w.base, w.ops, w.durableOps, w.reads = m, nil, 0, map[uint64]Read{}
 			return
 		}
@@ -488,7 +489,8 @@ func (w *world) verifyPerPartition(got map[event.TP][]byte) bool {
 			if l := w.base.after(ops)[tp]; l != nil {
 				one[tp] = l
 			}
-			if fits = w.differs(one, have) == ""; fits {
+			fits = w.differs(one, have) == ""
+			if fits {
 				maps.Copy(found, one)
 			}
 		}

@@ -49,7 +49,8 @@ func (p *Partition) noteRead(from, to int64, failure string) {
 
 // noteFailedLoad records that the request with result r did not load the offsets [from, to).
 func (p *Partition) noteFailedLoad(from, to int64, failure string, r *event.ObjectResult) {
-	if p.noteRead(from, to, failure); r.Error != "" && !r.NotFound {
+	p.noteRead(from, to, failure)
+	if r.Error != "" && !r.NotFound {
 		p.readers.expires = p.m.now + requestErrorMemory
 	}
 }
@@ -90,7 +91,8 @@ func (p *Partition) use(e *entry, prefetch bool) Availability {
 
 // loaded completes the load of e.
 func (p *Partition) loaded(e *entry, failure string) {
-	if e.loading, e.heldUntil = false, p.m.now+holdTime; failure != "" || p.m.stopped {
+	e.loading, e.heldUntil = false, p.m.now+holdTime
+	if failure != "" || p.m.stopped {
 		p.m.cache.fail(p.m, e)
 	}
 	// The cache outlives p, so a later leader epoch may be waiting.
@@ -104,7 +106,8 @@ func (p *Partition) index(s Segment, prefetch bool) ([]Block, Availability) {
 	m, key := p.m, cacheKey{p.tp, s.Index.ID, indexBlock}
 	e := m.cache.get(m, key)
 	if e == nil {
-		if e = m.cache.reserve(m, key, 1, int64(s.Index.Size), prefetch); e != nil {
+		e = m.cache.reserve(m, key, 1, int64(s.Index.Size), prefetch)
+		if e != nil {
 			get := &event.ObjectRequest{Key: IndexKey(p.tp, s.Index.ID), Data: make([]byte, s.Index.Size)}
 			m.send(get, func(r *event.ObjectResult) {
 				var err error
@@ -163,7 +166,8 @@ func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool)
 	m.send(get, func(r *event.ObjectResult) {
 		m.stats.LentBuffers--
 		failure := m.badObject(get.Key, r, nil)
-		if e.data = get.Data[:r.N]; failure != "" {
+		e.data = get.Data[:r.N]
+		if failure != "" {
 			p.noteFailedLoad(from, to, failure, r)
 		}
 		p.loaded(e, failure)
@@ -189,7 +193,8 @@ func (p *Partition) block(s *Segment, blocks []Block, i int) ([]byte, *entry, Av
 			err := fmt.Errorf("the checksum of its %d bytes at position %d does not match", b.Length(), b.Pos)
 			failure := p.m.badObject(DataKey(p.tp, s.Index.ID, b.Part), &event.ObjectResult{}, err)
 			p.noteRead(blockBase(s, blocks, i), b.End, failure)
-			if p.m.cache.fail(p.m, e); e.count > 1 { // the other blocks may be intact, so they are loaded one by one
+			p.m.cache.fail(p.m, e)
+			if e.count > 1 { // the other blocks may be intact, so they are loaded one by one
 				p.m.cache.remove(p.m, e)
 			}
 			return nil, nil, Failed

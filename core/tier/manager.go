@@ -273,7 +273,8 @@ func (m *Manager) checkOwner(claim bool) {
 
 func (m *Manager) endCheck(problem string) {
 	m.checking, m.owned, m.storeProblem = false, problem == "" && !m.stopped, problem
-	if m.wasOwned = m.wasOwned || m.owned; !m.owned {
+	m.wasOwned = m.wasOwned || m.owned
+	if !m.owned {
 		m.retrySoon()
 	}
 	m.wakeAll()

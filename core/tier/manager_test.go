@@ -147,7 +147,8 @@ func TestUpload_TakesTheActiveSegmentOncePerInterval(t *testing.T) {
 		r.run(3 * rigStep)
 	}
 	r.run(3 * event.Second)
-	if r.wantEnd(100); len(r.p.manifest.Segments) > 5 {
+	r.wantEnd(100)
+	if len(r.p.manifest.Segments) > 5 {
 		t.Errorf("three intervals of writes made %d segments", len(r.p.manifest.Segments))
 	}
 }
@@ -159,7 +160,8 @@ func TestOwner_EmptiedStoreIsNotClaimedAgain(t *testing.T) {
 	r.run(2 * event.Second)
 	r.produce()
 	r.run(3 * event.Second)
-	if r.wantProblem("has disappeared"); len(r.objects) > 0 {
+	r.wantProblem("has disappeared")
+	if len(r.objects) > 0 {
 		t.Fatalf("%d objects were written to the empty store", len(r.objects))
 	}
 	r.objects = mounted
@@ -181,7 +183,8 @@ func TestProblem_LastsWhileOneOperationFails(t *testing.T) {
 		r.fails = func(q *event.ObjectRequest) bool { return q.Op == op }
 		for i := range 200 {
 			r.produce()
-			if r.run(3 * rigStep); i > 100 {
+			r.run(3 * rigStep)
+			if i > 100 {
 				r.wantProblem("denied")
 			}
 		}
@@ -227,7 +230,8 @@ func TestOwner_EmptyStoreIsNotClaimedAfterARestart(t *testing.T) {
 	r.m.ExpectOwner()
 	r.p = r.m.Lead(&r.a, r, nil)
 	r.run(2 * event.Second)
-	if r.wantProblem("has disappeared"); len(r.objects) > 0 {
+	r.wantProblem("has disappeared")
+	if len(r.objects) > 0 {
 		t.Fatalf("%d objects were written to the empty store", len(r.objects))
 	}
 }

@@ -36,7 +36,8 @@ func (m *Manifest) memory() int64 {
 
 // setManifest records the manifest that p.state names, or nil if it is not known yet.
 func (p *Partition) setManifest(next *Manifest) {
-	if p.manifest, p.summary = next, nil; next != nil {
+	p.manifest, p.summary = next, nil
+	if next != nil {
 		p.summary = summarize(next)
 	}
 	p.countManifests()
@@ -79,7 +80,8 @@ func (m *Manager) unloadManifests(forReader bool) bool {
 			continue
 		}
 		m.out.Hit("tier/manifest-unloaded")
-		if p.manifest, p.awaited = nil, false; p.proposal != nil {
+		p.manifest, p.awaited = nil, false
+		if p.proposal != nil {
 			p.proposal.manifest = nil // it is loaded from the store once it is committed
 		}
 		p.countManifests()

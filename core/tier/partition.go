@@ -113,7 +113,8 @@ func (p *Partition) Close() {
 func (p *Partition) Assign(a *event.Assignment) {
 	p.name, p.limits, p.partitions, p.configs = a.Name, a.Limits, a.Tier.Partitions, restoreConfigs(a)
 	old, proposed := p.state, p.proposal
-	if p.state = a.Tier.State; p.state.Version != old.Version {
+	p.state = a.Tier.State
+	if p.state.Version != old.Version {
 		p.endProposal()
 	}
 	if p.state.Manifest != old.Manifest {
@@ -211,7 +212,8 @@ func (p *Partition) proposeNext(local *Local) {
 		next.Manifest, next.End, next.LastEpoch = u.ref, max(next.End, manifest.End()), manifest.LastEpoch()
 	}
 	next.Start = max(next.Start, LogStart(&p.state, local.Start), local.DeleteBefore, p.retentionStart(local))
-	if next.End = max(next.End, next.Start); next != p.state {
+	next.End = max(next.End, next.Start)
+	if next != p.state {
 		p.propose(next, manifest)
 	}
 }

@@ -49,7 +49,8 @@ func (p *Partition) Probe(offset int64) (bytes int64, a Availability) {
 	if a != Ready {
 		return 0, a
 	}
-	if _, _, a = p.block(s, blocks, findBlock(blocks, offset)); a != Ready {
+	_, _, a = p.block(s, blocks, findBlock(blocks, offset))
+	if a != Ready {
 		return 0, a
 	}
 	return s.Size, Ready
@@ -86,7 +87,8 @@ func (p *Partition) Read(from, to, limit int64, whole bool) (r Records, a Availa
 					first, end, r.Next = end+len(b), end+len(b), max(r.Next, b.NextOffset())
 					continue
 				}
-				if full = b.NextOffset() > to || bytes+int64(len(b)) > limit && (bytes > 0 || !whole); full {
+				full = b.NextOffset() > to || bytes+int64(len(b)) > limit && (bytes > 0 || !whole)
+				if full {
 					break
 				}
 				end, bytes, r.Next = end+len(b), bytes+int64(len(b)), b.NextOffset()
@@ -108,7 +110,8 @@ func (r *Records) add(batches []byte, memory *event.Buffer) {
 	if len(batches) == 0 {
 		return
 	}
-	if r.Batches = append(r.Batches, batches); !slices.Contains(r.Held, memory) {
+	r.Batches = append(r.Batches, batches)
+	if !slices.Contains(r.Held, memory) {
 		memory.Retain()
 		r.Held = append(r.Held, memory)
 	}
@@ -172,7 +175,8 @@ func (p *Partition) Find(l *Lookup) (batches [][]byte, a Availability) {
 	end, largest := p.replica.Local().Log.Start(), l.Timestamp == event.TimestampMax
 	if start := LogStart(&p.state, end); !l.started || l.start != start {
 		*l = Lookup{Timestamp: l.Timestamp, Local: l.Local, started: true, start: start, next: start}
-		if l.want = max(l.Timestamp, 0); largest && len(l.Local) > 0 {
+		l.want = max(l.Timestamp, 0)
+		if largest && len(l.Local) > 0 {
 			l.want = record.Batch(l.Local[len(l.Local)-1]).MaxTimestamp()
 		}
 	}

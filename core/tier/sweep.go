@@ -50,7 +50,8 @@ func (p *Partition) sweepPage() {
 	s, m := &p.sweep, p.m
 	front := s.front
 	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), Limit: m.cfg.PageKeys}
-	if s.ranLast, s.running = true, true; !front {
+	s.ranLast, s.running = true, true
+	if !front {
 		list.After = s.after
 	}
 	m.send(list, func(r *event.ObjectResult) {
@@ -139,7 +140,8 @@ func (g *purger) start(m *Manager) {
 	}
 	x, started := g.topics[i], m.now
 	done := func(problem string) {
-		if g.running, g.problem = false, problem; problem == "" {
+		g.running, g.problem = false, problem
+		if problem == "" {
 			g.start(m)
 		}
 	}

@@ -240,7 +240,8 @@ func (u *upload) put(key string, data []byte, release func()) {
 	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data}
 	put.Spread = min(m.uploads.duration(m, int64(len(data))), maxSpread)
 	m.send(put, func(r *event.ObjectResult) {
-		if release(); r.Error != "" {
+		release()
+		if r.Error != "" {
 			u.fail(r.Error)
 		}
 		u.complete()
@@ -249,7 +250,8 @@ func (u *upload) put(key string, data []byte, release func()) {
 
 // complete counts one operation as done, and starts the verification after the last.
 func (u *upload) complete() {
-	if u.pending--; u.pending > 0 {
+	u.pending--
+	if u.pending > 0 {
 		return
 	}
 	if mutant.Enabled(mutant.TierUploadUnverified) {
@@ -279,7 +281,8 @@ func (u *upload) verify(after string) {
 	}
 	p.m.send(list, func(r *event.ObjectResult) {
 		for _, o := range r.Objects {
-			if after = o.Key; u.written[o.Key] == o.Size {
+			after = o.Key
+			if u.written[o.Key] == o.Size {
 				delete(u.written, o.Key)
 			}
 		}
@@ -338,7 +341,8 @@ func (p *Partition) nextManifest(added []Segment) *Manifest {
 		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.m.wall, Start: p.state.Start,
 		Segments: slices.Concat(p.manifest.Segments, added),
 	}
-	if m.Segments = m.Segments[m.find(m.Start):]; len(m.Segments) == 0 {
+	m.Segments = m.Segments[m.find(m.Start):]
+	if len(m.Segments) == 0 {
 		return m
 	}
 	add := func(epochs []log.EpochEntry, from int64) {

@@ -65,7 +65,8 @@ func TestLanes_MatchModel(t *testing.T) {
 
 func TestLanes_NeverIsNoDeadline(t *testing.T) {
 	l := Lanes[int]{Pending: func(int) bool { return true }}
-	if l.Set(1, 5, event.Never); l.Next() != event.Never {
+	l.Set(1, 5, event.Never)
+	if l.Next() != event.Never {
 		t.Error("Set with event.Never scheduled a deadline")
 	}
 }

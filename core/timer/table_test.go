@@ -62,7 +62,8 @@ func TestTable_DueTerminatesWhenRearmed(t *testing.T) {
 		table.Set(0, 40)
 		n := 0
 		for id := range table.Due(40) {
-			if n++; n > 1 {
+			n++
+			if n > 1 {
 				break
 			}
 			table.Set(id, again)

@@ -140,8 +140,11 @@ func (c *Coordinator) hold(w *waitList, call *coordinator.Call) {
 	busy := func(call *coordinator.Call) { c.fail(call, event.CodeConcurrentTransactions) }
 	if len(w.calls) >= maxWaiting {
 		busy(call)
-	} else if w.calls = append(w.calls, call); len(w.calls) == 1 {
-		c.rt.Schedule(&w.timer, maxWait, func() { c.release(w, busy) })
+	} else {
+		w.calls = append(w.calls, call)
+		if len(w.calls) == 1 {
+			c.rt.Schedule(&w.timer, maxWait, func() { c.release(w, busy) })
+		}
 	}
 }
 
@@ -160,7 +163,8 @@ func (c *Coordinator) reserveID() bool {
 	if c.ids.Count == 0 && !c.idsRequested {
 		c.idsRequested = true
 		c.rt.AllocateProducerIDs(func(block *event.PIDBlock) {
-			if c.ids, c.idsRequested = *block, false; block.Count > 0 {
+			c.ids, c.idsRequested = *block, false
+			if block.Count > 0 {
 				c.release(&c.awaitingIDs, c.Handle)
 			}
 		})

@@ -74,9 +74,12 @@ func (t *transaction) onMarkerResult(p partition, code event.Code) {
 	if code == event.CodeNone || code == event.CodeInvalidProducerEpoch {
 		t.partitions.remove(p)
 		t.completeIfDone()
-	} else if t.unsent = append(t.unsent, p); len(t.unsent) == 1 {
-		t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
-		t.rt.Schedule(&t.timer, t.backoff, t.sendUnsent)
+	} else {
+		t.unsent = append(t.unsent, p)
+		if len(t.unsent) == 1 {
+			t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
+			t.rt.Schedule(&t.timer, t.backoff, t.sendUnsent)
+		}
 	}
 }
 

@@ -108,7 +108,8 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 		code = t.add(partitions...)
 	}
 	for i, p := range partitions {
-		if reply.Items[i] = code; code == event.CodeNone && !t.partitions.contains(p) {
+		reply.Items[i] = code
+		if code == event.CodeNone && !t.partitions.contains(p) {
 			reply.Items[i] = event.CodeTransactionAbortable
 		}
 		c.confirmRejection(reply.Items[i])
@@ -134,12 +135,14 @@ const manyPartitions = 64
 // deferAdd serves a VerifyTxn together with the others that arrive before the next tick. Every record lists all
 // partitions, so a record for each added partition would take quadratic space and time. The relays bound the calls.
 func (t *transaction) deferAdd(call *coordinator.Call) {
-	if t.deferredAdds = append(t.deferredAdds, call); len(t.deferredAdds) > 1 {
+	t.deferredAdds = append(t.deferredAdds, call)
+	if len(t.deferredAdds) > 1 {
 		return
 	}
 	t.rt.Schedule(new(coordinator.Timer), 0, func() {
 		calls := t.deferredAdds
-		if t.deferredAdds = nil; t.state == event.TxnOngoing {
+		t.deferredAdds = nil
+		if t.state == event.TxnOngoing {
 			t.verify(t, calls...)
 			return
 		}

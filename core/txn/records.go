@@ -113,7 +113,8 @@ func (t *transaction) decode(r *wire.Reader) error {
 		return fmt.Errorf("value version %d is not supported", v)
 	}
 	t.producer, t.timeoutMs = event.Producer{ID: r.Int64(), Epoch: r.Int16()}, r.Int32()
-	if t.state = event.TxnState(r.Int8()); t.state < event.TxnEmpty || t.state > event.TxnCompleteAbort {
+	t.state = event.TxnState(r.Int8())
+	if t.state < event.TxnEmpty || t.state > event.TxnCompleteAbort {
 		return fmt.Errorf("state %d is not supported", t.state)
 	}
 	var partitions []partition

@@ -135,7 +135,8 @@ func (l *Loop) Flush() {
 		return
 	}
 	finished := l.collect(l.spare)
-	if l.spare = finished; len(finished) == 0 {
+	l.spare = finished
+	if len(finished) == 0 {
 		l.mu.Unlock()
 		return
 	}
@@ -275,7 +276,8 @@ func (l *Loop) fallBack(e event.Effect, h Handle) {
 
 // retire records that n operations have left the loop. The caller holds mu.
 func (l *Loop) retire(n int) {
-	if l.live -= n; l.live == 0 {
+	l.live -= n
+	if l.live == 0 {
 		l.idle.Broadcast()
 	}
 }

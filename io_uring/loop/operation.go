@@ -131,7 +131,8 @@ func (o *operation) advanceWrite(n int, m Mode) (nextStep, error) {
 
 // retry returns how, or fails with err once maxRetries is exceeded.
 func (o *operation) retry(how nextStep, err unix.Errno) (nextStep, error) {
-	if o.retries++; o.retries > maxRetries {
+	o.retries++
+	if o.retries > maxRetries {
 		return stepDone, o.wrapError(err)
 	}
 	return how, nil

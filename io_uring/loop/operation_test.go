@@ -117,7 +117,8 @@ func TestOperation_Advance(t *testing.T) {
 					t.Errorf("SQE %d has flags %#x, want Async only for buffered I/O", i, e.Flags)
 				}
 				var then nextStep
-				if then, err = o.advance(w.result, c.mode); then != w.then || err != nil && i < len(c.sqes)-1 {
+				then, err = o.advance(w.result, c.mode)
+				if then != w.then || err != nil && i < len(c.sqes)-1 {
 					t.Fatalf("after SQE %d: got %d, %v, want %d", i, then, err, w.then)
 				}
 			}
@@ -129,7 +130,8 @@ func TestOperation_Advance(t *testing.T) {
 			if c.effect.Op == event.OpReadFile && int64(len(ev.Data)) != c.n {
 				t.Errorf("got %d bytes, want %d", len(ev.Data), c.n)
 			}
-			if o.end(); o.handle != nil || o.data != nil {
+			o.end()
+			if o.handle != nil || o.data != nil {
 				t.Error("the slot was not cleared")
 			}
 		})

@@ -107,11 +107,13 @@ func (r *Ring) mmap(p *sys.Params) (err error) {
 	const protection, flags = unix.PROT_READ | unix.PROT_WRITE, sys.MapFlags
 	size := max(p.SQOff.Array+p.SQEntries*uint32(unsafe.Sizeof(uint32(0))),
 		p.CQOff.CQEs+p.CQEntries*uint32(unsafe.Sizeof(sys.CQE{})))
-	if r.ringMem, err = unix.Mmap(r.fd, sys.OffRings, int(size), protection, flags); err != nil {
+	r.ringMem, err = unix.Mmap(r.fd, sys.OffRings, int(size), protection, flags)
+	if err != nil {
 		return fmt.Errorf("mmap io_uring rings: %w", err)
 	}
 	size = p.SQEntries * uint32(unsafe.Sizeof(sys.SQE{}))
-	if r.sqeMem, err = unix.Mmap(r.fd, sys.OffSQEs, int(size), protection, flags); err != nil {
+	r.sqeMem, err = unix.Mmap(r.fd, sys.OffSQEs, int(size), protection, flags)
+	if err != nil {
 		return fmt.Errorf("mmap io_uring SQEs: %w", err)
 	}
 	r.submission = submission{
@@ -142,7 +144,8 @@ func (r *Ring) registerEventFD() error {
 	if err := r.eventFile.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("add eventfd to the netpoller: %w", err) // only pollable files support deadlines
 	}
-	if r.poll, err = r.eventFile.SyscallConn(); err != nil {
+	r.poll, err = r.eventFile.SyscallConn()
+	if err != nil {
 		return fmt.Errorf("add eventfd to the netpoller: %w", err)
 	}
 	r.readyFunc = r.ready

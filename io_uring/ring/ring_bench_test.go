@@ -74,7 +74,8 @@ func benchWait(b *testing.B, wait func(r *Ring) error) {
 				return
 			}
 			if _, err := r.Reap(func(id uint64, result int32) {
-				if last = id == 1; !last {
+				last = id == 1
+				if !last {
 					done <- result
 				}
 			}); err != nil {

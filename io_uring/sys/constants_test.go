@@ -45,7 +45,8 @@ func parseConstants(header string) map[string]uint64 {
 		next := uint64(0)
 		for item := range strings.SplitSeq(body[1], ",") {
 			name, value, given := strings.Cut(item, "=")
-			if name = strings.TrimSpace(name); name == "" {
+			name = strings.TrimSpace(name)
+			if name == "" {
 				continue
 			}
 			if given {

@@ -180,7 +180,8 @@ func (c *txnChecker) checkConsumed(ops []*history.Op) {
 	for _, op := range ops {
 		for _, x := range op.Consumed {
 			name := fmt.Sprintf("%s-%d in group %s", x.Topic, x.Partition, x.Group)
-			if inputs[name] = append(inputs[name], txnInput{x, op}); len(inputs[name]) == 1 {
+			inputs[name] = append(inputs[name], txnInput{x, op})
+			if len(inputs[name]) == 1 {
 				names = append(names, name)
 			}
 		}

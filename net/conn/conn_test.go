@@ -229,7 +229,8 @@ func TestLargeFirstFrameIsServedAndReleased(t *testing.T) {
 		t.Fatalf("got a frame of %d bytes, want the %d sent", len(got), len(large))
 	}
 	c.Respond(seq, nil, nil)
-	if c.Space(); len(c.cur.buf) > defaultChunk {
+	c.Space()
+	if len(c.cur.buf) > defaultChunk {
 		t.Errorf("the idle connection holds %d bytes, want at most %d", len(c.cur.buf), defaultChunk)
 	}
 }

@@ -99,8 +99,9 @@ func compress(t testing.TB, codec int8, xerial bool, p []byte) []byte {
 		_ = w.Close()
 	case record.CodecZstd:
 		var w *zstd.Encoder
-		if w, err = zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
-			zstd.WithWindowSize(256<<10)); err == nil {
+		w, err = zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true),
+			zstd.WithWindowSize(256<<10))
+		if err == nil {
 			_, err = w.Write(p)
 			_ = w.Close()
 		}

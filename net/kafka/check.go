@@ -60,7 +60,8 @@ func CountElements(frame []byte) int {
 		return 0
 	}
 	w := newScanner(h, body)
-	if w.fields(schemaOf(h.Key), true); w.err != nil {
+	w.fields(schemaOf(h.Key), true)
+	if w.err != nil {
 		return 0
 	}
 	return MaxElements - w.elements
@@ -119,14 +120,16 @@ func (w *scanner) fields(fs []field, section bool) {
 
 // charge deducts n bytes from the memory budget.
 func (w *scanner) charge(n int) {
-	if w.budget -= n; w.budget < 0 {
+	w.budget -= n
+	if w.budget < 0 {
 		w.fail(errCost)
 	}
 }
 
 // count deducts n from the element budget.
 func (w *scanner) count(n int) {
-	if w.elements -= n; w.elements < 0 {
+	w.elements -= n
+	if w.elements < 0 {
 		w.fail(errElements)
 	}
 }

@@ -27,7 +27,8 @@ func lastHeader(rest []byte, key string) (value []byte) {
 	for len(rest) > 0 {
 		var k, v []byte
 		k, rest = cutField(rest)
-		if v, rest = cutField(rest); string(k) == key {
+		v, rest = cutField(rest)
+		if string(k) == key {
 			value = v
 		}
 	}
@@ -37,7 +38,8 @@ func lastHeader(rest []byte, key string) (value []byte) {
 // cutField splits off a length-prefixed field that has been validated.
 func cutField(p []byte) (field, rest []byte) {
 	length, n := binary.Varint(p)
-	if p = p[n:]; length < 0 {
+	p = p[n:]
+	if length < 0 {
 		return nil, p
 	}
 	return p[:length], p[length:]

@@ -37,7 +37,8 @@ func TestValidateWith(t *testing.T) {
 					t.Fatalf("codec %d: part %d of record %d differs", codec, i, seen)
 				}
 			}
-			if seen++; seen == len(want) {
+			seen++
+			if seen == len(want) {
 				return event.CodeInvalidRecord, "last"
 			}
 			return event.CodeNone, ""

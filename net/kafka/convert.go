@@ -54,7 +54,8 @@ func (c *Converter) Convert(b record.Batch, to event.Compression, limit int) (re
 
 func (c *Converter) copyRecords(b record.Batch, to event.Compression) (err error) {
 	if c.writers[to.Codec] == nil || c.levels[to.Codec] != to.Level {
-		if c.writers[to.Codec], err = newLeveledWriter(to); err != nil {
+		c.writers[to.Codec], err = newLeveledWriter(to)
+		if err != nil {
 			return err
 		}
 		c.levels[to.Codec] = to.Level
@@ -105,7 +106,8 @@ type boundedSink struct {
 }
 
 func (s *boundedSink) Write(p []byte) (int, error) {
-	if s.full = s.full || len(s.data)+len(p) > s.limit; s.full {
+	s.full = s.full || len(s.data)+len(p) > s.limit
+	if s.full {
 		return 0, io.ErrShortWrite
 	}
 	s.data = append(s.data, p...)

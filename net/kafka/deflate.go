@@ -76,7 +76,8 @@ func (c *Recompressor) deflateShortWindow(codec int8, records, dst []byte) (_ []
 	case codec == record.CodecSnappy:
 		return xerial.Encode(dst[:0], records), nil
 	case c.writers[codec] == nil:
-		if c.writers[codec], err = newStreamWriter(codec); err != nil {
+		c.writers[codec], err = newStreamWriter(codec)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -148,7 +148,8 @@ func DecodeReplicaFetch(h Header, body []byte, b *event.ReplicaFetch) error {
 	w.int32() // min bytes
 	b.MaxBytes = max(w.int32(), 0)
 	w.span(1) // isolation level
-	if b.Session, b.Epoch = w.int32(), w.int32(); b.Session <= 0 || b.Epoch < 0 {
+	b.Session, b.Epoch = w.int32(), w.int32()
+	if b.Session <= 0 || b.Epoch < 0 {
 		w.fail(errSession)
 	}
 	topics := w.arrayLen(minStateTopic, replicaStateCost, false)
@@ -221,7 +222,8 @@ func (w *scanner) replicaFetchTags(b *event.ReplicaFetch) {
 			b.Node, b.BrokerEpoch = event.NodeID(r.int32()), r.int64()
 			hasNode = r.err == nil
 		case tagFetcher:
-			if hasShards = len(value) == 2 || len(value) == 3 && value[2] == 1; hasShards {
+			hasShards = len(value) == 2 || len(value) == 3 && value[2] == 1
+			if hasShards {
 				b.From, b.To, b.CatchUp = value[0], value[1], len(value) == 3
 			}
 		case tagRanges:

@@ -72,7 +72,8 @@ func fetchOfKmsg(b *event.ReplicaFetch) *kmsg.FetchRequest {
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(b.MaxWait/event.Millisecond), 1, b.MaxBytes
 	req.ReplicaState.ID, req.ReplicaState.Epoch = int32(b.Node), b.BrokerEpoch
 	req.SessionID, req.SessionEpoch = b.Session, b.Epoch
-	if req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To}); b.CatchUp {
+	req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To})
+	if b.CatchUp {
 		req.UnknownTags.Set(tagFetcher, []byte{b.From, b.To, 1})
 	}
 	if len(b.Ranges) > 0 {
@@ -228,7 +229,8 @@ func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 			Offset:      rapid.Int64().Draw(t, "offset"), LastEpoch: rapid.Int32().Draw(t, "last epoch"),
 			LogStart: rapid.Int64().Draw(t, "start"), HighWatermark: rapid.Int64().Draw(t, "high watermark"),
 		}
-		if a.Diverging = rapid.Bool().Draw(t, "diverging"); a.Diverging {
+		a.Diverging = rapid.Bool().Draw(t, "diverging")
+		if a.Diverging {
 			a.DivergingEpoch, a.DivergingEnd = rapid.Int32Range(-1, 3).Draw(t, "diverging epoch"),
 				rapid.Int64Range(0, math.MaxInt64).Draw(t, "end")
 		}
@@ -280,7 +282,8 @@ func joinRecords(r *event.ReplicaFetched) *event.ReplicaFetched {
 	for i := range r.Partitions {
 		a := &r.Partitions[i]
 		all := bytes.Join(a.Records, nil)
-		if a.Records = nil; len(all) > 0 {
+		a.Records = nil
+		if len(all) > 0 {
 			a.Records = [][]byte{all}
 		}
 	}

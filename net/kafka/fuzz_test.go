@@ -121,7 +121,8 @@ func fuzzCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 			t.Fatalf("got %+v, want a reason only on failure", v)
 		}
 		again := NewCodec(fuzzLimits).Validate(b, newestProduce)
-		if again.Inflated = v.Inflated; again != v { // read-ahead before an error may differ
+		again.Inflated = v.Inflated
+		if again != v { // read-ahead before an error may differ
 			t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 		}
 		if _, _, found, err := reused.FindMax(b, 0); v.OK() && (!found || err != nil) {

@@ -60,7 +60,8 @@ func (r *ProduceRequest) scan(h Header, body []byte, names *Interner) (topics, p
 	w := newScanner(h, body)
 	id := w.str(true)
 	w.charge(costPointer + len(id))
-	if r.Txn = nil; len(id) > 0 && w.err == nil {
+	r.Txn = nil
+	if len(id) > 0 && w.err == nil {
 		r.Txn = &event.ProduceTxn{ID: event.TransactionalID(id), Add: h.Version >= 12, Abortable: h.Version >= 11}
 	}
 	r.Acks = w.int16()

@@ -58,7 +58,8 @@ func (e *fetchEncoder) sharePartition(p *event.ShareFetchResult, withRecords boo
 
 // failure writes an error code and a nullable message, in a flexible version.
 func (e *encoder) failure(f event.Failure) {
-	if e.int16(int16(f.Code)); f.Reason == "" {
+	e.int16(int16(f.Code))
+	if f.Reason == "" {
 		e.length(-1)
 		return
 	}

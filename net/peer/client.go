@@ -243,7 +243,8 @@ func (c *Client) handleResponse(now event.Time, frame, pooled []byte) {
 	}
 	c.pending[0] = pendingRequest{}
 	c.pending = c.pending[1:]
-	if c.served = true; c.partial {
+	c.served = true
+	if c.partial {
 		c.progressAt, c.partial = now, false // restart the timeout of the next request, which had to wait
 	}
 	c.finishRequest(q.requestID, event.StatusOK, response)

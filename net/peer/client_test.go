@@ -235,7 +235,8 @@ func TestClient_SlowResponse(t *testing.T) {
 		l.Send(now, event.RequestID{Seq: 3}, echo(9))
 		f.receive(t, l.TakeActions().Send)
 		l.Received(now, f.respond(0)[:5])
-		if now += 2 * event.Second; l.NextDeadline() != now || !l.Tick(now) {
+		now += 2 * event.Second
+		if l.NextDeadline() != now || !l.Tick(now) {
 			t.Error("a stalled partial response did not time out")
 		}
 	}

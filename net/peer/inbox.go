@@ -55,7 +55,8 @@ func (in *inbox) filled(n int) (unread []byte) {
 func (in *inbox) take(p []byte, limit int) (rest []byte, ok bool) {
 	if in.known < prefix {
 		n := copy(in.length[in.known:], p)
-		if in.known += n; in.known < prefix {
+		in.known += n
+		if in.known < prefix {
 			return nil, true
 		}
 		in.size = int(int32(binary.BigEndian.Uint32(in.length[:])))

@@ -145,7 +145,8 @@ func readMinISR(
 	}
 	for _, r := range resp.Resources {
 		if len(r.Configs) == 1 && r.Configs[0].Value != nil { // skip topics deleted in the meantime
-			if minISR[r.ResourceName], err = strconv.Atoi(*r.Configs[0].Value); err != nil {
+			minISR[r.ResourceName], err = strconv.Atoi(*r.Configs[0].Value)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -27,7 +27,8 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	if err := CheckSeesAllTopics(ctx, cl); err != nil {
 		return nil, nil, err
 	}
-	if current, err = ListAssignments(ctx, cl); err != nil {
+	current, err = ListAssignments(ctx, cl)
+	if err != nil {
 		return nil, nil, err
 	}
 	moves, stuck := chooseReplacements(node, c.Brokers, current)

@@ -97,7 +97,8 @@ func (p *Partition) mostCompleteLog(node int32) ReplicaLog {
 	best := ReplicaLog{Node: node, End: -1, Epoch: -1}
 	for _, l := range p.Logs {
 		if l.Node == node {
-			if best = l; l.Error != "" {
+			best = l
+			if l.Error != "" {
 				return best // an unreadable log cannot be compared
 			}
 		}

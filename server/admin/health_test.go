@@ -48,7 +48,8 @@ func TestCheckHealth(t *testing.T) {
 		c.change(f)
 		f.checkHealth()
 		for _, one := range f.Findings {
-			if got = append(got, one.ID); one.Reason == "" || one.Count < 1 {
+			got = append(got, one.ID)
+			if one.Reason == "" || one.Count < 1 {
 				t.Errorf("%s: finding %s has no reason or count", what, one.ID)
 			}
 		}

@@ -116,7 +116,8 @@ func (t *Tiering) addFinding() {
 		if p.Problem == "" {
 			continue
 		}
-		if count++; !seen[p.Problem] {
+		count++
+		if !seen[p.Problem] {
 			seen[p.Problem] = true
 			reasons = append(reasons, fmt.Sprintf("broker %d, %s-%d: %s", p.Leader, p.Topic, p.Partition, p.Problem))
 		}

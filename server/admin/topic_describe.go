@@ -167,7 +167,8 @@ func (t *Topic) readLogs(ctx context.Context, cl *kgo.Client) {
 		}
 		for _, node := range p.Replicas {
 			l := ends[node][p.Partition]
-			if l.Lag = -1; l.End >= 0 && p.End >= 0 {
+			l.Lag = -1
+			if l.End >= 0 && p.End >= 0 {
 				l.Lag = max(0, p.End-l.End) // a follower queried later can appear to be ahead
 			}
 			p.Logs = append(p.Logs, l)

@@ -45,7 +45,8 @@ func encodeAPIVersions(a *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 
 func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 	resp := response(p, kmsg.NewPtrApiVersionsResponse)
-	if resp.ErrorCode = int16(code); code != event.CodeNone {
+	resp.ErrorCode = int16(code)
+	if code != event.CodeNone {
 		return resp
 	}
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(a.table))
@@ -70,7 +71,8 @@ func addLevelFeature(resp *kmsg.ApiVersionsResponse, level event.Level) {
 	resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
 		Name: event.LevelFeature, MinVersion: int16(event.Level1), MaxVersion: int16(event.MaxLevel),
 	})
-	if resp.FinalizedFeaturesEpoch = int64(level); level != 0 {
+	resp.FinalizedFeaturesEpoch = int64(level)
+	if level != 0 {
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{
 			Name: event.LevelFeature, MinVersionLevel: int16(level), MaxVersionLevel: int16(level),
 		})

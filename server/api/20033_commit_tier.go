@@ -88,7 +88,8 @@ func (m *commitTierRequest) ReadFrom(p []byte) error {
 	for range r.CompactArray(event.TierStateSize) {
 		c := event.TierCommit{TP: event.TP{Topic: r.UUID(), Partition: r.Int32()}, LeaderEpoch: r.Int32()}
 		var ok bool
-		if c.State, ok = event.DecodeTierState(r.CompactBytes()); !ok {
+		c.State, ok = event.DecodeTierState(r.CompactBytes())
+		if !ok {
 			r.Fail(errors.New("invalid tiered state"))
 		}
 		r.SkipTags()

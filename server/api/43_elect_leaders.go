@@ -97,7 +97,8 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 
 func electLeadersRequest(sent event.Body) kmsg.Request {
 	b, req := sent.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
-	switch req.TimeoutMillis = b.TimeoutMs; {
+	req.TimeoutMillis = b.TimeoutMs
+	switch {
 	case b.Unclean && b.Leader != event.NoNode:
 		ElectUnclean(req, int32(b.Leader))
 	case b.Unclean:

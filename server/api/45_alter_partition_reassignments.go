@@ -83,7 +83,8 @@ func reassignmentsRequest(sent event.Body) kmsg.Request {
 			n++
 		}
 		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		if part.Partition = from.Partition; !from.Cancel {
+		part.Partition = from.Partition
+		if !from.Cancel {
 			part.Replicas = nodes(from.Replicas)
 		}
 		req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)

@@ -34,7 +34,8 @@ func decodeOffsetDelete(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func encodeOffsetDelete(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req, r := p.request.(*kmsg.OffsetDeleteRequest), as[*event.GroupReply](p, reply)
 	resp, items := response(p, kmsg.NewPtrOffsetDeleteResponse), 0
-	if resp.ErrorCode = int16(r.Code); r.Code != event.CodeNone {
+	resp.ErrorCode = int16(r.Code)
+	if r.Code != event.CodeNone {
 		return p.reply(resp, 0)
 	}
 	for _, t := range req.Topics {

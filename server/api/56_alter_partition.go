@@ -82,7 +82,8 @@ func encodeAlterPartition(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		resp.UnknownTags.Set(tagUndecided, nil)
 	} else {
 		decided := as[*event.AlterPartitionReply](p, r.Reply)
-		if resp.ErrorCode = int16(decided.Code); decided.Code == event.CodeNone {
+		resp.ErrorCode = int16(decided.Code)
+		if decided.Code == event.CodeNone {
 			items = len(decided.Codes)
 			resp.Topics = alterPartitionTopics(p, decided.Codes)
 		}
@@ -125,8 +126,9 @@ func parseAlterPartitionResponse(sent event.Body, result kmsg.Response) event.Bo
 	}
 	decided := &event.AlterPartitionReply{Code: code}
 	if code == event.CodeNone {
-		if decided.Codes, ok = alterPartitionCodes(sent.(*event.Forward).Request.(*event.AlterPartition).Partitions,
-			resp.Topics); !ok {
+		decided.Codes, ok = alterPartitionCodes(sent.(*event.Forward).Request.(*event.AlterPartition).Partitions,
+			resp.Topics)
+		if !ok {
 			return nil
 		}
 	}

@@ -37,7 +37,8 @@ func decodeUpdateFeatures(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	for _, u := range req.FeatureUpdates {
 		to := event.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Mode: u.UpgradeType}
 		if req.Version == 0 {
-			if to.Mode = event.FeatureUpgrade; u.AllowDowngrade {
+			to.Mode = event.FeatureUpgrade
+			if u.AllowDowngrade {
 				to.Mode = event.FeatureSafeDowngrade
 			}
 		}

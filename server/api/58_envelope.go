@@ -128,7 +128,8 @@ func parseEnvelopeResponse(sent event.Body, result kmsg.Response) event.Body {
 	if err != nil {
 		return nil
 	}
-	if r.Reply = reply; auto {
+	r.Reply = reply
+	if auto {
 		r.Reply = toAutoCreated(reply.(*event.CreateTopicsReply))
 	}
 	return r

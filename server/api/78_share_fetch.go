@@ -101,7 +101,8 @@ func normalizeShareFetch(body *event.ShareFetch) string {
 			merged[n].Invalid = "The partition has two lists of acknowledgements."
 		}
 	}
-	if body.Partitions = merged; body.Group == "" || body.Member == "" {
+	body.Partitions = merged
+	if body.Group == "" || body.Member == "" {
 		return "GroupId and MemberId can't be empty."
 	}
 	return ""

@@ -243,7 +243,8 @@ func TestFetchRequests(t *testing.T) {
 	}
 	old = example(kafka.KeyFetch, 11)
 	old.(*kmsg.FetchRequest).Topics[0].Partitions[0].LastFetchedEpoch = 4
-	if body, _ = decoded[*event.Fetch](t, a, old); body.Partitions[0].LastFetchedEpoch != -1 {
+	body, _ = decoded[*event.Fetch](t, a, old)
+	if body.Partitions[0].LastFetchedEpoch != -1 {
 		t.Errorf("v11: got %+v, want LastFetchedEpoch -1", body.Partitions[0])
 	}
 	empty := kmsg.NewPtrFetchRequest()

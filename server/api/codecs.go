@@ -39,7 +39,8 @@ func (l *codecLease) validate(batch []byte, version int16) kafka.ValidationResul
 		l.codec, l.inflated = l.pool.idle.Get().(*kafka.Codec), 0
 	}
 	v := l.codec.Validate(batch, version)
-	if l.inflated += v.Inflated; l.inflated >= leaseBytes {
+	l.inflated += v.Inflated
+	if l.inflated >= leaseBytes {
 		l.release()
 	}
 	return v

@@ -137,7 +137,8 @@ func checkCountCodes(t *testing.T, reply event.Body) {
 	var got, want codeList
 	want.fill(v.Elem())
 	r.CountCodes(&got)
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		t.Errorf("%T.CountCodes: got %d, want %d from %+v", reply, got, want, r)
 	}
 }

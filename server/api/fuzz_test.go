@@ -97,7 +97,8 @@ func fuzzAPI(f *testing.F, key kafka.Key) {
 		reply := out.Response
 		if out.Body != nil {
 			var closing bool
-			if reply, closing = a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body)); closing {
+			reply, closing = a.Encode(out.Pending, newGenerator(uint64(len(frame))).reply(out.Body))
+			if closing {
 				return
 			}
 		}

@@ -204,7 +204,8 @@ func (d generator) reply(body event.Body) event.Body {
 			m := event.QuorumMember{
 				End: d.Int64N(99) - 1, LastFetchMs: d.Int64N(99) - 1, LastCaughtUpMs: d.Int64N(99) - 1,
 			}
-			if m.Node, m.Directory, m.Address = node, d.id(), d.address(); d.IntN(3) > 0 {
+			m.Node, m.Directory, m.Address = node, d.id(), d.address()
+			if d.IntN(3) > 0 {
 				r.Voters = append(r.Voters, m)
 			} else {
 				r.Observers = append(r.Observers, m)

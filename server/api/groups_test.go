@@ -119,7 +119,8 @@ func firstErrorCode(v reflect.Value) (code event.Code) {
 		code = cmp.Or(code, firstErrorCode(v.Index(i)))
 	}
 	for i := 0; v.Kind() == reflect.Struct && i < v.NumField(); i++ {
-		if code = cmp.Or(code, firstErrorCode(v.Field(i))); v.Type().Field(i).Name == "ErrorCode" {
+		code = cmp.Or(code, firstErrorCode(v.Field(i)))
+		if v.Type().Field(i).Name == "ErrorCode" {
 			code = cmp.Or(code, event.Code(v.Field(i).Int()))
 		}
 	}
@@ -143,7 +144,8 @@ func TestGroupErrors_ReachEveryVersion(t *testing.T) {
 			want[69] = event.CodeNone
 		case row.Key == kafka.KeyTxnOffsetCommit:
 			before := func(version int16, old, code event.Code) {
-				if want[code] = code; v < version {
+				want[code] = code
+				if v < version {
 					want[code] = old
 				}
 			}
@@ -153,7 +155,8 @@ func TestGroupErrors_ReachEveryVersion(t *testing.T) {
 			before(6, 22, 113)
 			want[90] = 47
 		case row.Key >= kafka.KeyAddPartitionsToTxn && row.Key <= kafka.KeyEndTxn:
-			if want[90] = 90; v < 2 {
+			want[90] = 90
+			if v < 2 {
 				want[90] = 47
 			}
 		}
@@ -177,7 +180,8 @@ func TestGroupRequests_DoNotAliasTheFrame(t *testing.T) {
 			frame := frameOf(example(row.Key, row.Max))
 			body := New(Config{}).Decode(requestID, frame).Body
 			before := formatRequest(body)
-			if clear(frame); formatRequest(body) != before {
+			clear(frame)
+			if formatRequest(body) != before {
 				t.Errorf("%s changed with its frame", row.Name)
 			}
 		}

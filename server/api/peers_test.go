@@ -108,7 +108,8 @@ func (d generator) replicaFetch() event.Body {
 			LogStart:      d.Int64N(99),
 			HighWatermark: d.Int64N(99) - 1,
 		}
-		if s.Flushed = s.Offset; d.IntN(2) == 0 {
+		s.Flushed = s.Offset
+		if d.IntN(2) == 0 {
 			s.Flushed = d.Int64N(s.Offset + 1)
 		}
 		b.Partitions = append(b.Partitions, s)
@@ -161,7 +162,8 @@ func (d generator) controllerRequest() event.Body {
 	switch d.IntN(12) {
 	case 10:
 		b := &event.ElectLeaders{TimeoutMs: wait, Unclean: only, Leader: event.NoNode}
-		if b.All = d.IntN(3) == 0; !b.All {
+		b.All = d.IntN(3) == 0
+		if !b.All {
 			if only && d.IntN(2) == 0 {
 				b.Leader = event.NodeID(d.IntN(9))
 			}
@@ -300,7 +302,8 @@ func (d generator) peerResponse(request event.Body) event.Body {
 			LastFetchedEpoch: m.LastFetchedEpoch,
 			HighWatermark:    d.Int64N(99) - 1, Snapshot: d.snapshot(), Leader: d.leader(),
 		}
-		if a.Diverging = d.IntN(2) == 0; a.Diverging {
+		a.Diverging = d.IntN(2) == 0
+		if a.Diverging {
 			a.DivergingEpoch, a.DivergingEnd = int32(d.IntN(9)-1), d.Int64N(99)
 		}
 		for range d.IntN(4) {
@@ -330,7 +333,8 @@ func (d generator) replicaFetched(b *event.ReplicaFetch) event.Body {
 			LogStart:      d.Int64N(99),
 			HighWatermark: d.Int64N(99) - 1,
 		}
-		if a.Diverging = d.IntN(3) == 0; a.Diverging {
+		a.Diverging = d.IntN(3) == 0
+		if a.Diverging {
 			a.DivergingEpoch, a.DivergingEnd = int32(d.IntN(9)-1), d.Int64N(99)
 		}
 		for range d.IntN(3) {

@@ -67,7 +67,8 @@ func (a *Authority) Issue(commonName string, node event.NodeID, expires time.Tim
 
 // sign creates a key and its certificate, which is self-signed if the authority has no key yet.
 func (a *Authority) sign(template *x509.Certificate) (der []byte, key *ecdsa.PrivateKey, err error) {
-	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+	key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
 		return nil, nil, err
 	}
 	template.NotBefore = time.Now().Add(-24 * time.Hour)

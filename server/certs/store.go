@@ -51,7 +51,8 @@ func (s *Store) load() error {
 	files := make([][]byte, 3)
 	for i, path := range []string{c.Keystore, keyFile, c.Truststore} {
 		var err error
-		if files[i], err = os.ReadFile(path); err != nil && path != "" {
+		files[i], err = os.ReadFile(path)
+		if err != nil && path != "" {
 			return err
 		}
 	}

@@ -46,7 +46,8 @@ func TestStore_KeepsItsCertificateWhileTheFilesAreUnusable(t *testing.T) {
 			"broker 2, not 1": {other, other}, "usage serverAuth": {client, client},
 		} {
 			for range 2 {
-				if install(files[0], files[1]); serves() != "first" || strings.Count(log.String(), problem) != 1 {
+				install(files[0], files[1])
+				if serves() != "first" || strings.Count(log.String(), problem) != 1 {
 					t.Errorf("%s: serves %s, and logged:\n%s", problem, serves(), &log)
 				}
 			}
@@ -54,7 +55,8 @@ func TestStore_KeepsItsCertificateWhileTheFilesAreUnusable(t *testing.T) {
 				t.Errorf("%s: Open succeeded", problem)
 			}
 		}
-		if install(second, second); serves() != "second" {
+		install(second, second)
+		if serves() != "second" {
 			t.Error("the new certificate was not loaded")
 		}
 	})

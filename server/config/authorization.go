@@ -22,7 +22,8 @@ func authorizationKeys() []Key {
 		{Name: Authorizer, Kafka: Authorizer, Type: "string",
 			Doc: acl.StandardAuthorizer + " enforces ACLs. Use the same value on every broker.",
 			set: func(c *Config, v string) error {
-				if c.Authorizer = v; v != "" && v != acl.StandardAuthorizer {
+				c.Authorizer = v
+				if v != "" && v != acl.StandardAuthorizer {
 					return fmt.Errorf("%q is not supported: use %s", v, acl.StandardAuthorizer)
 				}
 				return nil

@@ -20,7 +20,8 @@ func httpKeys() []Key {
 			Doc: "Names by which clients may reach the HTTP API and the console, besides IP addresses, localhost, " +
 				"the machine's name and the listeners' hosts. * allows every name, and so DNS rebinding.",
 			set: func(c *Config, v string) error {
-				if c.httpHosts = splitList(v); strings.ContainsAny(v, ":/") {
+				c.httpHosts = splitList(v)
+				if strings.ContainsAny(v, ":/") {
 					return fmt.Errorf("%q must list host names, without a scheme or a port", v)
 				}
 				return nil

@@ -66,7 +66,8 @@ func parseListeners(clients *[]Listener, peer **Address, value string) error {
 	plaintext := 0
 	for _, text := range splitList(value) {
 		name, address, named := strings.Cut(text, "://")
-		if name = strings.ToUpper(name); !named {
+		name = strings.ToUpper(name)
+		if !named {
 			name, address = Plaintext.String(), text
 		}
 		if !validListenerName.MatchString(name) || name == HTTPName {
@@ -74,7 +75,8 @@ func parseListeners(clients *[]Listener, peer **Address, value string) error {
 				text, HTTPName)
 		}
 		if name == Plaintext.String() {
-			if plaintext++; plaintext > 1 {
+			plaintext++
+			if plaintext > 1 {
 				name += event.ListenerOrdinal + strconv.Itoa(plaintext)
 			}
 		}
@@ -95,7 +97,8 @@ func parseListeners(clients *[]Listener, peer **Address, value string) error {
 // splitList returns the non-empty items of a comma-separated list.
 func splitList(value string) (items []string) {
 	for item := range strings.SplitSeq(value, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}
@@ -149,7 +152,8 @@ func (c *Config) listenerProtocols() (map[string]Protocol, error) {
 		p, mapped := c.protocols[name]
 		if !mapped {
 			var err error
-			if p, err = ParseProtocol(name); err != nil {
+			p, err = ParseProtocol(name)
+			if err != nil {
 				return nil, fmt.Errorf("listener %s has no security protocol: add %[1]s:PROTOCOL to %s, with one of %s",
 					name, ProtocolMap, strings.Join(protocolNames, ", "))
 			}

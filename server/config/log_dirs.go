@@ -14,7 +14,8 @@ func metadataDirKey() Key {
 	return Key{Name: MetadataLogDir, Type: "path", Kafka: MetadataLogDir,
 		Doc: "The directory in which the metadata log is created. Defaults to the first of log.dirs.",
 		set: func(c *Config, v string) error {
-			if c.MetadataDir = ""; v == "" {
+			c.MetadataDir = ""
+			if v == "" {
 				return nil
 			}
 			return parsePath(&c.MetadataDir, v)
@@ -24,7 +25,8 @@ func metadataDirKey() Key {
 // DataDirs returns the directories of log.dirs.
 func (c *Config) DataDirs() (paths []string) {
 	for path := range strings.SplitSeq(c.DataDir, ",") {
-		if path = strings.TrimSpace(path); path != "" {
+		path = strings.TrimSpace(path)
+		if path != "" {
 			paths = append(paths, filepath.Clean(path))
 		}
 	}

@@ -33,7 +33,8 @@ func parsePrincipalRules(text string) (rules PrincipalRules, err error) {
 		replacement := groupReference.ReplaceAllString(strings.ReplaceAll(m[3], `\/`, "/"), "$${$1}")
 		rule := principalRule{replacement: replacement, letterCase: m[4]}
 		if m[1] == "" {
-			if rule.pattern, err = regexp.Compile("^(?:" + m[2] + ")$"); err != nil {
+			rule.pattern, err = regexp.Compile("^(?:" + m[2] + ")$")
+			if err != nil {
 				return nil, err
 			}
 		}

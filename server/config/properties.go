@@ -42,7 +42,8 @@ func splitProperty(line string) (key, value string, ok bool) {
 	if at <= 0 || !unicode.IsLetter(rune(line[0])) || line[0] > unicode.MaxASCII {
 		return "", "", false
 	}
-	if value = strings.TrimSpace(line[at:]); value != "" && (value[0] == '=' || value[0] == ':') {
+	value = strings.TrimSpace(line[at:])
+	if value != "" && (value[0] == '=' || value[0] == ':') {
 		value = strings.TrimSpace(value[1:])
 	}
 	return line[:at], value, true
@@ -72,7 +73,8 @@ func unescape(value string) (string, error) {
 	var b strings.Builder
 	for {
 		before, rest, found := strings.Cut(value, `\`)
-		if b.WriteString(before); !found {
+		b.WriteString(before)
+		if !found {
 			return b.String(), nil
 		}
 		if rest != "" && strings.Contains(`\:=#!"' ,;/$`, rest[:1]) {

@@ -168,10 +168,12 @@ func saslKeys() []Key {
 		{Name: JWKSURL, Type: "URL",
 			Doc: "https, http or file URL of the keys that sign tokens. Required for OAUTHBEARER.",
 			set: func(c *Config, v string) (err error) {
-				if c.security.JWKS = nil; v == "" {
+				c.security.JWKS = nil
+				if v == "" {
 					return nil
 				}
-				if c.security.JWKS, err = url.Parse(v); err != nil {
+				c.security.JWKS, err = url.Parse(v)
+				if err != nil {
 					return errors.New("invalid URL") // it may contain a password
 				}
 				return parseEnum(new(string), c.security.JWKS.Scheme, "https", "http", "file")
@@ -194,7 +196,8 @@ func saslKeys() []Key {
 }
 
 func parseName(to *string, value string) error {
-	if *to = value; value == "" || len(value) > 1024 {
+	*to = value
+	if value == "" || len(value) > 1024 {
 		return errors.New("must have 1 to 1024 bytes")
 	}
 	return nil
@@ -277,7 +280,8 @@ func (c *Config) resolveListener(
 			own.security.ClientAuth = tls.NoClientCert // KIP-684
 		}
 	}
-	if own.security.Protocol = p; name == event.PeerListener {
+	own.security.Protocol = p
+	if name == event.PeerListener {
 		own.security.ClientAuth = tls.RequireAndVerifyClientCert
 	}
 	return &own.security

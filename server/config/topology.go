@@ -28,7 +28,8 @@ func topologyKeyTable() []Key {
 			Doc: "broker hosts partitions and serves clients; controller votes in the metadata quorum. By default a " +
 				"node is a broker, and also a controller if it is in " + Quorum + ".",
 			set: func(c *Config, v string) (err error) {
-				if c.Roles = nil; v != "" {
+				c.Roles = nil
+				if v != "" {
 					c.Roles, err = parseEnumList(v, "broker", "controller")
 				}
 				c.Roles = slices.Compact(slices.Sorted(slices.Values(c.Roles)))
@@ -71,7 +72,8 @@ func topologyKeyTable() []Key {
 func (c *Config) resolveTopology(settings []Setting) error {
 	var problems Problems
 	quorumErr := c.resolveBootstrapServers(lookup(settings, BootstrapServers))
-	if problems.add(lookup(settings, BootstrapServers), quorumErr); quorumErr == nil {
+	problems.add(lookup(settings, BootstrapServers), quorumErr)
+	if quorumErr == nil {
 		problems.add(lookup(settings, Roles), c.resolveRoles())
 		problems.add(Setting{}, c.checkQuorum())
 	}

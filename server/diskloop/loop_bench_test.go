@@ -61,9 +61,10 @@ func newFixture(t testing.TB, choice, root string, depth int) *fixture {
 			t.Error(err)
 		}
 	})
-	if w.loop, err = Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) {
+	w.loop, err = Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) {
 		w.done <- ev
-	}); err != nil {
+	})
+	if err != nil {
 		t.Skip(err)
 	}
 	return w

@@ -48,7 +48,8 @@ type tests struct{ *testing.M }
 
 func (m tests) Run() int {
 	var err error
-	if binaryDir, err = os.MkdirTemp("", "highwater-diskloop-"); err != nil {
+	binaryDir, err = os.MkdirTemp("", "highwater-diskloop-")
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

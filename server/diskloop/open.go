@@ -30,7 +30,8 @@ func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event
 	portable := posix.New(dir, log, p.complete)
 	portable.Pacer = p
 	var err error
-	if p.Loop, err = choose(choice, dir, portable, log, p.complete); err != nil {
+	p.Loop, err = choose(choice, dir, portable, log, p.complete)
+	if err != nil {
 		return nil, err
 	}
 	return p, nil

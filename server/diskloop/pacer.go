@@ -120,7 +120,8 @@ func (p *pacer) hold(e *event.Effect) bool {
 	defer p.mu.Unlock()
 	q := &p.reads
 	if e.Op == event.OpWriteFile {
-		if q = &p.writes; e.Durable {
+		q = &p.writes
+		if e.Durable {
 			p.flushes[e.IO], p.activeUntil = e.Length, now.Add(maxWait)
 			p.flushing += e.Length
 			return false
@@ -236,12 +237,14 @@ func (p *pacer) account(ev *event.Event) bool {
 		p.readAt, p.readAfter = now.Add((readShare-1)*now.Sub(p.reads.servedAt)), p.flushed+op.cost()/readShare
 	}
 	whole := ev.Status == event.StatusOK && ev.N == op.piece
-	if ev.N += op.written; whole && ev.N < op.effect.Length {
+	ev.N += op.written
+	if whole && ev.N < op.effect.Length {
 		op.written = ev.N
 		op.queue.push(op, now)
 		return false
 	}
-	if delete(p.ops, ev.IO); len(p.ops) == 0 {
+	delete(p.ops, ev.IO)
+	if len(p.ops) == 0 {
 		p.drained.Broadcast()
 	}
 	return true

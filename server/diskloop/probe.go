@@ -33,7 +33,8 @@ func probeUring(dir *files.Dir, c loop.Config) error {
 	}
 	c.Done = func(ev event.Event) { t.done <- ev }
 	var err error
-	if t.loop, err = loop.New(c); err != nil {
+	t.loop, err = loop.New(c)
+	if err != nil {
 		return err
 	}
 	defer t.loop.Close()

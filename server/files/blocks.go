@@ -30,7 +30,8 @@ func WriteBlocks(fd int, data []byte, offset int64, durable bool, m Mode) error 
 			n -= n % event.BlockSize
 		}
 		if n <= 0 {
-			if retries++; retries > maxRetries {
+			retries++
+			if retries > maxRetries {
 				return unix.EIO
 			}
 			continue

@@ -142,7 +142,8 @@ func (c *cache) remove(h *Handle) {
 func (c *cache) unref(h *Handle) []*Handle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if h.refs--; h.refs == 0 {
+	h.refs--
+	if h.refs == 0 {
 		return []*Handle{h}
 	}
 	return nil

@@ -51,7 +51,8 @@ func Open(root string) (*Dir, error) {
 		return nil, errors.Join(fmt.Errorf("open data directory %s: %w", root, err), lock.Close())
 	}
 	d := &Dir{root: root, fd: fd, lock: lock}
-	if d.mode, err = Probe(root); err != nil {
+	d.mode, err = Probe(root)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("write to data directory %s: %w%s", root, err, remedy(err)), d.Close())
 	}
 	d.cache.init(maxOpenFiles())

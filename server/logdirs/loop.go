@@ -25,7 +25,8 @@ func (s *Set) OpenLoop(open func(*files.Dir) (diskloop.Loop, error)) (diskloop.L
 		}
 		loop := home
 		if d != s.home {
-			if loop, err = open(d.files); err != nil {
+			loop, err = open(d.files)
+			if err != nil {
 				l.Close()
 				return nil, err
 			}

@@ -21,7 +21,8 @@ func place(cfg Config) string {
 	}
 	text := "home=" + filepath.Base(s.Home().Root())
 	for _, d := range s.Dirs() {
-		if text += fmt.Sprint(" ", d.Shards); d.Offline != "" {
+		text += fmt.Sprint(" ", d.Shards)
+		if d.Offline != "" {
 			text += "offline"
 		}
 	}

@@ -77,7 +77,8 @@ func (s *Set) open(d *dir) (err error) {
 	if err := s.checkDistinct(d); err != nil {
 		return err
 	}
-	if d.files, err = files.Open(d.Path); err == nil {
+	d.files, err = files.Open(d.Path)
+	if err == nil {
 		d.files.ShareOpenFiles(len(s.dirs))
 		d.stores, err = listStores(d.Path)
 	}

@@ -103,7 +103,8 @@ func (a *arena) release(b []byte) {
 
 // drop removes a user of r. The caller holds mu.
 func (a *arena) drop(r *region) {
-	if r.users--; r.users > 0 {
+	r.users--
+	if r.users > 0 {
 		return
 	}
 	a.regions = slices.DeleteFunc(a.regions, func(x *region) bool { return x == r })

@@ -55,7 +55,8 @@ func Divide(total int64, sizes []int64) []int64 {
 	}
 	step, level := max(spare, total/16)/n, total
 	for i, size := range slices.Sorted(slices.Values(sizes)) {
-		if level = total / (n - int64(i)); size+step > level {
+		level = total / (n - int64(i))
+		if size+step > level {
 			break
 		}
 		total -= size + step

@@ -66,7 +66,8 @@ func TestPool_ReusesOnlyReleasedBuffers(t *testing.T) {
 	}
 	b.Retain()
 	var out event.Buf
-	if out.Drop(b); out.Len() != 0 {
+	out.Drop(b)
+	if out.Len() != 0 {
 		t.Error("buffer was released while still referenced")
 	}
 	release(p, b)

@@ -120,12 +120,14 @@ func (c *Caller) acquire(key clientKey) (*client, error) {
 		opts := []kgo.Opt{kgo.SeedBrokers(c.cfg.Seed), kgo.Dialer(c.cfg.Dial)}
 		var err error
 		if key != (clientKey{}) {
-			if opts, err = sourceOptions(&key.source); err != nil {
+			opts, err = sourceOptions(&key.source)
+			if err != nil {
 				return nil, err
 			}
 		}
 		cl = &client{}
-		if cl.Client, err = kgo.NewClient(append(opts, commonOptions(c.ctx)...)...); err != nil {
+		cl.Client, err = kgo.NewClient(append(opts, commonOptions(c.ctx)...)...)
+		if err != nil {
 			return nil, err
 		}
 		cl.idle = time.AfterFunc(idleTimeout, func() { c.closeIfIdle(key, cl) })

@@ -43,7 +43,8 @@ func sourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
 func tlsConfig(s *event.MirrorSource) (*tls.Config, error) {
 	c := &tls.Config{}
 	if s.Roots != "" {
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM([]byte(s.Roots)) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM([]byte(s.Roots)) {
 			return nil, errors.New(metadata.MirrorRoots + " contains no PEM certificate")
 		}
 	}

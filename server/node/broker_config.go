@@ -41,7 +41,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.NewOffsetResolver = api.NewOffsetResolver
 	c.Node, c.Rack = event.NodeID(s.config.NodeID), s.config.Rack
 	var err error
-	if c.FirstUser, err = bootstrapCredentials(&s.config); err != nil {
+	c.FirstUser, err = bootstrapCredentials(&s.config)
+	if err != nil {
 		return c, fmt.Errorf("%s: %w", config.BootstrapPassword, err)
 	}
 	var advertised []config.Listener
@@ -53,7 +54,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 		})
 	}
 	c.Configs = coreConfigs(&s.config)
-	if c.Quorum = s.config.Quorum; len(c.Quorum) > 0 {
+	c.Quorum = s.config.Quorum
+	if len(c.Quorum) > 0 {
 		c.Address = s.advertisedPeerAddress(advertised)
 		s.log.Info("advertised addresses", "clients", urls(advertised), "brokers", c.Address)
 	}
@@ -62,7 +64,8 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.SetShards(shards, entropy{})
 	c.LogDirs = s.dirs.Dirs()
-	if c.RecoveryEpoch = s.dirs.RecoveryEpoch(); c.RecoveryEpoch != 0 {
+	c.RecoveryEpoch = s.dirs.RecoveryEpoch()
+	if c.RecoveryEpoch != 0 {
 		s.log.Warn("recovering the metadata quorum: this broker becomes the only voter", "epoch", c.RecoveryEpoch)
 	}
 	limitMemory(&c, &s.config)
@@ -112,7 +115,8 @@ func (s *Server) advertisedAddress(at config.Address, l *listener) config.Addres
 		return at
 	}
 	var err error
-	if at.Host, err = os.Hostname(); err != nil {
+	at.Host, err = os.Hostname()
+	if err != nil {
 		at.Host = host
 	}
 	if _, err := net.LookupHost(at.Host); err != nil {

@@ -95,7 +95,8 @@ func (c *clusterLog) run(views <-chan clusterView, done <-chan struct{}) {
 	for {
 		select {
 		case v := <-views:
-			if c.observe(v); due == nil && len(c.pending) > 0 {
+			c.observe(v)
+			if due == nil && len(c.pending) > 0 {
 				due = time.After(pollInterval - min(time.Since(flushedAt), pollInterval))
 			}
 		case flushedAt = <-due:
@@ -188,7 +189,8 @@ func (c *clusterLog) comparePartition(topic string, before, now *metadata.Partit
 			c.pending[key] = &changeSummary{}
 		}
 		s := c.pending[key]
-		if s.count++; len(s.examples) < maxExamples {
+		s.count++
+		if len(s.examples) < maxExamples {
 			s.examples = append(s.examples, fmt.Sprintf("%s:%d", topic, now.Number))
 		}
 	}

@@ -107,7 +107,8 @@ func (s *Server) watchConfigs(static *metadata.Settings, level *slog.LevelVar) {
 				topics = append(topics, t.Name)
 			}
 		}
-		if last = im; len(topics) > 0 {
+		last = im
+		if len(topics) > 0 {
 			s.log.Warn(metadata.UncleanElection+"=true: acknowledged records are lost when all in-sync replicas of a "+
 				"partition are down", "count", len(topics), "topics", topics[:min(len(topics), 20)])
 		}

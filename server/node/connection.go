@@ -165,7 +165,8 @@ func (c *connection) enqueueReplies(batch []reply, wake bool) {
 	c.mu.Lock()
 	ended := c.closed
 	if !ended {
-		if c.replies = append(c.replies, batch...); wake {
+		c.replies = append(c.replies, batch...)
+		if wake {
 			c.wakeLocked()
 		}
 	}

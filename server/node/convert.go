@@ -69,7 +69,8 @@ func (c *converters) limitsOf(im *metadata.Image, p *event.ProducePartition) *ev
 		c.cache.Store(cache)
 	}
 	var t *metadata.Topic
-	if im = cache.image; p.ID.IsZero() {
+	im = cache.image
+	if p.ID.IsZero() {
 		t = im.TopicNamed(p.Name)
 	} else {
 		t = im.Topic(p.ID)

@@ -88,7 +88,8 @@ func checkReplicas(im *metadata.Image, node event.NodeID) health.Check {
 				slices.Contains(p.Adding, node) {
 				continue
 			}
-			if behind++; first == "" {
+			behind++
+			if first == "" {
 				first = fmt.Sprintf("%s:%d", t.Name, p.Number)
 			}
 		}

@@ -41,7 +41,8 @@ func (c *connection) trySend() bool {
 		}
 		n := c.tryWrite(l.bufs)
 		c.counters.Sent(int64(n))
-		if l.advance(n); l.size > 0 {
+		l.advance(n)
+		if l.size > 0 {
 			return false
 		}
 	}

@@ -70,7 +70,8 @@ func (s *ipLimiter) admit(from netip.Addr, now event.Time) (reason metrics.Rejec
 		return metrics.TooManyPerIP, false
 	}
 	if s.interval > 0 && !from.IsLoopback() {
-		if x.usedUntil = max(x.usedUntil, now); x.usedUntil-now > burstWindow-s.interval {
+		x.usedUntil = max(x.usedUntil, now)
+		if x.usedUntil-now > burstWindow-s.interval {
 			return metrics.RateLimited, false
 		}
 		x.usedUntil += s.interval

@@ -55,16 +55,19 @@ func (s *Server) openListener(name string, at config.Address, node event.NodeID)
 	l = &listener{name: name, security: s.config.SecurityOf(name)}
 	log := s.log.With("listener", name)
 	if l.security.Protocol.TLS() {
-		if l.tls, err = certs.Open(l.security, node, log); err != nil {
+		l.tls, err = certs.Open(l.security, node, log)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if l.security.Protocol.SASL() {
-		if l.sasl, err = sasl.New(l.security, log); err != nil {
+		l.sasl, err = sasl.New(l.security, log)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if l.Listener, err = net.Listen("tcp", at.String()); err != nil {
+	l.Listener, err = net.Listen("tcp", at.String())
+	if err != nil {
 		return nil, err
 	}
 	switch {

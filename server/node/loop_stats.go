@@ -48,7 +48,8 @@ func (p *loopStats) recordTurn(at event.Time, events int) {
 func (p *loopStats) publish(at event.Time) {
 	if p.worker != nil {
 		known := p.current.DamageVersion()
-		if p.current.Stats = p.worker.Stats(); p.current.DamageVersion() != known ||
+		p.current.Stats = p.worker.Stats()
+		if p.current.DamageVersion() != known ||
 			slices.ContainsFunc(p.current.Damaged, lacksTopicName) {
 			p.current.Damaged = p.worker.Damaged()
 		}

@@ -64,7 +64,8 @@ func TestLoop_TurnSharesClockAndMarksLastEvent(t *testing.T) {
 		l.queue.push(event.Event{Kind: event.KindConnClosed})
 	}
 	l.queue.push(event.Event{Kind: event.KindStop})
-	if l.run(); l.state.reason().Code != event.HaltClean {
+	l.run()
+	if l.state.reason().Code != event.HaltClean {
 		t.Fatalf("halt reason = %v, want a clean halt", l.state.reason())
 	}
 	turns, now := 0, event.Time(-1)

@@ -100,7 +100,8 @@ func (s *Server) governMemory(ownsRuntime bool) {
 				s.enqueue(event.Event{Kind: event.KindMessage, To: shard, Body: &event.CacheLimit{Bytes: limit}})
 			}
 		}
-		if s.pressure.exceeded.Store(limits.Exceeded); limits.Exceeded && time.Since(warned) > time.Minute {
+		s.pressure.exceeded.Store(limits.Exceeded)
+		if limits.Exceeded && time.Since(warned) > time.Minute {
 			warned = time.Now()
 			go s.log.Warn("memory budget exceeded, slowing producers and consumers: raise "+config.MemoryMax+
 				" or move partitions to other brokers", "budget", g.Budget, "resident", usage.Resident,

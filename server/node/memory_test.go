@@ -27,7 +27,8 @@ func TestBudget_PartialRequestsDoNotDeadlock(t *testing.T) {
 func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
 	b := newBudget(100)
 	b.acquire(1)
-	if b.acquire(200); b.inUse() != 201 {
+	b.acquire(200)
+	if b.inUse() != 201 {
 		t.Errorf("%d bytes are held, want 201", b.inUse())
 	}
 }
@@ -44,7 +45,8 @@ func TestBudget_SmallRequestsDoNotStarveLargeOne(t *testing.T) {
 			t.Errorf("%d bytes are held after a wait of %v, want 50 and 2s", b.inUse(), b.longestWait())
 		}
 		for _, step := range [][2]int64{{50, 95}, {95, 10}} {
-			if b.release(step[0]); b.inUse() != step[1] {
+			b.release(step[0])
+			if b.inUse() != step[1] {
 				t.Errorf("%d bytes are held, want %d", b.inUse(), step[1])
 			}
 		}
@@ -63,7 +65,8 @@ func TestMemoryPressure_DelaysOnlyRecords(t *testing.T) {
 		for exceeded, want := range map[bool]time.Duration{false: 0, true: 3 * pressureDelay} {
 			p.exceeded.Store(exceeded)
 			began := time.Now()
-			if p.delay(requests); time.Since(began) != want {
+			p.delay(requests)
+			if time.Since(began) != want {
 				t.Errorf("exceeded %t: waited %v, want %v", exceeded, time.Since(began), want)
 			}
 		}

@@ -45,7 +45,8 @@ type mirrorError struct {
 
 func (m *mirrorLogger) poll(log *slog.Logger, stats *coremirror.Stats, now time.Time) {
 	previous := m.known
-	if m.known = nil; stats == nil {
+	m.known = nil
+	if stats == nil {
 		return
 	}
 	m.known = map[string]mirrorError{}

@@ -84,7 +84,8 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 		if err != nil {
 			return nil, fmt.Errorf("TLS handshake: %w", err)
 		}
-		if node, err = certs.NodeOf(secure.ConnectionState().PeerCertificates[0]); err != nil {
+		node, err = certs.NodeOf(secure.ConnectionState().PeerCertificates[0])
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -20,7 +20,8 @@ func TestIdentifyPeer_ReplicaFetchGoesToItsShard(t *testing.T) {
 		if err != nil || !bytes.Equal(c.head, frame) {
 			t.Fatalf("shard %d: the first request was not kept: %v", shard, err)
 		}
-		if cs.add(c, func() {}); cs.workerOf(c.id) != want {
+		cs.add(c, func() {})
+		if cs.workerOf(c.id) != want {
 			t.Errorf("shard %d: got worker %d, want %d", shard, cs.workerOf(c.id), want)
 		}
 	}

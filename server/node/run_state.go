@@ -20,7 +20,8 @@ func newRunState(workers int) *runState {
 func (r *runState) markReady() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.notReady--; r.notReady == 0 {
+	r.notReady--
+	if r.notReady == 0 {
 		close(r.ready)
 	}
 }

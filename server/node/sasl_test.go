@@ -210,7 +210,8 @@ func TestTLS_CertificatesRotateUnderLoad(t *testing.T) {
 	consumer, got, want := connect(kgo.ConsumeTopics("t")), int32(0), acked[0].Load()+acked[1].Load()
 	await(fmt.Sprint(want, " records"), func() bool {
 		for _, r := range consumer.PollFetches(ctx).Records() {
-			if got++; !bytes.Equal(r.Value, value) {
+			got++
+			if !bytes.Equal(r.Value, value) {
 				t.Fatalf("record %d differs", got)
 			}
 		}

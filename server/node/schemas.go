@@ -47,7 +47,8 @@ type screenedTopic struct {
 func (s *schemaScreen) Screen(p *event.ProducePartition) (kafka.RecordCheck, event.Failure) {
 	im := s.worker.image.Load()
 	if im == nil {
-		if im = s.awaitImage(); im == nil {
+		im = s.awaitImage()
+		if im == nil {
 			return nil, event.Failure{Code: event.CodeNotLeaderOrFollower, Reason: "the broker is still starting"}
 		}
 	}
@@ -93,11 +94,15 @@ func (s *schemaScreen) lookup(im *metadata.Image, p *event.ProducePartition) scr
 	}
 	var t *metadata.Topic
 	if p.ID.IsZero() {
-		if t = im.TopicNamed(p.Name); t == nil {
+		t = im.TopicNamed(p.Name)
+		if t == nil {
 			return fail(event.CodeUnknownTopicOrPartition, "")
 		}
-	} else if t = im.Topic(p.ID); t == nil {
-		return fail(event.CodeUnknownTopicID, "")
+	} else {
+		t = im.Topic(p.ID)
+		if t == nil {
+			return fail(event.CodeUnknownTopicID, "")
+		}
 	}
 	switch v, policy := im.SchemaValidation(t.Name), s.server.policy; {
 	case t.Name == metadata.SchemasTopic && s.identity.Principal != event.BrokerPrincipal:

@@ -106,7 +106,8 @@ func Start(c config.Config, o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.dirs, err = s.openDirs(); err != nil {
+	s.dirs, err = s.openDirs()
+	if err != nil {
 		return nil, err
 	}
 	if err := s.listen(); err != nil {
@@ -192,7 +193,8 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
 		return nil, err
 	}
-	if s.disk, err = s.dirs.OpenLoop(s.openDiskLoop); err != nil {
+	s.disk, err = s.dirs.OpenLoop(s.openDiskLoop)
+	if err != nil {
 		return nil, err
 	}
 	if needsReshard {

@@ -58,7 +58,8 @@ func BenchmarkCreateTopic(b *testing.B) {
 			defer cl.Close()
 			admin, created := kadm.NewClient(cl), 0
 			for b.Loop() {
-				if created++; created%many > 0 {
+				created++
+				if created%many > 0 {
 					continue
 				}
 				names := make([]string, many)

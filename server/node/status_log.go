@@ -153,7 +153,8 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 			nameless = true
 			continue // the shard has no assignment yet, and the operator needs the topic name
 		}
-		if c.logged = append(c.logged, f); !known[f] {
+		c.logged = append(c.logged, f)
+		if !known[f] {
 			msg := "damage found: the partition is offline for appends"
 			if f.tp == metadata.LogTP() {
 				msg = "damage found in the metadata log: topics cannot be changed, and this broker will refuse to " +
@@ -162,7 +163,8 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 			server.logDamage(slog.LevelError, msg, d)
 		}
 	}
-	if c.namePolls++; !nameless {
+	c.namePolls++
+	if !nameless {
 		c.namePolls = 0
 	}
 }

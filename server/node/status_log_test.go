@@ -117,7 +117,8 @@ func TestRateLimitedLog(t *testing.T) {
 	}
 	c.kinds["a"].at = time.Now().Add(-warnInterval)
 	log.Reset()
-	if c.warn("a", "too many"); !strings.Contains(log.String(), "suppressed=999") {
+	c.warn("a", "too many")
+	if !strings.Contains(log.String(), "suppressed=999") {
 		t.Errorf("got %q, want suppressed=999", log.String())
 	}
 }

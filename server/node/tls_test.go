@@ -93,7 +93,8 @@ func roundTrip[R kmsg.Response](t *testing.T, socket net.Conn, req kmsg.Request)
 	resp := req.ResponseKind()
 	frame, err := readFrame(socket, 1<<20)
 	if err == nil {
-		if frame = frame[4:]; req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
+		frame = frame[4:]
+		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
 			frame = frame[1:] // no tagged fields
 		}
 		err = resp.ReadFrom(frame)

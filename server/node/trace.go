@@ -43,7 +43,8 @@ func (t *trace) addEvent(ev *event.Event) {
 func (t *trace) addEffect(e *event.Effect) {
 	t.mu.Lock()
 	l := t.line()
-	if l.bytes, l.body = len(e.Data), reflect.TypeOf(e.Body); e.Memory != nil {
+	l.bytes, l.body = len(e.Data), reflect.TypeOf(e.Body)
+	if e.Memory != nil {
 		l.bytes = len(e.Memory.Bytes)
 	}
 	if e.Op == event.OpReply {

@@ -115,7 +115,8 @@ func (d *directory) List(ctx context.Context, prefix, after string, limit int) (
 			list = append(list, inner...)
 		case key > after:
 			var info fs.FileInfo
-			if info, err = e.Info(); err == nil {
+			info, err = e.Info()
+			if err == nil {
 				list = append(list, event.ObjectInfo{Key: key, Size: info.Size()})
 			} else if err = d.explain("list", key, err); errors.Is(err, ErrNotFound) {
 				err = nil

@@ -127,7 +127,8 @@ func (b *bucket) Get(ctx context.Context, key string, offset int64, dst []byte) 
 			return err
 		}
 		body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+key, options)
-		if n = 0; minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		n = 0
+		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 			return nil
 		} else if err != nil {
 			return err
@@ -176,7 +177,8 @@ func (b *bucket) contentMD5(body io.Reader) string {
 func (b *bucket) list(ctx context.Context, prefix string, o minio.ListObjectsOptions) ([]event.ObjectInfo, error) {
 	var list []event.ObjectInfo
 	size := 0
-	if o.Prefix = b.prefix + prefix; o.MaxKeys == 0 {
+	o.Prefix = b.prefix + prefix
+	if o.MaxKeys == 0 {
 		size = 3600 * slowestRate // a listing without a limit may have thousands of pages
 	}
 	err := b.do(ctx, "list", prefix, size, func(ctx context.Context) error {
@@ -189,7 +191,8 @@ func (b *bucket) list(ctx context.Context, prefix string, o minio.ListObjectsOpt
 			if o.Recursive && strings.HasSuffix(key, "/") {
 				continue // some servers list directories as objects
 			}
-			if list = append(list, event.ObjectInfo{Key: key, Size: object.Size}); len(list) == o.MaxKeys {
+			list = append(list, event.ObjectInfo{Key: key, Size: object.Size})
+			if len(list) == o.MaxKeys {
 				return nil
 			}
 		}

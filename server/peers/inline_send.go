@@ -23,7 +23,8 @@ func (c *connection) trySendInline(a outgoing) bool {
 	c.client.Send(c.peers.config.Now(), a.request.RequestID, a.request)
 	p := c.client.TakeActions().Send
 	c.unlockAndDeliver()
-	if c.unsent = p[tryWrite(socket, p):]; len(c.unsent) > 0 {
+	c.unsent = p[tryWrite(socket, p):]
+	if len(c.unsent) > 0 {
 		c.wakeWriter()
 	}
 	return true

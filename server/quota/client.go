@@ -83,7 +83,8 @@ func (c *Client) Muted(now event.Time, im *metadata.Image) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mutedUntil > now {
-		if c.resolve(im, []byte(c.mutedAs)); c.limits != c.mutedBy {
+		c.resolve(im, []byte(c.mutedAs))
+		if c.limits != c.mutedBy {
 			c.mutedUntil = now
 		}
 	}
@@ -121,7 +122,8 @@ func (c *Client) Admit(now event.Time, im *metadata.Image, h kafka.Header, body 
 	case *event.ShareFetch:
 		if q := r.limits.fetch; q.rate > 0 && body.MaxRecords > 0 {
 			body.MaxBytes = int32(min(float64(body.MaxBytes), q.rate*c.limiter.burst))
-			if r.emptied = r.charge(now, q, 0, maxThrottle); r.emptied {
+			r.emptied = r.charge(now, q, 0, maxThrottle)
+			if r.emptied {
 				body.MaxRecords = 0
 			}
 		}

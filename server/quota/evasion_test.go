@@ -26,7 +26,8 @@ func TestReconnectingDoesNotEscapeTheProduceQuota(t *testing.T) {
 	if now != 10*event.Second {
 		t.Errorf("1200 bytes took %s, want 10s", time.Duration(now))
 	}
-	if reconnectAndProduce(100_000); reconnectAndProduce(1) != maxFirstProduceDelay {
+	reconnectAndProduce(100_000)
+	if reconnectAndProduce(1) != maxFirstProduceDelay {
 		t.Error("the delay is not limited")
 	}
 }

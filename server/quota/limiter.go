@@ -120,7 +120,8 @@ func (l *Limiter) Connect(now event.Time, im *metadata.Image, ip string) (delay 
 	source := metadata.QuotaEntity{IP: ip}
 	q := cmp.Or(l.lookup(im, event.QuotaConnections, source, source),
 		l.lookup(im, event.QuotaConnections, metadata.QuotaEntity{IP: metadata.QuotaDefault}, source))
-	if delay = l.charge(now, q, 1, maxThrottle); delay > maxConnectionDelay {
+	delay = l.charge(now, q, 1, maxThrottle)
+	if delay > maxConnectionDelay {
 		l.charge(now, q, -1, maxThrottle)
 		return 0, false
 	}

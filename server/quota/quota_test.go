@@ -79,7 +79,8 @@ func TestBucketsAreBounded(t *testing.T) {
 	if ms := produce(c, 0, im, "more", 1); ms == 0 || len(l.buckets) != maxBuckets+1 {
 		t.Errorf("throttled for %d ms with %d buckets", ms, len(l.buckets))
 	}
-	if produce(c, 10*event.Second, im, "later", 1); len(l.buckets) != 1 {
+	produce(c, 10*event.Second, im, "later", 1)
+	if len(l.buckets) != 1 {
 		t.Errorf("%d buckets remain", len(l.buckets))
 	}
 }

@@ -63,7 +63,8 @@ func (c *keyCache) find(ctx context.Context, id string) ([]jose.JSONWebKey, erro
 	defer c.mu.Unlock()
 	if time.Since(c.attempted) >= fetchInterval {
 		// A client that is about to time out must not be able to fail the refresh for the others.
-		if c.err = c.load(context.WithoutCancel(ctx)); c.err != nil {
+		c.err = c.load(context.WithoutCancel(ctx))
+		if c.err != nil {
 			c.log.Warn("cannot refresh the keys that sign tokens", "error", c.err)
 		}
 		c.attempted = time.Now()

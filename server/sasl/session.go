@@ -32,7 +32,8 @@ type Authenticator struct {
 func New(settings *config.Security, log *slog.Logger) (*Authenticator, error) {
 	a := &Authenticator{settings: settings, hashing: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/4))}
 	if slices.Contains(settings.Mechanisms, config.OAuthBearer) {
-		if a.keys = (&keyCache{settings: settings, log: log}); settings.JWKS.Scheme == "file" {
+		a.keys = (&keyCache{settings: settings, log: log})
+		if settings.JWKS.Scheme == "file" {
 			return a, a.keys.load(context.Background())
 		}
 		host := settings.JWKS.Hostname()
@@ -122,7 +123,8 @@ func (s *Session) Step(ctx context.Context, image *metadata.Image, frame []byte)
 		return nil, s.err
 	}
 	begun := time.Now()
-	if response, s.err = s.step(ctx, image, frame); s.err != nil && s.exchange != nil {
+	response, s.err = s.step(ctx, image, frame)
+	if s.err != nil && s.exchange != nil {
 		select {
 		case <-time.After(s.listener.settings.FailureDelay - time.Since(begun)):
 		case <-ctx.Done():
@@ -175,7 +177,8 @@ func (s *Session) decode(frame []byte, want kmsg.Request) (kafka.Header, error) 
 	case len(frame) > int(s.listener.settings.MaxReceive):
 		return h, fmt.Errorf("request of %d bytes exceeds %s", len(frame), config.MaxSASLReceive)
 	}
-	if want.SetVersion(h.Version); kafka.Check(h, body) != nil || want.ReadFrom(body) != nil {
+	want.SetVersion(h.Version)
+	if kafka.Check(h, body) != nil || want.ReadFrom(body) != nil {
 		return h, fmt.Errorf("%s: %w", kmsg.NameForKey(want.Key()), errMalformed)
 	}
 	return h, nil

@@ -124,7 +124,8 @@ func login(t *testing.T, s *Session, m client.Mechanism) (resp *kmsg.SASLAuthent
 	}
 	exchange, message, err := m.Authenticate(t.Context(), "")
 	for done := false; !done && err == nil; {
-		if resp, err = send(t, s, users, message); err != nil {
+		resp, err = send(t, s, users, message)
+		if err != nil {
 			return resp, err
 		}
 		done, message, err = exchange.Challenge(resp.SASLAuthBytes)
@@ -234,7 +235,8 @@ func TestSession_ReportsAnAbandonedLoginButNotAProbe(t *testing.T) {
 		t.Error(err)
 	}
 	for _, c := range [][2]string{{"GSSAPI", config.Mechanisms}, {config.Plain, "during PLAIN"}} {
-		if begin(t, s, c[0]); s.Abandoned() == nil || !strings.Contains(s.Abandoned().Error(), c[1]) {
+		begin(t, s, c[0])
+		if s.Abandoned() == nil || !strings.Contains(s.Abandoned().Error(), c[1]) {
 			t.Errorf("after %s: %v", c[0], s.Abandoned())
 		}
 	}
@@ -244,7 +246,8 @@ func TestNew_WarnsAboutKeysFromAnUnverifiedServer(t *testing.T) {
 	for source, want := range map[string]bool{"http://idp": true, "https://idp": false, "http://[::1]:80": false} {
 		var log strings.Builder
 		settings := &config.Security{Mechanisms: mechanisms, JWKS: must(url.Parse(source))}
-		if must(New(settings, slog.New(slog.NewTextHandler(&log, nil)))); (log.Len() > 0) != want {
+		must(New(settings, slog.New(slog.NewTextHandler(&log, nil))))
+		if (log.Len() > 0) != want {
 			t.Errorf("%s: logged %q", source, &log)
 		}
 	}
@@ -300,7 +303,8 @@ func TestSession_ExpiresUnlessTheSameUserReauthenticates(t *testing.T) {
 				got := must(login(t, s, as("alice"))).SessionLifetimeMillis
 				time.Sleep(lifetime - 1)
 				before := s.Admits(metadataFrame)
-				if time.Sleep(time.Nanosecond); got != lifetime.Milliseconds() || !before || s.Admits(metadataFrame) {
+				time.Sleep(time.Nanosecond)
+				if got != lifetime.Milliseconds() || !before || s.Admits(metadataFrame) {
 					t.Errorf("a session of %d ms did not end after exactly %s", got, lifetime)
 				}
 			}
@@ -329,7 +333,8 @@ func TestKeyCache_FollowsRotationAndSurvivesOutages(t *testing.T) {
 	if try(signingKey, -time.Hour) != nil || !errors.Is(try(next, -time.Hour), errUnavailable) {
 		t.Error("during an outage, a cached key must work and another must be retriable")
 	}
-	if served.Store(&next); try(next, time.Hour) == nil {
+	served.Store(&next)
+	if try(next, time.Hour) == nil {
 		t.Error("keys were fetched again within the minimum interval")
 	}
 	if try(signingKey, -time.Hour) == nil || try(next, time.Hour) != nil {

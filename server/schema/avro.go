@@ -37,7 +37,8 @@ func compileAvro(sources []source) (_ format, err error) {
 		if _, err := parseSchemaJSON(src.text); err != nil {
 			return nil, err
 		}
-		if s.parsed, err = cache.Parse(src.text, avro.WithLaxNames(avro.JavaNaming)); err != nil {
+		s.parsed, err = cache.Parse(src.text, avro.WithLaxNames(avro.JavaNaming))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -173,7 +174,8 @@ func avoidImplicitDefaults(n *avro.SchemaNode) {
 	for i := range n.Fields {
 		f := &n.Fields[i]
 		if b := f.Type.Branches; !f.HasDefault && len(b) > 0 && b[0].Type == "null" {
-			if f.Type.Branches = slices.Concat(b[1:], b[:1]); len(b) == 1 {
+			f.Type.Branches = slices.Concat(b[1:], b[:1])
+			if len(b) == 1 {
 				f.Type = b[0]
 			}
 		}
@@ -209,7 +211,8 @@ func (s *avroSchema) scan(data []byte, maxValues int) error {
 		return nil
 	}
 	r := avroScanner{data: data, steps: steps(maxValues)}
-	if r.value(s.root, 0); r.err == nil && len(r.data) > 0 {
+	r.value(s.root, 0)
+	if r.err == nil && len(r.data) > 0 {
 		return fmt.Errorf("%d bytes follow the value", len(r.data))
 	}
 	return r.err
@@ -237,7 +240,8 @@ type avroScanner struct {
 }
 
 func (r *avroScanner) fail(format string, args ...any) {
-	if r.data = nil; r.err == nil {
+	r.data = nil
+	if r.err == nil {
 		r.err = fmt.Errorf(format, args...)
 	}
 }
@@ -273,7 +277,8 @@ func (r *avroScanner) text() {
 }
 
 func (r *avroScanner) value(t *avroType, depth int) {
-	if r.steps.spend(1); depth > MaxDepth {
+	r.steps.spend(1)
+	if depth > MaxDepth {
 		panic(errTooDeep)
 	}
 	switch t.kind {
@@ -302,7 +307,8 @@ func (r *avroScanner) value(t *avroType, depth int) {
 		r.blocks(t, depth+1)
 	case "record", "error":
 		for i := 0; i < len(t.children) && r.err == nil; i++ {
-			if r.value(t.children[i], depth+1); r.err != nil {
+			r.value(t.children[i], depth+1)
+			if r.err != nil {
 				r.err = fmt.Errorf("field %.100s: %w", t.fields[i], r.err)
 			}
 		}

@@ -57,7 +57,8 @@ func loadJSON(sources []source) (jsonDocuments, error) {
 			if documents[at] != nil {
 				continue
 			}
-			if documents[at] = document; len(documents) > 2*MaxReferences {
+			documents[at] = document
+			if len(documents) > 2*MaxReferences {
 				return nil, errTooComplex
 			}
 			for _, r := range src.references {
@@ -108,7 +109,8 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	if count > maxSubschemas {
 		return nil, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
 	}
-	if s.root, err = c.Compile(rootURL); err != nil {
+	s.root, err = c.Compile(rootURL)
+	if err != nil {
 		return nil, err
 	}
 	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
@@ -116,7 +118,8 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	counter := &jsonschema.Format{Validate: func(v any) error { s.steps.spend(visitSteps(v)); return nil }}
 	heights := map[*jsonschema.Schema]int{}
 	for _, sub := range all {
-		if sub.Format = counter; height(sub, heights) > MaxDepth {
+		sub.Format = counter
+		if height(sub, heights) > MaxDepth {
 			return nil, fmt.Errorf("%s: references form a cycle, or %w", sub.Location, errTooDeep)
 		}
 	}

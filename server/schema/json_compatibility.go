@@ -65,7 +65,8 @@ func allows(s subschema, kind string) bool {
 }
 
 func (c *jsonComparison) prove(g jsonGoal, path string) error {
-	if c.steps.spend(1 + len(path)/64); g.r == nil || !allows(g.w, g.kind) || c.assumed[g] {
+	c.steps.spend(1 + len(path)/64)
+	if g.r == nil || !allows(g.w, g.kind) || c.assumed[g] {
 		return nil
 	}
 	mark := len(c.trail)

@@ -35,7 +35,8 @@ func compileProtobuf(sources []source) (_ format, err error) {
 		if s.addBuiltin(src.name, "google/protobuf/") == nil {
 			continue // other built-in files are already linked to this one
 		}
-		if s.file, err = s.add(cmp.Or(src.name, rootFile), src.text); err != nil {
+		s.file, err = s.add(cmp.Or(src.name, rootFile), src.text)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -127,7 +127,8 @@ type collector struct {
 }
 
 func (c *collector) add(name string, d Definition) error {
-	if c.bytes += len(d.Text); c.bytes > MaxBytes {
+	c.bytes += len(d.Text)
+	if c.bytes > MaxBytes {
 		return ErrTooLarge
 	}
 	if kind := cmp.Or(d.Type, Avro); kind != c.kind {
@@ -150,7 +151,8 @@ func (c *collector) add(name string, d Definition) error {
 		if r.Name == "" {
 			return fmt.Errorf("the reference to subject %q has no name", r.Subject)
 		}
-		if r = c.seen[r.Name]; r.Name == "" {
+		r = c.seen[r.Name]
+		if r.Name == "" {
 			continue
 		}
 		c.seen[r.Name] = Reference{} // added
@@ -225,7 +227,8 @@ type steps int
 
 // spend panics when the limit is exceeded, because a library's recursion cannot be stopped otherwise.
 func (s *steps) spend(n int) {
-	if *s -= steps(n); *s < 0 {
+	*s -= steps(n)
+	if *s < 0 {
 		panic(errTooComplex)
 	}
 }

@@ -153,7 +153,8 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 	present = map[int64]*keyedRecord{}
 	for len(data) > 0 {
 		var b record.Batch
-		if b, data, err = record.Parse(data); err != nil {
+		b, data, err = record.Parse(data)
+		if err != nil {
 			return nil, nil, err
 		}
 		if b.NextOffset() <= from {

@@ -140,7 +140,8 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 	if reports(9, event.CodeNone) != "" || other(7) != "" {
 		t.Error("got a violation, want none: routers may learn of a change at different times")
 	}
-	if s.onBoot(); other(7) != "O30" {
+	s.onBoot()
+	if other(7) != "O30" {
 		t.Error("want O30 when a restart loses reported partitions")
 	}
 	if reports(0, event.CodeUnknownTopicOrPartition) != "" {

@@ -131,7 +131,8 @@ func supersededBy(list []commit, offset int64, read uint64) (last commit, stale 
 		if x.offset != offset {
 			continue
 		}
-		if stale = x.acked != 0 && x.acked < last.arrived; !stale {
+		stale = x.acked != 0 && x.acked < last.arrived
+		if !stale {
 			break
 		}
 	}

@@ -121,12 +121,14 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		g.deposed[node] = append(g.deposed[node], w.Event())
 		return violation{}
 	}
-	if g.epoch = p.LeaderEpoch; w.UncleanElected(tp) {
+	g.epoch = p.LeaderEpoch
+	if w.UncleanElected(tp) {
 		g.lostAt = min(g.lostAt, w.Event())
 		return violation{}
 	}
 	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
-		if g.unresolvedAt = w.Event(); id == workload.MigratingGroup {
+		g.unresolvedAt = w.Event()
+		if id == workload.MigratingGroup {
 			w.Hit("check/assigned-before-topic")
 		}
 	}

@@ -97,7 +97,8 @@ func excludeRecreated(r *world.Result) []*history.Op {
 		ambiguous = true
 		if op.Kind == history.Produce || op.Kind == history.DeleteRecords {
 			req := *op
-			if req.Outcome = history.Unknown; op.Kind == history.Produce {
+			req.Outcome = history.Unknown
+			if op.Kind == history.Produce {
 				req.Offset = -1
 			}
 			out = append(out, &req)

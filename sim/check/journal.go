@@ -66,7 +66,8 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered && w.RecordsIntact(node) {
 		x := world.Examine(w.Disk(node), e.File.Store)
-		if j.covered = x.ReplayFrom; last >= j.covered && x.Refusal == nil {
+		j.covered = x.ReplayFrom
+		if last >= j.covered && x.Refusal == nil {
 			w.Fail("O71", fmt.Sprintf("broker %d overwrites %s, which holds frame %d, but recovery needs the frames "+
 				"from %d on", node, e.File.Path(), last, j.covered))
 		}
@@ -83,7 +84,8 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 		}
 	}
 	if j.trialIn > 0 {
-		if j.trialIn--; j.trialIn == 0 {
+		j.trialIn--
+		if j.trialIn == 0 {
 			j.trialAt = e.IO
 		}
 	}

@@ -67,7 +67,8 @@ func (t *trial) readLog(topic *event.MetadataTopicReply, partition int32) logCon
 	if held, ok := t.broker.Replica(l.tp); ok {
 		l.rewritten = held.Log.Compaction().Rewritten
 	}
-	if l.start, l.code = t.listOffset(l.tp, event.TimestampEarliest); l.code != event.CodeNone {
+	l.start, l.code = t.listOffset(l.tp, event.TimestampEarliest)
+	if l.code != event.CodeNone {
 		return l
 	}
 	l.end, l.code = t.listOffset(l.tp, event.TimestampLatest)

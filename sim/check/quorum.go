@@ -53,7 +53,8 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 	if im == q.seen[node] {
 		return violation{}
 	}
-	if q.seen[node] = im; im == nil || im.Offset() < 0 {
+	q.seen[node] = im
+	if im == nil || im.Offset() < 0 {
 		return violation{}
 	}
 	first, now := q.images[im.Offset()], &image{Image: im, node: node}

@@ -43,7 +43,8 @@ func atLastBoot(t *testing.T, f func(w *world.World, b *recoveryHarness)) {
 	t.Helper()
 	boots := 0
 	world.Run(plan(t, 1, "calm"), world.Options{Hooks: world.Hooks{OnBoot: func(w *world.World, node int) {
-		if boots++; boots == 2 {
+		boots++
+		if boots == 2 {
 			f(w, &recoveryHarness{
 				disk: w.Disk(node), config: func(seed uint64) broker.Config { return w.Config(node, seed) }, seed: 1,
 			})

@@ -165,7 +165,8 @@ func (t *trial) step(worker int, ev *event.Event) {
 			t.violation = violationFromPanic(r)
 		}
 	}()
-	if t.steps++; t.steps > maxTrialSteps {
+	t.steps++
+	if t.steps > maxTrialSteps {
 		t.halted = "broker did not finish within the step limit"
 		return
 	}

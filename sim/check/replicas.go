@@ -62,7 +62,8 @@ type view struct {
 
 // onStepped is called after each step of a node.
 func (r *replicaChecker) onStepped(w *world.World, node int) violation {
-	if r.steps++; r.steps%stepSampleRate != 0 {
+	r.steps++
+	if r.steps%stepSampleRate != 0 {
 		return violation{}
 	}
 	return r.checkNode(w, node)

@@ -29,7 +29,8 @@ type fetchCost struct {
 const usageInterval = 61
 
 func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *event.Event) violation {
-	if c.events++; c.events%usageInterval == 0 {
+	c.events++
+	if c.events%usageInterval == 0 {
 		for shard, u := range w.Usage(node) {
 			if v := c.checkUsage(k, u); v != (violation{}) {
 				return violation{v.invariant, fmt.Sprintf("shard %d of node %d: %s", shard, node, v.text)}

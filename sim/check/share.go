@@ -106,7 +106,8 @@ func (c *shareChecker) unlock(holder func(shareMember) bool) {
 
 // Stepped implements event.Observer.
 func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
-	if c.Observer.Stepped(ev, effects); ev.To.Role != event.RoleShare {
+	c.Observer.Stepped(ev, effects)
+	if ev.To.Role != event.RoleShare {
 		return
 	}
 	switch m := ev.Body.(type) {
@@ -134,10 +135,12 @@ func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
 
 func (c *shareChecker) onRequest(id event.RequestID, req *event.ShareFetch) {
 	member := shareMember{c.node, req.Member}
-	if c.requests[request{c.node, id}] = (shareRequest{req, c.w.Event()}); c.conns[member] == nil {
+	c.requests[request{c.node, id}] = (shareRequest{req, c.w.Event()})
+	if c.conns[member] == nil {
 		c.conns[member] = map[event.ConnID]bool{}
 	}
-	if c.conns[member][id.Conn] = true; req.Epoch == event.EpochLeave {
+	c.conns[member][id.Conn] = true
+	if req.Epoch == event.EpochLeave {
 		c.unlock(func(holder shareMember) bool { return holder == member })
 	}
 	for at, kind := range acknowledged(req) {
@@ -166,7 +169,8 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 		}
 		for _, a := range p.Acquired {
 			for at := (shareOffset{p.TP.Partition, a.First}); at.offset <= a.Last; at.offset++ {
-				if acquired++; sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
+				acquired++
+				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
 					a.Deliveries < 1 || int(a.Deliveries) > c.w.Plan().Header.Share.Deliveries {
 					c.failf("O122", at, "delivery %d is record %d of at most %d, and is in %d batches of the response",
 						a.Deliveries, acquired, req.MaxRecords, sent[at.offset])
@@ -179,7 +183,8 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 
 func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffset) {
 	r, key := c.record(at), shareLockKey{c.node, at}
-	if r.delivered = true; r.settledAt != 0 && r.settledAt < req.arrived {
+	r.delivered = true
+	if r.settledAt != 0 && r.settledAt < req.arrived {
 		c.failf("O120", at, "delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
 	}
 	if l, locked := c.locks[key]; locked && now < l.until {
@@ -209,7 +214,8 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	var at shareOffset
 	_, err := fmt.Sscan(h[event.DeadLetterPartition]+" "+h[event.DeadLetterOffset], &at.partition, &at.offset)
 	r := c.record(at)
-	if r.lettered = true; !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
+	r.lettered = true
+	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
 		c.failf("O124", at, "has the dead letter %v, but was neither rejected nor at the delivery limit", h)
 	}
 	if limits.Copy && h[event.DeadLetterOmitted] == "" {

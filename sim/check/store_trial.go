@@ -68,13 +68,17 @@ func (s *trialStore) runUntil(done func() bool) bool {
 				s.disk.Submit(&effects[i])
 			}
 		}
-		if s.out.Reset(); s.disk.Pending() > 0 {
+		s.out.Reset()
+		if s.disk.Pending() > 0 {
 			io, _ := s.disk.PendingIO(s.order.Below(s.disk.Pending()))
 			s.disk.Complete(io, &ev)
 			ev.Now = s.now
 			s.OnIO(&ev, &s.out)
-		} else if s.now = max(s.now, s.NextDeadline()); s.now != event.Never {
-			s.OnTick(s.now, &s.out)
+		} else {
+			s.now = max(s.now, s.NextDeadline())
+			if s.now != event.Never {
+				s.OnTick(s.now, &s.out)
+			}
 		}
 	}
 	return done()
@@ -83,7 +87,8 @@ func (s *trialStore) runUntil(done func() bool) bool {
 // run describes the first violation, or returns "".
 func (t *storeTrial) run(live *store.Store) string {
 	d := t.disk.Clone()
-	if t.intact = t.open(d); t.intact.State() != store.Ready {
+	t.intact = t.open(d)
+	if t.intact.State() != store.Ready {
 		return fmt.Sprintf("recovery ended in state %s: %s", t.intact.State(), t.intact.Refusal().Text)
 	}
 	for _, got := range t.intact.Partitions() {
@@ -238,7 +243,8 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 		case got == nil:
 			text = "it is missing"
 		case hit >= 0 && bad.torn:
-			if text = t.checkSegments(d, got); got.Log().End() != bad.entries[hit].Base {
+			text = t.checkSegments(d, got)
+			if got.Log().End() != bad.entries[hit].Base {
 				text = fmt.Sprintf("log ends at %d, expected it to end before the torn write", got.Log().End())
 			}
 		case hit >= 0 && len(got.Damaged()) > 0:

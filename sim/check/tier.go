@@ -67,7 +67,8 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
-			if c.deletions[key] = max(c.deletions[key], p.Offset); p.Offset == event.HighWatermark {
+			c.deletions[key] = max(c.deletions[key], p.Offset)
+			if p.Offset == event.HighWatermark {
 				c.deletions[key] = record.MaxOffset
 			}
 		}
@@ -206,7 +207,8 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	for _, key := range l.keys {
 		delete(c.referenced, key)
 	}
-	if l.state, l.keys, l.manifest = state, nil, nil; !state.Active {
+	l.state, l.keys, l.manifest = state, nil, nil
+	if !state.Active {
 		clear(l.uploaded)
 	}
 	if state.Manifest == (event.ObjectRef{}) {
@@ -218,7 +220,8 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		c.failf("O130", tp, "the committed manifest %s is missing or differs: %v", key, err)
 		return
 	}
-	if l.keys = append(l.keys, key); state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
+	l.keys = append(l.keys, key)
+	if state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
 		c.failf("O130", tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start, m.End(), state)
 	}
 	l.manifest = m.Segments
@@ -229,7 +232,8 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		l.keys = append(l.keys, l.segments[s.Index.ID]...)
 	}
 	for _, key := range l.keys {
-		if c.referenced[key] = tp; c.w.Object(key) == nil {
+		c.referenced[key] = tp
+		if c.w.Object(key) == nil {
 			c.failf("O130", tp, "the committed manifest names the missing object %s", key)
 		}
 	}
@@ -246,7 +250,8 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 	for _, block := range blocks {
 		key := tier.DataKey(tp, s.Index.ID, block.Part)
 		data := c.w.Object(key)
-		if keys, data = append(keys, key), data[min(int(block.Pos), len(data)):]; !block.Verify(data) {
+		keys, data = append(keys, key), data[min(int(block.Pos), len(data)):]
+		if !block.Verify(data) {
 			c.failf("O130", tp, "the committed object %s is missing or invalid", key)
 			return keys
 		}
@@ -300,7 +305,8 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 			// A deposed leader can still serve what an unclean election has replaced.
 			current := held.Replica != nil && held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
-			if size += len(b); !c.wasAppended(tp, b) || current && uploaded != nil && !bytes.Equal(b, uploaded) {
+			size += len(b)
+			if !c.wasAppended(tp, b) || current && uploaded != nil && !bytes.Equal(b, uploaded) {
 				c.failf("O134", tp, "a fetch returns a batch [%d, %d) of epoch %d that differs from the appended or "+
 					"uploaded one", b.BaseOffset(), b.NextOffset(), b.LeaderEpoch())
 			}

@@ -69,7 +69,8 @@ func (c *txnChecker) onStepped(w *world.World, node int) violation {
 		if now == before {
 			continue
 		}
-		if c.replicas[held.Log] = now; held.Replica.Role() == replica.Leader {
+		c.replicas[held.Log] = now
+		if held.Replica.Role() == replica.Leader {
 			c.record(&held, before.end)
 		}
 		if start := held.Log.Start(); now.stable >= 0 && !leftToClients() {
@@ -212,7 +213,8 @@ func (c *txnChecker) onEnd(w *world.World, r *world.Result) {
 			stuck = cmp.Or(stuck, checkProgress(op))
 		}
 	}
-	if report(w, stuck); stuck.text == "" {
+	report(w, stuck)
+	if stuck.text == "" {
 		for _, v := range direct.Check(ops, direct.Options{}).Violations {
 			report(w, violation{v.Invariant, v.String()})
 		}

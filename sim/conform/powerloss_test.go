@@ -272,7 +272,8 @@ func readRealTree(path string) (*tree, error) {
 	}
 	l := &tree{names: map[string]*tree{}}
 	for _, e := range entries {
-		if l.names[e.Name()], err = readRealTree(filepath.Join(path, e.Name())); err != nil {
+		l.names[e.Name()], err = readRealTree(filepath.Join(path, e.Name()))
+		if err != nil {
 			return nil, err
 		}
 	}

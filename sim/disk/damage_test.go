@@ -57,18 +57,22 @@ func put(d *Disk, block int64, letter byte, durable bool) {
 func TestDamage_Blocks(t *testing.T) {
 	d := newLetterDisk(t, "abc")
 	put(d, 1, 'B', true)
-	if d.RevertBlock(oneChunk, event.BlockSize); letters(d) != "abc" {
+	d.RevertBlock(oneChunk, event.BlockSize)
+	if letters(d) != "abc" {
 		t.Errorf("after a lost write: got %q, want abc", letters(d))
 	}
 	put(d, 1, 'B', true)
-	if d.Misdirect(oneChunk, event.BlockSize, oneChunk, 2*event.BlockSize); letters(d) != "abB" {
+	d.Misdirect(oneChunk, event.BlockSize, oneChunk, 2*event.BlockSize)
+	if letters(d) != "abB" {
 		t.Errorf("after a misdirected write: got %q, want abB", letters(d))
 	}
-	if d.Zero(oneChunk, 0); letters(d) != "\x00bB" {
+	d.Zero(oneChunk, 0)
+	if letters(d) != "\x00bB" {
 		t.Errorf("after zeroing block 0: got %q", letters(d))
 	}
 	before := letters(d)
-	if d.LosePower(Crash{}); letters(d) != before {
+	d.LosePower(Crash{})
+	if letters(d) != before {
 		t.Errorf("after power loss: got %q, want %q", letters(d), before)
 	}
 }
@@ -90,13 +94,15 @@ func TestFailSync_DropsCoveredWrites(t *testing.T) {
 		for i, status := range []event.Status{event.StatusIOError, event.StatusOK} { // SyncFile reports the error once
 			io := event.NewIOID(event.MetadataManager, 910+uint64(i))
 			d.Submit(&event.Effect{Op: event.OpSyncFile, File: oneChunk, IO: io})
-			if d.Complete(io, &ev); ev.Status != status {
+			d.Complete(io, &ev)
+			if ev.Status != status {
 				t.Errorf("sync %d of the file: %s, want %s", i, ev.Status, status)
 			}
 		}
 		d.Submit(&event.Effect{Op: event.OpSyncFs, IO: event.NewIOID(event.MetadataManager, 901)})
 		d.Complete(event.NewIOID(event.MetadataManager, 901), &ev)
-		if d.LosePower(Crash{}); ev.Status != event.StatusOK || letters(d) != want {
+		d.LosePower(Crash{})
+		if ev.Status != event.StatusOK || letters(d) != want {
 			t.Errorf("keep %s: the next sync is %s and leaves %q, want %q", keep, ev.Status, letters(d), want)
 		}
 	}
@@ -110,7 +116,8 @@ func TestSnapshot_Restore(t *testing.T) {
 	put(d, 1, 'B', true)
 	digest := d.DigestOf(dir)
 	right := d.Restore(dir, old)
-	if d.LosePower(Crash{}); letters(d) != "abc" || d.DigestOf(dir) == digest {
+	d.LosePower(Crash{})
+	if letters(d) != "abc" || d.DigestOf(dir) == digest {
 		t.Errorf("after restoring the old snapshot: got %q, want abc", letters(d))
 	}
 	put(d, 0, 'A', true)
@@ -118,7 +125,8 @@ func TestSnapshot_Restore(t *testing.T) {
 		t.Errorf("a write to the restored file changed the snapshot: got %q", got[0])
 	}
 	d.Restore(dir, right)
-	if d.LosePower(Crash{}); letters(d) != "aBc" || d.DigestOf(dir) != digest {
+	d.LosePower(Crash{})
+	if letters(d) != "aBc" || d.DigestOf(dir) != digest {
 		t.Errorf("after undoing the restore: got %q, want aBc", letters(d))
 	}
 }
@@ -135,7 +143,8 @@ func TestDamage_Files(t *testing.T) {
 		image[2*event.BlockSize+1] != 0 {
 		t.Errorf("after extending again: got %q, %d bytes", letters(d), len(image))
 	}
-	if d.LosePower(Crash{}); letters(d) != "abc" {
+	d.LosePower(Crash{})
+	if letters(d) != "abc" {
 		t.Errorf("after power loss: got %q, want abc", letters(d))
 	}
 	if d.Shorten(oneChunk, event.BlockSize*4) {
@@ -144,7 +153,8 @@ func TestDamage_Files(t *testing.T) {
 	if !d.LoseFile(oneChunk) || d.LoseFile(oneChunk) {
 		t.Error("LoseFile: want true, then false")
 	}
-	if d.LosePower(Crash{Data: KeepAll, Meta: KeepAll}); letters(d) != "" || d.Used() != 0 {
+	d.LosePower(Crash{Data: KeepAll, Meta: KeepAll})
+	if letters(d) != "" || d.Used() != 0 {
 		t.Errorf("lost file reappeared with %q", letters(d))
 	}
 }

@@ -16,7 +16,8 @@ func (d *Disk) HoldsDurably(needle []byte) bool {
 	}
 	for _, info := range d.Files() {
 		if ino := d.durableInode(info.File); ino != nil {
-			if d.scratch = ino.durableImage(d.scratch); contains(d.scratch, needle) {
+			d.scratch = ino.durableImage(d.scratch)
+			if contains(d.scratch, needle) {
 				return true
 			}
 		}
@@ -131,7 +132,8 @@ func contains(s, needle []byte) bool {
 		if i < 0 {
 			return false
 		}
-		if from += i; bytes.HasPrefix(s[from-at:], needle) {
+		from += i
+		if bytes.HasPrefix(s[from-at:], needle) {
 			return true
 		}
 	}

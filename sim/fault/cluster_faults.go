@@ -55,7 +55,8 @@ func (g *generator) addPartitions() {
 		f := Fault{Do: DoPartition, For: event.Time(g.LogBetween(10, 20_000)) * event.Millisecond, OneWay: g.OneIn(3)}
 		g.drawSides(&f)
 		f.On = Trigger{Point: Pick(g.Seq, AtEvent, AtPeerRequest), Event: uint64(g.within(g.want.Events, 0, 1))}
-		if f.On.Nth = g.LogBetween(1, 300); f.On.Point == AtEvent {
+		f.On.Nth = g.LogBetween(1, 300)
+		if f.On.Point == AtEvent {
 			f.On.Nth = g.within(g.want.Events/2/g.nodes, 0, 1)
 		}
 		g.add(f)

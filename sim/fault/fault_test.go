@@ -143,7 +143,8 @@ func TestMixed_SelectsEveryWorkload(t *testing.T) {
 func TestTier_AlwaysHasTieredTopic(t *testing.T) {
 	for seed := range uint64(200) {
 		h := &generate(seed, []string{Tier, TierCluster}[seed%2]).Header
-		if DrawTiering(h); h.Topics[0].Tiered == nil {
+		DrawTiering(h)
+		if h.Topics[0].Tiered == nil {
 			t.Errorf("seed %d: the first topic is not tiered: %+v", seed, h.Topics)
 		}
 	}

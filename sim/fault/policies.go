@@ -28,7 +28,8 @@ func DrawPolicies(h *Header) {
 		if h.Store.LargestBatch > 0 {
 			t.Segment = max(t.Segment, Pick(s, 48<<10, 256<<10))
 		}
-		if t.Unclean = unclean && i != 1; t.Unclean {
+		t.Unclean = unclean && i != 1
+		if t.Unclean {
 			t.MinInsync = 1
 		}
 	}

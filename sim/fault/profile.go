@@ -137,7 +137,8 @@ func Profiles() []string {
 func ProfileOf(seed uint64, name string) (Profile, bool) {
 	if name == Mixed {
 		r := NewRand(seed, StreamProfile, 26)
-		if name = mix[r.Below(0, len(mix))]; r.Below(1, mirrorOneIn) == 0 {
+		name = mix[r.Below(0, len(mix))]
+		if r.Below(1, mirrorOneIn) == 0 {
 			name = Mirror
 		}
 	}
@@ -189,7 +190,8 @@ func drawProfile(seed uint64, cluster bool) Profile {
 	}
 	at := NewRand(seed, StreamProfile, 0).Below(0, total)
 	for _, p := range among {
-		if at -= p.Weight; at < 0 {
+		at -= p.Weight
+		if at < 0 {
 			return p
 		}
 	}

@@ -38,7 +38,8 @@ func drawTransactions(h *Header, s *Seq) {
 		t := &h.Topics[i]
 		t.Partitions, t.GrowsTo, t.Segment = min(t.Partitions, 2), 0, min(t.Segment, 8192)
 	}
-	if h.Cleaner = (&Cleaner{BackoffMs: 200, MapBytes: 4 << 10}); s.OneIn(2) {
+	h.Cleaner = (&Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
+	if s.OneIn(2) {
 		drawCompaction(h, s)
 	}
 	admin := h.Clients[slices.IndexFunc(h.Clients, func(c Client) bool { return c.Role == Admin })]

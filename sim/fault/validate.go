@@ -180,7 +180,8 @@ var signedFields = []string{"wall_ms", "skews_ms", "step_ms", "ppm", "times"}
 
 // checkNumbers rejects negative numbers and excessive durations anywhere in v, whose JSON path is given.
 func checkNumbers(path string, v reflect.Value) (err error) {
-	switch v = reflect.Indirect(v); {
+	v = reflect.Indirect(v)
+	switch {
 	case v.Kind() == reflect.Struct:
 		for field, value := range v.Fields() {
 			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !slices.Contains(signedFields, name) {

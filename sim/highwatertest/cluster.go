@@ -100,7 +100,8 @@ func Start(cfg Config) (*Cluster, error) {
 }
 
 func (c *Cluster) boot() (err error) {
-	if c.addrs, err = c.cfg.addrs(); err != nil {
+	c.addrs, err = c.cfg.addrs()
+	if err != nil {
 		return err
 	}
 	configs := c.cfg.entries()
@@ -235,7 +236,8 @@ func (c *Cluster) noteViolation() {
 }
 
 func (c *Cluster) emit(e Event) {
-	if e.At = time.Duration(c.world.Now() - c.origin); c.cfg.OnEvent != nil {
+	e.At = time.Duration(c.world.Now() - c.origin)
+	if c.cfg.OnEvent != nil {
 		c.cfg.OnEvent(e)
 	}
 }

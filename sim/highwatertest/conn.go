@@ -130,7 +130,8 @@ func (k *conn) Write(p []byte) (n int, err error) {
 		if err := k.check("write", k.writeBy); err != nil {
 			return n, err
 		}
-		if n += k.end.Send(p[n:]); n == len(p) {
+		n += k.end.Send(p[n:])
+		if n == len(p) {
 			return n, nil
 		}
 		k.wait(time.Now().Add(sendRetry))

@@ -125,7 +125,8 @@ func parseWords(words []string) (f Fault, err error) {
 		}
 		return word
 	}
-	switch f.kind = next(); f.kind {
+	f.kind = next()
+	switch f.kind {
 	case kindKill, kindPowerLoss, kindPause, kindPartition, kindPartitionClients, kindWipe, kindCorrupt:
 		f.target, err = parseTarget(next())
 	case kindDrop:

@@ -65,12 +65,15 @@ func (in *injector) poll() {
 	for _, j := range in.pending {
 		if now < j.due {
 			waiting, in.next = append(waiting, j), min(in.next, j.due)
-		} else if j.obstacle = in.fire(j); j.obstacle == nil {
-			in.begin(j)
-		} else if j.optional && now >= j.due+optionalWait {
-			in.skip(j)
 		} else {
-			waiting, in.next = append(waiting, j), min(in.next, now+pollInterval)
+			j.obstacle = in.fire(j)
+			if j.obstacle == nil {
+				in.begin(j)
+			} else if j.optional && now >= j.due+optionalWait {
+				in.skip(j)
+			} else {
+				waiting, in.next = append(waiting, j), min(in.next, now+pollInterval)
+			}
 		}
 	}
 	in.pending = waiting
@@ -88,7 +91,8 @@ func (in *injector) fire(j *injection) (err error) {
 	case kindDrop: // fires in dropResponse
 		return fmt.Errorf("there was no %s response to drop", j.api.Name())
 	}
-	if j.brokers, err = j.target.resolve(in.world); err != nil {
+	j.brokers, err = j.target.resolve(in.world)
+	if err != nil {
 		return err
 	}
 	for _, id := range j.brokers {

@@ -67,7 +67,8 @@ func (t Target) GoString() string { return t.String() }
 func parseTarget(text string) (t Target, err error) {
 	role, rest, _ := strings.Cut(text, ":")
 	valid := false
-	switch t.role = role; role {
+	t.role = role
+	switch role {
 	case roleAll, roleController:
 		valid = rest == ""
 	case roleGroup, roleTransaction:

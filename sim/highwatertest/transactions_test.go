@@ -36,7 +36,8 @@ func TestTransactions_CopyExactlyOnce(t *testing.T) {
 				defer close(stopped)
 				for ; ctx.Err() == nil; time.Sleep(time.Second) {
 					t.Log("copier stopped:", copyRecords(ctx, c, func() kgo.TransactionEndTry {
-						if transactions++; transactions == 4 {
+						transactions++
+						if transactions == 4 {
 							c.Inject(fault)
 						}
 						return transactions != 2
@@ -49,7 +50,8 @@ func TestTransactions_CopyExactlyOnce(t *testing.T) {
 				reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, len(r.Value)) })
 			}
 			cancel()
-			if <-stopped; !slices.Equal(got, want) {
+			<-stopped
+			if !slices.Equal(got, want) {
 				t.Errorf("copied %v, want %v", got, want)
 			}
 		})

@@ -48,7 +48,8 @@ var bubblePattern = regexp.MustCompile(`synctest bubble \d+`)
 // start watches the caller's bubble, if there is one.
 func (w *watchdog) start() {
 	buf := make([]byte, 256)
-	if w.bubble = string(bubblePattern.Find(buf[:runtime.Stack(buf, false)])); w.bubble != "" {
+	w.bubble = string(bubblePattern.Find(buf[:runtime.Stack(buf, false)]))
+	if w.bubble != "" {
 		watchdogs.Store(w, nil)
 	}
 }
@@ -61,7 +62,8 @@ func (w *watchdog) check() error {
 	if !w.advanced.Swap(false) {
 		blockers = w.blockers()
 	}
-	if w.stalls++; blockers == nil {
+	w.stalls++
+	if blockers == nil {
 		w.stalls = 0
 	}
 	if w.stalls < stallSeconds {

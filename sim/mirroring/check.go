@@ -54,7 +54,8 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 		a.fail("O141", "%s starts at offset %d, but the source has deleted only up to %d", at, got.start, l.deleted)
 	}
 	if running && got.start == 0 { // a copy begins with a filler, which it trims a moment later
-		if copied.start = min(got.end, l.deleted); len(got.records) > 0 {
+		copied.start = min(got.end, l.deleted)
+		if len(got.records) > 0 {
 			copied.start = min(copied.start, got.records[0].offset)
 		}
 	}
@@ -62,7 +63,8 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 	for i := 0; i < len(l.abandoned) && checker != ""; i++ {
 		checker, _ = compare(&copied, l.abandoned[i], false, false)
 	}
-	if a.Records += len(copied.records); checker != "" {
+	a.Records += len(copied.records)
+	if checker != "" {
 		a.fail(checker, "%s %s", at, text)
 	}
 	return got
@@ -76,7 +78,8 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker, t
 	}
 	has := make([]bool, got.end)
 	for _, e := range got.records {
-		if has[e.offset] = true; e != history[e.offset] {
+		has[e.offset] = true
+		if e != history[e.offset] {
 			return "O140", fmt.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
 		}
 	}
@@ -135,7 +138,8 @@ func classify(history []entry) (aborted, superseded []bool) {
 func abortOpen(prefix []entry, aborted []bool) {
 	ended := map[int64]bool{-1: true}
 	for at, e := range slices.Backward(prefix) {
-		if ended[e.producer] = ended[e.producer] || e.marker; !ended[e.producer] {
+		ended[e.producer] = ended[e.producer] || e.marker
+		if !ended[e.producer] {
 			aborted[at] = true
 		}
 	}

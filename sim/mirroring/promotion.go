@@ -34,14 +34,16 @@ func (s *scenario) promote(a *actor) {
 		}
 		return ""
 	})
-	if a.setState(metadata.MirrorPromoting); a.rand.IntN(2) == 0 {
+	a.setState(metadata.MirrorPromoting)
+	if a.rand.IntN(2) == 0 {
 		s.injectFault(a, s.target)
 	}
 	s.awaitPromoted(a)
 	s.checkComplete(a, s.sourceEnds())
 	var want, got map[place]event.PartitionOffset
 	a.retry("liveness", func() string {
-		if want, got = a.offsets(s.source, sourceGroup), a.offsets(s.target, sourceGroup); want == nil || got == nil {
+		want, got = a.offsets(s.source, sourceGroup), a.offsets(s.target, sourceGroup)
+		if want == nil || got == nil {
 			return "the group's offsets cannot be read"
 		}
 		return ""
@@ -86,7 +88,8 @@ func (s *scenario) checkComplete(a *actor, ends map[place]int64) {
 
 func (s *scenario) mustCheckCopy(a *actor, at place, limit int64) (got *contents) {
 	a.retry("liveness", func() string {
-		if got = a.checkCopy(at, limit); got == nil {
+		got = a.checkCopy(at, limit)
+		if got == nil {
 			return fmt.Sprintf("%s cannot be read", at)
 		}
 		return ""
@@ -103,13 +106,15 @@ func (s *scenario) force(a *actor) {
 	for _, at := range s.places(s.target) {
 		a.retry("O147", func() string {
 			c := a.checkpoint(at)
-			if ends[at] = c.End; !c.Paused || !c.Settled {
+			ends[at] = c.End
+			if !c.Paused || !c.Settled {
 				return fmt.Sprintf("%s has not reported its last offset: %+v", at, c)
 			}
 			return ""
 		})
 	}
-	if a.setState(metadata.MirrorPromoted); a.rand.IntN(2) == 0 {
+	a.setState(metadata.MirrorPromoted)
+	if a.rand.IntN(2) == 0 {
 		s.injectFault(a, s.target)
 	}
 	s.checkWritable(a)
@@ -134,7 +139,8 @@ func (s *scenario) checkWritable(a *actor) {
 				w := record.NewBuilder()
 				w.Add(startMs, []byte(localKey), []byte(localKey))
 				var code event.Code
-				if base, code = a.produce(s.target, at, w.Build(), nil); code != event.CodeNone {
+				base, code = a.produce(s.target, at, w.Build(), nil)
+				if code != event.CodeNone {
 					return fmt.Sprintf("%s rejects writes with %d", at, code)
 				}
 			}

@@ -72,14 +72,16 @@ func Run(seed uint64, opt world.Options) *Result {
 			c.AdvanceTo(c.began + r.now)
 			r.adoptFailure(c)
 		}
-		if r.resumeActors(); r.now > timeLimit {
+		r.resumeActors()
+		if r.now > timeLimit {
 			r.fail("liveness", "the scenario has not ended")
 		}
 	}
 	for _, a := range r.actors {
 		a.stop()
 	}
-	if r.actors = nil; r.Checker == "" {
+	r.actors = nil
+	if r.Checker == "" {
 		r.target.Settle()
 		r.adoptFailure(r.target)
 	}
@@ -140,7 +142,8 @@ func (r *run) fail(checker, format string, args ...any) {
 // countFault counts a fault by its action in package fault.
 func (r *run) countFault(do string) {
 	r.Faults++
-	if r.Injected[do]++; do == fault.DoKill || do == fault.DoPowerLoss {
+	r.Injected[do]++
+	if do == fault.DoKill || do == fault.DoPowerLoss {
 		r.Crashes++
 	}
 }
@@ -190,7 +193,8 @@ func (r *run) resumeActors() {
 
 // await suspends the actor until a later step at which ready returns true.
 func (a *actor) await(ready func() bool) {
-	if a.ready = ready; !a.yield(struct{}{}) {
+	a.ready = ready
+	if !a.yield(struct{}{}) {
 		panic(errEnded)
 	}
 }
@@ -313,7 +317,8 @@ func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResul
 
 // crossLink delays a message between the clusters, and reports whether it arrives.
 func (a *actor) crossLink() bool {
-	if a.sleep(a.between(5*ms, 40*ms)); a.rand.IntN(100) == 0 {
+	a.sleep(a.between(5*ms, 40*ms))
+	if a.rand.IntN(100) == 0 {
 		a.sleep(a.between(0, event.Second))
 	}
 	if a.now < a.outageUntil {

@@ -108,7 +108,8 @@ func (s *scenario) play(a *actor) {
 			a.deleteTopic(s.target, topic)
 		}
 	}
-	if s.stopClients(a); s.Scenario == Truncated {
+	s.stopClients(a)
+	if s.Scenario == Truncated {
 		a.abortHanging(place{lateTopic, 0})
 	}
 	s.promote(a)
@@ -366,7 +367,8 @@ func (s *scenario) truncate(a *actor) {
 	for s.write(a, at, 5, single); s.sourceEnds()[at] < end+5; {
 		s.write(a, at, 5, single)
 	}
-	if s.source.Boot(leader); a.rand.IntN(3) > 0 {
+	s.source.Boot(leader)
+	if a.rand.IntN(3) > 0 {
 		s.restartLeader(a, at)
 	}
 }

@@ -159,7 +159,8 @@ type Outcome struct {
 func Run(bug mutant.ID, c Config) (Outcome, error) {
 	out := Outcome{Mutant: bug}
 	if c.Profile == "" {
-		if c.Profile = profileOf(bug); c.Profile != "" && bug.IsVariant() {
+		c.Profile = profileOf(bug)
+		if c.Profile != "" && bug.IsVariant() {
 			c.Seeds /= clusterCostFactor
 		}
 	}
@@ -217,7 +218,8 @@ func (o *Outcome) sweep(c *Config, next uint64) (found *fault.Plan, err error) {
 			if done.Load() {
 				return // started before the sweep was stopped
 			}
-			if o.Seeds++; o.Seeds == c.Seeds {
+			o.Seeds++
+			if o.Seeds == c.Seeds {
 				done.Store(true)
 			}
 			switch {

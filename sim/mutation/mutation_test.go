@@ -86,7 +86,8 @@ func TestRun_AnyVariantFailureCounts(t *testing.T) {
 	if err != nil || out.Killer == nil || out.Seeds != 3 {
 		t.Error(&out, err)
 	}
-	if out, err = Run(mutant.VariantSmallGroups, r.config(2)); err != nil || out.Killer != nil {
+	out, err = Run(mutant.VariantSmallGroups, r.config(2))
+	if err != nil || out.Killer != nil {
 		t.Error(&out, err)
 	}
 }

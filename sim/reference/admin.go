@@ -45,7 +45,8 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 	switch req := q.body.(type) {
 	case *event.CreateTopics:
 		for i, got := range reply.(*event.CreateTopicsReply).Topics {
-			if got.Configs = nil; got.Code == event.CodeNone && !req.ValidateOnly {
+			got.Configs = nil
+			if got.Code == event.CodeNone && !req.ValidateOnly {
 				expect(req.Topics[i], got, func(im *metadata.Image) bool { return isCreated(im, &req.Topics[i], &got) })
 			}
 		}
@@ -121,7 +122,8 @@ func spansRacks(im *metadata.Image, p *metadata.Partition) bool {
 		if b.Fenced || b.InControlledShutdown {
 			return true
 		}
-		if all[b.Rack] = true; slices.Contains(p.Replicas, b.Node) {
+		all[b.Rack] = true
+		if slices.Contains(p.Replicas, b.Node) {
 			used[b.Rack] = true
 		}
 	}

@@ -72,7 +72,8 @@ func (m *Model) limitsOf(
 	l.RetentionBytes, l.RetentionMs = number("retention.bytes", -1), number("retention.ms", week)
 	l.TimestampBefore = number("message.timestamp.before.max.ms", math.MaxInt64)
 	l.TimestampAfter = number("message.timestamp.after.max.ms", math.MaxInt64)
-	if l.MinInsyncReplicas = int32(number("min.insync.replicas", int64(l.MinInsyncReplicas))); len(p.Adding) > 0 {
+	l.MinInsyncReplicas = int32(number("min.insync.replicas", int64(l.MinInsyncReplicas)))
+	if len(p.Adding) > 0 {
 		l.MinInsyncReplicas = min(l.MinInsyncReplicas, int32(len(p.Replicas)-len(p.Adding)))
 	}
 	kind, _ := topicConfig(im, m.node.id, topic, "message.timestamp.type")

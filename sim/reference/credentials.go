@@ -39,7 +39,8 @@ func (m *Model) checkCredentials(req *event.DescribeCredentials, reply *event.De
 	}
 	got, want := map[string]description{}, map[string]description{}
 	for i, user := range req.Users {
-		if want[user] = (description{code: event.CodeResourceNotFound}); slices.Index(req.Users, user) < i {
+		want[user] = (description{code: event.CodeResourceNotFound})
+		if slices.Index(req.Users, user) < i {
 			want[user] = description{code: event.CodeDuplicateResource}
 		}
 	}

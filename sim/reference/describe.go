@@ -139,7 +139,8 @@ func (m *Model) checkPage(
 				from = min(req.From.Partition, t.Count())
 			}
 			to := min(t.Count(), from+left)
-			if left -= to - from; to < t.Count() {
+			left -= to - from
+			if to < t.Count() {
 				next = &event.TopicCursor{Name: name, Partition: to}
 			}
 			m.checkTopic(im, t, from, to, &rest[0])

@@ -29,7 +29,8 @@ func (m *Model) Applying(data []byte) {
 	if broker.ApplyBatch(edit, data) != nil {
 		return // the broker halts
 	}
-	if m.images = append(m.images, edit.Image()); !m.w.Damage().MayHalt() {
+	m.images = append(m.images, edit.Image())
+	if !m.w.Damage().MayHalt() {
 		m.checkImageChange(before, m.latestImage())
 		m.checkLevelChange(before, m.latestImage(), data)
 	}

@@ -127,7 +127,8 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 		return
 	}
 	s, b := r.current(), record.Batch(data)
-	if r.excluded = b.Transactional(); r.excluded {
+	r.excluded = b.Transactional()
+	if r.excluded {
 		return // O80 to O87 check partitions with transactions
 	}
 	at := position{b.LeaderEpoch(), b.NextOffset()}

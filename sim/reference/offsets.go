@@ -65,7 +65,8 @@ func (p path) search(start, timestamp int64) listed {
 	for _, b := range p {
 		for i, t := range b.timestamps {
 			if offset := b.base + int64(i); offset >= start && t > best.timestamp && t >= timestamp {
-				if best = (listed{offset, t, b.epoch}); timestamp != event.TimestampMax {
+				best = (listed{offset, t, b.epoch})
+				if timestamp != event.TimestampMax {
 					return best
 				}
 			}
@@ -81,7 +82,8 @@ func (m *Model) resolve(got *event.ListOffsetsPartitionReply, timestamp int64) l
 	}
 	b := record.Batch(got.Batch)
 	found := path{{base: b.BaseOffset(), epoch: got.Epoch, timestamps: m.timestampsOf(b)}}
-	if b = got.Next; b != nil {
+	b = got.Next
+	if b != nil {
 		found = append(found, &batch{base: b.BaseOffset(), epoch: b.LeaderEpoch(), timestamps: m.timestampsOf(b)})
 	}
 	return found.search(got.Offset, timestamp)

@@ -66,8 +66,11 @@ func (m *Model) sequenceVerdict(s *state, b record.Batch) (code event.Code, orig
 			if into == 0 && b.Count() == o.header.Count() {
 				return event.CodeNone, o, m.remembers(s, o)
 			}
-		} else if older += o.header.Count(); into <= older-b.Count() {
-			return event.CodeDuplicateSequence, nil, m.remembers(s, o)
+		} else {
+			older += o.header.Count()
+			if into <= older-b.Count() {
+				return event.CodeDuplicateSequence, nil, m.remembers(s, o)
+			}
 		}
 	}
 	return event.CodeOutOfOrderSequence, nil, certain

@@ -79,7 +79,8 @@ func (m *Model) checkPacket(self event.VoterID, hard *store.HardState, local *lo
 	epoch, candidate := int32(0), event.NoNode
 	switch msg := p.Message.(type) {
 	case event.Vote:
-		if epoch = msg.ReplicaEpoch; !msg.PreVote {
+		epoch = msg.ReplicaEpoch
+		if !msg.PreVote {
 			candidate = self.Node
 		}
 	case event.VoteReply:

@@ -121,7 +121,8 @@ func (m *Model) observeNow(tp event.TP) (*replicaModel, shard.ReplicaView) {
 		return nil, view
 	}
 	r := &m.partition(tp, view.Replica.Assignment().Name).replicas[m.node.id]
-	if m.observe(r, &view, false); !m.modelled(r.partition) {
+	m.observe(r, &view, false)
+	if !m.modelled(r.partition) {
 		return nil, view
 	}
 	return r, view
@@ -152,14 +153,16 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 	if m.modelled(r.partition) {
 		m.checkState(r, prev, s)
 	}
-	if r.last = s; !stopping {
+	r.last = s
+	if !stopping {
 		r.savedHW = min(s.hw, s.flushed)
 	}
 }
 
 func (m *Model) checkState(r *replicaModel, prev, s *state) {
 	var ok bool
-	if s.path, ok = r.pathOf(s.log); !ok {
+	s.path, ok = r.pathOf(s.log)
+	if !ok {
 		if !s.damaged {
 			m.failf("O60", "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s, s.epochs)
 		}

@@ -179,7 +179,8 @@ func (m *Model) explain(
 	var routed event.Code
 	for _, im := range m.node.workers[m.worker].images[q.image:] {
 		var r *replicaModel
-		if r, routed = m.route(im, at); routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
+		r, routed = m.route(im, at)
+		if routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
 			return "", true
 		}
 		if r == nil || r == tried {

@@ -22,7 +22,8 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 			other.expired = expiry{}
 		}
 	}
-	if r.trimming = max(r.trimming, start); s.role != replica.Leader {
+	r.trimming = max(r.trimming, start)
+	if s.role != replica.Leader {
 		return
 	}
 	requested := slices.Contains(r.deletions, start) ||

@@ -44,7 +44,8 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 		case e.Op != event.OpWriteFile:
 		case e.File.Kind == event.FileCheckpoint:
 			s := m.writesOf(ev.To)
-			if s.checkpoint = e.File; s.published != (event.File{}) && (!s.synced || e.File == s.published) {
+			s.checkpoint = e.File
+			if s.published != (event.File{}) && (!s.synced || e.File == s.published) {
 				m.failf("O69", "writes %s, which is the current checkpoint or covers unsynced data", e.File.Path())
 			}
 		case e.File.Kind == event.FileHardState || e.File.Kind == event.FileSidecar:
@@ -78,7 +79,8 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		want.Term == old.Term && !old.VoteDirectory.IsZero() && want.VoteDirectory != old.VoteDirectory {
 		m.failf("O69", "hard state of %s went back from %+v to %+v", owner, *old, want)
 	}
-	if s.saved = want; m.diskFaults {
+	s.saved = want
+	if m.diskFaults {
 		return
 	}
 	data, exists := m.w.Disk(int(m.node.id)).DurableImage(event.File{Kind: event.FileHardState, Store: owner})

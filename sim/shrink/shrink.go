@@ -57,7 +57,8 @@ func Shrink(p *fault.Plan, c Config) (*fault.Plan, Stats, error) {
 		}
 		s.vary = idle > 0
 		s.deleteLines()
-		if s.vary = false; s.size() < before {
+		s.vary = false
+		if s.size() < before {
 			idle = -1
 		}
 	}
@@ -87,7 +88,8 @@ func (s *shrinker) try(candidates ...*fault.Plan) int {
 	verdicts := make([]fault.Verdict, len(candidates))
 	var runs sync.WaitGroup
 	for i := range candidates {
-		if s.stats.Runs++; s.vary {
+		s.stats.Runs++
+		if s.vary {
 			candidates[i] = candidates[i].Nearby(s.stats.Runs)
 		}
 		runs.Go(func() { verdicts[i] = s.Run(candidates[i]) })
@@ -161,7 +163,8 @@ func (s *shrinker) simplify() {
 			func(op *fault.Op) { op.Pause = 0 },
 		} {
 			c := clone(s.best)
-			if change(&c.Ops[i]); c.Ops[i] != s.best.Ops[i] {
+			change(&c.Ops[i])
+			if c.Ops[i] != s.best.Ops[i] {
 				s.try(c)
 			}
 		}

@@ -45,7 +45,8 @@ func ParseList(text string) (List, error) {
 func (l List) String() string {
 	items := make([]string, len(l))
 	for i, r := range l {
-		if items[i] = strconv.FormatUint(r.From, 10); r.To != r.From {
+		items[i] = strconv.FormatUint(r.From, 10)
+		if r.To != r.From {
 			items[i] += "-" + strconv.FormatUint(r.To, 10)
 		}
 	}

@@ -69,7 +69,8 @@ func (t *Timeline) WriteHTML(w io.Writer) error {
 	page.Height, page.Omitted = page.Axis+8, len(t.Entries)-len(entries)
 	for i := range entries {
 		m := mark{&entries[i], chartLeft + chartWidth*float64(i)/float64(len(entries)), i}
-		if page.Rows = append(page.Rows, m); i%(len(entries)/axisTicks+1) == 0 {
+		page.Rows = append(page.Rows, m)
+		if i%(len(entries)/axisTicks+1) == 0 {
 			page.Ticks = append(page.Ticks, m)
 		}
 		if m.State != nil {

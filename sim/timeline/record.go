@@ -191,7 +191,8 @@ func (r *Recorder) sampleImage(im *metadata.Image) {
 	if im == nil || old != nil && im.Offset() <= old.Offset() {
 		return
 	}
-	if r.image = im; old == nil {
+	r.image = im
+	if old == nil {
 		return
 	}
 	for b := range im.Brokers() {
@@ -227,7 +228,8 @@ func (r *Recorder) observe(node int, partition string, s State) {
 	old := r.nodes[node].replicas[partition]
 	kind, text := KindChange, describeChange(partition, old, &s)
 	if text == "" {
-		if kind, text = KindProgress, describeProgress(old, &s); text == "" {
+		kind, text = KindProgress, describeProgress(old, &s)
+		if text == "" {
 			return
 		}
 	}

@@ -83,7 +83,8 @@ var (
 func subject(verdict string, known []string) string {
 	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
 	for _, name := range partitionPattern.FindAllString(verdict, -1) {
-		if name = strings.Replace(name, "/", "-", 1); slices.Contains(known, name) {
+		name = strings.Replace(name, "/", "-", 1)
+		if slices.Contains(known, name) {
 			return name
 		}
 	}
@@ -162,7 +163,8 @@ func (t *Timeline) brief(limit int) []Entry {
 			context = max(context, detailed)
 		}
 		order[n-1-i], rank[i] = i, t.Entries[i].importance()
-		if context--; context >= 0 {
+		context--
+		if context >= 0 {
 			rank[i] = 5
 		}
 	}

@@ -126,7 +126,8 @@ func (t *Trace) Effect(e *event.Effect) {
 	t.mix(uint64(e.RequestID.Conn))
 	t.mix(e.RequestID.Seq)
 	if t.open {
-		if t.effects++; t.effects > 1 {
+		t.effects++
+		if t.effects > 1 {
 			t.line.WriteString(";")
 		}
 		t.line.WriteByte(' ')

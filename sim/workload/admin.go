@@ -51,8 +51,11 @@ func (a *admin) pump(c *Client, m Moment) {
 		t := &c.topics[op.Topic]
 		if led := c.leader(t, op.Partition) != noLeader; led && !a.connectLeader(c, m, t, op.Partition) {
 			return
-		} else if c.advance(m); led {
-			a.deleteRecords(c, m, t, op)
+		} else {
+			c.advance(m)
+			if led {
+				a.deleteRecords(c, m, t, op)
+			}
 		}
 	case DoCreateTopic, DoDeleteTopic:
 		if op.Key != "" {

@@ -172,7 +172,8 @@ func (r *consumer) buildRequest(c *Client, parts []fetchPart, maxBytes, maxWait 
 	req.ReplicaID = -1
 	req.MaxWaitMillis = maxWait
 	req.MinBytes = 1
-	if req.MaxBytes = maxBytes; maxBytes == 0 {
+	req.MaxBytes = maxBytes
+	if maxBytes == 0 {
 		req.MaxBytes = 1 << 20
 	}
 	req.SessionEpoch, req.Rack = -1, c.spec.Rack

@@ -79,7 +79,8 @@ func (e *explorer) pump(c *Client, m Moment) {
 	x.req.SetVersion(int16(fault.Pick(e.Seq, newest, e.Between(int(max(api.Served, x.minVersion)), newest))))
 	e.busy = true
 	c.callAt(m, to, x.req, func(_ Moment, response kmsg.Response) {
-		if e.busy = false; response == nil || x.outcome == nil {
+		e.busy = false
+		if response == nil || x.outcome == nil {
 			return
 		}
 		switch code := event.Code(x.outcome(response)); code {
@@ -167,14 +168,16 @@ func (e *explorer) fetch(c *Client, index int, s *session) experiment {
 		inside := int64(e.Below(int(end) + 1))
 		p.Partition, p.PartitionMaxBytes = n, int32(e.LogBetween(64, 1<<14)-64)
 		p.FetchOffset = fault.Pick(e.Seq, inside, inside, inside, inside, end, end, end-1, end+1)
-		if p.CurrentLeaderEpoch, p.LastFetchedEpoch = e.epochs(t, n); e.OneIn(2) {
+		p.CurrentLeaderEpoch, p.LastFetchedEpoch = e.epochs(t, n)
+		if e.OneIn(2) {
 			p.LastFetchedEpoch = -1
 		}
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 	}
 	return experiment{req: req, outcome: func(response kmsg.Response) int16 {
 		resp := response.(*kmsg.FetchResponse)
-		if *s = (session{id: resp.SessionID}); s.id != 0 {
+		*s = (session{id: resp.SessionID})
+		if s.id != 0 {
 			s.epoch = req.SessionEpoch + 1
 		}
 		for _, got := range resp.Topics {
@@ -199,7 +202,8 @@ func (e *explorer) listOffsets(t *topic, now int64) experiment {
 		past, recent := now-int64(e.Below(int(now-e.header.WallMs)+1)), now-int64(e.LogBetween(1, 256))
 		p.Partition, p.Timestamp = n, fault.Pick(e.Seq, past, past-past%100, recent, recent, e.found, e.found+1,
 			event.TimestampMax, event.TimestampMax, event.TimestampLatest, int64(-e.Below(7)))
-		if p.CurrentLeaderEpoch, _ = e.epochs(t, n); req.ReplicaID == -2 {
+		p.CurrentLeaderEpoch, _ = e.epochs(t, n)
+		if req.ReplicaID == -2 {
 			p.Timestamp = fault.Pick[int64](e.Seq, event.TimestampEarliest, event.TimestampLatest)
 		}
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)

@@ -52,7 +52,8 @@ func (r *finalReader) pump(c *Client, m Moment) {
 	t := &c.topics[r.topic]
 	position := &r.positions[r.topic][r.partition]
 	if !r.connectLeader(c, m, t, r.partition) {
-		if r.backoff = r.retryAt; c.leader(t, r.partition) == noLeader {
+		r.backoff = r.retryAt
+		if c.leader(t, r.partition) == noLeader {
 			r.leaderless++
 		}
 		return

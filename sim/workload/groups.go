@@ -137,7 +137,8 @@ func NewFinalMember(id int, p *fault.Plan, group string, damaged bool) *Client {
 	g := newMember(c)
 	g.heartbeating, g.mustRead = false, !damaged
 	g.awaitsExpiry = h.GroupExpiry && wallClocksAgree(p)
-	if c.role = g; damaged {
+	c.role = g
+	if damaged {
 		c.ops = slices.Repeat([]fault.Op{{Do: DoFetchOffsets}}, 5)
 	}
 	return c

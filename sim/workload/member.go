@@ -146,7 +146,8 @@ func (g *member) succeeded(c *Client, code int16) bool {
 	case event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable, event.CodeCoordinatorLoadInProgress:
 		g.coordinator = noLeader
 	case event.CodeRebalanceInProgress:
-		if g.joined = false; !c.spec.Cooperative {
+		g.joined = false
+		if !c.spec.Cooperative {
 			g.reset(g.ID)
 		}
 	case event.CodeIllegalGeneration, event.CodeUnreleasedInstanceID, event.CodeFencedMemberEpoch:
@@ -161,7 +162,8 @@ func (g *member) succeeded(c *Client, code int16) bool {
 }
 
 func (g *member) findCoordinator(c *Client, m Moment) {
-	if g.lookups++; g.lookups%maxLookups == 0 && c.next < len(c.ops) {
+	g.lookups++
+	if g.lookups%maxLookups == 0 && c.next < len(c.ops) {
 		c.advance(m)
 	}
 	g.busy = true

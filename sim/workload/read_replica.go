@@ -32,7 +32,8 @@ func (r *consumer) followRedirect(c *Client, s partitionRef, part *kmsg.FetchRes
 			"no rack")
 		return
 	}
-	if delete(r.sources, s); to != c.leader(&c.topics[s.topic], s.partition) {
+	delete(r.sources, s)
+	if to != c.leader(&c.topics[s.topic], s.partition) {
 		r.sources[s] = to + 1
 	}
 	if !r.redirected {

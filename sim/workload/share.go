@@ -120,7 +120,8 @@ func (s *shareConsumer) deadline(c *Client) event.Time {
 }
 
 func (s *shareConsumer) pump(c *Client, m Moment) {
-	if s.now = m; s.done(c) || m.Now < s.deadline(c) || !s.ensureFresh(c, m) {
+	s.now = m
+	if s.done(c) || m.Now < s.deadline(c) || !s.ensureFresh(c, m) {
 		return
 	}
 	if s.drained {
@@ -129,7 +130,8 @@ func (s *shareConsumer) pump(c *Client, m Moment) {
 	}
 	c.next %= len(c.ops)
 	op := &c.ops[c.next]
-	switch c.advance(m); {
+	c.advance(m)
+	switch {
 	case op.Do == DoCreateTopic:
 		s.createDeadLetterTopic()
 	case s.coordinator == noLeader:
@@ -160,7 +162,8 @@ func callShare[R kmsg.Response](s *shareConsumer, broker int, req kmsg.Request, 
 			s.stale, s.notBefore = true, s.c.retryTime(m)
 		}
 	}
-	if s.busy = s.c.ensureConnected(broker); s.busy {
+	s.busy = s.c.ensureConnected(broker)
+	if s.busy {
 		s.c.callAt(s.now, broker, req, finish)
 	} else {
 		finish(s.now, nil)
@@ -225,7 +228,8 @@ func (s *shareConsumer) heartbeat(epoch int32) {
 	broker := s.coordinator
 	s.coordinator = noLeader
 	callShare(s, broker, req, func(r *kmsg.ShareGroupHeartbeatResponse) bool {
-		if s.epoch = max(r.MemberEpoch, 0); r.ErrorCode == 0 {
+		s.epoch = max(r.MemberEpoch, 0)
+		if r.ErrorCode == 0 {
 			s.coordinator = broker
 		}
 		return s.expect(r.ErrorCode, event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable,
@@ -263,13 +267,16 @@ func (s *shareConsumer) readDeadLetters() {
 		end := &r.Topics[0].Partitions[0]
 		if end.ErrorCode != 0 {
 			s.letterBroker = (s.letterBroker + 1) % len(s.sessions)
-		} else if s.final = s.letterOffset < end.Offset; s.final {
-			callShare(s, s.letterBroker, fetch, func(r *kmsg.FetchResponse) bool {
-				for b := range record.Batches([][]byte{r.Topics[0].Partitions[0].RecordBatches}) {
-					s.letterOffset = b.NextOffset()
-				}
-				return true
-			})
+		} else {
+			s.final = s.letterOffset < end.Offset
+			if s.final {
+				callShare(s, s.letterBroker, fetch, func(r *kmsg.FetchResponse) bool {
+					for b := range record.Batches([][]byte{r.Topics[0].Partitions[0].RecordBatches}) {
+						s.letterOffset = b.NextOffset()
+					}
+					return true
+				})
+			}
 		}
 		return end.ErrorCode == 0
 	})

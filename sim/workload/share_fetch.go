@@ -90,7 +90,8 @@ func (s *shareConsumer) acknowledge(
 			kind = fault.Pick(rand, event.AckRelease, event.AckReject, event.AckRenew)
 		}
 		if kind == event.AckRenew {
-			if session.held[partition] = append(session.held[partition], offset); !mayRenew {
+			session.held[partition] = append(session.held[partition], offset)
+			if !mayRenew {
 				continue
 			}
 		}

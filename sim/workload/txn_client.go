@@ -53,7 +53,8 @@ func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
 func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second, Backoff: 100 * event.Millisecond})
 	x := newTransactor(c, h)
-	if c.role, x.final = x, true; !damaged {
+	c.role, x.final = x, true
+	if !damaged {
 		x.maxAttempts = 80
 	}
 	for i, t := range h.Topics {
@@ -147,7 +148,8 @@ func (x *transactor) deadline(c *Client) event.Time {
 }
 
 func (x *transactor) pump(c *Client, m Moment) {
-	if x.now = m; x.done(c) || m.Now < x.deadline(c) || !x.ensureFresh(c, m) {
+	x.now = m
+	if x.done(c) || m.Now < x.deadline(c) || !x.ensureFresh(c, m) {
 		return
 	}
 	if x.pending == nil {
@@ -205,7 +207,8 @@ func (x *transactor) attempt(call *txnCall) {
 	default:
 		x.busy = true
 		c.callAt(x.now, broker, call.req, func(m Moment, response kmsg.Response) {
-			if x.now, x.busy = m, false; response == nil {
+			x.now, x.busy = m, false
+			if response == nil {
 				x.onResult(call, event.CodeRequestTimedOut)
 			} else {
 				x.onResult(call, event.Code(call.parse(response)))

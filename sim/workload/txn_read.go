@@ -22,7 +22,8 @@ func (x *transactor) poll(to destination) {
 		from = int64(x.rand.Below(int(from) + 1))
 	}
 	x.read(to, from, func(op *history.Op) {
-		if x.positions[to] = max(x.positions[to], op.End); x.final && op.End > from {
+		x.positions[to] = max(x.positions[to], op.End)
+		if x.final && op.End > from {
 			x.poll(to)
 		}
 	})
@@ -69,7 +70,8 @@ func (x *transactor) read(to destination, from int64, then func(*history.Op)) {
 		}
 		return got.ErrorCode
 	}, func(code event.Code) {
-		if op.Outcome, op.Code, op.Return = history.OK, int16(code), x.now.Event; code != event.CodeNone {
+		op.Outcome, op.Code, op.Return = history.OK, int16(code), x.now.Event
+		if code != event.CodeNone {
 			op.Outcome = history.Fail
 		}
 		then(op)
@@ -144,7 +146,8 @@ func (x *transactor) finalTxn() {
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
 	x.txn.Key, x.txn.Final, x.txn.Outcome, x.id = x.op.Key, true, history.Fail, ""
 	x.fetchOffset(x.op.Key, func(code event.Code) {
-		if x.txn.Code = int16(code); code == event.CodeNone {
+		x.txn.Code = int16(code)
+		if code == event.CodeNone {
 			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
 			x.initProducer(x.op.Key, func(code event.Code) { x.txn.Code = int16(code) })
 		}

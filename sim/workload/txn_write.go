@@ -105,7 +105,8 @@ func (x *transactor) write(batches int) {
 	to.partition = int32(x.rand.Below(int(to.topic.Partitions)))
 	x.addPartition(to, func() {
 		x.produce(to, true, x.orAbort(func() { x.write(batches - 1) }))
-		if x.keepForReplay(); batches == 1 && x.op.Do == DoLateWrite {
+		x.keepForReplay()
+		if batches == 1 && x.op.Do == DoLateWrite {
 			x.delayPastAbort(x.pending)
 		}
 	})
@@ -114,7 +115,8 @@ func (x *transactor) write(batches int) {
 // delayPastAbort aborts the transaction, and sends its last batch just before or afterwards.
 func (x *transactor) delayPastAbort(late *txnCall) {
 	x.uncertain = true
-	if x.endTxn(false); x.rand.OneIn(2) {
+	x.endTxn(false)
+	if x.rand.OneIn(2) {
 		x.sendUnawaited(late)
 		x.notBefore = x.now.Now + event.Time(x.rand.LogBetween(500, 100_000))*event.Microsecond
 		return
@@ -227,7 +229,8 @@ func (x *transactor) endTxn(commit bool) {
 		}
 		return r.ErrorCode
 	}, func(code event.Code) {
-		switch x.uncertain = x.uncertain || code != event.CodeNone; {
+		x.uncertain = x.uncertain || code != event.CodeNone
+		switch {
 		case code == event.CodeNone && commit:
 			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event
 		case call.attempts == 0: // a final error, and no earlier attempt can have committed

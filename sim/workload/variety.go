@@ -95,11 +95,13 @@ func (c *Client) varyVersion(req kmsg.Request) {
 	lo, hi := api.Served, api.Max
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:
-		if lo = 13; !c.spec.ByID {
+		lo = 13
+		if !c.spec.ByID {
 			lo, hi = 4, 12 // older versions have no KAFKA_STORAGE_ERROR
 		}
 	case *kmsg.FetchRequest:
-		if lo = 13; !c.spec.ByID && c.spec.Rack != "" {
+		lo = 13
+		if !c.spec.ByID && c.spec.Rack != "" {
 			lo, hi = 11, 12
 		} else if !c.spec.ByID {
 			lo, hi = 7, 12

@@ -20,7 +20,8 @@ func (n *node) replaceDisk() {
 	n.wipe()
 	n.damaged = false
 	// The internal topics have a min.insync.replicas of 1, so this may have been their last in-sync replica.
-	if n.w.electionsDue = true; n.w.phase == phaseRejoin {
+	n.w.electionsDue = true
+	if n.w.phase == phaseRejoin {
 		n.w.hit("world/bad-disk-replaced-late")
 	}
 }

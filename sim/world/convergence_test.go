@@ -37,11 +37,13 @@ func TestHeal_LimitsStartWhenPausesEnd(t *testing.T) {
 	w.enterPhase(phaseHeal)
 	w.heal()
 	w.now = 2*settleTime - 1
-	if w.advancePhase(); w.failed {
+	w.advancePhase()
+	if w.failed {
 		t.Fatalf("the run failed during the pause: %s", w.result.Text)
 	}
 	w.now += settleTime + 1
-	if w.advancePhase(); !w.failed {
+	w.advancePhase()
+	if !w.failed {
 		t.Error("the limit does not apply after the pause")
 	}
 }
@@ -64,7 +66,8 @@ func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
 		nodes []*node
 		want  bool
 	}{{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true}} {
-		if w.nodes = tc.nodes; w.MayLose(topic, p) != tc.want {
+		w.nodes = tc.nodes
+		if w.MayLose(topic, p) != tc.want {
 			t.Errorf("case %d: want %v", i, tc.want)
 		}
 	}
@@ -99,10 +102,12 @@ func TestHalt_FullDiskDuringReshardRestarts(t *testing.T) {
 		w := newWorld(plan(t, 1, "calm"), Options{})
 		n := w.nodes[0]
 		n.boot()
-		if n.noSpace = true; resharding {
+		n.noSpace = true
+		if resharding {
 			n.reshard = &broker.Reshard{}
 		}
-		if n.halt(&event.Effect{Op: event.OpHalt, Halt: event.HaltDisk}); w.failed == resharding {
+		n.halt(&event.Effect{Op: event.OpHalt, Halt: event.HaltDisk})
+		if w.failed == resharding {
 			t.Errorf("resharding=%v: got failed=%v", resharding, w.failed)
 		}
 	}

@@ -170,7 +170,8 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 			without.RevertBlock(at.file, at.off)
 			survives = survives && store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 		}
-		if without.LosePower(disk.Crash{}); survives { // the other slot may not be durable yet
+		without.LosePower(disk.Crash{})
+		if survives { // the other slot may not be durable yet
 			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil
 			if !survives && f.Copies <= 1 {
 				n.w.hit("world/only-durable-slot-spared")
@@ -260,7 +261,8 @@ func (n *node) pickPayloadBlock(f *fault.Fault) (blockRef, bool) {
 	for try := range uint64(16) {
 		if at, ok := n.pickJournalBlock(f, try); ok {
 			h := (*Damage)(nil).clone()
-			if n.addBlockDamage(h, at); len(h.logs) > 0 && !h.MayHalt() {
+			n.addBlockDamage(h, at)
+			if len(h.logs) > 0 && !h.MayHalt() {
 				return at, true
 			}
 		}

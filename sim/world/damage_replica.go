@@ -47,7 +47,8 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 		if len(h.logs) != 1 || !h.Affects(tp) || h.MayHalt() {
 			continue
 		}
-		if n.corrupting = n.affectedOffsets(tp, at); n.w.staysRepairable(tp, inSync, n, n.corrupting) {
+		n.corrupting = n.affectedOffsets(tp, at)
+		if n.w.staysRepairable(tp, inSync, n, n.corrupting) {
 			return at, true
 		}
 	}

@@ -43,7 +43,8 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 	case !n.w.plan.Header.LogDirs || n.shards() == 1:
 		return false
 	case f.Do == fault.DoFailDisk:
-		if n.dirs.failed = &shard; hasMetadata {
+		n.dirs.failed = &shard
+		if hasMetadata {
 			n.dirs.failed = new(event.MetadataManager)
 		}
 		return true

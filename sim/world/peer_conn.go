@@ -130,7 +130,8 @@ func (n *node) dispatchPeer(x *item) {
 	pc, attempt := n.peerConns[x.b>>32], x.b&(1<<32-1)
 	if n.w.now < n.pausedUntil {
 		y := *x
-		if y.at = n.pausedUntil; x.kind == duePeerTick && x.at == pc.due {
+		y.at = n.pausedUntil
+		if x.kind == duePeerTick && x.at == pc.due {
 			pc.due = y.at
 		}
 		n.w.schedule(y)
@@ -186,7 +187,8 @@ func (pc *peerConn) onDialDone(l *link) {
 		pc.client.Disconnected(pc.n.now(), "refused")
 	} else {
 		pc.link = l
-		if pc.client.Connected(); pc.unresponsive() { // the peer became unreachable after accepting
+		pc.client.Connected()
+		if pc.unresponsive() { // the peer became unreachable after accepting
 			if !l.open {
 				pc.n.w.hit("world/peer-gone-during-connect")
 			}
@@ -213,7 +215,8 @@ func (pc *peerConn) disconnect() {
 // either nothing or a reset from the rebooted host.
 func (pc *peerConn) terminate(draw uint64, powerLoss bool) {
 	l := pc.link
-	if pc.link = nil; l == nil {
+	pc.link = nil
+	if l == nil {
 		return
 	}
 	switch {

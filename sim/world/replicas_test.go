@@ -64,7 +64,8 @@ func TestCountDurableCopies(t *testing.T) {
 		}
 		w.nodes[tc.node].corruptions = nil
 	}
-	if w.nodes[2].wiped = true; count(2, 0, 1, 2) != 2 {
+	w.nodes[2].wiped = true
+	if count(2, 0, 1, 2) != 2 {
 		t.Error("a wiped disk was not counted as a copy")
 	}
 	w.nodes[1].swapped, w.nodes[3].swapped = w.nodes[3], w.nodes[1]
@@ -95,7 +96,8 @@ func TestFaults_TargetRoleOrAllNodes(t *testing.T) {
 		images := map[int]*metadata.Image{} // each node's own, since the others may not know the topic yet
 		stepped := func(w *World, node int, _ *event.Effect) { images[node] = w.Image(node) }
 		r := Run(p, Options{Hooks: Hooks{OnEffect: stepped, OnCrash: func(_ *World, node int, powerLoss bool) {
-			if crashed = append(crashed, node); !powerLoss {
+			crashed = append(crashed, node)
+			if !powerLoss {
 				if leader := images[node].TopicNamed("alpha").Partition(0).Leader; int(leader) != node {
 					t.Errorf("seed %d: node %d crashed, want leader %d", seed, node, leader)
 				}

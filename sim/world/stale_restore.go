@@ -104,7 +104,8 @@ func (n *node) storeDigest(d *staleRestore) uint64 {
 func (n *node) applyDamage(inject func(*fault.Fault) bool, f *fault.Fault) (applied bool) {
 	d := n.restore
 	unchanged := d != nil && n.storeDigest(d) == d.digest
-	if applied = inject(f); unchanged {
+	applied = inject(f)
+	if unchanged {
 		d.digest = n.storeDigest(d)
 	}
 	return applied

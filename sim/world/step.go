@@ -25,7 +25,8 @@ func (c *worker) apply(ev *event.Event) bool {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
 	w.buf.Reset()
-	if w.buf.Observer = w.hooks.Observer; n.reshard != nil {
+	w.buf.Observer = w.hooks.Observer
+	if n.reshard != nil {
 		w.buf.Observer = nil
 	}
 	early := ev.Kind == event.KindTick && !c.midTurn && ev.Now < c.deadline

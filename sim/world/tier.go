@@ -60,7 +60,8 @@ func (w *World) Object(key string) []byte { return w.store.objects[key].data }
 // requestObject schedules the effect and the result of a request.
 func (n *node) requestObject(r *event.ObjectRequest) {
 	w, s, t := n.w, &n.w.store, n.w.plan.Header.Tier
-	if s.count++; s.requests == nil {
+	s.count++
+	if s.requests == nil {
 		s.objects, s.requests, s.listed = map[string]object{}, map[uint64]*objectCall{}, map[string]event.Time{}
 	}
 	c := &objectCall{
@@ -84,7 +85,8 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 	case outage || c.has(w, t.Errors):
 		c.result.Error, effect = "simulated error", event.Never
 	case c.has(w, t.Ambiguous):
-		if c.result.Error = "simulated timeout"; c.draw.OneIn(2) {
+		c.result.Error = "simulated timeout"
+		if c.draw.OneIn(2) {
 			w.hit("world/object-late")
 			effect += long()
 		}
@@ -95,7 +97,8 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 	s.requests[s.count], c.steps = c, 1
 	w.schedule(item{at: reply, kind: dueObjectResult, a: s.count, node: n})
 	if effect != event.Never {
-		if c.steps++; r.Op == event.ObjectPut || r.Op == event.ObjectDelete {
+		c.steps++
+		if r.Op == event.ObjectPut || r.Op == event.ObjectDelete {
 			s.writes++
 		}
 		w.schedule(item{at: effect, kind: dueObjectEffect, a: s.count, node: n})
@@ -110,7 +113,8 @@ func (c *objectCall) has(w *World, n int) bool {
 func (n *node) dispatchObject(x *item) {
 	w := n.w
 	c := w.store.requests[x.a]
-	if c.steps--; c.steps == 0 {
+	c.steps--
+	if c.steps == 0 {
 		delete(w.store.requests, x.a)
 	}
 	if x.kind == dueObjectEffect {

@@ -112,7 +112,8 @@ func (c *worker) runTurn() {
 // exposes work that is due but missing from the deadline (O72).
 func (c *worker) scheduleTick() {
 	d := c.machine.NextDeadline()
-	if c.deadline = d; d == event.Never {
+	c.deadline = d
+	if d == event.Never {
 		return
 	}
 	n := c.n

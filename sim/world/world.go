@@ -190,7 +190,8 @@ func (w *World) run() {
 	for w.phase != phaseEnd && !w.failed {
 		if w.queue.len() == 0 {
 			before := w.phase
-			if w.advancePhase(); w.phase != before {
+			w.advancePhase()
+			if w.phase != before {
 				continue // the phase was complete
 			}
 			w.Fail("liveness", "deadlock: work is unfinished but no event is scheduled in phase "+w.phase.String()+": "+

@@ -63,7 +63,8 @@ func (w *brokerConn) authenticate(ctx context.Context, address string, mechanism
 	}
 	session, message, err := mechanism.Authenticate(ctx, address)
 	for done := false; !done && err == nil; {
-		if resp, err = w.roundTrip(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: message}); err != nil {
+		resp, err = w.roundTrip(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: message})
+		if err != nil {
 			return err
 		}
 		r := resp.(*kmsg.SASLAuthenticateResponse)

@@ -141,7 +141,8 @@ func (c *consumer) run(ctx context.Context) error {
 			}
 			c.verifying = false // verify only the first pass
 			passes++
-			if c.beginPass(); len(c.cursors) == 0 {
+			c.beginPass()
+			if len(c.cursors) == 0 {
 				return errors.New("the assigned partitions are empty")
 			}
 		}
@@ -337,7 +338,8 @@ func (c *consumer) sampleFirstRecord(b record.Batch, now int64) error {
 	at := min(len(p), 3)
 	for range 2 { // key, value
 		size, n := binary.Varint(p[at:])
-		if at += n; n <= 0 || size > int64(len(p)-at) {
+		at += n
+		if n <= 0 || size > int64(len(p)-at) {
 			return errors.New("malformed record")
 		}
 		p, at = p[at:], int(max(0, size))

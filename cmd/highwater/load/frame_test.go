@@ -61,7 +61,8 @@ func TestProduceReply_DecodesKmsg(t *testing.T) {
 	if correlation != 99 || at != 7 || code != 10 || base != 1<<33 || !ok {
 		t.Errorf("request %d, partition %d, code %d, offset %d, %v", correlation, at, code, base, ok)
 	}
-	if p[3]++; func() bool { _, _, _, _, ok := reply.read(p); return ok }() {
+	p[3]++
+	if func() bool { _, _, _, _, ok := reply.read(p); return ok }() {
 		t.Error("a response with the wrong length was accepted")
 	}
 }

@@ -60,7 +60,8 @@ func (h *Histogram) Max() int64 { return h.max }
 func (h *Histogram) Quantile(q float64) int64 {
 	rank := max(1, int64(q*float64(h.count)+0.999999))
 	for i, n := range h.counts {
-		if rank -= n; rank <= 0 {
+		rank -= n
+		if rank <= 0 {
 			return min(bucketMax(i), h.max)
 		}
 	}

@@ -67,7 +67,8 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 	if err != nil {
 		return nil, err
 	}
-	if p.conn, err = plan.dial(ctx, address); err != nil {
+	p.conn, err = plan.dial(ctx, address)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -83,7 +84,8 @@ func newProducer(ctx context.Context, plan *Plan, number int, window Window) (_ 
 	for _, partition := range partitions {
 		p.chains = append(p.chains, &Chain{Producer: uint32(number), Partition: partition})
 	}
-	if p.templates, err = newTemplates(plan.Shape, uint32(number), p.id, p.epoch); err != nil {
+	p.templates, err = newTemplates(plan.Shape, uint32(number), p.id, p.epoch)
+	if err != nil {
 		return nil, err
 	}
 	for _, t := range p.templates {
@@ -117,7 +119,8 @@ func (p *producer) run(ctx context.Context) error {
 	read := make(chan struct{})
 	go func() {
 		defer close(read)
-		if readErr = p.read(); readErr != nil {
+		readErr = p.read()
+		if readErr != nil {
 			cancel(readErr)
 		}
 	}()
@@ -132,7 +135,8 @@ func (p *producer) run(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	_ = p.conn.SetReadDeadline(time.Unix(1, 0)) // unblock the idle reader
-	if <-read; readErr != nil {
+	<-read
+	if readErr != nil {
 		return readErr
 	}
 	return p.conn.SetDeadline(time.Time{})

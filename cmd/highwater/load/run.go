@@ -78,7 +78,8 @@ func (r *Run) Do(ctx context.Context, window Window) (*Result, error) {
 	failed := make([]error, len(r.workers))
 	for i, w := range r.workers {
 		group.Go(func() {
-			if failed[i] = w.run(ctx); failed[i] != nil {
+			failed[i] = w.run(ctx)
+			if failed[i] != nil {
 				cancel(failed[i])
 			}
 		})

@@ -66,7 +66,8 @@ func StartServer(ctx context.Context, timeout time.Duration, binary string, args
 	case line := <-banner:
 		s.Startup = time.Since(start)
 		_, rest, ok := strings.Cut(line, "listening on ")
-		if s.Address, _, _ = strings.Cut(rest, ","); ok && s.Address != "" {
+		s.Address, _, _ = strings.Cut(rest, ",")
+		if ok && s.Address != "" {
 			return s, nil
 		}
 		err = fmt.Errorf("server did not print its address: %q", line)

@@ -120,7 +120,8 @@ func findHeadStamp(b record.Batch, size int) int {
 	_, n := binary.Varint(b[at:])      // length
 	at += n + 1 + 1 + 1 + 1            // attributes, timestamp delta, offset delta, null key
 	length, n := binary.Varint(b[at:]) // value length
-	if at += n; int(length) != size {
+	at += n
+	if int(length) != size {
 		panic(fmt.Sprintf("load: first value has %d bytes, want %d", length, size))
 	}
 	return at + atStamp
@@ -191,7 +192,8 @@ func endMarker(c *Chain) []byte {
 // endBatch returns a batch containing the end marker of c.
 func endBatch(c *Chain, id int64, epoch int16, wall int64) record.Batch {
 	b := record.NewBuilder()
-	if b.ProducerID, b.ProducerEpoch = id, epoch; id >= 0 {
+	b.ProducerID, b.ProducerEpoch = id, epoch
+	if id >= 0 {
 		b.BaseSequence = c.sequence
 	}
 	b.Add(wall, nil, endMarker(c))

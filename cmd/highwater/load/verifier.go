@@ -130,7 +130,8 @@ func (v *Verifier) checkHead(at *partitionCheck, partition int32, offset int64, 
 	fits := true
 	switch {
 	case number == c.next:
-		if fits = cyclic || !c.hashKnown || r.chain() == c.hash; !fits {
+		fits = cyclic || !c.hashKnown || r.chain() == c.hash
+		if !fits {
 			v.addFinding(&v.Altered, 1, "altered: partition %d, offset %d: hash mismatch in the records before %s",
 				partition, offset, c.name(number))
 		}

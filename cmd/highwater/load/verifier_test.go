@@ -28,8 +28,9 @@ func buildLog(t interface{ Fatal(...any) }, s Shape, producers, groups int) (log
 			take := func(b record.Batch) {
 				records := b.Records()
 				if b.Codec() != record.CodecNone {
-					if records, err = kgo.DefaultDecompressor().Decompress(records,
-						kgo.CompressionCodecType(b.Codec())); err != nil {
+					records, err = kgo.DefaultDecompressor().Decompress(records,
+						kgo.CompressionCodecType(b.Codec()))
+					if err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -97,7 +97,8 @@ func TestCheck_DetectsDecoderBugs(t *testing.T) {
 func TestMemory_UsesMinimumOfRuns(t *testing.T) {
 	runs := 0
 	Memory{}.Check(t, 10, func() {
-		if runs++; runs < tries {
+		runs++
+		if runs < tries {
 			held = make([]byte, 1<<20)
 		}
 	})

@@ -116,7 +116,8 @@ func (w *world) handleFetch(f *fetch, from uint8) error {
 		}
 	}
 	if incarnation > l.incarnations[from] {
-		if l.incarnations[from] = incarnation; w.omitted != incarnationOfProgress {
+		l.incarnations[from] = incarnation
+		if w.omitted != incarnationOfProgress {
 			l.reported[from] = 0
 		}
 	}

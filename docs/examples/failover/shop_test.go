@@ -62,7 +62,8 @@ func checkShop(t ht.TB, shop Shop) {
 		t.Fatalf("an order was not published exactly once")
 	}
 	got := readUntil(ctx, t, shop, "invoices", orders[len(orders)-1])
-	if slices.Sort(got); !slices.Equal(slices.Compact(got), orders) {
+	slices.Sort(got)
+	if !slices.Equal(slices.Compact(got), orders) {
 		t.Fatalf("an order has no invoice")
 	}
 }

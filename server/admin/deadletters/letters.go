@@ -131,10 +131,12 @@ func (c Client) scan(ctx context.Context, s Selection, visit func(context.Contex
 		for end := ends[s.Topic][p].Offset; at.Offset < end && remaining > 0; {
 			step, cancel := context.WithTimeout(ctx, c.Timeout)
 			page, err := c.readPage(step, at, end, s)
-			if page = page[:min(len(page), remaining)]; len(page) > 0 {
+			page = page[:min(len(page), remaining)]
+			if len(page) > 0 {
 				err = visit(step, page)
 			}
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return err
 			}
 			remaining -= len(page)
@@ -171,7 +173,8 @@ func (c Client) readPage(ctx context.Context, at *logs.Cursor, end int64, s Sele
 			}
 			progress[l.Group] = offsets[l.Topic][l.Partition].At
 		}
-		if l.Redriven = l.Offset < progress[l.Group]; s.All || !l.Redriven {
+		l.Redriven = l.Offset < progress[l.Group]
+		if s.All || !l.Redriven {
 			page = append(page, l)
 		}
 	}

@@ -76,7 +76,8 @@ func (r *redrive) page(ctx context.Context, page []Letter) (err error) {
 	for single := false; handled < len(page) && err == nil; {
 		var n int
 		n, err = r.writeRun(ctx, page[handled:], single)
-		if handled += n; errors.Is(err, ErrRefused) && !single {
+		handled += n
+		if errors.Is(err, ErrRefused) && !single {
 			single, err = true, nil // the destination may have refused only the size of the batch, or another record
 		} else if errors.Is(err, ErrMissing) && r.SkipMissing {
 			handled, r.result.Missing, err = handled+1, r.result.Missing+1, nil
@@ -119,12 +120,14 @@ func (r *redrive) writeRun(ctx context.Context, letters []Letter, single bool) (
 			break
 		}
 		var content *kgo.Record
-		if content, err = r.prepare(ctx, l); err != nil {
+		content, err = r.prepare(ctx, l)
+		if err != nil {
 			break
 		}
 		run, size = append(run, content), size+len(content.Key)+len(content.Value)
 	}
-	if n = len(run); !r.DryRun {
+	n = len(run)
+	if !r.DryRun {
 		if written, failure := r.produce(ctx, run...); failure != nil {
 			n, err = written, failure
 		}
@@ -160,7 +163,8 @@ func (r *redrive) contentOf(ctx context.Context, l *Letter) (content *kgo.Record
 		return l.content, nil
 	}
 	at := &logs.Cursor{Partition: l.Source.Partition, Offset: l.Source.Offset, Uncommitted: true}
-	if at.Topic, err = r.topic(ctx, l.Source.Topic); err == nil {
+	at.Topic, err = r.topic(ctx, l.Source.Topic)
+	if err == nil {
 		content, err = r.readNext(ctx, at)
 	}
 	if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, kerr.UnknownTopicOrPartition) ||

@@ -42,7 +42,8 @@ func (c Client) Skip(ctx context.Context, o SkipOptions) (*Letter, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Source.Offset = r.Offset; o.To == "" {
+	o.Source.Offset = r.Offset
+	if o.To == "" {
 		configs, err := admin.GroupConfigs(ctx, c.Kafka, o.Group, nil)
 		if err != nil {
 			return nil, fmt.Errorf("read the configs of group %q: %w", o.Group, err)

@@ -23,7 +23,8 @@ func Delete(ctx context.Context, cl *kgo.Client, names []string, dryRun bool) []
 	byName := map[string]*DeleteResult{}
 	for i, d := range describeMembers(ctx, cl, names) {
 		d.requireEmpty()
-		if results[i] = (DeleteResult{d.Group, d.Failure}); d.Err == nil && !dryRun {
+		results[i] = (DeleteResult{d.Group, d.Failure})
+		if d.Err == nil && !dryRun {
 			empty, byName[d.Group] = append(empty, d.Group), &results[i]
 		}
 	}

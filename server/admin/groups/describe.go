@@ -79,7 +79,8 @@ func (d *Description) setClassic(g kadm.DescribedGroup) {
 	if errors.Is(g.Err, kerr.GroupIDNotFound) || g.Err == nil && g.State == "Dead" {
 		g.Err = ErrNotFound
 	}
-	if d.fail(g.Err); d.Err != nil {
+	d.fail(g.Err)
+	if d.Err != nil {
 		return
 	}
 	d.Listing, d.Assignor = Listing{g.Group, "classic", g.ProtocolType, g.State, g.Coordinator.NodeID}, g.Protocol
@@ -122,7 +123,8 @@ func fetchOffsets(ctx context.Context, cl *kgo.Client, described []Description) 
 			if !ok {
 				r.Err = errNoResponse
 			}
-			if d.fail(cmp.Or(r.Err, r.Fetched.Error())); d.Err == nil {
+			d.fail(cmp.Or(r.Err, r.Fetched.Error()))
+			if d.Err == nil {
 				d.setPartitions(r.Fetched)
 			}
 		}

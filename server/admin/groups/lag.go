@@ -77,10 +77,12 @@ func measure(ctx context.Context, cl *kgo.Client, described []Description, times
 	l, lookups := describeLogs(ctx, cl, topics), map[*Partition]*lookup{}
 	for _, p := range partitions {
 		start, end, err := l.bounds(p.TopicPartition)
-		if p.fail(err); err != nil {
+		p.fail(err)
+		if err != nil {
 			continue
 		}
-		if p.Start, p.End = &start, &end; p.Committed == nil {
+		p.Start, p.End = &start, &end
+		if p.Committed == nil {
 			continue
 		}
 		next := min(max(*p.Committed, start), end)

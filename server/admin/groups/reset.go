@@ -99,7 +99,8 @@ type resetter struct {
 
 func (r *resetter) plan(d *Description) (changes []Change, err error) {
 	creates := errors.Is(d.Err, ErrNotFound) && len(r.Topics) > 0
-	if d.requireEmpty(); d.Err != nil && !creates {
+	d.requireEmpty()
+	if d.Err != nil && !creates {
 		return nil, d.Err
 	}
 	var selected kadm.TopicsSet
@@ -132,7 +133,8 @@ func (r *resetter) resolve(tp TopicPartition) (int64, error) {
 	start, end, err := r.bounds(tp)
 	offset := r.To.Offset
 	if r.To.Time != nil {
-		if offset, err = r.byTime[tp].offset, cmp.Or(err, r.byTime[tp].err); offset < 0 {
+		offset, err = r.byTime[tp].offset, cmp.Or(err, r.byTime[tp].err)
+		if offset < 0 {
 			offset = end
 		}
 	} else if offset < 0 {

@@ -84,7 +84,8 @@ func (d *Description) setSharePartitions(g *kmsg.DescribeShareGroupOffsetsRespon
 	for i := range d.Partitions {
 		p := &d.Partitions[i]
 		reported := all[p.TopicPartition]
-		if p.Member = ""; p.Committed != nil && reported.Lag >= 0 {
+		p.Member = ""
+		if p.Committed != nil && reported.Lag >= 0 {
 			p.Offsets = &reported.Lag
 		}
 		if reported.ErrorMessage != nil {

@@ -91,7 +91,8 @@ func FindHot(ctx context.Context, cl *kgo.Client, topic string, window time.Dura
 		l.Share = float64(l.Records) / float64(s.Records)
 		l.Hot = others > 0 && l.Records >= hotMinimum && l.Share >= hotRatio*(1-l.Share)/others
 		if i < sampledPartitions {
-			if l.sample(ctx, cl, t, starts[l.Partition]); l.Hot && l.Sampled > 0 {
+			l.sample(ctx, cl, t, starts[l.Partition])
+			if l.Hot && l.Sampled > 0 {
 				s.Advice = append(s.Advice, l.advise(s.Partitions))
 			}
 		}

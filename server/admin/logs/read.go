@@ -125,7 +125,8 @@ func (c *Cursor) walkBatch(b record.Batch, visit func(Record) bool) (err error) 
 		defer func() { <-inflating }()
 		codec := codecs.Get().(*kafka.Recompressor)
 		defer codecs.Put(codec)
-		if records, err = codec.Inflate(b, nil); err != nil {
+		records, err = codec.Inflate(b, nil)
+		if err != nil {
 			return err
 		}
 	}
@@ -137,7 +138,8 @@ func (c *Cursor) walkBatch(b record.Batch, visit func(Record) bool) (err error) 
 		if r.Offset < c.Offset {
 			return nil
 		}
-		if c.Offset = r.Offset; !visit(r) {
+		c.Offset = r.Offset
+		if !visit(r) {
 			return errRefused
 		}
 		c.Offset++

@@ -170,7 +170,8 @@ func (c Client) Await(ctx context.Context, name string, done func(*Status) bool)
 		case errors.Is(err, ErrNotFound), errors.Is(err, kerr.GroupAuthorizationFailed):
 			return last, err
 		case err == nil:
-			if last = s; done(s) {
+			last = s
+			if done(s) {
 				return s, nil
 			}
 		}
@@ -263,7 +264,8 @@ func (c Client) Force(ctx context.Context, name string) (*Status, error) {
 			return nil, err
 		}
 	}
-	if s, err = c.Describe(ctx, name); err != nil {
+	s, err = c.Describe(ctx, name)
+	if err != nil {
 		return nil, fmt.Errorf("mirror %q has been promoted, but its last offsets are unavailable: %w", name, err)
 	}
 	return s, nil

@@ -215,7 +215,8 @@ func (r *run) choose() (next []Move) {
 // the current replicas of those that can start, and fails if a partition is not where the plan expects it.
 func (r *run) refresh(ctx context.Context, moves []Move) (map[partitionID][]int32, error) {
 	var err error
-	if r.Moving, err = admin.ListReassignments(ctx, r.Client); err != nil {
+	r.Moving, err = admin.ListReassignments(ctx, r.Client)
+	if err != nil {
 		return nil, err
 	}
 	targets := map[partitionID][]int32{}

@@ -57,7 +57,8 @@ func (c *Cluster) usage() map[int32]Usage {
 	for _, p := range c.Partitions {
 		for i, node := range p.Replicas {
 			u := all[node]
-			if u.Bytes, u.Replicas = u.Bytes+p.Bytes, u.Replicas+1; i == 0 {
+			u.Bytes, u.Replicas = u.Bytes+p.Bytes, u.Replicas+1
+			if i == 0 {
 				u.Leaders++
 			}
 			all[node] = u

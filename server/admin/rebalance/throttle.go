@@ -49,7 +49,8 @@ func setThrottledReplicas(ctx context.Context, cl *kgo.Client, topics []string, 
 	for _, r := range moving {
 		for _, node := range r.Replicas {
 			replica := fmt.Sprintf("%d:%d", r.Partition, node)
-			if senders[r.Topic] = append(senders[r.Topic], replica); slices.Contains(r.Adding, node) {
+			senders[r.Topic] = append(senders[r.Topic], replica)
+			if slices.Contains(r.Adding, node) {
 				receivers[r.Topic] = append(receivers[r.Topic], replica)
 			}
 		}

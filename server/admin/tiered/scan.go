@@ -112,11 +112,13 @@ func scanTopic(ctx context.Context, store objectstore.Store, id event.UUID, name
 		if err != nil {
 			return nil, err
 		}
-		if found[p.TP.Partition] = p; len(p.Sizes) > 0 {
+		found[p.TP.Partition] = p
+		if len(p.Sizes) > 0 {
 			count = max(count, p.TP.Partition+1)
 		}
 		if m := p.Manifest; m != nil && (t.Latest == nil || m.Written > t.Latest.Written) {
-			if t.Latest = m; len(names) > 0 && !slices.Contains(names, m.Topic) {
+			t.Latest = m
+			if len(names) > 0 && !slices.Contains(names, m.Topic) {
 				return nil, nil
 			}
 		}
@@ -192,7 +194,8 @@ func (p *Partition) selectManifest(ctx context.Context, store objectstore.Store)
 			incomplete = missing
 		}
 	}
-	if p.Problems = append(p.Problems, incomplete...); p.Manifest == nil && len(p.Sizes) > 0 {
+	p.Problems = append(p.Problems, incomplete...)
+	if p.Manifest == nil && len(p.Sizes) > 0 {
 		p.Problems = append(p.Problems, fmt.Sprintf("%s has %d objects but no manifest, which is lost unless the "+
 			"first upload never finished", tier.PartitionPrefix(p.TP), len(p.Sizes)))
 	}

@@ -85,12 +85,14 @@ func (v *Verifier) readSegments(
 		slots <- struct{}{}
 		running.Go(func() {
 			found, err := v.readSegment(ctx, p, &p.Manifest.Segments[i], keep)
-			if <-slots; err != nil {
+			<-slots
+			if err != nil {
 				cancel(err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if problems = append(problems, found...); v.Step != nil {
+			problems = append(problems, found...)
+			if v.Step != nil {
 				v.Step()
 			}
 		})
@@ -203,7 +205,8 @@ func (v *Verifier) VerifyLive(
 				break
 			}
 			p, err = Committed(ctx, v.Store, event.TP{Topic: id, Partition: number}, state)
-			if last = state; err != nil || len(p.Problems) == 0 {
+			last = state
+			if err != nil || len(p.Problems) == 0 {
 				break
 			}
 		}
@@ -213,7 +216,8 @@ func (v *Verifier) VerifyLive(
 	if err != nil {
 		return r, err
 	}
-	if r, err = v.Verify(ctx, topic.Name, p); err != nil || len(r.Problems) == 0 || p.Manifest == nil {
+	r, err = v.Verify(ctx, topic.Name, p)
+	if err != nil || len(r.Problems) == 0 || p.Manifest == nil {
 		return r, err
 	}
 	now, err := current()

@@ -84,7 +84,8 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 	case kmsg.AlterClientQuotas:
 		all = []grant{cluster(event.ACLAlterConfigs)}
 	case kmsg.AddPartitionsToTxn:
-		if all = []grant{txn(event.ACLWrite), topic(event.ACLWrite)}; version >= 4 {
+		all = []grant{txn(event.ACLWrite), topic(event.ACLWrite)}
+		if version >= 4 {
 			all = []grant{cluster(event.ACLClusterAction)}
 		}
 	default:

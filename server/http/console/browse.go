@@ -78,7 +78,8 @@ func (c *console) browse(r *gateway.Request) (_ any, err error) {
 	if !slices.Contains([]string{"newest", "tail", "beginning", "offset", "time"}, b.search.From) || b.search.At < 0 {
 		return nil, gateway.Invalidf("from must be newest, tail, beginning, offset or time, and at must be 0 or more")
 	}
-	if b.topic, err = r.Topic(); err != nil {
+	b.topic, err = r.Topic()
+	if err != nil {
 		return nil, err
 	}
 	if p := b.search.Partition; p != nil {
@@ -146,7 +147,8 @@ func (b *browser) unread() (spans []span) {
 			}
 			continue
 		}
-		if *at = min(max(*at, s.low), s.high); b.search.From == "newest" {
+		*at = min(max(*at, s.low), s.high)
+		if b.search.From == "newest" {
 			s.high = *at
 		} else {
 			s.low = *at
@@ -205,7 +207,8 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 		first := max(s.low, s.high-width)
 		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
 		err = c.Scan(ctx, b.request.Kafka(), s.high, maxBytes, func(r logs.Record) bool {
-			if found = b.appendMatch(found, s.partition, r); len(found) > n {
+			found = b.appendMatch(found, s.partition, r)
+			if len(found) > n {
 				low, found = found[0].Offset+1, found[1:]
 			}
 			return true
@@ -232,7 +235,8 @@ func (b *browser) appendMatch(found []message, partition int32, r logs.Record) [
 	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
 	matched := matches(key) || matches(value)
 	for name, data := range r.Headers() {
-		if matched = matched || matches(name) || matches(data); len(m.Headers) < shownHeaders {
+		matched = matched || matches(name) || matches(data)
+		if len(m.Headers) < shownHeaders {
 			m.Headers = append(m.Headers,
 				[2]*string{logs.Printable(name, shownHeaderBytes), logs.Printable(data, shownHeaderBytes)})
 		}
@@ -246,7 +250,8 @@ func (b *browser) appendMatch(found []message, partition int32, r logs.Record) [
 
 // decode describes data in f, and returns the form to search and show.
 func (b *browser) decode(f *field, r logs.Record, data []byte, schemaHeader string) []byte {
-	if f.Bytes = len(data); b.console.Decode == nil {
+	f.Bytes = len(data)
+	if b.console.Decode == nil {
 		return data
 	}
 	var header []byte

@@ -62,7 +62,8 @@ func readRetention(r *gateway.Request, topics []string) map[string]retention {
 			continue
 		}
 		l.ms, _ = strconv.ParseFloat(values["retention.ms"], 64)
-		if l.bytes, _ = strconv.ParseFloat(values["retention.bytes"], 64); l.bytes > 0 {
+		l.bytes, _ = strconv.ParseFloat(values["retention.bytes"], 64)
+		if l.bytes > 0 {
 			if t, err := r.LookupTopic(topic.Name); err == nil {
 				l.sizes = logs.Sizes(ctx, r.Kafka(), t)[t.Name]
 			}

@@ -28,7 +28,8 @@ func measure(r *gateway.Request, topics ...*logs.Topic) (starts, ends, sizes log
 func sum(values ...int64) *int64 {
 	var total int64
 	for _, v := range values {
-		if total += v; v < 0 {
+		total += v
+		if v < 0 {
 			return nil
 		}
 	}
@@ -62,7 +63,8 @@ func listTopics(r *gateway.Request) (any, error) {
 		rows[i] = row{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions)}
 		rows[i].extent = extent{sum(starts[t.Name]...), sum(ends[t.Name]...), sum(sizes[t.Name]...)}
 		for _, p := range t.Partitions {
-			if rows[i].Replicas = max(rows[i].Replicas, len(p.Replicas)); p.Leader < 0 {
+			rows[i].Replicas = max(rows[i].Replicas, len(p.Replicas))
+			if p.Leader < 0 {
 				rows[i].Offline++
 			} else if len(p.ISR) < len(p.Replicas) {
 				rows[i].UnderReplicated++

@@ -50,7 +50,8 @@ func TestGateway_BoundsRequestsInProgress(t *testing.T) {
 		bytes, want int
 	}{{"/long", 0, 6}, {"/short", 500, 1}, {"/short", 30, 3}, {"/short", 0, 8}, {"/long", 0, 6}} {
 		admitted, last = 0, 0
-		if send(c.path, strings.Repeat("x", c.bytes)); admitted != c.want || last != http.StatusServiceUnavailable {
+		send(c.path, strings.Repeat("x", c.bytes))
+		if admitted != c.want || last != http.StatusServiceUnavailable {
 			t.Errorf("%+v: admitted %d requests, and then responded %d", c, admitted, last)
 		}
 	}
@@ -125,7 +126,8 @@ func TestWriteError_LetsEventSourceReconnect(t *testing.T) {
 	}{{"7", ErrStarting, 200}, {"", ErrStarting, 503}, {"7", ErrUnauthenticated, 401}} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil)
 		r.Header = http.Header{"Accept": {EventStream}, "Last-Event-Id": {c.lastID}}
-		if WriteError(w, r, c.err); w.Code != c.status ||
+		WriteError(w, r, c.err)
+		if w.Code != c.status ||
 			strings.HasPrefix(w.Body.String(), "retry: 1000\nevent: error\n") != (c.status == 200) {
 			t.Errorf("%+v: got %d %s", c, w.Code, w.Body)
 		}

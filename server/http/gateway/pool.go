@@ -114,7 +114,8 @@ func (p *pool) put(c *client) {
 		go c.close()
 		return
 	}
-	if p.idle = append(p.idle, c); len(p.idle) > maxIdleClients {
+	p.idle = append(p.idle, c)
+	if len(p.idle) > maxIdleClients {
 		go p.idle[0].close()
 		p.idle = slices.Delete(p.idle, 0, 1)
 	}

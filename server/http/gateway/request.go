@@ -111,13 +111,15 @@ func (r *Request) ReadBody() ([]byte, error) {
 			capacity := min(size+1, int64(max(firstBuffer, growth*len(body))))
 			release()
 			var err error
-			if release, err = r.Reserve(capacity); err != nil {
+			release, err = r.Reserve(capacity)
+			if err != nil {
 				return nil, err
 			}
 			body = append(make([]byte, 0, capacity), body...)
 		}
 		n, err := r.Body.Read(body[len(body):cap(body)])
-		switch body = body[:len(body)+n]; {
+		body = body[:len(body)+n]
+		switch {
 		case int64(len(body)) > size:
 			return nil, errBodyTooLarge
 		case errors.Is(err, io.EOF):

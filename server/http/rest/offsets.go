@@ -61,7 +61,8 @@ func resolveOffsets(r *gateway.Request, list []offset) (offsets kadm.Offsets, _ 
 			return nil, nil, gateway.Invalidf("offsets lists %s-%d twice", o.Topic, *o.Partition)
 		}
 		if topics[o.Topic] == nil {
-			if topics[o.Topic], err = r.LookupTopic(o.Topic); err != nil {
+			topics[o.Topic], err = r.LookupTopic(o.Topic)
+			if err != nil {
 				return nil, nil, err
 			}
 		}

@@ -96,7 +96,8 @@ func (p *publication) prepare(r *gateway.Request) (err error) {
 	case p.Producer != nil && p.Acks != "all":
 		return gateway.Invalidf(`a request with a producer needs acks "all"`)
 	}
-	if p.topic, err = r.Topic(); err != nil {
+	p.topic, err = r.Topic()
+	if err != nil {
 		return err
 	}
 	if err := p.assignPartitions(); err != nil {
@@ -125,8 +126,11 @@ func (p *publication) assignPartitions() error {
 		m, partition := &p.Messages[i], keyless
 		if m.Partition != nil {
 			partition = *m.Partition
-		} else if keyed.Key = m.KeyBytes; keyed.Key != nil {
-			partition = int32(murmur2.Partition(keyed, len(p.topic.Partitions)))
+		} else {
+			keyed.Key = m.KeyBytes
+			if keyed.Key != nil {
+				partition = int32(murmur2.Partition(keyed, len(p.topic.Partitions)))
+			}
 		}
 		if err := p.topic.Check(partition); err != nil {
 			return err
@@ -214,7 +218,8 @@ func (p *publication) sendTo(
 		for _, result := range t.Partitions {
 			b := p.batches[result.Partition]
 			// Status 409 ends a producer, so it must not result from the outdated state of a replaced leader.
-			if b.applyResult(&result); b.err != nil && gateway.Classify(b.err).Status == http.StatusConflict {
+			b.applyResult(&result)
+			if b.err != nil && gateway.Classify(b.err).Status == http.StatusConflict {
 				b.err = cmp.Or(p.topic.ConfirmLeader(ctx, cl, result.Partition), b.err)
 			}
 		}
@@ -223,7 +228,8 @@ func (p *publication) sendTo(
 }
 
 func (b *batch) applyResult(result *kmsg.ProduceResponseTopicPartition) {
-	switch b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode); {
+	b.base, b.err = result.BaseOffset, kerr.ErrorForCode(result.ErrorCode)
+	switch {
 	case errors.Is(b.err, kerr.MessageTooLarge):
 		b.err = fmt.Errorf("its messages take %d bytes: send fewer, or raise max.message.bytes: %w", len(b.data), b.err)
 	case b.err != nil && result.ErrorMessage != nil:
@@ -254,7 +260,8 @@ func (p *publication) respond(w http.ResponseWriter, ends []int64) error {
 			at = placement{Partition: partition, Offset: -1, Error: e.Name}
 		}
 		for _, i := range b.messages {
-			if resp.Offsets[i] = at; b.err == nil {
+			resp.Offsets[i] = at
+			if b.err == nil {
 				at.Offset++
 			}
 		}

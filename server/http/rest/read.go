@@ -63,7 +63,8 @@ func newReader(r *gateway.Request, position string) (*reader, error) {
 		timestamp = logs.LastStable
 	}
 	return rd, retry(r, t, func() error {
-		if rd.Offset = rd.offsetAt(timestamp); rd.Offset < 0 {
+		rd.Offset = rd.offsetAt(timestamp)
+		if rd.Offset < 0 {
 			return fmt.Errorf("partition %s-%d: %w", t.Name, partition, kerr.LeaderNotAvailable)
 		}
 		return nil

@@ -91,7 +91,8 @@ func (c *call) serve(op event.ACLOperation, h handler) (_ any, err error) {
 			return nil, err
 		}
 	}
-	if c.body, err = c.ReadBody(); err != nil {
+	c.body, err = c.ReadBody()
+	if err != nil {
 		return nil, err
 	}
 	return h(c)
@@ -120,7 +121,8 @@ func constant(v any) handler { return func(*call) (any, error) { return v, nil }
 // fresh serves from the latest state.
 func fresh(h handler) handler {
 	return func(c *call) (_ any, err error) {
-		if c.st, err = c.registry.store.sync(c.Context(), time.Now()); err != nil {
+		c.st, err = c.registry.store.sync(c.Context(), time.Now())
+		if err != nil {
 			return nil, err
 		}
 		return h(c)

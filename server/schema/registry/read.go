@@ -120,7 +120,8 @@ func listSchemas(c *call) (any, error) {
 	}
 	list, bytes := []schemaResponse{}, int64(0)
 	for _, u := range page(c, uses) {
-		if bytes += c.st.live[entry{Kind: kindSchema, ID: u.ID}].size; bytes > maxListBytes {
+		bytes += c.st.live[entry{Kind: kindSchema, ID: u.ID}].size
+		if bytes > maxListBytes {
 			return nil, errorf(codeNotPermitted, "The list exceeds %d bytes: use offset and limit.", maxListBytes)
 		}
 		r, err := c.describe(u)

@@ -66,7 +66,8 @@ func putConfig(c *call) (any, error) {
 		switch text, isText := value.(string); {
 		case value == nil:
 		case key == "compatibility", key == keyLevel:
-			if text = strings.ToUpper(text); !slices.Contains(levels, text) {
+			text = strings.ToUpper(text)
+			if !slices.Contains(levels, text) {
 				return nil, errorf(codeInvalidLevel, "Invalid compatibility level: use %s.", strings.Join(levels, ", "))
 			}
 			config[keyLevel] = text
@@ -105,7 +106,8 @@ func putMode(c *call) (any, error) {
 		return nil, err
 	}
 	populated := len(c.st.subjects[c.subject].Versions) > 0 || c.subject == global && len(c.st.schemas) > 0
-	switch req.Mode = strings.ToUpper(req.Mode); {
+	req.Mode = strings.ToUpper(req.Mode)
+	switch {
 	case req.Mode != modeReadWrite && req.Mode != modeReadOnly && req.Mode != modeImport:
 		return nil, errorf(codeInvalidMode, "Invalid mode: use READWRITE, READONLY or IMPORT.")
 	case req.Mode == modeImport && c.st.mode(c.subject) != modeImport && populated && !c.flag("force"):

@@ -130,7 +130,8 @@ func (s *state) apply(offset int64, key, value []byte) (write string, err error)
 	old, exists := s.live[k.entry]
 	switch {
 	case value == nil:
-		if delete(s.garbage, string(key)); old.key == string(key) {
+		delete(s.garbage, string(key))
+		if old.key == string(key) {
 			s.remove(k.entry) // compaction overtook this reader, and dropped the record that removed the entry
 		}
 		return "", nil
@@ -169,7 +170,8 @@ func (s *state) set(e entry, value []byte) error {
 }
 
 func (s *state) remove(e entry) {
-	switch delete(s.live, e); e.Kind {
+	delete(s.live, e)
+	switch e.Kind {
 	case kindSchema:
 		delete(s.schemas, e.ID)
 	case kindSubject:

@@ -57,7 +57,8 @@ func TestState_LosingWritesHaveNoEffect(t *testing.T) {
 			}
 			name, mode := fmt.Sprint(r.IntN(3)), []string{"", fmt.Sprint(step)}[r.IntN(2)]
 			if s.next == int64(len(log)) {
-				if want[name] = mode; mode == "" {
+				want[name] = mode
+				if mode == "" {
 					delete(want, name)
 				}
 			}

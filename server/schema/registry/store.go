@@ -122,7 +122,8 @@ func (s *store) read(ctx context.Context) error {
 		s.loading = newState()
 		s.loading.topic = t.ID
 	}
-	if s.reached = time.Now(); s.loading == nil {
+	s.reached = time.Now()
+	if s.loading == nil {
 		if end == current.next {
 			return nil
 		}
@@ -185,7 +186,8 @@ func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int
 		if err != nil {
 			return 0, fmt.Errorf("the record at offset %d is not the registry's: %w", r.Offset, err)
 		}
-		if s.loading.next = r.Offset + 1; strings.HasPrefix(write, s.process) {
+		s.loading.next = r.Offset + 1
+		if strings.HasPrefix(write, s.process) {
 			s.loading.ownWrite = write
 		}
 	}

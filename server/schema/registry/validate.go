@@ -122,7 +122,8 @@ func (b *batchCheck) accept(st *state, p *partCheck, id schema.ID, payload schem
 	stored, number := st.find(id)
 	next := partCheck{name: p.name, strategy: p.strategy, accepted: true, id: id}
 	if stored != nil && (b.payloads || p.strategy != metadata.TopicNameStrategy) {
-		if next.compiled, err = b.registry.compile(st, stored); err != nil {
+		next.compiled, err = b.registry.compile(st, stored)
+		if err != nil {
 			return err
 		}
 		next.recordName = next.compiled.RecordName(payload)

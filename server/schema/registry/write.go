@@ -63,7 +63,8 @@ func (c *call) proposal() (_ *proposal, err error) {
 		}
 		p.References[i].Version = v.Number
 	}
-	switch p.compiled, err = schema.Compile(p.Definition, c.st.resolve); {
+	p.compiled, err = schema.Compile(p.Definition, c.st.resolve)
+	switch {
 	case errors.Is(err, schema.ErrTooLarge):
 		return nil, errorf(codeTooLarge, "Invalid schema: %v.", err)
 	case err != nil:
@@ -247,7 +248,8 @@ func (c *call) delete(targets []version) error {
 			c.changes = append(c.changes, change{entry: entry{Kind: kindSchema, ID: v.ID}})
 		}
 	}
-	if sub.Versions = kept; len(kept) == 0 {
+	sub.Versions = kept
+	if len(kept) == 0 {
 		sub = subject{}
 	}
 	c.changes = append(c.changes, putSubject(c.subject, sub))

@@ -142,7 +142,8 @@ func (c *compactedTopic) client(opts ...kgo.Opt) *kgo.Client {
 
 func (c *compactedTopic) await(what string, done func() bool) {
 	for pause := 20 * time.Millisecond; !done(); pause += pause / 2 {
-		if time.Sleep(min(pause, 5*time.Second)); c.ctx.Err() != nil {
+		time.Sleep(min(pause, 5*time.Second))
+		if c.ctx.Err() != nil {
 			c.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
@@ -166,7 +167,8 @@ func (c *compactedTopic) produce(codec kgo.CompressionCodec, n int, next func(i 
 }
 
 func applyKeyed(state map[string]int64, r *kgo.Record) {
-	if state[string(r.Key)] = r.Offset; r.Value == nil {
+	state[string(r.Key)] = r.Offset
+	if r.Value == nil {
 		delete(state, string(r.Key))
 	}
 }

@@ -160,7 +160,8 @@ func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 		_, err := admin(t, r.brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
 		for err == nil {
 			var partitions []kmsg.MetadataResponseTopicPartition
-			if partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0]); err == nil &&
+			partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0])
+			if err == nil &&
 				partitions[0].Leader == partitions[0].Replicas[0] {
 				break
 			}

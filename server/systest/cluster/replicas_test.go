@@ -33,7 +33,8 @@ func startLoadedCluster(t *testing.T, data []string, c ledger.Config) *loadedClu
 	// With the default timeout of 20 s, the test would measure the client rather than the brokers.
 	c.Address, c.Client = strings.Join(r.addresses, ","), append(requestTimeoutOpts(250*time.Millisecond), c.Client...)
 	var err error
-	if r.ledger, err = ledger.New(c); err != nil {
+	r.ledger, err = ledger.New(c)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.ledger.Close)

@@ -14,7 +14,8 @@ import (
 var highwater string
 
 func TestMain(m *testing.M) {
-	if highwater = os.Getenv("HIGHWATER_COMPARE_BINARY"); highwater != "" {
+	highwater = os.Getenv("HIGHWATER_COMPARE_BINARY")
+	if highwater != "" {
 		os.Exit(m.Run())
 	}
 	os.Exit(process.MainIfSet("HIGHWATER_COMPARE", m, &highwater))

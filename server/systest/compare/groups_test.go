@@ -81,7 +81,8 @@ func commitAnywhere(t *testing.T, c *target.Cluster, group string) (conn *groupC
 	t.Helper()
 	pollUntil(t, func() (err error) {
 		for _, coordinator = range c.Nodes {
-			if conn, err = dialGroupConn(coordinator.Address); err == nil {
+			conn, err = dialGroupConn(coordinator.Address)
+			if err == nil {
 				if err = conn.commit(group, 1, 0); err == nil {
 					return nil
 				}

@@ -188,7 +188,8 @@ func (c peerCluster) run(t *testing.T, l peerLoad, window time.Duration, long bo
 	}
 	args := l.args
 	if long && strings.HasPrefix(args, consumeArgs) {
-		if args += " --from memory"; c.runs[l.args] > 0 {
+		args += " --from memory"
+		if c.runs[l.args] > 0 {
 			args += " --existing"
 			c.runs[l.args]--
 		}

@@ -37,7 +37,8 @@ func TestSchemaValidation(t *testing.T) {
 			configs = nil
 		}
 		topic, err := kadm.NewClient(clients[0]).CreateTopic(t.Context(), int32(len(clients)), 1, configs, mode)
-		if ids[mode] = topic.ID; err == nil {
+		ids[mode] = topic.ID
+		if err == nil {
 			_, err = registry.CreateSchema(t.Context(), mode+"-value", sr.Schema{
 				Schema: `{"type":"array","items":"string"}`,
 			})

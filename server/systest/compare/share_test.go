@@ -92,7 +92,8 @@ func acceptAll(t *testing.T, c *target.Cluster, cl *kgo.Client, topic kadm.Topic
 				{TopicID: topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: int32(i)}}},
 			},
 		}
-		if s.conn, err = dialGroupConn(c.Nodes[topic.Partitions[int32(i)].Leader-1].Address); err == nil {
+		s.conn, err = dialGroupConn(c.Nodes[topic.Partitions[int32(i)].Leader-1].Address)
+		if err == nil {
 			err = s.fetchUntil(t, 1)
 		}
 		early.Add(s.next)

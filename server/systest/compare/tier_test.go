@@ -244,7 +244,8 @@ func measureUploadLatency(t *testing.T, placement string, store *s3.Server) {
 				defer pending.Done()
 				mu.Lock()
 				defer mu.Unlock()
-				if latencies[topic] = append(latencies[topic], time.Since(sent)); err != nil {
+				latencies[topic] = append(latencies[topic], time.Since(sent))
+				if err != nil {
 					t.Error(err)
 				}
 			})

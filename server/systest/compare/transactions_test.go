@@ -63,7 +63,8 @@ func (l txnLoad) run(t *testing.T, c *target.Cluster) (total txnResult) {
 			results[i] = l.produce(t, cl)
 		})
 	}
-	if done.Wait(); t.Failed() {
+	done.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 	for _, r := range results {

@@ -71,7 +71,8 @@ func writePage(t *testing.T, rows []row, results []*result) {
 			files = append(files, r.file)
 		}
 		v := string(got.verdict)
-		if counts[got.verdict]++; got.verdict == wrong {
+		counts[got.verdict]++
+		if got.verdict == wrong {
 			v += ": " + r.knownIssue
 		}
 		lines[r.file] = append(lines[r.file], fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",

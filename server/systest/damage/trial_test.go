@@ -119,7 +119,8 @@ func (x *trial) start(t *testing.T, data string) bool {
 			continue // another process took the port
 		}
 		x.message = startError(output)
-		if x.verdict = refused; x.message == "" {
+		x.verdict = refused
+		if x.message == "" {
 			t.Logf("broker exited:\n%s", output)
 			x.fail("the broker crashes or exits without an error message")
 		}

@@ -196,7 +196,8 @@ func TestManifest_Kubernetes(t *testing.T) {
 	spec.awaitProbes(t, fourth)
 	client("", "cluster", "reassign", "t=3,0,1", "--wait", "1m")
 	got := strings.Fields(client("", "consume", "t"))
-	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+	slices.Sort(got)
+	if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		t.Errorf("consumed %q, want %q", got, want)
 	}
 }

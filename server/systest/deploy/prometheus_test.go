@@ -94,7 +94,8 @@ func (p *prometheus) awaitAlerts(t *testing.T, want ...string) {
 			}
 		}
 		slices.Sort(got)
-		if got = slices.Compact(got); !slices.Equal(got, want) {
+		got = slices.Compact(got)
+		if !slices.Equal(got, want) {
 			return fmt.Errorf("alerts: got %v, want %v", got, want)
 		}
 		return nil

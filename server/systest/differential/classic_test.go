@@ -34,7 +34,8 @@ func (s *session) classicMember(protocols ...string) *classicMember {
 func (m *classicMember) join(label string) func() {
 	if m.MemberID == "" && m.InstanceID == nil && m.s.version(kmsg.JoinGroup) >= 4 {
 		r := m.s.do(label+", no ID", &m.JoinGroupRequest).(*kmsg.JoinGroupResponse)
-		if m.MemberID = r.MemberID; r.ErrorCode != kerr.MemberIDRequired.Code {
+		m.MemberID = r.MemberID
+		if r.ErrorCode != kerr.MemberIDRequired.Code {
 			return func() {}
 		}
 	}

@@ -37,7 +37,8 @@ func (c *consumer) keepAlive(label string) {
 
 func (c *consumer) send(label string, request kmsg.ConsumerGroupHeartbeatRequest) {
 	r := c.s.do(label, &request).(*kmsg.ConsumerGroupHeartbeatResponse)
-	if c.MemberEpoch = max(0, r.MemberEpoch); c.MemberEpoch == 0 || r.Assignment != nil {
+	c.MemberEpoch = max(0, r.MemberEpoch)
+	if c.MemberEpoch == 0 || r.Assignment != nil {
 		c.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
 	if r.Assignment != nil {

@@ -227,7 +227,8 @@ func (s *session) readFrom(offset int64) {
 		response := s.query(s.fetch(0, offset)).(*kmsg.FetchResponse)
 		p := &response.Topics[0].Partitions[0]
 		batches := s.decodeBatches(p.RecordBatches)
-		if all = append(all, p.RecordBatches...); len(batches) == 0 {
+		all = append(all, p.RecordBatches...)
+		if len(batches) == 0 {
 			p.RecordBatches = all
 			s.record(label, response)
 			return

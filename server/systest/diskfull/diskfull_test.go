@@ -24,7 +24,8 @@ func TestDiskFull(t *testing.T) {
 	rounds, kinds := 2, []string{"ext4"}
 	if text := os.Getenv("HIGHWATER_DISKFULL_ROUNDS"); text != "" {
 		var err error
-		if rounds, err = strconv.Atoi(text); err != nil {
+		rounds, err = strconv.Atoi(text)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

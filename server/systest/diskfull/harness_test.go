@@ -64,8 +64,9 @@ func newHarness(t *testing.T, kind, binary string) *harness {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.ledger.Close)
-	if r.admin, err = kgo.NewClient(kgo.SeedBrokers(r.broker.Address),
-		kgo.ProducerBatchCompression(kgo.NoCompression())); err != nil {
+	r.admin, err = kgo.NewClient(kgo.SeedBrokers(r.broker.Address),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.admin.Close)
@@ -184,7 +185,8 @@ func (h *harness) awaitReadyz(ctx context.Context, text string) error {
 		if err := errors.Join(err, resp.Body.Close()); err != nil {
 			continue
 		}
-		if last = string(body); strings.HasPrefix(last, text) || strings.Contains(last, ": "+text) {
+		last = string(body)
+		if strings.HasPrefix(last, text) || strings.Contains(last, ": "+text) {
 			return nil
 		}
 	}

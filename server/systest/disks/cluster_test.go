@@ -92,7 +92,8 @@ func (c *cluster) await(command string, code int, want string) string {
 	}
 	var r process.Result
 	c.eventually(func() string {
-		if r = process.Run(c, timeout, highwater, args...); r.Code != code ||
+		r = process.Run(c, timeout, highwater, args...)
+		if r.Code != code ||
 			!strings.Contains(r.Stdout+r.Stderr, want) {
 			return fmt.Sprintf("%s: got %+v, want code %d and %q", command, r, code, want)
 		}

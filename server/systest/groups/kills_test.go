@@ -81,7 +81,8 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 		}
 		g, i := groups[round%len(groups)], rand.N(groupSize)
 		kill := round%4 != 0
-		if g.stop[i](kill); kill {
+		g.stop[i](kill)
+		if kill {
 			memberKills++
 		} else {
 			leaves++
@@ -116,7 +117,8 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 func checkMemory(t *testing.T, c *cluster) (mib []int64) {
 	for i, b := range c.brokers {
 		_, peak := process.Memory(t, b.PID())
-		if mib = append(mib, peak>>20); peak > memoryLimit {
+		mib = append(mib, peak>>20)
+		if peak > memoryLimit {
 			t.Errorf("broker %d used %d MiB, want at most %d", i+1, peak>>20, memoryLimit>>20)
 		}
 	}
@@ -238,7 +240,8 @@ func (g *group) consume(t *testing.T, fetches kgo.Fetches) {
 	fetches.EachRecord(func(r *kgo.Record) {
 		at, n := position{r.Partition, r.Offset}, binary.BigEndian.Uint64(r.Value)
 		if before, ok := g.consumed[at]; ok {
-			if g.repeated++; before != n {
+			g.repeated++
+			if before != n {
 				t.Errorf("%s read records %d and %d at %+v", g.name, before, n, at)
 			}
 		}

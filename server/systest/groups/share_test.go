@@ -67,7 +67,8 @@ func (s *shareGroup) join(t *testing.T, c *cluster) (stop func(kill bool)) {
 			begun := time.Now()
 			failed.Store(false)
 			accepted := s.process(t, cl.PollFetches(ctx).Records(), previous)
-			if previous = begun; cl.FlushAcks(ctx) == nil && !failed.Load() {
+			previous = begun
+			if cl.FlushAcks(ctx) == nil && !failed.Load() {
 				s.mu.Lock()
 				for _, at := range accepted {
 					s.confirmed[at] = time.Now()
@@ -79,7 +80,8 @@ func (s *shareGroup) join(t *testing.T, c *cluster) (stop func(kill bool)) {
 	t.Cleanup(running.Wait)
 	return func(kill bool) {
 		cancel()
-		if running.Wait(); kill {
+		running.Wait()
+		if kill {
 			cl.disconnect()
 		}
 		cl.Close()

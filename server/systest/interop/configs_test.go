@@ -91,7 +91,8 @@ func largestBatches(e *env) {
 		e.Errorf("a batch of 64 MiB and one byte got %v", err)
 	}
 	leader := e.cluster.Nodes[e.firstPartition().Leader-1]
-	if leader.Kill(e); len(e.cluster.Nodes) == 1 {
+	leader.Kill(e)
+	if len(e.cluster.Nodes) == 1 {
 		leader.Start(e)
 	}
 	for i, r := range e.readRecords(len(sizes)) {

@@ -163,7 +163,8 @@ func (e *env) createTopic(configs ...string) {
 func (e *env) endOffsets() (ends kadm.ListedOffsets) {
 	e.Helper()
 	e.await(func() (err error) {
-		if ends, err = e.admin.ListEndOffsets(e.Context(), e.topic); err != nil {
+		ends, err = e.admin.ListEndOffsets(e.Context(), e.topic)
+		if err != nil {
 			return err
 		}
 		return ends.Error()
@@ -211,7 +212,8 @@ func (e *env) awaitLines(want []string, files ...string) {
 		return nil
 	})
 	slices.Sort(got)
-	if want = slices.Sorted(slices.Values(want)); !slices.Equal(got, want) {
+	want = slices.Sorted(slices.Values(want))
+	if !slices.Equal(got, want) {
 		e.Fatalf("consumed %d records, want %d:\n got %q\nwant %q", len(got), len(want), got, want)
 	}
 }

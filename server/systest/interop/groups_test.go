@@ -106,7 +106,8 @@ func (e *env) countRecords() (n int) {
 		fetches := client.PollFetches(ctx)
 		e.must(fetches.Err())
 		for r := range fetches.RecordsAll() {
-			if n++; r.Offset+1 == ends[r.Partition].Offset {
+			n++
+			if r.Offset+1 == ends[r.Partition].Offset {
 				delete(ends, r.Partition)
 			}
 		}

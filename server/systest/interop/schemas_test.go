@@ -118,7 +118,8 @@ func avroVerdicts(e *env) {
 			compatible++
 		}
 	}
-	if e.Logf("%d of %d pairs are compatible", compatible, len(pairs)); compatible < generated/5 ||
+	e.Logf("%d of %d pairs are compatible", compatible, len(pairs))
+	if compatible < generated/5 ||
 		compatible > generated*4/5 {
 		e.Error("the generated pairs are too one-sided")
 	}

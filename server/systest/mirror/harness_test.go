@@ -99,7 +99,8 @@ func (c *cluster) await(name string, check func(*mirrors.Status) bool) (s *mirro
 	c.t.Helper()
 	eventually(c.t, func() error {
 		r := process.Run(c.t, timeout, highwater, "mirror", "status", name, "--output", "json", "-b", c.Bootstrap())
-		if s = new(mirrors.Status); json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
+		s = new(mirrors.Status)
+		if json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
 			return fmt.Errorf("unexpected status of mirror %s: %s%s", name, r.Stdout, r.Stderr)
 		}
 		if wrong := !s.Healthy() && s.State != "promoted"; (r.Code == 10) != wrong {

@@ -243,7 +243,8 @@ func TestRateLimit(t *testing.T) {
 	source.write("t", 4000, strings.Repeat("x", 1000))
 	begun := time.Now()
 	copied.mirror(0, "m", source, "t", "--max-rate", "1MB")
-	if awaitOffsets(t, source, copied, "t"); time.Since(begun) < 3*time.Second {
+	awaitOffsets(t, source, copied, "t")
+	if time.Since(begun) < 3*time.Second {
 		t.Errorf("4 MB were copied in %s, at a limit of 1 MB/s", time.Since(begun))
 	}
 }

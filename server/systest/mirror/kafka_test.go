@@ -81,7 +81,8 @@ func (s *shop) consume(c *cluster, slow bool) (stop func()) {
 	end := background(c.t, func() error {
 		limit := 1000
 		if committed, billed := s.counts(); slow {
-			if limit = committed/2 - billed; limit <= 0 {
+			limit = committed/2 - billed
+			if limit <= 0 {
 				time.Sleep(10 * time.Millisecond)
 				return nil
 			}
@@ -121,7 +122,8 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 			"PATH=" + filepath.Dir(highwater), "KAFKA=" + kafka.Bootstrap(), "HIGHWATER=" + ours.Bootstrap(),
 		}
 		r := process.RunCommand(t, timeout, cmd)
-		if t.Logf("%s%s%s", blocks[0][1], r.Stderr, r.Stdout); r.Code != 0 {
+		t.Logf("%s%s%s", blocks[0][1], r.Stderr, r.Stdout)
+		if r.Code != 0 {
 			t.Fatalf("exit code %d", r.Code)
 		}
 		blocks = blocks[1:]
@@ -163,7 +165,8 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	s.await(t, "the group has read everything", func(committed, billed int) bool { return billed >= committed })
 	stopConsumer()
 	slices.Sort(s.committed)
-	if slices.Sort(s.billed); !slices.Equal(s.committed, s.billed) || len(blocks) > 0 {
+	slices.Sort(s.billed)
+	if !slices.Equal(s.committed, s.billed) || len(blocks) > 0 {
 		t.Fatalf("%d blocks of the guide are left\ncommitted: %q\nconsumed: %q", len(blocks), s.committed, s.billed)
 	}
 	fmt.Printf("mirror: migration from Kafka: %d records committed (%d at Kafka), each consumed once (%d at Kafka)\n",
@@ -232,7 +235,8 @@ func fillTable(t *testing.T, c *cluster) {
 			must(t, cl.BeginTransaction())
 			for range 4 {
 				r := &kgo.Record{Topic: "c.table", Key: fmt.Append(nil, n*n%23)}
-				if n++; n%5 != 0 {
+				n++
+				if n%5 != 0 {
 					r.Value = fmt.Append(nil, n)
 				}
 				cl.Produce(t.Context(), r, nil)

@@ -119,7 +119,8 @@ func TestOAuth(t *testing.T) {
 	shown += copied.run(0, "mirror", "alter", "m", "--source-config", withSecret(secret))
 	time.Sleep(4 * time.Second)
 	source.write("t", 10, "second")
-	if wantSame(t, source, copied, "t"); issued.Load() < 2 {
+	wantSame(t, source, copied, "t")
+	if issued.Load() < 2 {
 		t.Errorf("the mirror has got %d token(s)", issued.Load())
 	}
 	wantText(t, source.run(0, "topic", "list", "--command-config", withSecret(secret)), "t")

@@ -93,7 +93,8 @@ func (o *operator) follow(heading string) {
 	if len(blocks) == 0 {
 		o.Fatalf("the guide has no further block under %q", heading)
 	}
-	if o.guide[heading] = blocks[1:]; len(blocks) == 1 {
+	o.guide[heading] = blocks[1:]
+	if len(blocks) == 1 {
 		delete(o.guide, heading)
 	}
 	o.Log(o.sh(blocks[0]))

@@ -27,7 +27,8 @@ const isolated = "HIGHWATER_OPERATIONS_ISOLATED"
 var skipReason string
 
 func TestMain(m *testing.M) {
-	if skipReason = isolate(); skipReason != "" {
+	skipReason = isolate()
+	if skipReason != "" {
 		os.Exit(m.Run())
 	}
 	os.Exit(device.Main(process.Tests{M: m, Path: &highwater}))

@@ -162,7 +162,8 @@ func (h *harness) round(t *testing.T) (*ledger.Verdict, error) {
 		return nil, err
 	}
 	check := h.ledger.CheckIncremental
-	if h.rounds++; h.rounds%10 == 0 {
+	h.rounds++
+	if h.rounds%10 == 0 {
 		check = h.ledger.Check // periodically recheck older records too
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)

@@ -62,7 +62,8 @@ func (s *soak) checkHistory(topic string) (checked bool, err error) {
 		return false, err
 	}
 	ops, err := w.Finish(ctx)
-	if s.healthy <- struct{}{}; err != nil {
+	s.healthy <- struct{}{}
+	if err != nil {
 		return false, err
 	}
 	return true, torture.CheckHistory(ops).Err()

@@ -29,7 +29,8 @@ func (s *soak) promoteAndCompare(bulk, events *stream, tb *table) {
 		s.must(err)
 		for p := range partitions {
 			// Retention deletes up to half of bulk, in segments whose boundaries differ between the clusters.
-			if starts[p] = max(starts[p], copyStarts[p]); starts[p] > ends[p]*2/3 || ends != copyEnds {
+			starts[p] = max(starts[p], copyStarts[p])
+			if starts[p] > ends[p]*2/3 || ends != copyEnds {
 				s.Fatalf("%s spans %v to %v, and its copy %v to %v", topic, starts, ends, copyStarts, copyEnds)
 			}
 		}

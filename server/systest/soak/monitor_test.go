@@ -119,7 +119,8 @@ func (m *monitor) usage(b *broker, i, from, to int) float64 {
 	for _, sample := range slices.Concat(m.samples[b][from:to]...) {
 		values = append(values, sample[i])
 	}
-	if slices.Sort(values); len(values) == 0 {
+	slices.Sort(values)
+	if len(values) == 0 {
 		return 0
 	}
 	return values[int(resources[i].quantile*float64(len(values)))]

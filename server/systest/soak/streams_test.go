@@ -165,7 +165,8 @@ func scan(
 	for next, last := starts, time.Now(); next != ends; {
 		records, err := poll(ctx, cl)
 		for _, r := range records {
-			if next[r.Partition], last = min(r.Offset+1, ends[r.Partition]), time.Now(); r.Offset < ends[r.Partition] {
+			next[r.Partition], last = min(r.Offset+1, ends[r.Partition]), time.Now()
+			if r.Offset < ends[r.Partition] {
 				err = errors.Join(err, visit(r))
 			}
 			if err != nil {

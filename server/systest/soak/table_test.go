@@ -30,7 +30,8 @@ func (s *soak) startTable() *table {
 			key := int32(rand.ExpFloat64() * 500) // rare keys keep their values and tombstones for long
 			p := key % partitions
 			r := &kgo.Record{Topic: tb.topic, Partition: p, Key: fmt.Append(nil, key)}
-			if delete(tb.latest, string(r.Key)); rand.N(5) > 0 {
+			delete(tb.latest, string(r.Key))
+			if rand.N(5) > 0 {
 				r.Value, tb.latest[string(r.Key)] = tb.value(p, tb.sent[p]), tb.sent[p]
 			}
 			tb.sent[p]++
@@ -52,7 +53,8 @@ func (tb *table) verify(ctx context.Context, cl *kgo.Client) (records int, err e
 	got := map[string]int64{}
 	err = scan(ctx, cl, tb.topic, offsets{}, tb.sent, func(r *kgo.Record) error {
 		records++
-		if delete(got, string(r.Key)); r.Value == nil {
+		delete(got, string(r.Key))
+		if r.Value == nil {
 			return nil
 		}
 		got[string(r.Key)] = r.Offset

@@ -139,7 +139,8 @@ func TestReadCommitted(t *testing.T) {
 		for i := range 6 {
 			value := fmt.Sprint(round, "/", i)
 			r := &kgo.Record{Topic: "t", Key: []byte(value), Value: noise[:200<<10]}
-			if must(t, producers[i%2].ProduceSync(t.Context(), r).FirstErr()); (round+i%2)%3 != 0 {
+			must(t, producers[i%2].ProduceSync(t.Context(), r).FirstErr())
+			if (round+i%2)%3 != 0 {
 				want = append(want, value)
 			}
 		}
@@ -158,7 +159,8 @@ func TestReadCommitted(t *testing.T) {
 			fetches := cl.PollFetches(ctx)
 			must(t, fetches.Err())
 			for r := range fetches.RecordsAll() {
-				if end = r.Offset + 1; !r.Attrs.IsControl() {
+				end = r.Offset + 1
+				if !r.Attrs.IsControl() {
 					got = append(got, string(r.Key))
 				}
 			}

@@ -27,7 +27,8 @@ var highwater string
 
 func TestMain(m *testing.M) {
 	s3.UseCredentials()
-	if highwater = os.Getenv("HIGHWATER_TIER_BINARY"); highwater != "" {
+	highwater = os.Getenv("HIGHWATER_TIER_BINARY")
+	if highwater != "" {
 		os.Exit(m.Run())
 	}
 	os.Exit(process.MainIfSet("HIGHWATER_TIER", m, &highwater))
@@ -140,7 +141,8 @@ func (c *cluster) await(topic string, holds func(admin.TieredPartition) bool) (l
 				return fmt.Errorf("unexpected state: %+v", status.Partitions)
 			}
 		}
-		if list = status.Partitions; len(list) == 0 {
+		list = status.Partitions
+		if len(list) == 0 {
 			return errors.New("no tiered partition")
 		}
 		return nil
@@ -222,12 +224,14 @@ func (c *cluster) consume(topic string, from int64, ends ...int64) {
 			c.t.Fatalf("%s: at offsets %v of %v: %v", topic, next, ends, err)
 		}
 		for r := range fetches.RecordsAll() {
-			if want = appendValue(want[:0], r.Partition, r.Offset); r.Offset != next[r.Partition] ||
+			want = appendValue(want[:0], r.Partition, r.Offset)
+			if r.Offset != next[r.Partition] ||
 				!bytes.Equal(r.Value, want) {
 				c.t.Fatalf("%s-%d: offset %d follows %d, or has the wrong value", topic, r.Partition, r.Offset,
 					next[r.Partition]-1)
 			}
-			if next[r.Partition]++; r.Offset < ends[r.Partition] {
+			next[r.Partition]++
+			if r.Offset < ends[r.Partition] {
 				left--
 			}
 		}

@@ -44,7 +44,8 @@ func (v *Verdict) count(ops []*history.Op) {
 		}
 		for _, r := range op.Records {
 			there[place{op.Partition, r.Offset}] = r.Value
-			if times[r.Value]++; times[r.Value] == 2 {
+			times[r.Value]++
+			if times[r.Value] == 2 {
 				v.Duplicated++
 			}
 		}

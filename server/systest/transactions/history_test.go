@@ -123,7 +123,8 @@ func (r *recorder) read(ctx context.Context, id int, ends *[partitions]int64) {
 				Invoke: invoke, Return: r.clock.Add(1), Offset: next[p.Partition], Final: ends != nil,
 			}
 			for _, rec := range p.Records {
-				if op.End = rec.Offset + 1; !rec.Attrs.IsControl() {
+				op.End = rec.Offset + 1
+				if !rec.Attrs.IsControl() {
 					op.Records = append(op.Records, history.Record{
 						Offset: rec.Offset, Value: history.ParseValue(rec.Value),
 					})
@@ -152,7 +153,8 @@ func (r *recorder) stableEnds() *[partitions]int64 {
 		stable, _ := adm.ListCommittedOffsets(r.Context(), historyTopic)
 		latest, _ := adm.ListEndOffsets(r.Context(), historyTopic)
 		for p := range int32(partitions) {
-			if ends[p] = latest[historyTopic][p].Offset; ends[p] <= 0 || ends[p] != stable[historyTopic][p].Offset {
+			ends[p] = latest[historyTopic][p].Offset
+			if ends[p] <= 0 || ends[p] != stable[historyTopic][p].Offset {
 				return false
 			}
 		}
@@ -209,7 +211,8 @@ func TestNightly_HistoryUnderKills(t *testing.T) {
 		checkMemory(i)
 	}
 	result := r.check()
-	if t.Log(result.Stdout, result.Stderr); result.Code != 0 {
+	t.Log(result.Stdout, result.Stderr)
+	if result.Code != 0 {
 		t.Fatalf("highwater check: exit code %d", result.Code)
 	}
 	for _, op := range r.ops {

@@ -124,7 +124,8 @@ func (w *wordCount) readUntil(what string, done func() bool) {
 		cancel()
 		for _, r := range records {
 			word := string(r.Key)
-			if w.counts[word]++; string(r.Value) != strconv.Itoa(w.counts[word]) {
+			w.counts[word]++
+			if string(r.Value) != strconv.Itoa(w.counts[word]) {
 				w.Fatalf("%s: got count %s for %q, want %d", what, r.Value, word, w.counts[word])
 			}
 			if r.Timestamp.After(w.faulted) {

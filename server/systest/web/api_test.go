@@ -252,7 +252,8 @@ func follow(t *testing.T, lines *bufio.Scanner, last, until int) int {
 		if !ok || id == "event: start" {
 			continue
 		}
-		if last++; id != fmt.Sprint("id: ", last) || decode[struct{ Key string }](data).Key != strconv.Itoa(last) {
+		last++
+		if id != fmt.Sprint("id: ", last) || decode[struct{ Key string }](data).Key != strconv.Itoa(last) {
 			t.Errorf("got %s, %s; want offset and key %d", id, data, last)
 		}
 	}

@@ -47,7 +47,8 @@ func Schedule(within time.Duration, faults ...*rapid.Generator[ht.Fault]) *rapid
 // would run the same schedule hundreds of times.
 func index(t *rapid.T, n int) (i int) {
 	for range max(1, bits.Len(uint(n-1))) {
-		if i *= 2; rapid.Bool().Draw(t, "bit") {
+		i *= 2
+		if rapid.Bool().Draw(t, "bit") {
 			i++
 		}
 	}

@@ -71,7 +71,8 @@ func newCommand(
 			return cli.Usagef("acl %s: %w", cmd.Name(), err)
 		}
 		return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-			if acls, err = do(ctx, cl, acls...); err != nil {
+			acls, err = do(ctx, cl, acls...)
+			if err != nil {
 				return err
 			}
 			if len(acls) == 0 && cmd.Name() == "delete" {
@@ -111,7 +112,8 @@ func (o *options) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 	case cmd.Name() == "delete" && base.Principal == "" && resources == nil:
 		return nil, errors.New("needs a principal or a resource")
 	case resources == nil:
-		if resources = append(resources, base); !o.prefixed {
+		resources = append(resources, base)
+		if !o.prefixed {
 			resources[0].Pattern = kmsg.ACLResourcePatternTypeAny
 		}
 	}

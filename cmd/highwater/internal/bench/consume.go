@@ -113,7 +113,8 @@ func (b *consumeBench) consume(ctx context.Context) (*load.Report, *load.Verifie
 		}
 	} else {
 		var err error
-		if wrote, err = b.fillTopic(ctx); err != nil {
+		wrote, err = b.fillTopic(ctx)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

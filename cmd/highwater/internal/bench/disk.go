@@ -105,11 +105,13 @@ func (b *diskBench) run(ctx context.Context) (found diskReport, err error) {
 		return found, fmt.Errorf("bench directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
-	if b.mode, err = files.Probe(temp); err != nil {
+	b.mode, err = files.Probe(temp)
+	if err != nil {
 		return found, fmt.Errorf("bench directory: %w", err)
 	}
 	found.Mode = b.mode.String()
-	if b.fd, err = files.OpenMode(filepath.Join(temp, "file"), b.mode); err != nil {
+	b.fd, err = files.OpenMode(filepath.Join(temp, "file"), b.mode)
+	if err != nil {
 		return found, fmt.Errorf("bench file: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(b.fd)) }()
@@ -141,7 +143,8 @@ func (b *diskBench) measure(ctx context.Context, found *diskReport) error {
 	found.SmallWrites = float64(len(took)) / b.duration.Seconds()
 	cli.Linef(b.progress, "durable 4 KiB writes, one in flight: p50 %.0f us, p99 %.0f us",
 		found.SmallWriteP50, found.SmallWriteP99)
-	if found.Loopback, err = measureLoopback(ctx, 4, b.duration); err != nil {
+	found.Loopback, err = measureLoopback(ctx, 4, b.duration)
+	if err != nil {
 		return fmt.Errorf("loopback: %w", err)
 	}
 	cli.Linef(b.progress, "loopback TCP, 4 streams: %s", formatRate(found.Loopback))
@@ -188,7 +191,8 @@ func (b *diskBench) measureAtDepth(
 			defer diskBuffers().Release(buffer)
 			data := fillRandom(buffer.Bytes[:largeWrite])
 			for first := true; ctx.Err() == nil && (first || time.Now().Before(until)); first = false {
-				if failed[i] = do(data, next.Add(1)%b.blocks*largeWrite); failed[i] != nil {
+				failed[i] = do(data, next.Add(1)%b.blocks*largeWrite)
+				if failed[i] != nil {
 					return
 				}
 				moved.Add(largeWrite)

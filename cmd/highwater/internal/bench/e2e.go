@@ -86,7 +86,8 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if read, readErr = readers.Do(ctx, window); readErr != nil {
+		read, readErr = readers.Do(ctx, window)
+		if readErr != nil {
 			cancel(readErr)
 		}
 	}()
@@ -114,7 +115,8 @@ func (b *e2eBench) run(ctx context.Context) (*load.Report, *load.Verifier, error
 	report.Ack, report.Latency = report.Latency, load.QuantilesOf(&read.Latency)
 	var v *load.Verifier
 	if b.verify {
-		if v, err = b.readBack(ctx, wrote.Chains); err != nil {
+		v, err = b.readBack(ctx, wrote.Chains)
+		if err != nil {
 			return nil, nil, err
 		}
 		addVerification(report, v)

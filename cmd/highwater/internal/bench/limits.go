@@ -52,10 +52,12 @@ func newLimitMeter(
 	}
 	m.disk = diskBench{duration: duration, blocks: limitFileSize / largeWrite, progress: out, fd: -1}
 	var err error
-	if m.disk.mode, err = files.Probe(dir); err != nil {
+	m.disk.mode, err = files.Probe(dir)
+	if err != nil {
 		return m, fmt.Errorf("bench directory: %w", err)
 	}
-	if m.disk.fd, err = files.OpenMode(filepath.Join(dir, "limits"), m.disk.mode); err != nil {
+	m.disk.fd, err = files.OpenMode(filepath.Join(dir, "limits"), m.disk.mode)
+	if err != nil {
 		return m, fmt.Errorf("bench file: %w", err)
 	}
 	return m, m.disk.prepare(ctx)
@@ -88,7 +90,8 @@ func (m *limitMeter) measure(ctx context.Context, when string) error {
 		line += ", 1 MiB reads " + formatRate(best)
 	}
 	var err error
-	if w.Loopback, err = measureLoopback(ctx, 4, m.duration); err != nil {
+	w.Loopback, err = measureLoopback(ctx, 4, m.duration)
+	if err != nil {
 		return fmt.Errorf("loopback: %w", err)
 	}
 	line += ", loopback TCP " + formatRate(w.Loopback)
@@ -125,7 +128,8 @@ func (m *limitMeter) measureNewBlocks(ctx context.Context, written float64) (rat
 	size := (int64(1.5*written*m.duration.Seconds())/largeWrite + 64) * largeWrite
 	b := diskBench{duration: m.duration, mode: m.disk.mode, blocks: size / largeWrite}
 	name := filepath.Join(m.dir, "new-blocks")
-	if b.fd, err = files.OpenMode(name, b.mode); err != nil {
+	b.fd, err = files.OpenMode(name, b.mode)
+	if err != nil {
 		return 0, fmt.Errorf("bench file: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(b.fd), os.Remove(name)) }()

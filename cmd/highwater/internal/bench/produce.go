@@ -79,7 +79,8 @@ func (r *runner) produce(ctx context.Context) (*load.Report, *load.Verifier, err
 	report.Acknowledged = result.Total.Records
 	var v *load.Verifier
 	if r.verify {
-		if v, err = r.readBack(ctx, result.Chains); err != nil {
+		v, err = r.readBack(ctx, result.Chains)
+		if err != nil {
 			return nil, nil, err
 		}
 		addVerification(report, v)

@@ -185,7 +185,8 @@ func (r *runner) parseSizes() error {
 		return cli.Usagef("--compression must be none, gzip, snappy, lz4 or zstd, not %q", r.codec)
 	}
 	r.plan.Codec, r.plan.Compressed = codec, r.codec != "none"
-	if r.plan.InFlight = r.inFlight; r.inFlight == 0 && r.clientKind == "raw" {
+	r.plan.InFlight = r.inFlight
+	if r.inFlight == 0 && r.clientKind == "raw" {
 		r.plan.InFlight = min(max(4<<20/max(r.plan.BatchSize, r.plan.RecordSize), 4), 64)
 	}
 	return nil
@@ -196,7 +197,8 @@ func (r *runner) open(ctx context.Context, reads bool) (err error) {
 	if err := r.ping(ctx); err != nil {
 		return err
 	}
-	if r.dir, err = os.MkdirTemp(r.data, "highwater-bench-"); err != nil {
+	r.dir, err = os.MkdirTemp(r.data, "highwater-bench-")
+	if err != nil {
 		return fmt.Errorf("bench directory: %w", err)
 	}
 	oneInFlight := r.plan.InFlight == 1 && r.connections == 1 && !reads
@@ -237,7 +239,8 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 	if r.serverFile != "" {
 		args = append(args, "--config", r.serverFile)
 	}
-	if r.server, err = load.StartServer(ctx, r.timeout, binary, args...); err != nil {
+	r.server, err = load.StartServer(ctx, r.timeout, binary, args...)
+	if err != nil {
 		return err
 	}
 	r.plan.Seeds = []string{r.server.Address}
@@ -367,7 +370,8 @@ func (r *runner) monitor(
 	waitUntil(ctx, w.End) // returns early if the run finishes first
 	clientAfter, serverAfter, errAfter := r.usage()
 	c.Client = clientAfter - client
-	if c.Known = err == nil && errAfter == nil && r.pid() != 0; c.Known {
+	c.Known = err == nil && errAfter == nil && r.pid() != 0
+	if c.Known {
 		c.Server = load.Usage{
 			CPU: serverAfter.CPU - server.CPU, DiskWritten: serverAfter.DiskWritten - server.DiskWritten,
 			DiskRead: serverAfter.DiskRead - server.DiskRead,

@@ -150,7 +150,8 @@ func formatRow(f load.Report) []string {
 		memory = humanize.IBytes(uint64(*f.RSS))
 	}
 	if v := f.Verified; v != nil {
-		if verified = "yes"; v.Lost+v.Duplicated+v.Reordered+v.Altered+v.Unexpected > 0 {
+		verified = "yes"
+		if v.Lost+v.Duplicated+v.Reordered+v.Altered+v.Unexpected > 0 {
 			verified = fmt.Sprintf("NO: lost %d, duplicated %d, reordered %d, altered %d, unexpected %d",
 				v.Lost, v.Duplicated, v.Reordered, v.Altered, v.Unexpected)
 		}

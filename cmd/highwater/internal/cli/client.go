@@ -55,7 +55,8 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 		}
 	}
 	d = &Dialer{ctx: ctx, timeout: c.Timeout, probes: make(map[string]*probe)}
-	if d.security, err = loadSecurity(c.Config); err != nil {
+	d.security, err = loadSecurity(c.Config)
+	if err != nil {
 		return nil, nil, Usagef("client configuration: %w", err)
 	}
 	first, err := d.firstResponder(c.Bootstrap)

@@ -22,7 +22,8 @@ func bootstrapFlag(address string) string {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	if address = net.JoinHostPort(host, port); address == "127.0.0.1:9092" {
+	address = net.JoinHostPort(host, port)
+	if address == "127.0.0.1:9092" {
 		return ""
 	}
 	return " -b " + address

@@ -80,7 +80,8 @@ type properties map[string]string
 // loadSecurity reads the file, if any, and then the environment.
 func loadSecurity(file string) (s security, err error) {
 	p := properties{}
-	if file = cmp.Or(file, os.Getenv(ConfigEnv)); file != "" {
+	file = cmp.Or(file, os.Getenv(ConfigEnv))
+	if file != "" {
 		if err := p.read(file); err != nil {
 			return s, err
 		}
@@ -90,7 +91,8 @@ func loadSecurity(file string) (s security, err error) {
 			p[key] = value
 		}
 	}
-	if s.properties = p; len(p) == 0 {
+	s.properties = p
+	if len(p) == 0 {
 		return s, nil
 	}
 	protocol, err := config.ParseProtocol(p[keyProtocol]) // required, so that a mistake cannot select plaintext
@@ -98,7 +100,8 @@ func loadSecurity(file string) (s security, err error) {
 		return s, fmt.Errorf("%s: %w", keyProtocol, err)
 	}
 	if protocol.TLS() {
-		if s.tls, err = p.tlsConfig(); err != nil {
+		s.tls, err = p.tlsConfig()
+		if err != nil {
 			return s, err
 		}
 	}
@@ -119,8 +122,11 @@ func (p properties) read(file string) error {
 	for _, s := range settings {
 		if key := cmp.Or(librdkafkaKeys[s.Key], s.Key); slices.Contains(clientKeys, key) {
 			p[key] = s.Value
-		} else if key, _, _ = strings.Cut(key, " "); securityKey.MatchString(key) {
-			return fmt.Errorf("%s: unsupported key %q%s", s.Where, key, config.DidYouMean(key, clientKeys))
+		} else {
+			key, _, _ = strings.Cut(key, " ")
+			if securityKey.MatchString(key) {
+				return fmt.Errorf("%s: unsupported key %q%s", s.Where, key, config.DidYouMean(key, clientKeys))
+			}
 		}
 	}
 	return err
@@ -133,7 +139,8 @@ func (p properties) tlsConfig() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", config.Truststore, err)
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+		c.RootCAs = x509.NewCertPool()
+		if !c.RootCAs.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s: %s contains no PEM certificate", config.Truststore, path)
 		}
 	}

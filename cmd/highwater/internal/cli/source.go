@@ -71,7 +71,8 @@ func (p properties) addSourceSASL(configs map[string]*string) error {
 	if err != nil {
 		return err
 	}
-	if configs[metadata.MirrorMechanism] = new(m.Name()); m.Name() != config.OAuthBearer {
+	configs[metadata.MirrorMechanism] = new(m.Name())
+	if m.Name() != config.OAuthBearer {
 		configs[metadata.MirrorUser], configs[metadata.MirrorPassword] = new(p[keyUser]), new(p[keyPassword])
 		return nil
 	}

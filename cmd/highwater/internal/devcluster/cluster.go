@@ -90,7 +90,8 @@ func (c *cluster) run(cmd *cobra.Command) error {
 		return fmt.Errorf("locate the highwater executable: %w", err)
 	}
 	if c.secure {
-		if c.files, err = prepareSecure(c.data, c.nodes); err != nil {
+		c.files, err = prepareSecure(c.data, c.nodes)
+		if err != nil {
 			return fmt.Errorf("dev --secure: %w", err)
 		}
 	}

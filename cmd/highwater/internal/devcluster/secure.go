@@ -101,7 +101,8 @@ func (d secureDir) issueCertificates(nodes int) error {
 	err = os.WriteFile(d.path(caFile), ca.PEM(), 0o600)
 	for id := 1; id <= nodes && err == nil; id++ {
 		var keystore []byte
-		if keystore, err = ca.Issue(fmt.Sprintf("broker-%d", id), event.NodeID(id), expires); err == nil {
+		keystore, err = ca.Issue(fmt.Sprintf("broker-%d", id), event.NodeID(id), expires)
+		if err == nil {
 			err = os.WriteFile(d.keystore(id), keystore, 0o600)
 		}
 	}

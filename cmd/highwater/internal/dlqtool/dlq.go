@@ -45,7 +45,8 @@ func addSelection(cmd *cobra.Command, s *deadletters.Selection, limit int) {
 	cmd.Flags().BoolVar(&s.All, "all", false, "include dead letters that were already redriven")
 	cmd.Flags().IntVar(&s.Limit, "limit", limit, "stop after this many dead letters; 0 for no limit")
 	cmd.Args = cobra.MatchAll(cli.ExactArgs(1), func(_ *cobra.Command, args []string) error {
-		if s.Topic = args[0]; s.Limit < 0 {
+		s.Topic = args[0]
+		if s.Limit < 0 {
 			return cli.Usagef("--limit must not be negative")
 		}
 		return nil

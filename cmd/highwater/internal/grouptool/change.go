@@ -36,10 +36,12 @@ a group that does not exist is created. The change takes effect at once, unless 
   highwater group reset billing --topic orders:0,3 --to 1200
   highwater group reset --regex 'billing-.*' --to '3h ago' --dry-run`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if reset.To, err = parseTarget(to); err != nil {
+			reset.To, err = parseTarget(to)
+			if err != nil {
 				return err
 			}
-			if reset.Topics, err = parseTopics(topics); err != nil {
+			reset.Topics, err = parseTopics(topics)
+			if err != nil {
 				return err
 			}
 			return o.forSelected(cmd, args, func(ctx context.Context, cl *kgo.Client, names []string) error {
@@ -49,7 +51,8 @@ a group that does not exist is created. The change takes effect at once, unless 
 					f.add(r.Group, r.Err)
 				}
 				return f.join(o.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
-					if printChanges(w, results); reset.DryRun {
+					printChanges(w, results)
+					if reset.DryRun {
 						cli.Linef(w, "dry run: no offset was changed")
 					}
 				}))
@@ -83,7 +86,8 @@ func parseTopics(values []string) (set kadm.TopicsSet, err error) {
 		if _, repeated := set[topic]; repeated || topic == "" {
 			return nil, cli.Usagef("--topic %q: each --topic must name a different topic", value)
 		}
-		if set.Add(topic); !some {
+		set.Add(topic)
+		if !some {
 			continue
 		}
 		for field := range strings.SplitSeq(list, ",") {

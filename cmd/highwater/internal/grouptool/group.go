@@ -37,7 +37,8 @@ func (o *options) addFlags(cmd *cobra.Command) {
 
 func (o *options) pattern() (p groups.Pattern, err error) {
 	if o.regex != "" {
-		if p, err = groups.ParsePattern(o.regex); err != nil {
+		p, err = groups.ParsePattern(o.regex)
+		if err != nil {
 			return p, cli.Usagef("--regex: %w", err)
 		}
 	}

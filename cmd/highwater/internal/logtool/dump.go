@@ -104,7 +104,8 @@ func (d *dumper) dumpSegment(s segment) error {
 	for err == nil {
 		var b record.Batch
 		var position int64
-		if b, position, err = r.next(); err == nil {
+		b, position, err = r.next()
+		if err == nil {
 			report := describeBatch(b, position)
 			report.File, report.Deleted = s.path, b.NextOffset() <= s.start
 			err = d.printBatch(report)

@@ -85,7 +85,8 @@ func (x *replayer) applySegment(s segment) error {
 	}
 	for err == nil {
 		var b record.Batch
-		if b, _, err = r.next(); err == nil {
+		b, _, err = r.next()
+		if err == nil {
 			err = x.applyBatch(b)
 		}
 	}

@@ -45,7 +45,8 @@ func (o *options) command(cmd *cobra.Command, run func(c mirrors.Client, name st
 		defer cancel()
 		connected := context.AfterFunc(cmd.Context(), cancel)
 		cl, err := o.Open(lifetime)
-		if connected(); err != nil {
+		connected()
+		if err != nil {
 			return err
 		}
 		defer cl.Close()

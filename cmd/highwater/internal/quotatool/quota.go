@@ -105,7 +105,8 @@ func (o *options) parse(cmd *cobra.Command, args []string) (q admin.Quota, remov
 	}
 	for _, arg := range args {
 		key, text, _ := strings.Cut(arg, "=")
-		if q.Values[key], err = strconv.ParseFloat(text, 64); err != nil {
+		q.Values[key], err = strconv.ParseFloat(text, 64)
+		if err != nil {
 			n, err := humanize.ParseBytes(text)
 			if err != nil || key != event.QuotaProduce && key != event.QuotaFetch {
 				return q, nil, fmt.Errorf("%q is not KEY=NUMBER, such as producer_byte_rate=10MB", arg)

@@ -84,7 +84,8 @@ func (c *command) run(cmd *cobra.Command) error {
 		return err
 	}
 	err = c.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) {
-		if printPlan(w, plan); !c.execute && len(plan.Moves) > 0 {
+		printPlan(w, plan)
+		if !c.execute && len(plan.Moves) > 0 {
 			cli.Linef(w, "Nothing was changed. To run the plan, add --execute.")
 		}
 	})
@@ -123,7 +124,8 @@ func (c *command) runCancel(cmd *cobra.Command) error {
 // plan reads the saved plan, or makes one.
 func (c *command) plan(ctx context.Context) (plan *rebalance.Plan, err error) {
 	if c.file != "" {
-		if plan, err = readPlan(c.file); err != nil {
+		plan, err = readPlan(c.file)
+		if err != nil {
 			return nil, cli.Usagef("--plan %s: %w", c.file, err)
 		}
 		return plan, nil

@@ -86,7 +86,8 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 }
 
 func (c *consumer) run(cmd *cobra.Command) (err error) {
-	if c.print, err = c.printer(); err != nil {
+	c.print, err = c.printer()
+	if err != nil {
 		return err
 	}
 	if c.isolation != readUncommitted && c.isolation != readCommitted {
@@ -189,7 +190,8 @@ func (c *consumer) resolveOffsets(ctx context.Context, adm *kadm.Client) error {
 // listEnds returns where reading ends at the isolation level, and the high watermarks, which limit --from.
 func (c *consumer) listEnds(ctx context.Context, adm *kadm.Client) (ends, limits kadm.ListedOffsets, err error) {
 	limits, err = adm.ListEndOffsets(ctx, c.topic)
-	if ends = limits; err == nil && c.isolation == readCommitted {
+	ends = limits
+	if err == nil && c.isolation == readCommitted {
 		ends, err = adm.ListCommittedOffsets(ctx, c.topic)
 	}
 	return ends, limits, cmp.Or(err, limits.Error(), ends.Error())

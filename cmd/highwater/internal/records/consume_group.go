@@ -120,7 +120,8 @@ func (m *member) position(
 	defer m.mu.Unlock()
 	for p, o := range offsets[m.topic] {
 		at := max(o.EpochOffset().Offset, -1)
-		if m.committed[p] = at; at >= 0 {
+		m.committed[p] = at
+		if at >= 0 {
 			m.next[p] = max(at, m.start[p])
 		}
 		if m.next[p] != at {
@@ -149,7 +150,8 @@ func (m *member) process(ctx context.Context, cl *kgo.Client, fetches kgo.Fetche
 			last = append(last, &kgo.Record{Topic: m.topic, Partition: p, Offset: m.next[p] - 1, LeaderEpoch: -1})
 		}
 	}
-	if done = done || limited; len(last) == 0 {
+	done = done || limited
+	if len(last) == 0 {
 		return done, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, m.Timeout)

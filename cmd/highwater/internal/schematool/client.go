@@ -88,7 +88,8 @@ func (d *Decoder) decode(ctx context.Context, r *kgo.Record, data *[]byte, heade
 	s, known := d.schemas[id]
 	if !known {
 		var err error
-		if s, err = d.load(ctx, id); err != nil {
+		s, err = d.load(ctx, id)
+		if err != nil {
 			return explain(fmt.Errorf("schema %s: %w", id, err))
 		}
 		if len(d.schemas) >= maxCached {

@@ -76,13 +76,15 @@ func (t *tool) command(
 	cmd := &cobra.Command{Use: use, Short: short, Example: "  highwater schema " + example, Args: args}
 	timeout := cmd.Flags().Duration("timeout", 30*time.Second, "how long to wait for a broker's response")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		switch t.cmd = cmd; {
+		t.cmd = cmd
+		switch {
 		case slices.Contains(args, ""):
 			return cli.Usagef("an argument is empty: %s", cmd.UseLine())
 		case cmd.Flags().Changed("version") && t.version < 1:
 			return cli.Usagef("--version must be positive, not %d", t.version)
 		}
-		if t.client, err = connect(address, config, *timeout); err != nil {
+		t.client, err = connect(address, config, *timeout)
+		if err != nil {
 			return err
 		}
 		return explain(run(cmd.Context(), cmd.Flags().Arg(0)))
@@ -125,7 +127,8 @@ func (t *tool) readSchema() (s sr.Schema, err error) {
 		in = f
 	}
 	text, err := io.ReadAll(io.LimitReader(in, schema.MaxBytes+1))
-	if s.Schema = string(text); len(text) > schema.MaxBytes {
+	s.Schema = string(text)
+	if len(text) > schema.MaxBytes {
 		err = fmt.Errorf("%s: %w", file, schema.ErrTooLarge)
 	}
 	return s, err

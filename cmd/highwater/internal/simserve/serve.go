@@ -91,7 +91,8 @@ func (o *options) parse() (cfg ht.Config, faults []ht.Fault, err error) {
 		if !ok {
 			count = "1"
 		}
-		if cfg.Topics[name], err = strconv.Atoi(count); err != nil {
+		cfg.Topics[name], err = strconv.Atoi(count)
+		if err != nil {
 			return cfg, nil, fmt.Errorf("--topic must be NAME or NAME:PARTITIONS, not %q", text)
 		}
 	}
@@ -153,7 +154,8 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return cli.Usagef("sim serve: %w", err)
 	}
-	if cfg.Listeners, err = o.listen(); err != nil {
+	cfg.Listeners, err = o.listen()
+	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)

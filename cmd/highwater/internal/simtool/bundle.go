@@ -68,7 +68,8 @@ func writeBundle(dir string, f *failure, p *fault.Plan, config shrink.Config) er
 		return err
 	}
 	for _, name := range bundleFiles {
-		if m.Files[name], err = checksum(in(name)); err != nil {
+		m.Files[name], err = checksum(in(name))
+		if err != nil {
 			return err
 		}
 	}

@@ -134,7 +134,8 @@ func TestNightly_ClusterFailuresShrink(t *testing.T) {
 		t.Logf("%s: %+v in %s\n%s", name, stats, time.Since(began).Round(time.Second), explained.Text(timelineLines))
 		sizes = append(sizes, stats.OpsAfter+stats.FaultsAfter)
 	}
-	if slices.Sort(sizes); sizes[len(sizes)/2] > 15 {
+	slices.Sort(sizes)
+	if sizes[len(sizes)/2] > 15 {
 		t.Errorf("plans shrank to %v lines, want a median of at most 15", sizes)
 	}
 }

@@ -76,7 +76,8 @@ for new seeds.`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
-			if h.From, err = parseFirstSeed(from); err != nil {
+			h.From, err = parseFirstSeed(from)
+			if err != nil {
 				return err
 			}
 			h.Continue = func() bool { return cmd.Context().Err() == nil }

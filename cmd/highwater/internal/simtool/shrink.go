@@ -118,7 +118,8 @@ The search is exhaustive.`,
 				func(e sweep.Enumerated) bool {
 					report.ByPoint[string(e.Point)]++
 					if e.Result.Verdict != world.VerdictOK {
-						if report.Failed++; first == nil {
+						report.Failed++
+						if first == nil {
 							first = &e
 						}
 					}

@@ -91,7 +91,8 @@ func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wa
 		opt.Trace = cmd.OutOrStdout()
 	} else if w.trace != "" {
 		var f *os.File
-		if f, err = os.Create(w.trace); err != nil {
+		f, err = os.Create(w.trace)
+		if err != nil {
 			return nil, 0, err
 		}
 		defer func() { err = errors.Join(err, f.Close()) }()

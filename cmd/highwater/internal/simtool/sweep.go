@@ -74,7 +74,8 @@ shards the same random range, add a key that they share, such as the CI run's ID
 }
 
 func (s *sweepRun) run(cmd *cobra.Command) (err error) {
-	if s.Seeds, err = parseSeeds(s.seeds, s.Shard); err != nil {
+	s.Seeds, err = parseSeeds(s.seeds, s.Shard)
+	if err != nil {
 		return cli.Usagef("--seeds: %w", err)
 	}
 	if s.failFast {

@@ -61,7 +61,8 @@ func TestShards_AreEqualAndCoverTheList(t *testing.T) {
 				all = append(all, seed)
 			}
 		}
-		if slices.Sort(all); !slices.Equal(all, []uint64{3, 7, 20, 21, 22, 23, 24}) {
+		slices.Sort(all)
+		if !slices.Equal(all, []uint64{3, 7, 20, 21, 22, 23, 24}) {
 			t.Errorf("%d shards run %v", count, all)
 		}
 	}

@@ -57,7 +57,8 @@ is 10 if objects are missing or corrupt.`,
 			o.Configs = map[string]string{}
 			for _, entry := range o.configs {
 				key, value, ok := strings.Cut(entry, "=")
-				if o.Configs[key] = value; !ok {
+				o.Configs[key] = value
+				if !ok {
 					return cli.Usagef("--config %q is not KEY=VALUE", entry)
 				}
 			}
@@ -88,8 +89,10 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 	if err != nil {
 		return err
 	}
-	if o.Kafka, o.Timeout, o.Source = cl, o.Client.Timeout, own; o.from.URL != "" {
-		if o.Source, err = o.openSource(); err != nil {
+	o.Kafka, o.Timeout, o.Source = cl, o.Client.Timeout, own
+	if o.from.URL != "" {
+		o.Source, err = o.openSource()
+		if err != nil {
 			return err
 		}
 		o.Target = own
@@ -111,7 +114,8 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 	for _, t := range topics {
 		r := restoreResult{Topic: cmp.Or(o.name, t.Latest.Topic)}
 		r.Partitions, err = o.Restore(ctx, t, r.Topic)
-		if r.Restored = err == nil && !o.DryRun; err != nil {
+		r.Restored = err == nil && !o.DryRun
+		if err != nil {
 			r.Error, failures = err.Error(), append(failures, fmt.Errorf("topic %q is not restored: %w", r.Topic, err))
 		}
 		results = append(results, r)

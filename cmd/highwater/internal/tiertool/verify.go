@@ -53,7 +53,8 @@ if an object is missing or corrupt.`,
 }
 
 func verifyStore(cmd *cobra.Command, o *options, v *tiered.Verifier, names []string) (all []tiered.Report, err error) {
-	if v.Store, err = o.openSource(); err != nil {
+	v.Store, err = o.openSource()
+	if err != nil {
 		return nil, err
 	}
 	topics, err := tiered.Scan(cmd.Context(), v.Store, names)
@@ -85,7 +86,8 @@ func verifyCluster(cmd *cobra.Command, o *options, v *tiered.Verifier, names []s
 		return nil, err
 	}
 	defer cl.Close()
-	if _, v.Store, err = o.clusterStore(ctx, cl); err != nil {
+	_, v.Store, err = o.clusterStore(ctx, cl)
+	if err != nil {
 		return nil, err
 	}
 	topics, state, err := o.describe(ctx, cl, names)

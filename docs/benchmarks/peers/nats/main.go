@@ -63,7 +63,8 @@ func run(ctx context.Context) error {
 	for i := range *connections {
 		group.Go(func() {
 			p := &publisher{window: window}
-			if failed[i] = p.run(ctx); failed[i] == nil {
+			failed[i] = p.run(ctx)
+			if failed[i] == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				p.collect(&result)
@@ -100,7 +101,8 @@ func measureCost(w load.Window) (c load.Cost) {
 	time.Sleep(time.Duration(w.End - load.Now()))
 	after, errAfter := load.UsageOf(*serverPID)
 	c.Client = load.OwnCPU() - client
-	if c.Known = err == nil && errAfter == nil; c.Known {
+	c.Known = err == nil && errAfter == nil
+	if c.Known {
 		c.Server.CPU = after.CPU - server.CPU
 		c.Server.DiskWritten = after.DiskWritten - server.DiskWritten
 		c.Server.DiskRead = after.DiskRead - server.DiskRead
@@ -179,7 +181,8 @@ func (p *publisher) read(ctx context.Context, window <-chan pending, slots <-cha
 				failed = ctx.Err()
 			}
 		}
-		if <-slots; failed != nil {
+		<-slots
+		if failed != nil {
 			continue // keep draining so that publish does not block
 		}
 		now := load.Now()

@@ -32,7 +32,8 @@ func attach(path string) (name string, fd int, err error) {
 			return "", -1, fmt.Errorf("find a free loop device: %w", err)
 		}
 		name = fmt.Sprintf("/dev/loop%d", n)
-		if fd, err = unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0); err != nil {
+		fd, err = unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0)
+		if err != nil {
 			return "", -1, fmt.Errorf("open %s: %w", name, err)
 		}
 		err = unix.IoctlLoopConfigure(fd, config)

@@ -125,7 +125,8 @@ func dying(pid int) bool {
 		}
 		for line := range strings.Lines(string(text)) {
 			name, value, _ := strings.Cut(line, ":")
-			switch value = strings.TrimSpace(value); name {
+			value = strings.TrimSpace(value)
+			switch name {
 			case "State":
 				if strings.HasPrefix(value, "Z") || strings.HasPrefix(value, "X") {
 					return true

@@ -47,7 +47,8 @@ func New(t testing.TB, binary, data string, args ...string) *Broker {
 	}
 	b := &Broker{Data: data, Address: FreeAddress(t), binary: binary, args: args}
 	var err error
-	if b.log, err = os.Create(filepath.Join(t.TempDir(), "log")); err != nil {
+	b.log, err = os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

@@ -78,7 +78,8 @@ func newServer(t testing.TB, implementation, dir string, wrapper ...string) *Ser
 			implementation)
 	}), "env", "bin")
 	s := &Server{Address: process.FreeAddress(t), log: filepath.Join(t.TempDir(), "log")}
-	if s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}; implementation != MinIO {
+	s.args = []string{filepath.Join(bin, "minio"), "server", dir, "--address", s.Address}
+	if implementation != MinIO {
 		port := func(address string) string { return address[len("127.0.0.1:"):] }
 		s.args = []string{
 			filepath.Join(bin, "weed"), "server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-s3",

@@ -20,7 +20,8 @@ func runKafkaGo(ctx context.Context) {
 	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: brokers, GroupID: topic, Topic: topic})
 	for ctx.Err() == nil {
 		m, err := reader.ReadMessage(ctx)
-		if check(err); err == nil {
+		check(err)
+		if err == nil {
 			show(m.Key, m.Value)
 		}
 	}
