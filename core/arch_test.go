@@ -29,7 +29,8 @@ type row struct {
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
 	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
-	{"core/coretest/fuzz core/coretest/golden", "", "", "generic test helpers have no dependencies"},
+	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
+		"generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
 	{"core/coretest/coordinatortest", "core/event core/record core/metadata core/coordinator", "",
@@ -82,7 +83,7 @@ var policy = []row{
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
 	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",
 		"github.com/twmb/franz-go", "an example uses the public packages, and real processes for its benchmark"},
-	{"docs/benchmarks/peers/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
+	{"server/systest/compare/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
 		"the NATS benchmark is a separate module that shares only the load generator"},
 
 	{"net/*", "core/event core/record core/invariant net/*",
@@ -100,14 +101,15 @@ var policy = []row{
 		"tests that also run on Apache Kafka use only the Kafka protocol, and certificates"},
 	{"server/systest/harness/s3", "server/systest/harness/*", "github.com/minio/minio-go",
 		"the S3 servers of tests are independent of the broker"},
+	{"server/systest/smoke", "server/systest/harness/*", "", "the smoke tests use only clients and the binary"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
 		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests record a history for the binary's checker"},
 	{"server/systest/soak", "linearizability/history server/systest/torture server/systest/harness/*",
 		"github.com/twmb/franz-go", "the soak test uses clients and the binary, not broker internals"},
-	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/device " +
-		"server/systest/harness/ledger server/systest/harness/process", "github.com/twmb/franz-go",
+	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/*",
+		"github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
 	{"server/admin", "core/event core/metadata net/kafka server/api server/config server/sasl",
 		"github.com/twmb/franz-go",
@@ -196,19 +198,21 @@ var never = []ban{
 	{"core/txn", "core/group", "only core/broker combines them"},
 }
 
-// testsOnly lists the packages that any test may import and no other code may.
-const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest"
+// testsOnly lists the packages that any test and the harness of the system tests may import, and no other code may.
+const testsOnly = "core/coretest/fuzz core/coretest/golden core/coretest/memdisk core/coretest/coordinatortest " +
+	"core/coretest/testsize"
 
 // pureStd lists the standard library packages that the core may import. They only compute.
 const pureStd = "bytes cmp encoding/binary encoding/hex errors fmt iter maps math math/bits slices sort strconv strings"
 
 // moreStd lists additional standard library imports allowed for specific packages.
 var moreStd = map[string]struct{ packages, reason string }{
-	"core/coretest/fuzz":   {"runtime runtime/metrics", "test helper that measures allocations"},
-	"core/coretest/golden": {"flag os path/filepath testing", "test helper that reads testdata"},
-	"core/record":          {"unsafe", "zero-copy views of batches"},
-	"core/coordinator":     {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
-	"core/compact":         {"crypto/sha256", "key digests must not collide"},
+	"core/coretest/fuzz":     {"runtime runtime/metrics", "test helper that measures allocations"},
+	"core/coretest/golden":   {"flag os path/filepath testing", "test helper that reads testdata"},
+	"core/coretest/testsize": {"math/rand/v2 os", "test helper that reads the environment"},
+	"core/record":            {"unsafe", "zero-copy views of batches"},
+	"core/coordinator":       {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
+	"core/compact":           {"crypto/sha256", "key digests must not collide"},
 	"core/metadata": {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512 net/netip",
 		"topic IDs, SCRAM keys, hosts in ACLs and quotas"},
 	"core/acl": {"net/netip", "ACLs name addresses and ranges"},
@@ -255,7 +259,7 @@ func importViolation(pkg, target string, test bool) string {
 		return "never: product code does not depend on the system tests"
 	}
 	if ours && matches(testsOnly, to) {
-		if test {
+		if test || matches("server/systest/harness/*", pkg) {
 			return ""
 		}
 		return "only tests may import it"

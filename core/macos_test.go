@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // listedPackage is a package as go list prints it.
@@ -30,9 +32,7 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 // The binary and the test library must compile for macOS. Cross-compiling takes minutes, so this test only checks
 // types, and function bodies only in our packages that can reach a system call. To fix a failure, use server/platform.
 func TestMacOS_TypeChecks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("type-checks all dependencies; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "type-checks all dependencies")
 	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,Imports,ImportMap",
 		module+"cmd/highwater", module+"sim/highwatertest/...")
 	list.Env, list.Stderr = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0"), os.Stderr

@@ -17,22 +17,8 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
-
-// asMain is the environment variable that makes the test binary act as highwater, so that commands which re-execute
-// themselves start a real broker.
-const asMain = "TEST_BINARY_IS_HIGHWATER"
-
-func TestMain(m *testing.M) {
-	if os.Getenv(asMain) != "" && !slices.Contains(os.Args, "-test.fuzzworker") { // fuzz workers inherit the variable
-		main()
-		return
-	}
-	if err := os.Setenv(asMain, "1"); err != nil {
-		panic(err)
-	}
-	os.Exit(m.Run())
-}
 
 // runBench runs a bench command in a temporary directory and checks that it leaves no files.
 func runBench(t *testing.T, args string) (code int, report load.Report, stderr string) {
@@ -56,8 +42,13 @@ func runBench(t *testing.T, args string) (code int, report load.Report, stderr s
 const shortRun = " --duration 300ms --warmup 50ms"
 
 func TestBench_EachModeRunsAndVerifies(t *testing.T) {
-	for _, args := range []string{
+	t.Parallel()
+	modes := []string{
 		"produce --verify --limits-for 20ms",
+		"consume --fill 8MiB --partitions 2 -z snappy --limits-for 20ms",
+		"e2e --verify --rate 1MB --limits-for 20ms",
+	}
+	variations := []string{
 		"produce --verify --partitions 7 --batch-size 16KiB --idempotent",
 		"produce --verify --batch-size 1KiB --connections 2 --acks 1",
 		"produce --verify --acks 0",
@@ -65,13 +56,15 @@ func TestBench_EachModeRunsAndVerifies(t *testing.T) {
 		"produce --verify --rate 2MB --batch-size 4KiB",
 		"produce --verify --client kgo --partitions 3 -z lz4",
 		"produce --verify --record-size 2MiB --connections 1", // above the default max.message.bytes
-		"consume --fill 8MiB --partitions 2 -z snappy --limits-for 20ms",
 		"consume --fill 2MiB --client kgo",
 		"consume --from memory --fill 2MiB --consumers 2 --limits-for 20ms",
 		"consume --from memory --fill 2MiB --client kgo --consumers 2",
-		"e2e --verify --rate 1MB --limits-for 20ms",
 		"e2e --verify --rate 1MB --client kgo --partitions 2 --consumers 2",
-	} {
+	}
+	if testsize.AtLeast(testsize.CI) {
+		modes = append(modes, variations...)
+	}
+	for _, args := range modes {
 		t.Run(args, func(t *testing.T) {
 			limits := strings.Contains(args, "--limits-for")
 			line := args + shortRun
@@ -111,6 +104,7 @@ func TestBench_EachModeRunsAndVerifies(t *testing.T) {
 }
 
 func TestBench_OneInFlightReportsLatencyFloor(t *testing.T) {
+	t.Parallel()
 	code, f, stderr := runBench(t,
 		"produce --connections 1 --in-flight 1 --record-size 1024 --batch-size 1KiB --limits-for 20ms"+shortRun)
 	if code != cli.ExitOK || f.Floor == nil || f.SmallWrite == nil || f.RoundTrip == nil || f.FloorRatio == nil {
@@ -156,6 +150,7 @@ func TestBench_RejectsInvalidFlags(t *testing.T) {
 }
 
 func TestBench_ReportsUnreachableServer(t *testing.T) {
+	t.Parallel()
 	for _, args := range []string{"produce", "consume", "e2e", "produce --client kgo"} {
 		code, _, stderr := runBench(t, args+" -b 127.0.0.1:1 --timeout 1s --limits-for 0"+shortRun)
 		if code != cli.ExitError && code != cli.ExitTimeout || !strings.Contains(stderr, "127.0.0.1:1") {
@@ -170,37 +165,17 @@ func TestBench_ReportsUnreachableServer(t *testing.T) {
 
 // The record size exceeds the largest max.message.bytes that the broker accepts.
 func TestBench_ReportsBrokerErrorMessage(t *testing.T) {
+	t.Parallel()
 	code, _, stderr := runBench(t, "produce --record-size 64MiB --limits-for 0"+shortRun)
 	if code != cli.ExitError || !strings.Contains(stderr, "max.message.bytes") {
 		t.Errorf("exit %d, %q", code, stderr)
 	}
 }
 
-// startServer starts a broker process that stops when the test ends.
-func startServer(t *testing.T) *load.Server {
-	t.Helper()
-	binary, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := load.StartServer(t.Context(), 20*time.Second, binary, "serve", "--data",
-		filepath.Join(t.TempDir(), "data"), "--listen", "127.0.0.1:0", "--http", "off")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if s.ExitErr() == nil {
-			if err := s.Stop(20 * time.Second); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-	return s
-}
-
 // A later run can verify a topic left by `produce --keep`, and detects records added in between.
 func TestBench_ConsumeDetectsTampering(t *testing.T) {
-	s := startServer(t)
+	t.Parallel()
+	s := sharedServer(t)
 	at := fmt.Sprintf(" -b %s --server-pid %d --limits-for 0", s.Address, s.PID())
 	code, f, stderr := runBench(t,
 		"produce --keep --topic kept --partitions 2 --batch-size 8KiB --duration 200ms --warmup 0s"+at)
@@ -248,7 +223,8 @@ func TestBench_ConsumeDetectsTampering(t *testing.T) {
 }
 
 func TestBench_RejectsExistingTopic(t *testing.T) {
-	s := startServer(t)
+	t.Parallel()
+	s := sharedServer(t)
 	if code, _, stderr := runCommand("topic", "create", "taken", "-b", s.Address); code != cli.ExitOK {
 		t.Fatal(stderr)
 	}
@@ -264,6 +240,8 @@ func TestBench_RejectsExistingTopic(t *testing.T) {
 
 // A broker crash fails the benchmark with an error; a hang fails it with a timeout.
 func TestBench_ReportsServerFailure(t *testing.T) {
+	testsize.Require(t, testsize.CI, "writes at full speed for seconds")
+	t.Parallel()
 	for _, c := range []struct {
 		name   string
 		signal syscall.Signal
@@ -305,6 +283,8 @@ func (k *killer) Write(p []byte) (int, error) {
 }
 
 func TestBench_ReportsChildServerExit(t *testing.T) {
+	testsize.Require(t, testsize.CI, "writes at full speed for seconds")
+	t.Parallel()
 	root := newRoot()
 	dir := t.TempDir()
 	root.SetArgs([]string{"bench", "produce", "--data", dir, "--duration", "60s", "--limits-for", "0", "--timeout",
@@ -322,6 +302,8 @@ func TestBench_ReportsChildServerExit(t *testing.T) {
 }
 
 func TestBench_PrintsProgress(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits for progress lines")
+	t.Parallel()
 	code, _, stderr := runBench(t, "produce --duration 1500ms --warmup 1s --limits-for 0 --rate 1MB --batch-size 1KiB")
 	if code != cli.ExitOK {
 		t.Fatal(stderr)
@@ -338,6 +320,8 @@ func TestBench_PrintsProgress(t *testing.T) {
 }
 
 func TestBench_StopsOnCancel(t *testing.T) {
+	testsize.Require(t, testsize.CI, "writes at full speed for seconds")
+	t.Parallel()
 	root := newRoot()
 	dir := t.TempDir()
 	root.SetArgs([]string{"bench", "produce", "--data", dir, "--duration", "60s", "--limits-for", "0"})

@@ -49,6 +49,7 @@ func (w *watchWriter) Write(p []byte) (int, error) {
 
 // A dev cluster prints its banner once all brokers are ready, serves the cluster commands, and shuts down cleanly.
 func TestDev_StartsAndStopsAll(t *testing.T) {
+	t.Parallel()
 	port := freePorts(t, 2)
 	data := filepath.Join(t.TempDir(), "dev")
 	ctx, stop := context.WithCancel(t.Context())

@@ -16,7 +16,7 @@ import (
 )
 
 func TestDeadLetterCommands(t *testing.T) {
-	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "1")
+	t.Parallel()
 	f := groupFixture{t, startServer(t).Address}
 	f.run(cli.ExitOK, "", "topic create t --partitions 1")
 	var records []*kgo.Record
@@ -88,8 +88,8 @@ func TestDeadLetterCommands(t *testing.T) {
 }
 
 func TestDeadLetterCommands_LargeRecord(t *testing.T) {
-	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "1")
-	f := groupFixture{t, startServer(t).Address}
+	t.Parallel()
+	f := groupFixture{t, sharedServer(t).Address}
 	f.run(cli.ExitOK, "", "topic create t --partitions 1 --config max.message.bytes=2000000")
 	large := &kgo.Record{Topic: "t", Value: make([]byte, 1_999_900)}
 	rand.Read(large.Value)
@@ -106,7 +106,7 @@ func TestDeadLetterCommands_LargeRecord(t *testing.T) {
 
 // A redrive sends batches, but stops exactly at a record that the destination refuses.
 func TestDeadLetterCommands_RefusedRecord(t *testing.T) {
-	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "1")
+	t.Parallel()
 	f := groupFixture{t, startServer(t).Address}
 	f.run(cli.ExitOK, "", "topic create t --partitions 1 --config cleanup.policy=compact")
 	f.run(cli.ExitOK, "", "topic create dlq.t --partitions 1")

@@ -59,9 +59,7 @@ func (f groupFixture) await(group string, done func(groups.Description) bool) {
 }
 
 func TestGroupCommands(t *testing.T) {
-	t.Setenv("HIGHWATER_GROUP_INITIAL_REBALANCE_DELAY_MS", "0")
-	t.Setenv("HIGHWATER_OFFSETS_TOPIC_NUM_PARTITIONS", "2")
-	t.Setenv("HIGHWATER_TRANSACTION_STATE_LOG_NUM_PARTITIONS", "1")
+	t.Parallel()
 	f := groupFixture{t, startServer(t).Address}
 	f.run(cli.ExitOK, "[]", "group list --lag --output json")
 	f.run(cli.ExitOK, "", "topic create t --partitions 2")

@@ -125,6 +125,7 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 }
 
 func TestLogVerify_WholeDirectory(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	runBroker(t, data, 1000)
 	code, stdout, stderr := runCommand("log", "verify", data)
@@ -174,6 +175,7 @@ func TestLogVerify_WholeDirectory(t *testing.T) {
 // A broker refuses to start if its stores are individually valid but do not belong together. `log verify` reports the
 // same reason.
 func TestLogVerify_MismatchedStores(t *testing.T) {
+	t.Parallel()
 	data, older, newer := t.TempDir(), t.TempDir(), t.TempDir()
 	put := func(from, to, store string) {
 		t.Helper()
@@ -221,6 +223,7 @@ func TestLogVerify_MismatchedStores(t *testing.T) {
 // An active segment's index covers part of the segment. A torn index yields a note; an intact index that contradicts
 // the batches yields a finding.
 func TestLogVerify_Index(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	runBroker(t, data, 60000)
 	found, err := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.index"))
@@ -259,6 +262,7 @@ func TestLogVerify_Index(t *testing.T) {
 }
 
 func TestLogDump_MarksDeletedBatches(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	runBroker(t, data, 100)
 	runBroker(t, data, 10, []string{"topic", "delete-records", "t", "--before", "105"})

@@ -44,8 +44,9 @@ func TestClients_TimeOutOnHungBroker(t *testing.T) {
 
 // The timeout is below the 10 s for which franz-go would wait for the first broker.
 func TestClients_SkipHungBootstrapBroker(t *testing.T) {
-	code, _, stderr := runCommand("topic", "create", "t", "--timeout=9s", "-b",
-		hungBroker(t)+","+startServer(t).Address)
+	t.Parallel()
+	code, _, stderr := runCommand("topic", "create", "skipping", "--timeout=9s", "-b",
+		hungBroker(t)+","+sharedServer(t).Address)
 	if code != cli.ExitOK {
 		t.Errorf("exit %d, %q", code, stderr)
 	}
@@ -53,6 +54,7 @@ func TestClients_SkipHungBootstrapBroker(t *testing.T) {
 
 // The broker hangs after produce has connected, and standard input stays open.
 func TestProduce_TimesOutWithoutAcknowledgement(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	in, feed := io.Pipe()
 	fed := make(chan struct{})

@@ -1,7 +1,7 @@
-//go:build !invariants && !race
+//go:build !invariants && !mutants && !race
 
 package invariant
 
-// Expensive enables checks that cost more than O(1) per step. It is true with the invariants build tag or the race
-// detector.
+// Expensive enables checks that cost more than O(1) per step. It is true with the build tag invariants or
+// mutants, and with the race detector.
 const Expensive = false

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/quorum"
 	"github.com/highwater-log/highwater/core/timer"
@@ -55,7 +56,7 @@ func TestRaft_EveryHistory(t *testing.T) {
 		{epoch: 2, changes: 1, snapshots: 1},
 		{epoch: 2, crashes: 1, snapshots: 1},
 	} {
-		if testing.Short() {
+		if !testsize.AtLeast(testsize.CI) {
 			b.epoch--
 		}
 		t.Run(b.String(), func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -185,7 +186,7 @@ func runBlockFaults(t *testing.T, seed int64, count map[string]int) {
 
 func TestBlockFault_SparesOtherPartitions(t *testing.T) {
 	count := map[string]int{}
-	for seed := range int64(15) {
+	for seed := range testsize.Pick[int64](4, 15, 15) {
 		runBlockFaults(t, seed, count)
 	}
 	t.Log(count)

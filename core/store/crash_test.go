@@ -1,15 +1,18 @@
 package store
 
 import (
+	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
+
+var crashSeeds = flag.String("seeds", "", "FIRST-END, the seeds of TestStore_EverythingFlushedSurvivesCrashes")
 
 const partitions = 4
 
@@ -298,14 +301,11 @@ func (w *world) crashDuringStop() {
 
 func TestStore_EverythingFlushedSurvivesCrashes(t *testing.T) {
 	probes := map[string]int{}
-	seeds := int64(40)
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds := testsize.Pick[int64](20, 40, 40)
 	first := int64(0)
-	if v := os.Getenv("STORE_SEEDS"); v != "" {
-		if _, err := fmt.Sscanf(v, "%d-%d", &first, &seeds); err != nil {
-			t.Fatalf("STORE_SEEDS=%s: %v", v, err)
+	if *crashSeeds != "" {
+		if _, err := fmt.Sscanf(*crashSeeds, "%d-%d", &first, &seeds); err != nil {
+			t.Fatalf("-seeds=%s: %v", *crashSeeds, err)
 		}
 	}
 	for seed := first; seed < seeds; seed++ {

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
@@ -504,7 +505,7 @@ func crashDuringRemoval(t testing.TB, removal func(w *world), steps int, recover
 func TestDirect_EntriesAfterRemovedBlocksSurvive(t *testing.T) {
 	for name, removal := range removalScenarios() {
 		t.Run(name, func(t *testing.T) {
-			for steps := range 60 {
+			for steps := 0; steps < 60; steps += testsize.Pick(7, 1, 1) {
 				crashDuringRemoval(t, removal, steps, false)
 				crashDuringRemoval(t, removal, steps, true)
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -53,10 +54,7 @@ func (w *world) free() {
 // Trims and deletions alone must get the store out of a full disk, and no durable data may be lost, even with crashes
 // in between.
 func TestStore_FullAndFreedAgain(t *testing.T) {
-	seeds := int64(100)
-	if testing.Short() {
-		seeds = 12
-	}
+	seeds := testsize.Pick[int64](12, 100, 100)
 	probes := map[string]int{}
 	for seed := range seeds {
 		w := newWorld(t, seed)

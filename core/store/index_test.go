@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
@@ -314,6 +315,7 @@ func crashWhileReplaced(t testing.TB, steps int, power bool) (finished bool) {
 }
 
 func TestIndex_IsNotTrustedAfterTruncation(t *testing.T) {
+	testsize.Require(t, testsize.CI, "recovers after every step")
 	for _, power := range []bool{false, true} {
 		steps := 0
 		for !crashWhileReplaced(t, steps, power) {

@@ -1,14 +1,15 @@
 package store
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+)
 
 // Control entries must never use the journal space that a checkpoint needs to finish. The test combines a four-block
 // reserve, slow segment I/O, and constant creation and deletion of partitions.
 func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
-	seeds := int64(40)
-	if testing.Short() {
-		seeds = 20
-	}
+	seeds := testsize.Pick[int64](20, 40, 40)
 	throttled := 0
 	for seed := range seeds {
 		w := newWorld(t, seed)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store/internal/format"
@@ -228,6 +229,7 @@ func TestOpen_ToleratesOneForeignSlot(t *testing.T) {
 
 // With a corrupt newest checkpoint, the store either recovers everything from the older one or refuses to open.
 func TestOpen_CorruptCheckpointFallsBackOrRefuses(t *testing.T) {
+	testsize.Require(t, testsize.CI, "fills and recovers 22 stores")
 	states := map[State]int{}
 	for turns := 1; turns < 800; turns += 37 {
 		cfg := smallConfig()

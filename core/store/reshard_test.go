@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -248,13 +248,8 @@ func (f *reshardFixture) check(to int) {
 // This test crashes after every single operation of several reshards. The next attempt resumes or restarts the
 // reshard, and no partition may lose anything (S-17).
 func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
-	if testing.Short() {
-		t.Skip("recovers after every step; run make test FULL=1")
-	}
-	seeds := int64(1)
-	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
-		seeds = 4
-	}
+	testsize.Require(t, testsize.CI, "recovers after every step")
+	seeds := testsize.Pick[int64](1, 1, 4)
 	probes, crashes := map[string]int{}, 0
 	for seed := range seeds {
 		f := newReshardFixture(t, seed, 1)

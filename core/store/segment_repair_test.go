@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -110,7 +111,7 @@ func TestPatch_RejectsOtherLog(t *testing.T) {
 
 // A crash at any step of a repair damages at most the blocks being written, and a second repair fixes those.
 func TestPatch_SurvivesCrashes(t *testing.T) {
-	for cut := range 40 {
+	for cut := 0; cut < 40; cut += testsize.Pick(3, 1, 1) {
 		w := newScrubWorld(t, segmentFaults()["zeros"])
 		batches := w.model()[testTP(0)].batches
 		w.runScrubRound()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -119,6 +120,7 @@ func TestForgedCounts(t *testing.T) {
 
 // TestMemoryPerByte measures worst-case memory amplification by filling each array with minimal elements.
 func TestMemoryPerByte(t *testing.T) {
+	testsize.Require(t, testsize.CI, "fills every array of every request version")
 	a := New(Config{})
 	worst, where := 0.0, ""
 	eachVersion(func(row kafka.API, v int16) {

@@ -11,9 +11,11 @@ import (
 	"testing"
 	"unsafe"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
-	"golang.org/x/sys/unix"
 )
 
 // binaryDir holds the binary under test.
@@ -22,9 +24,10 @@ var binaryDir string
 // highwater builds the binary on first use and returns its path. Benchmarks do not need it.
 var highwater = sync.OnceValues(func() (string, error) { return process.Build(binaryDir) })
 
-// binary returns the path of the binary, failing the test if the build fails.
+// binary returns the path of the binary, failing the test if the build fails. It skips the test at the short size.
 func binary(t *testing.T) string {
 	t.Helper()
+	testsize.Require(t, testsize.CI, "starts the binary several times")
 	path, err := highwater()
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +36,7 @@ func binary(t *testing.T) string {
 }
 
 // confinement is the environment variable that makes this test binary sandbox itself and exec its arguments.
-const confinement = "CONFINEMENT"
+const confinement = "TEST_CONFINEMENT"
 
 func TestMain(m *testing.M) {
 	if how := os.Getenv(confinement); how != "" {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/health"
 )
 
@@ -67,6 +68,7 @@ func TestEndpoints(t *testing.T) {
 
 // HT-1: connection count and header size are limited, and idle connections are closed.
 func TestServer_BoundsItsClients(t *testing.T) {
+	testsize.Require(t, testsize.CI, "waits for the timeouts of the server")
 	s := serve(t)
 	dial := func() net.Conn {
 		c, err := net.Dial("tcp", s.Address())

@@ -69,6 +69,7 @@ func TestServing_ReportsReason(t *testing.T) {
 
 // An idle loop turns often enough not to look stalled.
 func TestLoop_TurnsWhenIdle(t *testing.T) {
+	t.Parallel()
 	m := haltingMachine(func(ev *event.Event) bool { return ev.Kind == event.KindStop })
 	l := newLoop(m, &fakeDisk{})
 	over := make(chan struct{})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -69,10 +70,7 @@ func (h *instantDisk) Flush() {
 // wake-up.
 func TestInlineTurn_NoLostWakeups(t *testing.T) {
 	const clients = 4
-	requests := uint64(5000)
-	if testing.Short() {
-		requests = 1000
-	}
+	requests := testsize.Pick[uint64](1000, 5000, 5000)
 	for _, threads := range []int{1, 2, 4} {
 		before := runtime.GOMAXPROCS(threads)
 		done := make([]chan uint64, clients)

@@ -202,6 +202,7 @@ func TestPeers_UnreachablePeerFailsFast(t *testing.T) {
 
 // A request to a peer that accepts the connection but never responds times out.
 func TestPeers_UnresponsivePeerTimesOut(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -34,8 +34,8 @@ func startServerWithLimits(t *testing.T, data string, limits conn.Limits, settin
 	t.Helper()
 	flags := []config.Setting{{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"},
 		{Key: config.JournalSize, Value: "64MiB"}}
-	if n := os.Getenv("HIGHWATER_TEST_SHARDS"); n != "" {
-		flags = append(flags, config.Setting{Key: config.Shards, Value: n, Where: "HIGHWATER_TEST_SHARDS"})
+	if n := os.Getenv("TEST_SHARDS"); n != "" {
+		flags = append(flags, config.Setting{Key: config.Shards, Value: n, Where: "TEST_SHARDS"})
 	}
 	flags = append(flags, parseSettings(settings)...)
 	c, err := config.Load("", nil, flags)
@@ -135,6 +135,7 @@ func consumeAll(ctx context.Context, t *testing.T, s *Server, topic string, n in
 }
 
 func TestServer_ServesAndSurvivesRestarts(t *testing.T) {
+	t.Parallel()
 	for _, shards := range []string{"1", "2", "4"} {
 		t.Run(shards+" shards", func(t *testing.T) { testRestarts(t, "num.shards="+shards) })
 	}
@@ -312,6 +313,7 @@ func TestServer_AnswersPipelinedRequestsInOrder(t *testing.T) {
 
 // SH-4: the server stops reading from a client that does not read its responses, and delivers them all once it does.
 func TestServer_BackPressuresSlowReader(t *testing.T) {
+	t.Parallel()
 	s := startServerWithLimits(t, t.TempDir(), conn.Limits{Held: 256 << 10})
 	c := dialRaw(t, s)
 	sent, burst := uint32(0), []byte(nil)

@@ -75,6 +75,7 @@ func TestServer_ManyConnectionsOnFourWorkers(t *testing.T) {
 // A data directory keeps its shard count unless num.shards changes it. If the broker is stopped while resharding, the
 // next start resumes.
 func TestStart_ChangesTheNumberOfShards(t *testing.T) {
+	t.Parallel()
 	data := t.TempDir()
 	s := startServer(t, data, "num.shards=3")
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)

@@ -2,10 +2,11 @@ package schema
 
 import (
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // In these keywords, S stands for a subschema and N for a number.
@@ -79,8 +80,6 @@ func checkJSONComparison(t *testing.T, pairs int) {
 func TestJSONComparison(t *testing.T) { checkJSONComparison(t, 400) }
 
 func TestNightly_JSONComparison(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "compares 10,000 schemas")
 	checkJSONComparison(t, 10_000)
 }

@@ -1,10 +1,12 @@
 package check
 
 import (
-	"os"
-	"strconv"
+	"cmp"
+	"flag"
+	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -17,32 +19,33 @@ func plan(t testing.TB, seed uint64, profile string) *fault.Plan {
 	return p
 }
 
-// seedCount returns how many seeds to run: HIGHWATER_SEEDS if set, a third of n with -short, and otherwise n.
-func seedCount(n uint64) uint64 {
-	if more, err := strconv.ParseUint(os.Getenv("HIGHWATER_SEEDS"), 10, 64); err == nil {
-		return more
-	}
-	if testing.Short() {
-		return (n + 2) / 3
-	}
-	return n
-}
+var seedsFlag = flag.Uint64("seeds", 0, "number of seeds for each test, in place of its own number")
 
-// profileSeeds returns the number of seeds for each profile. Sweeps run many more.
-func profileSeeds() uint64 {
-	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
-		return 4
-	}
-	return 1
+// seedCount returns how many seeds to run: -seeds if given, a third of n at the short size, and otherwise n.
+func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/3, n, n)) }
+
+// shortProfiles are the profiles that run at the short size. They cover every feature once.
+var shortProfiles = []string{
+	"all", "replicas-all", "compaction-clusters", "policies-clusters", "groups-clusters", "transactions-clusters",
+	"share-clusters", "tier-clusters",
 }
 
 func TestRun_EveryProfilePasses(t *testing.T) {
+	for _, profile := range shortProfiles {
+		if !slices.Contains(fault.Profiles(), profile) {
+			t.Errorf("shortProfiles has the unknown profile %s", profile)
+		}
+	}
 	for i, profile := range fault.Profiles() {
 		if profile == fault.Mixed || profile == fault.Mirror {
 			continue // the first repeats other profiles, and package mirroring runs the second
 		}
+		if !testsize.AtLeast(testsize.CI) && !slices.Contains(shortProfiles, profile) {
+			continue
+		}
 		t.Run(profile, func(t *testing.T) {
-			seeds := seedCount(profileSeeds())
+			t.Parallel()
+			seeds := seedCount(testsize.Pick[uint64](1, 1, 4))
 			if p, _ := fault.ProfileOf(0, profile); p.Compacted || p.Groups {
 				seeds = min(seeds, 4) // these runs are several times longer
 			}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
@@ -162,6 +163,7 @@ func TestCheckWindows_ReportsTimeouts(t *testing.T) {
 
 // Excuses must not make damage runs vacuous: at least a third of them must leave data to check.
 func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates at least 30 runs")
 	damaged, vacuous := 0, 0
 	for seed := uint64(1); damaged < 30; seed++ {
 		p, err := world.Generate(seed, "rot")

@@ -1,6 +1,8 @@
 package conform
 
 import (
+	"cmp"
+	"flag"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/posix"
@@ -20,7 +23,7 @@ func TestMain(m *testing.M) { os.Exit(device.Main(m)) }
 
 // After a power loss, the simulated disk is in a state that the checker allows.
 func TestPowerLoss_SimulatedDisk(t *testing.T) {
-	for seed := range uint64(workloadCount(t, 1500)) {
+	for seed := range uint64(cmp.Or(*workloads, testsize.Pick(300, 1500, 1500))) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		s := randomWorkload(r, 1+r.IntN(25))
 		d, o := disk.New(), newChecker()
@@ -38,6 +41,7 @@ func TestPowerLoss_SimulatedDisk(t *testing.T) {
 // Conversely, the simulated disk can reach every sector state, size and directory listing that the checker allows.
 // Otherwise real file systems could pass with behaviour that is never simulated.
 func TestPowerLoss_SimulatedDiskReachesAllowedStates(t *testing.T) {
+	testsize.Require(t, testsize.CI, "enumerates the states of 150 workloads")
 	pieces := 0
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 3))
@@ -61,19 +65,7 @@ func TestPowerLoss_SimulatedDiskReachesAllowedStates(t *testing.T) {
 	}
 }
 
-// workloadCount returns HIGHWATER_POWERCUT_STORIES, or the given default.
-func workloadCount(t *testing.T, unset int) int {
-	t.Helper()
-	text := os.Getenv("HIGHWATER_POWERCUT_STORIES")
-	if text == "" {
-		return unset
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("HIGHWATER_POWERCUT_STORIES: %v", err)
-	}
-	return n
-}
+var workloads = flag.Int("workloads", 0, "number of workloads for each power-loss test, in place of its own number")
 
 // simulate runs the workload on d and records it in o. With leaveInFlight, a random subset of the last turn is not
 // completed.
@@ -130,8 +122,8 @@ func TestPowerLoss_RealFileSystems(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
 		t.Run(kind, func(t *testing.T) {
 			d := device.New(t, kind)
-			seed := seedOf(t)
-			inside, n := 0, workloadCount(t, 15)
+			seed := testsize.Seed(t)
+			inside, n := 0, cmp.Or(*workloads, 15)
 			for i := range n {
 				s, interrupted, reason := checkWorkload(t, d, seed, i, false)
 				if interrupted {
@@ -149,7 +141,7 @@ func TestPowerLoss_RealFileSystems(t *testing.T) {
 // The checker must detect a device that drops flushes. This shows that it is not vacuous.
 func TestPowerLoss_DetectsDroppedFlushes(t *testing.T) {
 	d := device.New(t, "ext4")
-	seed := seedOf(t)
+	seed := testsize.Seed(t)
 	for i := range 40 {
 		if _, _, reason := checkWorkload(t, d, seed, i, true); reason != "" {
 			t.Logf("detected in workload %d: %s", i, reason)
@@ -157,20 +149,6 @@ func TestPowerLoss_DetectsDroppedFlushes(t *testing.T) {
 		}
 	}
 	t.Error("dropped flushes were not detected in 40 workloads")
-}
-
-func seedOf(t *testing.T) uint64 {
-	t.Helper()
-	seed := rand.Uint64()
-	if text := os.Getenv("HIGHWATER_POWERCUT_SEED"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatalf("HIGHWATER_POWERCUT_SEED: %v", err)
-		}
-		seed = n
-	}
-	t.Logf("HIGHWATER_POWERCUT_SEED=%d", seed)
-	return seed
 }
 
 // checkWorkload runs workload i of seed on d. It returns whether power was lost during an operation, and the

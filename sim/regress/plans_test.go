@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -132,13 +133,17 @@ func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
 	}
 }
 
+// At the short size, this test checks only the names of the plans.
 func TestPlans_PassWithoutTheirMutant(t *testing.T) {
 	plans := readPlans(t, "mutants")
 	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
-		if p := plans[bug.String()]; p != nil {
-			if r := run(p); r.Verdict != world.VerdictOK {
-				t.Errorf("%s: %s: %s", bug, r.Line(), r.Text)
-			}
+		if p := plans[bug.String()]; p != nil && testsize.AtLeast(testsize.CI) {
+			t.Run(bug.String(), func(t *testing.T) {
+				t.Parallel()
+				if r := run(p); r.Verdict != world.VerdictOK {
+					t.Errorf("%s: %s", r.Line(), r.Text)
+				}
+			})
 		}
 		delete(plans, bug.String())
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestValidate_AcceptsGeneratedPlans(t *testing.T) {
 	for _, profile := range fault.Profiles() {
-		for seed := range uint64(100) {
+		for seed := range seedCount(100) {
 			p, _ := Generate(seed, profile)
 			if err := Validate(p); err != nil {
 				t.Fatalf("profile %s, seed %d: %v", profile, seed, err)

@@ -2,12 +2,12 @@ package world
 
 import (
 	"bytes"
-	"os"
+	"cmp"
+	"flag"
 	"runtime/debug"
-	"slices"
-	"strconv"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -21,65 +21,10 @@ func plan(t testing.TB, seed uint64, profile string) *fault.Plan {
 	return p
 }
 
-// seedCount returns how many seeds to run: HIGHWATER_SEEDS if set, a third of n with -short, and otherwise n.
-func seedCount(n uint64) uint64 {
-	if more, err := strconv.ParseUint(os.Getenv("HIGHWATER_SEEDS"), 10, 64); err == nil {
-		return more
-	}
-	if testing.Short() {
-		return (n + 2) / 3
-	}
-	return n
-}
+var seedsFlag = flag.Uint64("seeds", 0, "number of seeds for each test, in place of its own number")
 
-// runWithoutUncleanHistory runs p and removes the operations on partitions that had an automatic unclean election.
-func runWithoutUncleanHistory(p *fault.Plan) *Result {
-	elected := map[string][]int32{}
-	r := Run(p, Options{Hooks: Hooks{OnEnd: func(w *World, _ *Result) {
-		for _, tp := range w.autoElected {
-			if im := w.Image(0); im != nil && im.Topic(tp.Topic) != nil {
-				name := im.Topic(tp.Topic).Name
-				elected[name] = append(elected[name], tp.Partition)
-			}
-		}
-	}}})
-	r.History = slices.DeleteFunc(r.History, func(op *history.Op) bool {
-		return slices.Contains(elected[op.Topic], op.Partition)
-	})
-	return r
-}
-
-// profileSeeds returns the number of seeds for each profile. Sweeps run many more.
-func profileSeeds() uint64 {
-	if os.Getenv("HIGHWATER_NIGHTLY") != "" {
-		return 4
-	}
-	return 1
-}
-
-func TestRun_EveryProfilePasses(t *testing.T) {
-	for _, profile := range fault.Profiles() {
-		if profile == fault.Mixed || profile == fault.Mirror {
-			continue // the first repeats other profiles, and package mirroring runs the second
-		}
-		t.Run(profile, func(t *testing.T) {
-			acked, crashes, fired, stale := 0, 0, 0, 0
-			n := seedCount(profileSeeds())
-			for seed := range n {
-				p := plan(t, seed, profile)
-				r := runWithoutUncleanHistory(p)
-				acked, crashes, fired, stale = acked+r.Acked, crashes+r.Crashes, fired+r.Faults, stale+len(r.Stale)
-				if r.Verdict != VerdictOK {
-					t.Errorf("%s: %s", r.Line(), r.Text)
-				} else if err := checkHistory(p, r); err != nil {
-					t.Errorf("%s: %v", r.Line(), err)
-				}
-			}
-			t.Logf("per seed: %d acked, %.1f crashes, %.1f faults, %.1f stale",
-				acked/int(n), float64(crashes)/float64(n), float64(fired)/float64(n), float64(stale)/float64(n))
-		})
-	}
-}
+// seedCount returns how many seeds to run: -seeds if given, a third of n at the short size, and otherwise n.
+func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/3, n, n)) }
 
 // A plan has the same digest when it is rerun, run with other GC settings, traced, or serialized and read back.
 func TestRun_IsDeterministic(t *testing.T) {

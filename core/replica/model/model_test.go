@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // TestRules_LoseNothing checks in every bounded history that each electable replica has all committed records, and
@@ -50,13 +51,13 @@ func TestRules_LoseNothing(t *testing.T) {
 		{1, bounds{epochs: 2, appends: 1, configs: 2}, true},
 		{1, bounds{epochs: 2, appends: 1, powerLosses: 1, configs: 1}, true},
 	} {
-		if testing.Short() {
+		if !testsize.AtLeast(testsize.CI) {
 			c.b.epochs--
 		}
 		t.Run(fmt.Sprintf("m=%d,%s", c.minISR, c.b), func(t *testing.T) {
 			t.Parallel()
-			if c.wide && os.Getenv("HIGHWATER_MODEL") != "wide" {
-				t.Skip("takes minutes: set HIGHWATER_MODEL=wide to run")
+			if c.wide {
+				testsize.Require(t, testsize.Nightly, "takes minutes")
 			}
 			states, trace, err := explore(newWorld(c.b, c.minISR, none), func(*world) error { return nil })
 			if err != nil {
@@ -95,9 +96,7 @@ const (
 // TestRules_AreNeeded omits one rule at a time and expects an invariant violation. The shortest counterexamples are
 // recorded in testdata/counterexamples.txt.
 func TestRules_AreNeeded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("explores a million states; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "explores a million states")
 	var traces, list strings.Builder
 	list.WriteString("| | rule | without it | steps |\n|---|---|---|---|\n")
 	for i, r := range needed {

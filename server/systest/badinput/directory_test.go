@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -103,9 +104,7 @@ func bumpVersion(content []byte) {
 }
 
 func TestDamagedDirectories(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts a broker many times; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "restarts a broker many times")
 	t.Parallel()
 	p := newFixtures(t)
 	for _, c := range []struct {
@@ -225,9 +224,7 @@ func TestDamagedDirectories(t *testing.T) {
 
 // A broker refuses to start, or to change its shard count, if any shard directory is missing.
 func TestMissingShardDirectory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts a broker many times; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "restarts a broker many times")
 	t.Parallel()
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,11 +15,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
+
+var clientNames = flag.String("clients", "kgo,librdkafka,java", "clients for TestFailover_DefaultClients")
 
 // client tracks the acknowledgements of a producer that uses default settings and sends a record every 10 ms.
 type client struct {
@@ -106,13 +110,10 @@ func startExternalProducer(t *testing.T, c *client, name string, args ...string)
 }
 
 // TestFailover_DefaultClients measures how long clients with default settings go without an acknowledgement when a
-// broker fails. HIGHWATER_CLIENTS selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
-// a JDK and Maven). Each fault is injected HIGHWATER_FAILOVER_ROUNDS times.
+// broker fails. The flag -clients selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
+// a JDK and Maven). A round takes minutes, so this test runs a tenth of -rounds.
 func TestFailover_DefaultClients(t *testing.T) {
-	names := os.Getenv("HIGHWATER_CLIENTS")
-	if names == "" {
-		t.Skip("HIGHWATER_CLIENTS is not set; run make failover CLIENTS=kgo,librdkafka,java")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for the default timeouts of clients")
 	const topic = "steady"
 	data, faults := process.DataDirs(t, members), []fault{
 		{"leader killed", true, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
@@ -149,7 +150,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 	}
 	settle()
 	var clients []*client
-	for name := range strings.SplitSeq(names, ",") {
+	for name := range strings.SplitSeq(*clientNames, ",") {
 		c := &client{name: name, last: time.Now()}
 		clients = append(clients, c)
 		switch name {
@@ -176,7 +177,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 		return at
 	}
 	took := map[string][]time.Duration{}
-	for range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for range max(1, *faultRounds/10) {
 		for _, fault := range faults {
 			leader := leads(brokers[0])
 			victim := brokers[leader]

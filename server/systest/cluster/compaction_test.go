@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
@@ -27,9 +28,7 @@ func TestCompaction_OfflineReplica(t *testing.T) {
 }
 
 func TestNightly_Compaction(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") != "1" {
-		t.Skip("writes 1.2 GB to three brokers; set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "writes 1.2 GB to three brokers")
 	runCompaction(t, 240_000, 100_000, 64<<20)
 }
 

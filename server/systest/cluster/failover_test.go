@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"context"
+	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -14,24 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// envCount returns the positive integer in an environment variable, or the given default.
-func envCount(t *testing.T, variable string, unset int) int {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return unset
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is not a positive integer", variable, text)
-	}
-	return n
-}
+var (
+	controllerKills = flag.Int("kills", testsize.Pick(3, 3, 50), "number of kills of the active controller")
+	faultRounds     = flag.Int("rounds", testsize.Pick(1, 1, 10), "repetitions of each replica fault")
+)
 
 // formatPercentiles sorts took and formats its p50, p99 and maximum.
 func formatPercentiles(took []time.Duration) string {
@@ -40,14 +31,14 @@ func formatPercentiles(took []time.Duration) string {
 	return fmt.Sprintf("p50=%s p99=%s max=%s", at(50), at(99), at(100))
 }
 
-// TestFailover kills the active controller HIGHWATER_FAILOVER_KILLS times and reports how long it takes until a topic
+// TestFailover kills the active controller -kills times and reports how long it takes until a topic
 // can be created. It sets no latency threshold.
 func TestFailover(t *testing.T) {
 	brokers := start(t)
 	var took []time.Duration
 	var names []string
 	leader, _ := awaitFullQuorum(t, brokers[0])
-	for i := range envCount(t, "HIGHWATER_FAILOVER_KILLS", 3) {
+	for i := range *controllerKills {
 		victim, other := brokers[leader], brokers[(leader+1+i%2)%members]
 		names = append(names, fmt.Sprintf("kill-%d", i))
 		begun := time.Now()
@@ -70,10 +61,8 @@ type fault struct {
 
 // TestFailover_ProcessFaults measures produce downtime when a broker is killed, paused or restarted.
 func TestFailover_ProcessFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts real brokers many times; run make test FULL=1")
-	}
-	t.Parallel() // runs alone under make failover
+	testsize.Require(t, testsize.CI, "restarts real brokers many times")
+	t.Parallel() // runs alone with RUN=TestFailover
 	kill, start := func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }
 	freeze, thaw := func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }
 	startLoadedCluster(t, process.DataDirs(t, members), steadyProducerConfig()).measure(t, []fault{
@@ -120,12 +109,12 @@ func steadyProducerConfig() ledger.Config {
 	}
 }
 
-// measure injects each fault HIGHWATER_FAILOVER_ROUNDS times, and reports the longest gap in acknowledgements between
+// measure injects each fault -rounds times, and reports the longest gap in acknowledgements between
 // the fault and full ISR recovery.
 func (r *loadedCluster) measure(t *testing.T, faults []fault) {
 	t.Helper()
 	took := make([][]time.Duration, len(faults))
-	for round := range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for round := range *faultRounds {
 		for i, fault := range faults {
 			r.electPreferredLeader(t)
 			victim, other := r.leader(t, 0)

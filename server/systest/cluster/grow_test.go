@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -96,9 +97,7 @@ func startLoad(t *testing.T, address string) (check func(stage string)) {
 
 // Follows docs/operating/scaling.md under load: from a standalone broker to three, to six, and back to one.
 func TestCluster_GrowsAndShrinks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts real brokers many times; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "restarts real brokers many times")
 	t.Parallel()
 	brokers := map[int]*process.Broker{}
 	for i, data := range process.DataDirs(t, 6) {

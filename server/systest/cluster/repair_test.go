@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/damage"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -306,9 +307,7 @@ func (h *repairHarness) readWhile(s *testTopic, while func()) {
 // The test flips bits on one, two or all three replicas, first on running and then on killed brokers. If any replica
 // is intact, the others are repaired from it. Otherwise reads return the preceding records and then a storage error.
 func TestCorruption_RepairedFromIntactReplica(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts real brokers many times; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "restarts real brokers many times")
 	t.Parallel()
 	const sealed, active, last = 5, 35, 37
 	x := newRepairHarness(t)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -12,17 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
+var partitionMiB = flag.Int("partition-mib", 10<<10, "size of the large partition in the test of truncation")
+
 // A former leader that must drop one batch reads about as much to rejoin a large partition as a small one.
-// HIGHWATER_PARTITION_MIB sets the large size; the test needs twice that on disk.
+// The flag -partition-mib sets the large size; the test needs twice that on disk.
 func TestNightly_TruncationCostIsIndependentOfLogSize(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") != "1" {
-		t.Skip("set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "writes a partition of 10 GiB")
 	var read []int64
-	for _, mib := range []int{100, envCount(t, "HIGHWATER_PARTITION_MIB", 10<<10)} {
+	for _, mib := range []int{100, *partitionMiB} {
 		t.Run(fmt.Sprintf("%dMiB", mib), func(t *testing.T) {
 			n := readsToRejoin(t, mib)
 			t.Logf("restarting, truncating and leading again read %.1f MiB", float64(n)/(1<<20))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -14,11 +15,7 @@ import (
 var highwater string
 
 func TestMain(m *testing.M) {
-	highwater = os.Getenv("HIGHWATER_COMPARE_BINARY")
-	if highwater != "" {
-		os.Exit(m.Run())
-	}
-	os.Exit(process.MainIfSet("HIGHWATER_COMPARE", m, &highwater))
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
 }
 
 // setup describes the two clusters. Properties are key=value lines.

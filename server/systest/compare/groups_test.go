@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -139,7 +140,7 @@ func groupWarmUp(c *target.Cluster) time.Duration {
 	if !c.IsKafka {
 		return 2 * time.Second
 	}
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return 20 * time.Second
 	}
 	return time.Duration(20+20*len(c.Nodes)) * time.Second

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
@@ -45,7 +46,7 @@ func tierMust(t *testing.T, err error) {
 }
 
 func tierRecords(bytes int64) int64 {
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		bytes /= 16
 	}
 	return bytes / tierRecord
@@ -183,7 +184,8 @@ func TestTierColdRead(t *testing.T) {
 			tierMust(t, err)
 		}
 		// The topic is far larger than the cache, so each pass evicts the records that the next one starts with.
-		if n, objects := proxy.Requests.Load()-requests, records*tierRecord>>23; n < objects && !testing.Short() {
+		n, objects := proxy.Requests.Load()-requests, records*tierRecord>>23
+		if n < objects && testsize.AtLeast(testsize.Nightly) {
 			t.Fatalf("%d requests read %d objects, so some records came from the cache", n, objects)
 		}
 		return float64(records*tierRecord) / time.Since(begun).Seconds()
@@ -227,7 +229,7 @@ func TestTierProduceLatency(t *testing.T) {
 
 func measureUploadLatency(t *testing.T, placement string, store *s3.Server) {
 	b, window := startTier(t, 1, store.Endpoint(), strings.Fields(*peerSettings)...), 10*time.Second
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		window = 2 * time.Second
 	}
 	b.create("untiered", 100, "segment.bytes=33554432")

@@ -2,55 +2,40 @@ package crash
 
 import (
 	"context"
+	"flag"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-func rounds(t *testing.T) int {
-	text := os.Getenv("HIGHWATER_CRASH_ROUNDS")
-	if text == "" {
-		return 3
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("HIGHWATER_CRASH_ROUNDS: %v", err)
-	}
-	return n
-}
+// highwater is the path of the binary under test.
+var highwater string
 
-// skipUnlessRounds leaves a variation of a test to .ci/crash, which sets the number of rounds.
-func skipUnlessRounds(t *testing.T) {
-	if os.Getenv("HIGHWATER_CRASH_ROUNDS") == "" {
-		t.Skip("a further configuration: set HIGHWATER_CRASH_ROUNDS, as .ci/crash does")
-	}
-}
+func TestMain(m *testing.M) { os.Exit(process.Main(m, &highwater)) }
+
+var rounds = flag.Int("rounds", testsize.Pick(3, 3, 20), "number of kills for each configuration")
 
 func TestKillNine(t *testing.T) {
-	binary, err := process.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, x := range []struct{ loop, shards string }{{"auto", "1"}, {"auto", "4"}, {"posix", "2"}} {
 		t.Run("disk loop "+x.loop+" and "+x.shards+" shards", func(t *testing.T) {
 			if x.shards == "1" {
-				skipUnlessRounds(t)
+				testsize.Require(t, testsize.CI, "repeats the test in another configuration")
 			}
-			killNine(t, binary, x.loop, x.shards)
+			killNine(t, x.loop, x.shards)
 		})
 	}
 }
 
-func killNine(t *testing.T, binary, loop, shards string) {
-	n := rounds(t)
-	b := process.New(t, binary, filepath.Join(t.TempDir(), "data"), "--disk-loop", loop, "--shards", shards)
+func killNine(t *testing.T, loop, shards string) {
+	n := *rounds
+	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--disk-loop", loop, "--shards", shards)
 	b.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Duration(n)*20*time.Second)
 	defer cancel()
@@ -76,7 +61,7 @@ func killNine(t *testing.T, binary, loop, shards string) {
 		if round%3 != 2 && p.Acked() == before {
 			t.Errorf("round %d: nothing was acknowledged in the %s before the kill", round, pause)
 		}
-		verify(t, binary, b)
+		verify(t, b)
 		took := b.Start(t)
 		t.Logf("round %d: killed after %s with %d acknowledged (%d of them this round), up again in %s",
 			round, pause.Round(time.Millisecond), p.Acked(), p.Acked()-before, took.Round(time.Millisecond))
@@ -92,7 +77,7 @@ func killNine(t *testing.T, binary, loop, shards string) {
 		t.Error("want every record exactly once, in order, at its acknowledged offset")
 	}
 	b.Stop(t)
-	verify(t, binary, b)
+	verify(t, b)
 }
 
 func must(t *testing.T, err error) {
@@ -103,9 +88,9 @@ func must(t *testing.T, err error) {
 }
 
 // verify runs the offline verifier over the directory of a stopped broker.
-func verify(t *testing.T, binary string, b *process.Broker) {
+func verify(t *testing.T, b *process.Broker) {
 	t.Helper()
-	if r := process.Run(t, time.Minute, binary, "log", "verify", b.Data); r.Code != 0 {
+	if r := process.Run(t, time.Minute, highwater, "log", "verify", b.Data); r.Code != 0 {
 		t.Errorf("log verify: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -17,17 +18,13 @@ import (
 // between. No acknowledged record may be lost or duplicated. The producer is idle during a change, because it treats
 // repeated disconnects as a fatal error. One round has five changes, so it counts as five rounds.
 func TestKillNine_DuringReshard(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts a broker many times; run make test FULL=1")
-	}
-	binary, err := process.Build(t.TempDir())
-	must(t, err)
+	testsize.Require(t, testsize.CI, "restarts a broker many times")
 	for _, loop := range []string{"auto", "posix"} {
 		t.Run("disk loop "+loop, func(t *testing.T) {
 			if loop == "posix" {
-				skipUnlessRounds(t)
+				testsize.Require(t, testsize.CI, "repeats the test in another configuration")
 			}
-			killDuringReshard(t, binary, loop)
+			killDuringReshard(t, loop)
 		})
 	}
 }
@@ -35,10 +32,10 @@ func TestKillNine_DuringReshard(t *testing.T) {
 // reshardMessage is logged when resharding starts.
 const reshardMessage = "resharding in progress"
 
-func killDuringReshard(t *testing.T, binary, loop string) {
-	b := process.New(t, binary, filepath.Join(t.TempDir(), "data"), "--disk-loop", loop, "--shards", "1")
+func killDuringReshard(t *testing.T, loop string) {
+	b := process.New(t, highwater, filepath.Join(t.TempDir(), "data"), "--disk-loop", loop, "--shards", "1")
 	b.Start(t)
-	shards, n := []string{"4", "2", "1", "3", "1"}, (rounds(t)+4)/5
+	shards, n := []string{"4", "2", "1", "3", "1"}, (*rounds+4)/5
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Duration(n*len(shards))*time.Minute/2)
 	defer cancel()
 	p, err := ledger.New(ledger.Config{
@@ -57,7 +54,7 @@ func killDuringReshard(t *testing.T, binary, loop string) {
 			} else {
 				b.Stop(t)
 			}
-			verify(t, binary, b)
+			verify(t, b)
 			b.SetArgs("--disk-loop", loop, "--shards", want)
 			for kill := range 6 {
 				b.Launch(t)
@@ -68,7 +65,7 @@ func killDuringReshard(t *testing.T, binary, loop string) {
 				}
 				b.SendKill()
 				b.EnsureKilled()
-				if r := process.Run(t, time.Minute, binary, "log", "verify", b.Data); r.Code != 0 {
+				if r := process.Run(t, time.Minute, highwater, "log", "verify", b.Data); r.Code != 0 {
 					if !strings.Contains(r.Stderr, "is being resharded from") {
 						t.Errorf("log verify between two kills: exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 					}
@@ -90,7 +87,7 @@ func killDuringReshard(t *testing.T, binary, loop string) {
 		t.Error("no kill interrupted a reshard")
 	}
 	b.Stop(t)
-	verify(t, binary, b)
+	verify(t, b)
 }
 
 // produceAcrossKill kills and restarts the broker under load, then waits until all records are acknowledged.

@@ -18,17 +18,13 @@ import (
 // must start exactly at the requested offset, with all later records intact.
 func TestKillNine_KeepsLogStarts(t *testing.T) {
 	dir := t.TempDir()
-	binary, err := process.Build(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := process.New(t, binary, filepath.Join(dir, "data"))
+	b := process.New(t, highwater, filepath.Join(dir, "data"))
 	b.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	run := func(code int, args ...string) process.Result {
 		t.Helper()
-		r := process.Run(t, time.Minute, binary, append(args, "-b", b.Address)...)
+		r := process.Run(t, time.Minute, highwater, append(args, "-b", b.Address)...)
 		if r.Code != code {
 			t.Fatalf("%s: exit code %d\n%s%s", strings.Join(args, " "), r.Code, r.Stdout, r.Stderr)
 		}
@@ -65,7 +61,7 @@ func TestKillNine_KeepsLogStarts(t *testing.T) {
 			t.Fatalf("%s: %v", r.Stdout, err)
 		}
 		b.Kill(t)
-		verify(t, binary, b)
+		verify(t, b)
 		b.Start(t)
 		readFrom(ctx, t, b.Address, start, sent)
 		t.Logf("round %d: [%d, %d)", round, start, sent)
@@ -75,7 +71,7 @@ func TestKillNine_KeepsLogStarts(t *testing.T) {
 	run(2, "topic", "delete-records", "trimmed", "--before", "1", "-p", "7")
 	run(0, "topic", "delete-records", "trimmed", "--before", "end")
 	b.Stop(t)
-	verify(t, binary, b)
+	verify(t, b)
 	left, err := filepath.Glob(filepath.Join(b.Data, "shard-0", "topics", "*", "*.log"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("files after everything was deleted: %v, %v", left, err)

@@ -7,15 +7,15 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 var update = flag.Bool("update", false, "run all rows and regenerate docs/operating/damage.md")
 
 // TestTable fails if a row is unexpectedly WRONG, or worse than documented. It logs rows that have improved.
 func TestTable(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts a broker for each kind of damage; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "restarts a broker for each kind of damage")
 	p := newFixture(t)
 	rows, known := p.rows(t), readPage(t)
 	rowsDir := t.TempDir()
@@ -23,7 +23,7 @@ func TestTable(t *testing.T) {
 	t.Run("rows", func(t *testing.T) {
 		for i := range rows {
 			r := &rows[i]
-			if !*update && !r.quick {
+			if !*update && !r.quick && !testsize.AtLeast(testsize.Nightly) {
 				continue
 			}
 			t.Run(r.name(), func(t *testing.T) {
@@ -48,9 +48,9 @@ func TestTable(t *testing.T) {
 					t.Error("log verify accepts a directory on which the broker refuses to start")
 				}
 				if before, ok := known[r.name()]; !*update && (!ok || got.verdict.worse(before)) {
-					t.Errorf("verdict is undocumented or worse than the documented %q; see `make damage`", before)
+					t.Errorf("verdict is undocumented or worse than the documented %q", before)
 				} else if !*update && got.verdict != before {
-					t.Logf("verdict is better than the documented %q; run `make damage` to update the page", before)
+					t.Logf("verdict is better than the documented %q; pass -update to update the page", before)
 				}
 			})
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -19,12 +20,8 @@ var highwater string
 const timeout = 90 * time.Second
 
 func TestMain(m *testing.M) {
-	if os.Getenv("HIGHWATER_DEPLOY") == "" {
-		fmt.Println("skipped: HIGHWATER_DEPLOY is not set; see make help")
-		return
-	}
 	os.Setenv("CGO_ENABLED", "0") // the image has no C library
-	os.Exit(device.Main(process.Tests{M: m, Path: &highwater}))
+	os.Exit(device.Main(process.Tests{M: m, Path: &highwater, Size: testsize.CI}))
 }
 
 func must(t *testing.T, err error) {

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // publish forwards a port of the host to a container.
@@ -38,6 +40,7 @@ func publish(t *testing.T, from, to string) {
 }
 
 func TestManifest_Compose(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "runs a cluster in network namespaces")
 	var file struct {
 		Services map[string]struct {
 			Environment    map[string]string
@@ -152,6 +155,7 @@ func (s *containerSpec) awaitProbes(t *testing.T, c *container) {
 
 // The pods form a cluster, survive a rollout that replaces one volume, and scale up.
 func TestManifest_Kubernetes(t *testing.T) {
+	testsize.Require(t, testsize.Nightly, "runs a cluster in network namespaces")
 	var set statefulSet
 	for documents := yaml.NewDecoder(strings.NewReader(shipped(t, "kubernetes.yaml"))); set.Kind != "StatefulSet"; {
 		must(t, documents.Decode(&set))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -146,9 +147,7 @@ func TestMonitoring_Corruption(t *testing.T) {
 }
 
 func TestMonitoring_Disk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("disk faults are omitted by SHORT=1: run make monitoring")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for the alerts of disk faults")
 	t.Parallel()
 	disk := device.New(t, "ext4")
 	b, http := newBroker(t, disk.Dir)

@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -11,21 +12,26 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
+var scenarioPattern = flag.String("only", "", "regular expression that selects scenarios")
+
 // highwater is the path of the binary under test.
 var highwater string
 
-func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_DIFFERENTIAL", m, &highwater)) }
+func TestMain(m *testing.M) {
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
+}
 
 // allVersions is the number of versions of Fetch, which has the most.
 const allVersions = 15
 
 type scenario struct {
 	name   string
-	rounds int // the short form runs the first two and the last
+	rounds int // the CI size runs the first two and the last
 	run    func(*session)
 }
 
@@ -53,7 +59,7 @@ func TestDifferential(t *testing.T) {
 	if _, set := os.LookupEnv("JAVA_TOOL_OPTIONS"); !set { // a short-lived broker starts faster with these
 		t.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 	}
-	only, err := regexp.Compile(os.Getenv("HIGHWATER_DIFFERENTIAL_ONLY"))
+	only, err := regexp.Compile(*scenarioPattern)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +89,7 @@ func TestDifferential(t *testing.T) {
 		fmt.Printf("differential: %-28s %9d %7d %11d\n", sc.name, responses, explained, len(differences)-explained)
 	}
 	for pattern, used := range known {
-		if !used && only.String() == "" && !testing.Short() {
+		if !used && only.String() == "" && testsize.AtLeast(testsize.Nightly) {
 			t.Errorf("no difference matches %q; remove it from testdata/known.txt", pattern)
 		}
 	}
@@ -94,7 +100,7 @@ func runRounds(t *testing.T, sc scenario, v versions, theirs, ours *target.Clust
 	var wg sync.WaitGroup
 	sessions := make([][2]*session, sc.rounds)
 	for round := range sc.rounds {
-		if testing.Short() && round > 1 && round < sc.rounds-1 {
+		if !testsize.AtLeast(testsize.Nightly) && round > 1 && round < sc.rounds-1 {
 			continue
 		}
 		name := strings.ReplaceAll(sc.name, " ", "-") + "-" + strconv.Itoa(round)
@@ -129,10 +135,9 @@ func runRounds(t *testing.T, sc scenario, v versions, theirs, ours *target.Clust
 			}
 			responses++
 		}
-		if dir := os.Getenv("HIGHWATER_DIFFERENTIAL_OUT"); dir != "" {
-			pair[0].save(t, dir, ".kafka")
-			pair[1].save(t, dir, ".highwater")
-		}
+		dir := process.OutputDir(t, "differential")
+		pair[0].save(t, dir, ".kafka")
+		pair[1].save(t, dir, ".highwater")
 	}
 	return responses, differences
 }

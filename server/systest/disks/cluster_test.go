@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -17,9 +18,7 @@ import (
 var highwater string
 
 func TestMain(m *testing.M) {
-	if os.Getenv("HIGHWATER_DISKS") != "" {
-		os.Exit(device.Main(process.Tests{M: m, Path: &highwater}))
-	}
+	os.Exit(device.Main(process.Tests{M: m, Path: &highwater, Size: testsize.CI}))
 }
 
 // timeout limits every wait.

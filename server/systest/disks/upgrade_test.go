@@ -1,9 +1,9 @@
 package disks
 
 import (
-	"os"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
@@ -25,10 +25,8 @@ func (c *cluster) roll(binary string, brokers ...*process.Broker) {
 
 func TestUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	previous := os.Getenv("HIGHWATER_PREVIOUS")
-	if previous == "" {
-		t.Skip("HIGHWATER_PREVIOUS does not name a binary of feature level 1")
-	}
+	testsize.Require(t, testsize.Nightly, "builds the previous release")
+	previous := process.BuildPrevious(t)
 	c := start(t, previous, process.DataDirs(t, 3))
 	b := c.brokers[2]
 	c.roll(highwater, c.brokers...)

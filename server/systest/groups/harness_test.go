@@ -12,13 +12,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // highwater is the path of the binary under test.
 var highwater string
 
-func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_NIGHTLY", m, &highwater)) }
+func TestMain(m *testing.M) {
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.Nightly}.Run())
+}
 
 const (
 	topic = "events"

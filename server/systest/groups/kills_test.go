@@ -1,12 +1,11 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,8 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
+
+var duration = flag.Duration("duration", 10*time.Minute, "time for which brokers and members are killed")
 
 const (
 	partitions     = 12
@@ -34,10 +35,6 @@ type position struct {
 // Every group consumes every acknowledged record, and no acknowledged commit is lost, while brokers and members are
 // killed and __consumer_offsets is compacted.
 func TestNightly_KilledBrokersAndMembers(t *testing.T) {
-	duration, err := time.ParseDuration(cmp.Or(os.Getenv("HIGHWATER_GROUPS_DURATION"), "10m"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := start(t, partitions, "offsets.topic.segment.bytes=65536", "log.cleaner.backoff.ms=1000",
 		"group.consumer.session.timeout.ms=6000", "group.consumer.min.session.timeout.ms=6000")
 	var groups []*group
@@ -56,12 +53,12 @@ func TestNightly_KilledBrokersAndMembers(t *testing.T) {
 		written  []int
 	)
 	defer load.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), duration)
+	ctx, cancel := context.WithTimeout(t.Context(), *duration)
 	defer cancel()
 	producer := c.connect(t, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
 	load.Go(func() { produced = produce(ctx, t, producer) })
 	load.Go(func() { written = commitOnce(ctx, c.admin) })
-	injectFaults(ctx, t, c, groups, duration)
+	injectFaults(ctx, t, c, groups)
 	load.Wait()
 
 	for _, g := range groups {
@@ -73,7 +70,7 @@ func TestNightly_KilledBrokersAndMembers(t *testing.T) {
 }
 
 // injectFaults kills brokers and members until ctx is done, and leaves all of them running.
-func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group, duration time.Duration) {
+func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group) {
 	var brokerKills, memberKills, leaves int
 	for begun, round := time.Now(), 1; sleep(ctx, 3*time.Second+rand.N(4*time.Second)) && !t.Failed(); round++ {
 		if peaks := checkMemory(t, c); round%8 == 0 {
@@ -91,7 +88,7 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 
 		victims := c.brokers
 		switch {
-		case time.Since(begun) < duration/2: // broker 3 keeps running, so that a leak would accumulate
+		case time.Since(begun) < *duration/2: // broker 3 keeps running, so that a leak would accumulate
 			victims = victims[rand.N(2):][:1]
 		case round%8 != 0:
 			victims = victims[rand.N(3):][:1]

@@ -1,11 +1,9 @@
 package groups
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,13 +17,9 @@ import (
 // Every acknowledged record ends accepted or dead-lettered, and none is delivered after its acceptance was confirmed,
 // while brokers and members are killed.
 func TestNightly_ShareGroupUnderKills(t *testing.T) {
-	duration, err := time.ParseDuration(cmp.Or(os.Getenv("HIGHWATER_GROUPS_DURATION"), "10m"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := start(t, partitions, "offsets.topic.segment.bytes=65536", "log.cleaner.backoff.ms=1000",
 		"group.share.session.timeout.ms=6000", "group.share.heartbeat.interval.ms=1000",
-		"group.share.record.lock.duration.ms=5000", "errors.deadletterqueue.auto.create.topics.enable=true")
+		"group.share.record.lock.*duration.ms=5000", "errors.deadletterqueue.auto.create.topics.enable=true")
 	for _, b := range c.brokers { // so that each has the configs
 		if r := process.Run(t, timeout, highwater, "group", "config", "share", "-b", b.Address,
 			"share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.events",
@@ -41,11 +35,11 @@ func TestNightly_ShareGroupUnderKills(t *testing.T) {
 	var load sync.WaitGroup
 	var produced map[position]uint64
 	defer load.Wait()
-	ctx, cancel := context.WithTimeout(t.Context(), duration)
+	ctx, cancel := context.WithTimeout(t.Context(), *duration)
 	defer cancel()
 	producer := c.connect(t, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
 	load.Go(func() { produced = produce(ctx, t, producer) })
-	injectFaults(ctx, t, c, []*group{g}, duration)
+	injectFaults(ctx, t, c, []*group{g})
 	load.Wait()
 	s.verify(t, c, produced)
 }

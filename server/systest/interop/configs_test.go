@@ -8,11 +8,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 func init() {
@@ -125,7 +126,7 @@ func reassignTool(e *env) {
 		e.write(fmt.Sprintf(`{"version":1,"topics":[{"topic":%q}]}`, e.topic))), "reassignment configuration")
 	plan := "--reassignment-json-file=" + e.write(proposal)
 	e.match(run(plan, "--execute", "--throttle", "100"), 1, "^Successfully started")
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--list"), 1, e.topic+"-0: replicas")
 		e.match(run(plan, "--cancel"), 1, "^Successfully cancelled")
 		run(plan, "--execute", "--throttle", "100", "--replica-alter-log-dirs-throttle", "100")
@@ -148,7 +149,7 @@ func configsTool(e *env) {
 	}
 	run("--alter --group " + e.topic + " --add-config consumer.session.timeout.ms=50000")
 	e.match(run("--describe --entity-type groups"), 1, "^ +consumer.session.timeout.ms=50000")
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return
 	}
 	run("--alter --broker 1 --add-config log.cleaner.threads=2,max.decompressed.message.bytes=900000000")

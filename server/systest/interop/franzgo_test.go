@@ -5,9 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -59,7 +59,7 @@ func franzGoCommand(e *env, run, skip string) *exec.Cmd {
 	})
 	cmd := exec.Command(dir+"/kgo.test", "-test.v", "-test.parallel=8", "-test.run", run, "-test.skip", skip)
 	records := 100_000
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		records = 10_000
 	}
 	cmd.Env = append([]string{"KGO_LOG_LEVEL=none", fmt.Sprint("KGO_TEST_RECORDS=", records)}, os.Environ()...)

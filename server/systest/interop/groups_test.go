@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 func init() {
@@ -41,7 +42,7 @@ func group(e *env, d driver, properties ...string) {
 		e.awaitCommits()
 	}
 	settle()
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		second := e.start(d(e, "consume", properties...))
 		outputs = append(outputs, second.stdout)
 		e.awaitMembers(2)

@@ -6,8 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -26,7 +26,7 @@ func init() {
 func roundTrip(shared *env) {
 	e := newEnv(shared.T, target.Highwater(shared, highwater, len(shared.cluster.Nodes)), shared.topic)
 	n := 1_000_000
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		n = 50_000
 	}
 	lines := goSourceLines(e, n)

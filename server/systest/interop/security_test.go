@@ -11,13 +11,13 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -123,7 +123,7 @@ func (s *secure) connect(client string, mechanisms []string) {
 			"JDK_JAVA_OPTIONS=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:"+s.tokenFile())
 		return cmd
 	}
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		mechanisms = mechanisms[:1]
 	}
 	s.createTopic()

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -83,7 +83,7 @@ func shareGroupsTool(e *env) {
 	e.produce(records(60, "value"))
 	member := consumeAll()
 	e.match(run("--describe"), partitions, e.topic+` +\d +\d+ +0 *$`)
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--describe", "--members"), 1, e.topic+`:0,1,2,3,4,5`)
 		e.match(run("--describe", "--state"), 1, `Stable +1`)
 		e.match(command("--list", "--state"), 1, "^"+e.topic+` +Stable`)
@@ -91,7 +91,7 @@ func shareGroupsTool(e *env) {
 	member.Close()
 	e.match(run("--reset-offsets", "--to-earliest", "--all-topics", "--execute"), partitions, e.topic+` +\d +0`)
 	consumeAll().Close()
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--delete-offsets", "--topic", e.topic), 1, `Successful`)
 		e.match(run("--delete"), 1, "was successful")
 	}

@@ -7,10 +7,10 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -39,7 +39,7 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 	member := e.cluster.Client(e, append(opts, kgo.ConsumerGroup(e.topic), kgo.ConsumeTopics(e.topic))...)
 	e.awaitMembers(1)
 	e.match(run("--describe"), partitions, e.topic+` +\d +\d+ +\d+ +0 +\S+ +/127.0.0.1 +kgo`)
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--describe", "--members", "--verbose"), 1, e.topic+`:0,1,2,3,4,5.*$`)
 		e.match(run("--describe", "--state"), 1, `(cooperative-sticky|uniform) +Stable +1`)
 		e.match(command("--list", "--state", "--type"), 1, "^"+e.topic+` +(Classic|Consumer) +Stable`)
@@ -54,7 +54,7 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 			e.Errorf("partition %d is committed at %d after a reset to 2", p, at)
 		}
 	}
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--delete-offsets", "--topic", e.topic+":0,1"), 2, `\d +Successful`)
 		e.match(run("--delete"), 1, "was successful")
 	}
@@ -93,7 +93,7 @@ func connect(e *env) {
 	e.awaitLines(want, worker.stdout)
 	e.awaitHTTP("GET", rest+"/connectors/sink/status", "", "RUNNING")
 	e.awaitHTTP("GET", rest+"/connectors/source/offsets", "", `"line":100`)
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return
 	}
 	e.stop(worker)

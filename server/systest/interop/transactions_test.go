@@ -2,10 +2,11 @@ package interop
 
 import (
 	"fmt"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 func init() {
@@ -75,7 +76,7 @@ func transactionsTool(e *env) {
 	e.match(run("describe", "--transactional-id", e.topic), partitions, e.topic+`-\d`)
 	run("abort", "--topic", e.topic, "--partition", "0", "--start-offset", "0")
 	awaitStable(0)
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return
 	}
 	e.match(run("list"), 1, "^"+e.topic+`\s+\d\s+\d+\s+Ongoing`)

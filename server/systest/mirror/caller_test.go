@@ -12,7 +12,7 @@ import (
 
 // A broker that only reads checkpoints must find their next coordinator. See findings/franz-go-stale-coordinator.sh.
 func TestCallerFollowsCoordinator(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	c := start(t, 3)
 	c.createTopic("orders", 1)
 	c.commit("g", 1)

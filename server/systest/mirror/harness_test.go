@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -22,7 +23,9 @@ import (
 // highwater is the path of the binary under test.
 var highwater string
 
-func TestMain(m *testing.M) { os.Exit(process.MainIfSet("HIGHWATER_MIRROR", m, &highwater)) }
+func TestMain(m *testing.M) {
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
+}
 
 // timeout is how long anything may take on a busy machine.
 const timeout = 2 * time.Minute

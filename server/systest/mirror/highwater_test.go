@@ -20,16 +20,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-func skipIfShort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("omitted by SHORT=1")
-	}
+// nightly runs a test in parallel, and only at the nightly size.
+func nightly(t *testing.T) {
+	t.Helper()
+	testsize.Require(t, testsize.Nightly, "starts clusters of its own")
 	t.Parallel()
 }
 
@@ -44,7 +45,7 @@ func get(t *testing.T, url string) string {
 }
 
 func TestContentsAndStops(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	source, copied := start(t, 1, "log.retention.hours=1000"), start(t, 1)
 	testContents(t, source, copied)
 	testStops(t, source, copied)
@@ -54,7 +55,7 @@ func TestContentsAndStops(t *testing.T) {
 
 // Every broker of both clusters is killed in turn, under load.
 func TestFailover(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	source, copied := start(t, 3), start(t, 3)
 	source.createTopic("load", 6)
 	copied.mirror(0, "m", source, "load")
@@ -211,7 +212,7 @@ func wantReadOnly(t *testing.T, c *cluster) {
 
 // An unclean election at the source discards copied records, while the target is down.
 func TestTruncatedSource(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	source, copied := start(t, 3), start(t, 1)
 	source.run(0, "topic", "create", "t", "--replication-factor", "2", "--config", "min.insync.replicas=1",
 		"--config", "unclean.leader.election.enable=true")
@@ -237,7 +238,7 @@ func TestTruncatedSource(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	source, copied := start(t, 1), start(t, 1)
 	source.createTopic("t", 1)
 	source.write("t", 4000, strings.Repeat("x", 1000))
@@ -295,7 +296,7 @@ func TestCredentials(t *testing.T) {
 
 // The schema registry is a topic, so it can be mirrored like the records that refer to it.
 func TestSchemas(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	from, to := process.FreeAddress(t), process.FreeAddress(t)
 	source, copied := start(t, 1, "http.listener="+from), start(t, 1, "http.listener="+to)
 	register := func(address, kind string) string {

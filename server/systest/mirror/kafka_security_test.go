@@ -82,7 +82,7 @@ func (k *securedKafka) certificate(ca *certs.Authority) []string {
 }
 
 func TestSecuredKafka(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	k, ours := startSecuredKafka(t), target.Highwater(t, highwater, 3, smallCluster...)
 	t.Run("rejections", func(t *testing.T) {
 		t.Parallel()

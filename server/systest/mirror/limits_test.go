@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 )
 
@@ -82,9 +83,7 @@ func testConfigs(t *testing.T, source, copied *cluster) {
 
 // testOversized has a batch that no Highwater log can hold.
 func testOversized(t *testing.T, source, copied *cluster) {
-	if testing.Short() {
-		t.Skip("omitted by SHORT=1")
-	}
+	testsize.Require(t, testsize.Nightly, "starts clusters of its own")
 	source.createTopic("big", 1, "max.message.bytes=90000000")
 	cl := source.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(90_000_000))
 	for _, size := range []int{60 << 20, 65 << 20, 1} {
@@ -142,7 +141,7 @@ func (c *cluster) awaitRemote(topic string) {
 
 // The source has its history only in remote storage. One target has a store, and the other has none.
 func TestTieredStorage(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	withStore := func(nodes int) (*cluster, string) {
 		url := "file://" + t.TempDir()
 		return start(t, nodes, "remote.storage.url="+url, "remote.log.manager.task.interval.ms=200"), url
@@ -182,7 +181,7 @@ func TestTieredStorage(t *testing.T) {
 
 // Records pass from a through b to c. The second mirror starts before the first has found where its source begins.
 func TestChain(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	a, b, c := start(t, 1), start(t, 1), start(t, 1)
 	a.createTopic("ahead", 1)
 	a.write("ahead", 1, strings.Repeat("x", 10_000))

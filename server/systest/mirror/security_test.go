@@ -46,7 +46,7 @@ func (c *cluster) wantHidden(httpAddress, shown string, secrets ...string) {
 }
 
 func TestMutualTLS(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	files, address := target.NewCertificates(t, 1), process.FreeAddress(t)
 	keystore := filepath.Join(filepath.Dir(files.CA), "1.pem")
 	pair, err := tls.LoadX509KeyPair(keystore, keystore)
@@ -72,7 +72,7 @@ func TestMutualTLS(t *testing.T) {
 
 // The source's tokens last for three seconds, so the mirror must renew them.
 func TestOAuth(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	const secret, wrong = "correct-horse-battery", "incorrect-staple"
 	key, encode := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), base64.RawURLEncoding.EncodeToString
 	header := encode([]byte(`{"alg":"EdDSA","kid":"k"}`))
@@ -136,7 +136,7 @@ func startWithSASL(t *testing.T, properties ...string) *cluster {
 
 // The documented permissions suffice in both clusters, and a missing one is reported.
 func TestACLs(t *testing.T) {
-	skipIfShort(t)
+	nightly(t)
 	login := func(user string) string {
 		return writeFile(t, "security.protocol=SASL_PLAINTEXT", "sasl.username="+user, "sasl.password="+user)
 	}

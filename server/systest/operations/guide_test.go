@@ -17,9 +17,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 const (
@@ -39,9 +41,9 @@ func TestGuide(t *testing.T) {
 	}
 	failing := device.New(t, "ext4") // skips the test unless it has its own mount namespace
 	o := &operator{site: newSite(t)}
-	previous := os.Getenv("HIGHWATER_PREVIOUS")
-	first := highwater
-	if previous != "" {
+	first, previous := highwater, ""
+	if testsize.AtLeast(testsize.Nightly) {
+		previous = process.BuildPrevious(t)
 		first = previous
 	}
 	spare := t.TempDir()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
@@ -21,7 +22,7 @@ import (
 var highwater string
 
 // isolated is set in the environment once the tests have their own network namespace.
-const isolated = "HIGHWATER_OPERATIONS_ISOLATED"
+const isolated = "TEST_NETWORK_ISOLATED"
 
 // skipReason says why the tests cannot run, or is empty.
 var skipReason string
@@ -37,8 +38,8 @@ func TestMain(m *testing.M) {
 // isolate gives this thread a network namespace, which the processes of device.Main inherit. It returns why it cannot.
 func isolate() string {
 	switch {
-	case os.Getenv("HIGHWATER_OPERATIONS") == "":
-		return "HIGHWATER_OPERATIONS is not set; run make operations"
+	case !testsize.AtLeast(testsize.CI):
+		return "needs TEST_SIZE=ci: runs five hosts in network namespaces"
 	case os.Geteuid() != 0:
 		return "network namespaces and mounts require root"
 	case os.Getenv(isolated) != "":

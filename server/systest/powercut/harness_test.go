@@ -17,7 +17,10 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-func TestMain(m *testing.M) { os.Exit(device.Main(m)) }
+// highwater is the path of the binary under test.
+var highwater string
+
+func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &highwater})) }
 
 // settings makes journal wraparound, segment rolls and checkpoints frequent.
 const settings = "journal.bytes=67108864\nlog.segment.bytes=4194304\n"

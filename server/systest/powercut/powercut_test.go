@@ -3,47 +3,23 @@ package powercut
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// envUint returns the value of an environment variable, or the given default.
-func envUint(t *testing.T, name string, unset uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return unset
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
-
-func seedOf(t *testing.T) uint64 {
-	t.Helper()
-	seed := envUint(t, "HIGHWATER_POWERCUT_SEED", uint64(rand.Uint32()))
-	t.Logf("HIGHWATER_POWERCUT_SEED=%d", seed)
-	return seed
-}
-
-// fileSystems returns the file systems to test.
-func fileSystems() []string {
-	if text := strings.Fields(os.Getenv("HIGHWATER_POWERCUT_FS")); len(text) > 0 {
-		return text
-	}
-	return []string{"ext4"}
-}
+var (
+	cuts          = flag.Int("cuts", testsize.Pick(2, 6, 100), "number of power losses in each test")
+	fileSystems   = flag.String("fs", testsize.Pick("ext4", "ext4", "ext4,xfs"), "comma-separated file systems")
+	damagedCopies = flag.Bool("damage", true, "also start a broker on damaged copies of the data")
+)
 
 // requireDevice skips the test if the test device is unavailable.
 func requireDevice(t *testing.T, kind string) {
@@ -53,31 +29,17 @@ func requireDevice(t *testing.T, kind string) {
 	}
 }
 
-// build compiles the binary.
-func build(t *testing.T) string {
-	t.Helper()
-	binary, err := process.Build(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return binary
-}
-
 func TestPowerCut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("cuts the power of real brokers; run make test FULL=1")
-	}
-	for _, kind := range fileSystems() {
+	testsize.Require(t, testsize.CI, "cuts the power of real brokers")
+	for kind := range strings.SplitSeq(*fileSystems, ",") {
 		t.Run(kind, func(t *testing.T) { cutPower(t, kind, 1) })
 	}
 }
 
 // TestPowerCut_WholeCluster cuts the power of all three brokers at once.
 func TestPowerCut_WholeCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("cuts the power of real brokers; run make test FULL=1")
-	}
-	for _, kind := range fileSystems() {
+	testsize.Require(t, testsize.CI, "cuts the power of real brokers")
+	for kind := range strings.SplitSeq(*fileSystems, ",") {
 		t.Run(kind, func(t *testing.T) { cutPower(t, kind, 3) })
 	}
 }
@@ -89,9 +51,9 @@ func cutPower(t *testing.T, kind string, brokers int) {
 		fmt.Printf("powercut: fs=%s skipped: %s\n", kind, reason)
 	}
 	requireDevice(t, kind)
-	r := newHarness(t, kind, build(t), brokers, seedOf(t))
-	r.maxCuts = int(envUint(t, "HIGHWATER_POWERCUT_CUTS", 2))
-	if os.Getenv("HIGHWATER_POWERCUT_DAMAGE") != "" && brokers == 1 {
+	r := newHarness(t, kind, highwater, brokers, testsize.Seed(t))
+	r.maxCuts = *cuts
+	if *damagedCopies && brokers == 1 {
 		r.trials = r.newDamageTrials(t)
 	}
 	lost, doubled, begun := 0, 0, time.Now()
@@ -145,11 +107,9 @@ func (h *harness) finish(t *testing.T) {
 
 // The harness must detect the data loss caused by a device that ignores flushes.
 func TestPowerCut_DetectsDroppedFlushes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("cuts the power of real brokers; run make test FULL=1")
-	}
+	testsize.Require(t, testsize.CI, "cuts the power of real brokers")
 	requireDevice(t, "ext4")
-	r := newHarness(t, "ext4", build(t), 1, seedOf(t))
+	r := newHarness(t, "ext4", highwater, 1, testsize.Seed(t))
 	r.disk.DropFlushes(true)
 	r.expectViolation(t, 10)
 }
@@ -157,7 +117,7 @@ func TestPowerCut_DetectsDroppedFlushes(t *testing.T) {
 // The harness must detect a broker that acknowledges a journal frame on submission, before it is durable.
 func TestNightly_PowerCutDetectsAckBeforeFlush(t *testing.T) {
 	requireDevice(t, "ext4")
-	r := newHarness(t, "ext4", process.BuildMutants(t), 1, seedOf(t), "--mutant", "ack-before-flush")
+	r := newHarness(t, "ext4", process.BuildMutants(t), 1, testsize.Seed(t), "--mutant", "ack-before-flush")
 	r.expectViolation(t, 30)
 }
 
@@ -179,7 +139,8 @@ func (h *harness) expectViolation(t *testing.T, limit int) {
 
 // The release binary must not link the test device or the FUSE library.
 func TestBinaryExcludesTestDevice(t *testing.T) {
-	binary, err := os.ReadFile(filepath.Clean(build(t)))
+	process.ReadInputs()
+	binary, err := os.ReadFile(highwater)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ import (
 // This test uses strace to check that the broker writes a produce response only after a durable write of the record
 // has returned. It needs no test device, but does not show that the kernel and the device honour the flush.
 func TestAcksFollowDurableWrites(t *testing.T) {
-	early, acked := runTraced(t, build(t), 16, 25)
+	early, acked := runTraced(t, highwater, 16, 25)
 	t.Logf("%d acknowledgements, each after its durable write", acked)
 	for _, e := range early {
 		t.Error(e)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -21,9 +21,7 @@ import (
 func TestConcurrentRegistration(t *testing.T) { registerDuringKills(t, 1) }
 
 func TestNightly_ConcurrentRegistration(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "kills brokers many times")
 	registerDuringKills(t, 15)
 }
 

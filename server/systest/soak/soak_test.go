@@ -1,32 +1,32 @@
 package soak
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
+
+var duration = flag.Duration("duration", time.Hour, "time under faults")
 
 // highwater is the path of the binary under test.
 var highwater string
 
 func TestMain(m *testing.M) {
-	if os.Getenv("HIGHWATER_SOAK") == "" {
-		os.Exit(m.Run())
-	}
 	s3.UseCredentials()
-	os.Exit(process.Main(m, &highwater))
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.Nightly}.Run())
 }
 
 // timeout limits every wait, and the time for which a workload may make no progress.
@@ -47,17 +47,10 @@ type soak struct {
 }
 
 func TestSoak(t *testing.T) {
-	dir := os.Getenv("HIGHWATER_SOAK")
-	if dir == "" {
-		t.Skip("takes an hour; run make soak")
-	}
-	duration, err1 := time.ParseDuration(cmp.Or(os.Getenv("HIGHWATER_SOAK_DURATION"), "1h"))
-	seed, err2 := strconv.ParseUint(cmp.Or(os.Getenv("HIGHWATER_SOAK_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
-	report("DURATION=%s SEED=%d", duration, seed)
-	s := &soak{cluster: startCluster(t, dir), duration: duration, begun: time.Now(), healthy: make(chan struct{}, 1)}
+	target.Must(t, os.RemoveAll(process.OutputDir(t, "soak"))) // left by an earlier run
+	dir, seed := process.OutputDir(t, "soak"), testsize.Seed(t)
+	report("-duration=%s TEST_SEED=%d", *duration, seed)
+	s := &soak{cluster: startCluster(t, dir), duration: *duration, begun: time.Now(), healthy: make(chan struct{}, 1)}
 	s.healthy <- struct{}{}
 	s.writers.init(s.cluster)
 	s.readers.init(s.cluster)

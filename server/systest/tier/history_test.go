@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -31,7 +32,7 @@ func TestHistory(t *testing.T) {
 func testHistory(t *testing.T, server *s3.Server) {
 	const partitions = 4
 	total, local, segment, rounds := int64(5<<30), int64(256<<20), int64(16<<20), int64(16)
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		total, local, segment, rounds = 128<<20, 8<<20, 1<<20, 2
 	}
 	store := objectstore.Config{URL: "s3://" + s3.Bucket + "/history", Endpoint: server.Endpoint()}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -27,18 +28,14 @@ var highwater string
 
 func TestMain(m *testing.M) {
 	s3.UseCredentials()
-	highwater = os.Getenv("HIGHWATER_TIER_BINARY")
-	if highwater != "" {
-		os.Exit(m.Run())
-	}
-	os.Exit(process.MainIfSet("HIGHWATER_TIER", m, &highwater))
+	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
 }
 
 // timeout limits every wait. It is generous, to allow for slow machines.
 const timeout = 3 * time.Minute
 
 func implementations() []string {
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return []string{s3.MinIO}
 	}
 	return []string{s3.MinIO, s3.SeaweedFS}

@@ -23,10 +23,10 @@ type faultType struct {
 type kind uint8
 
 const (
-	process kind = iota // one broker; may overlap with faults of other brokers or the network
-	data                // like process, but only injected first, while all replicas are in sync
-	network             // between brokers; may overlap with faults of one broker
-	all                 // all brokers; never overlaps
+	oneBroker kind = iota // one broker; may overlap with faults of other brokers or the network
+	data                  // like oneBroker, but only injected first, while all replicas are in sync
+	network               // between brokers; may overlap with faults of one broker
+	all                   // all brokers; never overlaps
 )
 
 // faultTypes returns all faults, including disk faults if disks is true. They restart brokers without waiting,
@@ -34,11 +34,11 @@ const (
 func faultTypes(disks bool) []faultType {
 	ms := time.Millisecond
 	list := []faultType{
-		{"kill", 4, 0, 4000 * ms, process, func(r *harness, v int) { r.brokers[v].Kill(r.t) }, (*harness).launch},
-		{"stop", 4, 500 * ms, 5000 * ms, process, func(r *harness, v int) {
+		{"kill", 4, 0, 4000 * ms, oneBroker, func(r *harness, v int) { r.brokers[v].Kill(r.t) }, (*harness).launch},
+		{"stop", 4, 500 * ms, 5000 * ms, oneBroker, func(r *harness, v int) {
 			r.brokers[v].Freeze(r.t)
 		}, func(r *harness, v int) { r.brokers[v].Thaw(r.t) }},
-		{"restart", 2, 0, 1000 * ms, process, func(r *harness, v int) { r.brokers[v].Stop(r.t) }, (*harness).launch},
+		{"restart", 2, 0, 1000 * ms, oneBroker, func(r *harness, v int) { r.brokers[v].Stop(r.t) }, (*harness).launch},
 		{"wipe", 2, 0, 3000 * ms, data, (*harness).wipe, (*harness).launch},
 		{"kill all", 2, 0, 0, all, func(r *harness, _ int) { r.killAll() }, func(*harness, int) {}},
 		{"kill all twice", 2, 0, 600 * ms, all, func(r *harness, _ int) {
@@ -69,13 +69,13 @@ func faultTypes(disks bool) []faultType {
 	}
 	return append(list, []faultType{
 		{"power loss", 4, 0, 0, all, func(r *harness, _ int) { r.cutPower() }, func(*harness, int) {}},
-		{"disk hangs", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
+		{"disk hangs", 2, 500 * ms, 6000 * ms, oneBroker, func(r *harness, v int) {
 			r.disks[v].SetDelay(r.t, device.Hang)
 		}, clearDiskDelay},
-		{"disk slow", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
+		{"disk slow", 2, 500 * ms, 6000 * ms, oneBroker, func(r *harness, v int) {
 			r.disks[v].SetDelay(r.t, r.latency)
 		}, clearDiskDelay},
-		{"disk full", 2, 500 * ms, 6000 * ms, process, func(r *harness, v int) {
+		{"disk full", 2, 500 * ms, 6000 * ms, oneBroker, func(r *harness, v int) {
 			r.noError(r.disks[v].Fill(0))
 		}, func(r *harness, v int) { r.noError(r.disks[v].Free()) }},
 	}...)
@@ -168,7 +168,7 @@ func pickFaults(rng *rand.Rand, disks bool) []scheduledFault {
 		return d.kind == all || d.kind == data || d.kind == network && first.kind == network
 	}))
 	second.from = time.Duration(rng.Int64N(int64(first.lasts) + 1))
-	if second.victim == first.victim && second.kind == process && first.kind != network {
+	if second.victim == first.victim && second.kind == oneBroker && first.kind != network {
 		second.victim = (first.victim + 1) % members
 	}
 	return []scheduledFault{first, second}

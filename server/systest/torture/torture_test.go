@@ -2,28 +2,29 @@ package torture
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/viz"
 	"github.com/highwater-log/highwater/server/systest/damage"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
-	brokers "github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // highwater is the path of the binary under test.
 var highwater string
 
-func TestMain(m *testing.M) { os.Exit(device.Main(brokers.Tests{M: m, Path: &highwater})) }
+func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &highwater})) }
 
 const (
 	members = 3
@@ -32,24 +33,12 @@ const (
 	limit = 2 * time.Minute
 )
 
-// envUint returns the value of an environment variable, or the given default.
-func envUint(t *testing.T, name string, unset uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return unset
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
-}
+var rounds = flag.Int("rounds", testsize.Pick(2, 6, 20), "number of rounds of faults")
 
 // harness is a cluster, its network and its clients.
 type harness struct {
 	t         *testing.T
-	brokers   []*brokers.Broker
+	brokers   []*process.Broker
 	disks     []*device.Disk // one per broker; empty if the test device is unavailable
 	addresses []string
 	network   *Network
@@ -60,15 +49,13 @@ type harness struct {
 	out       string // report directory
 }
 
-func newHarness(t *testing.T, binary string, args ...string) *harness {
+// newHarness starts the brokers and their load. Reports go to the directory out.
+func newHarness(t *testing.T, binary, out string, args ...string) *harness {
 	t.Helper()
-	r := &harness{t: t, network: NewNetwork(t), out: os.Getenv("HIGHWATER_TORTURE_OUT")}
-	if temporary := t.TempDir(); r.out == "" {
-		r.out = temporary
-	}
+	r := &harness{t: t, network: NewNetwork(t), out: out}
 	data := r.createDataDirs()
 	t.Cleanup(r.saveDataOnFailure) // runs after the brokers are killed and before their directories are removed
-	r.brokers = brokers.Cluster(t, binary, data, r.network.Route, args...)
+	r.brokers = process.Cluster(t, binary, data, r.network.Route, args...)
 	for _, b := range r.brokers {
 		r.addresses = append(r.addresses, b.Address)
 	}
@@ -93,7 +80,7 @@ func newHarness(t *testing.T, binary string, args ...string) *harness {
 func (h *harness) createDataDirs() (data []string) {
 	if reason := device.SkipReason("ext4"); reason != "" {
 		h.t.Logf("disk faults skipped: %s", reason)
-		return brokers.DataDirs(h.t, members)
+		return process.DataDirs(h.t, members)
 	}
 	for range members {
 		d := device.New(h.t, "ext4")
@@ -119,7 +106,7 @@ func (h *harness) must(do func(context.Context) error) {
 	defer cancel()
 	if err := do(ctx); err != nil {
 		for _, address := range h.addresses {
-			status := brokers.Run(h.t, time.Minute, highwater, "cluster", "status", "-b", address)
+			status := process.Run(h.t, time.Minute, highwater, "cluster", "status", "-b", address)
 			h.t.Logf("cluster status from %s:\n%s%s", address, status.Stdout, status.Stderr)
 		}
 		h.t.Fatal(err)
@@ -167,7 +154,7 @@ func (h *harness) finish(report *Report) {
 	for _, b := range h.brokers {
 		b.Stop(h.t)
 	}
-	h.t.Logf("each broker has the same %d bytes", brokers.SameLogs(h.t, h.brokers...))
+	h.t.Logf("each broker has the same %d bytes", process.SameLogs(h.t, h.brokers...))
 }
 
 func (h *harness) write(name string, content func(io.Writer) error) {
@@ -185,13 +172,11 @@ func (h *harness) write(name string, content func(io.Writer) error) {
 }
 
 func TestTorture(t *testing.T) {
-	if testing.Short() {
-		t.Skip("injects faults into real brokers; run make test FULL=1")
-	}
-	report := &Report{Seed: envUint(t, "HIGHWATER_TORTURE_SEED", uint64(rand.Uint32())), Partitions: members}
-	fmt.Printf("torture: SEED=%d\n", report.Seed)
-	r := newHarness(t, highwater)
-	for n := range int(envUint(t, "HIGHWATER_TORTURE_ROUNDS", 2)) {
+	testsize.Require(t, testsize.CI, "injects faults into real brokers")
+	report := &Report{Seed: testsize.Seed(t), Partitions: members}
+	fmt.Printf("torture: TEST_SEED=%d\n", report.Seed)
+	r := newHarness(t, highwater, process.OutputDir(t, "torture"))
+	for n := range *rounds {
 		round := r.round(n+1, rand.New(rand.NewPCG(report.Seed, uint64(n))))
 		t.Log(round)
 		report.Rounds = append(report.Rounds, round)
@@ -204,7 +189,7 @@ func TestTorture(t *testing.T) {
 
 // The harness must detect the duplicates that result when brokers lose producer state during recovery.
 func TestNightly_TortureDetectsDuplicates(t *testing.T) {
-	r := newHarness(t, brokers.BuildMutants(t), "--mutant", "producers-forgotten")
+	r := newHarness(t, process.BuildMutants(t), t.TempDir(), "--mutant", "producers-forgotten")
 	for kill := range 2 {
 		r.killAll()
 		ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -27,9 +28,7 @@ import (
 const timeout = 4 * time.Minute
 
 func nightly(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("set HIGHWATER_NIGHTLY=1 to run")
-	}
+	testsize.Require(t, testsize.Nightly, "kills brokers for minutes")
 }
 
 // wordCount runs the example application on three brokers that share a disk.

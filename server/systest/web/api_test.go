@@ -3,7 +3,6 @@ package web
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -292,9 +292,7 @@ func TestStream_ResumesAcrossLeaderKill(t *testing.T) {
 }
 
 func TestNightly_PublishOutlastsHungLeader(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("waits for a request timeout: set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for a request timeout")
 	t.Parallel()
 	cluster, callers := start(t, 3, "")
 	callers[0].createTopic("t", 3)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/torture"
@@ -22,9 +22,7 @@ import (
 // A coordinator that is cut off does not know that it was replaced. It must neither return an old offset as stable nor
 // fence the current producer or static member, over HTTP or the Kafka protocol (ADR 0064).
 func TestNightly_ReplacedCoordinator(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("waits for a broker's session and for write timeouts: set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for a broker's session and for write timeouts")
 	t.Parallel()
 	for name, test := range map[string]func(*replacedCoordinator){
 		"OffsetFetch": func(c *replacedCoordinator) {

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -9,15 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
 // A client that has found a group's coordinator must find its successor. The broker keeps such clients for the HTTP
 // API, and a command that starts before the failover has one. See findings/franz-go-stale-coordinator.sh.
 func TestNightly_ClientsFollowCoordinator(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("waits for a request timeout: set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for a request timeout")
 	t.Parallel()
 	for name, fail := range map[string]func(*process.Broker, testing.TB){
 		"killed": (*process.Broker).Kill, "hung": (*process.Broker).Freeze,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -25,12 +26,9 @@ const schemathesis, playwright = "schemathesis==4.32.5", "playwright-core@1.66.1
 // outputDir returns the directory for screenshots, or skips the test. Tests that call it run in parallel, so that their
 // downloads overlap.
 func outputDir(t *testing.T) string {
-	dir := os.Getenv("HIGHWATER_WEB")
-	if dir == "" {
-		t.Skip("needs external tools: run make web")
-	}
+	testsize.Require(t, testsize.CI, "runs external tools")
 	t.Parallel()
-	return dir
+	return process.OutputDir(t, "web")
 }
 
 func run(t *testing.T, cmd *exec.Cmd) string {
@@ -67,7 +65,7 @@ func TestTools_Schemathesis(t *testing.T) {
 	})
 	_, callers := start(t, 1, "")
 	c, phases := callers[0], "examples,coverage"
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		phases += ",fuzzing"
 	}
 	c.createTopic("orders", 3)

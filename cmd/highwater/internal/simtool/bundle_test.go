@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/shrink"
 	"github.com/highwater-log/highwater/sim/world"
@@ -112,9 +113,7 @@ func checkPage(t *testing.T, page string) {
 
 // The budget is a number of runs, so that the result does not depend on the machine. The log gives the times.
 func TestNightly_ClusterFailuresShrink(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") == "" {
-		t.Skip("takes minutes: set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "takes minutes")
 	t.Chdir(t.TempDir())
 	var sizes []int
 	for _, name := range []string{

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/sim/sweep"
 )
 
@@ -95,6 +96,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 }
 
 func TestMirror_RepeatsButDoesNotShrink(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates two clusters several times")
 	t.Chdir(t.TempDir())
 	swept := runSim(t, "sweep --profile mirror --seeds 2 --digests", 0, "seeds=1 failed=0")
 	digest := regexp.MustCompile(`seed=2 digest=\w+`).FindString(swept)

@@ -22,7 +22,7 @@ import (
 const Prefix = "highwater-powercut"
 
 // role is the environment variable that holds a process's role, or the reason why the tests run without a supervisor.
-const role = "HIGHWATER_POWERCUT_ROLE"
+const role = "TEST_DEVICE_ROLE"
 
 const (
 	roleSupervisor = "supervisor"

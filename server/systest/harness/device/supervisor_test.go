@@ -15,7 +15,7 @@ import (
 )
 
 // hang is the environment variable that enables TestHang and selects how it ends.
-const hang = "HIGHWATER_POWERCUT_HANG"
+const hang = "TEST_DEVICE_HANG"
 
 // TestHang is a helper process for TestCleanupAfterCrash.
 func TestHang(t *testing.T) {

@@ -36,7 +36,7 @@ type Broker struct {
 }
 
 // shardsVariable is the environment variable that sets the shard count of brokers started without --shards.
-const shardsVariable = "HIGHWATER_TEST_SHARDS"
+const shardsVariable = "TEST_SHARDS"
 
 // New returns an unstarted broker with a free address. args are appended to its command line. The HTTP endpoint is
 // off unless args include --http.
@@ -126,6 +126,7 @@ func (b *Broker) Launch(t testing.TB) {
 	for i := range args {
 		args[i] = strings.ReplaceAll(args[i], "{address}", b.Address)
 	}
+	ReadInputs()
 	b.cmd = exec.Command(b.binary, args...)
 	b.cmd.Env = environment()
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log

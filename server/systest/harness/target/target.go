@@ -1,4 +1,5 @@
-// Package target starts a cluster of Highwater or Apache Kafka behind one type, so that a test can run on both.
+// Package target is the harness that all system tests share. It starts a cluster of Highwater or Apache Kafka behind
+// one type, so that a test can run on both, and has the helpers that check errors and wait for conditions.
 package target
 
 import (
@@ -34,8 +35,11 @@ type Node struct {
 
 // Cluster is a running cluster. It is killed when the test that started it ends.
 type Cluster struct {
-	IsKafka bool
-	Nodes   []Node // Nodes[i] has node ID i+1
+	IsKafka       bool
+	Nodes         []Node            // Nodes[i] has node ID i+1
+	Brokers       []*process.Broker // the processes of Nodes; nil for Kafka
+	Binary        string            // the executable that Run and Try use; empty for Kafka
+	ClientOptions []kgo.Opt         // apply to every client that is created later
 }
 
 // Kafka starts n nodes of Apache Kafka; see kafka.Cluster.
@@ -48,14 +52,32 @@ func Kafka(t testing.TB, n int, properties ...string) *Cluster {
 	return c
 }
 
-// Highwater starts a standalone broker if n is 1, and otherwise n voters with one shard each. properties are the
-// key=value lines of their configuration file, in which {id} stands for the node's ID. In listeners, {address} stands
-// for Node.Address.
+// Options describe a cluster of Highwater. In Properties and Args, {id} stands for the node's ID.
+type Options struct {
+	// Data has the data directory of each node; see process.DataDirs. One node is a standalone broker. More are voters
+	// with one shard each, unless Args has --shards.
+	Data []string
+	// Properties are the key=value lines of the configuration file. In listeners, {address} stands for Node.Address.
+	Properties []string
+	// Args are further flags of serve.
+	Args []string
+	// Route places proxies between the brokers. It may be nil.
+	Route process.Route
+}
+
+// Highwater starts n nodes in temporary directories; see Options.
 func Highwater(t testing.TB, binary string, n int, properties ...string) *Cluster {
 	t.Helper()
+	return Start(t, binary, Options{Data: process.DataDirs(t, n), Properties: properties})
+}
+
+// Start starts a cluster of Highwater, and waits until every node is ready.
+func Start(t testing.TB, binary string, o Options) *Cluster {
+	t.Helper()
 	config := filepath.Join(t.TempDir(), "server.properties.")
-	var lines, args []string
-	for _, line := range properties {
+	var lines []string
+	args := []string{"--config", config + "{id}"}
+	for _, line := range o.Properties {
 		if listeners, ok := strings.CutPrefix(line, "listeners="); ok {
 			args = append(args, "--listen", listeners)
 		} else if address, ok := strings.CutPrefix(line, "http.listener="); ok {
@@ -64,22 +86,26 @@ func Highwater(t testing.TB, binary string, n int, properties ...string) *Cluste
 			lines = append(lines, line)
 		}
 	}
-	for i := range n {
+	args = append(args, o.Args...)
+	for i := range o.Data {
 		id := strconv.Itoa(i + 1)
 		text := strings.ReplaceAll(strings.Join(lines, "\n"), "{id}", id)
-		if err := os.WriteFile(config+id, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+		Must(t, os.WriteFile(config+id, []byte(text), 0o600))
+	}
+	if o.Route == nil {
+		o.Route = process.Direct
+	}
+	c := &Cluster{Binary: binary}
+	if len(o.Data) == 1 {
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "{id}", "1")
 		}
-	}
-	var brokers []*process.Broker
-	if data := process.DataDirs(t, n); n == 1 {
-		brokers = append(brokers, process.New(t, binary, data[0], append(args, "--config", config+"1")...))
-		brokers[0].Start(t)
+		c.Brokers = append(c.Brokers, process.New(t, binary, o.Data[0], args...))
+		c.Brokers[0].Start(t)
 	} else {
-		brokers = process.Cluster(t, binary, data, process.Direct, append(args, "--config", config+"{id}")...)
+		c.Brokers = process.Cluster(t, binary, o.Data, o.Route, args...)
 	}
-	c := &Cluster{}
-	for _, b := range brokers {
+	for _, b := range c.Brokers {
 		c.Nodes = append(c.Nodes, Node{b, b.Address, b.Data})
 	}
 	return c
@@ -95,14 +121,3 @@ func (c *Cluster) Addresses() (addresses []string) {
 
 // Bootstrap returns the value for bootstrap.servers.
 func (c *Cluster) Bootstrap() string { return strings.Join(c.Addresses(), ",") }
-
-// Client returns a client that is closed when the test ends.
-func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
-	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Addresses()...)}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-	return client
-}

@@ -23,21 +23,16 @@ type Certificates struct {
 // NewCertificates creates an authority and the keystores of n nodes.
 func NewCertificates(t testing.TB, n int) *Certificates {
 	t.Helper()
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir, expires := t.TempDir(), time.Now().Add(24*time.Hour)
 	ca, err := certs.NewAuthority(expires)
-	must(err)
+	Must(t, err)
 	for id := 1; id <= n; id++ {
 		keystore, err := ca.Issue("broker", event.NodeID(id), expires)
-		must(err)
-		must(os.WriteFile(fmt.Sprintf("%s/%d.pem", dir, id), keystore, 0o600))
+		Must(t, err)
+		Must(t, os.WriteFile(fmt.Sprintf("%s/%d.pem", dir, id), keystore, 0o600))
 	}
 	c := &Certificates{CA: filepath.Join(dir, "ca.pem"), Client: &tls.Config{RootCAs: x509.NewCertPool()}}
-	must(os.WriteFile(c.CA, ca.PEM(), 0o600))
+	Must(t, os.WriteFile(c.CA, ca.PEM(), 0o600))
 	c.Client.RootCAs.AppendCertsFromPEM(ca.PEM())
 	c.Properties = []string{
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + dir + "/{id}.pem",

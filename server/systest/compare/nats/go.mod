@@ -1,4 +1,4 @@
-module github.com/highwater-log/highwater/docs/benchmarks/peers/nats
+module github.com/highwater-log/highwater/server/systest/compare/nats
 
 go 1.26.0
 
