@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 var clientNames = flag.String("clients", "kgo,librdkafka,java", "clients for TestFailover_DefaultClients")
@@ -58,11 +59,8 @@ func (c *client) awaitAcks(t *testing.T, n int) {
 		defer c.mu.Unlock()
 		return c.acks
 	}
-	for begun, want := time.Now(), count()+n; count() < want; time.Sleep(time.Millisecond) {
-		if time.Since(begun) > 3*time.Minute {
-			t.Fatalf("%s: timed out waiting for acknowledgements", c.name)
-		}
-	}
+	want := count() + n
+	target.Until(t, 3*time.Minute, "acknowledgements of "+c.name, func() bool { return count() >= want })
 }
 
 // startGoProducer produces with franz-go.
@@ -124,29 +122,17 @@ func TestFailover_DefaultClients(t *testing.T) {
 		disks, hang, resume := newHangableDisks(t)
 		data, faults = disks, append(faults, fault{"leader's disk hangs", true, hang, resume})
 	}
-	brokers := process.Cluster(t, highwater, data, process.Direct)
-	var addresses []string
-	for _, b := range brokers {
-		addresses = append(addresses, b.Address)
-	}
-	servers := strings.Join(addresses, ",")
-	must := func(do func(context.Context) error) {
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		defer cancel()
-		if err := do(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
+	cluster := target.Start(t, highwater, target.Options{Data: data})
+	brokers, addresses, servers := cluster.Brokers, cluster.Addresses(), cluster.Bootstrap()
 	led, err := ledger.New(ledger.Config{Address: servers, Topic: topic, Partitions: 1, Clients: 1, Window: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer led.Close()
-	must(led.CreateTopic)
+	target.Within(t, timeout, led.CreateTopic)
 	settle := func() {
 		t.Helper()
-		must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, addresses...) })
+		target.Must(t, ledger.AwaitReplicas(target.Deadline(t, timeout), topic, addresses...))
 	}
 	settle()
 	var clients []*client
@@ -167,7 +153,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 	leads := func(of *process.Broker) int {
 		t.Helper()
 		at := -1
-		must(func(ctx context.Context) error {
+		target.Within(t, timeout, func(ctx context.Context) error {
 			partitions, err := ledger.Replicas(ctx, topic, of.Address)
 			if err == nil {
 				at = int(partitions[0].Leader) - 1

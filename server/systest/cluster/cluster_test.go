@@ -17,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -34,7 +35,7 @@ const (
 // start starts a cluster and waits until it is ready.
 func start(t *testing.T, args ...string) []*process.Broker {
 	t.Helper()
-	return process.Cluster(t, highwater, process.DataDirs(t, members), process.Direct, args...)
+	return target.Start(t, highwater, target.Options{Data: process.DataDirs(t, members), Args: args}).Brokers
 }
 
 // admin returns an admin client that bootstraps from b.
@@ -85,20 +86,15 @@ func topics(t *testing.T, b *process.Broker) map[string]kadm.TopicID {
 // awaitSameTopics waits until all brokers list the same topics, and fails if any of names is missing.
 func awaitSameTopics(t *testing.T, brokers []*process.Broker, names []string) {
 	t.Helper()
-	for begun := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		first, same := topics(t, brokers[0]), true
-		for _, b := range brokers[1:] {
-			same = same && maps.Equal(first, topics(t, b))
-		}
-		lost := slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, there := first[name]; return there })
-		switch {
-		case same && len(lost) == 0:
-			return
-		case same:
-			t.Fatalf("acknowledged topics are missing on all brokers: %v", lost)
-		case time.Since(begun) > timeout:
-			t.Fatal("timed out waiting for the brokers to list the same topics")
-		}
+	var first map[string]kadm.TopicID
+	target.Until(t, timeout, "the brokers to list the same topics", func() bool {
+		first = topics(t, brokers[0])
+		differs := func(b *process.Broker) bool { return !maps.Equal(first, topics(t, b)) }
+		return !slices.ContainsFunc(brokers[1:], differs)
+	})
+	lost := slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, there := first[name]; return there })
+	if len(lost) > 0 {
+		t.Fatalf("acknowledged topics are missing on all brokers: %v", lost)
 	}
 }
 

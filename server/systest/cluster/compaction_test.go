@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func TestCompaction_OfflineReplica(t *testing.T) {
@@ -41,25 +41,21 @@ type compactedTopic struct {
 	last  int64            // offset of the last record
 }
 
-const compactedName = "table"
+const (
+	compactedName     = "table"
+	compactionTimeout = 10 * time.Minute
+)
 
 // runCompaction writes perCodec records of 1 KB with each codec. A follower is killed while it compacts, misses
 // deletions until their tombstones are gone, and then becomes the leader.
 func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), compactionTimeout)
 	defer cancel()
-	config := filepath.Join(t.TempDir(), "broker.properties")
-	if err := os.WriteFile(config, []byte("log.cleaner.backoff.ms=50\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), process.Direct, "--config", config)
-	c := &compactedTopic{t: t, ctx: ctx, want: map[string]int64{}}
-	for _, b := range brokers {
-		c.seeds = append(c.seeds, b.Address)
-	}
+	cluster := target.Highwater(t, highwater, 3, "log.cleaner.backoff.ms=50")
+	c := &compactedTopic{t: t, ctx: ctx, seeds: cluster.Addresses(), want: map[string]int64{}}
 	client := c.client()
 	admin := kadm.NewClient(client)
-	c.await("the topic", func() bool {
+	target.Until(t, compactionTimeout, "the topic", func() bool {
 		_, err := admin.CreateTopic(ctx, 1, 3, map[string]*string{
 			"cleanup.policy": kadm.StringPtr("compact"), "delete.retention.ms": kadm.StringPtr("1"),
 			"segment.bytes": kadm.StringPtr(strconv.Itoa(segmentBytes)),
@@ -74,9 +70,9 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 		return m.Topics[compactedName].Partitions[0]
 	}
 	var p kadm.PartitionDetail
-	c.await("three replicas", func() bool { p = describe(); return len(p.ISR) == 3 })
+	target.Until(t, compactionTimeout, "three replicas", func() bool { p = describe(); return len(p.ISR) == 3 })
 	id := p.Leader%3 + 1
-	follower := brokers[id-1]
+	follower := cluster.Brokers[id-1]
 
 	noise := make([]byte, 1<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // never fails
@@ -90,7 +86,7 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 			return n*keys/10 + random.IntN(keys), append(make([]byte, 100, 1000), noise[random.IntN(1<<20):][:900]...)
 		})
 	}
-	c.await("a compacted segment", func() bool {
+	target.Until(t, compactionTimeout, "a compacted segment", func() bool {
 		names, _ := filepath.Glob(filepath.Join(follower.Data, "shard-0/topics/*/*-*.log")) // the pattern is valid
 		return len(names) > 0
 	})
@@ -98,15 +94,16 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 	follower.Kill(t)
 	c.produce(kgo.NoCompression(), keys/3, func(i int) (int, []byte) { return 3 * i, nil })
 	c.produce(kgo.NoCompression(), 1, func(int) (int, []byte) { return 1, []byte("last") })
-	c.await("the config change", func() bool {
+	target.Until(t, compactionTimeout, "the config change", func() bool {
 		lag := []kadm.AlterConfig{{Name: "max.compaction.lag.ms", Value: kadm.StringPtr("1")}}
 		r, err := admin.AlterTopicConfigs(ctx, lag, compactedName)
 		return err == nil && r[0].Err == nil
 	})
-	c.await("one record per key", func() bool { return c.read() == len(c.want) })
+	target.Until(t, compactionTimeout, "one record per key", func() bool { return c.read() == len(c.want) })
 
 	follower.Start(t)
-	c.await("the follower to lead", func() bool { // each step fails harmlessly until the previous one is done
+	// Each step fails harmlessly until the previous one is done.
+	target.Until(t, compactionTimeout, "the follower to lead", func() bool {
 		order := []int32{id, id%3 + 1, (id+1)%3 + 1}
 		_, _ = admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{compactedName: {0: order}})
 		_, _ = admin.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{compactedName: {0: {}}})
@@ -117,11 +114,11 @@ func runCompaction(t *testing.T, perCodec, keys, segmentBytes int) {
 	}
 	t.Logf("%d of %d records remain", len(c.want), c.last+1)
 	t.Run("kcat", c.readWithKcat)
-	for _, b := range brokers {
+	for _, b := range cluster.Brokers {
 		c.checkMemory(b)
 	}
 	follower.Stop(t)
-	for _, b := range brokers {
+	for _, b := range cluster.Brokers {
 		b.EnsureKilled()
 		if r := process.Run(t, 5*time.Minute, highwater, "log", "verify", b.Data); r.Code != 0 {
 			t.Errorf("log verify: %s%s", r.Stdout, r.Stderr)
@@ -137,15 +134,6 @@ func (c *compactedTopic) client(opts ...kgo.Opt) *kgo.Client {
 	}
 	c.t.Cleanup(client.Close)
 	return client
-}
-
-func (c *compactedTopic) await(what string, done func() bool) {
-	for pause := 20 * time.Millisecond; !done(); pause += pause / 2 {
-		time.Sleep(min(pause, 5*time.Second))
-		if c.ctx.Err() != nil {
-			c.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 func (c *compactedTopic) produce(codec kgo.CompressionCodec, n int, next func(i int) (key int, value []byte)) {

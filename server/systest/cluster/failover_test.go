@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 var (
@@ -143,13 +144,13 @@ func (r *loadedCluster) measure(t *testing.T, faults []fault) {
 // fault, and the test would measure two leader changes.
 func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error {
+	target.Within(t, timeout, func(ctx context.Context) error {
 		topic := kadm.TopicsSet{}
 		topic.Add(r.ledger.Topic, 0)
-		_, err := admin(t, r.brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
+		_, err := admin(t, r.Brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
 		for err == nil {
 			var partitions []kmsg.MetadataResponseTopicPartition
-			partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0])
+			partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.Addresses()[0])
 			if err == nil &&
 				partitions[0].Leader == partitions[0].Replicas[0] {
 				break
@@ -164,5 +165,5 @@ func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 // awaitSteadyAcks waits for half a second's worth of acknowledgements, which is more than were in flight.
 func (r *loadedCluster) awaitSteadyAcks(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error { return r.ledger.AwaitAck(ctx, 50) })
+	target.Must(t, r.ledger.AwaitAck(target.Deadline(t, timeout), 50))
 }

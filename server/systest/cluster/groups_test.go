@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // Two consumers per group share a topic, and keep consuming and committing after their coordinator is killed.
@@ -42,15 +44,6 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, partitions, members, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	await := func(what string, done func() bool) {
-		t.Helper()
-		defer func(begun time.Time) { t.Logf("waited %s for %s", time.Since(begun), what) }(time.Now())
-		for ; !done(); time.Sleep(50 * time.Millisecond) {
-			if ctx.Err() != nil {
-				t.Fatalf("timed out waiting for %s", what)
-			}
-		}
-	}
 	classic, kip848 := kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.ServerSideBalancer()
 	groups := map[string][2]kgo.Opt{
 		"classic": {classic, classic}, "kip848": {kip848, kip848}, "upgraded": {classic, kip848},
@@ -74,7 +67,7 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 					cl.PollFetches(ctx)
 				}
 			}()
-			await(name+" to assign partitions", func() bool {
+			target.Until(t, timeout, name+" to assign partitions", func() bool {
 				got, _ := owned.Load(fmt.Sprint(name, i))
 				return got == partitions/(i+1)
 			})
@@ -92,7 +85,7 @@ func TestGroups_SurviveKilledCoordinator(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name := range groups {
-			await(name+" to commit all records", func() bool {
+			target.Until(t, timeout, name+" to commit all records", func() bool {
 				offsets, err := adm.FetchOffsets(ctx, name)
 				sum := int64(0)
 				offsets.Each(func(o kadm.OffsetResponse) { sum += o.At })

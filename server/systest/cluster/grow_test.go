@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // do runs a command line that must succeed.
@@ -55,18 +56,12 @@ func (o operator) quorum() (voters map[int]string, observers []int) {
 // accepts writes and has all acknowledged records.
 func startLoad(t *testing.T, address string) (check func(stage string)) {
 	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	l, err := ledger.New(ledger.Config{
 		Address: address, Topic: "orders", Partitions: 6, Clients: 2, Window: 500, Filler: 200, Burst: 60,
 		Pause: 50 * time.Millisecond,
 	})
-	must(err)
-	must(l.CreateTopic(t.Context()))
+	target.Must(t, err)
+	target.Must(t, l.CreateTopic(t.Context()))
 	var running sync.WaitGroup
 	var pause context.CancelFunc
 	resume := func() {
@@ -80,14 +75,14 @@ func startLoad(t *testing.T, address string) (check func(stage string)) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
-		must(l.AwaitAck(ctx, 1200))
+		target.Must(t, l.AwaitAck(ctx, 1200))
 		pause()
 		running.Wait()
-		must(l.Flush(ctx))
+		target.Must(t, l.Flush(ctx))
 		resume()
 		verdict, err := l.Check(ctx)
-		must(err)
-		must(l.Err())
+		target.Must(t, err)
+		target.Must(t, l.Err())
 		if !verdict.OK() {
 			t.Fatalf("%s: %s", stage, verdict)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // operator runs CLI commands against one bootstrap broker.
@@ -40,8 +41,7 @@ func (o operator) run(code int, stdin string, args ...string) string {
 func (o operator) awaitStatus(want ...string) {
 	o.t.Helper()
 	slices.Sort(want)
-	var found []string
-	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(100 * time.Millisecond) {
+	target.Eventually(o.t, timeout, func() error {
 		r := process.Run(o.t, timeout, highwater, "cluster", "status", "--output", "json", "-b", o.at.Address)
 		var f struct {
 			Findings []struct {
@@ -52,19 +52,19 @@ func (o operator) awaitStatus(want ...string) {
 		if err := json.Unmarshal([]byte(r.Stdout), &f); err != nil {
 			o.t.Fatalf("%v in %s%s", err, r.Stdout, r.Stderr)
 		}
-		found = nil
+		var found []string
 		for _, one := range f.Findings {
 			found = append(found, fmt.Sprint(one.ID, " ", one.Count))
 		}
 		slices.Sort(found)
-		if slices.Equal(found, want) {
-			if bad := len(found) > 0; bad != (r.Code == 10) || !bad && r.Code != 0 {
-				o.t.Errorf("exit %d with %v", r.Code, found)
-			}
-			return
+		if !slices.Equal(found, want) {
+			return fmt.Errorf("cluster status: got findings %v, want %v", found, want)
 		}
-	}
-	o.t.Fatalf("cluster status: got findings %v, want %v", found, want)
+		if bad := len(found) > 0; bad != (r.Code == 10) || !bad && r.Code != 0 {
+			o.t.Errorf("exit %d with %v", r.Code, found)
+		}
+		return nil
+	})
 }
 
 // partition is a partition in the JSON output of "topic describe".

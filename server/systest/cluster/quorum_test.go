@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // describeQuorum returns b's view of the metadata quorum, or nil while there is no leader.
@@ -36,23 +37,19 @@ func describeQuorum(t *testing.T, b *process.Broker) *kmsg.DescribeQuorumRespons
 // directory IDs.
 func awaitFullQuorum(t *testing.T, b *process.Broker) (leader int, directories [members][16]byte) {
 	t.Helper()
-	for begun := time.Now(); time.Since(begun) < timeout; time.Sleep(10 * time.Millisecond) {
-		q := describeQuorum(t, b)
-		if q == nil || len(q.CurrentVoters) != members {
-			continue
-		}
-		if slices.ContainsFunc(q.CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
-			return v.LogEndOffset < q.HighWatermark
-		}) {
-			continue
-		}
-		for _, v := range q.CurrentVoters {
-			directories[v.ReplicaID-1] = v.ReplicaDirectoryID
-		}
-		return int(q.LeaderID - 1), directories
+	var q *kmsg.DescribeQuorumResponseTopicPartition
+	behind := func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+		return v.LogEndOffset < q.HighWatermark
 	}
-	t.Fatalf("timed out waiting for all voters to catch up: %+v", describeQuorum(t, b))
-	return 0, directories
+	target.Eventually(t, timeout, func() error {
+		q = describeQuorum(t, b)
+		full := q != nil && len(q.CurrentVoters) == members && !slices.ContainsFunc(q.CurrentVoters, behind)
+		return target.Expect(full, "not all voters have caught up: %+v", q)
+	})
+	for _, v := range q.CurrentVoters {
+		directories[v.ReplicaID-1] = v.ReplicaDirectoryID
+	}
+	return int(q.LeaderID - 1), directories
 }
 
 // The test wipes the data directory of the quorum leader, then that of a follower. Each must become a voter again

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,13 +16,14 @@ import (
 	"github.com/highwater-log/highwater/server/systest/damage"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // repairHarness corrupts the files of a three-broker cluster. Each record is a batch of exactly one block, so its
 // file position follows from its offset.
 type repairHarness struct {
+	*target.Cluster
 	t           *testing.T
-	brokers     []*process.Broker
 	wantRepairs [members]int // per broker, since its last start
 }
 
@@ -33,30 +32,8 @@ const perSegment = 16
 
 func newRepairHarness(t *testing.T) *repairHarness {
 	t.Helper()
-	keys := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(keys, []byte("log.scrub.period.ms=500\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return &repairHarness{
-		t: t, brokers: process.Cluster(t, highwater, process.DataDirs(t, members), process.Direct, "--config", keys,
-			"--http", "127.0.0.1:0"),
-	}
-}
-
-func (h *repairHarness) must(do func(context.Context) error) {
-	h.t.Helper()
-	ctx, cancel := context.WithTimeout(h.t.Context(), timeout)
-	defer cancel()
-	if err := do(ctx); err != nil {
-		h.t.Fatal(err)
-	}
-}
-
-func (h *repairHarness) addresses() (list []string) {
-	for _, b := range h.brokers {
-		list = append(list, b.Address)
-	}
-	return list
+	c := target.Highwater(t, highwater, members, "log.scrub.period.ms=500", "http.listener=127.0.0.1:0")
+	return &repairHarness{Cluster: c, t: t}
 }
 
 // testTopic is a topic, its producer and the corruption planned for it.
@@ -78,15 +55,15 @@ type corruption struct {
 func (h *repairHarness) createTopic(name string, corruptions ...corruption) *testTopic {
 	h.t.Helper()
 	size := strconv.Itoa(perSegment * damage.Block)
-	l, err := ledger.New(ledger.Config{Address: strings.Join(h.addresses(), ","), Topic: name,
+	l, err := ledger.New(ledger.Config{Address: h.Bootstrap(), Topic: name,
 		Partitions: len(corruptions), Clients: 1, Window: 100,
 		Size: damage.Block - 70, Settings: map[string]*string{"segment.bytes": &size}})
 	if err != nil {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(l.Close)
-	h.must(l.CreateTopic)
-	return &testTopic{Ledger: l, id: topics(h.t, h.brokers[0])[name], corruptions: corruptions}
+	target.Within(h.t, timeout, l.CreateTopic)
+	return &testTopic{Ledger: l, id: topics(h.t, h.Brokers[0])[name], corruptions: corruptions}
 }
 
 // send appends records to every partition, one at a time.
@@ -94,7 +71,7 @@ func (h *repairHarness) send(records int, testTopics ...*testTopic) {
 	h.t.Helper()
 	for _, s := range testTopics {
 		for p := range s.corruptions {
-			h.must(func(ctx context.Context) error { return s.Send(ctx, records, p) })
+			target.Must(h.t, s.Send(target.Deadline(h.t, timeout), records, p))
 		}
 	}
 }
@@ -103,14 +80,14 @@ func (h *repairHarness) send(records int, testTopics ...*testTopic) {
 func (h *repairHarness) awaitInSync(testTopics ...*testTopic) {
 	h.t.Helper()
 	for _, s := range testTopics {
-		h.must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, s.Topic, h.addresses()...) })
+		target.Must(h.t, ledger.AwaitReplicas(target.Deadline(h.t, timeout), s.Topic, h.Addresses()...))
 	}
 }
 
 // restart restarts all brokers cleanly, which moves all records to segments.
 func (h *repairHarness) restart() {
 	h.t.Helper()
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.Stop(h.t)
 	}
 	h.launch()
@@ -118,31 +95,31 @@ func (h *repairHarness) restart() {
 
 func (h *repairHarness) launch() {
 	h.t.Helper()
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.Launch(h.t)
 	}
 }
 
-// target is one replica to corrupt.
-type target struct {
+// victim is one replica to corrupt.
+type victim struct {
 	corruption
 	*testTopic
 	partition, broker int
 }
 
 // targets returns the replicas to corrupt in the journal, or else in segments.
-func (h *repairHarness) targets(journal bool, testTopics ...*testTopic) (list []target) {
+func (h *repairHarness) targets(journal bool, testTopics ...*testTopic) (list []victim) {
 	h.t.Helper()
 	for _, s := range testTopics {
-		h.must(func(ctx context.Context) error {
-			partitions, err := ledger.Replicas(ctx, s.Topic, h.brokers[0].Address)
+		target.Within(h.t, timeout, func(ctx context.Context) error {
+			partitions, err := ledger.Replicas(ctx, s.Topic, h.Brokers[0].Address)
 			for p, w := range s.corruptions {
 				for i := range w.copies {
 					if err == nil && w.journal == journal {
 						if w.skipLeader {
 							i++
 						}
-						list = append(list, target{w, s, p, (int(partitions[p].Leader) - 1 + i) % members})
+						list = append(list, victim{w, s, p, (int(partitions[p].Leader) - 1 + i) % members})
 					}
 				}
 			}
@@ -153,14 +130,14 @@ func (h *repairHarness) targets(journal bool, testTopics ...*testTopic) (list []
 }
 
 // corrupt flips a bit in the files of a broker, which may be running.
-func (h *repairHarness) corrupt(s *target) {
+func (h *repairHarness) corrupt(s *victim) {
 	h.t.Helper()
 	base := s.offset / perSegment * perSegment
 	at := damage.Location{
 		File: fmt.Sprintf("shard-0/topics/%x-%d/%020d.log", s.id, s.partition, base),
 		At:   (s.offset - base) * damage.Block, Used: damage.Block,
 	}
-	data := h.brokers[s.broker].Data
+	data := h.Brokers[s.broker].Data
 	if s.journal {
 		frames, err := damage.Frames(data, "shard-0")
 		if err != nil {
@@ -187,13 +164,13 @@ func (h *repairHarness) corrupt(s *target) {
 }
 
 // awaitRepairs waits until the brokers have logged the repair of every repairable target.
-func (h *repairHarness) awaitRepairs(targets []target) {
+func (h *repairHarness) awaitRepairs(targets []victim) {
 	h.t.Helper()
 	for _, s := range targets {
 		line := fmt.Sprintf(
 			`damage found and repaired from another replica: check the disk" topic=%s topic_id=%x partition=%d `,
 			s.Topic, s.id, s.partition)
-		if s.copies < members && h.brokers[s.broker].AwaitOutput(timeout, line) == "" {
+		if s.copies < members && h.Brokers[s.broker].AwaitOutput(timeout, line) == "" {
 			h.t.Fatalf("broker %d did not log %q", s.broker+1, line)
 		}
 	}
@@ -208,11 +185,11 @@ func (h *repairHarness) awaitRepairs(targets []target) {
 // return an error for the rest, and be reported.
 func (h *repairHarness) checkUnrepairable(s *testTopic) {
 	h.t.Helper()
-	operator{h.t, h.brokers[0]}.awaitStatus(fmt.Sprint("partitions-under-min-isr ", len(s.corruptions)),
+	operator{h.t, h.Brokers[0]}.awaitStatus(fmt.Sprint("partitions-under-min-isr ", len(s.corruptions)),
 		fmt.Sprint("partitions-under-replicated ", len(s.corruptions)),
 		fmt.Sprint("partitions-unwritable ", len(s.corruptions)))
-	h.must(func(ctx context.Context) error {
-		got, err := s.Scan(ctx, h.brokers[0].Address)
+	target.Within(h.t, timeout, func(ctx context.Context) error {
+		got, err := s.Scan(ctx, h.Brokers[0].Address)
 		for p, g := range got {
 			if g.Wrong != "" || g.SilentLoss() || g.Read != int(s.corruptions[p].offset) {
 				h.t.Errorf("%s: got %+v, want all records before %d, then a storage error",
@@ -224,7 +201,7 @@ func (h *repairHarness) checkUnrepairable(s *testTopic) {
 	for p := range s.corruptions {
 		line := fmt.Sprintf(`the partition is offline for appends" topic=%s topic_id=%x partition=%d `,
 			s.Topic, s.id, p)
-		if !slices.ContainsFunc(h.brokers, func(b *process.Broker) bool { return strings.Contains(b.Output(), line) }) {
+		if !slices.ContainsFunc(h.Brokers, func(b *process.Broker) bool { return strings.Contains(b.Output(), line) }) {
 			h.t.Errorf("no broker logged %q", line)
 		}
 	}
@@ -233,7 +210,7 @@ func (h *repairHarness) checkUnrepairable(s *testTopic) {
 // metric returns the sum of all series of a broker's metric.
 func (h *repairHarness) metric(broker int, name string) (sum int) {
 	h.t.Helper()
-	page := regexp.MustCompile(`msg=starting .*http=(\S+)`).FindStringSubmatch(h.brokers[broker].Output())
+	page := regexp.MustCompile(`msg=starting .*http=(\S+)`).FindStringSubmatch(h.Brokers[broker].Output())
 	if page == nil {
 		h.t.Fatalf("broker %d did not log its HTTP address", broker+1)
 	}
@@ -263,7 +240,7 @@ func (h *repairHarness) metric(broker int, name string) (sum int) {
 // checkEveryReplica makes each broker the leader in turn, and verifies all records.
 func (h *repairHarness) checkEveryReplica(s *testTopic) {
 	h.t.Helper()
-	o := operator{h.t, h.brokers[0]}
+	o := operator{h.t, h.Brokers[0]}
 	for first := range members {
 		var order []string
 		for i := range members {
@@ -272,7 +249,7 @@ func (h *repairHarness) checkEveryReplica(s *testTopic) {
 		o.run(0, "", "cluster", "reassign", s.Topic+"="+strings.Join(order, ","))
 		o.run(0, "", "cluster", "elect", s.Topic)
 		h.awaitInSync(s)
-		h.must(func(ctx context.Context) error {
+		target.Within(h.t, timeout, func(ctx context.Context) error {
 			v, err := s.Check(ctx)
 			if err == nil && (!v.OK() || v.Read != v.Acked) {
 				h.t.Errorf("replica order %v: %s", order, v)
@@ -290,7 +267,7 @@ func (h *repairHarness) readWhile(s *testTopic, while func()) {
 	go func() {
 		n := 0
 		for ; ctx.Err() == nil; n++ {
-			got, err := s.Scan(ctx, strings.Join(h.addresses(), ","))
+			got, err := s.Scan(ctx, h.Bootstrap())
 			for i := range got {
 				if err == nil && got[i].Wrong != "" {
 					h.t.Errorf("%s: %s", s.Topic, got[i].Wrong)
@@ -345,10 +322,10 @@ func TestCorruption_RepairedFromIntactReplica(t *testing.T) {
 	x.awaitInSync(kept, gone)
 	x.send(4, kept, gone)
 	targets := slices.Concat(x.targets(false, kept, gone), x.targets(true, kept, gone))
-	for _, b := range x.brokers {
+	for _, b := range x.Brokers {
 		b.SendKill()
 	}
-	for _, b := range x.brokers {
+	for _, b := range x.Brokers {
 		b.EnsureKilled()
 	}
 	x.wantRepairs = [members]int{}

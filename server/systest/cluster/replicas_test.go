@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,33 +11,30 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // loadedCluster is three brokers with one fully replicated topic under continuous produce load.
 type loadedCluster struct {
-	brokers   []*process.Broker
-	addresses []string
-	ledger    *ledger.Ledger
-	stop      context.CancelFunc
-	load      sync.WaitGroup
+	*target.Cluster
+	ledger *ledger.Ledger
+	stop   context.CancelFunc
+	load   sync.WaitGroup
 }
 
 // startLoadedCluster starts one broker per data directory, and the producers.
 func startLoadedCluster(t *testing.T, data []string, c ledger.Config) *loadedCluster {
 	t.Helper()
-	r := &loadedCluster{brokers: process.Cluster(t, highwater, data, process.Direct)}
-	for _, b := range r.brokers {
-		r.addresses = append(r.addresses, b.Address)
-	}
+	r := &loadedCluster{Cluster: target.Start(t, highwater, target.Options{Data: data})}
 	// With the default timeout of 20 s, the test would measure the client rather than the brokers.
-	c.Address, c.Client = strings.Join(r.addresses, ","), append(requestTimeoutOpts(250*time.Millisecond), c.Client...)
+	c.Address, c.Client = r.Bootstrap(), append(requestTimeoutOpts(250*time.Millisecond), c.Client...)
 	var err error
 	r.ledger, err = ledger.New(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.ledger.Close)
-	r.must(t, r.ledger.CreateTopic)
+	target.Within(t, timeout, r.ledger.CreateTopic)
 	var producing context.Context
 	producing, r.stop = context.WithCancel(t.Context())
 	r.load.Go(func() { r.ledger.Run(producing) })
@@ -52,37 +48,27 @@ func requestTimeoutOpts(wait time.Duration) []kgo.Opt {
 	return []kgo.Opt{kgo.ProduceRequestTimeout(wait), kgo.RequestTimeoutOverhead(wait)}
 }
 
-// must fails the test unless do succeeds within the timeout.
-func (r *loadedCluster) must(t *testing.T, do func(context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	if err := do(ctx); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // awaitInSync waits until all brokers report full ISRs.
 func (r *loadedCluster) awaitInSync(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, r.ledger.Topic, r.addresses...) })
+	target.Must(t, ledger.AwaitReplicas(target.Deadline(t, timeout), r.ledger.Topic, r.Addresses()...))
 }
 
 // awaitProgress waits until every partition has acknowledged a new record. Clients send round-robin and have at most
 // Window records in flight, so it is enough to count acknowledgements.
 func (r *loadedCluster) awaitProgress(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error { return r.ledger.AwaitAck(ctx, r.ledger.Clients*r.ledger.Window+1) })
+	target.Must(t, r.ledger.AwaitAck(target.Deadline(t, timeout), r.ledger.Clients*r.ledger.Window+1))
 }
 
 // leader returns a partition's leader and one of its followers.
 func (r *loadedCluster) leader(t *testing.T, partition int) (leader, follower *process.Broker) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error {
-		partitions, err := ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0])
+	target.Within(t, timeout, func(ctx context.Context) error {
+		partitions, err := ledger.Replicas(ctx, r.ledger.Topic, r.Addresses()[0])
 		if err == nil {
 			i := int(partitions[partition].Leader) - 1
-			leader, follower = r.brokers[i], r.brokers[(i+1)%members]
+			leader, follower = r.Brokers[i], r.Brokers[(i+1)%members]
 		}
 		return err
 	})
@@ -95,8 +81,8 @@ func (r *loadedCluster) finish(t *testing.T) {
 	t.Helper()
 	r.stop()
 	r.load.Wait()
-	r.must(t, r.ledger.Flush)
-	r.must(t, func(ctx context.Context) error {
+	target.Within(t, timeout, r.ledger.Flush)
+	target.Within(t, timeout, func(ctx context.Context) error {
 		v, err := r.ledger.Check(ctx)
 		if err != nil {
 			return err
@@ -108,10 +94,10 @@ func (r *loadedCluster) finish(t *testing.T) {
 		return nil
 	})
 	r.awaitInSync(t)
-	for _, b := range r.brokers {
+	for _, b := range r.Brokers {
 		b.Stop(t)
 	}
-	t.Logf("each broker has the same %d bytes", process.SameLogs(t, r.brokers...))
+	t.Logf("each broker has the same %d bytes", process.SameLogs(t, r.Brokers...))
 }
 
 // Under continuous load, partition leaders are killed, paused and wiped in turn. Then all brokers are killed at once.
@@ -144,11 +130,11 @@ func TestReplicas_SurviveBrokerFailures(t *testing.T) {
 		t.Logf("leader of partition %d was %s: writes resumed within %s, ISRs were full after %s",
 			i, fault.name, alone, time.Since(begun))
 	}
-	for _, b := range r.brokers {
+	for _, b := range r.Brokers {
 		b.SendKill()
 	}
 	begun := time.Now()
-	for _, b := range r.brokers {
+	for _, b := range r.Brokers {
 		b.EnsureKilled()
 		b.Launch(t)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 var partitionMiB = flag.Int("partition-mib", 10<<10, "size of the large partition in the test of truncation")
@@ -113,17 +115,15 @@ func produceZeros(t *testing.T, cl *kgo.Client, n, size int) int64 {
 func awaitPreferredLeader(t *testing.T, b *process.Broker, leader int32, inSync int) {
 	t.Helper()
 	a := admin(t, b)
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	target.Eventually(t, timeout, func() error {
 		list, err := a.ListTopics(t.Context(), truncatedTopic)
 		p := list[truncatedTopic].Partitions[0]
 		if p.Leader == leader && len(p.ISR) == inSync {
-			return
+			return nil
 		}
 		if err == nil {
 			_, err = a.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{truncatedTopic: {0: {}}})
 		}
-		if time.Since(begun) > timeout {
-			t.Fatalf("got %+v, %v; want leader %d with %d in sync", p, err, leader, inSync)
-		}
-	}
+		return errors.Join(fmt.Errorf("got %+v, want leader %d with %d in sync", p, leader, inSync), err)
+	})
 }

@@ -72,7 +72,7 @@ func (l compactionLoad) run(t *testing.T, c *target.Cluster, topic string) float
 
 	begun, cpu := time.Now(), brokersCPU(t, c)
 	set("cleanup.policy", "compact")
-	pollUntil(t, func() error {
+	target.Eventually(t, 5*time.Minute, func() error {
 		if records, _ := readCompacted(t, cl, created.ID, replaced); len(records) > 0 && records[0].Offset == replaced {
 			return errors.New("the last segment is not compacted")
 		}

@@ -77,35 +77,27 @@ func (c *groupConn) commit(group string, n int, offset int64) error {
 	return err
 }
 
-// commitAnywhere tries all brokers until one accepts a commit for group, and returns that connection and node.
-func commitAnywhere(t *testing.T, c *target.Cluster, group string) (conn *groupConn, coordinator target.Node) {
+// commitAnywhere tries all brokers until one accepts a commit for group, and returns that connection and node. It
+// measures failovers, so it retries at a fixed short interval, unlike target.Eventually.
+func commitAnywhere(t *testing.T, c *target.Cluster, group string) (*groupConn, target.Node) {
 	t.Helper()
-	pollUntil(t, func() (err error) {
-		for _, coordinator = range c.Nodes {
-			conn, err = dialGroupConn(coordinator.Address)
-			if err == nil {
-				if err = conn.commit(group, 1, 0); err == nil {
-					return nil
-				}
-				conn.Close()
+	var err error
+	for begun := time.Now(); time.Since(begun) < 5*time.Minute; time.Sleep(10 * time.Millisecond) {
+		for _, node := range c.Nodes {
+			var conn *groupConn
+			conn, err = dialGroupConn(node.Address)
+			if err != nil {
+				continue
 			}
-		}
-		return err
-	})
-	t.Cleanup(func() { conn.Close() })
-	return conn, coordinator
-}
-
-// pollUntil calls try until it returns nil.
-func pollUntil(t *testing.T, try func() error) {
-	t.Helper()
-	for begun := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		if err := try(); err == nil {
-			return
-		} else if time.Since(begun) > 5*time.Minute {
-			t.Fatal(err)
+			if err = conn.commit(group, 1, 0); err == nil {
+				t.Cleanup(func() { conn.Close() })
+				return conn, node
+			}
+			conn.Close()
 		}
 	}
+	t.Fatalf("no broker accepts a commit for group %s: %v", group, err)
+	return nil, target.Node{}
 }
 
 // prepareGroups creates the consumed topic and __consumer_offsets.
@@ -115,7 +107,7 @@ func prepareGroups(t *testing.T, c *target.Cluster, partitions int32) *kadm.Clie
 	if _, err := adm.CreateTopic(t.Context(), partitions, 1, nil, consumedTopic); err != nil {
 		t.Fatal(err)
 	}
-	pollUntil(t, func() error { return adm.FindGroupCoordinators(t.Context(), "any").Error() })
+	target.Eventually(t, 5*time.Minute, func() error { return adm.FindGroupCoordinators(t.Context(), "any").Error() })
 	return adm
 }
 
@@ -258,7 +250,7 @@ func compareFailover(t *testing.T, name string, kafka ...string) {
 			if round > 0 {
 				coordinator.Start(t)
 			}
-			pollUntil(t, func() error {
+			target.Eventually(t, 5*time.Minute, func() error {
 				m, err := adm.Metadata(t.Context(), "__consumer_offsets")
 				if len(m.Topics["__consumer_offsets"].Partitions[0].ISR) < len(c.Nodes) {
 					return errors.Join(errors.New("a replica is out of sync"), err)

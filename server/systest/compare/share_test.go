@@ -75,7 +75,7 @@ func acceptAll(t *testing.T, c *target.Cluster, cl *kgo.Client, topic kadm.Topic
 		}
 	}
 	join := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: "m", SubscribedTopicNames: []string{topic.Topic}}
-	pollUntil(t, func() error {
+	target.Eventually(t, 5*time.Minute, func() error {
 		r, err := join.RequestWith(t.Context(), cl)
 		if err == nil && (r.Assignment == nil || len(r.Assignment.TopicPartitions) == 0) {
 			join.MemberEpoch, err = r.MemberEpoch, cmp.Or(kerr.ErrorForCode(r.ErrorCode), errors.New("no assignment"))

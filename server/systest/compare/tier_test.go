@@ -27,7 +27,7 @@ import (
 )
 
 // These benchmarks run only on Highwater, because Apache Kafka ships no plug-in for S3. Each compares it with a
-// baseline from the same run. With -short they use little data.
+// baseline from the same run. With TEST_SIZE=ci they use little data.
 
 const tierRecord = 16 << 10 // bytes per record
 
@@ -36,13 +36,6 @@ type tierBench struct {
 	t      *testing.T
 	client *kgo.Client
 	value  []byte
-}
-
-func tierMust(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func tierRecords(bytes int64) int64 {
@@ -76,27 +69,24 @@ func (b *tierBench) create(topic string, records int64, configs ...string) {
 		set[key] = &value
 	}
 	_, err := kadm.NewClient(b.client).CreateTopic(b.t.Context(), 1, 1, set, topic)
-	tierMust(b.t, err)
+	target.Must(b.t, err)
 	failure := kgo.AbortingFirstErrPromise(b.client)
 	for range records {
 		b.client.Produce(b.t.Context(), &kgo.Record{Topic: topic, Value: b.value}, failure.Promise())
 	}
-	tierMust(b.t, failure.Err())
+	target.Must(b.t, failure.Err())
 }
 
 // awaitLocal waits until at most the given number of records of a topic is local.
 func (b *tierBench) awaitLocal(topic string, records int64) {
-	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	target.Eventually(b.t, 5*time.Minute, func() error {
 		described, err := admin.DescribeTopic(b.t.Context(), b.client, topic)
-		tierMust(b.t, err)
+		target.Must(b.t, err)
 		state := admin.DescribeTiering(b.t.Context(), b.client, []admin.Topic{described})
 		p := state.Partitions
-		if len(p) == 1 && p[0].PendingBytes == 0 && p[0].HighWatermark-p[0].LocalStart <= records {
-			return
-		} else if time.Since(begun) > 5*time.Minute {
-			b.t.Fatalf("the upload does not finish: %+v", state)
-		}
-	}
+		return target.Expect(len(p) == 1 && p[0].PendingBytes == 0 && p[0].HighWatermark-p[0].LocalStart <= records,
+			"the upload does not finish: %+v", state)
+	})
 }
 
 // rawFetcher fetches one request at a time into one buffer. Like a plain download, it does not decode records.
@@ -138,7 +128,7 @@ func (b *tierBench) restart(topic string) *rawFetcher {
 	b.Nodes[0].Start(b.t)
 	b.awaitLocal(topic, 0)
 	conn, err := net.Dial("tcp", b.Nodes[0].Address)
-	tierMust(b.t, err)
+	target.Must(b.t, err)
 	b.t.Cleanup(func() { _ = conn.Close() }) // the broker may be gone
 	return &rawFetcher{conn, make([]byte, 16<<20)}
 }
@@ -146,9 +136,9 @@ func (b *tierBench) restart(topic string) *rawFetcher {
 // download reads all data objects, 16 at a time, and returns the bytes per second.
 func download(t *testing.T, endpoint string) float64 {
 	store, err := objectstore.Open(objectstore.Config{URL: "s3://" + s3.Bucket + "/bench", Endpoint: endpoint})
-	tierMust(t, err)
+	target.Must(t, err)
 	objects, err := store.List(t.Context(), "", "", 0)
-	tierMust(t, err)
+	target.Must(t, err)
 	var next, bytes atomic.Int64
 	var workers sync.WaitGroup
 	failures, begun := make([]error, 16), time.Now()
@@ -165,7 +155,7 @@ func download(t *testing.T, endpoint string) float64 {
 		})
 	}
 	workers.Wait()
-	tierMust(t, errors.Join(failures...))
+	target.Must(t, errors.Join(failures...))
 	return float64(bytes.Load()) / time.Since(begun).Seconds()
 }
 
@@ -181,7 +171,7 @@ func TestTierColdRead(t *testing.T) {
 		for offset := int64(0); offset < records; {
 			var err error
 			offset, err = f.fetch("cold", offset, 4<<20)
-			tierMust(t, err)
+			target.Must(t, err)
 		}
 		// The topic is far larger than the cache, so each pass evicts the records that the next one starts with.
 		n, objects := proxy.Requests.Load()-requests, records*tierRecord>>23
@@ -211,7 +201,7 @@ func TestTierColdRead(t *testing.T) {
 	for i := int64(7); i >= 0; i-- { // backwards, away from the read-ahead
 		begun := time.Now()
 		_, err := f.fetch("cold", records*i/8+records/32, 1)
-		tierMust(t, err)
+		target.Must(t, err)
 		slowest = max(slowest, time.Since(begun))
 	}
 	fmt.Printf("compare: slowest of 8 cold seeks, in store round trips of %s: Highwater %.2f\n", delay,
@@ -271,7 +261,7 @@ func TestTierAddReplica(t *testing.T) {
 	for _, topic := range []string{"tiered", "untiered"} {
 		partition := func() admin.Partition {
 			described, err := admin.DescribeTopic(t.Context(), b.client, topic)
-			tierMust(t, err)
+			target.Must(t, err)
 			return described.Partitions[0]
 		}
 		var move kadm.AlterPartitionAssignmentsReq
@@ -279,7 +269,7 @@ func TestTierAddReplica(t *testing.T) {
 		move.Assign(topic, 0, []int32{leader, leader%3 + 1})
 		begun := time.Now()
 		moved, err := adm.AlterPartitionAssignments(t.Context(), move)
-		tierMust(t, errors.Join(err, moved.Error()))
+		target.Must(t, errors.Join(err, moved.Error()))
 		for len(partition().ISR) < 2 {
 			time.Sleep(10 * time.Millisecond)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -44,7 +45,7 @@ func killNine(t *testing.T, loop, shards string) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	must(t, p.CreateTopic(ctx))
+	target.Must(t, p.CreateTopic(ctx))
 
 	producing, stop := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -66,25 +67,18 @@ func killNine(t *testing.T, loop, shards string) {
 		t.Logf("round %d: killed after %s with %d acknowledged (%d of them this round), up again in %s",
 			round, pause.Round(time.Millisecond), p.Acked(), p.Acked()-before, took.Round(time.Millisecond))
 	}
-	must(t, p.AwaitAck(ctx, 1))
+	target.Must(t, p.AwaitAck(ctx, 1))
 	stop()
 	group.Wait()
-	must(t, p.Flush(ctx))
+	target.Must(t, p.Flush(ctx))
 	v, err := p.Check(ctx)
-	must(t, err)
+	target.Must(t, err)
 	t.Log(v)
 	if !v.OK() || v.Read != v.Acked {
 		t.Error("want every record exactly once, in order, at its acknowledged offset")
 	}
 	b.Stop(t)
 	verify(t, b)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // verify runs the offline verifier over the directory of a stopped broker.

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // TestKillNine_DuringReshard kills the broker several times during each change of the shard count, and produces in
@@ -42,9 +43,9 @@ func killDuringReshard(t *testing.T, loop string) {
 		Address: b.Address, Topic: "moved", Partitions: 64, Clients: 1, Window: 2000, Burst: 64,
 		Pause: 2 * time.Millisecond,
 	})
-	must(t, err)
+	target.Must(t, err)
 	defer p.Close()
-	must(t, p.CreateTopic(ctx))
+	target.Must(t, p.CreateTopic(ctx))
 	changes, interrupted := 0, 0
 	for range n {
 		for _, want := range shards {
@@ -78,7 +79,7 @@ func killDuringReshard(t *testing.T, loop string) {
 	}
 	produceAcrossKill(ctx, t, p, b)
 	v, err := p.Check(ctx)
-	must(t, err)
+	target.Must(t, err)
 	t.Logf("%d reshards, interrupted by %d kills; %s", changes, interrupted, v)
 	if !v.OK() || v.Read != v.Acked {
 		t.Error("want every record exactly once, in order, at its acknowledged offset")
@@ -97,11 +98,11 @@ func produceAcrossKill(ctx context.Context, t *testing.T, p *ledger.Ledger, b *p
 	defer stop()
 	var group sync.WaitGroup
 	group.Go(func() { p.Run(producing) })
-	must(t, p.AwaitAck(ctx, 1+rand.N(2000)))
+	target.Must(t, p.AwaitAck(ctx, 1+rand.N(2000)))
 	b.Kill(t)
 	b.Start(t)
-	must(t, p.AwaitAck(ctx, 1))
+	target.Must(t, p.AwaitAck(ctx, 1))
 	stop()
 	group.Wait()
-	must(t, p.Flush(ctx))
+	target.Must(t, p.Flush(ctx))
 }

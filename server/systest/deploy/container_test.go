@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // image is what the Dockerfile's last stage configures.
@@ -28,9 +30,9 @@ func readImage(t *testing.T) (im image) {
 		case "ENV":
 			im.env = append(im.env, value)
 		case "ENTRYPOINT":
-			must(t, json.Unmarshal([]byte(value), &im.entrypoint))
+			target.Must(t, json.Unmarshal([]byte(value), &im.entrypoint))
 		case "CMD":
-			must(t, json.Unmarshal([]byte(value), &im.cmd))
+			target.Must(t, json.Unmarshal([]byte(value), &im.cmd))
 		case "USER":
 			im.user = value
 		case "VOLUME":
@@ -85,7 +87,8 @@ func (n *network) add(t *testing.T, name string, im image) *container {
 	run(t, "chown", im.user, filepath.Join(c.root, im.volume))
 	n.containers, n.hosts = append(n.containers, c), n.hosts+c.ip+" "+name+"\n"
 	for _, each := range n.containers {
-		must(t, os.WriteFile(filepath.Join(each.root, "etc/hosts"), []byte(n.hosts+"127.0.0.1 localhost\n"), 0o644))
+		hosts := []byte(n.hosts + "127.0.0.1 localhost\n")
+		target.Must(t, os.WriteFile(filepath.Join(each.root, "etc/hosts"), hosts, 0o644))
 	}
 	return c
 }
@@ -94,7 +97,7 @@ func (n *network) add(t *testing.T, name string, im image) *container {
 func (c *container) command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	chroot, err := exec.LookPath("chroot")
-	must(t, err)
+	target.Must(t, err)
 	cmd := exec.CommandContext(t.Context(), "ip",
 		append([]string{"netns", "exec", c.namespace, chroot, "--userspec=" + c.user, c.root}, args...)...)
 	cmd.Env = c.env
@@ -117,7 +120,7 @@ func (c *container) start(t *testing.T) {
 	var log strings.Builder
 	cmd := c.command(t, append(c.entrypoint, c.cmd...)...)
 	cmd.Stderr, c.process = &log, cmd
-	must(t, cmd.Start())
+	target.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		cmd.Wait()
 		if t.Failed() || strings.Contains(log.String(), "configuration: ") {
@@ -128,6 +131,6 @@ func (c *container) start(t *testing.T) {
 
 func (c *container) stop(t *testing.T) {
 	t.Helper()
-	must(t, c.process.Process.Signal(syscall.SIGTERM))
-	must(t, c.process.Wait())
+	target.Must(t, c.process.Process.Signal(syscall.SIGTERM))
+	target.Must(t, c.process.Wait())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -24,18 +25,11 @@ func TestMain(m *testing.M) {
 	os.Exit(device.Main(process.Tests{M: m, Path: &highwater, Size: testsize.CI}))
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // shipped returns a file of docs/deploy.
 func shipped(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../../../docs/deploy", name))
-	must(t, err)
+	target.Must(t, err)
 	return string(text)
 }
 
@@ -47,18 +41,6 @@ func run(t *testing.T, program string, args ...string) string {
 		t.Fatalf("%s %q: exit code %d\n%s%s", program, args, r.Code, r.Stdout, r.Stderr)
 	}
 	return r.Stdout
-}
-
-// eventually repeats check until it succeeds.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
-		if err := check(); err == nil {
-			return
-		} else if time.Since(begun) > timeout {
-			t.Fatal(err)
-		}
-	}
 }
 
 // get returns the body of a response with status 200.

@@ -15,13 +15,14 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // publish forwards a port of the host to a container.
 func publish(t *testing.T, from, to string) {
 	t.Helper()
 	l, err := net.Listen("tcp", from)
-	must(t, err)
+	target.Must(t, err)
 	t.Cleanup(func() { l.Close() })
 	pipe := func(a, b net.Conn) {
 		defer a.Close()
@@ -48,7 +49,7 @@ func TestManifest_Compose(t *testing.T) {
 			Healthcheck    struct{ Test []string }
 		}
 	}
-	must(t, yaml.Unmarshal([]byte(shipped(t, "compose.yaml")), &file))
+	target.Must(t, yaml.Unmarshal([]byte(shipped(t, "compose.yaml")), &file))
 	n := newNetwork(t)
 	for name, s := range file.Services {
 		c := n.add(t, name, readImage(t))
@@ -72,17 +73,17 @@ func TestManifest_Compose(t *testing.T) {
 		c.start(t)
 	}
 	for _, c := range n.containers {
-		eventually(t, func() error { return c.command(t, healthcheck...).Run() })
+		target.Eventually(t, timeout, func() error { return c.command(t, healthcheck...).Run() })
 	}
 	run(t, highwater, "topic", "create", "t", "-p", "3", "-b", "localhost:19092")
 	_, err := n.containers[0].highwater(t, "hello\n", "produce", "t", "-b", "broker-1:9092")
-	must(t, err)
+	target.Must(t, err)
 	if got := run(t, highwater, "consume", "t", "-b", "localhost:29092"); got != "hello\n" {
 		t.Errorf("the host consumed %q", got)
 	}
 	run(t, highwater, "cluster", "status", "-b", "localhost:39092")
 	_, err = get("http://localhost:19644/console/")
-	must(t, err)
+	target.Must(t, err)
 }
 
 // statefulSet holds the fields that determine how a broker runs.
@@ -146,7 +147,7 @@ func (s *containerSpec) awaitProbes(t *testing.T, c *container) {
 		ports[p.Name] = p.Number
 	}
 	for _, p := range []probe{s.Startup, s.Readiness, s.Liveness} {
-		eventually(t, func() error {
+		target.Eventually(t, timeout, func() error {
 			_, err := get(fmt.Sprintf("http://%s:%d%s", c.ip, ports[p.Get.Port], p.Get.Path))
 			return err
 		})
@@ -158,7 +159,7 @@ func TestManifest_Kubernetes(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "runs a cluster in network namespaces")
 	var set statefulSet
 	for documents := yaml.NewDecoder(strings.NewReader(shipped(t, "kubernetes.yaml"))); set.Kind != "StatefulSet"; {
-		must(t, documents.Decode(&set))
+		target.Must(t, documents.Decode(&set))
 	}
 	n, spec := newNetwork(t), set.Spec.Template.Spec.Containers[0]
 	for i := range set.Spec.Replicas {
@@ -170,7 +171,7 @@ func TestManifest_Kubernetes(t *testing.T) {
 	client := func(input string, args ...string) string {
 		t.Helper()
 		out, err := n.containers[0].highwater(t, input, args...)
-		must(t, err)
+		target.Must(t, err)
 		return out
 	}
 	client("", "topic", "create", "t", "-p", "12")
@@ -184,7 +185,7 @@ func TestManifest_Kubernetes(t *testing.T) {
 			c.env = append(c.env, "HIGHWATER_FOLLOWER_REPLICATION_THROTTLED_RATE=3000000")
 			files, _ := filepath.Glob(filepath.Join(c.root, c.volume, "*"))
 			for _, f := range files {
-				must(t, os.RemoveAll(f))
+				target.Must(t, os.RemoveAll(f))
 			}
 		}
 		c.start(t)
@@ -212,7 +213,7 @@ func TestManifest_Properties(t *testing.T) {
 	cluster := regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(strings.Replace(text, "\nlisteners=", "\n# ", 1), "$1")
 	for _, properties := range []string{text, cluster} {
 		file := filepath.Join(t.TempDir(), "server.properties")
-		must(t, os.WriteFile(file, []byte(properties), 0o600))
+		target.Must(t, os.WriteFile(file, []byte(properties), 0o600))
 		run(t, highwater, "config", "check", "--strict", file)
 	}
 }

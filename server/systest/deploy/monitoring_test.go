@@ -17,6 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // newBroker returns an unstarted broker with the given properties, and its HTTP address.
@@ -25,7 +26,7 @@ func newBroker(t *testing.T, dir string, properties ...string) (*process.Broker,
 	file, http := filepath.Join(t.TempDir(), "server.properties"), process.FreeAddress(t)
 	properties = append(properties, "group.lag.interval.ms=1000", "offsets.topic.num.partitions=3",
 		"group.initial.rebalance.delay.ms=0", "journal.bytes=64MiB", "num.shards=1")
-	must(t, os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600))
+	target.Must(t, os.WriteFile(file, []byte(strings.Join(properties, "\n")), 0o600))
 	return process.New(t, highwater, filepath.Join(dir, "data"), "--config", file, "--http", http), http
 }
 
@@ -34,7 +35,7 @@ func produce(t *testing.T, b *process.Broker, r *kgo.Record, timeout time.Durati
 	t.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Address), kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	must(t, err)
+	target.Must(t, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -48,8 +49,8 @@ func checkDashboard(t *testing.T, p *prometheus, b *process.Broker) {
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	must(t, json.Unmarshal([]byte(shipped(t, "monitoring/dashboard.json")), &dashboard))
-	must(t, produce(t, b, &kgo.Record{Topic: "strict"}, timeout))
+	target.Must(t, json.Unmarshal([]byte(shipped(t, "monitoring/dashboard.json")), &dashboard))
+	target.Must(t, produce(t, b, &kgo.Record{Topic: "strict"}, timeout))
 	run(t, highwater, "consume", "strict", "-g", "g", "-n", "1", "-b", b.Address)
 	variables := strings.NewReplacer("$job", "highwater", "$instance", ".*", "$__rate_interval", "5m")
 	queries := 0
@@ -114,7 +115,7 @@ func TestMonitoring_Clients(t *testing.T) {
 	p := startPrometheus(t, http)
 	p.awaitData(t, "highwater_ready == 1")
 	for range 2 {
-		must(t, produce(t, b, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)}, timeout))
+		target.Must(t, produce(t, b, &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-time.Hour)}, timeout))
 	}
 	p.awaitAlerts(t)
 	run(t, highwater, "consume", "t", "-g", "a", "-n", "1", "-b", b.Address)
@@ -132,16 +133,16 @@ func TestMonitoring_Corruption(t *testing.T) {
 	b, http := newBroker(t, t.TempDir(), "log.scrub.period.ms=300")
 	p := startPrometheus(t, http)
 	b.Start(t)
-	must(t, produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, timeout))
+	target.Must(t, produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, timeout))
 	b.Stop(t)
 	segments, _ := filepath.Glob(filepath.Join(b.Data, "shard-0", "topics", "*", "*.log"))
 	if len(segments) != 1 {
 		t.Fatalf("got segments %q, want one", segments)
 	}
 	segment, err := os.ReadFile(segments[0])
-	must(t, err)
+	target.Must(t, err)
 	segment[len(segment)/2] ^= 1
-	must(t, os.WriteFile(segments[0], segment, 0o600))
+	target.Must(t, os.WriteFile(segments[0], segment, 0o600))
 	b.Start(t)
 	p.awaitAlerts(t, "CorruptionFound", "PartitionsDamaged")
 }
@@ -156,12 +157,12 @@ func TestMonitoring_Disk(t *testing.T) {
 	write := func() { produce(t, b, &kgo.Record{Topic: "t", Value: make([]byte, 512<<10)}, 3*time.Second) }
 	p.awaitData(t, "highwater_ready == 1")
 	p.awaitAlerts(t)
-	must(t, disk.Fill(100<<20))
+	target.Must(t, disk.Fill(100<<20))
 	p.awaitAlerts(t, "DiskSpaceLow")
-	must(t, disk.Exhaust())
-	eventually(t, func() error { write(); _, err := p.query("highwater_disk_full == 1"); return err })
+	target.Must(t, disk.Exhaust())
+	target.Eventually(t, timeout, func() error { write(); _, err := p.query("highwater_disk_full == 1"); return err })
 	p.awaitAlerts(t, "DiskSpaceLow", "DiskFull", "BrokerNotReady")
-	must(t, disk.Free())
+	target.Must(t, disk.Free())
 	p.awaitAlerts(t)
 	disk.LosePower(device.Loss{})
 	disk.Release()
@@ -174,9 +175,9 @@ func TestMonitoring_Rules(t *testing.T) {
 	t.Parallel()
 	run(t, findProgram(t, "promtool"), "test", "rules", "testdata/alerts_test.yml")
 	synthetic, err := os.ReadFile("testdata/alerts_test.yml")
-	must(t, err)
+	target.Must(t, err)
 	provoked, err := os.ReadFile("monitoring_test.go")
-	must(t, err)
+	target.Must(t, err)
 	for _, m := range regexp.MustCompile(`alert: Highwater(\w+)`).FindAllStringSubmatch(
 		shipped(t, "monitoring/alerts.yml"), -1) {
 		if !strings.Contains(string(provoked), strconv.Quote(m[1])) && !strings.Contains(string(synthetic), m[1]) {

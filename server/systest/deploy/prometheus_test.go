@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // prometheus is a Prometheus process with the shipped configuration and rules. It scrapes every second, and its alerts
@@ -34,12 +35,12 @@ func startPrometheus(t *testing.T, targets ...string) *prometheus {
 	config := strings.ReplaceAll(shipped(t, "monitoring/prometheus.yml"), "15s", "1s")
 	config = regexp.MustCompile(`targets: .*`).ReplaceAllString(config, "targets: ["+strings.Join(targets, ", ")+"]")
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(shipped(t, "monitoring/alerts.yml"), "for: 0s")
-	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(rules), 0o600))
+	target.Must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
+	target.Must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(rules), 0o600))
 	cmd := process.Command(t.Context(), findProgram(t, "prometheus"), "--config.file", dir+"/prometheus.yml",
 		"--storage.tsdb.path", dir+"/data", "--web.listen-address", p.address, "--log.level", "error")
 	cmd.Stderr = os.Stderr
-	must(t, cmd.Start())
+	target.Must(t, cmd.Start())
 	t.Cleanup(func() { cmd.Wait() })
 	return p
 }
@@ -65,14 +66,14 @@ func (p *prometheus) query(expr string) ([]series, error) {
 
 func (p *prometheus) awaitData(t *testing.T, expr string) {
 	t.Helper()
-	eventually(t, func() error { _, err := p.query(expr); return err })
+	target.Eventually(t, timeout, func() error { _, err := p.query(expr); return err })
 }
 
 // awaitAlerts waits until exactly the named alerts fire. The machine's own disk may be low on space.
 func (p *prometheus) awaitAlerts(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(want)
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		var response struct {
 			Data struct {
 				Alerts []struct{ Labels, Annotations map[string]string }
@@ -82,7 +83,7 @@ func (p *prometheus) awaitAlerts(t *testing.T, want ...string) {
 		if err != nil {
 			return err
 		}
-		must(t, json.Unmarshal(body, &response))
+		target.Must(t, json.Unmarshal(body, &response))
 		var got []string
 		for _, a := range response.Data.Alerts {
 			name := strings.TrimPrefix(a.Labels["alertname"], "Highwater")

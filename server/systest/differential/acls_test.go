@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/api/authztest"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -35,21 +36,21 @@ func (s *session) restrict(cl *kgo.Client, more []admin.ACL) {
 		acls = append(acls, authztest.Allow("127.0.0.1", event.ACLAll, resource, "*"))
 	}
 	_, err := admin.CreateACLs(s.Context(), cl, append(acls, more...)...)
-	s.must(err)
+	target.Must(s, err)
 	s.change("barrier", &kmsg.CreateACLsRequest{})
 }
 
 // authorization compares where each response reports a denial, and its authorized operations.
 func authorization(s *session) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(s.address))
-	s.must(err)
+	target.Must(s, err)
 	defer cl.Close()
 	fixture := authztest.Prepare(s, cl)
 	trials, acls := authztest.Trials(s)
 	s.restrict(cl, acls)
 	defer kadm.NewClient(cl).DeleteTopics(s.Context(), authztest.Hidden)
 	defer kadm.NewClient(cl).DeleteGroups(s.Context(), authztest.Hidden)
-	s.await("the transaction coordinator", func() bool {
+	target.Until(s, timeout, "the transaction coordinator", func() bool {
 		_, err := kadm.NewClient(cl).DescribeTransactions(s.Context(), authztest.Name)
 		return err == nil
 	})
@@ -61,7 +62,7 @@ func authorization(s *session) {
 		if sockets[trial.Host] == nil {
 			from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(trial.Host)}}
 			sockets[trial.Host], err = from.Dial("tcp", s.address)
-			s.must(err)
+			target.Must(s, err)
 			defer sockets[trial.Host].Close()
 		}
 		s.idle = []net.Conn{sockets[trial.Host]}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // baseTime is too old to be masked as the current time, and too recent for retention.
@@ -94,14 +96,14 @@ func (s *session) decodeBatches(data []byte) (batches []decodedBatch) {
 		data = data[lengthEnd+b.Length:]
 		records, err := kgo.DefaultDecompressor().Decompress(b.Records,
 			kgo.CompressionCodecType(b.Attributes&codecMask))
-		s.must(err)
+		target.Must(s, err)
 		d := decodedBatch{
 			b.FirstOffset, b.MaxTimestamp, b.ProducerID, b.PartitionLeaderEpoch, b.LastOffsetDelta, b.FirstSequence,
 			b.Attributes, b.ProducerEpoch, nil,
 		}
 		for range b.NumRecords {
 			var r kmsg.Record
-			s.must(r.ReadFrom(records))
+			target.Must(s, r.ReadFrom(records))
 			length, n := binary.Varint(records)
 			records = records[n+int(length):]
 			d.Records = append(d.Records, decodedRecord{

@@ -3,6 +3,8 @@ package differential
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -100,7 +102,7 @@ func (m *classicMember) probe(label string) {
 
 func (s *session) awaitGroupState(state string) {
 	s.Helper()
-	s.await("the group to be "+state, func() bool {
+	target.Until(s, timeout, "the group to be "+state, func() bool {
 		r := s.query(&kmsg.DescribeGroupsRequest{Groups: []string{s.name}})
 		return r.(*kmsg.DescribeGroupsResponse).Groups[0].State == state
 	})

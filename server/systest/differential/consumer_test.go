@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -125,7 +127,7 @@ func consumerGroups(s *session) {
 	c.heartbeat("invalid expression")
 	c.SubscribedTopicRegex = new(s.name + "-.*")
 	var assigned *kmsg.ConsumerGroupHeartbeatResponse
-	s.await("an assignment", func() bool {
+	target.Until(s, timeout, "an assignment", func() bool {
 		assigned = s.query(&c.ConsumerGroupHeartbeatRequest).(*kmsg.ConsumerGroupHeartbeatResponse)
 		return assigned.Assignment != nil && len(assigned.Assignment.Topics) > 0
 	})

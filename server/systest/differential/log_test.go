@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -214,7 +216,7 @@ func listOffsets(s *session) {
 func (s *session) compact() {
 	s.do("seal", s.produce(0, batch(120_000, "last=1")))
 	s.configure("cleanup.policy=compact", "min.cleanable.dirty.ratio=0")
-	s.await("compaction", func() bool {
+	target.Until(s, timeout, "compaction", func() bool {
 		return !strings.Contains(fmt.Sprint(s.normalize("", s.query(s.fetch(0, 0)))), `"old"`)
 	})
 }

@@ -66,21 +66,14 @@ func prepare(t *testing.T, c *target.Cluster) versions {
 		}
 		s.versions[api.ApiKey] = api
 	}
-	s.await("the group coordinator", func() bool {
+	target.Until(s, timeout, "the group coordinator", func() bool {
 		s.query(&kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{s.name}})
 		return s.query(s.offsetFetch()).(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode == 0
 	})
-	s.await("producer IDs", func() bool {
+	target.Until(s, timeout, "producer IDs", func() bool {
 		return s.query(kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse).ErrorCode == 0
 	})
 	return s.versions
-}
-
-func (s *session) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
 }
 
 func (s *session) version(key kmsg.Key) int16 {
@@ -122,16 +115,16 @@ func (s *session) query(request kmsg.Request) kmsg.Response {
 func (s *session) send(request kmsg.Request, version int16) func() kmsg.Response {
 	if len(s.idle) == 0 {
 		c, err := net.Dial("tcp", s.address)
-		s.must(err)
+		target.Must(s, err)
 		s.Cleanup(func() { c.Close() })
 		s.idle = append(s.idle, c)
 	}
 	c := s.idle[len(s.idle)-1]
 	s.idle = s.idle[:len(s.idle)-1]
 	request.SetVersion(version)
-	s.must(c.SetDeadline(time.Now().Add(timeout)))
+	target.Must(s, c.SetDeadline(time.Now().Add(timeout)))
 	_, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, request, 1))
-	s.must(err)
+	target.Must(s, err)
 	return func() kmsg.Response {
 		s.Helper()
 		var size uint32
@@ -140,23 +133,14 @@ func (s *session) send(request kmsg.Request, version int16) func() kmsg.Response
 		}
 		frame := make([]byte, size)
 		_, err := io.ReadFull(c, frame)
-		s.must(err)
+		target.Must(s, err)
 		s.idle = append(s.idle, c)
 		body, response := kbin.Reader{Src: frame[4:]}, request.ResponseKind()
 		if request.IsFlexible() && request.Key() != kmsg.ApiVersions.Int16() {
 			kmsg.SkipTags(&body)
 		}
-		s.must(response.ReadFrom(body.Src))
+		target.Must(s, response.ReadFrom(body.Src))
 		return response
-	}
-}
-
-func (s *session) await(what string, done func() bool) {
-	s.Helper()
-	for begun := time.Now(); !done(); time.Sleep(10*time.Millisecond + time.Since(begun)/5) {
-		if time.Since(begun) > timeout {
-			s.Fatalf("still waiting for %s after %s", what, timeout)
-		}
 	}
 }
 
@@ -171,7 +155,7 @@ func (s *session) change(label string, request kmsg.Request) kmsg.Response {
 		s.barriers++
 		value := strconv.Itoa(45_000 + s.barriers)
 		s.query(barrier.alter(kmsg.IncrementalAlterConfigOpSet, key+"="+value))
-		s.await("metadata", func() bool {
+		target.Until(s, timeout, "metadata", func() bool {
 			return *s.query(barrier.describe(key)).(*kmsg.DescribeConfigsResponse).Resources[0].Configs[0].Value ==
 				value
 		})

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -110,7 +112,7 @@ func topics(s *session) {
 	s.do("automatic creation", with(metadata(s.name), func(r *kmsg.MetadataRequest) {
 		r.AllowAutoTopicCreation = true
 	}))
-	s.await("the topic", func() bool {
+	target.Until(s, timeout, "the topic", func() bool {
 		return s.query(metadata(s.name)).(*kmsg.MetadataResponse).Topics[0].ErrorCode == 0
 	})
 	s.do("created", metadata(s.name))

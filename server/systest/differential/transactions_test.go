@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -38,7 +40,7 @@ func (s *session) txnProducer(suffix string) *txnProducer {
 	s.pinned[kmsg.EndTxn] = int16(min(5, 6-s.round))
 	s.pinned[kmsg.AddPartitionsToTxn] = min(3, s.version(kmsg.AddPartitionsToTxn)) // later versions are for brokers
 	p := &txnProducer{s: s, name: s.name + suffix, timeoutMs: 600_000, id: -1, epoch: -1}
-	s.await("the transaction coordinator", func() bool {
+	target.Until(s, timeout, "the transaction coordinator", func() bool {
 		s.query(&kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{p.name}})
 		return !kerr.IsRetriable(kerr.ErrorForCode(p.state().ErrorCode))
 	})
@@ -69,7 +71,7 @@ func (p *txnProducer) adopt(id int64, epoch int16) {
 // init retries while the coordinator aborts an earlier transaction, as a client does.
 func (p *txnProducer) init(label string) {
 	var r *kmsg.InitProducerIDResponse
-	p.s.await("InitProducerID", func() bool {
+	target.Until(p.s, timeout, "InitProducerID", func() bool {
 		r = p.s.send(&kmsg.InitProducerIDRequest{
 			TransactionalID: &p.name, TransactionTimeoutMillis: p.timeoutMs, ProducerID: p.id, ProducerEpoch: p.epoch,
 		}, p.s.version(kmsg.InitProducerID))().(*kmsg.InitProducerIDResponse)
@@ -138,7 +140,7 @@ func (p *txnProducer) end(label string, commit bool) {
 		TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit,
 	}).(*kmsg.EndTxnResponse)
 	p.adopt(r.ProducerID, r.ProducerEpoch)
-	p.s.await("markers", func() bool { return !strings.HasPrefix(p.state().State, "Prepare") })
+	target.Until(p.s, timeout, "markers", func() bool { return !strings.HasPrefix(p.state().State, "Prepare") })
 }
 
 // inspect records what the coordinators and partition 0 report.
@@ -247,7 +249,7 @@ func transactionTimeout(s *session) {
 		TransactionalID: p.name, ProducerID: p.id, ProducerEpoch: p.epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: s.name, Partitions: []int32{0}}},
 	})
-	s.await("the timeout", func() bool { return p.state().State == "CompleteAbort" })
+	target.Until(s, timeout, "the timeout", func() bool { return p.state().State == "CompleteAbort" })
 	p.inspect("timed out")
 	p.at(0).attempt("timed out")
 	p.init("timed out")

@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // settings uses small segments and a small reserve, so that the disk fills quickly.
@@ -93,40 +95,32 @@ func (h *harness) round(t *testing.T, n int) {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	topic := fmt.Sprintf("filler-%d", n)
-	h.must(t, "write the filler topic", h.writeFillerTopic(ctx, topic))
-	h.must(t, "create the filler file", h.disk.Fill(freeBytes))
-	h.must(t, "fill the disk", h.awaitReadyz(ctx, "file system is full"))
-	h.must(t, "wait for cluster status to report it", h.awaitUnwritable(ctx, t))
+	target.Must(t, h.writeFillerTopic(ctx, topic))
+	target.Must(t, h.disk.Fill(freeBytes))
+	target.Must(t, h.awaitReadyz(ctx, "file system is full"))
+	target.Must(t, h.awaitUnwritable(ctx, t))
 	acked := h.ledger.Acked()
-	h.must(t, "read on a full disk", h.read(ctx, topic))
+	target.Must(t, h.read(ctx, topic))
 	if n%3 == 2 {
 		h.broker.Kill(t)
-		h.must(t, "allocate the last free block", h.disk.Exhaust())
+		target.Must(t, h.disk.Exhaust())
 		h.broker.Launch(t)
-		h.must(t, "wait for the disk-full status", h.awaitReadyz(ctx, "file system is full"))
-		h.must(t, "remove the filler file", h.disk.Free())
-		h.must(t, "start on a full disk", h.broker.AwaitReady())
+		target.Must(t, h.awaitReadyz(ctx, "file system is full"))
+		target.Must(t, h.disk.Free())
+		target.Must(t, h.broker.AwaitReady())
 	} else {
 		_, err := kadm.NewClient(h.admin).DeleteTopics(ctx, topic)
-		h.must(t, "delete a topic on a full disk", err)
+		target.Must(t, err)
 	}
-	h.must(t, "wait for readiness", h.awaitReadyz(ctx, "ready\n"))
-	h.must(t, "wait for appends to resume", h.ledger.AwaitAck(ctx, 500))
-	h.must(t, "remove the filler file", h.disk.Free())
+	target.Must(t, h.awaitReadyz(ctx, "ready\n"))
+	target.Must(t, h.ledger.AwaitAck(ctx, 500))
+	target.Must(t, h.disk.Free())
 	v, err := h.ledger.CheckIncremental(ctx)
-	h.must(t, "check acknowledged records", err)
+	target.Must(t, err)
 	if !v.OK() {
 		t.Fatalf("round %d: %s", n, v)
 	}
 	t.Logf("round %d: full with %d acknowledged, %d now", n, acked, h.ledger.Acked())
-}
-
-// must fails the test if err is not nil.
-func (h *harness) must(t *testing.T, what string, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatalf("%s: %v", what, err)
-	}
 }
 
 // writeFillerTopic writes a topic that can later be deleted to free space.
@@ -160,37 +154,32 @@ func (h *harness) read(ctx context.Context, topic string) error {
 // awaitUnwritable waits until "cluster status" reports partitions that reject writes.
 func (h *harness) awaitUnwritable(ctx context.Context, t *testing.T) error {
 	t.Helper()
-	for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+	return target.Retry(ctx, timeout, func() error {
 		r := process.Run(t, timeout, h.binary, "cluster", "status", "-b", h.broker.Address)
-		if r.Code == 10 && strings.Contains(r.Stdout, "KAFKA_STORAGE_ERROR") {
-			return nil
-		}
-	}
-	return ctx.Err()
+		return target.Expect(r.Code == 10 && strings.Contains(r.Stdout, "KAFKA_STORAGE_ERROR"),
+			"cluster status does not report the full disk: %+v", r)
+	})
 }
 
 // awaitReadyz waits until /readyz reports text.
 func (h *harness) awaitReadyz(ctx context.Context, text string) error {
-	last := ""
-	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+	return target.Retry(ctx, timeout, func() error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+h.http+"/readyz", nil)
 		if err != nil {
 			return err
 		}
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
-			continue // the broker is starting
+			return err // the broker is starting
 		}
 		body, err := io.ReadAll(resp.Body)
 		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			continue
+			return err
 		}
-		last = string(body)
-		if strings.HasPrefix(last, text) || strings.Contains(last, ": "+text) {
-			return nil
-		}
-	}
-	return fmt.Errorf("timed out; last /readyz response: %s", last)
+		got := string(body)
+		return target.Expect(strings.HasPrefix(got, text) || strings.Contains(got, ": "+text),
+			"/readyz reports %q, want %q", got, text)
+	})
 }
 
 // finish stops the load, checks every record sent, and runs "log verify" after a clean stop.
@@ -200,9 +189,9 @@ func (h *harness) finish(t *testing.T) *ledger.Verdict {
 	defer cancel()
 	h.stop()
 	h.load.Wait()
-	h.must(t, "flush the producers", h.ledger.Flush(ctx))
+	target.Must(t, h.ledger.Flush(ctx))
 	v, err := h.ledger.Check(ctx)
-	h.must(t, "check acknowledged records", err)
+	target.Must(t, err)
 	if !v.OK() || v.Read != v.Acked {
 		t.Errorf("at the end: %s", v)
 	}

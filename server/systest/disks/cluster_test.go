@@ -1,7 +1,6 @@
 package disks
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -27,59 +27,26 @@ const timeout = time.Minute
 // cluster is brokers with two shards each, and producers that write to a replicated topic throughout.
 type cluster struct {
 	*testing.T
-	brokers []*process.Broker
-	load    *ledger.Ledger
+	*target.Cluster
+	load *ledger.Ledger
 }
 
 func start(t *testing.T, binary string, data []string) *cluster {
-	c := &cluster{T: t}
-	file := t.TempDir() + "/server.properties"
-	c.must(os.WriteFile(file, []byte("journal.bytes=67108864\nlog.reserve.bytes=0\n"), 0o600))
-	c.brokers = process.Cluster(t, binary, data, process.Direct, "--shards", "2", "--config", file)
+	c := &cluster{T: t, Cluster: target.Start(t, binary, target.Options{
+		Data: data, Properties: []string{"journal.bytes=67108864", "log.reserve.bytes=0"},
+		Args: []string{"--shards", "2"},
+	})}
 	var err error
 	c.load, err = ledger.New(ledger.Config{
-		Address: c.addresses(), Topic: "load", Partitions: 6, Clients: 1, Window: 32, Filler: 200, Burst: 6,
+		Address: c.Bootstrap(), Topic: "load", Partitions: 6, Clients: 1, Window: 32, Filler: 200, Burst: 6,
 		Pause: 50 * time.Millisecond,
 	})
-	c.must(err)
+	target.Must(c, err)
 	t.Cleanup(c.load.Close)
-	c.must(c.load.CreateTopic(c.deadline()))
+	target.Must(c, c.load.CreateTopic(target.Deadline(c, timeout)))
 	go c.load.Run(t.Context())
 	c.awaitHealthy()
 	return c
-}
-
-func (c *cluster) must(err error) {
-	c.Helper()
-	if err != nil {
-		c.Fatal(err)
-	}
-}
-
-func (c *cluster) deadline() context.Context {
-	ctx, cancel := context.WithTimeout(c.Context(), timeout)
-	c.Cleanup(cancel)
-	return ctx
-}
-
-func (c *cluster) addresses() string {
-	var list []string
-	for _, b := range c.brokers {
-		list = append(list, b.Address)
-	}
-	return strings.Join(list, ",")
-}
-
-// eventually calls problem until it returns "".
-func (c *cluster) eventually(problem func() string) {
-	c.Helper()
-	for ctx := c.deadline(); ; time.Sleep(250 * time.Millisecond) {
-		if text := problem(); text == "" {
-			return
-		} else if ctx.Err() != nil {
-			c.Fatal(text)
-		}
-	}
 }
 
 // await repeats a command until it exits with code and prints want. It returns the standard output.
@@ -87,16 +54,16 @@ func (c *cluster) await(command string, code int, want string) string {
 	c.Helper()
 	args := strings.Fields(command)
 	if args[0] == "cluster" || args[0] == "topic" {
-		args = append(args, "-b", c.addresses())
+		args = append(args, "-b", c.Bootstrap())
 	}
 	var r process.Result
-	c.eventually(func() string {
+	target.Eventually(c, timeout, func() error {
 		r = process.Run(c, timeout, highwater, args...)
 		if r.Code != code ||
 			!strings.Contains(r.Stdout+r.Stderr, want) {
-			return fmt.Sprintf("%s: got %+v, want code %d and %q", command, r, code, want)
+			return fmt.Errorf("%s: got %+v, want code %d and %q", command, r, code, want)
 		}
-		return ""
+		return nil
 	})
 	return r.Stdout
 }
@@ -104,10 +71,10 @@ func (c *cluster) await(command string, code int, want string) string {
 // verify checks that writes proceed and that no acknowledged record is missing.
 func (c *cluster) verify() {
 	c.Helper()
-	c.must(c.load.AwaitAck(c.deadline(), 48))
-	v, err := c.load.Check(c.deadline())
-	c.must(err)
-	c.must(c.load.Err())
+	target.Must(c, c.load.AwaitAck(target.Deadline(c, timeout), 48))
+	v, err := c.load.Check(target.Deadline(c, timeout))
+	target.Must(c, err)
+	target.Must(c, c.load.Err())
 	if !v.OK() {
 		c.Fatal(v)
 	}
@@ -117,7 +84,7 @@ func (c *cluster) verify() {
 func (c *cluster) awaitHealthy() {
 	c.Helper()
 	c.await("cluster status", 0, "")
-	c.must(ledger.AwaitReplicas(c.deadline(), "load", strings.Split(c.addresses(), ",")...))
+	target.Must(c, ledger.AwaitReplicas(target.Deadline(c, timeout), "load", c.Addresses()...))
 	c.verify()
 }
 

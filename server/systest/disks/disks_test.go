@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // startOnPairs starts three brokers on two of dirs each.
@@ -21,8 +22,8 @@ func startOnPairs(t *testing.T, dirs []string) *cluster {
 // awaitHalfOffline waits until broker 1 is offline for three partitions of topic and in sync for the other three.
 func (c *cluster) awaitHalfOffline(topic string) {
 	c.Helper()
-	c.eventually(func() string {
-		parts, err := ledger.Replicas(c.deadline(), topic, c.brokers[1].Address)
+	target.Eventually(c, timeout, func() error {
+		parts, err := ledger.Replicas(target.Deadline(c, timeout), topic, c.Brokers[1].Address)
 		offline, inSync := 0, 0
 		for _, p := range parts {
 			if slices.Contains(p.ISR, 1) {
@@ -32,9 +33,9 @@ func (c *cluster) awaitHalfOffline(topic string) {
 			}
 		}
 		if offline != 3 || inSync != 3 {
-			return fmt.Sprintf("want broker 1 in 3 ISRs and offline for the rest, got %+v, %v", parts, err)
+			return fmt.Errorf("want broker 1 in 3 ISRs and offline for the rest, got %+v, %v", parts, err)
 		}
-		return ""
+		return nil
 	})
 	c.await("cluster log-dirs", 10, "offline")
 	c.await("cluster status", 10, "broker 1 has replicas on a failed or missing disk")
@@ -50,7 +51,7 @@ func TestFailedDisk(t *testing.T) {
 			disk, dirs := device.New(t, "ext4"), process.DataDirs(t, 6)
 			dirs[failing] = filepath.Join(disk.Dir, "data")
 			c := startOnPairs(t, dirs)
-			b := c.brokers[0]
+			b := c.Brokers[0]
 			disk.LosePower(device.RandomLoss(rand.New(rand.NewPCG(1, 1))))
 			disk.Release()
 			c.awaitHalfOffline("load")
@@ -74,31 +75,31 @@ func TestMissingAndSwappedDisks(t *testing.T) {
 	t.Parallel()
 	dirs := process.DataDirs(t, 6)
 	c := startOnPairs(t, dirs)
-	b := c.brokers[0]
+	b := c.Brokers[0]
 	c.await("topic create single --partitions 6 --replication-factor 1", 0, "")
 	c.await("cluster reassign single=1 --wait 1m", 0, "")
 	for _, dir := range []string{dirs[1], dirs[0]} {
 		b.Kill(t)
-		c.must(os.Rename(dir, dir+".unmounted"))
+		target.Must(c, os.Rename(dir, dir+".unmounted"))
 		b.Start(t)
 		c.expectOutput(b, "Mount its disk")
 		c.awaitHalfOffline("load")
 		c.await("cluster status", 10, "3 of 12 partitions have no leader")
 		b.Stop(t)
-		c.must(os.RemoveAll(dir))
-		c.must(os.Rename(dir+".unmounted", dir))
+		target.Must(c, os.RemoveAll(dir))
+		target.Must(c, os.Rename(dir+".unmounted", dir))
 		b.Start(t)
 		c.awaitHealthy() // the sole replicas lead again
 	}
 
 	b.Kill(t)
-	c.brokers[1].Kill(t)
+	c.Brokers[1].Kill(t)
 	c.await("log verify "+dirs[3], 0, "")
 	b.Data = dirs[1] + "," + dirs[3]
 	c.expectRefusal(b, "belongs to broker 2, but this is broker 1")
 	b.Data = dirs[1] + "," + dirs[0] // its own disks may change places
 	b.Start(t)
-	c.brokers[1].Start(t)
+	c.Brokers[1].Start(t)
 	c.awaitHealthy()
 }
 
@@ -106,30 +107,30 @@ func TestMissingAndSwappedDisks(t *testing.T) {
 func TestOnlyDiskNotMounted(t *testing.T) {
 	t.Parallel()
 	c := start(t, highwater, process.DataDirs(t, 3))
-	b := c.brokers[0]
+	b := c.Brokers[0]
 	c.await("topic create single --partitions 1 --replication-factor 1", 0, "")
 	c.await("cluster reassign single=1 --wait 1m", 0, "")
 	single, err := ledger.New(ledger.Config{
-		Address: c.addresses(), Topic: "single", Partitions: 1, Clients: 1, Window: 1,
+		Address: c.Bootstrap(), Topic: "single", Partitions: 1, Clients: 1, Window: 1,
 	})
-	c.must(err)
+	target.Must(c, err)
 	defer single.Close()
-	c.must(single.Send(c.deadline(), 10, 0))
+	target.Must(c, single.Send(target.Deadline(c, timeout), 10, 0))
 
 	b.Stop(t)
-	c.must(os.Rename(b.Data, b.Data+".unmounted"))
+	target.Must(c, os.Rename(b.Data, b.Data+".unmounted"))
 	b.Start(t)
 	c.expectOutput(b, "mount the disk")
-	c.must(ledger.AwaitReplicas(c.deadline(), "load", b.Address))
+	target.Must(c, ledger.AwaitReplicas(target.Deadline(c, timeout), "load", b.Address))
 	b.Stop(t)
-	c.must(os.RemoveAll(b.Data))
-	c.must(os.Rename(b.Data+".unmounted", b.Data))
+	target.Must(c, os.RemoveAll(b.Data))
+	target.Must(c, os.Rename(b.Data+".unmounted", b.Data))
 	b.Start(t)
 	c.expectOutput(b, "--unclean-leader")
 	c.await("cluster status", 10, "1 of 7 partitions have no leader")
 	c.await("cluster elect single --unclean-leader 1", 0, "")
 	c.awaitHealthy()
-	if v, err := single.Check(c.deadline()); err != nil || !v.OK() || v.Read != 10 {
+	if v, err := single.Check(target.Deadline(c, timeout)); err != nil || !v.OK() || v.Read != 10 {
 		t.Errorf("got %v and error %v, want the 10 records", v, err)
 	}
 	c.await("cluster reassign load=1 --wait 1m", 0, "")
@@ -140,14 +141,14 @@ func TestOnlyDiskNotMounted(t *testing.T) {
 func TestCorruptMetadataLog(t *testing.T) {
 	t.Parallel()
 	c := start(t, highwater, process.DataDirs(t, 3))
-	b := c.brokers[0]
+	b := c.Brokers[0]
 	c.await("cluster reassign load=1 --wait 1m", 0, "")
 	for _, pattern := range []string{"topics/*/*.log", "hard-state", "journal/*"} {
 		b.Stop(t)
 		paths, err := filepath.Glob(filepath.Join(b.Data, "home", pattern))
-		c.must(err)
+		target.Must(c, err)
 		for _, path := range paths {
-			c.must(os.WriteFile(path, slices.Repeat([]byte{0xa5}, 8192), 0o600))
+			target.Must(c, os.WriteFile(path, slices.Repeat([]byte{0xa5}, 8192), 0o600))
 		}
 		b.Start(t)
 		c.expectOutput(b, "set a copy of the metadata log aside")

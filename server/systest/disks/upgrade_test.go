@@ -28,14 +28,14 @@ func TestUpgradeAndRollback(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "builds the previous release")
 	previous := process.BuildPrevious(t)
 	c := start(t, previous, process.DataDirs(t, 3))
-	b := c.brokers[2]
-	c.roll(highwater, c.brokers...)
+	b := c.Brokers[2]
+	c.roll(highwater, c.Brokers...)
 	c.await("cluster finalize --dry-run", 0, "can be finalized")
 	c.await("cluster features", 0, "finalized at level 1")
 	c.await("topic create during --config retention.ms=1000", 0, "")
-	c.roll(previous, c.brokers...)
+	c.roll(previous, c.Brokers...)
 
-	c.roll(highwater, c.brokers[:2]...)
+	c.roll(highwater, c.Brokers[:2]...)
 	c.await("cluster finalize", 1, "broker 3 supports level 1")
 	b.Stop(t)
 	c.await("cluster finalize", 1, "Broker 3 supports highwater.version up to level 1")

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 var duration = flag.Duration("duration", 10*time.Minute, "time for which brokers and members are killed")
@@ -55,22 +56,22 @@ func TestNightly_KilledBrokersAndMembers(t *testing.T) {
 	defer load.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), *duration)
 	defer cancel()
-	producer := c.connect(t, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
+	producer := connect(t, c, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
 	load.Go(func() { produced = produce(ctx, t, producer) })
-	load.Go(func() { written = commitOnce(ctx, c.admin) })
+	load.Go(func() { written = commitOnce(ctx, c.Admin(t)) })
 	injectFaults(ctx, t, c, groups)
 	load.Wait()
 
 	for _, g := range groups {
 		g.verify(t, c, produced)
 	}
-	verifyCommittedOnce(t, c.admin, written)
+	verifyCommittedOnce(t, c.Admin(t), written)
 	t.Logf("%d records and %d write-once commits acknowledged; peak MiB by broker: %v", len(produced), len(written),
 		checkMemory(t, c))
 }
 
 // injectFaults kills brokers and members until ctx is done, and leaves all of them running.
-func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group) {
+func injectFaults(ctx context.Context, t *testing.T, c *target.Cluster, groups []*group) {
 	var brokerKills, memberKills, leaves int
 	for begun, round := time.Now(), 1; sleep(ctx, 3*time.Second+rand.N(4*time.Second)) && !t.Failed(); round++ {
 		if peaks := checkMemory(t, c); round%8 == 0 {
@@ -86,7 +87,7 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 		}
 		g.stop[i] = g.start(t, c)
 
-		victims := c.brokers
+		victims := c.Brokers
 		switch {
 		case time.Since(begun) < *duration/2: // broker 3 keeps running, so that a leak would accumulate
 			victims = victims[rand.N(2):][:1]
@@ -111,8 +112,8 @@ func injectFaults(ctx context.Context, t *testing.T, c *cluster, groups []*group
 }
 
 // checkMemory returns each broker's peak memory since its last start.
-func checkMemory(t *testing.T, c *cluster) (mib []int64) {
-	for i, b := range c.brokers {
+func checkMemory(t *testing.T, c *target.Cluster) (mib []int64) {
+	for i, b := range c.Brokers {
 		_, peak := process.Memory(t, b.PID())
 		mib = append(mib, peak>>20)
 		if peak > memoryLimit {
@@ -181,7 +182,7 @@ func verifyCommittedOnce(t *testing.T, adm *kadm.Client, acknowledged []int) {
 	for _, n := range acknowledged {
 		name, p := onceKey(n)
 		if stored[name] == nil {
-			await(t, func() (err error) {
+			target.Eventually(t, timeout, func() (err error) {
 				stored[name], err = adm.FetchOffsets(t.Context(), name)
 				return err
 			})
@@ -195,7 +196,7 @@ func verifyCommittedOnce(t *testing.T, adm *kadm.Client, acknowledged []int) {
 // group records what the members of one group consumed and committed.
 type group struct {
 	name  string
-	start func(*testing.T, *cluster) (stop func(kill bool)) // adds a member
+	start func(*testing.T, *target.Cluster) (stop func(kill bool)) // adds a member
 	stop  [groupSize]func(kill bool)
 
 	mu                sync.Mutex
@@ -205,8 +206,8 @@ type group struct {
 }
 
 // join starts a member, and returns a function that kills it or makes it leave.
-func (g *group) join(t *testing.T, c *cluster) (stop func(kill bool)) {
-	cl := c.connect(t, protocols[g.name], kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+func (g *group) join(t *testing.T, c *target.Cluster) (stop func(kill bool)) {
+	cl := connect(t, c, protocols[g.name], kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(6*time.Second), kgo.FetchMaxWait(time.Second))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -276,13 +277,13 @@ func (g *group) commit(ctx context.Context, cl client) {
 }
 
 // verify waits until the group has committed all acknowledged records, and checks that it consumed them.
-func (g *group) verify(t *testing.T, c *cluster, produced map[position]uint64) {
+func (g *group) verify(t *testing.T, c *target.Cluster, produced map[position]uint64) {
 	var ends [partitions]int64
 	for at := range produced {
 		ends[at.partition] = max(ends[at.partition], at.offset+1)
 	}
-	await(t, func() error {
-		stored, err := c.admin.FetchOffsets(t.Context(), g.name)
+	target.Eventually(t, timeout, func() error {
+		stored, err := c.Admin(t).FetchOffsets(t.Context(), g.name)
 		for p, end := range ends {
 			if got := stored[topic][int32(p)].At; err == nil && (got < end || end == 0) {
 				return fmt.Errorf("%s is at offset %d of %d in partition %d", g.name, got, end, p)

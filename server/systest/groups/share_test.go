@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // Every acknowledged record ends accepted or dead-lettered, and none is delivered after its acceptance was confirmed,
@@ -20,7 +21,7 @@ func TestNightly_ShareGroupUnderKills(t *testing.T) {
 	c := start(t, partitions, "offsets.topic.segment.bytes=65536", "log.cleaner.backoff.ms=1000",
 		"group.share.session.timeout.ms=6000", "group.share.heartbeat.interval.ms=1000",
 		"group.share.record.lock.*duration.ms=5000", "errors.deadletterqueue.auto.create.topics.enable=true")
-	for _, b := range c.brokers { // so that each has the configs
+	for _, b := range c.Brokers { // so that each has the configs
 		if r := process.Run(t, timeout, highwater, "group", "config", "share", "-b", b.Address,
 			"share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.events",
 			"errors.deadletterqueue.copy.record.enable=true"); r.Code != 0 {
@@ -37,7 +38,7 @@ func TestNightly_ShareGroupUnderKills(t *testing.T) {
 	defer load.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), *duration)
 	defer cancel()
-	producer := c.connect(t, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
+	producer := connect(t, c, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.UnknownTopicRetries(-1))
 	load.Go(func() { produced = produce(ctx, t, producer) })
 	injectFaults(ctx, t, c, []*group{g})
 	load.Wait()
@@ -50,9 +51,9 @@ type shareGroup struct {
 	confirmed map[position]time.Time
 }
 
-func (s *shareGroup) join(t *testing.T, c *cluster) (stop func(kill bool)) {
+func (s *shareGroup) join(t *testing.T, c *target.Cluster) (stop func(kill bool)) {
 	var failed atomic.Bool
-	cl := c.connect(t, kgo.ShareGroup("share"), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond),
+	cl := connect(t, c, kgo.ShareGroup("share"), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond),
 		kgo.ShareAckCallback(func(_ *kgo.Client, r kgo.ShareAckResults) { failed.CompareAndSwap(false, !r.Ok()) }))
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -104,9 +105,9 @@ func (s *shareGroup) process(t *testing.T, records []*kgo.Record, after time.Tim
 	return accepted
 }
 
-func (s *shareGroup) verify(t *testing.T, c *cluster, produced map[position]uint64) {
-	reader, letters := c.connect(t, kgo.ConsumeTopics("dlq.events")), 0
-	await(t, func() error {
+func (s *shareGroup) verify(t *testing.T, c *target.Cluster, produced map[position]uint64) {
+	reader, letters := connect(t, c, kgo.ConsumeTopics("dlq.events")), 0
+	target.Eventually(t, timeout, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		records := reader.PollFetches(ctx).Records()

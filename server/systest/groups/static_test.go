@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 const (
@@ -65,7 +67,7 @@ func TestNightly_RollingRestartOfStaticMembers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := &ownership{restarting: -1}
 			join := func(i int) client {
-				return c.connect(t, protocol, kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
+				return connect(t, c, protocol, kgo.ConsumerGroup(name), kgo.ConsumeTopics(topic),
 					kgo.InstanceID(fmt.Sprint("instance-", i)), kgo.OnPartitionsAssigned(o.callback(i, true)),
 					kgo.OnPartitionsRevoked(o.callback(i, false)), kgo.OnPartitionsLost(o.callback(i, false)))
 			}
@@ -73,7 +75,7 @@ func TestNightly_RollingRestartOfStaticMembers(t *testing.T) {
 			for i := range members {
 				members[i] = join(i)
 			}
-			await(t, o.balanced)
+			target.Eventually(t, timeout, o.balanced)
 			_, generation := members[0].GroupMetadata()
 			for i := range members {
 				o.mu.Lock()
@@ -85,7 +87,7 @@ func TestNightly_RollingRestartOfStaticMembers(t *testing.T) {
 					time.Sleep(2 * time.Second) // let the others send heartbeats while the member is away
 				}
 				members[i] = join(i)
-				await(t, o.balanced)
+				target.Eventually(t, timeout, o.balanced)
 				o.mu.Lock()
 				moved, disturbed := o.owned != before, o.disturbed
 				o.mu.Unlock()

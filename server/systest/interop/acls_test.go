@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -24,17 +25,18 @@ func aclTool(shared *env) {
 		return s.run(tool(s.env, "AclCommand", append(args, "--topic", s.topic, "--command-config", settings)...))
 	}
 	s.createTopic()
-	s.must(admin.SetPassword(s.Context(), s.cluster.Client(s, s.login("admin", adminPassword)...), "alice", "pw", 4096))
+	superUser := s.cluster.Client(s, s.login("admin", adminPassword)...)
+	target.Must(s, admin.SetPassword(s.Context(), superUser, "alice", "pw", 4096))
 	run("--add", "--allow-principal", "User:alice", "--producer", "--consumer", "--group", s.topic)
 	s.match(run("--list"), 4, `principal=User:alice, host=\*, operation=\w+, permissionType=ALLOW`)
 	alice := s.cluster.Client(s,
 		append(s.login("alice", "pw"), kgo.ConsumerGroup(s.topic), kgo.ConsumeTopics(s.topic))...)
 	produce := func() error { return alice.ProduceSync(s.Context(), &kgo.Record{Topic: s.topic}).FirstErr() }
-	s.must(produce())
+	target.Must(s, produce())
 	ctx, cancel := context.WithTimeout(s.Context(), 2*time.Minute)
 	defer cancel()
-	s.must(alice.PollFetches(ctx).Err())
-	s.must(alice.CommitUncommittedOffsets(ctx))
+	target.Must(s, alice.PollFetches(ctx).Err())
+	target.Must(s, alice.CommitUncommittedOffsets(ctx))
 	run("--remove", "--force")
 	s.await(func() error {
 		if !errors.Is(produce(), kerr.TopicAuthorizationFailed) {

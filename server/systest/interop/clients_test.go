@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // driver returns the command for an action on the scenario's topic, installing the client if needed; see doc.go.
@@ -67,7 +68,7 @@ func kcat(e *env, args ...string) *exec.Cmd {
 // contents concatenates the files that match a pattern.
 func contents(e *env, pattern string) (all []byte) {
 	files, err := filepath.Glob(pattern)
-	e.must(err)
+	target.Must(e, err)
 	for _, file := range files {
 		all = append(all, e.read(file)...)
 	}
@@ -85,7 +86,7 @@ func python(e *env, args ...string) *exec.Cmd {
 
 func node(e *env, args ...string) *exec.Cmd {
 	dir := cache.Dir(e, "node", contents(e, "testdata/node/*.json"), func(dir string) {
-		e.must(os.CopyFS(dir, os.DirFS("testdata/node")))
+		target.Must(e, os.CopyFS(dir, os.DirFS("testdata/node")))
 		const recent = "const [a, b] = process.versions.node.split('.'); process.exit(a * 1000 + +b >= 22022 ? 0 : 1)"
 		if exec.Command("node", "-e", recent).Run() != nil {
 			e.Log("@platformatic/kafka needs Node.js 22.22 or later; installing it with micromamba")

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -34,7 +35,7 @@ func productionTopics(e *env) {
 			configs[key] = &value
 		}
 		_, err := e.admin.CreateTopic(e.Context(), 1, -1, configs, fmt.Sprint(e.topic, i))
-		e.must(err)
+		target.Must(e, err)
 	}
 }
 
@@ -43,7 +44,7 @@ func (e *env) readRecords(n int) (got []*kgo.Record) {
 	e.Helper()
 	ctx, cancel := context.WithTimeout(e.Context(), timeout)
 	defer cancel()
-	for consumer := e.cluster.Client(e, kgo.ConsumeTopics(e.topic)); len(got) < n; e.must(ctx.Err()) {
+	for consumer := e.cluster.Client(e, kgo.ConsumeTopics(e.topic)); len(got) < n; target.Must(e, ctx.Err()) {
 		got = append(got, consumer.PollFetches(ctx).Records()...)
 	}
 	return got
@@ -63,8 +64,8 @@ func topicCodecs(e *env) {
 	for codec, name := range []string{"uncompressed", "gzip", "snappy", "lz4", "zstd"} {
 		e.topic = base + "-" + name
 		e.createTopic("compression.type="+name, "max.decompressed.message.bytes=150000")
-		e.must(e.send(kgo.NoCompression(), value))
-		e.must(e.send(kgo.ZstdCompression(), value))
+		target.Must(e, e.send(kgo.NoCompression(), value))
+		target.Must(e, e.send(kgo.ZstdCompression(), value))
 		if err := e.send(kgo.Lz4Compression(), slices.Repeat(value, 2)); !errors.Is(err, kerr.InvalidRecord) {
 			e.Errorf("%s: a record above max.decompressed.message.bytes got %v", name, err)
 		}
@@ -86,7 +87,7 @@ func largestBatches(e *env) {
 	rand.Read(value)
 	sizes := []int{100, len(value) - 74, 5 << 20, 100, 40 << 20} // the headers take 74 bytes
 	for _, size := range sizes {
-		e.must(e.send(kgo.NoCompression(), value[:size]))
+		target.Must(e, e.send(kgo.NoCompression(), value[:size]))
 	}
 	if err := e.send(kgo.NoCompression(), value[73:]); !errors.Is(err, kerr.MessageTooLarge) {
 		e.Errorf("a batch of 64 MiB and one byte got %v", err)
@@ -105,7 +106,7 @@ func largestBatches(e *env) {
 
 func (e *env) firstPartition() kadm.PartitionDetail {
 	topics, err := kadm.NewClient(e.cluster.Client(e)).ListTopics(e.Context(), e.topic) // a new client has no cache
-	e.must(err)
+	target.Must(e, err)
 	return topics[e.topic].Partitions[0]
 }
 
@@ -116,10 +117,10 @@ func reassignTool(e *env) {
 	}
 	run := func(args ...string) string { return e.run(tool(e, "reassign.ReassignPartitionsCommand", args...)) }
 	_, err := e.admin.CreateTopic(e.Context(), 1, 1, nil, e.topic)
-	e.must(err)
+	target.Must(e, err)
 	e.endOffsets()
 	for range 4 {
-		e.must(e.send(kgo.NoCompression(), make([]byte, 500_000)))
+		target.Must(e, e.send(kgo.NoCompression(), make([]byte, 500_000)))
 	}
 	to := e.firstPartition().Leader%3 + 1
 	_, proposal, _ := strings.Cut(run("--generate", "--broker-list", fmt.Sprint(to), "--topics-to-move-json-file",

@@ -43,30 +43,18 @@ func newEnv(t *testing.T, cluster *target.Cluster, name string, opts ...kgo.Opt)
 	return &env{T: t, cluster: cluster, topic: topic, client: client, admin: kadm.NewClient(client)}
 }
 
-func (e *env) must(err error) {
-	e.Helper()
-	if err != nil {
-		e.Fatal(err)
-	}
-}
-
 // await polls until condition returns nil. It fails early if a child process exits.
 func (e *env) await(condition func() error) {
 	e.Helper()
-	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
+	target.Eventually(e, timeout, func() error {
 		err := condition()
-		if err == nil {
-			return
-		}
-		if time.Since(begun) > timeout {
-			e.Fatalf("after %s: %v", timeout, err)
-		}
 		for _, c := range e.children {
-			if len(c.exited) > 0 {
+			if err != nil && len(c.exited) > 0 {
 				e.Fatalf("%s exited (%v) while %v", c.cmd, <-c.exited, err)
 			}
 		}
-	}
+		return err
+	})
 }
 
 // run runs cmd with the lines as its input, and returns its stdout.
@@ -93,13 +81,13 @@ func (e *env) match(text string, n int, pattern string) {
 // write creates a file with the lines and returns its path.
 func (e *env) write(lines ...string) string {
 	path := filepath.Join(e.TempDir(), "file")
-	e.must(os.WriteFile(path, []byte(strings.Join(append(slices.Clip(lines), ""), "\n")), 0o600))
+	target.Must(e, os.WriteFile(path, []byte(strings.Join(append(slices.Clip(lines), ""), "\n")), 0o600))
 	return path
 }
 
 func (e *env) read(path string) string {
 	text, err := os.ReadFile(path)
-	e.must(err)
+	target.Must(e, err)
 	return string(text)
 }
 
@@ -114,13 +102,13 @@ type child struct {
 func (e *env) start(cmd *exec.Cmd) *child {
 	e.Helper()
 	stdout, err := os.Create(e.write())
-	e.must(err)
+	target.Must(e, err)
 	defer stdout.Close()
 	stderr, err := os.Create(e.write())
-	e.must(err)
+	target.Must(e, err)
 	defer stderr.Close()
 	cmd.Stdout, cmd.Stderr = stdout, stderr
-	e.must(cmd.Start())
+	target.Must(e, cmd.Start())
 	c := &child{cmd, stdout.Name(), make(chan error, 1)}
 	go func() { c.exited <- cmd.Wait() }()
 	e.children = append(e.children, c)
@@ -136,11 +124,11 @@ func (e *env) start(cmd *exec.Cmd) *child {
 // stop sends SIGTERM and waits for a clean exit.
 func (e *env) stop(c *child) {
 	e.Helper()
-	e.must(c.cmd.Process.Signal(syscall.SIGTERM))
+	target.Must(e, c.cmd.Process.Signal(syscall.SIGTERM))
 	select {
 	case err := <-c.exited:
 		if c.cmd.ProcessState.ExitCode() != 128+int(syscall.SIGTERM) { // the JVM's code after its shutdown hooks
-			e.must(err)
+			target.Must(e, err)
 		}
 	case <-time.After(timeout):
 		e.Fatalf("%s is still running %s after SIGTERM", c.cmd, timeout)
@@ -156,7 +144,7 @@ func (e *env) createTopic(configs ...string) {
 		values[key] = &value
 	}
 	_, err := e.admin.CreateTopic(e.Context(), partitions, -1, values, e.topic)
-	e.must(err)
+	target.Must(e, err)
 	e.endOffsets()
 }
 
@@ -192,7 +180,7 @@ func (e *env) produce(lines []string) []string {
 		}
 		batch = append(batch, r)
 	}
-	e.must(e.client.ProduceSync(e.Context(), batch...).FirstErr())
+	target.Must(e, e.client.ProduceSync(e.Context(), batch...).FirstErr())
 	return lines
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -99,13 +100,13 @@ func compacted(e *env, d driver) {
 func (e *env) countRecords() (n int) {
 	ends := e.endOffsets()[e.topic]
 	client, err := kgo.NewClient(append(slices.Clip(e.client.Opts()), kgo.ConsumeTopics(e.topic))...)
-	e.must(err)
+	target.Must(e, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(e.Context(), timeout)
 	defer cancel()
 	for len(ends) > 0 {
 		fetches := client.PollFetches(ctx)
-		e.must(fetches.Err())
+		target.Must(e, fetches.Err())
 		for r := range fetches.RecordsAll() {
 			n++
 			if r.Offset+1 == ends[r.Partition].Offset {

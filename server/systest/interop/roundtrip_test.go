@@ -54,7 +54,7 @@ func roundTrip(shared *env) {
 	broker.Stop(e)
 	e.run(process.Command(e.Context(), highwater, "log", "verify", broker.Data))
 	segments, err := filepath.Glob(filepath.Join(broker.Data, "shard-*", "topics", "*", "*.log"))
-	e.must(err)
+	target.Must(e, err)
 	dump := process.RunCommand(e, 3*timeout, kafka.Java(e, "org.apache.kafka.tools.DumpLogSegments", "--deep-iteration",
 		"--files", strings.Join(segments, ",")))
 	out := dump.Stdout + dump.Stderr
@@ -77,7 +77,7 @@ func roundTrip(shared *env) {
 // goSourceLines returns n lines of realistic text. None is empty, because kcat does not send those.
 func goSourceLines(e *env, n int) (lines []string) {
 	root := strings.TrimSpace(e.run(exec.Command("go", "env", "GOROOT"))) + "/src/"
-	e.must(filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	target.Must(e, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if len(lines) >= n {
 			return fs.SkipAll
 		}

@@ -25,7 +25,7 @@ func serializers(shared *env) {
 	_, err := e.admin.CreateTopics(e.Context(), 1, 1, map[string]*string{
 		"confluent.value.schema.validation": new("true"), "schema.validation.mode": new("payload"),
 	}, topics...)
-	e.must(err)
+	target.Must(e, err)
 	e.run(python(e, "testdata/python/serializers.py", e.cluster.Bootstrap(), "http://"+address))
 	for _, topic := range topics {
 		e.match(e.run(exec.Command(highwater, "consume", topic, "-b", e.cluster.Bootstrap(), "--registry", address)),
@@ -89,7 +89,7 @@ func (g avroGenerator) schema(seed uint64, name string) string {
 func avroVerdicts(e *env) {
 	const generated = 5000
 	dir := cache.Dir(e, "avro", contents(e, "testdata/avro/*"), func(dir string) {
-		e.must(os.CopyFS(dir, os.DirFS("testdata/avro")))
+		target.Must(e, os.CopyFS(dir, os.DirFS("testdata/avro")))
 		cache.Run(e, dir, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory="+dir)
 		cache.Run(e, dir, "javac", "-cp", dir+"/*", "Verdicts.java")
 	})
@@ -107,7 +107,7 @@ func avroVerdicts(e *env) {
 		var sides []*schema.Schema
 		for text := range strings.FieldsSeq(pair) {
 			s, err := schema.Compile(schema.Definition{Text: text}, nil)
-			e.must(err)
+			target.Must(e, err)
 			sides = append(sides, s)
 		}
 		err := sides[1].Reads(sides[0])

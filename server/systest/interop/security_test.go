@@ -69,13 +69,13 @@ func newSecure(shared *env, properties ...string) *secure {
 // issueToken returns a key set and a token for the user admin, made without the broker's JWT library.
 func issueToken(e *env) (keys, token string) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	e.must(err)
+	target.Must(e, err)
 	encode := base64.RawURLEncoding.EncodeToString
 	token = encode([]byte(`{"alg":"RS256","kid":"k"}`)) + "." +
 		encode(fmt.Appendf(nil, `{"sub":"admin","iat":%d,"exp":%d}`, time.Now().Unix(), time.Now().Unix()+3600))
 	digest := sha256.Sum256([]byte(token))
 	signature, err := key.Sign(rand.Reader, digest[:], crypto.SHA256)
-	e.must(err)
+	target.Must(e, err)
 	return fmt.Sprintf(`{"keys":[{"kty":"RSA","kid":"k","e":"AQAB","n":%q}]}`, encode(key.N.Bytes())),
 		token + "." + encode(signature)
 }
@@ -105,7 +105,7 @@ func (s *secure) properties(client, mechanism string) []string {
 		module = "plain.Plain"
 	case "OAUTHBEARER":
 		module, options = "oauthbearer.OAuthBearer", ""
-		s.must(os.WriteFile(s.tokenFile(), []byte(secret), 0o600))
+		target.Must(s, os.WriteFile(s.tokenFile(), []byte(secret), 0o600))
 		p = append(p, "sasl.oauthbearer.token.endpoint.url=file:"+s.tokenFile(),
 			"sasl.login.callback.handler.class="+classes+module+"LoginCallbackHandler")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -38,7 +39,7 @@ func javaShareConsumer(e *env, mode string) {
 	dlq, enabled := "dlq."+e.topic, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}
 	e.createTopic()
 	_, err := e.admin.CreateTopic(e.Context(), 2, -1, enabled, dlq)
-	e.must(err)
+	target.Must(e, err)
 	e.configureGroup("errors.deadletterqueue.topic.name="+dlq, "errors.deadletterqueue.copy.record.enable=true")
 	e.produce(slices.Concat(records(100, "ACCEPT"), records(3, "REJECT"), records(2, "RELEASE"), records(4, "RENEW")))
 	out := e.run(kafka.Source(e, "testdata/ShareConsumer.java", e.cluster.Bootstrap(), e.topic, mode, "121"))
@@ -59,7 +60,7 @@ func (e *env) poll(cl *kgo.Client, n int) (all []*kgo.Record) {
 	defer cancel()
 	for len(all) < n {
 		fetches := cl.PollFetches(ctx)
-		e.must(fetches.Err())
+		target.Must(e, fetches.Err())
 		all = append(all, fetches.Records()...)
 	}
 	return all
@@ -75,7 +76,7 @@ func shareGroupsTool(e *env) {
 		member := e.cluster.Client(e, kgo.ShareGroup(e.topic), kgo.ConsumeTopics(e.topic),
 			kgo.FetchMaxWait(100*time.Millisecond))
 		member.MarkAcks(kgo.AckAccept, e.poll(member, 60)...)
-		e.must(member.FlushAcks(e.Context()))
+		target.Must(e, member.FlushAcks(e.Context()))
 		return member
 	}
 	e.createTopic()

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -48,7 +49,7 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 	e.awaitMembers(0)
 	run("--reset-offsets", "--to-offset", "2", "--all-topics", "--execute")
 	committed, err := e.admin.FetchOffsets(e.Context(), e.topic)
-	e.must(err)
+	target.Must(e, err)
 	for p := range int32(partitions) {
 		if at := committed[e.topic][p].At; at != 2 {
 			e.Errorf("partition %d is committed at %d after a reset to 2", p, at)
@@ -98,7 +99,7 @@ func connect(e *env) {
 	}
 	e.stop(worker)
 	want = append(want, records(100, "second")...)
-	e.must(os.Rename(e.write(want...), source))
+	target.Must(e, os.Rename(e.write(want...), source))
 	e.awaitLines(want, worker.stdout, startWorker().stdout)
 }
 
@@ -107,7 +108,7 @@ func (e *env) awaitHTTP(method, url, body, want string) {
 	e.Helper()
 	e.await(func() error {
 		request, err := http.NewRequest(method, url, strings.NewReader(body))
-		e.must(err)
+		target.Must(e, err)
 		request.Header.Set("Content-Type", "application/json")
 		response, err := (&http.Client{Timeout: timeout}).Do(request)
 		if err != nil {

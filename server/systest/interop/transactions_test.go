@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -24,7 +25,7 @@ func init() {
 // openTransaction leaves a transaction open on every partition, under the scenario's transactional ID.
 func (e *env) openTransaction() *kgo.Client {
 	producer := newEnv(e.T, e.cluster, e.topic, kgo.TransactionalID(e.topic), kgo.TransactionTimeout(4*timeout))
-	e.must(producer.client.BeginTransaction())
+	target.Must(e, producer.client.BeginTransaction())
 	producer.produce(records(60, "open"))
 	return producer.client
 }

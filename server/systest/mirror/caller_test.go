@@ -8,16 +8,17 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	servermirror "github.com/highwater-log/highwater/server/mirror"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // A broker that only reads checkpoints must find their next coordinator. See findings/franz-go-stale-coordinator.sh.
 func TestCallerFollowsCoordinator(t *testing.T) {
 	nightly(t)
 	c := start(t, 3)
-	c.createTopic("orders", 1)
+	c.CreateTopic(c.t, "orders", 1)
 	c.commit("g", 1)
 	found := c.adm.FindGroupCoordinators(t.Context(), "g")
-	must(t, found.Error())
+	target.Must(t, found.Error())
 	coordinator, responses := found["g"].NodeID, make(chan event.Event, 1)
 	caller := servermirror.NewCaller(t.Context(), servermirror.Config{
 		Seed: c.Nodes[coordinator%3].Address, Dial: new(net.Dialer).DialContext, Recover: func() {},
@@ -36,7 +37,7 @@ func TestCallerFollowsCoordinator(t *testing.T) {
 		}
 		return nil
 	}
-	eventually(t, read)
+	target.Eventually(t, timeout, read)
 	c.Nodes[coordinator-1].Kill(t)
-	eventually(t, read)
+	target.Eventually(t, timeout, read)
 }

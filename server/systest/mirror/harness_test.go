@@ -33,9 +33,8 @@ const timeout = 2 * time.Minute
 // cluster is a cluster with an admin client.
 type cluster struct {
 	*target.Cluster
-	t    *testing.T
-	adm  *kadm.Client
-	opts []kgo.Opt
+	t   *testing.T
+	adm *kadm.Client
 }
 
 var smallCluster = []string{
@@ -47,42 +46,21 @@ func start(t *testing.T, nodes int, properties ...string) *cluster {
 	return wrap(t, target.Highwater(t, highwater, nodes, slices.Concat(smallCluster, properties)...))
 }
 
+// wrap returns the view that test t has of a cluster, whose clients use opts.
 func wrap(t *testing.T, running *target.Cluster, opts ...kgo.Opt) *cluster {
-	c := &cluster{Cluster: running, t: t, opts: opts}
-	c.adm = kadm.NewClient(c.client())
-	return c
-}
-
-func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
-	return c.Client(c.t, slices.Concat([]kgo.Opt{
+	own := *running
+	own.Binary = highwater // commands also run against Kafka
+	own.ClientOptions = append([]kgo.Opt{
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.UnknownTopicRetries(-1), kgo.FetchMaxWait(100 * time.Millisecond), kgo.ProducerLinger(0),
-	}, c.opts, opts)...)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually repeats try until it returns nil.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
-		if err := try(); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+	}, opts...)
+	return &cluster{Cluster: &own, t: t, adm: own.Admin(t)}
 }
 
 // run runs a command against c, and checks its exit code. It returns all output.
 func (c *cluster) run(code int, args ...string) string {
 	c.t.Helper()
-	r := process.Run(c.t, timeout, highwater, append(args, "-b", c.Bootstrap())...)
+	r := c.Command(c.t, args...)
 	if r.Code != code {
 		c.t.Fatalf("%s: exit code %d, want %d\n%s%s", args, r.Code, code, r.Stdout, r.Stderr)
 	}
@@ -100,8 +78,8 @@ func (c *cluster) mirror(code int, name string, source *cluster, topics string, 
 // await waits until check accepts the status of a mirror.
 func (c *cluster) await(name string, check func(*mirrors.Status) bool) (s *mirrors.Status) {
 	c.t.Helper()
-	eventually(c.t, func() error {
-		r := process.Run(c.t, timeout, highwater, "mirror", "status", name, "--output", "json", "-b", c.Bootstrap())
+	target.Eventually(c.t, timeout, func() error {
+		r := c.Command(c.t, "mirror", "status", name, "--output", "json")
 		s = new(mirrors.Status)
 		if json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
 			return fmt.Errorf("unexpected status of mirror %s: %s%s", name, r.Stdout, r.Stderr)
@@ -133,40 +111,22 @@ func wantText(t *testing.T, output string, texts ...string) {
 	}
 }
 
-// createTopic takes configs as KEY=VALUE.
-func (c *cluster) createTopic(name string, partitions int32, configs ...string) {
-	c.t.Helper()
-	set := map[string]*string{}
-	for _, config := range configs {
-		key, value, _ := strings.Cut(config, "=")
-		set[key] = &value
-	}
-	created, err := c.adm.CreateTopic(c.t.Context(), partitions, -1, set, name)
-	must(c.t, err)
-	eventually(c.t, func() error { // Kafka responds before its brokers know the topic
-		if topics, err := c.adm.ListTopics(c.t.Context(), name); topics[name].ID != created.ID {
-			return fmt.Errorf("topic %s is not listed: %w", name, errors.Join(err, topics[name].Err))
-		}
-		return nil
-	})
-}
-
 func (c *cluster) deleteTopic(name string) {
 	c.t.Helper()
 	_, err := c.adm.DeleteTopic(c.t.Context(), name)
-	must(c.t, err)
+	target.Must(c.t, err)
 }
 
 // write appends n records to partition 0.
 func (c *cluster) write(topic string, n int, value string) {
 	c.t.Helper()
-	cl := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
+	cl := c.Client(c.t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(16<<10))
 	defer cl.Close()
 	records := make([]*kgo.Record, n)
 	for i := range records {
 		records[i] = &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: []byte(value)}
 	}
-	must(c.t, cl.ProduceSync(c.t.Context(), records...).FirstErr())
+	target.Must(c.t, cl.ProduceSync(c.t.Context(), records...).FirstErr())
 }
 
 // offsetsOf returns the start and end offsets of a topic's partitions as text.
@@ -188,22 +148,23 @@ func (c *cluster) offsetsOf(topic string) (ends kadm.ListedOffsets, text string,
 func (c *cluster) read(topic string) (lines []string) {
 	c.t.Helper()
 	var ends kadm.ListedOffsets
-	eventually(c.t, func() (err error) { ends, _, err = c.offsetsOf(topic); return err })
+	target.Eventually(c.t, timeout, func() (err error) { ends, _, err = c.offsetsOf(topic); return err })
 	starts, err := c.adm.ListStartOffsets(c.t.Context(), topic)
-	must(c.t, err)
+	target.Must(c.t, err)
 	pending := map[int32]int64{}
 	for p, end := range ends[topic] {
 		if end.Offset > starts[topic][p].Offset {
 			pending[p] = end.Offset
 		}
 	}
-	cl := c.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	cl := c.Client(c.t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords())
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	for len(pending) > 0 {
 		fetches := cl.PollFetches(ctx)
-		must(c.t, fetches.Err())
+		target.Must(c.t, fetches.Err())
 		for r := range fetches.RecordsAll() {
 			lines = append(lines, fmt.Sprintf("%d %09d %d/%d %q %q %t %q codec %d", r.Partition, r.Offset,
 				r.Timestamp.UnixMilli(), r.Attrs.TimestampType(), r.Key, r.Value, r.Value == nil, r.Headers,
@@ -220,7 +181,7 @@ func (c *cluster) read(topic string) (lines []string) {
 // awaitOffsets waits until a topic has the same start and end offsets in both clusters.
 func awaitOffsets(t *testing.T, source, copied *cluster, topic string) {
 	t.Helper()
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		_, want, _ := source.offsetsOf(topic)
 		if _, got, err := copied.offsetsOf(topic); err != nil || got != want {
 			return errors.Join(err, fmt.Errorf("topic %s has the offsets %s, want %s", topic, got, want))
@@ -259,6 +220,6 @@ func background(t *testing.T, step func() error) (stop func()) {
 	return func() {
 		t.Helper()
 		cancel()
-		must(t, <-done)
+		target.Must(t, <-done)
 	}
 }

@@ -37,10 +37,10 @@ func nightly(t *testing.T) {
 func get(t *testing.T, url string) string {
 	t.Helper()
 	resp, err := http.Get(url) //nolint:noctx // the test has a timeout
-	must(t, err)
-	defer func() { must(t, resp.Body.Close()) }()
+	target.Must(t, err)
+	defer func() { target.Must(t, resp.Body.Close()) }()
 	body, err := io.ReadAll(resp.Body)
-	must(t, err)
+	target.Must(t, err)
 	return string(body)
 }
 
@@ -57,9 +57,9 @@ func TestContentsAndStops(t *testing.T) {
 func TestFailover(t *testing.T) {
 	nightly(t)
 	source, copied := start(t, 3), start(t, 3)
-	source.createTopic("load", 6)
+	source.CreateTopic(t, "load", 6)
 	copied.mirror(0, "m", source, "load")
-	cl, n := source.client(), 0
+	cl, n := source.Client(t), 0
 	stop := background(t, func() error {
 		records := make([]*kgo.Record, 60)
 		for i := range records {
@@ -79,7 +79,7 @@ func TestFailover(t *testing.T) {
 			})
 		})
 		node.Start(t)
-		eventually(t, func() error {
+		target.Eventually(t, timeout, func() error {
 			for _, c := range []*cluster{source, copied} {
 				if r := process.Run(t, timeout, highwater, "cluster", "status", "-b", c.Bootstrap()); r.Code != 0 {
 					return errors.New(r.Stdout + r.Stderr)
@@ -103,10 +103,10 @@ func TestDisasterAndFailback(t *testing.T) {
 	t.Parallel()
 	ctx, address := t.Context(), process.FreeAddress(t)
 	east, west := start(t, 1), start(t, 1, "http.listener="+address)
-	east.createTopic("orders", 1)
+	east.CreateTopic(t, "orders", 1)
 	east.write("orders", 10, "east")
-	open := east.client(kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
-	must(t, errors.Join(open.BeginTransaction(), open.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()))
+	open := east.Client(t, kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	target.Must(t, errors.Join(open.BeginTransaction(), open.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()))
 	east.commit("billing", 7)
 	west.mirror(0, "dr", east, ".*")
 	west.awaitCommitted("billing", 7)
@@ -120,7 +120,7 @@ func TestDisasterAndFailback(t *testing.T) {
 	west.awaitPartition("dr", "orders", "paused", "")
 	east.write("orders", 5, "lost")
 	west.await("dr", func(s *mirrors.Status) bool { return s.Records != nil && *s.Records == 5 && *s.Seconds > 0 })
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		if page := get(t, "http://"+address+"/metrics"); !strings.Contains(page,
 			`highwater_mirror_lag_records{mirror="dr",topic="orders"} 5`) {
 			return errors.New("the metrics lack the lag")
@@ -136,7 +136,8 @@ func TestDisasterAndFailback(t *testing.T) {
 	wantText(t, west.run(3, "mirror", "promote", "dr", "--wait", "2s"), "cannot reach the source", "use --force")
 
 	var report mirrors.Status
-	must(t, json.Unmarshal([]byte(west.run(0, "mirror", "promote", "dr", "--force", "--output", "json")), &report))
+	promoted := west.run(0, "mirror", "promote", "dr", "--force", "--output", "json")
+	target.Must(t, json.Unmarshal([]byte(promoted), &report))
 	if p := report.Partitions[0]; !p.Final || *p.End != 11 || *p.SourceEnd != 16 || *p.Records != 5 || *p.Seconds <= 0 {
 		t.Errorf("the report is %s", west.run(0, "mirror", "status", "dr"))
 	}
@@ -165,12 +166,12 @@ func TestDisasterAndFailback(t *testing.T) {
 func (c *cluster) commit(group string, offset int64) {
 	c.t.Helper()
 	offsets := kadm.OffsetsList{{Topic: "orders", At: offset, LeaderEpoch: 0}}.Offsets()
-	eventually(c.t, func() error { return c.adm.CommitAllOffsets(c.t.Context(), group, offsets) })
+	target.Eventually(c.t, timeout, func() error { return c.adm.CommitAllOffsets(c.t.Context(), group, offsets) })
 }
 
 func (c *cluster) awaitCommitted(group string, offset int64) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	target.Eventually(c.t, timeout, func() error {
 		offsets, err := c.adm.FetchOffsets(c.t.Context(), group)
 		if o, _ := offsets.Lookup("orders", 0); o.At != offset || o.LeaderEpoch != -1 {
 			return errors.Join(err, fmt.Errorf("group %s has %+v, want offset %d without an epoch", group, o, offset))
@@ -181,12 +182,12 @@ func (c *cluster) awaitCommitted(group string, offset int64) {
 
 // wantReadOnly tries every way to change the mirrored topic orders, or its mirror's checkpoint.
 func wantReadOnly(t *testing.T, c *cluster) {
-	ctx, txn := t.Context(), c.client(kgo.TransactionalID("local"))
-	must(t, txn.BeginTransaction())
+	ctx, txn := t.Context(), c.Client(c.t, kgo.TransactionalID("local"))
+	target.Must(t, txn.BeginTransaction())
 	deleted, _ := c.adm.DeleteRecords(ctx, kadm.OffsetsList{{Topic: "orders", At: 1}}.Offsets())
 	added, _ := c.adm.UpdatePartitions(ctx, 2, "orders")
 	for what, err := range map[string]error{
-		"Produce":          c.client().ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
+		"Produce":          c.Client(c.t).ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
 		"a transaction":    txn.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
 		"DeleteRecords":    deleted.Error(),
 		"CreatePartitions": added.Error(),
@@ -199,9 +200,9 @@ func wantReadOnly(t *testing.T, c *cluster) {
 	_, forged := c.adm.CreateTopic(ctx, 1, -1, map[string]*string{"mirror.origin": &origin}, "forged")
 	removed, err := c.adm.AlterTopicConfigs(ctx,
 		[]kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "mirror.origin"}}, "orders")
-	must(t, err)
+	target.Must(t, err)
 	_, err = c.adm.AlterTopicConfigsState(ctx, nil, "orders")
-	must(t, err)
+	target.Must(t, err)
 	committed := c.adm.CommitAllOffsets(ctx, "__mirror.dr", kadm.OffsetsList{{Topic: "orders", At: 1}}.Offsets())
 	if forged == nil || removed[0].Err == nil || committed == nil || origin == "" ||
 		c.configs("orders")["mirror.origin"] != origin {
@@ -218,7 +219,7 @@ func TestTruncatedSource(t *testing.T) {
 		"--config", "unclean.leader.election.enable=true")
 	source.write("t", 10, "both")
 	topics, err := source.adm.ListTopics(t.Context(), "t")
-	must(t, err)
+	target.Must(t, err)
 	p := topics["t"].Partitions[0]
 	leader, follower := source.Nodes[p.Leader-1], source.Nodes[p.Replicas[0]+p.Replicas[1]-p.Leader-1]
 	copied.mirror(0, "m", source, "t")
@@ -240,7 +241,7 @@ func TestTruncatedSource(t *testing.T) {
 func TestRateLimit(t *testing.T) {
 	nightly(t)
 	source, copied := start(t, 1), start(t, 1)
-	source.createTopic("t", 1)
+	source.CreateTopic(t, "t", 1)
 	source.write("t", 4000, strings.Repeat("x", 1000))
 	begun := time.Now()
 	copied.mirror(0, "m", source, "t", "--max-rate", "1MB")
@@ -255,7 +256,7 @@ func TestCredentials(t *testing.T) {
 	const password, wrong = "correct-horse-battery", "incorrect-staple"
 	files, dir := target.NewCertificates(t, 1), t.TempDir()
 	write := func(name, text string) string {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		target.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return filepath.Join(dir, name)
 	}
 	config := func(password string) string {
@@ -268,7 +269,7 @@ func TestCredentials(t *testing.T) {
 		kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism()))
 	copied := start(t, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS", "logging.level=debug")
-	source.createTopic("t", 1)
+	source.CreateTopic(t, "t", 1)
 	source.write("t", 10, "secured")
 
 	shown := copied.mirror(10, "m", source, "t")
@@ -284,8 +285,8 @@ func TestCredentials(t *testing.T) {
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceType(event.ResourceMirror), ResourceName: "m"},
 	}}
-	resp, err := req.RequestWith(t.Context(), copied.client())
-	must(t, err)
+	resp, err := req.RequestWith(t.Context(), copied.Client(t))
+	target.Must(t, err)
 	shown += string(resp.AppendTo(nil)) + copied.run(10, "mirror", "status", "m", "--output", "json") +
 		copied.Nodes[0].Process.(*process.Broker).Output()
 	wantText(t, shown, "sasl.password", "[hidden]")
@@ -302,10 +303,10 @@ func TestSchemas(t *testing.T) {
 	register := func(address, kind string) string {
 		resp, err := http.Post("http://"+address+"/subjects/"+kind+"/versions", //nolint:noctx // as in get
 			"application/json", strings.NewReader(`{"schema":"\"`+kind+`\""}`))
-		must(t, err)
-		defer func() { must(t, resp.Body.Close()) }()
+		target.Must(t, err)
+		defer func() { target.Must(t, resp.Body.Close()) }()
 		body, err := io.ReadAll(resp.Body)
-		must(t, err)
+		target.Must(t, err)
 		return string(body)
 	}
 	wantText(t, register(from, "int"), `"id":1`)

@@ -30,13 +30,13 @@ type securedKafka struct {
 
 func keystore(t *testing.T, ca *certs.Authority, name string, node event.NodeID) string {
 	text, err := ca.Issue(name, node, time.Now().Add(time.Hour))
-	must(t, err)
+	target.Must(t, err)
 	return writeFile(t, string(text))
 }
 
 func newAuthority(t *testing.T) *certs.Authority {
 	ca, err := certs.NewAuthority(time.Now().Add(time.Hour))
-	must(t, err)
+	target.Must(t, err)
 	return ca
 }
 
@@ -56,14 +56,14 @@ func startSecuredKafka(t *testing.T) *securedKafka {
 		fmt.Sprintf(login, "scram-sha-512", "scram.ScramLoginModule", ""),
 		"connections.max.reauth.ms=5000", authorizer, "super.users=User:CN=broker;User:ANONYMOUS")...)
 	pair, err := tls.LoadX509KeyPair(own, own)
-	must(t, err)
+	target.Must(t, err)
 	config := &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 	config.RootCAs.AppendCertsFromPEM(k.ca.PEM())
 	k.cluster, k.mutual = wrap(t, running, kgo.DialTLSConfig(config)), running.Bootstrap()
 	for user, m := range map[string]kadm.ScramMechanism{"sha256": kadm.ScramSha256, "sha512": kadm.ScramSha512} {
 		altered, err := k.adm.AlterUserSCRAMs(t.Context(), nil,
 			[]kadm.UpsertSCRAM{{User: user, Mechanism: m, Iterations: 4096, Password: sourcePassword}})
-		must(t, errors.Join(err, altered.Error()))
+		target.Must(t, errors.Join(err, altered.Error()))
 	}
 	return k
 }
@@ -99,7 +99,7 @@ func TestSecuredKafka(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			testLeastPrivilege(t, wrap(t, k.Cluster, k.opts...), wrap(t, ours), name, "User:"+c.principal,
+			testLeastPrivilege(t, wrap(t, k.Cluster, k.ClientOptions...), wrap(t, ours), name, "User:"+c.principal,
 				"--source", c.address, "--source-config", writeFile(t, c.config...))
 		})
 	}
@@ -144,30 +144,30 @@ func testLeastPrivilege(t *testing.T, source, copied *cluster, name, principal s
 	}
 	allow := func(b *kadm.ACLBuilder) {
 		results, err := source.adm.CreateACLs(ctx, b)
-		must(t, err)
-		must(t, results[0].Err)
+		target.Must(t, err)
+		target.Must(t, results[0].Err)
 	}
 	revoke := func(b *kadm.ACLBuilder) {
 		results, err := source.adm.DeleteACLs(ctx, b)
-		must(t, err)
-		must(t, results[0].Err)
+		target.Must(t, err)
+		target.Must(t, results[0].Err)
 	}
 	await := func(text string) {
 		t.Helper()
 		copied.await(name, func(s *mirrors.Status) bool { return strings.Contains(fmt.Sprint(*s), text) })
 	}
-	source.createTopic(name, 2)
-	producer := source.client(kgo.TransactionalID(name))
+	source.CreateTopic(t, name, 2)
+	producer := source.Client(t, kgo.TransactionalID(name))
 	transact := func() {
 		for i := range 6 {
-			must(t, errors.Join(producer.BeginTransaction(),
+			target.Must(t, errors.Join(producer.BeginTransaction(),
 				producer.ProduceSync(ctx, &kgo.Record{Topic: name}, &kgo.Record{Topic: name, Partition: 1}).FirstErr(),
 				producer.EndTransaction(ctx, i%3 != 0)))
 		}
 	}
 	commit := func(offset int64) {
 		offsets := kadm.OffsetsList{{Topic: name, At: offset}}.Offsets()
-		eventually(t, func() error { return source.adm.CommitAllOffsets(ctx, name, offsets) })
+		target.Eventually(t, timeout, func() error { return source.adm.CommitAllOffsets(ctx, name, offsets) })
 	}
 	transact()
 	commit(4)

@@ -51,7 +51,7 @@ func (s *shop) counts() (committed, billed int) {
 }
 
 func (s *shop) produce(c *cluster) (stop func()) {
-	cl, ctx := c.client(kgo.TransactionalID("shop")), c.t.Context()
+	cl, ctx := c.Client(c.t, kgo.TransactionalID("shop")), c.t.Context()
 	end := background(c.t, func() error {
 		s.next++
 		var records []*kgo.Record
@@ -76,7 +76,7 @@ func (s *shop) produce(c *cluster) (stop func()) {
 
 // consume runs a member of the group. If it is slow, it leaves at least half of the records unread.
 func (s *shop) consume(c *cluster, slow bool) (stop func()) {
-	cl := c.client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "payments"), kgo.DisableAutoCommit(),
+	cl := c.Client(c.t, kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders", "payments"), kgo.DisableAutoCommit(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	end := background(c.t, func() error {
 		limit := 1000
@@ -102,7 +102,7 @@ func (s *shop) consume(c *cluster, slow bool) (stop func()) {
 
 func (s *shop) await(t *testing.T, what string, done func(committed, billed int) bool) {
 	t.Helper()
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		if committed, billed := s.counts(); !done(committed, billed) {
 			return fmt.Errorf("waiting until %s: %d records committed and %d consumed", what, committed, billed)
 		}
@@ -113,7 +113,7 @@ func (s *shop) await(t *testing.T, what string, done func(committed, billed int)
 // testGuide runs the shell blocks of the migration guide, and plays the applications between them.
 func testGuide(t *testing.T, kafka, ours *cluster) {
 	guide, err := os.ReadFile("../../../docs/operating/migrating-from-kafka.md")
-	must(t, err)
+	target.Must(t, err)
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(guide, -1)
 	step := func() string {
 		t.Helper()
@@ -129,8 +129,8 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 		blocks = blocks[1:]
 		return r.Stdout
 	}
-	kafka.createTopic("orders", 2)
-	kafka.createTopic("payments", 2)
+	kafka.CreateTopic(t, "orders", 2)
+	kafka.CreateTopic(t, "payments", 2)
 	var s shop
 	stopProducer, stopConsumer := s.produce(kafka), s.consume(kafka, true)
 	s.await(t, "the applications run", func(committed, billed int) bool { return committed > 20 && billed > 5 })
@@ -139,7 +139,7 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 	before, _ := s.counts()
 	s.await(t, "more is written", func(committed, _ int) bool { return committed > before+20 })
 	ours.await("kafka", func(s *mirrors.Status) bool { return s.Healthy() && s.Records != nil && *s.Records < 50 })
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		if offsets, err := ours.adm.FetchOffsets(t.Context(), "billing"); len(offsets) == 0 {
 			return errors.Join(err, errors.New("the group has not been copied"))
 		}
@@ -176,15 +176,15 @@ func testGuide(t *testing.T, kafka, ours *cluster) {
 // testContents copies topics that are compacted, trimmed, empty and compressed, and follows changes to them.
 func testContents(t *testing.T, source, copied *cluster) {
 	ctx := t.Context()
-	source.createTopic("c.table", 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
-	source.createTopic("c.log", 1, "message.timestamp.type=LogAppendTime", "max.message.bytes=9000000")
-	source.createTopic("c.emptied", 1)
-	source.createTopic("c.excluded", 1)
+	source.CreateTopic(t, "c.table", 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
+	source.CreateTopic(t, "c.log", 1, "message.timestamp.type=LogAppendTime", "max.message.bytes=9000000")
+	source.CreateTopic(t, "c.emptied", 1)
+	source.CreateTopic(t, "c.excluded", 1)
 	fillTable(t, source)
 	for _, codec := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.ZstdCompression(), kgo.NoCompression()} {
-		cl := source.client(kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(9_000_000))
+		cl := source.Client(t, kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(9_000_000))
 		headers := []kgo.RecordHeader{{Key: "h", Value: []byte("v")}, {Key: "null"}}
-		must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "c.log"}, &kgo.Record{Topic: "c.log", Headers: headers},
+		target.Must(t, cl.ProduceSync(ctx, &kgo.Record{Topic: "c.log"}, &kgo.Record{Topic: "c.log", Headers: headers},
 			&kgo.Record{Topic: "c.log", Value: make([]byte, 5<<20)}).FirstErr())
 	}
 	source.write("c.emptied", 7, "gone")
@@ -193,7 +193,7 @@ func testContents(t *testing.T, source, copied *cluster) {
 
 	copied.mirror(0, "contents", source, `c\..*`, "--exclude", ".*excluded")
 	awaitOffsets(t, source, copied, "c.table")
-	eventually(t, func() error { // each side compacts on its own, so only the latest values must agree
+	target.Eventually(t, timeout, func() error { // each side compacts on its own, so only the latest values must agree
 		if want, got := latest(source.read("c.table")), latest(copied.read("c.table")); !slices.Equal(want, got) {
 			return fmt.Errorf("the table is %q, want %q", got, want)
 		}
@@ -204,16 +204,16 @@ func testContents(t *testing.T, source, copied *cluster) {
 
 	source.write("c.emptied", 3, "new")
 	source.deleteRecords("c.log", 4)
-	source.createTopic("c.later", 1)
+	source.CreateTopic(t, "c.later", 1)
 	_, err := source.adm.UpdatePartitions(ctx, 3, "c.emptied")
-	must(t, err)
+	target.Must(t, err)
 	_, err = source.adm.AlterTopicConfigs(ctx,
 		[]kadm.AlterConfig{{Name: "segment.bytes", Value: new("2000000")}}, "c.log")
-	must(t, err)
+	target.Must(t, err)
 	for _, topic := range []string{"c.log", "c.emptied", "c.later"} {
 		wantSame(t, source, copied, topic)
 	}
-	eventually(t, func() error {
+	target.Eventually(t, timeout, func() error {
 		want, got := source.configs("c.log"), copied.configs("c.log")
 		for _, key := range []string{"segment.bytes", "retention.ms", "max.message.bytes", "message.timestamp.type"} {
 			if got[key] != want[key] || got["segment.bytes"] != "2000000" {
@@ -229,10 +229,10 @@ func testContents(t *testing.T, source, copied *cluster) {
 
 // fillTable writes transactions and tombstones until compaction has left gaps.
 func fillTable(t *testing.T, c *cluster) {
-	cl, n := c.client(kgo.TransactionalID("table")), 0
-	eventually(t, func() error {
+	cl, n := c.Client(c.t, kgo.TransactionalID("table")), 0
+	target.Eventually(t, timeout, func() error {
 		for range 5 {
-			must(t, cl.BeginTransaction())
+			target.Must(t, cl.BeginTransaction())
 			for range 4 {
 				r := &kgo.Record{Topic: "c.table", Key: fmt.Append(nil, n*n%23)}
 				n++
@@ -241,7 +241,7 @@ func fillTable(t *testing.T, c *cluster) {
 				}
 				cl.Produce(t.Context(), r, nil)
 			}
-			must(t, errors.Join(cl.Flush(t.Context()), cl.EndTransaction(t.Context(), n%3 != 0)))
+			target.Must(t, errors.Join(cl.Flush(t.Context()), cl.EndTransaction(t.Context(), n%3 != 0)))
 		}
 		if left := len(c.read("c.table")); left > n/2 {
 			return fmt.Errorf("%d records and markers are left of %d records", left, n)
@@ -264,12 +264,12 @@ func latest(lines []string) (last []string) {
 func (c *cluster) deleteRecords(topic string, before int64) {
 	c.t.Helper()
 	resp, err := c.adm.DeleteRecords(c.t.Context(), kadm.OffsetsList{{Topic: topic, At: before}}.Offsets())
-	must(c.t, errors.Join(err, resp.Error()))
+	target.Must(c.t, errors.Join(err, resp.Error()))
 }
 
 func (c *cluster) configs(topic string) map[string]string {
 	found, err := c.adm.DescribeTopicConfigs(c.t.Context(), topic)
-	must(c.t, err)
+	target.Must(c.t, err)
 	values := map[string]string{}
 	for _, config := range found[0].Configs {
 		values[config.Key] = config.MaybeValue()
@@ -281,10 +281,10 @@ func (c *cluster) configs(topic string) map[string]string {
 func testStops(t *testing.T, source, copied *cluster) {
 	topics := []string{"s.recreated", "s.overtaken", "s.deleted", "s.fine"}
 	for _, topic := range append(topics, "s.existing") {
-		source.createTopic(topic, 1)
+		source.CreateTopic(t, topic, 1)
 		source.write(topic, 10, "first")
 	}
-	copied.createTopic("s.existing", 1)
+	copied.CreateTopic(t, "s.existing", 1)
 	copied.write("s.existing", 1, "own")
 	wantText(t, copied.mirror(10, "stops", source, `s\..*`), "topic s.existing already exists in this cluster")
 	before := map[string][]string{"s.existing": copied.read("s.existing")}
@@ -299,7 +299,7 @@ func testStops(t *testing.T, source, copied *cluster) {
 	source.deleteRecords("s.overtaken", 15)
 	source.deleteTopic("s.deleted")
 	source.deleteTopic("s.recreated")
-	source.createTopic("s.recreated", 1)
+	source.CreateTopic(t, "s.recreated", 1)
 	source.write("s.recreated", 20, "second")
 	source.write("s.fine", 10, "second")
 	copied.run(0, "mirror", "resume", "stops")

@@ -14,21 +14,22 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // testSkips lets a stopped partition continue. The deleted offsets include the marker of a transaction that is open in
 // the copy, and end within a batch.
 func testSkips(t *testing.T, source, copied *cluster) {
 	ctx, topic := t.Context(), "skips"
-	source.createTopic(topic, 1)
+	source.CreateTopic(t, topic, 1)
 	source.write(topic, 10, "first")
-	txn := source.client(kgo.TransactionalID(topic))
-	must(t, errors.Join(txn.BeginTransaction(), txn.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr()))
+	txn := source.Client(t, kgo.TransactionalID(topic))
+	target.Must(t, errors.Join(txn.BeginTransaction(), txn.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr()))
 	copied.mirror(0, topic, source, topic)
 	awaitOffsets(t, source, copied, topic)
 	copied.run(0, "mirror", "pause", topic)
 	copied.awaitPartition(topic, topic, "paused", "")
-	must(t, txn.EndTransaction(ctx, kgo.TryCommit))
+	target.Must(t, txn.EndTransaction(ctx, kgo.TryCommit))
 	source.read(topic) // waits for the marker
 	source.write(topic, 10, "second")
 	source.write(topic, 100, "third")
@@ -47,7 +48,7 @@ func testSkips(t *testing.T, source, copied *cluster) {
 	// A producer that pauses for longer than the default quiet period still prevents this promotion.
 	stop := background(t, func() error {
 		time.Sleep(5 * time.Second)
-		return source.client().ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr()
+		return source.Client(t).ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr()
 	})
 	copied.run(3, "mirror", "promote", topic, "--quiet-period", "8s", "--wait", "11s")
 	stop()
@@ -63,9 +64,9 @@ func testConfigs(t *testing.T, source, copied *cluster) {
 		"segment.index.bytes=1000", "segment.jitter.ms=5", "message.timestamp.before.max.ms=3600000",
 		"delete.retention.ms=0", "min.compaction.lag.ms=7", "max.compaction.lag.ms=9223372036854775807",
 	}
-	source.createTopic("configs", 1, append(same, "max.message.bytes=2147483647", "min.insync.replicas=1",
+	source.CreateTopic(t, "configs", 1, append(same, "max.message.bytes=2147483647", "min.insync.replicas=1",
 		"leader.replication.throttled.replicas=0:1")...)
-	source.createTopic("configs.unlimited", 1, "cleanup.policy=")
+	source.CreateTopic(t, "configs.unlimited", 1, "cleanup.policy=")
 	source.write("configs", 10, "converted")
 	wantText(t, copied.mirror(0, "configs", source, "configs.*"), "max.message.bytes is 67108864 here")
 	wantSame(t, source, copied, "configs")
@@ -84,10 +85,10 @@ func testConfigs(t *testing.T, source, copied *cluster) {
 // testOversized has a batch that no Highwater log can hold.
 func testOversized(t *testing.T, source, copied *cluster) {
 	testsize.Require(t, testsize.Nightly, "starts clusters of its own")
-	source.createTopic("big", 1, "max.message.bytes=90000000")
-	cl := source.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(90_000_000))
+	source.CreateTopic(t, "big", 1, "max.message.bytes=90000000")
+	cl := source.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(90_000_000))
 	for _, size := range []int{60 << 20, 65 << 20, 1} {
-		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "big", Value: make([]byte, size)}).FirstErr())
+		target.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "big", Value: make([]byte, size)}).FirstErr())
 	}
 	copied.mirror(0, "big", source, "big")
 	copied.awaitPartition("big", "big", "stopped", "batch [1, 2) has 68157")
@@ -97,14 +98,14 @@ func testOversized(t *testing.T, source, copied *cluster) {
 // testGroups moves a group of the consumer protocol (KIP-848), and leaves out another.
 func testGroups(t *testing.T, source, copied *cluster) {
 	consume := func(c *cluster, group string, n int) (offsets []int64) {
-		cl := c.client(kgo.ServerSideBalancer(), kgo.ConsumerGroup(group), kgo.ConsumeTopics("groups"),
+		cl := c.Client(c.t, kgo.ServerSideBalancer(), kgo.ConsumerGroup(group), kgo.ConsumeTopics("groups"),
 			kgo.Balancers(kgo.StickyBalancer()), kgo.DisableAutoCommit())
 		defer cl.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		for len(offsets) < n {
 			fetches := cl.PollRecords(ctx, n-len(offsets))
-			must(t, errors.Join(fetches.Err(), cl.CommitRecords(ctx, fetches.Records()...)))
+			target.Must(t, errors.Join(fetches.Err(), cl.CommitRecords(ctx, fetches.Records()...)))
 			for r := range fetches.RecordsAll() {
 				offsets = append(offsets, r.Offset)
 			}
@@ -114,7 +115,7 @@ func testGroups(t *testing.T, source, copied *cluster) {
 		}
 		return offsets
 	}
-	source.createTopic("groups", 1)
+	source.CreateTopic(t, "groups", 1)
 	source.write("groups", 10, "value")
 	copied.mirror(0, "groups", source, "groups", "--exclude-groups", "stay.*")
 	consume(source, "moves", 4)
@@ -130,7 +131,7 @@ func testGroups(t *testing.T, source, copied *cluster) {
 // awaitRemote waits until the first records of a topic are only in remote storage.
 func (c *cluster) awaitRemote(topic string) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	target.Eventually(c.t, timeout, func() error {
 		local, err := c.adm.ListLocalLogStartOffsets(c.t.Context(), topic)
 		if o, _ := local.Lookup(topic, 0); o.Offset < 3000 {
 			return errors.Join(err, fmt.Errorf("the local log of %s starts at %+v", topic, o))
@@ -149,7 +150,7 @@ func TestTieredStorage(t *testing.T) {
 	source, _ := withStore(1)
 	tiered, store := withStore(3)
 	local := start(t, 1)
-	source.createTopic("t", 1, "remote.storage.enable=true", "segment.bytes=262144", "local.retention.bytes=262144")
+	source.CreateTopic(t, "t", 1, "remote.storage.enable=true", "segment.bytes=262144", "local.retention.bytes=262144")
 	for range 2 { // the history has two leader epochs
 		source.write("t", 2500, strings.Repeat("x", 1000))
 		source.Nodes[0].Kill(t)
@@ -169,7 +170,7 @@ func TestTieredStorage(t *testing.T) {
 
 	own := []kadm.AlterConfig{{Name: "local.retention.bytes", Value: new("1")}}
 	_, err := tiered.adm.AlterTopicConfigs(t.Context(), own, "t")
-	must(t, err)
+	target.Must(t, err)
 	tiered.run(0, "mirror", "promote", "m")
 	if got := tiered.configs("t")["local.retention.bytes"]; got != "1" {
 		t.Errorf("the target's local.retention.bytes was reverted to %s", got)
@@ -183,11 +184,11 @@ func TestTieredStorage(t *testing.T) {
 func TestChain(t *testing.T) {
 	nightly(t)
 	a, b, c := start(t, 1), start(t, 1), start(t, 1)
-	a.createTopic("ahead", 1)
+	a.CreateTopic(t, "ahead", 1)
 	a.write("ahead", 1, strings.Repeat("x", 10_000))
 	b.mirror(0, "ab", a, ".*", "--max-rate", "1") // the first batch uses it up
 	awaitOffsets(t, a, b, "ahead")
-	a.createTopic("orders", 1)
+	a.CreateTopic(t, "orders", 1)
 	a.write("orders", 10, "deleted")
 	a.deleteRecords("orders", 10)
 	a.write("orders", 10, "kept")

@@ -27,7 +27,7 @@ const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.S
 // writeFile returns the path of a new file with the given lines.
 func writeFile(t *testing.T, lines ...string) string {
 	path := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
+	target.Must(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
 	return path
 }
 
@@ -50,12 +50,12 @@ func TestMutualTLS(t *testing.T) {
 	files, address := target.NewCertificates(t, 1), process.FreeAddress(t)
 	keystore := filepath.Join(filepath.Dir(files.CA), "1.pem")
 	pair, err := tls.LoadX509KeyPair(keystore, keystore)
-	must(t, err)
+	target.Must(t, err)
 	source := wrap(t, target.Highwater(t, highwater, 1,
 		append(files.Properties, "listeners=SSL://{address}", "ssl.client.auth=required")...),
 		kgo.DialTLSConfig(&tls.Config{RootCAs: files.Client.RootCAs, Certificates: []tls.Certificate{pair}}))
 	copied := start(t, 1, "http.listener="+address, "logging.level=debug", authorizer, "super.users=User:ANONYMOUS")
-	source.createTopic("t", 1)
+	source.CreateTopic(t, "t", 1)
 	source.write("t", 10, "secured")
 
 	const protocol = "security.protocol=SSL"
@@ -98,7 +98,7 @@ func TestOAuth(t *testing.T) {
 		"sasl.oauthbearer.jwks.endpoint.url=file://"+writeFile(t, keys), "sasl.oauthbearer.clock.skew.seconds=0")
 	address := process.FreeAddress(t)
 	copied := start(t, 1, "http.listener="+address, "logging.level=debug", authorizer, "super.users=User:ANONYMOUS")
-	source.createTopic("t", 1)
+	source.CreateTopic(t, "t", 1)
 	source.write("t", 10, "first")
 	oauth := []string{"security.protocol=SASL_PLAINTEXT", "sasl.mechanism=OAUTHBEARER"}
 	withToken := func(lifetime time.Duration) string {
@@ -152,7 +152,7 @@ func TestACLs(t *testing.T) {
 		*c = startWithSASL(t, authorizer, "super.users=User:admin")
 		as(*c, "admin", 0, "user", "set", "user", "--password-file", writeFile(t, "user"))
 	}
-	source.createTopic("orders", 1)
+	source.CreateTopic(t, "orders", 1)
 	source.write("orders", 10, "value")
 	source.commit("billing", 7)
 	create := []string{
@@ -161,7 +161,7 @@ func TestACLs(t *testing.T) {
 	}
 	await := func(text string) {
 		t.Helper()
-		eventually(t, func() error {
+		target.Eventually(t, timeout, func() error {
 			r := process.Run(t, timeout, highwater, "mirror", "status", "m", "-b", copied.Bootstrap(),
 				"--command-config", login("user"))
 			if !strings.Contains(r.Stdout+r.Stderr, text) {

@@ -22,6 +22,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 const (
@@ -108,9 +109,9 @@ func (o *operator) follow(heading string) {
 // connection returns the options with which the application connects.
 func (o *operator) connection() []kgo.Opt {
 	ca, err := os.ReadFile(filepath.Join(o.dir, "ca.pem"))
-	o.must(err)
+	target.Must(o, err)
 	password, err := os.ReadFile(filepath.Join(o.dir, "shop.password"))
-	o.must(err)
+	target.Must(o, err)
 	config := &tls.Config{RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(ca)
 	return []kgo.Opt{
@@ -125,7 +126,7 @@ func (o *operator) startLoad() {
 		Address: bootstrap, Topic: "orders", Partitions: partitions, Clients: 2, Window: 256, Filler: 2000,
 		Burst: partitions, Pause: 200 * time.Millisecond, Connection: o.connection(),
 	})
-	o.must(err)
+	target.Must(o, err)
 	o.Cleanup(o.load.Close)
 	go o.load.Run(o.Context())
 	// A second topic makes the partitions unequal, and shows that the application's user is restricted.
@@ -139,10 +140,10 @@ func (o *operator) startLoad() {
 // verify checks that writes proceed, and that every acknowledged record is in the log exactly once.
 func (o *operator) verify(step string) {
 	o.Helper()
-	o.must(o.load.AwaitAck(o.deadline(), 4*partitions))
+	target.Must(o, o.load.AwaitAck(o.deadline(), 4*partitions))
 	v, err := o.load.Check(o.deadline())
-	o.must(err)
-	o.must(o.load.Err())
+	target.Must(o, err)
+	target.Must(o, o.load.Err())
 	if !v.OK() {
 		o.Fatalf("%s: %s", step, v)
 	}
@@ -155,7 +156,7 @@ func (o *operator) upgrade(previous string) {
 	expectLevels := func(finalized, supported int) {
 		o.Helper()
 		var levels admin.Levels
-		o.must(json.Unmarshal([]byte(o.sh("hw cluster features --output json")), &levels))
+		target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster features --output json")), &levels))
 		differs := func(b admin.BrokerLevel) bool { return int(b.Supported) != supported }
 		if int(levels.Finalized) != finalized || len(levels.Brokers) != 3 ||
 			slices.ContainsFunc(levels.Brokers, differs) {
@@ -179,7 +180,7 @@ func (o *operator) interruptRebalance() {
 		until hw cluster reassign --list | grep ADDING; do sleep 0.1; done
 		sleep 2; kill $!; if wait $!; then exit 1; fi`)
 	var moving []admin.Reassignment
-	o.must(json.Unmarshal([]byte(o.sh("hw cluster reassign --list --output json")), &moving))
+	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster reassign --list --output json")), &moving))
 	if len(moving) == 0 || len(moving) > 2*2 {
 		o.Fatalf("got moves %+v, want one or two to each new broker", moving)
 	}
@@ -189,8 +190,8 @@ func (o *operator) interruptRebalance() {
 func (o *operator) checkBalance(n int) {
 	var usage struct{ Dirs []admin.LogDir }
 	var cluster admin.Cluster
-	o.must(json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
-	o.must(json.Unmarshal([]byte(o.sh("hw cluster log-dirs --output json")), &usage))
+	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
+	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster log-dirs --output json")), &usage))
 	bytes, leaders := map[int32]float64{}, map[int32]float64{}
 	for _, d := range usage.Dirs {
 		bytes[d.Broker] += float64(d.Bytes)
@@ -221,9 +222,9 @@ func (o *operator) checkBalance(n int) {
 func (o *operator) loseTwoBrokers() {
 	var cluster admin.Cluster
 	var topic admin.Topic
-	o.must(json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
+	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster status --wait 1m --output json")), &cluster))
 	o.sh("hw topic create events --partitions 10; hw acl add --user shop --operation all --topic events")
-	o.must(json.Unmarshal([]byte(o.sh("hw topic describe events --output json")), &topic))
+	target.Must(o, json.Unmarshal([]byte(o.sh("hw topic describe events --output json")), &topic))
 	down := []int32{cluster.Quorum.Leader}
 	for _, p := range topic.Partitions {
 		if i := slices.Index(p.Replicas, down[0]); i >= 0 && len(down) == 1 {
@@ -237,16 +238,16 @@ func (o *operator) loseTwoBrokers() {
 		Address: bootstrap, Topic: "events", Partitions: len(topic.Partitions), Clients: 1, Window: 1,
 		Connection: o.connection(), Client: []kgo.Opt{kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()},
 	})
-	o.must(err)
+	target.Must(o, err)
 	defer events.Close()
 	each := func(script string) { o.sh(fmt.Sprintf("for n in %d %d; do %s; done", down[0], down[1], script)) }
 	each("ssh b$n systemctl kill --signal KILL highwater")
 	o.sh(`until (hw cluster status || true) | grep 'partitions-under-min-isr'; do sleep 0.2; done`)
-	o.must(events.Send(o.deadline(), 20, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9))
+	target.Must(o, events.Send(o.deadline(), 20, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9))
 	each("ssh b$n systemctl start highwater")
 	o.sh("hw cluster status --wait 2m")
 	v, err := events.Check(o.deadline())
-	o.must(err)
+	target.Must(o, err)
 	if !v.OK() || v.Acked != 200 {
 		o.Fatal(v)
 	}

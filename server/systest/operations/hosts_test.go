@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -74,7 +75,7 @@ type site struct {
 func newSite(t *testing.T) *site {
 	s := &site{T: t, dir: t.TempDir(), guide: map[string][]string{}}
 	text, err := os.ReadFile("../../../docs/operating/guide.md")
-	s.must(err)
+	target.Must(s, err)
 	block := regexp.MustCompile("(?s)```sh\n(.*?)```")
 	for _, section := range strings.Split(string(text), "\n## ") {
 		heading, _, _ := strings.Cut(section, "\n")
@@ -95,7 +96,7 @@ func newSite(t *testing.T) *site {
 func (s *site) addHost(n int, binary string, disks ...string) {
 	holder := exec.Command("sleep", "infinity")
 	holder.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
-	s.must(holder.Start())
+	target.Must(s, holder.Start())
 	s.Cleanup(func() {
 		s.sh(fmt.Sprintf("ssh b%d systemctl kill --signal KILL highwater", n))
 		_ = holder.Process.Kill() // it only sleeps
@@ -128,13 +129,6 @@ func (s *site) mount(n, disk int, dir string) {
 	s.sh(fmt.Sprintf("ssh b%d 'mkdir -p /mnt/nvme%d; chmod 755 %s; mount --bind %[3]s /mnt/nvme%[2]d'", n, disk, dir))
 }
 
-func (s *site) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 func (s *site) deadline() context.Context {
 	ctx, cancel := context.WithTimeout(s.Context(), timeout)
 	s.Cleanup(cancel)
@@ -145,7 +139,7 @@ func (s *site) deadline() context.Context {
 func (s *site) sh(script string) string {
 	s.Helper()
 	standIns, err := filepath.Abs("testdata")
-	s.must(err)
+	target.Must(s, err)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", s.setup+script)
 	cmd.Dir, cmd.WaitDelay, cmd.Env = s.dir, time.Second, []string{
 		"HOSTS=" + s.dir, "PATH=" + standIns + ":" + filepath.Dir(highwater) + ":/usr/sbin:/usr/bin:/sbin:/bin",

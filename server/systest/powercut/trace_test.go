@@ -18,10 +18,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // This test uses strace to check that the broker writes a produce response only after a durable write of the record
@@ -144,15 +146,15 @@ func send(address string, from, n int) error {
 func awaitTrace(t *testing.T, log string, pid int) string {
 	t.Helper()
 	last := regexp.MustCompile(fmt.Sprintf(`(?m)^%d +\+\+\+ exited`, pid))
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		text, err := os.ReadFile(log)
-		if err == nil && last.Match(text[max(0, len(text)-4096):]) {
-			return string(text)
+	var text []byte
+	target.Eventually(t, timeout, func() (err error) {
+		text, err = os.ReadFile(log)
+		if err != nil {
+			return err
 		}
-		if time.Since(begun) > timeout {
-			t.Fatalf("timed out waiting for the end of the trace: %v", err)
-		}
-	}
+		return target.Expect(last.Match(text[max(0, len(text)-4096):]), "the trace does not record the exit of %d", pid)
+	})
+	return string(text)
 }
 
 var (

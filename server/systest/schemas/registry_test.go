@@ -48,13 +48,6 @@ func registryClient(address string) *sr.Client {
 	return client
 }
 
-func (b *broker) must(_ any, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
-
 // script sends lines of the form "METHOD PATH [BODY] => STATUS TEXT", where TEXT is a part of the response. In a body,
 // ' stands for an escaped quote.
 func (b *broker) script(lines string) {
@@ -64,7 +57,7 @@ func (b *broker) script(lines string) {
 		parts := strings.SplitN(request+" ", " ", 3)
 		req, _ := http.NewRequest(parts[0], b.url+parts[1], strings.NewReader(strings.ReplaceAll(parts[2], "'", `\"`)))
 		resp, err := http.DefaultClient.Do(req)
-		b.must(nil, err)
+		target.Must(b, err)
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if status, text, _ := strings.Cut(response, " "); resp.Status[:3] != status ||
@@ -138,21 +131,21 @@ func TestREST(t *testing.T) {
 		PUT /mode {"mode":"READONLY"} => 200
 		DELETE /subjects/a => 422 READONLY
 		POST /subjects/n/versions {"schema":"'int'"} => 422 READONLY`)
-	b.must(kadm.NewClient(b.kafka).DeleteTopic(t.Context(), "__schemas"))
+	target.Value(kadm.NewClient(b.kafka).DeleteTopic(t.Context(), "__schemas"))
 	b.script(`POST /subjects/n/versions {"schema":"'long'"} => 200 "version":1,"id":1`)
 }
 
 func TestLevels(t *testing.T) {
 	b, ctx := start(t), t.Context()
-	b.must(nil, b.registry.SetCompatibility(ctx, sr.SetCompatibility{Level: sr.CompatNone})[0].Err)
-	b.must(b.registry.CreateSchema(ctx, "s", sr.Schema{Schema: `["null","int"]`}))
-	b.must(b.registry.CreateSchema(ctx, "s", sr.Schema{Schema: `["null","string"]`}))
+	target.Must(b, b.registry.SetCompatibility(ctx, sr.SetCompatibility{Level: sr.CompatNone})[0].Err)
+	target.Value(b.registry.CreateSchema(ctx, "s", sr.Schema{Schema: `["null","int"]`}))
+	target.Value(b.registry.CreateSchema(ctx, "s", sr.Schema{Schema: `["null","string"]`}))
 	for level, want := range map[sr.CompatibilityLevel]string{
 		sr.CompatBackward: "ttff", sr.CompatBackwardTransitive: "ftff", sr.CompatForward: "tftf",
 		sr.CompatForwardTransitive: "fftf", sr.CompatFull: "tfff", sr.CompatFullTransitive: "ffff",
 		sr.CompatNone: "tttt",
 	} {
-		b.must(nil, b.registry.SetCompatibility(ctx, sr.SetCompatibility{Level: level}, "s")[0].Err)
+		target.Must(b, b.registry.SetCompatibility(ctx, sr.SetCompatibility{Level: level}, "s")[0].Err)
 		for i, text := range []string{`["string","null"]`, `["null","int","string"]`, `"null"`, `"boolean"`} {
 			if r, err := b.registry.CheckCompatibility(ctx, "s", -2, sr.Schema{Schema: text}); err != nil ||
 				r.Is != (want[i] == 't') {
@@ -174,7 +167,7 @@ func TestACLs(t *testing.T) {
 		kadm.NewACLs().Topics("write").Allow("User:ANONYMOUS").Operations(kadm.OpWrite),
 		kadm.NewACLs().Topics("secret").Clusters().Allow("User:other").Operations(kadm.OpAll),
 	} {
-		b.must(kadm.NewClient(b.kafka).CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral)))
+		target.Value(kadm.NewClient(b.kafka).CreateACLs(t.Context(), acl.ResourcePatternType(kadm.ACLPatternLiteral)))
 	}
 	b.script(`
 		GET /subjects => 200 ["read-key"]
@@ -199,10 +192,10 @@ func TestProduceErrors(t *testing.T) {
 	b := start(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"allow.everyone.if.no.acl.found=true")
 	admin, versions := kadm.NewClient(b.kafka), kversion.Stable()
-	b.must(admin.CreateTopics(t.Context(), 1, 1, map[string]*string{"confluent.value.schema.validation": new("true")},
-		"open", "secret"))
-	b.must(admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("secret").Allow("User:other").Operations(kadm.OpAll).
-		ResourcePatternType(kadm.ACLPatternPrefixed)))
+	target.Value(admin.CreateTopics(t.Context(), 1, 1,
+		map[string]*string{"confluent.value.schema.validation": new("true")}, "open", "secret"))
+	target.Value(admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("secret").Allow("User:other").
+		Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternPrefixed)))
 	versions.SetMaxKeyVersion(int16(kmsg.Produce), 12) // the last with topic names
 	client := b.Client(t, kgo.MaxVersions(versions))
 	for name, want := range map[string]*kerr.Error{
@@ -215,7 +208,7 @@ func TestProduceErrors(t *testing.T) {
 			{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 1, Records: batch.Build()}}},
 		}
 		resp, err := req.RequestWith(t.Context(), client)
-		b.must(nil, err)
+		target.Must(b, err)
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != want.Code || len(p.ErrorRecords) > 0 {
 			t.Errorf("%s: %+v, want %v", name, p, want)
 		}
@@ -225,13 +218,13 @@ func TestProduceErrors(t *testing.T) {
 func TestAutoCreatedTopicIgnoresDefaults(t *testing.T) {
 	b, req := start(t, "auto.create.topics.enable=true", "message.max.bytes=1024"), kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation, req.Topics = true, []kmsg.MetadataRequestTopic{{Topic: new("__schemas")}}
-	b.must(req.RequestWith(t.Context(), b.kafka.SeedBrokers()[0]))
+	target.Value(req.RequestWith(t.Context(), b.kafka.SeedBrokers()[0]))
 	b.script(`POST /subjects/a/versions {"schema":"'int'` + strings.Repeat(" ", 2000) + `"} => 200`)
 }
 
 func TestTopicWithRetentionIsNotWritten(t *testing.T) {
 	b := start(t)
-	b.must(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, nil, "__schemas"))
+	target.Value(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, nil, "__schemas"))
 	b.script(`
 		POST /subjects/a/versions {"schema":"'int'"} => 422 cleanup.policy
 		POST /console/api/topics/__schemas/configs {"name":"cleanup.policy","value":"compact"} => 200
@@ -272,7 +265,7 @@ func TestValidationAndCommands(t *testing.T) {
 		"confluent.value.schema.validation": new("true"), "confluent.key.schema.validation": new("true"),
 		"confluent.key.subject.name.strategy": new("io.confluent.kafka.serializers.subject.RecordNameStrategy"),
 	}, "t")
-	b.must(nil, err)
+	target.Must(b, err)
 	good, end := framed(2, "\x00\x0a\x03\x0a\x01a"), int64(0)
 	// produce sends a valid record and then the given one. want is a part of the error, or empty.
 	produce := func(key, value []byte, want string) {
@@ -284,7 +277,7 @@ func TestValidationAndCommands(t *testing.T) {
 			{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch.Build()}}},
 		}
 		resp, err := req.RequestWith(t.Context(), b.kafka)
-		b.must(nil, err)
+		target.Must(b, err)
 		p := resp.Topics[0].Partitions[0]
 		if message := *cmp.Or(p.ErrorMessage, new("")); want == "" && p.ErrorCode == 0 && p.BaseOffset == end {
 			end += 2
@@ -299,7 +292,7 @@ func TestValidationAndCommands(t *testing.T) {
 	produce(nil, framed(1, "\x00"), "schema 1 is not registered under subject t-value")
 	produce(good, good, "invalid key")
 	produce(nil, framed(2, "\x00\x08\x01"), "")
-	b.must(admin.AlterTopicConfigs(t.Context(),
+	target.Value(admin.AlterTopicConfigs(t.Context(),
 		[]kadm.AlterConfig{{Name: "schema.validation.mode", Value: new("payload")}}, "t"))
 	produce(nil, framed(2, "\x00\x08\x01"), "field m")
 	produce(framed(3, "\x04k"), good, "invalid key: does not match schema 3")

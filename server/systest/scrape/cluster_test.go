@@ -12,18 +12,16 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // awaitResponse polls path until the response contains want.
 func (h *harness) awaitResponse(t *testing.T, path, want string) {
 	t.Helper()
-	for begun := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		if _, got := h.get(t, path); strings.Contains(got, want) {
-			return
-		} else if time.Since(begun) > 3*timeout {
-			t.Fatalf("%s: got %q, want %q", path, got, want)
-		}
-	}
+	target.Eventually(t, 3*timeout, func() error {
+		_, got := h.get(t, path)
+		return target.Expect(strings.Contains(got, want), "%s: got %q, want %q", path, got, want)
+	})
 }
 
 func (h *harness) awaitLog(t *testing.T, lines ...string) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/admin/groups"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // The coordinator reports the lag of groups without members, also in partitions that other brokers lead.
@@ -74,7 +75,7 @@ func testGroupLag(t *testing.T, brokers []*harness) {
 	await := func(want string) {
 		t.Helper()
 		short := strings.NewReplacer(`{group="`, "-", `",topic="t"}`, "", "seconds", "hours", "_groups", "")
-		for begun := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		target.Eventually(t, time.Minute, func() error {
 			got := map[string]int{}
 			for _, h := range brokers {
 				for name, v := range h.scrape(t) {
@@ -86,13 +87,8 @@ func testGroupLag(t *testing.T, brokers []*harness) {
 					}
 				}
 			}
-			if fmt.Sprint(got) == "map[failed:0 "+want+"]" {
-				return
-			}
-			if time.Since(begun) > time.Minute {
-				t.Fatalf("got %v, want %s", got, want)
-			}
-		}
+			return target.Expect(fmt.Sprint(got) == "map[failed:0 "+want+"]", "got %v, want %s", got, want)
+		})
 	}
 	reset(0, "b", "c", "d", strings.Repeat("a", 256), "a\xff")
 	await("hours-b:6 hours-c:6 incomplete:3 offsets-b:6 offsets-c:6")

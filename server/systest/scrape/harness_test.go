@@ -14,8 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // timeout limits the wait for a metric to reach its expected value.
@@ -89,14 +91,12 @@ func (n samples) sum(name string) (all float64) {
 // scrapeUntil scrapes until ok returns true.
 func (h *harness) scrapeUntil(t *testing.T, what string, ok func(samples) bool) samples {
 	t.Helper()
-	for begun := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		if n := h.scrape(t); ok(n) {
-			return n
-		}
-		if time.Since(begun) > timeout {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	var n samples
+	target.Eventually(t, timeout, func() error {
+		n = h.scrape(t)
+		return target.Expect(ok(n), "still waiting until %s", what)
+	})
+	return n
 }
 
 // clientStats counts a client's network activity.

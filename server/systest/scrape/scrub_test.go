@@ -4,9 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // The scrubber finds corruption that no client reads. The broker reports it like a failed read and stays ready.
@@ -48,17 +48,16 @@ func TestScrub_RepairsMetadataLog(t *testing.T) {
 	}
 	segment := ""
 	// written by the first checkpoint, after 10 s
-	for begun := time.Now(); segment == ""; time.Sleep(100 * time.Millisecond) {
+	target.Until(t, 6*timeout, "a segment of the metadata log", func() bool {
 		found, err := filepath.Glob(filepath.Join(r.Data, "home", "topics", "*", "*.log"))
-		if err != nil || time.Since(begun) > 6*timeout {
-			t.Fatalf("no metadata log segment appeared: %v", err)
+		target.Must(t, err)
+		if len(found) == 0 {
+			return false
 		}
-		if len(found) > 0 {
-			if info, err := os.Stat(found[0]); err == nil && info.Size() > 8192 {
-				segment = found[0]
-			}
-		}
-	}
+		segment = found[0]
+		info, err := os.Stat(segment)
+		return err == nil && info.Size() > 8192
+	})
 	log, err := os.OpenFile(segment, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)

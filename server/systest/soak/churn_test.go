@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 	"github.com/highwater-log/highwater/server/systest/torture"
 )
 
@@ -26,7 +27,7 @@ func (s *soak) startChurn() {
 		} else if checked {
 			topics.add()
 		}
-		return retry(s.ctx, func() error {
+		return target.Retry(s.ctx, timeout, func() error {
 			_, err := kadm.NewClient(s.admin).DeleteTopic(s.ctx, topic)
 			if errors.Is(err, kerr.UnknownTopicOrPartition) {
 				return nil
@@ -73,17 +74,17 @@ func (s *soak) checkHistory(topic string) (checked bool, err error) {
 func (s *soak) move(topic string, partition int32) error {
 	adm, replicas := kadm.NewClient(s.admin), []int32{1, 2, 3}
 	rand.Shuffle(members, func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
-	for _, target := range [][]int32{replicas[:2], replicas} {
+	for _, wanted := range [][]int32{replicas[:2], replicas} {
 		var req kadm.AlterPartitionAssignmentsReq
-		req.Assign(topic, partition, target)
-		if err := retry(s.ctx, func() error {
+		req.Assign(topic, partition, wanted)
+		if err := target.Retry(s.ctx, timeout, func() error {
 			results, err := adm.AlterPartitionAssignments(s.ctx, req)
 			if err = errors.Join(err, results.Error()); err != nil {
-				return fmt.Errorf("assign %s-%d to %v: %w", topic, partition, target, err)
+				return fmt.Errorf("assign %s-%d to %v: %w", topic, partition, wanted, err)
 			}
 			topics, err := adm.ListTopics(s.ctx, topic)
-			if p := topics[topic].Partitions[partition]; len(p.Replicas) != len(target) || len(p.ISR) != len(target) {
-				return errors.Join(err, fmt.Errorf("the move to %v is unfinished: %+v", target, p))
+			if p := topics[topic].Partitions[partition]; len(p.Replicas) != len(wanted) || len(p.ISR) != len(wanted) {
+				return errors.Join(err, fmt.Errorf("the move to %v is unfinished: %+v", wanted, p))
 			}
 			return nil
 		}); err != nil {

@@ -155,8 +155,9 @@ func startCluster(t *testing.T, dir string) *cluster {
 
 func (c *cluster) all() []*broker { return append(slices.Clone(c.brokers), c.mirror) }
 
-// must ends the test if err is not nil. If a workload has failed, it reports that failure, which is the cause.
-func (c *cluster) must(err error) {
+// abortOn stops the workloads and ends the test if err is not nil. If a workload has failed, it reports that
+// failure, which is the cause.
+func (c *cluster) abortOn(err error) {
 	c.Helper()
 	if err != nil {
 		c.fail(err)
@@ -166,12 +167,12 @@ func (c *cluster) must(err error) {
 
 func (c *cluster) await(check func() error) {
 	c.Helper()
-	c.must(retry(c.ctx, check))
+	c.abortOn(target.Retry(c.ctx, timeout, check))
 }
 
 func (c *cluster) writeFile(name string, lines ...string) string {
 	path := filepath.Join(c.dir, name)
-	c.must(os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
+	c.abortOn(os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600))
 	return path
 }
 
@@ -210,7 +211,7 @@ func (c *cluster) try(b *broker, format string, args ...any) (string, error) {
 func (c *cluster) run(b *broker, format string, args ...any) string {
 	c.Helper()
 	out, err := c.try(b, format, args...)
-	c.must(err)
+	c.abortOn(err)
 	return out
 }
 
@@ -230,7 +231,7 @@ func (c *cluster) createTopic(name, format string, args ...any) {
 		configs[key] = &value
 	}
 	_, err := kadm.NewClient(c.admin).CreateTopic(c.ctx, partitions, members, configs, name)
-	c.must(err)
+	c.abortOn(err)
 	c.awaitHealthy()
 }
 
@@ -253,12 +254,12 @@ func (c *cluster) awaitHealthy() {
 func (c *cluster) checkProcesses() {
 	c.Helper()
 	for _, b := range c.all() {
-		c.must(c.checkOutput(b))
+		c.abortOn(c.checkOutput(b))
 		if b.Exited() {
-			c.must(fmt.Errorf("%s has exited", b.name))
+			c.abortOn(fmt.Errorf("%s has exited", b.name))
 		}
 		if _, peak := process.Memory(c, b.PID()); peak > memoryBudget {
-			c.must(fmt.Errorf("%s has used %d MiB, but its budget is %d MiB", b.name, peak>>20, memoryBudget>>20))
+			c.abortOn(fmt.Errorf("%s has used %d MiB, but its budget is %d MiB", b.name, peak>>20, memoryBudget>>20))
 		}
 	}
 }
@@ -289,7 +290,7 @@ func (c *cluster) checkOutput(b *broker) error {
 
 // launch restarts a stopped broker. It does not wait, because another fault may keep the broker from becoming ready.
 func (c *cluster) launch(b *broker) {
-	c.must(c.checkOutput(b))
+	c.abortOn(c.checkOutput(b))
 	b.checked = 0
 	b.Launch(c)
 }
@@ -303,10 +304,10 @@ func (c *cluster) stopAndVerify() {
 	}
 	for _, b := range c.all() {
 		b.Stop(c)
-		c.must(c.checkOutput(b))
+		c.abortOn(c.checkOutput(b))
 		for dir := range strings.SplitSeq(b.Data, ",") {
 			out, err := c.command("log", "verify", dir)
-			c.must(err)
+			c.abortOn(err)
 			report("log verify %s: %s", filepath.Base(dir), out[strings.LastIndexByte(out, '\n')+1:])
 		}
 	}

@@ -58,16 +58,16 @@ func (s *soak) faults(rng *rand.Rand) []fault {
 		{"wipe both directories", restartsOne, func(v int) func() {
 			end := kill(s.brokers[v])
 			for dir := range strings.SplitSeq(s.brokers[v].Data, ",") {
-				s.must(os.RemoveAll(dir))
+				s.abortOn(os.RemoveAll(dir))
 			}
 			return end
 		}},
 		{"replace one directory", restartsOne, func(v int) func() {
 			end, dir := kill(s.brokers[v]), strings.Split(s.brokers[v].Data, ",")[rng.IntN(2)]
-			s.must(os.RemoveAll(dir))
-			s.must(os.Mkdir(dir, 0o700))
+			s.abortOn(os.RemoveAll(dir))
+			s.abortOn(os.Mkdir(dir, 0o700))
 			_, err := s.command("storage", "replace", dir)
-			s.must(err)
+			s.abortOn(err)
 			return end
 		}},
 		{"pause", pausesOne, func(v int) func() {
@@ -122,7 +122,7 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 			}
 		}
 		next := time.Now().Add(between(10*time.Second, 20*time.Second))
-		s.must(s.takeHealthy())
+		s.abortOn(s.takeHealthy())
 		s.checkProcesses()
 		ends := []func(){start(first, victim)}
 		if second := kinds[rng.IntN(len(kinds))]; second.scope >= links && second.scope != first.scope &&
@@ -138,7 +138,7 @@ func (s *soak) injectFaults(rng *rand.Rand) {
 		s.healthy <- struct{}{}
 		slowest = max(slowest, time.Since(ended))
 		sleep(s.ctx, time.Until(next))
-		s.must(s.ctx.Err())
+		s.abortOn(s.ctx.Err())
 	}
 	report("faults: %s; the slowest recovery took %s", strings.TrimPrefix(fmt.Sprint(counts), "map"),
 		slowest.Round(time.Second))

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // send makes one request: a POST if body is not nil, and otherwise a GET.
@@ -39,7 +41,7 @@ func (c *cluster) send(ctx context.Context, user, url string, body any) (status 
 func (c *cluster) request(ctx context.Context, user, path string, body any, want int, result any) error {
 	var status int
 	var response []byte
-	err := retry(ctx, func() (err error) {
+	err := target.Retry(ctx, timeout, func() (err error) {
 		status, response, err = c.send(ctx, user, c.brokers[rand.N(members)].url+path, body)
 		if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable ||
 			status == http.StatusNoContent {
@@ -74,7 +76,7 @@ func (s *soak) startHTTP() {
 		Producer string
 		Offsets  []message
 	}
-	s.must(s.request(s.ctx, "web", "/producers/init", struct{}{}, http.StatusOK, &published))
+	s.abortOn(s.request(s.ctx, "web", "/producers/init", struct{}{}, http.StatusOK, &published))
 	read := s.newCounter("http")
 	s.writers.repeat("HTTP", 2*tick, func(ctx context.Context) error {
 		p := rand.Int32N(partitions)

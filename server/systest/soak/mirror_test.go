@@ -14,19 +14,19 @@ func (s *soak) promoteAndCompare(bulk, events *stream, tb *table) {
 	source := s.connect("app", scanOptions...)
 	defer source.Close()
 	copied, err := kgo.NewClient(append(scanOptions, kgo.SeedBrokers(s.mirror.Address))...)
-	s.must(err)
+	s.abortOn(err)
 	defer copied.Close()
 
 	for _, cl := range []*kgo.Client{source, copied} {
 		records, err := tb.verify(s.ctx, cl)
-		s.must(err)
+		s.abortOn(err)
 		report("table: %d keys in %d records", len(tb.latest), records)
 	}
 	for topic, st := range map[string]*stream{"bulk": bulk, "output": events} {
 		starts, ends, err := bounds(s.ctx, source, topic)
-		s.must(err)
+		s.abortOn(err)
 		copyStarts, copyEnds, err := bounds(s.ctx, copied, topic)
-		s.must(err)
+		s.abortOn(err)
 		for p := range partitions {
 			// Retention deletes up to half of bulk, in segments whose boundaries differ between the clusters.
 			starts[p] = max(starts[p], copyStarts[p])
@@ -40,7 +40,7 @@ func (s *soak) promoteAndCompare(bulk, events *stream, tb *table) {
 		}
 		report("%s: both clusters have the same %d records, %d MB", topic, got.records, got.bytes/1e6)
 	}
-	s.must(copied.ProduceSync(s.ctx, &kgo.Record{Topic: "output"}).FirstErr())
+	s.abortOn(copied.ProduceSync(s.ctx, &kgo.Record{Topic: "output"}).FirstErr())
 }
 
 type digest struct {
@@ -51,7 +51,7 @@ type digest struct {
 // digest checks that a topic has all records of st from starts on. Only a topic without markers may have a start.
 func (s *soak) digest(cl *kgo.Client, topic string, st *stream, starts, ends offsets) (d digest) {
 	next := starts
-	s.must(scan(s.ctx, cl, topic, starts, ends, func(r *kgo.Record) error {
+	s.abortOn(scan(s.ctx, cl, topic, starts, ends, func(r *kgo.Record) error {
 		p := r.Partition
 		d.positions[p] = crc32.Update(d.positions[p], crc32.IEEETable,
 			fmt.Append(nil, r.Offset, r.Timestamp.UnixMilli(), r.Key))
@@ -62,6 +62,6 @@ func (s *soak) digest(cl *kgo.Client, topic string, st *stream, starts, ends off
 		next[p]++
 		return st.check(r, next[p]-1)
 	}))
-	s.must(st.reached("the last scan of "+topic, next))
+	s.abortOn(st.reached("the last scan of "+topic, next))
 	return d
 }

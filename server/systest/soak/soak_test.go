@@ -74,13 +74,13 @@ func TestSoak(t *testing.T) {
 	}
 	s.readers.stop()
 	report("totals: %s", s.progress())
-	s.must(m.checkActivity())
+	s.abortOn(m.checkActivity())
 	s.promoteAndCompare(bulk, events, table)
 	report("tier verify:\n%s", s.run(s.brokers[0], "tier verify"))
 	s.stopAndVerify()
 	report("CPU: %.2f cores on average", cpuTime().Seconds()/time.Since(s.begun).Seconds())
-	s.must(m.checkMemory())
-	s.must(s.ctx.Err())
+	s.abortOn(m.checkMemory())
+	s.abortOn(s.ctx.Err())
 }
 
 func report(format string, args ...any) { fmt.Printf("soak: "+format+"\n", args...) }
@@ -129,7 +129,7 @@ func (g *tasks) stop() {
 	late := time.AfterFunc(timeout, func() { g.cluster.fail(errors.New("a workload does not finish")) })
 	g.running.Wait()
 	late.Stop()
-	g.cluster.must(g.cluster.ctx.Err())
+	g.cluster.abortOn(g.cluster.ctx.Err())
 }
 
 // sleep waits for d, and reports whether ctx is still live.
@@ -139,19 +139,6 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 	}
 	return ctx.Err() == nil
-}
-
-// retry calls try until it succeeds, and returns its last error after the timeout.
-func retry(ctx context.Context, try func() error) error {
-	for begun := time.Now(); ; {
-		err := try()
-		if err == nil || time.Since(begun) > timeout {
-			return err
-		}
-		if !sleep(ctx, time.Second) {
-			return ctx.Err()
-		}
-	}
 }
 
 // counter counts what a workload has completed. It must keep growing.

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 const (
@@ -139,7 +140,7 @@ func (s *soak) follow(topic string, st *stream) {
 
 // bounds returns the start and end offsets of a topic.
 func bounds(ctx context.Context, cl *kgo.Client, topic string) (starts, ends offsets, err error) {
-	err = retry(ctx, func() error {
+	err = target.Retry(ctx, timeout, func() error {
 		first, err1 := kadm.NewClient(cl).ListStartOffsets(ctx, topic)
 		last, err2 := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
 		for p := range int32(partitions) {
@@ -230,7 +231,7 @@ func (s *soak) startEvents() *stream {
 
 func (s *soak) registerSchema(topic string) {
 	var registered struct{ ID int }
-	s.must(s.request(s.ctx, "admin", "/subjects/"+topic+"-value/versions", map[string]string{"schema": schema},
+	s.abortOn(s.request(s.ctx, "admin", "/subjects/"+topic+"-value/versions", map[string]string{"schema": schema},
 		http.StatusOK, &registered))
 	if registered.ID != 1 {
 		s.Fatalf("the schema has ID %d, want 1", registered.ID)

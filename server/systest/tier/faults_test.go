@@ -18,13 +18,14 @@ import (
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // checkLocalService checks that a cluster with an unusable store reports text, serves its records and deletes none.
 func (c *cluster) checkLocalService(text string) {
 	c.t.Helper()
 	c.createTopic("t", 1, 1, allRemote...)
-	must(c.t, c.produce("t", 1, 0, 200))
+	target.Must(c.t, c.produce("t", 1, 0, 200))
 	c.awaitFinding(text)
 	c.consume("t", 0, 200)
 	c.wantOffset("t", -4, 0)
@@ -42,15 +43,15 @@ func (c *cluster) awaitUnreadable(offset int64) {
 	c.t.Helper()
 	cl := c.Client(c.t)
 	topics, err := c.admin.ListTopics(c.t.Context(), "t")
-	must(c.t, err)
+	target.Must(c.t, err)
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.MaxWaitMillis, req.MinBytes, p.FetchOffset, p.PartitionMaxBytes = 500, 1, offset, 1<<20
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: "t", TopicID: topics["t"].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}},
 	}
-	eventually(c.t, func() error {
+	target.Eventually(c.t, timeout, func() error {
 		resp, err := req.RequestWith(c.t.Context(), cl.Broker(int(topics["t"].Partitions[0].Leader)))
-		must(c.t, err)
+		target.Must(c.t, err)
 		got := resp.Topics[0].Partitions[0]
 		if len(got.RecordBatches) > 0 {
 			c.t.Fatalf("offset %d returned %d bytes", offset, len(got.RecordBatches))
@@ -80,7 +81,7 @@ func TestUnusableStore(t *testing.T) {
 		t.Parallel()
 		c := start(t, 1, at("later"))
 		c.checkLocalService("bucket later does not exist")
-		must(t, server.CreateBucket(t.Context(), "later"))
+		target.Must(t, server.CreateBucket(t.Context(), "later"))
 		c.checkRecovery(200)
 	})
 	t.Run("missing directory", func(t *testing.T) {
@@ -88,26 +89,26 @@ func TestUnusableStore(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "mount")
 		c := start(t, 1, objectstore.Config{URL: "file://" + dir})
 		c.checkLocalService("create or mount it")
-		must(t, os.Mkdir(dir, 0o700))
+		target.Must(t, os.Mkdir(dir, 0o700))
 		c.checkRecovery(200)
 	})
 	t.Run("empty mount point", func(t *testing.T) {
 		t.Parallel()
 		dir := filepath.Join(t.TempDir(), "mount")
-		must(t, os.Mkdir(dir, 0o700))
+		target.Must(t, os.Mkdir(dir, 0o700))
 		c := start(t, 1, objectstore.Config{URL: "file://" + dir})
 		c.createTopic("old", 1, 1, allRemote...)
-		must(t, c.produce("old", 1, 0, 10))
+		target.Must(t, c.produce("old", 1, 0, 10))
 		c.await("old", func(p admin.TieredPartition) bool { return p.RemoteEnd == 10 })
 		c.Nodes[0].Kill(t)
-		must(t, os.Rename(dir, dir+".unmounted"))
-		must(t, os.Mkdir(dir, 0o700))
+		target.Must(t, os.Rename(dir, dir+".unmounted"))
+		target.Must(t, os.Mkdir(dir, 0o700))
 		c.Nodes[0].Start(t)
 		c.checkLocalService("has disappeared")
 		if keys := c.keys(""); len(keys) > 0 {
 			t.Errorf("the broker wrote to the empty directory: %q", keys)
 		}
-		c.run(0, "tier claim", "belongs to cluster")
+		c.Run(t, 0, "tier claim", "belongs to cluster")
 		c.checkRecovery(200)
 	})
 	t.Run("another cluster's prefix", func(t *testing.T) {
@@ -116,7 +117,7 @@ func TestUnusableStore(t *testing.T) {
 		owner.awaitKeys(func(n int) bool { return n == 1 })
 		second := start(t, 1, at(s3.Bucket+"/shared"))
 		second.checkLocalService("belongs to cluster")
-		second.run(1, "tier claim", "not to this one")
+		second.Run(t, 1, "tier claim", "not to this one")
 		if keys := owner.keys(""); len(keys) != 1 {
 			t.Errorf("the second cluster wrote to the prefix: %q", keys)
 		}
@@ -128,13 +129,13 @@ func TestOutage(t *testing.T) {
 	server := s3.New(t, s3.MinIO)
 	c := start(t, 1, objectstore.Config{URL: "s3://" + s3.Bucket, Endpoint: server.Endpoint()})
 	c.createTopic("t", 1, 1, allRemote...)
-	must(t, c.produce("t", 1, 0, 200))
+	target.Must(t, c.produce("t", 1, 0, 200))
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 200 })
 	server.Kill()
-	must(t, c.produce("t", 1, 200, 300))
+	target.Must(t, c.produce("t", 1, 200, 300))
 	c.Nodes[0].Kill(t) // it starts without its manifest
 	c.Nodes[0].Start(t)
-	must(t, c.produce("t", 1, 300, 400))
+	target.Must(t, c.produce("t", 1, 300, 400))
 	c.awaitFinding("no response from " + server.Endpoint())
 	c.awaitUnreadable(0)
 	c.consume("t", 200, 400)
@@ -149,7 +150,7 @@ func TestBadObjects(t *testing.T) {
 	store := directory(t)
 	c, other := start(t, 1, store), start(t, 1, directory(t))
 	c.createTopic("t", 1, 1, allRemote...)
-	must(t, c.produce("t", 1, 0, 200))
+	target.Must(t, c.produce("t", 1, 0, 200))
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 200 })
 	for _, kind := range []string{".data", ".index", ".manifest"} {
 		c.awaitKeys(func(int) bool { return strings.Count(strings.Join(c.keys(""), " "), ".manifest") == 1 })
@@ -157,7 +158,7 @@ func TestBadObjects(t *testing.T) {
 		key := keys[slices.IndexFunc(keys, func(k string) bool { return strings.HasSuffix(k, kind) })]
 		file := filepath.Join(strings.TrimPrefix(store.URL, "file://"), key)
 		intact, err := os.ReadFile(file)
-		must(t, err)
+		target.Must(t, err)
 		corrupt := bytes.Clone(intact)
 		corrupt[14] ^= 1 // in a data object, the leader epoch, which a batch's own checksum omits
 		for condition, damage := range map[string]func() error{
@@ -165,16 +166,16 @@ func TestBadObjects(t *testing.T) {
 			"is missing": func() error { return os.Remove(file) },
 		} {
 			c.Nodes[0].Kill(t) // empties the cache
-			must(t, damage())
+			target.Must(t, damage())
 			c.Nodes[0].Start(t)
 			c.awaitUnreadable(0)
 			c.awaitFinding(key + " " + condition)
-			c.run(10, "tier verify", key, condition)
+			c.Run(t, 10, "tier verify", key, condition)
 			if kind != ".manifest" {
-				other.run(10, "tier restore --from "+store.URL, key, condition, "--allow-missing")
+				other.Run(t, 10, "tier restore --from "+store.URL, key, condition, "--allow-missing")
 				c.consume("t", 190, 200)
 			}
-			must(t, os.WriteFile(file, intact, 0o600))
+			target.Must(t, os.WriteFile(file, intact, 0o600))
 			c.checkRecoveryAfterRead()
 		}
 	}
@@ -199,7 +200,7 @@ func TestStores(t *testing.T) {
 	}
 	for name, config := range configs {
 		store, err := objectstore.Open(config)
-		must(t, err)
+		target.Must(t, err)
 		ctx, buf := t.Context(), make([]byte, 8)
 		want := func(what string, got, want any, err error) {
 			t.Helper()
@@ -209,9 +210,11 @@ func TestStores(t *testing.T) {
 		}
 		for _, key := range []string{"t/1/c", "t/1/a", "t/1/b", "t/10/a"} {
 			// SeaweedFS stalls some writes for about 15 s after it has started.
-			eventually(t, func() error { return store.Put(ctx, key, []byte("0123456789"), objectstore.PutOptions{}) })
+			target.Eventually(t, timeout, func() error {
+				return store.Put(ctx, key, []byte("0123456789"), objectstore.PutOptions{})
+			})
 		}
-		must(t, store.Put(ctx, "t/1/a", []byte("other"), objectstore.PutOptions{IfAbsent: true}))
+		target.Must(t, store.Put(ctx, "t/1/a", []byte("other"), objectstore.PutOptions{IfAbsent: true}))
 		for offset, text := range map[int64]string{0: "01234567", 7: "789", 10: ""} {
 			n, err := store.Get(ctx, "t/1/a", offset, buf)
 			want("get", string(buf[:n]), text, err)
@@ -224,7 +227,7 @@ func TestStores(t *testing.T) {
 		want("second page", list, []event.ObjectInfo{{Key: "t/1/c", Size: 10}}, err)
 		dirs, err := store.Directories(ctx, "t/")
 		want("directories", dirs, []string{"1", "10"}, err)
-		must(t, store.Delete(ctx, []string{"t/1/a", "t/1/b", "t/1/c", "t/1/d"}))
+		target.Must(t, store.Delete(ctx, []string{"t/1/a", "t/1/b", "t/1/c", "t/1/d"}))
 		list, err = store.List(ctx, "t/", "", 1)
 		want("after deletion", list, []event.ObjectInfo{{Key: "t/10/a", Size: 10}}, err)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // TestHistory writes far more than local retention keeps while brokers and the store are killed, and reads it all
@@ -51,7 +52,7 @@ func testHistory(t *testing.T, server *s3.Server) {
 		done := make(chan error, 1)
 		go func() { done <- c.produce("history", partitions, round*end/rounds, (round+1)*end/rounds) }()
 		uploaded := len(c.keys(""))
-		eventually(t, func() error { // the kill must interrupt uploads
+		target.Eventually(t, timeout, func() error { // the kill must interrupt uploads
 			if len(done) == 0 && len(c.keys("")) == uploaded {
 				return os.ErrDeadlineExceeded
 			}
@@ -68,14 +69,14 @@ func testHistory(t *testing.T, server *s3.Server) {
 			time.Sleep(rand.N(3 * time.Second))
 			node.Start(t)
 		}
-		must(t, <-done)
+		target.Must(t, <-done)
 	}
 	state := c.await("history", func(p admin.TieredPartition) bool {
 		return p.PendingBytes == 0 && p.HighWatermark == end &&
 			(end-p.LocalStart)*valueSize <= local/partitions+segment
 	})
 	for _, n := range c.Nodes {
-		eventually(t, func() error {
+		target.Eventually(t, timeout, func() error {
 			if segmentBytes(n.Data) > local+3*partitions*segment {
 				return &fs.PathError{Op: "local retention", Path: n.Data, Err: os.ErrDeadlineExceeded}
 			}
@@ -93,15 +94,15 @@ func testHistory(t *testing.T, server *s3.Server) {
 	if peak > 1<<30 {
 		t.Errorf("a broker used %d MiB, above its memory.max.bytes", peak>>20)
 	}
-	c.run(0, "tier verify --quick")
+	c.Run(t, 0, "tier verify --quick")
 
 	for _, n := range c.Nodes {
 		n.Kill(t)
-		must(t, os.RemoveAll(n.Data))
+		target.Must(t, os.RemoveAll(n.Data))
 	}
 	c = start(t, 3, store)
-	c.run(1, "tier restore", "belongs to cluster", "--take-over")
-	c.run(0, "tier restore --take-over", "restored topic history")
+	c.Run(t, 1, "tier restore", "belongs to cluster", "--take-over")
+	c.Run(t, 0, "tier restore --take-over", "restored topic history")
 	var ends []int64
 	for i, p := range c.await("history", func(admin.TieredPartition) bool { return true }) {
 		// A later leader may have uploaded more, because its segments end elsewhere.
@@ -112,7 +113,7 @@ func testHistory(t *testing.T, server *s3.Server) {
 	}
 	c.consume("history", 0, ends...)
 	t.Logf("restored and read the offsets below %v of %d", ends, end)
-	must(t, c.produce("history", 1, ends[0], ends[0]+10))
+	target.Must(t, c.produce("history", 1, ends[0], ends[0]+10))
 	c.consume("history", ends[0]-10, ends[0]+10)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // Configs with which every record leaves the local disks at once.
@@ -28,7 +29,7 @@ func (c *cluster) wantOffset(topic string, timestamp, want int64) {
 	p.Timestamp = timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(c.t.Context(), c.Client(c.t))
-	must(c.t, err)
+	target.Must(c.t, err)
 	if got := resp.Topics[0].Partitions[0]; got.ErrorCode != 0 || got.Offset != want {
 		c.t.Fatalf("ListOffsets of %d: error %d and offset %d, expected %d", timestamp, got.ErrorCode, got.Offset, want)
 	}
@@ -36,7 +37,7 @@ func (c *cluster) wantOffset(topic string, timestamp, want int64) {
 
 func (c *cluster) awaitKeys(holds func(n int) bool) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	target.Eventually(c.t, timeout, func() error {
 		if keys := c.keys(""); !holds(len(keys)) {
 			return fmt.Errorf("the store has the objects %q", keys)
 		}
@@ -48,7 +49,7 @@ func TestLookupsAndDeletion(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, directory(t))
 	c.createTopic("t", 1, 1, allRemote...)
-	must(t, c.produce("t", 1, 0, 500))
+	target.Must(t, c.produce("t", 1, 0, 500))
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 500 })
 	c.Nodes[0].Kill(t)
 	c.Nodes[0].Process.(*process.Broker).AddArgs("--shards", "2") // resharding keeps the remote records too
@@ -60,28 +61,28 @@ func TestLookupsAndDeletion(t *testing.T) {
 	} {
 		c.wantOffset("t", timestamp, want)
 	}
-	c.run(0, "consume t --output json --from 497", `"offset":499`)
-	c.run(0, "tier verify")
+	c.Run(t, 0, "consume t --output json --from 497", `"offset":499`)
+	c.Run(t, 0, "tier verify")
 
 	before := len(c.keys(""))
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 201, -1)
 	deleted, err := c.admin.DeleteRecords(t.Context(), offsets)
-	must(t, err)
-	must(t, deleted.Error())
+	target.Must(t, err)
+	target.Must(t, deleted.Error())
 	c.wantOffset("t", -2, 201)
 	c.wantOffset("t", 0, 201)
 	c.awaitKeys(func(n int) bool { return n < before-3 })
 	c.consume("t", 201, 500)
 
-	c.run(0, "topic alter t --config retention.bytes=2000000")
+	c.Run(t, 0, "topic alter t --config retention.bytes=2000000")
 	state := c.await("t", func(p admin.TieredPartition) bool { return p.RemoteBytes < 2000000+1<<20 })
 	if (500-state[0].LogStart)*(valueSize+100) < 2000000 {
 		t.Fatalf("retention.bytes=2000000 left only %+v", state[0])
 	}
 	c.consume("t", state[0].LogStart, 500)
 
-	c.run(0, "topic delete t")
+	c.Run(t, 0, "topic delete t")
 	c.awaitKeys(func(n int) bool { return n == 1 })
 }
 
@@ -89,20 +90,20 @@ func TestTurningTieringOnAndOff(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, directory(t))
 	c.createTopic("t", 1, 1, "remote.storage.enable=false", "segment.bytes=1048576")
-	must(t, c.produce("t", 1, 0, 200))
-	c.run(0, "topic alter t --config remote.storage.enable=true --config local.retention.bytes=0")
+	target.Must(t, c.produce("t", 1, 0, 200))
+	c.Run(t, 0, "topic alter t --config remote.storage.enable=true --config local.retention.bytes=0")
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 200 })
 
-	c.run(1, "topic alter t --config cleanup.policy=compact", "does not support compacted topics")
-	c.run(1, "topic alter t --config remote.storage.enable=false", "remote.log.delete.on.disable=true")
-	c.run(1, "topic alter t --config remote.log.copy.disable=true", "local.retention.bytes must be -2")
-	c.run(1, "topic alter t --config local.retention.ms=-1", "must not exceed retention.ms")
-	c.run(0, "topic alter t --config remote.log.copy.disable=true --config local.retention.bytes=-2")
-	must(t, c.produce("t", 1, 200, 400))
+	c.Run(t, 1, "topic alter t --config cleanup.policy=compact", "does not support compacted topics")
+	c.Run(t, 1, "topic alter t --config remote.storage.enable=false", "remote.log.delete.on.disable=true")
+	c.Run(t, 1, "topic alter t --config remote.log.copy.disable=true", "local.retention.bytes must be -2")
+	c.Run(t, 1, "topic alter t --config local.retention.ms=-1", "must not exceed retention.ms")
+	c.Run(t, 0, "topic alter t --config remote.log.copy.disable=true --config local.retention.bytes=-2")
+	target.Must(t, c.produce("t", 1, 200, 400))
 	c.consume("t", 0, 400)
 	c.wantOffset("t", -5, 199)
 
-	c.run(0, "topic alter t --config remote.storage.enable=false --config remote.log.delete.on.disable=true")
+	c.Run(t, 0, "topic alter t --config remote.storage.enable=false --config remote.log.delete.on.disable=true")
 	c.awaitKeys(func(n int) bool { return n == 1 })
 	c.wantOffset("t", -2, 200)
 	c.wantOffset("t", -5, -1)
@@ -113,14 +114,14 @@ func TestCopyLag(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, directory(t))
 	c.createTopic("t", 1, 1, "segment.bytes=1048576", "remote.copy.lag.ms=-1", "remote.copy.lag.bytes=3145728")
-	must(t, c.produce("t", 1, 0, 512))
+	target.Must(t, c.produce("t", 1, 0, 512))
 	// 192 records fill the lag, and fewer than 64 a segment.
 	p := c.await("t", func(p admin.TieredPartition) bool { return p.PendingBytes == 0 && p.RemoteEnd > 512-192-64 })
 	if p[0].RemoteEnd > 512-191 {
 		t.Errorf("uploads reach offset %d of 512, which is within the lag", p[0].RemoteEnd)
 	}
-	c.run(1, "topic alter t --config local.retention.bytes=1048576", "must not exceed local retention")
-	c.run(0, "topic alter t --config remote.copy.lag.ms=60000") // the records are an hour old
+	c.Run(t, 1, "topic alter t --config local.retention.bytes=1048576", "must not exceed local retention")
+	c.Run(t, 0, "topic alter t --config remote.copy.lag.ms=60000") // the records are an hour old
 	c.await("t", func(p admin.TieredPartition) bool { return p.RemoteEnd > 512-64 })
 }
 
@@ -134,18 +135,18 @@ func TestReadCommitted(t *testing.T) {
 	producers := []*kgo.Client{c.Client(t, kgo.TransactionalID("a")), c.Client(t, kgo.TransactionalID("b"))}
 	for round := range 9 {
 		for _, cl := range producers {
-			must(t, cl.BeginTransaction())
+			target.Must(t, cl.BeginTransaction())
 		}
 		for i := range 6 {
 			value := fmt.Sprint(round, "/", i)
 			r := &kgo.Record{Topic: "t", Key: []byte(value), Value: noise[:200<<10]}
-			must(t, producers[i%2].ProduceSync(t.Context(), r).FirstErr())
+			target.Must(t, producers[i%2].ProduceSync(t.Context(), r).FirstErr())
 			if (round+i%2)%3 != 0 {
 				want = append(want, value)
 			}
 		}
 		for i, cl := range producers {
-			must(t, cl.EndTransaction(t.Context(), kgo.TransactionEndTry((round+i)%3 != 0)))
+			target.Must(t, cl.EndTransaction(t.Context(), kgo.TransactionEndTry((round+i)%3 != 0)))
 		}
 	}
 	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 9*8 })
@@ -157,7 +158,7 @@ func TestReadCommitted(t *testing.T) {
 		var got []string
 		for end := int64(0); end < 9*8; {
 			fetches := cl.PollFetches(ctx)
-			must(t, fetches.Err())
+			target.Must(t, fetches.Err())
 			for r := range fetches.RecordsAll() {
 				end = r.Offset + 1
 				if !r.Attrs.IsControl() {
@@ -172,10 +173,10 @@ func TestReadCommitted(t *testing.T) {
 	check(c, "t")
 
 	other := start(t, 1, directory(t))
-	other.run(0, "tier verify --from "+source.URL)
-	other.run(0, "tier restore t --as copy --dry-run --from "+source.URL, "nothing was changed")
-	other.run(0, "tier restore t --as copy --from "+source.URL, "restored topic copy")
-	other.run(1, "tier restore t --as copy --from "+source.URL, "already exists")
+	other.Run(t, 0, "tier verify --from "+source.URL)
+	other.Run(t, 0, "tier restore t --as copy --dry-run --from "+source.URL, "nothing was changed")
+	other.Run(t, 0, "tier restore t --as copy --from "+source.URL, "restored topic copy")
+	other.Run(t, 1, "tier restore t --as copy --from "+source.URL, "already exists")
 	check(other, "copy")
 	check(c, "t")
 }
@@ -185,14 +186,14 @@ func TestNewReplica(t *testing.T) {
 	t.Parallel()
 	c := start(t, 3, directory(t))
 	c.createTopic("t", 1, 1, "segment.bytes=1048576", "local.retention.bytes=1048576")
-	must(t, c.produce("t", 1, 0, 1000))
+	target.Must(t, c.produce("t", 1, 0, 1000))
 	old := c.await("t", func(p admin.TieredPartition) bool { return p.LocalStart > 800 })[0].Leader
 	next := old%3 + 1
 	var move kadm.AlterPartitionAssignmentsReq
 	move.Assign("t", 0, []int32{next})
 	moved, err := c.admin.AlterPartitionAssignments(t.Context(), move)
-	must(t, err)
-	must(t, moved.Error())
+	target.Must(t, err)
+	target.Must(t, moved.Error())
 	c.await("t", func(p admin.TieredPartition) bool { return p.Leader == next })
 	if copied := segmentBytes(c.Nodes[next-1].Data); copied > 6<<20 {
 		t.Errorf("broker %d has %d bytes of segments, expected only the local tail", next, copied)

@@ -31,36 +31,14 @@ func TestMain(m *testing.M) {
 	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
 }
 
-// timeout limits every wait. It is generous, to allow for slow machines.
-const timeout = 3 * time.Minute
+// timeout limits every wait. At the nightly size, a wait may cover the upload of gigabytes.
+var timeout = testsize.Pick(3*time.Minute, 3*time.Minute, 20*time.Minute)
 
 func implementations() []string {
 	if !testsize.AtLeast(testsize.Nightly) {
 		return []string{s3.MinIO}
 	}
 	return []string{s3.MinIO, s3.SeaweedFS}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually waits until check returns nil. It fails if the error stays the same for too long.
-func eventually(t testing.TB, check func() error) {
-	t.Helper()
-	for begun, last := time.Now(), ""; ; time.Sleep(100*time.Millisecond + time.Since(begun)/10) {
-		switch err := check(); {
-		case err == nil:
-			return
-		case err.Error() != last:
-			begun, last = time.Now(), err.Error()
-		case time.Since(begun) > timeout:
-			t.Fatal(err)
-		}
-	}
 }
 
 type cluster struct {
@@ -77,8 +55,8 @@ func start(t *testing.T, nodes int, c objectstore.Config, properties ...string) 
 		"remote.log.manager.task.interval.ms=200", "num.shards=1")...)}
 	var err error
 	x.store, err = objectstore.Open(c)
-	must(t, err)
-	x.admin = kadm.NewClient(x.Client(t, kgo.MetadataMinAge(100*time.Millisecond)))
+	target.Must(t, err)
+	x.admin = x.Admin(t)
 	return x
 }
 
@@ -91,34 +69,15 @@ func (c *cluster) createTopic(name string, partitions int32, replicas int16, con
 		set[key] = &value
 	}
 	_, err := c.admin.CreateTopic(c.t.Context(), partitions, replicas, set, name)
-	must(c.t, err)
-}
-
-// run runs a command against the cluster, and checks its exit code and that its output has the texts.
-func (c *cluster) run(code int, line string, texts ...string) string {
-	c.t.Helper()
-	out, err := c.try(code, line, texts...)
-	must(c.t, err)
-	return out
-}
-
-func (c *cluster) try(code int, line string, texts ...string) (string, error) {
-	r := process.Run(c.t, 10*timeout, highwater, append(strings.Fields(line), "-b", c.Bootstrap())...)
-	for _, text := range append(texts, "") {
-		if r.Code != code || !strings.Contains(r.Stdout+r.Stderr, text) {
-			return "", fmt.Errorf("%s: exit code %d, expected %d and %q:\n%s%s", line, r.Code, code, text, r.Stdout,
-				r.Stderr)
-		}
-	}
-	return r.Stdout, nil
+	target.Must(c.t, err)
 }
 
 // awaitFinding waits until both status commands report a problem with the given text.
 func (c *cluster) awaitFinding(text string) {
 	c.t.Helper()
-	eventually(c.t, func() error {
-		_, tier := c.try(10, "tier status", admin.FindingRemoteStorage, text)
-		_, all := c.try(10, "cluster status", admin.FindingRemoteStorage, text)
+	target.Eventually(c.t, timeout, func() error {
+		_, tier := c.Try(c.t, 10, "tier status", admin.FindingRemoteStorage, text)
+		_, all := c.Try(c.t, 10, "cluster status", admin.FindingRemoteStorage, text)
 		return errors.Join(tier, all)
 	})
 }
@@ -126,13 +85,13 @@ func (c *cluster) awaitFinding(text string) {
 // await waits until tiered storage is healthy, and every partition of a topic satisfies holds.
 func (c *cluster) await(topic string, holds func(admin.TieredPartition) bool) (list []admin.TieredPartition) {
 	c.t.Helper()
-	eventually(c.t, func() error {
-		out, err := c.try(0, "tier status --output json "+topic)
+	target.Eventually(c.t, timeout, func() error {
+		out, err := c.Try(c.t, 0, "tier status --output json "+topic)
 		if err != nil {
 			return err
 		}
 		var status admin.Tiering
-		must(c.t, json.Unmarshal([]byte(out), &status))
+		target.Must(c.t, json.Unmarshal([]byte(out), &status))
 		for _, p := range status.Partitions {
 			if !holds(p) {
 				return fmt.Errorf("unexpected state: %+v", status.Partitions)
@@ -155,7 +114,7 @@ func offloaded(p admin.TieredPartition) bool {
 func (c *cluster) keys(prefix string) (keys []string) {
 	c.t.Helper()
 	objects, err := c.store.List(c.t.Context(), prefix, "", 0)
-	must(c.t, err)
+	target.Must(c.t, err)
 	for _, o := range objects {
 		keys = append(keys, o.Key)
 	}

@@ -34,11 +34,11 @@ const (
 func faultTypes(disks bool) []faultType {
 	ms := time.Millisecond
 	list := []faultType{
-		{"kill", 4, 0, 4000 * ms, oneBroker, func(r *harness, v int) { r.brokers[v].Kill(r.t) }, (*harness).launch},
+		{"kill", 4, 0, 4000 * ms, oneBroker, func(r *harness, v int) { r.Brokers[v].Kill(r.t) }, (*harness).launch},
 		{"stop", 4, 500 * ms, 5000 * ms, oneBroker, func(r *harness, v int) {
-			r.brokers[v].Freeze(r.t)
-		}, func(r *harness, v int) { r.brokers[v].Thaw(r.t) }},
-		{"restart", 2, 0, 1000 * ms, oneBroker, func(r *harness, v int) { r.brokers[v].Stop(r.t) }, (*harness).launch},
+			r.Brokers[v].Freeze(r.t)
+		}, func(r *harness, v int) { r.Brokers[v].Thaw(r.t) }},
+		{"restart", 2, 0, 1000 * ms, oneBroker, func(r *harness, v int) { r.Brokers[v].Stop(r.t) }, (*harness).launch},
 		{"wipe", 2, 0, 3000 * ms, data, (*harness).wipe, (*harness).launch},
 		{"kill all", 2, 0, 0, all, func(r *harness, _ int) { r.killAll() }, func(*harness, int) {}},
 		{"kill all twice", 2, 0, 600 * ms, all, func(r *harness, _ int) {
@@ -93,26 +93,26 @@ func (h *harness) noError(err error) {
 
 func restoreNetwork(r *harness, _ int) { r.network.Restore() }
 
-func (h *harness) launch(victim int) { h.brokers[victim].Launch(h.t) }
+func (h *harness) launch(victim int) { h.Brokers[victim].Launch(h.t) }
 
 func (h *harness) wipe(victim int) {
-	h.brokers[victim].Kill(h.t)
-	if err := os.RemoveAll(h.brokers[victim].Data); err != nil {
+	h.Brokers[victim].Kill(h.t)
+	if err := os.RemoveAll(h.Brokers[victim].Data); err != nil {
 		h.t.Fatal(err)
 	}
 }
 
 // killAll kills all brokers at once and restarts them.
 func (h *harness) killAll() {
-	for i, b := range h.brokers {
+	for i, b := range h.Brokers {
 		if b.Exited() {
 			h.t.Fatalf("broker %d exited unexpectedly", i+1)
 		}
 	}
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.SendKill()
 	}
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.EnsureKilled()
 		b.Launch(h.t)
 	}
@@ -123,10 +123,10 @@ func (h *harness) cutPower() {
 	for _, d := range h.disks {
 		d.LosePower(h.loss)
 	}
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.SendKill()
 	}
-	for i, b := range h.brokers {
+	for i, b := range h.Brokers {
 		h.disks[i].Release() // after the kill, so that the broker never sees the I/O errors
 		b.EnsureKilled()
 		h.disks[i].PowerOff(h.t)

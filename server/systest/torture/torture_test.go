@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
@@ -37,40 +37,37 @@ var rounds = flag.Int("rounds", testsize.Pick(2, 6, 20), "number of rounds of fa
 
 // harness is a cluster, its network and its clients.
 type harness struct {
-	t         *testing.T
-	brokers   []*process.Broker
-	disks     []*device.Disk // one per broker; empty if the test device is unavailable
-	addresses []string
-	network   *Network
-	latency   time.Duration // for this round's network and disk delays
-	loss      device.Loss   // for this round's power loss
-	workload  *Workload
-	stop      context.CancelFunc
-	out       string // report directory
+	*target.Cluster
+	t        *testing.T
+	disks    []*device.Disk // one per broker; empty if the test device is unavailable
+	network  *Network
+	latency  time.Duration // for this round's network and disk delays
+	loss     device.Loss   // for this round's power loss
+	workload *Workload
+	stop     context.CancelFunc
+	out      string // report directory
 }
 
 // newHarness starts the brokers and their load. Reports go to the directory out.
 func newHarness(t *testing.T, binary, out string, args ...string) *harness {
 	t.Helper()
-	r := &harness{t: t, network: NewNetwork(t), out: out}
+	r := &harness{t: t, network: NewNetwork(t), out: out, Cluster: new(target.Cluster)}
 	data := r.createDataDirs()
 	t.Cleanup(r.saveDataOnFailure) // runs after the brokers are killed and before their directories are removed
-	r.brokers = process.Cluster(t, binary, data, r.network.Route, args...)
-	for _, b := range r.brokers {
-		r.addresses = append(r.addresses, b.Address)
-	}
-	r.must(func(ctx context.Context) (err error) {
-		r.workload, err = NewWorkload(ctx, strings.Join(r.addresses, ","), topic, members)
+	r.Cluster = target.Start(t, binary, target.Options{Data: data, Route: r.network.Route, Args: args})
+	t.Cleanup(r.logStatusOnFailure) // runs before the brokers are killed
+	target.Within(t, limit, func(ctx context.Context) (err error) {
+		r.workload, err = NewWorkload(ctx, r.Bootstrap(), topic, members)
 		return err
 	})
 	var writing context.Context
 	writing, r.stop = context.WithCancel(t.Context())
 	w := r.workload
 	for _, start := range []func(context.Context) error{w.Produce, w.Produce, w.Consume} {
-		r.must(func(context.Context) error { return start(writing) })
+		target.Must(t, start(writing))
 	}
 	for p := range int32(members) {
-		r.must(func(context.Context) error { return w.ProduceOnce(writing, p) })
+		target.Must(t, w.ProduceOnce(writing, p))
 	}
 	r.awaitHealthy()
 	return r
@@ -91,7 +88,7 @@ func (h *harness) createDataDirs() (data []string) {
 
 // saveDataOnFailure copies the data directories to the report directory if the test failed.
 func (h *harness) saveDataOnFailure() {
-	for i, b := range h.brokers {
+	for i, b := range h.Brokers {
 		if to := filepath.Join(h.out, fmt.Sprintf("broker-%d", i+1)); h.t.Failed() {
 			_ = os.RemoveAll(to) // left by an earlier run
 			h.t.Logf("broker %d: data in %s, %v", i+1, to, damage.Copy(b.Data, to))
@@ -99,28 +96,25 @@ func (h *harness) saveDataOnFailure() {
 	}
 }
 
-// must logs the cluster status and fails the test unless do succeeds within limit.
-func (h *harness) must(do func(context.Context) error) {
-	h.t.Helper()
-	ctx, cancel := context.WithTimeout(h.t.Context(), limit)
-	defer cancel()
-	if err := do(ctx); err != nil {
-		for _, address := range h.addresses {
-			status := process.Run(h.t, time.Minute, highwater, "cluster", "status", "-b", address)
-			h.t.Logf("cluster status from %s:\n%s%s", address, status.Stdout, status.Stderr)
-		}
-		h.t.Fatal(err)
+// logStatusOnFailure logs what each broker knows about the cluster if the test failed.
+func (h *harness) logStatusOnFailure() {
+	if !h.t.Failed() {
+		return
+	}
+	for _, address := range h.Addresses() {
+		status := process.Run(h.t, time.Minute, highwater, "cluster", "status", "-b", address)
+		h.t.Logf("cluster status from %s:\n%s%s", address, status.Stdout, status.Stderr)
 	}
 }
 
 // awaitHealthy waits until all brokers are ready, all replicas are in sync, and every partition accepts writes.
 func (h *harness) awaitHealthy() {
 	h.t.Helper()
-	for _, b := range h.brokers {
-		h.must(func(context.Context) error { return b.AwaitReady() })
+	for _, b := range h.Brokers {
+		target.Must(h.t, b.AwaitReady())
 	}
-	h.must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, h.addresses...) })
-	h.must(func(ctx context.Context) error { return h.workload.AwaitAcks(ctx, 20) })
+	target.Must(h.t, ledger.AwaitReplicas(target.Deadline(h.t, limit), topic, h.Addresses()...))
+	target.Must(h.t, h.workload.AwaitAcks(target.Deadline(h.t, limit), 20))
 }
 
 // round injects random faults and waits for the cluster to recover.
@@ -138,7 +132,7 @@ func (h *harness) round(n int, rng *rand.Rand) *Round {
 func (h *harness) finish(report *Report) {
 	h.stop()
 	var ops []*history.Op
-	h.must(func(ctx context.Context) (err error) {
+	target.Within(h.t, limit, func(ctx context.Context) (err error) {
 		ops, err = h.workload.Finish(ctx)
 		return err
 	})
@@ -151,10 +145,10 @@ func (h *harness) finish(report *Report) {
 	h.write("windows.html", func(w io.Writer) error {
 		return viz.Write(w, fmt.Sprintf("torture, seed %d", report.Seed), report.Verdict.Windows, time.Second)
 	})
-	for _, b := range h.brokers {
+	for _, b := range h.Brokers {
 		b.Stop(h.t)
 	}
-	h.t.Logf("each broker has the same %d bytes", process.SameLogs(h.t, h.brokers...))
+	h.t.Logf("each broker has the same %d bytes", process.SameLogs(h.t, h.Brokers...))
 }
 
 func (h *harness) write(name string, content func(io.Writer) error) {
@@ -200,7 +194,7 @@ func TestNightly_TortureDetectsDuplicates(t *testing.T) {
 		}
 	}
 	r.stop()
-	r.must(func(ctx context.Context) error {
+	target.Within(t, limit, func(ctx context.Context) error {
 		ops, err := r.workload.Finish(ctx)
 		if err == nil {
 			err = CheckHistory(ops).Err()

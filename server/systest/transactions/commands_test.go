@@ -21,39 +21,25 @@ var highwater string
 
 func TestMain(m *testing.M) { os.Exit(device.Main(process.Tests{M: m, Path: &highwater})) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func createTopic(t *testing.T, c *target.Cluster, name string, partitions int32) {
-	t.Helper()
-	_, err := kadm.NewClient(c.Client(t)).CreateTopic(t.Context(), partitions, int16(len(c.Nodes)), nil, name)
-	must(t, err)
-}
-
 func TestCommands(t *testing.T) {
 	c := target.Highwater(t, highwater, 1, "transaction.state.log.num.partitions=2",
 		"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
-	createTopic(t, c, "t", 1)
+	c.CreateTopic(t, "t", 1)
 	run := func(command string, code int, want string) {
 		t.Helper()
-		args := append(strings.Fields(command), "--bootstrap-server", c.Bootstrap())
-		r := process.Run(t, time.Minute, highwater, args...)
+		r := c.Command(t, strings.Fields(command)...)
 		if got := r.Stdout + r.Stderr; r.Code != code || !regexp.MustCompile(want).MatchString(got) {
 			t.Fatalf("%s: got exit code %d and %q, want %d and %q", command, r.Code, got, code, want)
 		}
 	}
 	begin := func(id string) *kgo.Client {
 		cl := c.Client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
-		must(t, cl.BeginTransaction())
-		must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(id)}).FirstErr())
+		target.Must(t, cl.BeginTransaction())
+		target.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(id)}).FirstErr())
 		return cl
 	}
 	run("txn list --output json", 0, `^\[\]`)
-	must(t, begin("committed").EndTransaction(t.Context(), kgo.TryCommit))
+	target.Must(t, begin("committed").EndTransaction(t.Context(), kgo.TryCommit))
 	aborted := begin("aborted")
 	begin("open")
 	run("txn list --state Ongoing --regex c.*|o.*", 0, `^TRANS.*\nopen +Ongoing.*\n$`)
@@ -84,7 +70,7 @@ func TestCommands(t *testing.T) {
 	run(abortAt+"3", 1, "is not hanging")
 	run(abortAt+"0", 1, "no open transaction")
 	_, err := kadm.NewClient(c.Client(t)).DeleteTopic(t.Context(), "__transaction_state")
-	must(t, err)
+	target.Must(t, err)
 	run("txn describe --topic t", 0, `\n0 +3 .* true\n$`)
 	run(abortAt+"3", 0, "Aborted")
 	run("group describe g --output json", 0, `"lag_seconds": 0[^.]`) // only aborted records are left
@@ -95,16 +81,16 @@ func TestCommands(t *testing.T) {
 func TestTransactionWithManyPartitions(t *testing.T) {
 	const partitions = 200
 	c := target.Highwater(t, highwater, 1, "transaction.state.log.num.partitions=1")
-	createTopic(t, c, "t", partitions)
+	c.CreateTopic(t, "t", partitions)
 	cl := c.Client(t, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
 		var records []*kgo.Record
 		for p := range int32(partitions) {
 			records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: fmt.Append(nil, commit)})
 		}
-		must(t, cl.BeginTransaction())
-		must(t, cl.ProduceSync(t.Context(), records...).FirstErr())
-		must(t, cl.EndTransaction(t.Context(), commit))
+		target.Must(t, cl.BeginTransaction())
+		target.Must(t, cl.ProduceSync(t.Context(), records...).FirstErr())
+		target.Must(t, cl.EndTransaction(t.Context(), commit))
 	}
 	r := process.Run(t, time.Minute, highwater, "consume", "t", "--isolation", "read_committed", "-b", c.Bootstrap())
 	if r.Stdout != strings.Repeat("true\n", partitions) {

@@ -136,19 +136,10 @@ func (r *recorder) read(ctx context.Context, id int, ends *[partitions]int64) {
 	}
 }
 
-func (r *recorder) await(what string, done func() bool) {
-	r.Helper()
-	for start := time.Now(); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Since(start) > timeout {
-			r.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 // stableEnds waits until no transaction is open, and returns the end offsets.
 func (r *recorder) stableEnds() *[partitions]int64 {
 	adm, ends := kadm.NewClient(r.cluster.Client(r)), new([partitions]int64)
-	r.await("all transactions to end", func() bool {
+	target.Until(r, timeout, "all transactions to end", func() bool {
 		open, err := adm.ListTransactions(r.Context(), nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
 		stable, _ := adm.ListCommittedOffsets(r.Context(), historyTopic)
 		latest, _ := adm.ListEndOffsets(r.Context(), historyTopic)
@@ -165,9 +156,9 @@ func (r *recorder) stableEnds() *[partitions]int64 {
 
 func (r *recorder) check() process.Result {
 	var text bytes.Buffer
-	must(r.T, history.Write(&text, r.ops))
+	target.Must(r.T, history.Write(&text, r.ops))
 	file := filepath.Join(r.TempDir(), "history.ndjson")
-	must(r.T, os.WriteFile(file, text.Bytes(), 0o600))
+	target.Must(r.T, os.WriteFile(file, text.Bytes(), 0o600))
 	return process.Run(r, timeout, highwater, "check", file, "--moved")
 }
 
@@ -175,7 +166,7 @@ func TestNightly_HistoryUnderKills(t *testing.T) {
 	nightly(t)
 	const rounds, bytesPerRound, memoryLimit = 6, 200 << 20, 1 << 30
 	r := &recorder{T: t, cluster: target.Highwater(t, highwater, 3, "log.segment.bytes=33554432")}
-	createTopic(t, r.cluster, historyTopic, partitions)
+	r.cluster.CreateTopic(t, historyTopic, partitions)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var clients sync.WaitGroup
@@ -185,7 +176,7 @@ func TestNightly_HistoryUnderKills(t *testing.T) {
 	clients.Go(func() { r.read(ctx, writers, nil) })
 	commit := func(n int64) {
 		goal := r.committed.Load() + n
-		r.await("commits", func() bool { return r.committed.Load() >= goal })
+		target.Until(r, timeout, "commits", func() bool { return r.committed.Load() >= goal })
 	}
 	checkMemory := func(i int) {
 		_, peak := process.Memory(t, r.cluster.Nodes[i].PID())
@@ -206,7 +197,7 @@ func TestNightly_HistoryUnderKills(t *testing.T) {
 	scan, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	r.read(scan, writers+1, r.stableEnds())
-	must(t, scan.Err())
+	target.Must(t, scan.Err())
 	for i := range r.cluster.Nodes {
 		checkMemory(i)
 	}

@@ -35,8 +35,7 @@ func nightly(t *testing.T) {
 type wordCount struct {
 	*testing.T
 	disk    *device.Disk
-	brokers []*process.Broker
-	cluster target.Cluster
+	cluster *target.Cluster
 	app     *exec.Cmd
 	dir     string // the application's state and log
 	reader  *kgo.Client
@@ -47,17 +46,16 @@ type wordCount struct {
 
 func newWordCount(t *testing.T) *wordCount {
 	w := &wordCount{T: t, disk: device.New(t, "ext4"), dir: t.TempDir(), counts: map[string]int{}}
-	config := filepath.Join(w.dir, "server.properties")
-	must(t, os.WriteFile(config, []byte("journal.bytes=67108864\nlog.segment.bytes=4194304\n"+
-		"offsets.topic.num.partitions=3\ntransaction.state.log.num.partitions=3\n"+
-		"offsets.topic.segment.bytes=16384\ntransaction.state.log.segment.bytes=16384\n"), 0o600))
-	dirs := []string{w.disk.Dir + "/1", w.disk.Dir + "/2", w.disk.Dir + "/3"}
-	w.brokers = process.Cluster(t, highwater, dirs, process.Direct, "--config", config)
-	for _, b := range w.brokers {
-		w.cluster.Nodes = append(w.cluster.Nodes, target.Node{Process: b, Address: b.Address})
-	}
-	createTopic(t, &w.cluster, "lines", 3)
-	createTopic(t, &w.cluster, "counts", 3)
+	w.cluster = target.Start(t, highwater, target.Options{
+		Data: []string{w.disk.Dir + "/1", w.disk.Dir + "/2", w.disk.Dir + "/3"},
+		Properties: []string{
+			"journal.bytes=67108864", "log.segment.bytes=4194304", "offsets.topic.num.partitions=3",
+			"transaction.state.log.num.partitions=3", "offsets.topic.segment.bytes=16384",
+			"transaction.state.log.segment.bytes=16384",
+		},
+	})
+	w.cluster.CreateTopic(t, "lines", 3)
+	w.cluster.CreateTopic(t, "counts", 3)
 	w.reader = w.cluster.Client(t, kgo.ConsumeTopics("counts"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	t.Cleanup(func() {
 		w.killApp()
@@ -79,30 +77,30 @@ func (w *wordCount) killApp() {
 func (w *wordCount) restartApp() {
 	w.killApp()
 	log, err := os.OpenFile(filepath.Join(w.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	must(w.T, err)
+	target.Must(w.T, err)
 	defer log.Close()
 	w.app = kafka.Source(w, "../../../docs/examples/wordcount/WordCount.java",
 		"bootstrap.servers="+w.cluster.Bootstrap(), "state.dir="+w.dir, "statestore.cache.max.bytes=0")
 	w.app.Stderr, w.app.Env = log, append(w.app.Environ(), "ROCKSDB_SHAREDLIB_DIR="+w.dir)
-	must(w.T, w.app.Start())
+	target.Must(w.T, w.app.Start())
 }
 
 func (w *wordCount) cutPower() {
 	w.disk.LosePower(device.Loss{})
-	for _, b := range w.brokers {
+	for _, b := range w.cluster.Brokers {
 		b.SendKill()
 	}
 	w.disk.Release()
-	for _, b := range w.brokers {
+	for _, b := range w.cluster.Brokers {
 		b.EnsureKilled()
 	}
 	w.disk.PowerOff(w)
 	w.disk.PowerOn(w)
-	for _, b := range w.brokers {
+	for _, b := range w.cluster.Brokers {
 		b.Launch(w)
 	}
-	for _, b := range w.brokers {
-		must(w.T, b.AwaitReady())
+	for _, b := range w.cluster.Brokers {
+		target.Must(w.T, b.AwaitReady())
 	}
 }
 
@@ -169,7 +167,7 @@ func TestNightly_StreamsWordCount(t *testing.T) {
 	})
 	w.restartApp()
 	w.awaitProgress("the start")
-	for i, b := range w.brokers {
+	for i, b := range w.cluster.Brokers {
 		b.Kill(t)
 		w.awaitProgress(fmt.Sprint("killing broker ", i+1))
 		b.Start(t)
@@ -184,7 +182,7 @@ func TestNightly_StreamsWordCount(t *testing.T) {
 	w.awaitProgress("a power cut that includes the application")
 	stop()
 	feeder.Wait()
-	must(t, feedErr)
+	target.Must(t, feedErr)
 	w.readUntil("exact counts", func() bool { return maps.Equal(w.counts, want) && w.drained() })
 	t.Logf("counted %d words exactly", total)
 }

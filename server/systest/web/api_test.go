@@ -50,7 +50,7 @@ func testMessages(t *testing.T, cluster *target.Cluster, c caller) {
 	c.want(200, "id: 3\nevent: start", "GET /topics/m/stream?offset=end&duration_ms=0")
 	c.with("Connection", "close").want(202, "", post+`{"acks":"0","messages":[{"partition":0,"value":""}]}`)
 	c.want(200, `"offset":4`, get+"offset=4&wait_ms=30000")
-	must(admin.DeleteRecords(t.Context(), cluster.Client(t), "m", 2, []int32{0}))
+	target.Value(admin.DeleteRecords(t.Context(), cluster.Client(t), "m", 2, []int32{0}))
 	for _, offset := range []string{"-1", "1", "6"} {
 		c.want(416, "starts at 2 and ends at 5", get+"offset="+offset)
 	}
@@ -203,8 +203,8 @@ func testBrowse(t *testing.T, cluster *target.Cluster, c caller) {
 			value := fmt.Appendf(nil, "Class%d %*s", i%2, padding, "")
 			records = append(records, &kgo.Record{Topic: "s", Partition: int32(max(0, i-60)), Value: value})
 		}
-		must(cluster.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec)).
-			ProduceSync(t.Context(), records...).First())
+		cl := cluster.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(codec))
+		target.Value(cl.ProduceSync(t.Context(), records...).First())
 	}
 	type position struct{ Partition, Offset int }
 	type page struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 	"github.com/highwater-log/highwater/server/systest/torture"
 )
 
@@ -34,16 +35,17 @@ func TestNightly_ReplacedCoordinator(t *testing.T) {
 			}
 		},
 		"AddOffsetsToTxn": func(c *replacedCoordinator) {
-			txn := must(c.successor.DescribeTransactions(c.t.Context(), c.id))[c.id]
+			txn := target.Value(c.successor.DescribeTransactions(c.t.Context(), c.id))[c.id]
 			req := &kmsg.AddOffsetsToTxnRequest{
 				TransactionalID: c.id, ProducerID: txn.ProducerID, ProducerEpoch: txn.ProducerEpoch, Group: c.id,
 			}
-			if err := kerr.ErrorForCode(must(req.RequestWith(c.t.Context(), c.old)).ErrorCode); !kerr.IsRetriable(err) {
+			resp := target.Value(req.RequestWith(c.t.Context(), c.old))
+			if err := kerr.ErrorForCode(resp.ErrorCode); !kerr.IsRetriable(err) {
 				c.t.Errorf("got %v, want a retriable error", err)
 			}
 		},
 		"Heartbeat": func(c *replacedCoordinator) {
-			resp := must(c.member.RequestWith(c.t.Context(), c.old))
+			resp := target.Value(c.member.RequestWith(c.t.Context(), c.old))
 			if err := kerr.ErrorForCode(resp.ErrorCode); !kerr.IsRetriable(err) {
 				c.t.Errorf("got %v, want a retriable error", err)
 			}
@@ -82,14 +84,18 @@ type replacedCoordinator struct {
 
 func replaceCoordinator(t *testing.T) *replacedCoordinator {
 	c, port := &replacedCoordinator{t: t, network: torture.NewNetwork(t)}, process.FreeAddress(t)[len("127.0.0.1"):]
-	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), c.network.Route, "--http", "127.0.0.{id}"+port,
-		"--config", writeFile(t, "offsets.topic.num.partitions=9\ntransaction.state.log.num.partitions=8\n"+
-			"group.initial.rebalance.delay.ms=0"))
+	cluster := target.Start(t, highwater, target.Options{
+		Data: process.DataDirs(t, 3), Route: c.network.Route, Properties: []string{
+			"http.listener=127.0.0.{id}" + port, "offsets.topic.num.partitions=9",
+			"transaction.state.log.num.partitions=8", "group.initial.rebalance.delay.ms=0",
+		},
+	})
 	at := func(id int) caller {
 		return caller{t, fmt.Sprint("http://127.0.0.", id, port), http.Header{}, &http.Client{}}
 	}
 	connect := func(id int) *kgo.Client {
-		cl := must(kgo.NewClient(kgo.SeedBrokers(brokers[id-1].Address), kgo.RequestTimeoutOverhead(time.Minute)))
+		cl := target.Value(kgo.NewClient(kgo.SeedBrokers(cluster.Nodes[id-1].Address),
+			kgo.RequestTimeoutOverhead(time.Minute)))
 		t.Cleanup(cl.Close)
 		return cl
 	}
@@ -97,7 +103,7 @@ func replaceCoordinator(t *testing.T) *replacedCoordinator {
 	coordinators := func(asked *kgo.Broker) (nodes [2]int32) {
 		for kind := range nodes {
 			req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(kind), CoordinatorKeys: []string{c.id}}
-			nodes[kind] = must(req.RequestWith(t.Context(), asked)).Coordinators[0].NodeID
+			nodes[kind] = target.Value(req.RequestWith(t.Context(), asked)).Coordinators[0].NodeID
 		}
 		return nodes
 	}
@@ -107,7 +113,7 @@ func replaceCoordinator(t *testing.T) *replacedCoordinator {
 		c.id = fmt.Sprint("app", i)
 	}
 	for _, topic := range []string{"t", "__consumer_offsets", "__transaction_state"} {
-		must(0, ledger.AwaitReplicas(t.Context(), topic, brokers[0].Address, brokers[1].Address, brokers[2].Address))
+		target.Must(t, ledger.AwaitReplicas(t.Context(), topic, cluster.Addresses()...))
 	}
 	advance := func(id, offset int) {
 		c.producer = token(at(id).await(200, "", fmt.Sprintf(`POST /transactions/init {"transactional_id":%q}`, c.id)))
@@ -121,11 +127,11 @@ func replaceCoordinator(t *testing.T) *replacedCoordinator {
 	c.network.Cut(1, 2)
 	c.network.Cut(1, 3)
 	for _, id := range []int{2, 3} {
-		for asked := connect(id).SeedBrokers()[0]; ; time.Sleep(50 * time.Millisecond) {
-			if nodes := coordinators(asked); min(nodes[0], nodes[1]) > 1 {
-				break
-			}
-		}
+		asked := connect(id).SeedBrokers()[0]
+		target.Until(t, 2*time.Minute, "new coordinators", func() bool {
+			nodes := coordinators(asked)
+			return min(nodes[0], nodes[1]) > 1
+		})
 	}
 	advance(2, 2)
 	c.successor = kadm.NewClient(connect(2))
@@ -141,17 +147,17 @@ func (c *replacedCoordinator) commit(via caller, offset int) {
 
 // restartMember joins the group as a new process of its static member.
 func (c *replacedCoordinator) restartMember(cl *kgo.Client) {
-	joined := must((&kmsg.JoinGroupRequest{
+	joined := target.Value((&kmsg.JoinGroupRequest{
 		Group: c.id, InstanceID: new("static"), SessionTimeoutMillis: 300_000, RebalanceTimeoutMillis: 300_000,
 		ProtocolType: "test", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "test"}},
 	}).RequestWith(c.t.Context(), cl))
 	c.member = kmsg.HeartbeatRequest{
 		Group: c.id, InstanceID: new("static"), MemberID: joined.MemberID, Generation: joined.Generation,
 	}
-	synced := must((&kmsg.SyncGroupRequest{
+	synced := target.Value((&kmsg.SyncGroupRequest{
 		Group: c.id, InstanceID: new("static"), MemberID: joined.MemberID, Generation: joined.Generation,
 	}).RequestWith(c.t.Context(), cl))
-	must(0, kerr.ErrorForCode(cmp.Or(joined.ErrorCode, synced.ErrorCode)))
+	target.Must(c.t, kerr.ErrorForCode(cmp.Or(joined.ErrorCode, synced.ErrorCode)))
 }
 
 // fetch returns the group's offset at the old coordinator.
@@ -159,7 +165,7 @@ func (c *replacedCoordinator) fetch(stable bool) (int64, error) {
 	req := &kmsg.OffsetFetchRequest{
 		RequireStable: stable, Groups: []kmsg.OffsetFetchRequestGroup{{Group: c.id, MemberEpoch: -1}},
 	}
-	group := must(req.RequestWith(c.t.Context(), c.old)).Groups[0]
+	group := target.Value(req.RequestWith(c.t.Context(), c.old)).Groups[0]
 	if group.ErrorCode != 0 {
 		return -1, kerr.ErrorForCode(group.ErrorCode)
 	}

@@ -21,34 +21,22 @@ var highwater string
 
 func TestMain(m *testing.M) { os.Exit(process.Main(m, &highwater)) }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 func writeFile(t *testing.T, text string) string {
 	path := filepath.Join(t.TempDir(), "file")
-	return must(path, os.WriteFile(path, []byte(text), 0o600))
+	target.Must(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
 }
 
 // start returns a cluster, and a caller for each broker. args are flags of serve.
 func start(t *testing.T, n int, properties string, args ...string) (c *target.Cluster, callers []caller) {
-	args = append([]string{"--http", "127.0.0.1:0", "--shards", "1", "--config",
-		writeFile(t, "offsets.topic.num.partitions=3\ntransaction.state.log.num.partitions=3\n"+properties)}, args...)
-	var brokers []*process.Broker
-	if data := process.DataDirs(t, n); n == 1 {
-		brokers = append(brokers, process.New(t, highwater, data[0], args...))
-		brokers[0].Start(t)
-	} else {
-		brokers = process.Cluster(t, highwater, data, process.Direct, args...)
-	}
-	c = &target.Cluster{}
-	for _, b := range brokers {
+	c = target.Start(t, highwater, target.Options{
+		Data:       process.DataDirs(t, n),
+		Properties: []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", properties},
+		Args:       append([]string{"--http", "127.0.0.1:0", "--shards", "1"}, args...),
+	})
+	for _, b := range c.Brokers {
 		b.AwaitOutput(time.Minute, ": listening on ")
 		port := regexp.MustCompile(` http=\S*(:\d+)`).FindStringSubmatch(b.Output())[1]
-		c.Nodes = append(c.Nodes, target.Node{Process: b, Address: b.Address, Data: b.Data})
 		callers = append(callers, caller{t, "http://127.0.0.1" + port, http.Header{}, &http.Client{}})
 	}
 	return c, callers
@@ -71,7 +59,8 @@ func (c caller) with(name, value string) caller {
 func (c caller) open(request string) *http.Response {
 	c.t.Helper()
 	parts := append(strings.SplitN(request, " ", 3), "")
-	req := must(http.NewRequestWithContext(c.t.Context(), parts[0], c.url+parts[1], strings.NewReader(parts[2])))
+	req := target.Value(http.NewRequestWithContext(c.t.Context(), parts[0], c.url+parts[1],
+		strings.NewReader(parts[2])))
 	req.Header, req.Host = c.header, cmp.Or(c.header.Get("Host"), req.Host)
 	resp, err := c.client.Do(req)
 	if err != nil {
@@ -84,7 +73,7 @@ func (c caller) do(request string) (status int, body string) {
 	c.t.Helper()
 	resp := c.open(request)
 	defer resp.Body.Close()
-	return resp.StatusCode, string(must(io.ReadAll(resp.Body)))
+	return resp.StatusCode, string(target.Value(io.ReadAll(resp.Body)))
 }
 
 // want checks the status and a part of the body, and returns the body.
@@ -98,14 +87,15 @@ func (c caller) want(status int, part, request string) string {
 }
 
 // await repeats a request until want would pass.
-func (c caller) await(status int, part, request string) string {
+func (c caller) await(status int, part, request string) (body string) {
 	c.t.Helper()
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(20 * time.Millisecond) {
-		if got, body := c.do(request); got == status && strings.Contains(body, part) {
-			return body
-		}
-	}
-	return c.want(status, part, request)
+	target.Eventually(c.t, time.Minute, func() error {
+		var got int
+		got, body = c.do(request)
+		return target.Expect(got == status && strings.Contains(body, part),
+			"%.200s:\ngot %d %.600s\nwant %d with %s", request, got, body, status, part)
+	})
+	return body
 }
 
 func (c caller) createTopic(name string, partitions int) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 	"github.com/highwater-log/highwater/server/systest/torture"
 )
 
@@ -17,15 +18,17 @@ import (
 func TestReplacedLeader(t *testing.T) {
 	t.Parallel()
 	network, port := torture.NewNetwork(t), process.FreeAddress(t)[len("127.0.0.1"):]
-	brokers := process.Cluster(t, highwater, process.DataDirs(t, 3), network.Route, "--http", "127.0.0.{id}"+port)
+	cluster := target.Start(t, highwater, target.Options{
+		Data: process.DataDirs(t, 3), Route: network.Route, Properties: []string{"http.listener=127.0.0.{id}" + port},
+	})
 	at := func(id int) caller {
 		return caller{t, fmt.Sprint("http://127.0.0.", id, port), http.Header{}, &http.Client{}}
 	}
 	at(1).createTopic("t", 1)
-	must(0, ledger.AwaitReplicas(t.Context(), "t", brokers[0].Address, brokers[1].Address, brokers[2].Address))
+	target.Must(t, ledger.AwaitReplicas(t.Context(), "t", cluster.Addresses()...))
 	const read = "GET /topics/t/messages?offset=3"
 	leader := func(asked int) int {
-		return int(must(ledger.Replicas(t.Context(), "t", brokers[asked-1].Address))[0].Leader)
+		return int(target.Value(ledger.Replicas(t.Context(), "t", cluster.Brokers[asked-1].Address))[0].Leader)
 	}
 	old := leader(1)
 	publish := func(id int, producer string) string {

@@ -66,14 +66,14 @@ func TestSecuredCluster(t *testing.T) {
 	}
 
 	const publish, read = `POST /topics/t/messages {"messages":[{"value":""}]}`, "GET /topics/t/messages"
-	must(0, admin.SetPassword(ctx, cl, "alice", "old", 4096))
+	target.Must(t, admin.SetPassword(ctx, cl, "alice", "old", 4096))
 	c.basic("alice:old").want(403, "TOPIC_AUTHORIZATION_FAILED", publish)
-	must(0, admin.SetPassword(ctx, cl, "alice", "new", 4096))
+	target.Must(t, admin.SetPassword(ctx, cl, "alice", "new", 4096))
 	c.basic("alice:old").want(401, "", publish)
 	alice := c.bearer("alice", time.Hour)
 	allow := func(op kadm.ACLOperation) {
-		must(kadm.NewClient(cl).CreateACLs(ctx, kadm.NewACLs().Allow("User:alice").AllowHosts("127.0.0.1").Topics("t").
-			ResourcePatternType(kadm.ACLPatternLiteral).Operations(op)))
+		target.Value(kadm.NewClient(cl).CreateACLs(ctx, kadm.NewACLs().Allow("User:alice").AllowHosts("127.0.0.1").
+			Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(op)))
 	}
 	allow(kadm.OpDescribe)
 	c.basic("admin:secret").want(200, "", publish)
@@ -92,13 +92,14 @@ func TestSecuredCluster(t *testing.T) {
 	allow(kadm.OpAll)
 	quota := admin.Quota{Entity: admin.QuotaEntity{"user": new("alice")}}
 	limit := func(key string) {
-		must(0, admin.AlterQuota(ctx, cl, admin.Quota{Entity: quota.Entity, Values: map[string]float64{key: 10}}))
+		values := map[string]float64{key: 10}
+		target.Must(t, admin.AlterQuota(ctx, cl, admin.Quota{Entity: quota.Entity, Values: values}))
 	}
 	limit("producer_byte_rate")
 	alice.want(200, "", "POST /topics/t/messages {"+repeated(1000, `{"value":""}`)+"}")
 	alice.want(429, "", publish)
 	alice.want(200, `"high_watermark":1001`, read)
-	must(0, admin.AlterQuota(ctx, cl, quota, "producer_byte_rate"))
+	target.Must(t, admin.AlterQuota(ctx, cl, quota, "producer_byte_rate"))
 	alice.want(200, "", publish)
 	limit("producer_byte_rate")
 	unacknowledged := `POST /topics/t/messages {"acks":"0",` + repeated(1000, `{"value":""}`) + "}"
@@ -112,7 +113,7 @@ func TestSecuredCluster(t *testing.T) {
 func TestClientCertificate(t *testing.T) {
 	t.Parallel()
 	files, monitoring := target.NewCertificates(t, 1), target.NewCertificates(t, 1)
-	both := writeFile(t, string(must(os.ReadFile(files.CA)))+string(must(os.ReadFile(monitoring.CA))))
+	both := writeFile(t, string(target.Value(os.ReadFile(files.CA)))+string(target.Value(os.ReadFile(monitoring.CA))))
 	properties := append(files.Properties, "ssl.client.auth=required", "listener.name.http.ssl.client.auth=requested",
 		"listener.name.http.ssl.truststore.location="+both,
 		"listener.name.ssl.ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/")
@@ -123,7 +124,7 @@ func TestClientCertificate(t *testing.T) {
 	c.basic("any:thing").want(401, "", "GET /console/api/session")
 	present := func(from *target.Certificates) {
 		keystore, certified := filepath.Join(filepath.Dir(from.CA), "1.pem"), files.Client.Clone()
-		certified.Certificates = []tls.Certificate{must(tls.LoadX509KeyPair(keystore, keystore))}
+		certified.Certificates = []tls.Certificate{target.Value(tls.LoadX509KeyPair(keystore, keystore))}
 		c.client.Transport = &http.Transport{TLSClientConfig: certified}
 	}
 	present(files)

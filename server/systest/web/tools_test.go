@@ -46,7 +46,7 @@ func TestTools_ReadmeWithKcat(t *testing.T) {
 	callers[0].createTopic("orders", 3)
 	addresses := strings.NewReplacer("127.0.0.1:9092", cluster.Bootstrap(), "localhost:9644", callers[0].url)
 	shell := func(line string) string { return run(t, exec.Command("sh", "-c", addresses.Replace(line))) }
-	readme, timestamp := string(must(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
+	readme, timestamp := string(target.Value(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
 	for _, example := range regexp.MustCompile(`(?m)^\$ ((?:curl|kcat) .*)\n(.*\n)`).FindAllStringSubmatch(readme, -1) {
 		if got := shell(example[1]); timestamp.ReplaceAllString(got, "") != timestamp.ReplaceAllString(example[2], "") {
 			t.Errorf("%s printed %q, want %q", example[1], got, example[2])
@@ -129,7 +129,7 @@ func TestTools_Console(t *testing.T) {
 	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
 	process.Run(t, time.Minute, highwater, "mirror", "create", "east", "--source", cluster.Bootstrap(),
 		"--topics", "orders|payments", "-b", copied.Bootstrap())
-	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
+	cmd := exec.Command("node", "testdata/console.cjs", target.Value(exec.LookPath("chromium")), out, callers[0].url,
 		secure.url, strconv.Itoa(cluster.Nodes[2].PID()), mirrorCallers[0].url)
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))

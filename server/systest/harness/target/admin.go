@@ -11,11 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 )
 
-// commandTimeout limits a command. It allows for commands that read gigabytes.
-const commandTimeout = 30 * time.Minute
+// commandTimeout returns the limit for a command. At the nightly size, some commands read gigabytes.
+func commandTimeout() time.Duration {
+	return testsize.Pick(2*time.Minute, 3*time.Minute, 30*time.Minute)
+}
 
 // Client returns a client with ClientOptions and then opts. It is closed when the test ends.
 func (c *Cluster) Client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
@@ -52,11 +55,17 @@ func (c *Cluster) CreateTopic(t testing.TB, name string, partitions int32, confi
 	})
 }
 
-// Try runs a command of Binary against the cluster, and returns its standard output. It returns an error unless the
+// Command runs a command of Binary against the cluster.
+func (c *Cluster) Command(t testing.TB, args ...string) process.Result {
+	t.Helper()
+	return process.Run(t, commandTimeout(), c.Binary, append(slices.Clip(args), "-b", c.Bootstrap())...)
+}
+
+// Try runs a command against the cluster, and returns its standard output. It returns an error unless the
 // command exits with code and prints each of texts, on either stream. line is split at spaces.
 func (c *Cluster) Try(t testing.TB, code int, line string, texts ...string) (string, error) {
 	t.Helper()
-	r := process.Run(t, commandTimeout, c.Binary, append(strings.Fields(line), "-b", c.Bootstrap())...)
+	r := c.Command(t, strings.Fields(line)...)
 	printed := r.Stdout + r.Stderr
 	missing := func(text string) bool { return !strings.Contains(printed, text) }
 	if r.Code != code || slices.ContainsFunc(texts, missing) {

@@ -38,7 +38,7 @@ type Cluster struct {
 	IsKafka       bool
 	Nodes         []Node            // Nodes[i] has node ID i+1
 	Brokers       []*process.Broker // the processes of Nodes; nil for Kafka
-	Binary        string            // the executable that Run and Try use; empty for Kafka
+	Binary        string            // the executable for commands; empty for Kafka
 	ClientOptions []kgo.Opt         // apply to every client that is created later
 }
 

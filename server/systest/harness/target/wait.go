@@ -15,6 +15,23 @@ func Must(t testing.TB, err error) {
 	}
 }
 
+// Value returns v, and panics if err is not nil. It is Must for a call that has a result, because Go cannot pass the
+// test together with the results of a call.
+func Value[V any](v V, err error) V {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// Within ends the test unless do succeeds. The context of do is done after timeout.
+func Within(t testing.TB, timeout time.Duration, do func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	Must(t, do(ctx))
+}
+
 // Eventually calls check until it returns nil. After timeout, it ends the test with the last error.
 func Eventually(t testing.TB, timeout time.Duration, check func() error) {
 	t.Helper()
@@ -23,8 +40,15 @@ func Eventually(t testing.TB, timeout time.Duration, check func() error) {
 	}
 }
 
-// Retry is Eventually for goroutines that may not end the test. It returns the last error of check, or the error of
-// ctx once that is done. The pause between calls grows from 10 ms to 500 ms, because many checks start a process.
+// Until is Eventually for a condition. what completes the sentence "still waiting for".
+func Until(t testing.TB, timeout time.Duration, what string, holds func() bool) {
+	t.Helper()
+	Eventually(t, timeout, func() error { return Expect(holds(), "still waiting for %s", what) })
+}
+
+// Retry is Eventually for goroutines that may not end the test. It also gives up when ctx is done, and
+// returns the last error of check. The pause between calls grows from 10 ms to 500 ms, because many checks
+// start a process.
 func Retry(ctx context.Context, timeout time.Duration, check func() error) error {
 	begun := time.Now()
 	for {
@@ -35,7 +59,7 @@ func Retry(ctx context.Context, timeout time.Duration, check func() error) error
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		case <-time.After(min(10*time.Millisecond+waited/5, 500*time.Millisecond)):
 		}
 	}
