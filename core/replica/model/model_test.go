@@ -55,9 +55,10 @@ func TestRules_LoseNothing(t *testing.T) {
 			c.b.epochs--
 		}
 		t.Run(fmt.Sprintf("m=%d,%s", c.minISR, c.b), func(t *testing.T) {
-			t.Parallel()
-			if c.wide {
+			if c.wide { // these run one at a time, because each needs gigabytes of memory
 				testsize.Require(t, testsize.Nightly, "takes minutes")
+			} else {
+				t.Parallel()
 			}
 			states, trace, err := explore(newWorld(c.b, c.minISR, none), func(*world) error { return nil })
 			if err != nil {

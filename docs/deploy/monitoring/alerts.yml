@@ -1,4 +1,5 @@
-# Prometheus alert rules. Critical means that clients are affected or data is at risk. `make monitoring` tests them.
+# Prometheus alert rules. Critical means that clients are affected or data is at risk.
+# `make system SUITE=deploy` tests them.
 groups:
   - name: highwater
     rules:

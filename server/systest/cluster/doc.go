@@ -11,9 +11,7 @@
 // The simulator covers far more schedules; these tests add real sockets and hung processes. server/systest/torture
 // runs longer and adds network faults.
 //
-//	HIGHWATER_FAILOVER_KILLS    kills of the active controller (default 3)
-//	HIGHWATER_FAILOVER_ROUNDS   repetitions of each replica fault (default 1)
-//	HIGHWATER_CLIENTS           clients to measure with default settings: kgo, librdkafka, java (default none)
+// The flags -kills, -rounds and -clients set the size of the failover measurements.
 //
 // Start reading at cluster_test.go for metadata, replicas_test.go for records and repair_test.go for corruption.
 package cluster

@@ -1,9 +1,12 @@
 // Package compare holds benchmarks that run one load on Apache Kafka and then on Highwater, and print both figures
 // and their ratio. They fail only if the load does, never because of a figure.
 //
-//	make compare                          all of them
-//	make compare ONLY=Restart             those that match
-//	make compare ONLY=Restart/highwater   one side only
+//	make system SUITE=compare                         all of them
+//	make system SUITE=compare RUN=Restart             those that match
+//	make system SUITE=compare RUN=Restart/highwater   one side only
+//
+// The directory scripts has the benchmarks of Highwater alone, and the comparison with NATS, whose load generator is
+// the module in nats. docs/benchmarks/README.md describes them.
 //
 // To add one, write a test that calls both; see TestRestart.
 package compare

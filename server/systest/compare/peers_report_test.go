@@ -68,9 +68,6 @@ func (rs peerResults) row(l peerLoad, long bool) (row []peerResult) {
 
 func readPeerResults(t *testing.T, dir string) peerResults {
 	rs := peerResults{}
-	if dir == "" {
-		return rs
-	}
 	text, err := os.ReadFile(filepath.Join(dir, "peers.json"))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = os.MkdirAll(dir, 0o755)
@@ -84,9 +81,6 @@ func readPeerResults(t *testing.T, dir string) peerResults {
 }
 
 func (rs peerResults) write(t *testing.T, dir string) {
-	if dir == "" {
-		return
-	}
 	text, err := json.MarshalIndent(rs, "", "  ")
 	for ext, content := range map[string]string{"json": string(text), "md": rs.table(), "svg": rs.chart()} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, "peers."+ext), []byte(content), 0o644))

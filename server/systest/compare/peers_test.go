@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -30,7 +31,7 @@ var (
 	peerLong      = flag.Duration("long", 0, "window of one more run, on Highwater and on the load's comparator")
 	peerWarmUp    = flag.Duration("jvm-warmup", 15*time.Second, "warm-up of Kafka, per broker")
 	peerSettings  = flag.String("set", "", "space-separated key=value settings for the highwater system")
-	peerOut       = flag.String("out", "", "directory for peers.{json,md,svg}; results already there are updated")
+	peerOut       = flag.String("out", "", "directory for peers.{json,md,svg}, which are updated (default out/peers)")
 )
 
 const (
@@ -98,7 +99,8 @@ func TestPeers(t *testing.T) {
 			t.Fatalf("-systems: %q is not one of %v", system, allSystems)
 		}
 	}
-	results := readPeerResults(t, *peerOut)
+	out := cmp.Or(*peerOut, process.OutputDir(t, "peers"))
+	results := readPeerResults(t, out)
 	for _, nodes := range []int{1, 3} {
 		for _, system := range systems {
 			loads := slices.DeleteFunc(slices.Clone(peerLoads), func(l peerLoad) bool {
@@ -107,7 +109,7 @@ func TestPeers(t *testing.T) {
 			})
 			if len(loads) > 0 {
 				t.Run(fmt.Sprint(system, "-", nodes), func(t *testing.T) { measurePeer(t, system, loads, results) })
-				results.write(t, *peerOut)
+				results.write(t, out)
 			}
 		}
 	}

@@ -8,5 +8,5 @@
 // Unlike a power loss, a kill preserves writes that the kernel has accepted. The simulator and
 // server/systest/powercut cover power loss; these tests need no privileges and run the broker at full speed.
 //
-// HIGHWATER_CRASH_ROUNDS sets the number of kills (default 3), and adds further disk loops and shard counts.
+// The flag -rounds sets the number of kills.
 package crash

@@ -13,8 +13,8 @@
 //	undetectable   records are silently lost, and only another replica could detect it
 //	WRONG          anything else: wrong data, silent loss or a crash
 //
-// `make damage` runs all rows and generates docs/operating/damage.md. By default the test runs a subset, and fails if
-// a verdict is WRONG or worse than the documented one.
+// With -update, the test runs all rows and generates docs/operating/damage.md. Otherwise it fails if a verdict is WRONG
+// or worse than the documented one. Below the nightly size it runs only a subset.
 //
 // server/systest/powercut calls InjectRandom after a power loss. Unreadable blocks are injected by
 // server/systest/harness/device. Combined faults and damage to a running broker are left to the simulator (sim/disk).

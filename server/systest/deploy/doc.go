@@ -1,7 +1,7 @@
 // Package deploy tests the files in docs/deploy with the real binary.
 //
-//	make monitoring   faults --> brokers <--scrape-- Prometheus <-- alert rules, dashboard queries
-//	make containers   Dockerfile + compose file or StatefulSet --> one network namespace and root directory per broker
+//	TestMonitoring  faults --> brokers <--scrape-- Prometheus <-- alert rules, dashboard queries
+//	TestManifest    Dockerfile + compose file or StatefulSet --> one network namespace and root directory per broker
 //
 // No container engine is involved: the tests apply the manifests' arguments, environment, user and probes themselves.
 package deploy

@@ -1,5 +1,5 @@
 // Package differential sends the same request sequences to Apache Kafka and to Highwater, one broker each, and
-// compares every field of the responses. Run it with make differential.
+// compares every field of the responses. Run it with make system SUITE=differential.
 //
 // A scenario states no expectations: it sends requests through a session, which records the responses. It runs in
 // several rounds. Round n uses the nth newest version of each API, so that together the rounds use every version. The

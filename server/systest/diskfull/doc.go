@@ -6,8 +6,7 @@
 //
 // In some rounds the broker is killed and restarted while the disk is full.
 //
-//	HIGHWATER_DISKFULL_ROUNDS   number of rounds (default 2)
-//	HIGHWATER_DISKFULL_FS       ext4, xfs or both (default ext4)
+// The flags -rounds and -fs set the number of rounds and the file systems.
 //
 // The tests are skipped if server/systest/harness/device is unavailable.
 package diskfull

@@ -1,4 +1,4 @@
 // Package groups runs consumer and share groups on three real brokers, while brokers and members are killed and
-// restarted. The tests take minutes, and run only with HIGHWATER_NIGHTLY=1. HIGHWATER_GROUPS_DURATION replaces the
-// default of ten minutes of kills.
+// restarted. The tests take minutes, and run only at the nightly size. The flag -duration replaces the default of
+// ten minutes of kills.
 package groups

@@ -1,5 +1,5 @@
 // Package interop runs Kafka clients and tools, at pinned versions, against one and three brokers. Run it with
-// make interop; docs/testing/system-tests.md describes the options.
+// make system SUITE=interop; docs/testing/system-tests.md describes the options.
 //
 // To add a row to the table, call register from an init function.
 //

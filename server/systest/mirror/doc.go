@@ -1,3 +1,3 @@
 // Package mirror tests mirroring between real brokers, through the command line. It runs the migration guide against
-// Apache Kafka, which needs a JDK and Maven. Run it with make mirror.
+// Apache Kafka, which needs a JDK and Maven. Run it with make system SUITE=mirror.
 package mirror

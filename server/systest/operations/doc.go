@@ -1,4 +1,4 @@
-// Package operations runs the commands of docs/operating/guide.md under verified load. Run it with "make operations".
+// Package operations runs the commands of docs/operating/guide.md under verified load.
 //
 //	the test, its clients and the guide's shell --- bridge --+-- b1: own network, /etc, /usr/bin and /mnt
 //	                                                         +-- ... b5

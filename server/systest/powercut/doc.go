@@ -15,10 +15,7 @@
 // To validate the harness, two tests check that it detects a device that drops flushes and a broker that acknowledges
 // before flushing.
 //
-//	HIGHWATER_POWERCUT_CUTS     number of power losses (default 2)
-//	HIGHWATER_POWERCUT_FS       ext4, xfs or both (default ext4)
-//	HIGHWATER_POWERCUT_DAMAGE   if set, also test damaged copies
-//	HIGHWATER_POWERCUT_SEED     random seed (default random; printed)
+// The flags -cuts and -fs set the number of power losses and the file systems. TEST_SEED repeats a run.
 //
 // The tests are skipped without root, FUSE and loop devices. trace_test.go is a weaker check that needs only strace.
 package powercut

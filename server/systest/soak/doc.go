@@ -1,5 +1,5 @@
 // Package soak runs every feature at once on real brokers, under random faults, and checks that memory stays flat.
-// Run it with `make soak`.
+// Run it with `make system SUITE=soak`.
 //
 //	producer --> bulk (tiered) -----> live reader, cold reader               3 brokers --> MinIO
 //	producer --> events (schema) -+-> classic group, KIP-848 group               |
@@ -13,9 +13,8 @@
 //
 // A restart would hide a leak, so broker 1 is only paused and disconnected after the first 15% of the run.
 //
-//	HIGHWATER_SOAK            directory for the brokers' logs and data; the data is kept only after a failure
-//	HIGHWATER_SOAK_DURATION   time under faults (default 1h)
-//	HIGHWATER_SOAK_SEED       fixes the sequence of faults, but not the thread scheduling (default random; printed)
+// The flag -duration sets the time under faults. TEST_SEED fixes their sequence, but not the thread scheduling. The
+// brokers' logs go to out/soak, and after a failure their data stays there too.
 //
 // Start reading at soak_test.go.
 package soak

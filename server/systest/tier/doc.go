@@ -1,5 +1,5 @@
 // Package tier tests tiered storage on the real binary, against a directory and against real S3 servers.
 //
-//	make tier            5 GiB through MinIO and through SeaweedFS, with kills, and all other tests
-//	make tier SHORT=1    a small load, and MinIO only
+// At the CI size, the tests put a small load on MinIO. At the nightly size, they send 5 GiB through MinIO and through
+// SeaweedFS, with kills.
 package tier

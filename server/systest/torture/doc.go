@@ -17,9 +17,8 @@
 // Disk faults need server/systest/harness/device, and do not include corruption. The seed fixes the faults but not
 // thread scheduling, so runs are not reproducible; use the simulator for that.
 //
-//	HIGHWATER_TORTURE_ROUNDS    number of rounds (default 2)
-//	HIGHWATER_TORTURE_SEED      random seed (default random; printed)
-//	HIGHWATER_TORTURE_OUT       directory for the history, the report and, on failure, the data (default temporary)
+// The flag -rounds sets the number of rounds, and TEST_SEED their faults. The history, the report and, after a failure,
+// the data go to out/torture.
 //
 // Start reading at torture_test.go, then faults_test.go, network.go and workload.go.
 package torture

@@ -1,3 +1,3 @@
 // Package web tests the HTTP API and the console on real brokers. The tests that need Chromium, kcat or schemathesis
-// run only with make web.
+// need TEST_SIZE=ci.
 package web
