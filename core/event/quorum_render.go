@@ -76,5 +76,5 @@ func errorSuffix(code Code) string {
 	if code == CodeNone {
 		return ""
 	}
-	return fmt.Sprintf(" error %d", code)
+	return " error " + code.String()
 }
