@@ -17,11 +17,11 @@ func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 		{
 			&event.AlterPartitionReassignments{TimeoutMs: 100, Partitions: []event.Reassignment{{PartitionNamed: a}}},
 			&event.AlterPartitionReassignmentsReply{},
-			"&{[{{a 3} 7 The request timed out but may still take effect.}]}",
+			"&{[{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}",
 		},
 		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
-			"&{0 [{{a 3} 7 The request timed out but may still take effect.}]}"},
-		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{7 []}"},
+			"&{NONE [{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}"},
+		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{REQUEST_TIMED_OUT []}"},
 	} {
 		s := ready(t)
 		in := s.request(c.req)
@@ -55,10 +55,10 @@ func TestListReassignments(t *testing.T) {
 	}
 	on := event.PartitionNamed{Name: "a", Partition: 3}
 	for got, want := range map[string]string{
-		list():   "&{0 [{{a 3} [3 1 2] [3] [2]}]}",
-		list(on): "&{0 [{{a 3} [3 1 2] [3] [2]}]}",
+		list():   "&{NONE [{{a 3} [3 1 2] [3] [2]}]}",
+		list(on): "&{NONE [{{a 3} [3 1 2] [3] [2]}]}",
 		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99},
-			event.PartitionNamed{Name: "x"}): "&{0 []}",
+			event.PartitionNamed{Name: "x"}): "&{NONE []}",
 	} {
 		if got != want {
 			t.Errorf("%s, want %s", got, want)
