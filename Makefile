@@ -54,8 +54,8 @@ nightly: ## run every test, sweep and comparison at full size; takes hours
 # would not see a broker in another process. Below the nightly size, so are the command line and the codecs.
 NOT_RACED = /(core|sim|linearizability|docs)(/|$$)|/systest/[a-z]+$$$(if $(is_nightly),,|/(cmd/highwater|simtool|net/kafka|server/api)$$)
 
-race: ## run the concurrent packages with the race detector
-	CGO_ENABLED=1 TEST_SIZE=short $(GOTEST) -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '$(NOT_RACED)')
+race: build ## run the concurrent packages with the race detector
+	CGO_ENABLED=1 TEST_SIZE=ci $(GOTEST) -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '$(NOT_RACED)')
 
 lint: ## check formatting and run golangci-lint (includes go vet)
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }

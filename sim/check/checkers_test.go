@@ -26,7 +26,7 @@ func seedCount(n uint64) uint64 { return cmp.Or(*seedsFlag, testsize.Pick((n+2)/
 
 // shortProfiles are the profiles that run at the short size. They cover every feature once.
 var shortProfiles = []string{
-	"all", "replicas-all", "compaction-clusters", "policies-clusters", "groups-clusters", "transactions-clusters",
+	"crash", "replicas-all", "compaction-clusters", "policies-clusters", "groups-clusters", "transactions-clusters",
 	"share-clusters", "tier-clusters",
 }
 
