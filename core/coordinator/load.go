@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // load creates the State of a partition and starts replaying its log.
@@ -13,6 +14,7 @@ func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 	p := &Partition{
 		rt: r, id: r.nextID(), tp: tp, epoch: epoch, calls: map[uint64]*Call{}, callbacks: map[uint64]func(){},
 		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress}, writer: writer{open: record.NewBuilder()},
+		backoff: timer.Backoff{Min: minBackoff, Max: maxBackoff},
 	}
 	p.state = r.cfg.NewState(p)
 	r.byID[p.id] = p
@@ -41,7 +43,8 @@ func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
 // readPage requests the next page, or finishes loading.
 func (p *Partition) readPage() {
 	if p.loadNext >= p.loadEnd {
-		p.notLoaded, p.backoff = event.Failure{}, 0
+		p.notLoaded = event.Failure{}
+		p.backoff.Reset()
 		p.state.Loaded()
 		return
 	}

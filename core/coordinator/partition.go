@@ -24,7 +24,7 @@ type Partition struct {
 	deadlines timer.Heap
 	callbacks map[uint64]func()
 	retry     Timer
-	backoff   event.Time
+	backoff   timer.Backoff
 
 	notLoaded         event.Failure // the response to calls; zero once loaded
 	loadNext, loadEnd int64
@@ -120,8 +120,7 @@ const (
 )
 
 func (p *Partition) retryLater(f func()) {
-	p.backoff = min(max(2*p.backoff, minBackoff), maxBackoff)
-	p.Schedule(&p.retry, p.backoff, f)
+	p.Schedule(&p.retry, p.backoff.Next(), f)
 }
 
 // internalRequest marks the sequence number of a request that no client sent.

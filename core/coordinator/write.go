@@ -166,7 +166,9 @@ func (p *Partition) onProduced(results []event.ProducePartitionReply) {
 		p.backlog -= min(len(b), p.batchTarget())
 	}
 	p.sealed = slices.Delete(p.sealed, 0, len(results))
-	p.busy, p.failure, p.backoff = false, event.Failure{}, 0
+	p.busy = false
+	p.failure = event.Failure{}
+	p.backoff.Reset()
 	n := 0
 	for ; n < len(p.held) && p.held[n].records <= p.committed; n++ {
 		p.ReplyNow(p.held[n].call, p.held[n].reply)

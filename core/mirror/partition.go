@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // Limits on the appends of one partition. They keep the shard's steps short.
@@ -16,8 +17,8 @@ const (
 	appendBatches = 256
 	maxAppends    = 4 // in flight
 	appendTimeout = 30 * event.Second
-	// maxDoublings limits the backoff after failed appends, each of which wastes what was fetched for it.
-	maxDoublings = 5
+	// maxAppendBackoff limits the backoff after failed appends, each of which wastes what was fetched for it.
+	maxAppendBackoff = 32 * backoff
 )
 
 // partition copies one partition, during one leader epoch of this broker.
@@ -37,17 +38,17 @@ type partition struct {
 	stream     *stream      // nil if that is unknown
 	mismatches int          // see recreatedAfter
 
-	closed   bool // this broker no longer copies it
-	loaded   bool // progress includes the stored checkpoint
-	probed   bool // the offsets below match the log
-	fetching bool
-	trimming bool
-	requests int // probes and appends in flight
-	probes   int // started so far; a fetch that precedes the last is void
-	rejected int // consecutive appends that failed
-	retryAt  event.Time
-	failure  string // why the last attempt failed
-	stopped  string // why the partition will never continue
+	closed        bool // this broker no longer copies it
+	loaded        bool // progress includes the stored checkpoint
+	probed        bool // the offsets below match the log
+	fetching      bool
+	trimming      bool
+	requests      int // probes and appends in flight
+	probes        int // started so far; a fetch that precedes the last is void
+	appendBackoff timer.Backoff
+	retryAt       event.Time
+	failure       string // why the last attempt failed
+	stopped       string // why the partition will never continue
 
 	fresh       bool  // nothing has been copied, so the copy may start at any offset
 	start       int64 // the log start offset
@@ -71,7 +72,8 @@ type sample struct{ offset, ms int64 }
 func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin metadata.Origin) *partition {
 	return &partition{
 		link: l, topic: topic, tp: tp, leaderEpoch: leaderEpoch, origin: origin, source: event.UnknownLeader(),
-		progress: Checkpoint{Topic: tp.Topic, Epoch: -1, SourceEnd: -1, SafeMs: origin.CreatedMs},
+		appendBackoff: timer.Backoff{Min: backoff, Max: maxAppendBackoff},
+		progress:      Checkpoint{Topic: tp.Topic, Epoch: -1, SourceEnd: -1, SafeMs: origin.CreatedMs},
 	}
 }
 
@@ -151,7 +153,7 @@ func (p *partition) onProbed(r *event.MirrorProbed) {
 
 func (p *partition) failLocally(f event.Failure) {
 	p.fail("cannot append: " + cmp.Or(f.Reason, describe(f.Code)))
-	p.retryAt = p.link.m.now + backoff<<min(p.rejected, maxDoublings)
+	p.retryAt = p.link.m.now + p.appendBackoff.Peek()
 	p.rewind()
 }
 
@@ -301,11 +303,12 @@ func (p *partition) append() {
 		for _, result := range r.Results {
 			if result.Code != event.CodeNone && p.probed {
 				p.failLocally(event.Failure{Code: result.Code, Reason: result.Reason})
-				p.rejected++
+				p.appendBackoff.Next()
 			}
 		}
 		if c := &p.progress; p.probed && end > c.End {
-			c.End, c.Epoch, c.Started, p.failure, p.rejected = end, epoch, true, "", 0
+			c.End, c.Epoch, c.Started, p.failure = end, epoch, true, ""
+			p.appendBackoff.Reset()
 			c.SyncedMs = max(c.SyncedMs, min(timestamp, m.wall))
 			p.link.copied += uint64(size)
 			p.passSample()

@@ -46,7 +46,7 @@ func (p *partition) endSkip(next int64) bool {
 	if gap < int64(len(s.open)) {
 		p.failLocally(event.Failure{Reason: fmt.Sprintf("the %d deleted offset(s) from %d leave no room to abort %d "+
 			"open transactions: the copy continues once the source has deleted more", gap, p.end, len(s.open))})
-		p.rejected++
+		p.appendBackoff.Next()
 		return false
 	}
 	p.progress.Skipped = Range{p.end, next}

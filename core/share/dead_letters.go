@@ -30,7 +30,7 @@ type deadLetters struct {
 	queue   []letter // ascending
 	version int64    // the snapshot that has the states of the queued offsets
 	busy    bool
-	retry   backoff
+	retry   retry
 	blocked string // see event.ShareState
 }
 
@@ -129,7 +129,7 @@ func (p *partition) endAttempt(n int, problem string) {
 			}
 		}
 	}
-	d.queue, d.blocked, d.retry = d.queue[n:], "", backoff{}
+	d.queue, d.blocked, d.retry = d.queue[n:], "", newRetry()
 	p.save()
 }
 

@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 const (
@@ -32,7 +33,7 @@ type partition struct {
 	sent, committed int64 // versions
 	dirty           bool  // another snapshot is needed
 	inFlight        int
-	retry           backoff
+	retry           retry
 	malformed       bool // the stored state cannot be decoded
 
 	// Reading.
@@ -44,20 +45,25 @@ type partition struct {
 	letters deadLetters
 }
 
-// backoff is the exponential delay after failures. The zero value has none.
-type backoff struct{ delay, until event.Time }
-
-func (b *backoff) fail(now event.Time) {
-	b.delay = min(max(2*b.delay, 10*event.Millisecond), 500*event.Millisecond)
-	b.until = now + b.delay
+// retry is the time before which an operation that has failed is not repeated.
+type retry struct {
+	backoff timer.Backoff
+	until   event.Time
 }
+
+func newRetry() retry {
+	return retry{backoff: timer.Backoff{Min: 10 * event.Millisecond, Max: 500 * event.Millisecond}}
+}
+
+func (r *retry) fail(now event.Time) { r.until = now + r.backoff.Next() }
 
 // partition returns the state in a partition that this broker leads. It may not be loaded yet.
 func (g *group) partition(tp event.TP) *partition {
 	p := g.partitions[tp]
 	if p == nil {
 		_, led := g.image.Partition(tp)
-		p = &partition{group: g, tp: tp, epoch: led.LeaderEpoch, usedAt: g.now, watched: noEnd}
+		p = &partition{group: g, tp: tp, epoch: led.LeaderEpoch, usedAt: g.now, watched: noEnd, retry: newRetry()}
+		p.letters.retry = newRetry()
 		g.partitions[tp] = p
 		g.startTask(&p.task, p.maintain)
 	}
@@ -212,7 +218,7 @@ func (p *partition) flush() {
 	p.relay(&event.ShareOp{Kind: event.ShareSave, TP: p.tp, State: s}, func(r *event.ShareResult) {
 		switch {
 		case p.succeeded(r.Code):
-			p.committed, p.retry = max(p.committed, s.Version), backoff{}
+			p.committed, p.retry = max(p.committed, s.Version), newRetry()
 		case r.Code == event.CodeFencedStateEpoch && !p.dropped:
 			p.drop()
 		default:

@@ -3,6 +3,8 @@
 //   - Heap holds many timers with arbitrary keys.
 //   - Lanes holds very many timers that share a few durations and rarely fire.
 //
+// Backoff computes the delays between retries.
+//
 // A state machine's NextDeadline is the minimum of its containers' Next, and it polls them with each event's time.
 // Polling early or repeatedly is harmless. The package reads no clock and starts no goroutines.
 //

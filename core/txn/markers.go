@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // Limits of the exponential backoff between attempts to write a marker.
@@ -40,7 +41,8 @@ func (t *transaction) awaitMarkers(call *coordinator.Call) {
 }
 
 func (t *transaction) sendMarkers() {
-	t.unsent, t.backoff = slices.Clone(t.partitions), 0
+	t.unsent = slices.Clone(t.partitions)
+	t.backoff = timer.Backoff{Min: minBackoff, Max: maxBackoff}
 	t.sendUnsent()
 }
 
@@ -77,8 +79,7 @@ func (t *transaction) onMarkerResult(p partition, code event.Code) {
 	} else {
 		t.unsent = append(t.unsent, p)
 		if len(t.unsent) == 1 {
-			t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
-			t.rt.Schedule(&t.timer, t.backoff, t.sendUnsent)
+			t.rt.Schedule(&t.timer, t.backoff.Next(), t.sendUnsent)
 		}
 	}
 }

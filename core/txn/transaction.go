@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // transaction is a transactional ID with its current or last transaction.
@@ -30,7 +31,7 @@ type transaction struct {
 	deferredAdds    []*coordinator.Call // see deferAdd
 	preparedAt      event.Time          // or when the prepare record was loaded
 	unsent          []partition         // markers to send again
-	backoff         event.Time
+	backoff         timer.Backoff
 	charged         int // bytes; see recharge
 }
 
