@@ -1,5 +1,10 @@
-// Package wait implements a request purgatory, like Kafka's. It holds each request until its conditions are met, its
-// deadline passes or its connection closes.
+// Package wait holds requests in progress: a Purgatory those that a state machine has received, and Calls those that
+// it has sent.
+//
+// # Purgatory
+//
+// A Purgatory, like Kafka's, holds each request until its conditions are met, its deadline passes or its connection
+// closes.
 //
 //	Park(request ID, deadline, payload, conditions)
 //	    |
@@ -17,11 +22,18 @@
 // whenever a high watermark advances. It responds when a result has Last set, or when Expire returns the request with
 // its unmet conditions.
 //
+// # Calls
+//
+// Calls gives each outgoing request an ID, and keeps the function that continues with its response.
+//
+//	Send(request, continuation) --> another state machine --> the owner's Step --> Complete --> continuation
+//
 // Invariants:
 //
 //	W-1  A request ID is parked at most once at a time, and is removed exactly once.
 //	W-2  Each call returns its results in parking order; Expire orders by deadline first. (by construction)
 //	W-3  Each condition is reported exactly once: as met, as failed, or as unmet when its request is removed.
+//	W-4  A response passed to Complete belongs to a pending call, and has the type that the call expects.
 //
-// The package sends no messages, reads no clock and does not inspect payloads.
+// The package reads no clock and does not inspect payloads. Only Send emits a message.
 package wait
