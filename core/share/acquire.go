@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -15,203 +16,277 @@ const (
 	extraReads = 64
 )
 
-func (r *request) maxBytes() int64 {
-	return min(int64(r.req.MaxBytes), r.cfg.Settings.Int64("fetch.max.bytes"))
-}
+func (r *request) maxBytes() int64 { return min(int64(r.body.MaxBytes), r.manager.maxFetchBytes) }
+
+// recordsLeft returns how many more records the client has asked for.
+func (r *request) recordsLeft() int64 { return int64(r.body.MaxRecords) - r.records }
 
 // satisfied reports whether the request has reached one of its limits.
 func (r *request) satisfied() bool {
-	return r.isolated || r.records >= int64(r.req.MaxRecords) || r.bytes > 0 && r.bytes >= r.maxBytes() ||
-		r.reads >= len(r.items)+extraReads
+	atByteLimit := r.bytes > 0 && r.bytes >= r.maxBytes() // The first batch is delivered whatever the limit is.
+	atReadLimit := r.reads >= len(r.items)+extraReads
+	return r.isolated || r.recordsLeft() <= 0 || atByteLimit || atReadLimit
 }
 
-// nextAvailable returns the first available offset at or after from, and whether the lock limit allows acquiring it.
-func (p *partition) nextAvailable(from int64) (offset int64, ok bool) {
-	for first, s := range p.between(from, noEnd) {
-		if s.state == available {
-			return first, s.deliveries > 0 || first == p.start || first-p.start < p.maxLocks && !p.full()
-		}
-	}
-	return noEnd, false
-}
-
-// startRead starts to read the next partition that may have records to acquire, and reports whether there is one.
-func (r *request) startRead() bool {
+// startRead starts to read the next partition that may have records to acquire, if there is one.
+func (r *request) startRead() {
 	for range r.items {
-		x := &r.items[r.cursor%len(r.items)]
-		if p := x.p; x.Code == event.CodeNone && p.loaded() && !p.dropped && !p.reading && r.fetched[x.TP] {
-			if offset, ok := p.nextAvailable(x.next); ok && offset < p.watched {
-				r.read(x, offset)
-				return true
-			}
+		it := &r.items[r.cursor%len(r.items)]
+		if offset, ok := r.readableOffset(it); ok {
+			r.read(it, offset)
+			return
 		}
 		r.cursor++
 	}
-	return false
 }
 
-// read reads about as many batches as the request can acquire.
-func (r *request) read(x *item, offset int64) {
-	p := x.p
-	wanted := min(int64(r.req.MaxRecords)-r.records, max(p.start+p.maxLocks-offset, 1))
-	bytes := max((1+(wanted-1)/max(p.batchOffsets, 1))*p.batchBytes*9/8, minRead)
-	grant := event.ShardGrant{
-		Item: p.fetchItem(offset), Bytes: max(min(bytes, r.maxBytes()-r.bytes), 0), Whole: r.bytes == 0,
+// readableOffset returns the offset from which the partition of it should be read now, if there is one.
+func (r *request) readableOffset(it *item) (offset int64, ok bool) {
+	p := it.partition
+	if !r.fetchesFrom(it) || !it.loaded() || p.dropped || p.reading {
+		return 0, false
 	}
-	r.reading, p.reading = true, true
-	call(r.Manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
-		r.reading, p.reading = false, false
-		before := r.records
-		if !p.dropped && r.fetching == r {
-			r.onRead(x, &grant.Item, &data.Results[0])
-		}
-		r.reads++
-		if r.records == before {
-			p.returnBuffers(data.Held)
-		} else {
-			x.held = append(x.held, data.Held...)
-			r.deadline = min(r.deadline, r.now+r.lockDuration()) // MinBytes must not withhold records for longer
-		}
-		p.notify()
+	offset, ok = p.nextAcquirable(it.next)
+	return offset, ok && offset < p.watched
+}
+
+// read sends a read of the partition of it to its shard.
+func (r *request) read(it *item, offset int64) {
+	p := it.partition
+	grant := event.ShardGrant{Item: p.fetchItem(offset), Bytes: r.readSize(p, offset), Whole: r.bytes == 0}
+	r.reading = true
+	p.reading = true
+	call(r.manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
+		r.onRead(it, &grant.Item, data)
 	})
 }
 
-func (r *request) onRead(x *item, read *event.ShardFetchItem, data *event.FetchPartitionReply) {
-	p, end := x.p, data.HighWatermark
-	if read.ReadCommitted {
+// readSize estimates the bytes of as many batches as the request can acquire from offset.
+func (r *request) readSize(p *partition, offset int64) int64 {
+	records := min(r.recordsLeft(), p.locksLeft(offset))
+	batches := 1 + (records-1)/max(p.batchOffsets, 1)
+	estimate := max(batches*p.batchBytes*9/8, minRead) // The margin allows for batches above the average size.
+	return max(min(estimate, r.maxBytes()-r.bytes), 0)
+}
+
+// onRead acquires records from the result of a read, and keeps or returns its buffers.
+func (r *request) onRead(it *item, asked *event.ShardFetchItem, data *event.ShardData) {
+	p := it.partition
+	r.reading = false
+	p.reading = false
+
+	recordsBefore := r.records
+	if !p.dropped && r.isLatestFetch() {
+		r.applyRead(it, asked, &data.Results[0])
+	}
+	r.reads++
+
+	if r.records == recordsBefore {
+		p.returnBuffers(data.Held)
+	} else {
+		it.held = append(it.held, data.Held...)
+		// Waiting for MinBytes must not withhold records from other members for longer than a lock would.
+		r.deadline = min(r.deadline, r.manager.now+r.group.config.lockDuration())
+	}
+	p.wakeAll()
+}
+
+func (r *request) applyRead(it *item, asked *event.ShardFetchItem, data *event.FetchPartitionReply) {
+	p := it.partition
+	end := data.HighWatermark
+	if asked.ReadCommitted {
 		end = data.LastStable
 	}
+
 	switch {
 	case data.Code == event.CodeOffsetOutOfRange:
-		x.unsaved = true
-		if read.Offset < data.LogStart {
-			r.out.Hit("share/start-deleted")
-			p.skip(0, data.LogStart)
-		} else if read.Offset > data.HighWatermark { // after an unclean election, or an operator's mistake
-			p.truncate(data.HighWatermark)
-		}
-	case data.Code != event.CodeNone && len(x.Acquired) == 0:
-		x.Code = data.Code
-	case data.Code == event.CodeNone && read.Offset >= end:
-		p.watch(read.Offset)
+		it.unsaved = true
+		p.fitWindowToLog(asked.Offset, data)
+	case data.Code != event.CodeNone && len(it.result.Acquired) == 0:
+		it.result.Code = data.Code
+	case data.Code == event.CodeNone && asked.Offset >= end:
+		p.watch(asked.Offset)
 	case len(data.Records) == 0:
-		x.next = noEnd
+		// The next batch does not fit, or an error follows records that the request has acquired and still delivers.
+		it.next = noEnd
 	default:
-		x.unsaved = true
-		if r.acquire(x, read.Offset, data) >= end {
+		it.unsaved = true
+		next := r.acquire(it, asked.Offset, data)
+		if next >= end { // Everything that is committed has been examined.
 			p.watch(end)
 		}
 	}
 }
 
-// acquire locks records that were read from offset, and returns the end of the batches that it examined. It finishes
-// the offsets of markers, aborted batches and removed batches.
-func (r *request) acquire(x *item, offset int64, data *event.FetchPartitionReply) int64 {
-	p, aborted := x.p, newAbortFilter(data.Aborted)
-	var batches, bytes, offsets int64
+// acquire locks records that were read from offset, adds their batches to the result, and returns the end of the
+// batches that it examined.
+func (r *request) acquire(it *item, offset int64, data *event.FetchPartitionReply) int64 {
+	p := it.partition
+	aborted := newAbortFilter(data.Aborted)
+	var examined batchTotals
 	for _, piece := range data.Records {
-		at, run := 0, 0 // piece[run:at] is the last element of x.Records, unless it is empty
-		for b := range record.Batches([][]byte{piece}) {
-			if batches > 0 && (r.satisfied() || p.end() < offset) { // a limit stopped the previous batch
+		run := batchRun{piece: piece}
+		for batch := range record.Batches([][]byte{piece}) {
+			previousIncomplete := p.window.end() < offset // A limit has left some of its offsets undelivered.
+			if examined.batches > 0 && (r.satisfied() || previousIncomplete) {
 				return offset
 			}
-			batches, bytes, offsets = batches+1, bytes+int64(len(b)), offsets+b.NextOffset()-b.BaseOffset()
-			p.batchBytes, p.batchOffsets = bytes/batches, offsets/batches
-			p.skip(offset, b.BaseOffset())
-			offset = b.NextOffset()
-			if aborted.excludes(b) || b.Control() || b.Count() == 0 {
-				p.skip(b.BaseOffset(), offset)
+			examined.add(batch)
+			p.batchBytes = examined.bytes / examined.batches
+			p.batchOffsets = examined.offsets / examined.batches
+
+			// Removed batches, markers and aborted batches have no records to deliver.
+			p.window.skip(offset, batch.BaseOffset())
+			offset = batch.NextOffset()
+			aborted.advance(batch)
+			if aborted.excludes(batch) || batch.Control() || batch.Count() == 0 {
+				p.window.skip(batch.BaseOffset(), offset)
 			}
-			if !r.acquireBatch(x, b) {
-				at += len(b)
-				run = at
+
+			recordsBefore := r.records
+			r.acquireBatch(it, batch)
+			if r.records == recordsBefore {
+				run.omit(batch)
 				continue
 			}
-			if run == at {
-				x.Records = append(x.Records, nil)
-			}
-			at += len(b)
-			x.Records[len(x.Records)-1], x.next = piece[run:at], max(x.next, offset)
-			r.bytes += int64(len(b))
+			it.result.Records = run.include(batch, it.result.Records)
+			it.next = max(it.next, offset)
+			r.bytes += int64(len(batch))
 		}
 	}
 	return offset
 }
 
-// acquireBatch locks the available offsets of b that the limits allow, and reports whether there were any.
-func (r *request) acquireBatch(x *item, b record.Batch) bool {
-	p, before := x.p, r.records
-	for first, s := range p.between(max(b.BaseOffset(), x.next), min(b.NextOffset(), p.start+p.maxWindow())) {
+// acquireBatch locks the available offsets of a batch, as far as the limits allow.
+func (r *request) acquireBatch(it *item, batch record.Batch) {
+	p := it.partition
+	from := max(batch.BaseOffset(), it.next)
+	to := min(batch.NextOffset(), p.window.start+r.manager.maxWindow())
+	for first, s := range p.window.between(from, to) {
 		if s.state != available {
 			continue
 		}
-		if _, ok := p.nextAvailable(first); !ok {
-			break
+		if !p.mayAcquire(first, s.status) {
+			return
 		}
-		n := s.end - first
-		if r.req.Strict {
-			n = min(n, int64(r.req.MaxRecords)-r.records)
-			if s.deliveries == 0 {
-				n = min(n, max(p.start+p.maxLocks-first, 1))
-			}
-		}
-		if limit, isolate := p.isolation(s.deliveries, b.NextOffset()-b.BaseOffset()); isolate && r.records > 0 {
-			x.next = noEnd
-			break
-		} else if isolate {
-			r.out.Hit("share/isolated")
-			n, r.isolated = min(n, limit), true
-		}
-		count := min(s.deliveries+1, maxDeliveries)
-		p.set(first, first+n, status{acquired, count, r.lock})
-		x.addAcquired(event.Acquired{First: first, Last: first + n - 1, Deliveries: int16(count)})
-		r.records += n
-		if r.isolated || first+n < s.end || r.req.Strict && r.satisfied() {
-			break
-		}
-	}
-	return r.records > before
-}
 
-// isolation limits how many records of a batch are delivered together once they have used half of their deliveries.
-// The number halves each time and ends at one, so a record that crashes its consumers does not exhaust its neighbors.
-func (g *group) isolation(deliveries int8, batch int64) (limit int64, isolate bool) {
-	switch threshold := max((g.deliveryLimit+1)/2, 2); {
-	case deliveries < threshold:
-		return 0, false
-	case deliveries >= g.deliveryLimit-1:
-		return 1, true
-	default:
-		return max(batch>>(deliveries-threshold+1), 1), true
+		count := r.countToAcquire(p, first, s)
+		limit, isolate := r.group.config.isolationLimit(s.deliveries, batch.NextOffset()-batch.BaseOffset())
+		if isolate && r.records > 0 { // These records wait for a response that has no others.
+			it.next = noEnd
+			return
+		}
+		if isolate {
+			r.manager.out.Hit("share/isolated")
+			r.isolated = true
+			count = min(count, limit)
+		}
+		r.lockOffsets(it, first, count, s.status)
+
+		spanIncomplete := first+count < s.end
+		atStrictLimit := r.body.Strict && r.satisfied()
+		if r.isolated || spanIncomplete || atStrictLimit {
+			return
+		}
 	}
 }
 
-func (x *item) addAcquired(a event.Acquired) {
-	if n := len(x.Acquired) - 1; n >= 0 && x.Acquired[n].Last+1 == a.First && x.Acquired[n].Deliveries == a.Deliveries {
-		x.Acquired[n].Last = a.Last
+// countToAcquire returns how many offsets of the available span s, which starts at first, the request may acquire.
+// Only a strict request (KIP-1206) applies the record and lock limits within a batch.
+func (r *request) countToAcquire(p *partition, first int64, s span) int64 {
+	count := s.end - first
+	if !r.body.Strict {
+		return count
+	}
+	count = min(count, r.recordsLeft())
+	if s.deliveries == 0 {
+		count = min(count, p.locksLeft(first))
+	}
+	return count
+}
+
+// lockOffsets acquires count offsets from first, which all have the status before.
+func (r *request) lockOffsets(it *item, first, count int64, before status) {
+	deliveries := min(before.deliveries+1, maxDeliveries)
+	it.partition.window.set(first, first+count, status{state: acquired, deliveries: deliveries, lock: r.lock})
+	it.addAcquired(event.Acquired{First: first, Last: first + count - 1, Deliveries: int16(deliveries)})
+	r.records += count
+}
+
+// addAcquired adds a range to the result, and merges it with the previous one if possible.
+func (it *item) addAcquired(added event.Acquired) {
+	ranges := it.result.Acquired
+	if len(ranges) == 0 {
+		it.result.Acquired = append(ranges, added)
+		return
+	}
+
+	last := &ranges[len(ranges)-1]
+	if added.First <= last.Last {
+		invariant.Violated("SG-8: offset %d of %s is acquired after offset %d", added.First, it.result.TP, last.Last)
+	}
+	if added.First == last.Last+1 && added.Deliveries == last.Deliveries {
+		last.Last = added.Last
 	} else {
-		x.Acquired = append(x.Acquired, a)
+		it.result.Acquired = append(ranges, added)
 	}
+}
+
+// batchTotals sums the sizes of batches.
+type batchTotals struct{ batches, bytes, offsets int64 }
+
+func (t *batchTotals) add(batch record.Batch) {
+	t.batches++
+	t.bytes += int64(len(batch))
+	t.offsets += batch.NextOffset() - batch.BaseOffset()
+}
+
+// batchRun selects batches from one piece of a read, so that adjacent ones share a slice of the response. The caller
+// passes each batch of the piece, in order, to omit or include.
+type batchRun struct {
+	piece      []byte
+	start, end int // piece[start:end] holds the batches that have been included since the last omitted one
+}
+
+func (run *batchRun) omit(batch record.Batch) {
+	run.end += len(batch)
+	run.start = run.end
+}
+
+// include returns records with the batch added.
+func (run *batchRun) include(batch record.Batch, records [][]byte) [][]byte {
+	if run.start == run.end {
+		records = append(records, nil)
+	}
+	run.end += len(batch)
+	records[len(records)-1] = run.piece[run.start:run.end]
+	return records
 }
 
 // abortFilter recognizes the batches of aborted transactions, as a read_committed consumer would.
 type abortFilter struct {
-	later []event.AbortedTxn
-	open  map[int64]bool // by producer ID
+	later []event.AbortedTxn // those that start after the current batch, by first offset
+	open  map[int64]bool     // the producer IDs of those that have started and not ended
 }
 
+// newAbortFilter sorts list in place.
 func newAbortFilter(list []event.AbortedTxn) abortFilter {
 	slices.SortStableFunc(list, func(a, b event.AbortedTxn) int { return cmp.Compare(a.First, b.First) })
-	return abortFilter{list, map[int64]bool{}}
+	return abortFilter{later: list, open: map[int64]bool{}}
 }
 
-// excludes must be called for each batch, in order.
-func (f *abortFilter) excludes(b record.Batch) bool {
-	for ; len(f.later) > 0 && f.later[0].First < b.NextOffset(); f.later = f.later[1:] {
+// advance makes batch the current batch. It must be called for each batch, in order.
+func (f *abortFilter) advance(batch record.Batch) {
+	for len(f.later) > 0 && f.later[0].First < batch.NextOffset() {
 		f.open[f.later[0].ProducerID] = true
+		f.later = f.later[1:]
 	}
-	if b.Control() {
-		delete(f.open, b.ProducerID())
+	if batch.Control() {
+		delete(f.open, batch.ProducerID())
 	}
-	return b.Transactional() && f.open[b.ProducerID()]
+}
+
+// excludes reports whether the current batch belongs to an aborted transaction.
+func (f *abortFilter) excludes(batch record.Batch) bool {
+	return batch.Transactional() && f.open[batch.ProducerID()]
 }

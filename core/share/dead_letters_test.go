@@ -8,35 +8,39 @@ import (
 )
 
 func TestDeadLetters_LargeCopiesTakeTurns(t *testing.T) {
-	m := &Manager{cfg: Config{Shards: 1}, calls: map[uint64]func(event.Body){}, out: &event.Buf{}}
+	m := newBareManager()
 	source := record.NewBuilder()
 	source.Add(0, nil, make([]byte, maxSendingBytes))
 	data := &event.ShardData{Results: []event.FetchPartitionReply{{Records: [][]byte{source.Build()}}}}
-	// attempt copies the record in a new partition, and returns the callback of its append, if there is one.
-	attempt := func() (*partition, func(event.Body)) {
-		p := &partition{group: &group{Manager: m}, window: newWindow(0)}
-		p.letters = deadLetters{busy: true, queue: []letter{{}}}
+	// attempt copies the record in a new partition, and returns the ID of its append, if there is one.
+	attempt := func() (p *partition, appendID event.RequestID, sent bool) {
+		p = &partition{manager: m, group: &group{manager: m}, window: newWindow(0)}
+		p.letters = deadLetters{attempting: true, queue: []letter{{}}}
 		m.writing++
-		(&letterBatch{p: p, builder: record.NewBuilder(), limit: 1 << 30, queue: p.letters.queue}).readRecords()
-		takeCall(m)(data)
-		return p, takeCall(m)
+		batch := &letterBatch{partition: p, builder: record.NewBuilder(), maxBytes: 1 << 30, remaining: p.letters.queue}
+		batch.readRecords()
+		readID, _ := takeCall(m)
+		m.calls.Complete(readID, data)
+		appendID, sent = takeCall(m)
+		return p, appendID, sent
 	}
-	_, first := attempt()
-	p, second := attempt()
-	if second != nil || p.writeDeadLetters() == event.Never || m.writing != 1 {
+	_, first, _ := attempt()
+	p, _, sent := attempt()
+	if sent || p.writeDeadLetters() == event.Never || m.writing != 1 {
 		t.Fatalf("the second partition is not waiting: %d are writing %d bytes", m.writing, m.sendingBytes)
 	}
-	first(&event.ShareResult{})
-	if _, next := attempt(); next == nil {
+	m.calls.Complete(first, &event.ShareResult{})
+	if _, _, sent := attempt(); !sent {
 		t.Error("no batch was sent after the first was committed")
 	}
 }
 
-// takeCall removes and returns the only pending callback, or nil.
-func takeCall(m *Manager) (done func(event.Body)) {
-	for _, pending := range m.calls {
-		done = pending
+// takeCall returns the ID of the only request that m has sent since the last takeCall, if there is one.
+func takeCall(m *Manager) (id event.RequestID, sent bool) {
+	effects := m.out.Effects()
+	m.out = &event.Buf{}
+	if len(effects) == 0 {
+		return id, false
 	}
-	clear(m.calls)
-	return done
+	return effects[0].RequestID, true
 }

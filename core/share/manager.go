@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/timer"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // Config configures a Manager.
@@ -28,32 +29,43 @@ type Config struct {
 	Inflate func(b record.Batch, dst []byte) ([]byte, error)
 }
 
+// Configs that the package reads or sets, besides those that core/metadata names.
+const (
+	fetchMaxBytesConfig = "fetch.max.bytes"
+	maxSessionsConfig   = "group.share.max.share.sessions"
+	cleanupPolicyConfig = "cleanup.policy"
+	// brokerDefaultPrefix turns the name of a group config into that of the broker config with its default.
+	brokerDefaultPrefix = "group."
+)
+
 // Approximate sizes in bytes, for Config.Memory.
 const (
-	sessionSize   = 512 // without its IDs and partitions
+	sessionSize   = 512 // a session, without its IDs and partitions
 	itemSize      = 256 // a partition of a session, with its part of a request
-	partitionSize = 768 // without the group's ID, which outlives the sessions and is in each message
-	spanSize      = 48
+	partitionSize = 768 // a partition, without the group's ID, which it keeps after the sessions have closed
+	spanSize      = 48  // a span or a queued dead letter
 )
 
 // Manager is the state machine that serves the share groups of one worker.
 type Manager struct {
-	cfg    Config
+	cfg           Config
+	maxFetchBytes int64
+	maxSessions   int
+
 	image  *metadata.Image // nil until the broker is ready
 	guard  *acl.Guard
 	groups map[string]*group
 	byConn map[event.ConnID][]*session
 
 	sessions     int
-	memory       int64
-	writing      int // partitions with dead letters in flight
-	sendingBytes int // of their batches
+	memory       int64 // bytes counted against cfg.Memory
+	writing      int   // partitions with an attempt to write dead letters in progress
+	sendingBytes int   // size of the batches of dead letters in flight
 
-	lastID    uint64
-	calls     map[uint64]func(event.Body) // await responses from other state machines
-	tasks     map[uint64]*task
-	deadlines timer.Heap // by task ID
-	runnable  []*task
+	calls     *wait.Calls
+	tasks     map[uint64]*task // by ID, until they stop
+	deadlines timer.Heap       // by task ID
+	runnable  []*task          // woken tasks, in order
 
 	// The current step.
 	now  event.Time
@@ -61,42 +73,32 @@ type Manager struct {
 	out  *event.Buf
 }
 
-// task is a partition or a request. It runs at the end of a turn in which it was woken or its deadline passed, and then
-// does whatever its state allows.
-type task struct {
-	id    uint64
-	run   func() (next event.Time)
-	woken bool
-}
-
 // New returns a manager, which refuses requests until its first ImageUpdate.
 func New(cfg Config) *Manager {
 	return &Manager{
-		cfg: cfg, guard: acl.NewGuard(cfg.Settings), groups: map[string]*group{}, byConn: map[event.ConnID][]*session{},
-		calls: map[uint64]func(event.Body){}, tasks: map[uint64]*task{},
+		cfg:           cfg,
+		maxFetchBytes: cfg.Settings.Int64(fetchMaxBytesConfig),
+		maxSessions:   int(cfg.Settings.Int32(maxSessionsConfig)),
+		guard:         acl.NewGuard(cfg.Settings),
+		groups:        map[string]*group{},
+		byConn:        map[event.ConnID][]*session{},
+		calls:         wait.NewCalls(event.Machine{Role: event.RoleShare, Index: cfg.Worker}),
+		tasks:         map[uint64]*task{},
 	}
 }
 
-// Step applies a message or a tick.
+// Step applies a message or a tick. The last event of a turn runs the tasks that have been woken.
 func (m *Manager) Step(ev *event.Event, out *event.Buf) {
-	m.now, m.wall, m.out = ev.Now, ev.Wall, out
+	m.now = ev.Now
+	m.wall = ev.Wall
+	m.out = out
+
 	if ev.Kind == event.KindMessage {
 		m.onMessage(ev)
 	}
-	for id, due := m.deadlines.Pop(m.now); due; id, due = m.deadlines.Pop(m.now) {
-		m.wake(m.tasks[id])
-	}
-	for !ev.More && len(m.runnable) > 0 {
-		t := m.runnable[0]
-		m.runnable[0], m.runnable, t.woken = nil, m.runnable[1:], false
-		if m.tasks[t.id] == nil {
-			continue
-		}
-		if next := t.run(); next == event.Never {
-			m.deadlines.Cancel(t.id)
-		} else {
-			m.deadlines.Set(t.id, next)
-		}
+	m.wakeDueTasks()
+	if !ev.More {
+		m.runTasks()
 	}
 }
 
@@ -109,79 +111,71 @@ func (m *Manager) HasWork() bool { return len(m.runnable) > 0 }
 func (m *Manager) onMessage(ev *event.Event) {
 	switch body := ev.Body.(type) {
 	case *event.ImageUpdate:
-		m.image = body.Image.(*metadata.Image)
-		for _, id := range slices.Sorted(maps.Keys(m.groups)) {
-			m.groups[id].onImage()
-		}
+		m.onImage(body.Image.(*metadata.Image))
 	case *event.CoordinatorCall:
-		from, id := ev.From, ev.RequestID
-		respond := func(reply event.Body) { m.out.SendMachine(from, id, &event.CoordinatorResult{Reply: reply}) }
-		if req, ok := body.Request.(*event.ShareFetch); ok {
-			m.serve(req, id.Conn, respond)
-		} else {
-			m.resume(body.Request.(*event.ShareOp))
-			respond(&event.ShareResult{})
-		}
-	case *event.CancelRequest: // the connection has closed
-		for _, s := range slices.Clone(m.byConn[ev.RequestID.Conn]) {
-			s.close()
-		}
-	case *event.ShardState: // repeats until the shard receives ShardUnwatch
-		if onState := m.calls[ev.RequestID.Seq]; onState != nil {
-			onState(body)
-		}
+		m.onCall(ev.From, ev.RequestID, body.Request)
+	case *event.CancelRequest:
+		m.closeSessions(ev.RequestID.Conn)
+	case *event.ShardState: // The shard repeats it until it receives ShardUnwatch.
+		m.calls.Notify(ev.RequestID, body)
 	default:
-		done := m.calls[ev.RequestID.Seq]
-		if done == nil {
-			invariant.Violated("SG-1: share manager received unexpected message %T", body)
-		}
-		delete(m.calls, ev.RequestID.Seq)
-		done(body)
+		m.calls.Complete(ev.RequestID, body)
 	}
 }
 
-// resume loads a partition that has unwritten dead letters.
+func (m *Manager) onImage(image *metadata.Image) {
+	m.image = image
+	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
+		m.groups[name].onImage()
+	}
+}
+
+// onCall serves a client's ShareFetch, or a coordinator's ShareResume.
+func (m *Manager) onCall(from event.Machine, id event.RequestID, body event.Body) {
+	respond := func(reply event.Body) { m.out.SendMachine(from, id, &event.CoordinatorResult{Reply: reply}) }
+	switch req := body.(type) {
+	case *event.ShareFetch:
+		m.serve(req, id.Conn, respond)
+	case *event.ShareOp:
+		m.resume(req)
+		respond(&event.ShareResult{})
+	default:
+		invariant.Violated("SG-1: share manager cannot respond to %T", body)
+	}
+}
+
+// closeSessions closes the sessions of a connection that has closed.
+func (m *Manager) closeSessions(conn event.ConnID) {
+	for _, s := range slices.Clone(m.byConn[conn]) {
+		s.close()
+	}
+}
+
+// resume loads a partition that has unwritten dead letters. The coordinator asks again if that is not possible now.
 func (m *Manager) resume(op *event.ShareOp) {
-	if m.image == nil || m.full() {
+	if m.image == nil || m.memoryFull() {
 		return
 	}
-	if _, p := m.image.Partition(op.TP); p != nil && p.Leader == m.cfg.Node {
-		m.group(op.CoordinatorKey()).partition(op.TP).load()
+	_, assignment := m.image.Partition(op.TP)
+	if assignment == nil || assignment.Leader != m.cfg.Node {
+		return
 	}
+	g := m.openGroup(op.CoordinatorKey())
+	g.openPartition(op.TP).load()
 }
 
-func (m *Manager) full() bool { return m.cfg.Memory > 0 && m.memory >= m.cfg.Memory }
+func (m *Manager) memoryFull() bool { return m.cfg.Memory > 0 && m.memory >= m.cfg.Memory }
 
-// resize changes the size that is counted for an object.
-func (m *Manager) resize(size *int64, to int) {
-	m.memory += int64(to) - *size
-	*size = int64(to)
+// charge sets the memory that is counted for one object. account holds the object's current charge.
+func (m *Manager) charge(account *int64, bytes int) {
+	m.memory += int64(bytes) - *account
+	*account = int64(bytes)
 }
 
-func (m *Manager) startTask(t *task, run func() event.Time) {
-	m.lastID++
-	t.id, t.run = m.lastID, run
-	m.tasks[t.id] = t
-	m.wake(t)
-}
+// maxWindow limits the acquired offsets even within one batch, so that a snapshot always fits in a record.
+func (m *Manager) maxWindow() int64 { return min(1<<14, m.cfg.MaxBatch/10) }
 
-func (m *Manager) stopTask(t *task) {
-	delete(m.tasks, t.id)
-	m.deadlines.Cancel(t.id)
-}
-
-func (m *Manager) wake(t *task) {
-	if !t.woken {
-		t.woken, m.runnable = true, append(m.runnable, t)
-	}
-}
-
-// call sends a request, whose ID is unique in the broker. done receives the response in a later step.
+// call sends a request to another state machine. done receives the response in a later step.
 func call[R event.Body](m *Manager, to event.Machine, req event.Body, done func(R)) event.RequestID {
-	m.lastID++
-	self := event.Machine{Role: event.RoleShare, Index: m.cfg.Worker}
-	id := event.RequestID{Seq: 1<<63 | uint64(event.NewIOID(self, m.lastID))}
-	m.calls[id.Seq] = func(reply event.Body) { done(reply.(R)) }
-	m.out.SendMachine(to, id, req)
-	return id
+	return wait.Send(m.calls, m.out, to, req, done)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -15,225 +16,347 @@ const commitTimeout = 5 * event.Second
 // request is a ShareFetch in progress. It applies its acknowledgements, acquires records from one partition at a time,
 // and then waits until the changes are committed. Both kinds of change usually share one snapshot.
 type request struct {
-	*session
-	task
-	req     *event.ShareFetch
+	manager *Manager
+	group   *group
+	session *session
+	task    task
+
+	body    *event.ShareFetch
 	respond func(event.Body)
 	items   []item // sorted by partition
-	lock    *lock
+	lock    *lock  // of all offsets that the request acquires
 
-	deadline       event.Time // of acquiring, and then of committing
-	committing     bool
-	reading        bool
-	cursor, reads  int
-	records, bytes int64 // acquired so far
-	isolated       bool  // has records that must be delivered without others
+	committing bool       // the request has stopped acquiring
+	deadline   event.Time // of acquiring, and then of committing
+
+	reading  bool  // a read is in flight
+	cursor   int   // modulo len(items), the item that is read next
+	reads    int   // completed so far
+	records  int64 // acquired so far
+	bytes    int64 // size of their batches
+	isolated bool  // the request has records that must be delivered without others
 }
 
 // item is one partition of a request.
 type item struct {
-	event.ShareFetchResult
-	p       *partition // nil if the request cannot use it
-	held    []*event.Buffer
-	next    int64 // lowest offset that may still be acquired; noEnd for none
-	version int64 // the snapshot that the response waits for
+	result    event.ShareFetchResult
+	partition *partition      // nil if the request cannot use it
+	held      []*event.Buffer // the shard's buffers that result.Records points into
+	next      int64           // lowest offset that may still be acquired; noEnd for none
 
-	listed, acked, unsaved bool
+	listed  bool  // the request names the partition, so the response must too
+	acked   bool  // its acknowledgements have been applied
+	unsaved bool  // the request has yet to ask for a snapshot with its latest changes
+	version int64 // the snapshot that the response waits for
 }
 
-func (m *Manager) serve(req *event.ShareFetch, conn event.ConnID, respond func(event.Body)) {
-	s, f := m.session(req, conn)
-	if s == nil {
-		respond(req.ErrorReply(f))
+// serve starts a request. respond is called exactly once, in this step only if the session is refused.
+func (m *Manager) serve(body *event.ShareFetch, conn event.ConnID, respond func(event.Body)) {
+	s := m.findSession(body)
+	if refusal := m.checkSession(s, body); refusal.Code != event.CodeNone {
+		respond(body.ErrorReply(refusal))
 		return
 	}
+	if s == nil {
+		s = m.newSession(body)
+	}
+	s.accept(body, conn)
+
 	r := &request{
-		session: s, req: req, respond: respond, lock: &lock{s, event.Never}, deadline: m.now + req.Descriptor().Timeout,
+		manager:  m,
+		group:    s.group,
+		session:  s,
+		body:     body,
+		respond:  respond,
+		lock:     &lock{session: s, expires: event.Never},
+		deadline: m.now + body.Descriptor().Timeout,
 	}
 	m.startTask(&r.task, r.advance)
-	listed := make(map[event.TP]bool, len(req.Partitions))
-	for i := range req.Partitions {
-		r.addListed(&req.Partitions[i])
-		listed[req.Partitions[i].TP] = true
+	for i := range body.Partitions {
+		r.addListed(&body.Partitions[i])
 	}
-	for _, tp := range req.Forgotten {
-		delete(s.fetched, tp)
+	for _, tp := range body.Forgotten {
+		delete(s.partitions, tp)
 	}
-	m.resize(&s.size, sessionSize+len(s.name)+len(s.member)+itemSize*len(s.fetched))
-	if req.Epoch == event.EpochLeave {
-		s.close()
-	} else if req.MaxRecords > 0 {
-		for _, tp := range slices.SortedFunc(maps.Keys(s.fetched), event.TP.Compare) {
-			if !listed[tp] {
-				r.addItem(tp)
-			}
-		}
-		s.setFetching(r)
-		r.cursor = s.turn
-		s.turn++
-	}
-	slices.SortFunc(r.items, func(a, b item) int { return a.TP.Compare(b.TP) })
-}
+	s.recharge()
 
-// addItem adds a partition. The result is valid until the next call.
-func (r *request) addItem(tp event.TP) *item {
-	r.items = append(r.items, item{ShareFetchResult: event.ShareFetchResult{TP: tp, Leader: event.UnknownLeader()}})
-	x := &r.items[len(r.items)-1]
-	if r.check(x) && (!r.req.AcknowledgeOnly || r.partitions[tp] != nil) {
-		x.p = r.partition(tp)
-		x.p.requests = append(x.p.requests, r)
-		if !x.p.loaded() {
-			r.wake(&x.p.task)
-		}
+	switch {
+	case body.Epoch == event.EpochLeave:
+		s.close()
+	case body.MaxRecords > 0:
+		r.addUnlisted()
+		s.setFetch(r)
+		r.cursor = s.rotation
+		s.rotation++
 	}
-	return x
+	slices.SortFunc(r.items, func(a, b item) int { return a.result.TP.Compare(b.result.TP) })
 }
 
 // addListed adds a partition that the request names, and applies its acknowledgements.
-func (r *request) addListed(part *event.ShareFetchPartition) {
-	x := r.addItem(part.TP)
-	loaded := x.p != nil && x.p.loaded()
-	x.listed = true
-	if !r.req.AcknowledgeOnly && !r.fetched[x.TP] {
+func (r *request) addListed(listed *event.ShareFetchPartition) {
+	it := r.addItem(listed.TP)
+	it.listed = true
+
+	if !r.body.AcknowledgeOnly && !r.session.partitions[listed.TP] {
+		r.session.partitions[listed.TP] = true
 		// An operator may have changed the start offset since the last consumer left. A save detects that.
-		r.fetched[x.TP], x.unsaved = true, loaded
+		it.unsaved = it.loaded()
 	}
+	if len(listed.Acks) > 0 || listed.Invalid != "" {
+		r.acknowledge(it, listed)
+	}
+}
+
+// addUnlisted adds the partitions of the session that the request does not name.
+func (r *request) addUnlisted() {
+	listed := make(map[event.TP]bool, len(r.body.Partitions))
+	for i := range r.body.Partitions {
+		listed[r.body.Partitions[i].TP] = true
+	}
+	for _, tp := range slices.SortedFunc(maps.Keys(r.session.partitions), event.TP.Compare) {
+		if !listed[tp] {
+			r.addItem(tp)
+		}
+	}
+}
+
+// addItem adds a partition, and attaches the request to its state. The result is valid until the next call.
+func (r *request) addItem(tp event.TP) *item {
+	r.items = append(r.items, item{result: event.ShareFetchResult{TP: tp, Leader: event.UnknownLeader()}})
+	it := &r.items[len(r.items)-1]
+
+	r.setAccessError(it)
+	if it.failed() {
+		return it
+	}
+	if r.body.AcknowledgeOnly && r.group.partitions[tp] == nil {
+		return it // The member holds no lock here, so loading the state would not help.
+	}
+
+	p := r.group.openPartition(tp)
+	it.partition = p
+	p.requests = append(p.requests, r)
+	if !p.loaded() {
+		r.manager.wake(&p.task)
+	}
+	return it
+}
+
+func (it *item) failed() bool { return it.result.Code != event.CodeNone }
+
+func (it *item) loaded() bool { return it.partition != nil && it.partition.loaded() }
+
+func (it *item) dropped() bool { return it.partition != nil && it.partition.dropped }
+
+// setAccessError sets the error of it if the client may not use the partition on this broker now.
+func (r *request) setAccessError(it *item) {
+	m, result := r.manager, &it.result
+	topic := m.image.Topic(result.TP.Topic)
+	if topic == nil {
+		result.Code = event.CodeUnknownTopicID
+		return
+	}
+
+	denial := m.guard.CheckShareFetch(m.image, r.body, topic.Name, m.out)
+	assignment := topic.Partition(result.TP.Partition)
 	switch {
-	case len(part.Acks) == 0 && part.Invalid == "":
-	case x.Code != event.CodeNone:
-		x.Ack.Code = x.Code
-	case part.Invalid != "":
-		x.Ack = event.Failure{Code: event.CodeInvalidRequest, Reason: part.Invalid}
-	case !loaded:
-		x.Ack = failure(event.CodeInvalidRecordState, "This leader has not delivered records to the member.")
+	case denial != event.CodeNone:
+		result.Code = denial
+	case assignment == nil:
+		result.Code = event.CodeUnknownTopicOrPartition
+	case assignment.Leader != m.cfg.Node:
+		result.Code = event.CodeNotLeaderOrFollower
+		if assignment.Leader >= 0 {
+			result.Leader = event.Leader{Node: assignment.Leader, Epoch: assignment.LeaderEpoch}
+		}
+	case it.partition != nil && it.partition.malformed:
+		result.Code = event.CodeKafkaStorageError
+	}
+}
+
+// acknowledge applies the acknowledgements of one partition, or sets their error.
+func (r *request) acknowledge(it *item, listed *event.ShareFetchPartition) {
+	switch {
+	case it.failed():
+		it.result.Ack.Code = it.result.Code
+	case listed.Invalid != "":
+		it.result.Ack = event.Failure{Code: event.CodeInvalidRequest, Reason: listed.Invalid}
+	case !it.loaded():
+		it.result.Ack = failure(event.CodeInvalidRecordState, "This leader has not delivered records to the member.")
 	default:
-		x.Ack = x.p.acknowledge(r.session, part.Acks)
-		if x.Ack.Code == event.CodeNone {
-			x.acked, x.unsaved = true, true
-		}
+		it.result.Ack = it.partition.checkAcks(r.session, listed.Acks)
 	}
+	if it.result.Ack.Code != event.CodeNone {
+		return
+	}
+	it.partition.applyAcks(r.session, listed.Acks)
+	it.acked = true
+	it.unsaved = true
 }
 
-// check reports whether the client may use a partition here, and otherwise sets its error.
-func (r *request) check(x *item) bool {
-	t := r.image.Topic(x.TP.Topic)
-	if t == nil {
-		x.Code = event.CodeUnknownTopicID
-		return false
-	}
-	switch p, code := t.Partition(x.TP.Partition), r.guard.CheckShareFetch(r.image, r.req, t.Name, r.out); {
-	case code != event.CodeNone:
-		x.Code = code
-	case p == nil:
-		x.Code = event.CodeUnknownTopicOrPartition
-	case p.Leader != r.cfg.Node:
-		x.Code = event.CodeNotLeaderOrFollower
-		if p.Leader >= 0 {
-			x.Leader = event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}
-		}
-	case x.p != nil && x.p.malformed:
-		x.Code = event.CodeKafkaStorageError
-	}
-	return x.Code == event.CodeNone
-}
-
-// advance is the request's task.
+// advance is the request's task. It returns the time at which it must run again.
 func (r *request) advance() event.Time {
-	acquiring := !r.committing && r.fetching == r && !r.satisfied()
-	if r.reading || acquiring && r.startRead() {
+	now := r.manager.now
+	if r.reading {
 		return event.Never
 	}
-	pending := false
-	for i := range r.items {
-		x := &r.items[i]
-		if x.unsaved {
-			x.version, x.unsaved = x.p.save(), false
-			if mutant.Enabled(mutant.ShareRespondsEarly) {
-				x.version = 0
-			}
+	acquiring := !r.committing && r.isLatestFetch() && !r.satisfied()
+	if acquiring {
+		r.startRead()
+		if r.reading {
+			return event.Never
 		}
-		pending = pending || x.p != nil && !x.p.dropped && x.p.committed < x.version
 	}
-	if acquiring && r.now < r.deadline && r.shouldWait() {
+
+	// Nothing can be read now, so the changes are saved while the request waits for more records.
+	r.saveChanges()
+	if acquiring && now < r.deadline && r.wantsMoreRecords() {
 		return r.deadline
 	}
+
 	if !r.committing {
-		r.committing, r.deadline = true, r.now+commitTimeout
+		r.committing = true
+		r.deadline = now + commitTimeout
 	}
-	if pending && r.now < r.deadline {
+	if now < r.deadline && r.awaitsSnapshot() {
 		return r.deadline
 	}
 	r.finish()
 	return event.Never
 }
 
-// shouldWait reports whether to wait for more records. A client that must turn to another leader is told at once.
-func (r *request) shouldWait() bool {
-	usable, loading := false, false
+func (r *request) isLatestFetch() bool { return r.session.fetch == r }
+
+// saveChanges asks for a snapshot of each partition that the request has changed since it last asked.
+func (r *request) saveChanges() {
 	for i := range r.items {
-		x := &r.items[i]
-		if x.Leader.Node >= 0 || x.p != nil && x.p.dropped {
-			return false
+		it := &r.items[i]
+		if !it.unsaved {
+			continue
 		}
-		if x.Code == event.CodeNone && r.fetched[x.TP] {
-			usable, loading = true, loading || !x.p.loaded()
+		it.unsaved = false
+		it.version = it.partition.requestSave()
+		if mutant.Enabled(mutant.ShareRespondsEarly) {
+			it.version = 0
 		}
 	}
-	return usable && (r.bytes < int64(r.req.MinBytes) || loading && r.bytes == 0)
+}
+
+// awaitsSnapshot reports whether a snapshot with changes of the request is not committed yet, but still may be.
+func (r *request) awaitsSnapshot() bool {
+	for i := range r.items {
+		it := &r.items[i]
+		if p := it.partition; p != nil && !p.dropped && p.committed < it.version {
+			return true
+		}
+	}
+	return false
+}
+
+// wantsMoreRecords reports whether waiting could improve the response.
+func (r *request) wantsMoreRecords() bool {
+	anyFetchable, anyLoading := false, false
+	for i := range r.items {
+		it := &r.items[i]
+		if it.result.Leader.Node >= 0 || it.dropped() {
+			return false // A client that must turn to another leader, or ask again, is told at once.
+		}
+		if r.fetchesFrom(it) {
+			anyFetchable = true
+			anyLoading = anyLoading || !it.loaded()
+		}
+	}
+	belowMinBytes := r.bytes < int64(r.body.MinBytes)
+	awaitsLoad := anyLoading && r.bytes == 0
+	return anyFetchable && (belowMinBytes || awaitsLoad)
+}
+
+// fetchesFrom reports whether the partition of it has no error and is still in the session.
+func (r *request) fetchesFrom(it *item) bool {
+	return !it.failed() && r.session.partitions[it.result.TP]
 }
 
 // finish responds, without the changes that are not known to be committed (SG-2, SG-3).
 func (r *request) finish() {
-	reply := &event.ShareFetchReply{LockMs: r.lockMs}
-	r.lock.expires = r.now + r.lockDuration()
+	m, config := r.manager, &r.group.config
+	if m.stopped(&r.task) || r.reading {
+		invariant.Violated("SG-1: the request of member %s responds twice, or during a read (%t)",
+			r.session.member, r.reading)
+	}
+
+	r.lock.expires = m.now + config.lockDuration()
 	if mutant.Enabled(mutant.ShareLockShort) {
-		r.lock.expires = r.now + r.lockDuration()/8
+		r.lock.expires = m.now + config.lockDuration()/8
 	}
+
+	reply := &event.ShareFetchReply{LockMs: config.lockMs}
 	for i := range r.items {
-		x := &r.items[i]
-		if x.p != nil {
-			r.settle(x)
+		it := &r.items[i]
+		if it.partition != nil {
+			it.partition.detach(r)
+			r.completeResult(it)
 		}
-		if x.listed || x.Code != event.CodeNone || len(x.Acquired) > 0 {
-			reply.Partitions, reply.Held = append(reply.Partitions, x.ShareFetchResult), append(reply.Held, x.held...)
+		if it.listed || it.failed() || len(it.result.Acquired) > 0 {
+			reply.Partitions = append(reply.Partitions, it.result)
+			reply.Held = append(reply.Held, it.held...)
 		}
 	}
-	if r.fetching == r {
-		r.fetching = nil
+
+	if r.isLatestFetch() {
+		r.session.fetch = nil
 	}
-	r.stopTask(&r.task)
+	m.stopTask(&r.task)
 	r.respond(reply)
+}
+
+// completeResult removes from the result of it what the response must not promise.
+func (r *request) completeResult(it *item) {
+	p := it.partition
+	if it.unsaved || it.version > p.sent+1 {
+		invariant.Violated("SG-2: no snapshot of %s has the changes of a response: unsaved %t, version %d, sent %d",
+			p.tp, it.unsaved, it.version, p.sent)
+	}
+	committed := p.committed >= it.version
+
+	r.setAccessError(it) // The leader or the ACLs may have changed while the request waited.
+	deliverable := committed && !it.failed() && !p.dropped && !r.session.closed
+	if !deliverable && len(it.result.Acquired) > 0 {
+		r.undoAcquisition(it)
+	}
+
+	if !it.acked || committed {
+		return
+	}
+	if p.dropped {
+		it.result.Ack.Code = cmp.Or(it.result.Code, event.CodeNotLeaderOrFollower)
+	} else {
+		it.result.Ack = failure(event.CodeRequestTimedOut,
+			"The group's coordinator has not stored the acknowledgements yet.")
+	}
+}
+
+// undoAcquisition makes the records of it available again, without counting a delivery.
+func (r *request) undoAcquisition(it *item) {
+	r.manager.out.Hit("share/acquisition-undone")
+	p := it.partition
+	p.window.replace(func(s status) bool { return s.lock == r.lock }, status.undelivered)
+	p.wakeAll()
+	it.discardRecords()
+	it.result.Acquired = nil
 }
 
 // discardRecords returns the buffers of a request whose session has closed. It cannot deliver them, and may wait for a
 // read or a snapshot for longer than the broker runs.
 func (r *request) discardRecords() {
 	for i := range r.items {
-		if x := &r.items[i]; x.p != nil {
-			x.p.returnBuffers(x.held)
-			x.Records, x.held = nil, nil
+		if it := &r.items[i]; it.partition != nil {
+			it.discardRecords()
 		}
 	}
 }
 
-// settle completes the result of x, and detaches the request from its partition.
-func (r *request) settle(x *item) {
-	p := x.p
-	p.requests, p.usedAt = slices.DeleteFunc(p.requests, func(other *request) bool { return other == r }), r.now
-	r.wake(&p.task)
-	committed := p.committed >= x.version
-	if usable := r.check(x) && committed && !p.dropped && !r.closed; !usable && len(x.Acquired) > 0 {
-		r.out.Hit("share/acquisition-undone")
-		p.replace(func(s status) bool { return s.lock == r.lock }, status.undelivered)
-		p.notify()
-		p.returnBuffers(x.held)
-		x.Records, x.Acquired, x.held = nil, nil, nil
-	}
-	switch {
-	case !x.acked || committed:
-	case p.dropped:
-		x.Ack.Code = cmp.Or(x.Code, event.CodeNotLeaderOrFollower)
-	default:
-		x.Ack = failure(event.CodeRequestTimedOut, "The group's coordinator has not stored the acknowledgements yet.")
-	}
+func (it *item) discardRecords() {
+	it.partition.returnBuffers(it.held)
+	it.held = nil
+	it.result.Records = nil
 }

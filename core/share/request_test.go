@@ -5,14 +5,27 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
+// newBareManager returns a manager without settings or an image.
+func newBareManager() *Manager {
+	return &Manager{
+		cfg: Config{Shards: 1}, out: &event.Buf{}, byConn: map[event.ConnID][]*session{},
+		calls: wait.NewCalls(event.Machine{Role: event.RoleShare}),
+	}
+}
+
 func TestSession_CloseReturnsTheBuffersOfItsRequests(t *testing.T) {
-	m := &Manager{cfg: Config{Shards: 1}, out: &event.Buf{}, byConn: map[event.ConnID][]*session{}}
-	g := &group{Manager: m, partitions: map[event.TP]*partition{}}
-	s, p := &session{group: g}, &partition{group: g}
-	r := &request{session: s, reading: true, items: []item{{p: p, held: []*event.Buffer{{}}}}}
-	g.partitions[p.tp], p.requests = p, []*request{r}
+	m := newBareManager()
+	g := &group{manager: m}
+	s := &session{manager: m, group: g}
+	p := &partition{manager: m, group: g}
+	r := &request{session: s, reading: true, items: []item{{partition: p, held: []*event.Buffer{{}}}}}
+	g.sessions = map[string]*session{s.member: s}
+	g.partitions = map[event.TP]*partition{p.tp: p}
+	p.requests = []*request{r}
+
 	s.close()
 	returned := slices.ContainsFunc(m.out.Effects(), func(e event.Effect) bool {
 		_, ok := e.Body.(*event.ReturnBuffers)

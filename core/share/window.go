@@ -8,6 +8,7 @@ import (
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/wire"
 )
@@ -26,25 +27,35 @@ const (
 // status is all that is known about an offset. The zero value is one that was never delivered.
 type status struct {
 	state      state
-	deliveries int8
-	lock       *lock // if acquired
-}
-
-// lock is a session's claim on the offsets of one response or renewal.
-type lock struct {
-	session *session
-	expires event.Time // event.Never until the response is sent
+	deliveries int8  // including the current one, if acquired; 0 if finished
+	lock       *lock // nil unless acquired
 }
 
 func (s status) awaitsDeadLetter() bool { return s.state == rejected || s.state == exhausted }
 
 // heldBy reports whether the offset has been delivered to the session, and is still locked.
 func (s status) heldBy(owner *session) bool {
-	return s.lock != nil && s.lock.session == owner && s.lock.expires != event.Never
+	return s.lock != nil && s.lock.session == owner && s.lock.delivered()
 }
 
 // undelivered returns the status that an acquired offset had before.
-func (s status) undelivered() status { return status{deliveries: s.deliveries - 1} }
+func (s status) undelivered() status { return status{state: available, deliveries: s.deliveries - 1} }
+
+// valid reports whether the fields agree with each other (SG-6).
+func (s status) valid() bool {
+	if s.deliveries < 0 || s.deliveries > maxDeliveries {
+		return false
+	}
+	switch s.state {
+	case acquired:
+		return s.lock != nil && s.deliveries > 0
+	case finished:
+		return s.lock == nil && s.deliveries == 0
+	case available, rejected, exhausted:
+		return s.lock == nil
+	}
+	return false
+}
 
 // span is a run of offsets with one status. It starts where its predecessor ends.
 type span struct {
@@ -56,22 +67,26 @@ type span struct {
 const noEnd = math.MaxInt64
 
 // window holds the status of every offset from start, which is the lowest that is not finished. Adjacent spans differ,
-// and the last holds the offsets that were never delivered.
+// and the last holds the offsets that were never delivered (SG-5).
 type window struct {
 	start int64
 	spans []span
 }
 
-func newWindow(start int64) window { return window{start, []span{{end: noEnd}}} }
+func newWindow(start int64) window { return window{start: start, spans: []span{{end: noEnd}}} }
 
-// end returns the first offset of the last span.
-func (w *window) end() int64 {
-	if n := len(w.spans); n > 1 {
-		return w.spans[n-2].end
+// firstOffset returns the offset at which the span with index i starts.
+func (w *window) firstOffset(i int) int64 {
+	if i == 0 {
+		return w.start
 	}
-	return w.start
+	return w.spans[i-1].end
 }
 
+// end returns the first offset of the last span.
+func (w *window) end() int64 { return w.firstOffset(len(w.spans) - 1) }
+
+// index returns the index of the span that has offset.
 func (w *window) index(offset int64) int {
 	return sort.Search(len(w.spans), func(i int) bool { return w.spans[i].end > offset })
 }
@@ -94,27 +109,41 @@ func (w *window) all() iter.Seq2[int64, span] { return w.between(0, noEnd) }
 
 // set changes the offsets in [from, to), which must be within one span.
 func (w *window) set(from, to int64, next status) {
-	i, begin := w.index(from), w.start
-	if i > 0 {
-		begin = w.spans[i-1].end
+	i := w.index(from)
+	old := w.spans[i]
+	if from < w.start || from >= to || to > old.end {
+		invariant.Violated("SG-5: offsets [%d, %d) are not within the span [%d, %d)",
+			from, to, w.firstOffset(i), old.end)
 	}
-	old, j, parts := w.spans[i], i+1, make([]span, 0, 3)
+	if !next.valid() {
+		invariant.Violated("SG-6: offset %d gets state %d with %d deliveries, and locked is %t",
+			from, next.state, next.deliveries, next.lock != nil)
+	}
 	if old.status == next {
 		return
 	}
-	if from > begin {
+
+	// The span is replaced by up to three: what remains before from, the changed offsets, and what remains after to.
+	// A span stores only its end, so removing one merges it into its successor.
+	replaceFrom := i
+	parts := make([]span, 0, 3)
+	switch {
+	case from > w.firstOffset(i):
 		parts = append(parts, span{from, old.status})
-	} else if i > 0 && w.spans[i-1].status == next {
-		i--
+	case i > 0 && w.spans[i-1].status == next:
+		replaceFrom = i - 1
 	}
-	if to < old.end {
+	switch {
+	case to < old.end:
 		parts = append(parts, span{to, next}, old)
-	} else if w.spans[j].status != next {
+	case w.spans[i+1].status != next:
 		parts = append(parts, span{to, next})
 	}
-	w.spans = slices.Replace(w.spans, i, j, parts...)
+	w.spans = slices.Replace(w.spans, replaceFrom, i+1, parts...)
+
 	if w.spans[0].state == finished {
-		w.start, w.spans = w.spans[0].end, w.spans[1:]
+		w.start = w.spans[0].end
+		w.spans = w.spans[1:]
 	}
 }
 
@@ -146,23 +175,41 @@ func (w *window) truncate(end int64) {
 	w.start = min(w.start, end)
 }
 
+// checkSpans verifies the shape of the window in builds with expensive checks.
+func (w *window) checkSpans() {
+	if invariant.Expensive {
+		last := len(w.spans) - 1
+		if w.spans[0].state == finished || w.spans[last] != (span{end: noEnd}) {
+			invariant.Violated("SG-5: the window from %d has a wrong first or last span: %v", w.start, w.spans)
+		}
+		for i, s := range w.spans[:last] {
+			if s.end <= w.firstOffset(i) || s.status == w.spans[i+1].status {
+				invariant.Violated("SG-5: span %d is empty or equals its successor: %v", i, w.spans)
+			}
+		}
+	}
+}
+
 // snapshot encodes each span but the last as its length, a signed varint, followed by a byte each for the state and the
 // number of deliveries.
 func (w *window) snapshot() event.ShareState {
-	saved, out, first := event.ShareState{Start: w.start}, wire.NewWriter(nil), w.start
-	for _, s := range w.spans[:len(w.spans)-1] {
+	w.checkSpans()
+	saved := event.ShareState{Start: w.start}
+	out := wire.NewWriter(nil)
+	for i, s := range w.spans[:len(w.spans)-1] {
+		length := s.end - w.firstOffset(i)
+		stored := s.status
 		switch s.state {
 		case acquired:
-			s.status = s.undelivered()
+			stored = s.undelivered()
 		case finished:
-			saved.Finished += s.end - first
+			saved.Finished += length
 		case rejected, exhausted:
-			saved.DeadLetters += s.end - first
+			saved.DeadLetters += length
 		}
-		out.Varlong(s.end - first)
-		out.Int8(int8(s.state))
-		out.Int8(s.deliveries)
-		first = s.end
+		out.Varlong(length)
+		out.Int8(int8(stored.state))
+		out.Int8(stored.deliveries)
 	}
 	saved.Spans = out.Bytes()
 	return saved
@@ -170,16 +217,19 @@ func (w *window) snapshot() event.ShareState {
 
 var errSnapshot = errors.New("malformed snapshot")
 
+// restore decodes a snapshot. It comes from a disk or another broker, so nothing in it is trusted.
 func restore(saved *event.ShareState) (window, error) {
-	w, r := newWindow(saved.Start), wire.NewReader(saved.Spans)
-	for at := w.start; r.Len() > 0; {
-		n, s := r.Varlong(), status{state: state(r.Int8()), deliveries: r.Int8()}
-		if r.Err() != nil || n <= 0 || n > record.MaxOffset-at || s.state < 0 || s.state > exhausted ||
-			s.deliveries < 0 || s.deliveries > maxDeliveries || s.state == finished && s.deliveries != 0 {
+	w := newWindow(saved.Start)
+	in := wire.NewReader(saved.Spans)
+	for at := saved.Start; in.Len() > 0; {
+		length := in.Varlong()
+		stored := status{state: state(in.Int8()), deliveries: in.Int8()}
+		validLength := length > 0 && length <= record.MaxOffset-at
+		if in.Err() != nil || !validLength || !stored.valid() {
 			return window{}, errSnapshot
 		}
-		w.set(at, at+n, s)
-		at += n
+		w.set(at, at+length, stored)
+		at += length
 	}
 	return w, nil
 }
