@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // Config configures a Relay.
@@ -20,15 +21,14 @@ type Config struct {
 // Relay is the state machine that routes the coordinators' messages of one worker. It has no timers: the receivers and
 // the inter-broker connections enforce the timeouts.
 type Relay struct {
-	cfg    Config
-	image  *metadata.Image // nil until the broker is ready
-	lastID uint64
-	local  map[uint64]request // requests in progress on this broker
+	cfg   Config
+	image *metadata.Image // nil until the broker is ready
+	calls *wait.Calls     // to state machines of this broker, and to other brokers
+	local int             // requests in progress on this broker
 
-	links    map[linkKey]*link
-	ready    []*link // have requests to send at the end of the turn
-	inFlight map[uint64]flight
-	latest   map[source]event.RelayOrigin // the last markers accepted from each remote relay (RL-2)
+	links  map[linkKey]*link
+	ready  []*link                      // have requests to send at the end of the turn
+	latest map[source]event.RelayOrigin // the last markers accepted from each remote relay (RL-2)
 
 	// The current step.
 	now  event.Time
@@ -36,8 +36,21 @@ type Relay struct {
 	out  *event.Buf
 }
 
-// callback receives a *event.TxnResult or, for a ShareOp, a *event.ShareResult.
-type callback func(event.Body)
+// request is a VerifyTxn, WriteMarker or ShareOp in progress.
+type request struct {
+	body event.Rejectable
+	// done is called exactly once (RL-1), with a *event.TxnResult or, for a ShareOp, a *event.ShareResult.
+	done func(result event.Body)
+}
+
+// fail ends the request with the retriable error for a destination that cannot be reached.
+func (req request) fail() {
+	if _, ok := req.body.(*event.VerifyTxn); ok {
+		req.done(&event.TxnResult{Code: event.CodeCoordinatorNotAvailable})
+		return
+	}
+	req.done(req.body.ErrorReply(event.Failure{Code: event.CodeNotLeaderOrFollower}))
+}
 
 // maxPending limits the requests in progress on this broker, and those queued for each link.
 const maxPending = 1 << 16
@@ -45,25 +58,30 @@ const maxPending = 1 << 16
 // New returns a relay, which fails all requests until its first ImageUpdate.
 func New(cfg Config) *Relay {
 	return &Relay{
-		cfg: cfg, local: map[uint64]request{}, links: map[linkKey]*link{}, inFlight: map[uint64]flight{},
+		cfg:    cfg,
+		calls:  wait.NewCalls(event.Machine{Role: event.RoleRelay, Index: cfg.Worker}),
+		links:  map[linkKey]*link{},
 		latest: map[source]event.RelayOrigin{},
 	}
 }
 
 // Step applies one event. The last event of a turn sends the requests for other brokers.
 func (r *Relay) Step(ev *event.Event, out *event.Buf) {
-	r.now, r.wall, r.out = ev.Now, ev.Wall, out
+	r.now = ev.Now
+	r.wall = ev.Wall
+	r.out = out
+
 	switch ev.Kind {
 	case event.KindMessage:
 		r.onMessage(ev.From, ev.RequestID, ev.Body)
 	case event.KindRequest:
-		if m, ok := ev.Body.(*event.RelayShare); ok {
-			r.onShareRequest(ev.RequestID, m)
+		if batch, ok := ev.Body.(*event.RelayShare); ok {
+			r.serveRelayShare(ev.RequestID, batch)
 		} else {
-			r.onRequest(ev.RequestID, ev.Body.(*event.RelayTxn))
+			r.serveRelayTxn(ev.RequestID, ev.Body.(*event.RelayTxn))
 		}
 	case event.KindResponse:
-		r.onResponse(ev)
+		r.calls.Complete(ev.RequestID, ev.Body)
 	}
 	if !ev.More {
 		r.flush()
@@ -75,114 +93,130 @@ func (r *Relay) onMessage(from event.Machine, id event.RequestID, body event.Bod
 	case *event.ImageUpdate:
 		r.image = m.Image.(*metadata.Image)
 	case *event.VerifyTxn, *event.WriteMarker, *event.ShareOp:
-		r.route(m.(event.Rejectable), true, func(res event.Body) { r.out.SendMachine(from, id, res) })
-	case *event.CoordinatorCall: // one marker of an operator's request
-		r.route(m.Request, false, func(res event.Body) {
-			r.out.SendMachine(from, id, &event.CoordinatorResult{Index: m.Index, Reply: res})
-		})
-	case *event.CoordinatorResult:
-		res, ok := m.Reply.(*event.TxnResult)
-		if ok && (res.Code == event.CodeNotCoordinator || res.Code == event.CodeCoordinatorLoadInProgress) {
-			res.Code = event.CodeCoordinatorNotAvailable
+		respond := func(result event.Body) { r.out.SendMachine(from, id, result) }
+		r.route(request{m.(event.Rejectable), respond}, anyBroker)
+	case *event.CoordinatorCall: // The router sends one for each marker of an operator's request.
+		respond := func(result event.Body) {
+			r.out.SendMachine(from, id, &event.CoordinatorResult{Index: m.Index, Reply: result})
 		}
-		r.take(id).done(m.Reply)
-	case *event.ShardProduced:
-		req := r.take(id)
-		req.done(req.body.ErrorReply(event.Failure{Code: m.Results[0].Code, Reason: m.Results[0].Reason}))
-	case *event.ShardListedOffsets:
-		r.take(id).done(&event.ShareResult{Failure: event.Failure{Code: m.Results[0].Code}, End: m.Results[0].Offset})
+		r.route(request{m.Request, respond}, thisBroker)
 	default:
-		invariant.Violated("RL-1: relay received unexpected message %T", body)
+		r.calls.Complete(id, body)
 	}
 }
 
-// route passes req to the leader of its partition. Unless forward is set, that must be this broker.
-func (r *Relay) route(req event.Rejectable, forward bool, done callback) {
-	if v, ok := req.(*event.VerifyTxn); ok && len(v.TransactionalID) > math.MaxInt16 {
-		done(&event.TxnResult{Code: event.CodeInvalidProducerIDMapping}) // too long to exist
+// reach tells where a request may be served.
+type reach int8
+
+const (
+	// thisBroker is for a request whose sender has chosen the broker. Forwarding it again could make it loop.
+	thisBroker reach = iota
+	anyBroker
+)
+
+// route passes req to the leader of its partition, or fails it.
+func (r *Relay) route(req request, allowed reach) {
+	if verify, ok := req.body.(*event.VerifyTxn); ok && len(verify.TransactionalID) > math.MaxInt16 {
+		req.done(&event.TxnResult{Code: event.CodeInvalidProducerIDMapping}) // No coordinator can have such an ID.
 		return
 	}
-	switch t, p := r.destination(req); {
-	case p != nil && p.Leader == r.cfg.Node && len(r.local) < maxPending:
-		r.deliver(req, t, p, done)
-	case p != nil && p.Leader != r.cfg.Node && forward:
-		r.enqueue(p.Leader, request{req, done})
+
+	topic, partition := r.destination(req.body)
+	switch {
+	case partition == nil:
+		req.fail()
+	case partition.Leader == r.cfg.Node && r.local < maxPending:
+		r.deliver(req, topic, partition)
+	case partition.Leader != r.cfg.Node && allowed == anyBroker:
+		r.enqueue(partition.Leader, req)
 	default:
-		done(unreachable(req))
+		req.fail()
 	}
 }
 
-// destination returns the partition whose leader serves req, or nil.
-func (r *Relay) destination(req event.Rejectable) (*metadata.Topic, *metadata.Partition) {
+// destination returns the partition whose leader serves body, or nil.
+func (r *Relay) destination(body event.Rejectable) (*metadata.Topic, *metadata.Partition) {
 	if r.image == nil {
 		return nil, nil
 	}
-	if m, ok := req.(*event.WriteMarker); ok {
-		return r.image.Partition(m.TP)
+	switch body := body.(type) {
+	case *event.WriteMarker:
+		return r.image.Partition(body.TP)
+	case *event.ShareOp:
+		return r.shareDestination(body)
+	default:
+		return r.coordinator(metadata.TransactionsTopic, body.(*event.VerifyTxn))
 	}
-	if op, ok := req.(*event.ShareOp); ok {
-		return r.shareDestination(op)
-	}
-	return r.coordinator(metadata.TransactionsTopic, req.(*event.VerifyTxn))
 }
 
-func (r *Relay) coordinator(topic string, req event.KeyedRequest) (*metadata.Topic, *metadata.Partition) {
-	t := r.image.TopicNamed(topic)
-	if t == nil {
+// coordinator returns the partition of an internal topic that has the key of req, or nil.
+func (r *Relay) coordinator(name string, req event.KeyedRequest) (*metadata.Topic, *metadata.Partition) {
+	topic := r.image.TopicNamed(name)
+	if topic == nil {
 		return nil, nil
 	}
-	return t, t.PartitionFor(req.CoordinatorKey())
+	return topic, topic.PartitionFor(req.CoordinatorKey())
 }
 
-// unreachable returns the retriable error for req.
-func unreachable(req event.Rejectable) event.Body {
-	if _, ok := req.(*event.VerifyTxn); ok {
-		return &event.TxnResult{Code: event.CodeCoordinatorNotAvailable}
-	}
-	return req.ErrorReply(event.Failure{Code: event.CodeNotLeaderOrFollower})
+// deliver sends req to the state machine of this broker that serves the partition.
+func (r *Relay) deliver(req request, topic *metadata.Topic, partition *metadata.Partition) {
+	to, message := r.localMessage(req.body, topic, partition)
+	r.local++
+	wait.Send(r.calls, r.out, to, message, func(reply event.Body) {
+		r.local--
+		req.done(resultOf(req.body, reply))
+	})
 }
 
-// internalRequest marks the sequence number of a request that no client sent.
-const internalRequest = 1 << 63
-
-// deliver sends req to a state machine of this broker.
-func (r *Relay) deliver(req event.Rejectable, t *metadata.Topic, p *metadata.Partition, done callback) {
-	to := event.Machine{Index: metadata.ShardOf(event.TP{Topic: t.ID, Partition: p.Number}, r.cfg.Shards)}
-	var body event.Body
-	op, isShare := req.(*event.ShareOp)
-	switch m, isMarker := req.(*event.WriteMarker); {
-	case isShare:
-		to, body = r.shareMessage(op, p, to.Index)
-	case !isMarker:
-		to.Role, body = event.RoleTransactions, &event.CoordinatorCall{Partition: p.Number, Request: req}
-	case t.Name == metadata.OffsetsTopic:
-		to.Role, body = event.RoleGroups, &event.CoordinatorCall{Partition: p.Number, Request: req}
-	default:
-		to.Role, body = event.RoleShard, &event.ShardProduce{
-			Acks: -1, Wait: r.cfg.WriteTimeout, Deadline: r.now + r.cfg.WriteTimeout,
-			Items: []event.ShardProduceItem{{
-				TP: m.TP, Batch: record.NewMarker(m.Marker, r.wall), Internal: true, LeaderEpoch: m.LeaderEpoch,
-				Marker: &m.Marker,
-			}},
+// localMessage returns the message that carries out body, and its receiver.
+func (r *Relay) localMessage(
+	body event.Rejectable, topic *metadata.Topic, partition *metadata.Partition,
+) (to event.Machine, message event.Body) {
+	shard := metadata.ShardOf(event.TP{Topic: topic.ID, Partition: partition.Number}, r.cfg.Shards)
+	role := event.RoleTransactions
+	switch body := body.(type) {
+	case *event.ShareOp:
+		return r.shareMessage(body, partition, shard)
+	case *event.WriteMarker:
+		if topic.Name != metadata.OffsetsTopic {
+			return event.Machine{Role: event.RoleShard, Index: shard}, r.appendMarker(body)
 		}
+		role = event.RoleGroups // The group coordinator must also apply or discard the transaction's offsets.
 	}
-	id := internalRequest | r.nextID()
-	r.local[id] = request{req, done}
-	r.out.SendMachine(to, event.RequestID{Seq: id}, body)
+	return event.Machine{Role: role, Index: shard}, &event.CoordinatorCall{Partition: partition.Number, Request: body}
 }
 
-// take ends a request in progress on this broker.
-func (r *Relay) take(id event.RequestID) request {
-	req, ok := r.local[id.Seq]
-	if !ok {
-		invariant.Violated("RL-1: second result for request %s", id)
-	}
-	delete(r.local, id.Seq)
-	return req
+func (r *Relay) appendMarker(write *event.WriteMarker) *event.ShardProduce {
+	return r.newProduce(event.ShardProduceItem{
+		TP: write.TP, Batch: record.NewMarker(write.Marker, r.wall), Internal: true, LeaderEpoch: write.LeaderEpoch,
+		Marker: &write.Marker,
+	})
 }
 
-// nextID returns an increasing number that also identifies this relay.
-func (r *Relay) nextID() uint64 {
-	r.lastID++
-	return uint64(event.NewIOID(event.Machine{Role: event.RoleRelay, Index: r.cfg.Worker}, r.lastID))
+// newProduce returns a request that succeeds once item is committed.
+func (r *Relay) newProduce(item event.ShardProduceItem) *event.ShardProduce {
+	return &event.ShardProduce{
+		Acks: -1, Wait: r.cfg.WriteTimeout, Deadline: r.now + r.cfg.WriteTimeout, Items: []event.ShardProduceItem{item},
+	}
+}
+
+// resultOf converts the response to the message of localMessage into the result of body.
+func resultOf(body event.Rejectable, reply event.Body) event.Body {
+	switch reply := reply.(type) {
+	case *event.CoordinatorResult:
+		// The sender does not know which broker is the coordinator, so these errors would tell it nothing more.
+		result, ok := reply.Reply.(*event.TxnResult)
+		if ok && (result.Code == event.CodeNotCoordinator || result.Code == event.CodeCoordinatorLoadInProgress) {
+			result.Code = event.CodeCoordinatorNotAvailable
+		}
+		return reply.Reply
+	case *event.ShardProduced:
+		result := &reply.Results[0]
+		return body.ErrorReply(event.Failure{Code: result.Code, Reason: result.Reason})
+	case *event.ShardListedOffsets:
+		result := &reply.Results[0]
+		return &event.ShareResult{Failure: event.Failure{Code: result.Code}, End: result.Offset}
+	}
+	invariant.Violated("RL-1: %T is not a result of %T", reply, body)
+	return nil
 }

@@ -2,35 +2,24 @@ package relay
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// request is a VerifyTxn, WriteMarker or ShareOp in progress.
-type request struct {
-	body event.Rejectable
-	done callback
-}
-
+// linkKey identifies the traffic of one kind to one broker.
 type linkKey struct {
 	node    event.NodeID
-	share   bool
+	share   bool // ShareOps, as opposed to the requests of transactions
 	appends bool // markers or dead letters
 }
 
-// link is the traffic of one kind to one broker.
+// link sends the requests of one linkKey in batches, each of which is one RelayTxn or RelayShare.
 type link struct {
-	linkKey
+	key      linkKey
 	queue    []request
-	inFlight int
-}
-
-// flight is a RelayTxn or RelayShare that awaits its response.
-type flight struct {
-	link     *link
-	requests []request
+	inFlight int // batches
 }
 
 // source identifies a relay on another broker.
@@ -40,149 +29,180 @@ type source struct {
 }
 
 const (
-	// maxBatch limits the items of one flight.
+	// maxBatch limits the requests in one batch.
 	maxBatch = 512
-	// window is the number of requests that all workers together may have in flight on one connection.
+	// window is the number of batches that all workers together may have in flight on one connection.
 	window = 32
 )
 
 // HasRequests reports whether requests are waiting for the end of the turn.
 func (r *Relay) HasRequests() bool { return len(r.ready) > 0 }
 
-func (r *Relay) enqueue(node event.NodeID, req request) {
-	key := linkKey{node: node}
-	_, key.appends = req.body.(*event.WriteMarker)
-	if op, ok := req.body.(*event.ShareOp); ok {
-		key.share, key.appends = true, op.Kind == event.ShareAppend
+func linkKeyOf(node event.NodeID, body event.Rejectable) linkKey {
+	switch body := body.(type) {
+	case *event.ShareOp:
+		return linkKey{node: node, share: true, appends: body.Kind == event.ShareAppend}
+	case *event.WriteMarker:
+		return linkKey{node: node, appends: true}
+	default:
+		return linkKey{node: node}
 	}
+}
+
+// enqueue queues req for another broker, or fails it if too many are queued.
+func (r *Relay) enqueue(node event.NodeID, req request) {
+	key := linkKeyOf(node, req.body)
 	l := r.links[key]
 	if l == nil {
-		l = &link{linkKey: key}
+		l = &link{key: key}
 		r.links[key] = l
 	}
 	if len(l.queue) >= maxPending {
-		req.done(unreachable(req.body))
+		req.fail()
 		return
 	}
+
 	l.queue = append(l.queue, req)
-	if len(l.queue) == 1 {
+	if len(l.queue) == 1 { // Otherwise the link is ready already, or becomes so with its next response.
 		r.ready = append(r.ready, l)
 	}
 }
 
+// flush sends the queued requests of the ready links, as far as their windows allow.
 func (r *Relay) flush() {
+	maxInFlight := max(window/r.cfg.Shards, 1)
 	for _, l := range r.ready {
-		for len(l.queue) > 0 && l.inFlight < max(window/r.cfg.Shards, 1) {
-			n := min(len(l.queue), maxBatch)
-			if l.share && l.appends {
-				n = 1 // each may be as large as a batch can be
-			}
-			r.send(l, l.queue[:n])
-			l.queue = l.queue[n:]
+		for len(l.queue) > 0 && l.inFlight < maxInFlight {
+			batch := l.takeBatch()
+			r.send(l, batch)
 		}
 	}
 	r.ready = r.ready[:0]
 }
 
-func (r *Relay) send(l *link, requests []request) {
-	self, peer := r.image.Broker(r.cfg.Node), r.image.Broker(l.node)
+// takeBatch removes the requests of the next batch from the queue.
+func (l *link) takeBatch() []request {
+	n := min(len(l.queue), maxBatch)
+	if l.key.share && l.key.appends {
+		n = 1 // Each append of dead letters may be as large as a record batch can be.
+	}
+	batch := l.queue[:n]
+	l.queue = l.queue[n:]
+	return batch
+}
+
+func (r *Relay) send(l *link, batch []request) {
+	self, peer := r.image.Broker(r.cfg.Node), r.image.Broker(l.key.node)
 	if self == nil || peer == nil {
-		fail(requests)
+		failAll(batch)
 		return
 	}
-	id := r.nextID()
+
 	l.inFlight++
-	r.inFlight[id] = flight{l, requests}
-	if l.share {
-		m := &event.RelayShare{From: self.Node}
-		for _, req := range requests {
-			m.Ops = append(m.Ops, *req.body.(*event.ShareOp))
-		}
-		r.out.SendRequest(l.node, peer.PeerAddress(), id, m)
-		return
+	id := r.calls.Expect(func(reply event.Body) { r.onResponse(l, batch, reply) })
+	var body event.Body
+	if l.key.share {
+		body = newRelayShare(self.Node, batch)
+	} else {
+		body = r.newRelayTxn(self, id, batch)
 	}
-	m := &event.RelayTxn{Origin: event.RelayOrigin{
-		Node: self.Node, BrokerEpoch: self.Epoch, Worker: r.cfg.Worker, Sequence: int64(r.lastID),
+	r.out.SendRequest(l.key.node, peer.PeerAddress(), uint64(id), body)
+}
+
+// newRelayTxn returns the request for a batch. The numbers of request IDs increase, so they also order markers (RL-2).
+func (r *Relay) newRelayTxn(self *metadata.Broker, id event.IOID, batch []request) *event.RelayTxn {
+	relayed := &event.RelayTxn{Origin: event.RelayOrigin{
+		Node: self.Node, BrokerEpoch: self.Epoch, Worker: r.cfg.Worker, Sequence: int64(id.Ordinal()),
 	}}
-	for _, req := range requests {
-		if l.appends {
-			m.Markers = append(m.Markers, *req.body.(*event.WriteMarker))
+	for _, req := range batch {
+		if marker, ok := req.body.(*event.WriteMarker); ok {
+			relayed.Markers = append(relayed.Markers, *marker)
 		} else {
-			m.Verify = append(m.Verify, *req.body.(*event.VerifyTxn))
+			relayed.Verify = append(relayed.Verify, *req.body.(*event.VerifyTxn))
 		}
 	}
-	r.out.SendRequest(l.node, peer.PeerAddress(), id, m)
+	return relayed
 }
 
-func fail(requests []request) {
+func failAll(requests []request) {
 	for _, req := range requests {
-		req.done(unreachable(req.body))
+		req.fail()
 	}
 }
 
-func (r *Relay) onResponse(ev *event.Event) {
-	f := r.inFlight[ev.RequestID.Seq]
-	delete(r.inFlight, ev.RequestID.Seq)
-	f.link.inFlight--
-	if ev.Body == nil { // the queued requests may have a new leader by now
-		fail(slices.Concat(f.requests, f.link.queue))
-		f.link.queue = nil
+// onResponse ends the requests of a batch. reply is nil if the connection has failed, and otherwise has one result for
+// each of them.
+func (r *Relay) onResponse(l *link, batch []request, reply event.Body) {
+	l.inFlight--
+	if reply == nil {
+		// The queued requests fail too, because their partitions may have new leaders by now.
+		failAll(batch)
+		failAll(l.queue)
+		l.queue = nil
 		return
 	}
-	for i, req := range f.requests {
-		if f.link.share {
-			req.done(&ev.Body.(*event.RelayShareReply).Results[i])
+
+	for i, req := range batch {
+		if l.key.share {
+			req.done(&reply.(*event.RelayShareReply).Results[i])
 		} else {
-			req.done(&ev.Body.(*event.RelayTxnReply).Results[i])
+			req.done(&reply.(*event.RelayTxnReply).Results[i])
 		}
 	}
-	if len(f.link.queue) > 0 {
-		r.ready = append(r.ready, f.link)
+	if len(l.queue) > 0 {
+		r.ready = append(r.ready, l)
 	}
 }
 
-// onRequest serves another broker's relay.
-func (r *Relay) onRequest(id event.RequestID, m *event.RelayTxn) {
-	remaining := len(m.Verify) + len(m.Markers)
+// serveRelayTxn serves another broker's relay. It responds once every verification and marker has its result.
+func (r *Relay) serveRelayTxn(id event.RequestID, batch *event.RelayTxn) {
+	remaining := len(batch.Verify) + len(batch.Markers)
 	reply := &event.RelayTxnReply{Results: make([]event.TxnResult, remaining)}
 	if remaining == 0 {
 		r.out.Reply(id, reply)
+		return
 	}
-	result := func(i int) callback {
-		return func(res event.Body) {
-			reply.Results[i] = *res.(*event.TxnResult)
+	newRequest := func(index int, body event.Rejectable) request {
+		return request{body, func(result event.Body) {
+			reply.Results[index] = *result.(*event.TxnResult)
 			remaining--
 			if remaining == 0 {
 				r.out.Reply(id, reply)
 			}
-		}
+		}}
 	}
-	for i := range m.Verify {
-		r.route(&m.Verify[i], false, result(i))
+
+	for i := range batch.Verify {
+		r.route(newRequest(i, &batch.Verify[i]), thisBroker)
 	}
-	inOrder := len(m.Markers) > 0 && r.advance(m.Origin)
-	for i := range m.Markers {
-		if done := result(len(m.Verify) + i); inOrder {
-			r.route(&m.Markers[i], false, done)
+	if len(batch.Markers) == 0 {
+		return
+	}
+
+	inOrder := r.isNewest(batch.Origin)
+	if inOrder {
+		r.latest[source{batch.Origin.Node, batch.Origin.Worker}] = batch.Origin
+	}
+	for i := range batch.Markers {
+		req := newRequest(len(batch.Verify)+i, &batch.Markers[i])
+		if inOrder {
+			r.route(req, thisBroker)
 		} else {
-			done(unreachable(&m.Markers[i]))
+			req.fail()
 		}
 	}
 }
 
-// advance records o and returns true, unless a later request of the same relay has arrived on a newer connection.
-func (r *Relay) advance(o event.RelayOrigin) bool {
-	if r.image == nil || r.image.Broker(o.Node) == nil {
+// isNewest reports whether markers come from a known broker, and no later request of the same relay has overtaken them
+// on a newer connection (RL-2).
+func (r *Relay) isNewest(origin event.RelayOrigin) bool {
+	if r.image == nil || r.image.Broker(origin.Node) == nil {
 		return false
 	}
 	if mutant.Enabled(mutant.TxnMarkerUnfenced) {
 		return true
 	}
-	from := source{o.Node, o.Worker}
-	last := r.latest[from]
-	if cmp.Or(cmp.Compare(o.BrokerEpoch, last.BrokerEpoch), cmp.Compare(o.Sequence, last.Sequence)) <= 0 {
-		return false
-	}
-	r.latest[from] = o
-	return true
+	last := r.latest[source{origin.Node, origin.Worker}]
+	order := cmp.Or(cmp.Compare(origin.BrokerEpoch, last.BrokerEpoch), cmp.Compare(origin.Sequence, last.Sequence))
+	return order > 0
 }
