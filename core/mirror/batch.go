@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"math"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,25 +14,40 @@ import (
 //
 // The I/O layer calls it, so that the checksums are not computed on an event loop.
 func Convert(records []byte) (batches [][]byte, code event.Code) {
-	const magicAt = 16 // in every format
-	for len(records) > magicAt && code == event.CodeNone {
-		b, rest, err := record.Parse(records)
-		switch {
-		case records[magicAt] < 2:
-			code = event.CodeUnsupportedForMessageFmt
-		case err == record.ErrShort: //nolint:errorlint // Parse does not wrap
-			return batches, event.CodeNone
-		case err != nil || record.Verify(b) != nil || !isCoherent(b):
-			code = event.CodeCorruptMessage
-		default:
-			convert(b)
-			batches, records = append(batches, b), rest
+	for {
+		batch, rest, problem := parseBatch(records)
+		if batch == nil && len(batches) == 0 {
+			return nil, problem
 		}
+		if batch == nil { // The next fetch starts with the unusable batch, and then reports any error.
+			return batches, event.CodeNone
+		}
+		convert(batch)
+		batches = append(batches, batch)
+		records = rest
 	}
-	if len(batches) > 0 {
-		return batches, event.CodeNone
+}
+
+// magicAt is the position of the format version, which is the same in every format.
+const magicAt = 16
+
+// parseBatch returns the first batch of records. It returns nil with CodeNone if that batch is truncated or absent, and
+// nil with an error if it is unusable.
+func parseBatch(records []byte) (batch record.Batch, rest []byte, code event.Code) {
+	if len(records) <= magicAt {
+		return nil, nil, event.CodeNone
 	}
-	return nil, code
+	if records[magicAt] < 2 {
+		return nil, nil, event.CodeUnsupportedForMessageFmt
+	}
+	batch, rest, err := record.Parse(records)
+	if errors.Is(err, record.ErrShort) {
+		return nil, nil, event.CodeNone
+	}
+	if err != nil || record.Verify(batch) != nil || !isCoherent(batch) {
+		return nil, nil, event.CodeCorruptMessage
+	}
+	return batch, rest, event.CodeNone
 }
 
 // isCoherent reports whether the producer table can interpret b.
@@ -40,7 +56,14 @@ func isCoherent(b record.Batch) bool {
 		return true
 	}
 	_, isMarker := b.Marker()
-	return b.Control() == isMarker && (b.Transactional() || !isMarker) && (b.ProducerID() >= 0 || !b.Transactional())
+	switch {
+	case b.Control() != isMarker:
+		return false
+	case b.Transactional():
+		return b.ProducerID() >= 0
+	default:
+		return !isMarker
+	}
 }
 
 // hop is added to a producer ID by each mirror, because a source can have both its own producers and mirrored ones.
@@ -54,11 +77,10 @@ func convert(b record.Batch) {
 	if id >= 0 {
 		id = (id+hop)&(event.MirroredProducers-1) | event.MirroredProducers
 	}
-	sequence := epochAsSequence(b.LeaderEpoch())
 	if mutant.Enabled(mutant.MirrorKeepsProducers) {
 		id = b.ProducerID()
 	}
-	b.SetProducer(id, sequence)
+	b.SetProducer(id, epochAsSequence(b.LeaderEpoch()))
 }
 
 // epochAsSequence encodes a leader epoch as a negative number, which clients and brokers take for no sequence.

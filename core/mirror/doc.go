@@ -8,25 +8,64 @@
 //	group coordinators <--|   topics, configs, offsets, promotion     |-- controller, group coordinators
 //	                      +-------------------------------------------+
 //
-// A mirror is a config resource, and each of its topics has a metadata.Origin. The Manager reaches both clusters with
-// event.MirrorCall, which the I/O layer executes as a Kafka client.
+// A mirror is a config resource, and each of its topics has a metadata.Origin. A link is one broker's part of one
+// mirror. The Manager reaches both clusters with event.MirrorCall, which the I/O layer executes as a Kafka client.
 //
-// When a broker becomes the leader of a mirrored partition, it loads the checkpoint, asks the shard where the log ends,
-// and fetches from there. After any failed append it asks again. A partition that could lose or misplace a record stops
-// for good, except as skip.go describes. Other errors are retried.
+// # Partitions
+//
+// When a broker becomes the leader of a mirrored partition, it loads the checkpoint, probes the shard for the end of
+// the log, and fetches from there:
+//
+//	new --checkpoint loaded--> probing --end of the log known--> copying --records could be lost--> stopped
+//	                              ^                                 |
+//	                              +-----failed append, or skip------+
+//
+// A copying partition checks each fetched batch, queues it, and appends the queue with several requests in flight.
+// Empty batches, called fillers, cover the offsets that the source no longer has. After a failed append the partition
+// discards its queue, waits for the other appends, and probes again. A response to an earlier fetch is then ignored.
+//
+// A partition that could lose or misplace a record stops for good, except as skip.go describes. Other errors are
+// retried. The end of the leader epoch or of the mirror closes the partition, in any state.
+//
+// The partitions that one source broker leads share a stream, which has one fetch in flight.
+//
+// # Rounds
+//
+// One broker, the mirror's coordinator, repeats these steps. A step starts when all requests of the previous one have
+// ended. A new revision of the mirror abandons the round.
+//
+//	readSource --> syncTopics --> readProgress --> listGroups --> syncGroups --> checkDrained --> finish
+//
+// finish stores the round's problems in the mirror's configs. During a promotion, it makes the mirror promoted once
+// consecutive rounds have found the copy complete and the source unchanged for the quiet period.
+//
+// # Durability
+//
+// The log alone determines where a copy continues: each stored batch has its leader epoch in the source. A checkpoint
+// is committed about twice a second, so it trails the log. It carries what the log cannot tell the next leader, such as
+// a stop, and it is how the coordinator learns each partition's progress. Rounds keep nothing but the mirror's configs:
+// a new coordinator starts the quiet period again.
 //
 // Invariants:
 //
 //	MI-1  A batch is appended only at the offset that it has in the source, and only if the source still has the
-//	      leader epoch of the batch before it. The log is therefore a prefix of the source's. (by construction)
+//	      leader epoch of the batch before it. The queue has no gaps, so the log is a prefix of the source's.
 //	MI-2  Offsets are skipped only before the first copied record, if compaction at the source cannot have removed a
 //	      tombstone or marker among them, or if the operator allows it for deleted ones. (by construction)
 //	MI-3  A copied group offset is not above the committed end of its partition. (by construction)
-//	MI-4  A mirror promotes itself only if the source's logs and offsets stayed the same for its quiet period, and
-//	      the target has all of them. (by construction)
-//	MI-5  Every request of the Manager gets one response.
+//	MI-4  A mirror promotes itself only after a complete round without problems, and only if the source's logs and
+//	      offsets stayed the same for its quiet period, and the target has all of them.
+//	MI-5  The Manager sends only requests that the I/O layer can execute. A stream has at most one fetch in flight,
+//	      and a partition is in at most one.
+//	MI-6  A partition loads its checkpoint once, before its first probe. Nothing is queued or appended during a
+//	      probe, and only a copying partition queues batches.
+//	MI-7  After a probe, the committed end of a partition is at most the end of its queue, and equals it when no
+//	      batch is queued or being appended.
+//	MI-8  The memory that is counted is that of the fetches, queues and appends in progress.
+//	MI-9  A round finishes at most once, and has no request in flight by then.
 //
-// It does not copy ACLs, quotas, users, transactional IDs or the progress of share groups.
+// It does not copy ACLs, quotas, users, transactional IDs or the progress of share groups. It does not keep clients
+// from writing a mirrored topic: the router and the shard do.
 //
-// Start with manager.go, then partition.go and stream.go. The coordinator is in round.go.
+// Start with manager.go and link.go, then partition.go, accept.go and stream.go. The coordinator is in round.go.
 package mirror

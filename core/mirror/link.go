@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -10,85 +9,130 @@ import (
 
 // link is this broker's part of one mirror.
 type link struct {
-	metadata.Mirror
-	m          *Manager
+	manager      *Manager
+	def          metadata.Mirror
+	skipsDeleted func(topic string) bool // matches def.SkipDeleted
+
 	partitions []*partition // those that this broker leads, by topic name and number
-	streams    []*stream
-	copied     uint64 // bytes committed since the link was created
-	skipped    uint64 // deleted offsets that were skipped since then
+	streams    []*stream    // one for each source broker that leads some of them
+	copied     uint64       // bytes committed since the link was created
+	skipped    uint64       // deleted offsets that were skipped since then
 
-	skipsDeleted func(topic string) bool
+	rate        int64      // this broker's share of def.Rate, in bytes per second; 0 for no limit
+	nextFetchAt event.Time // when rate allows the next fetch
 
-	rate      int64      // this broker's share of Rate
-	notBefore event.Time // of the next fetch, by rate
-
-	refreshing             bool
-	refreshAt, refreshedAt event.Time // of the source's metadata
+	// Reading the source's metadata (locate.go).
+	refreshing  bool
+	refreshAt   event.Time
+	refreshedAt event.Time
 
 	checkpointer checkpointer
 	rounds       rounds
 }
 
+func newLink(m *Manager) *link {
+	l := &link{manager: m}
+	l.checkpointer.link = l
+	l.rounds.link = l
+	return l
+}
+
+// belongsTo reports whether def is a revision of the link's mirror, and not of a later mirror with the same name.
+func (l *link) belongsTo(def *metadata.Mirror) bool {
+	return l.def.Name == def.Name && l.def.ID == def.ID
+}
+
+func (l *link) paused() bool { return l.def.State == metadata.MirrorPaused }
+
+func (l *link) promoting() bool { return l.def.State == metadata.MirrorPromoting }
+
 // update applies the definition and the partition leaders of a new image.
 func (l *link) update(def metadata.Mirror) {
-	m := l.m
-	if def.Revision != l.Revision {
-		l.refreshAt, l.notBefore, l.checkpointer.saveAt = m.now, m.now, m.now
+	m := l.manager
+	revised := def.Revision != l.def.Revision
+	l.def = def
+	if revised { // An operator's change takes effect without waiting for any timer.
+		l.refreshAt = m.now
+		l.nextFetchAt = m.now
+		l.checkpointer.saveAt = m.now
 		l.skipsDeleted = compile(def.SkipDeleted)
-		l.rounds.reset(&def)
+		l.rounds.reset()
 	}
-	l.Mirror = def
-	previous := l.partitions
-	old := make(map[event.TP]*partition, len(previous))
-	for _, p := range previous {
-		old[p.tp] = p
-	}
-	l.partitions = nil
+
+	topics := m.image.TopicsOf(&def)
+	l.updatePartitions(topics)
+
 	total := int64(0)
-	for _, t := range m.image.TopicsOf(&def) {
-		origin, _ := m.image.Origin(t.Name)
-		policy := m.settings.Limits(m.image.Configs(event.ResourceTopic, t.Name)).Compaction
-		skipsDeleted := l.skipsDeleted(t.Name)
-		total += int64(t.Count())
-		for x := range t.Partitions() {
-			tp := event.TP{Topic: t.ID, Partition: x.Number}
-			if x.Leader != m.cfg.Node {
+	for _, topic := range topics {
+		total += int64(topic.Count())
+	}
+	m.out.Touch(int(total))
+	l.rate = shareOfRate(def.Rate, int64(len(l.partitions)), total)
+}
+
+// shareOfRate returns the part of a mirror's rate limit for a broker that leads led of its total partitions.
+func shareOfRate(rate, led, total int64) int64 {
+	if rate <= 0 {
+		return 0
+	}
+	return max(rate*led/max(total, 1), 1)
+}
+
+// updatePartitions opens the partitions of topics whose leader epoch on this broker has begun, and closes those whose
+// epoch has ended.
+func (l *link) updatePartitions(topics []*metadata.Topic) {
+	m := l.manager
+	previous := l.partitions
+	unmatched := make(map[event.TP]*partition, len(previous))
+	for _, p := range previous {
+		unmatched[p.tp] = p
+	}
+
+	l.partitions = nil
+	for _, topic := range topics {
+		origin, _ := m.image.Origin(topic.Name)
+		compaction := m.settings.Limits(m.image.Configs(event.ResourceTopic, topic.Name)).Compaction
+		skipsDeleted := l.skipsDeleted(topic.Name)
+		for assignment := range topic.Partitions() {
+			if assignment.Leader != m.cfg.Node {
 				continue
 			}
-			p := old[tp]
-			if p != nil && p.leaderEpoch == x.LeaderEpoch {
-				delete(old, tp)
+			tp := event.TP{Topic: topic.ID, Partition: assignment.Number}
+			p := unmatched[tp]
+			if p != nil && p.leaderEpoch == assignment.LeaderEpoch {
+				delete(unmatched, tp)
 			} else {
-				p, l.refreshAt = newPartition(l, t.Name, tp, x.LeaderEpoch, origin), m.now
+				p = newPartition(l, topic.Name, tp, assignment.LeaderEpoch, origin)
+				l.refreshAt = m.now
 			}
-			p.tombstoneMs, p.skipsDeleted = policy.DeleteRetentionMs, skipsDeleted
+			p.tombstoneMs = compaction.DeleteRetentionMs
+			p.skipsDeleted = skipsDeleted
 			p.resumeOvertaken()
 			l.partitions = append(l.partitions, p)
 		}
 	}
-	m.out.Touch(int(total))
+
 	for _, p := range previous {
-		if old[p.tp] == p {
+		if unmatched[p.tp] == p {
 			p.close()
 		}
 	}
-	l.rate = 0
-	if def.Rate > 0 {
-		l.rate = max(def.Rate*int64(len(l.partitions))/max(total, 1), 1)
-	}
 }
 
+// close ends the link of a mirror that has been promoted or deleted. Responses to its requests may still arrive.
 func (l *link) close() {
 	for _, p := range l.partitions {
 		p.close()
 	}
-	l.partitions, l.streams, l.State = nil, nil, metadata.MirrorPromoted
+	l.partitions = nil
+	l.streams = nil
+	l.def.State = metadata.MirrorPromoted
 	l.rounds.current = nil
 }
 
 func (l *link) tick() {
-	l.m.out.Touch(len(l.partitions))
-	l.checkpointer.load(l)
+	l.manager.out.Touch(len(l.partitions))
+	l.checkpointer.load()
 	l.refresh()
 	for _, p := range l.partitions {
 		p.advance()
@@ -96,105 +140,53 @@ func (l *link) tick() {
 	for _, s := range l.streams {
 		s.fetch()
 	}
-	l.checkpointer.save(l)
-	l.rounds.tick(l)
+	l.checkpointer.save()
+	l.rounds.tick()
 }
 
-// source returns a call to a broker of the source.
-func (l *link) source(broker event.NodeID, req event.Body) *event.MirrorCall {
-	return &event.MirrorCall{Mirror: l.Name, Source: new(l.Source), Broker: broker, Request: req}
+// toSource addresses req to a broker of the source. event.NoNode means the group's coordinator, or else any broker.
+func (l *link) toSource(broker event.NodeID, req event.Body) *event.MirrorCall {
+	return &event.MirrorCall{Mirror: l.def.Name, Source: new(l.def.Source), Broker: broker, Request: req}
 }
 
-// refreshSoon makes the link look for new leaders at the source.
-func (l *link) refreshSoon() { l.refreshAt = min(l.refreshAt, l.refreshedAt+backoff) }
-
-// refresh reads the source's metadata for the led partitions, if that is due.
-func (l *link) refresh() {
-	m := l.m
-	if l.refreshing || m.now < l.refreshAt || len(l.partitions) == 0 {
-		return
-	}
-	req, asked := &event.Metadata{}, l.partitions
-	for i, p := range asked {
-		if i == 0 || p.topic != asked[i-1].topic {
-			req.Topics = append(req.Topics, event.MetadataTopic{Name: p.topic})
-		}
-	}
-	l.refreshing, l.refreshAt = true, m.now+l.Refresh
-	call(m, l.source(event.NoNode, req), func(r *event.MetadataReply, failure string) {
-		l.refreshing, l.refreshedAt = false, m.now
-		if failure != "" {
-			l.refreshAt = min(l.refreshAt, m.now+event.Second)
-			for _, p := range asked {
-				p.fail("cannot reach the source: " + failure)
-			}
-			return
-		}
-		topics := make(map[string]*event.MetadataTopicReply, len(r.Topics))
-		for i := range r.Topics {
-			topics[r.Topics[i].Name] = &r.Topics[i]
-		}
-		for _, p := range asked {
-			p.locate(topics[p.topic])
-		}
-		l.assignStreams()
-	})
-}
-
-// recreatedAfter is how many consecutive metadata responses must show another topic ID. A single one may be stale.
-const recreatedAfter = 3
-
-// locate finds the partition's leader in the source's metadata. t may be nil. Partitions are in order.
-func (p *partition) locate(t *event.MetadataTopicReply) {
-	mismatches := p.mismatches
-	p.source, p.mismatches = event.UnknownLeader(), 0
-	switch n := int(p.tp.Partition); {
-	case t == nil || t.Code == event.CodeUnknownTopicOrPartition:
-		p.fail("the topic has been deleted from the source")
-	case t.Code != event.CodeNone:
-		p.fail("cannot describe the source topic: " + describe(t.Code))
-	case t.ID != p.origin.Topic:
-		reason := fmt.Sprintf("the source topic was recreated: its ID is %s, not %s",
-			metadata.IDString(t.ID), metadata.IDString(p.origin.Topic))
-		p.mismatches = mismatches + 1
-		if p.mismatches >= recreatedAfter {
-			p.stop(reason)
-		}
-		p.fail(reason)
-	case n >= len(t.Partitions) || t.Partitions[n].Leader.Node < 0:
-		p.fail("the source partition has no leader")
-	default:
-		p.source = t.Partitions[n].Leader
-		return
-	}
-	if p.stopped == "" {
-		p.link.refreshAt = min(p.link.refreshAt, p.link.m.now+event.Second)
-	}
+// toTarget addresses req to its group's coordinator in this cluster.
+func toTarget(req event.Body) *event.MirrorCall {
+	return &event.MirrorCall{Broker: event.NoNode, Request: req}
 }
 
 // assignStreams groups the partitions by their leader at the source, and starts fetching.
 func (l *link) assignStreams() {
 	for _, s := range l.streams {
 		s.partitions = slices.DeleteFunc(s.partitions, func(p *partition) bool {
-			return p.closed || p.source.Node != s.broker
+			return p.closed || p.sourceLeader.Node != s.broker
 		})
 	}
 	for _, p := range l.partitions {
+		broker := p.sourceLeader.Node
 		switch {
-		case p.source.Node < 0:
+		case broker < 0:
 			p.stream = nil
-		case p.stream == nil || p.stream.broker != p.source.Node:
-			i := slices.IndexFunc(l.streams, func(s *stream) bool { return s.broker == p.source.Node })
-			if i < 0 {
-				i, l.streams = len(l.streams), append(l.streams, &stream{link: l, broker: p.source.Node})
-			}
-			p.stream = l.streams[i]
+		case p.stream == nil || p.stream.broker != broker:
+			p.stream = l.openStream(broker)
 			p.stream.partitions = append(p.stream.partitions, p)
 		}
 	}
 	l.streams = slices.DeleteFunc(l.streams, func(s *stream) bool { return len(s.partitions) == 0 })
+
 	for _, s := range l.streams {
 		s.measureIdle()
 		s.fetch()
 	}
+}
+
+// openStream returns the stream from a source broker, and creates it if necessary.
+func (l *link) openStream(broker event.NodeID) *stream {
+	for _, s := range l.streams {
+		if s.broker == broker {
+			return s
+		}
+	}
+	s := &stream{manager: l.manager, link: l, broker: broker}
+	l.streams = append(l.streams, s)
+	return s
 }

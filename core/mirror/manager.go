@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // Config configures a Manager.
@@ -24,8 +25,10 @@ const (
 	defaultMemory = 64 << 20
 	// tickInterval is the resolution of all timers. A Manager without mirrors needs no ticks.
 	tickInterval = 100 * event.Millisecond
-	// backoff is the pause before a failed request is repeated.
-	backoff = 300 * event.Millisecond
+	// retryDelay is the pause before a failed request is repeated.
+	retryDelay = 300 * event.Millisecond
+	// statsInterval is how often Stats is sampled.
+	statsInterval = event.Second
 )
 
 // Manager is the state machine that runs a broker's part of every mirror.
@@ -34,9 +37,8 @@ type Manager struct {
 	image    *metadata.Image
 	settings *metadata.Settings // as of image
 	links    []*link            // the active mirrors, by name
-	lastID   uint64
-	pending  map[uint64]func(event.Body) // continuations by request; never iterated
-	buffered int64                       // bytes counted against cfg.Memory
+	calls    *wait.Calls
+	buffered int64 // bytes counted against cfg.Memory
 	tickAt   event.Time
 	statsAt  event.Time
 	stats    *Stats
@@ -50,7 +52,7 @@ type Manager struct {
 // New returns a Manager, which starts at the first ImageUpdate that has a mirror.
 func New(cfg Config) *Manager {
 	cfg.Memory = cmp.Or(cfg.Memory, defaultMemory)
-	return &Manager{cfg: cfg, pending: map[uint64]func(event.Body){}, tickAt: event.Never}
+	return &Manager{cfg: cfg, calls: wait.NewCalls(event.MirrorManager()), tickAt: event.Never}
 }
 
 // Needs reports whether the Manager must receive an update.
@@ -63,42 +65,46 @@ func (m *Manager) NextDeadline() event.Time { return m.tickAt }
 
 // Step applies one event.
 func (m *Manager) Step(ev *event.Event, out *event.Buf) {
-	m.now, m.wall, m.out = ev.Now, ev.Wall, out
-	switch update, isUpdate := ev.Body.(*event.ImageUpdate); {
+	m.now = ev.Now
+	m.wall = ev.Wall
+	m.out = out
+
+	update, isUpdate := ev.Body.(*event.ImageUpdate)
+	switch {
 	case isUpdate:
-		m.adopt(update.Image.(*metadata.Image))
+		m.onImage(update.Image.(*metadata.Image))
 	case ev.Kind == event.KindTick:
 		m.tick()
-	case ev.RequestID != event.RequestID{}: // a shard also reports the markers that it writes after a promotion
-		id := event.IOID(ev.RequestID.Seq).Ordinal()
-		then := m.pending[id]
-		if then == nil {
-			invariant.Violated("MI-5: second response to request %s", ev.RequestID)
-		}
-		delete(m.pending, id)
-		then(ev.Body)
+	case ev.RequestID == event.RequestID{}:
+		// A shard reports the markers that it writes after a promotion, although the Manager has not asked for them.
+	default:
+		m.calls.Complete(ev.RequestID, ev.Body)
 	}
 }
 
-// adopt starts, updates and ends mirrors according to a new image.
-func (m *Manager) adopt(im *metadata.Image) {
-	m.image, m.settings = im, m.cfg.Settings.At(im, m.cfg.Node)
-	old := m.links
+// onImage starts, updates and ends mirrors according to a new image.
+func (m *Manager) onImage(image *metadata.Image) {
+	m.image = image
+	m.settings = m.cfg.Settings.At(image, m.cfg.Node)
+
+	unmatched := m.links
 	m.links = nil
-	for _, name := range im.Configured(event.ResourceMirror) {
-		def, _ := im.Mirror(name)
+	for _, name := range image.Configured(event.ResourceMirror) {
+		def, _ := image.Mirror(name)
 		if def.State == metadata.MirrorPromoted {
 			continue
 		}
-		l := &link{m: m}
-		if i := slices.IndexFunc(old, func(l *link) bool { return l.Name == name && l.ID == def.ID }); i >= 0 {
-			l = old[i]
-			old = slices.Delete(old, i, i+1)
+		var l *link
+		if i := slices.IndexFunc(unmatched, func(l *link) bool { return l.belongsTo(&def) }); i >= 0 {
+			l = unmatched[i]
+			unmatched = slices.Delete(unmatched, i, i+1)
+		} else {
+			l = newLink(m)
 		}
 		m.links = append(m.links, l)
 		l.update(def)
 	}
-	for _, l := range old {
+	for _, l := range unmatched {
 		l.close()
 	}
 	m.tickAt = min(m.tickAt, m.now)
@@ -106,46 +112,45 @@ func (m *Manager) adopt(im *metadata.Image) {
 
 func (m *Manager) tick() {
 	if len(m.links) == 0 {
-		m.tickAt, m.stats = event.Never, nil
+		if m.calls.Len() == 0 && m.buffered != 0 {
+			invariant.Violated("MI-8: no mirror and no request is left, but %d bytes are counted", m.buffered)
+		}
+		m.tickAt = event.Never
+		m.stats = nil
 		return
 	}
+
 	m.tickAt = m.now + tickInterval
 	for _, l := range m.links {
 		l.tick()
 	}
 	if m.now >= m.statsAt {
-		m.stats, m.statsAt = m.measure(), m.now+event.Second
+		m.stats = m.measure()
+		m.statsAt = m.now + statsInterval
 	}
 }
 
-// expect registers the continuation of a new request and returns its sequence number.
-func (m *Manager) expect(then func(event.Body)) uint64 {
-	m.lastID++
-	m.pending[m.lastID] = then
-	return uint64(event.NewIOID(event.MirrorManager(), m.lastID))
-}
-
-// internalRequest marks the sequence number of a request that no client sent.
-const internalRequest = 1 << 63
-
-// send sends a message to a state machine of this broker.
+// send sends a message to a state machine of this broker. then receives the response in a later step.
 func send[R event.Body](m *Manager, to event.Machine, body event.Body, then func(R)) {
-	seq := m.expect(func(reply event.Body) { then(reply.(R)) })
-	m.out.SendMachine(to, event.RequestID{Seq: internalRequest | seq}, body)
+	wait.Send(m.calls, m.out, to, body, then)
 }
 
-// call sends a client request. then receives either the response or an error message.
-func call[R event.Body](m *Manager, c *event.MirrorCall, then func(reply R, failure string)) {
-	m.out.SendRequest(event.NoNode, "", m.expect(func(body event.Body) {
+// call sends a client request to either cluster. In a later step, then receives either the response, or nil and an
+// error message.
+func call[R event.Body](m *Manager, req *event.MirrorCall, then func(reply R, failure string)) {
+	id := m.calls.Expect(func(body event.Body) {
 		result := body.(*event.MirrorResult)
 		reply, _ := result.Reply.(R)
 		then(reply, result.Error)
-	}), c)
+	})
+	m.out.SendRequest(event.NoNode, "", uint64(id), req)
 }
 
-// describe explains an error code of the source or of a group coordinator.
+// describe explains an error code of the source or of a group coordinator. It returns "" for CodeNone.
 func describe(code event.Code) string {
 	switch code {
+	case event.CodeNone:
+		return ""
 	case event.CodeTopicAuthorizationFailed:
 		return "the mirror's user needs Describe, DescribeConfigs and Read on the topic (TOPIC_AUTHORIZATION_FAILED)"
 	case event.CodeGroupAuthorizationFailed:

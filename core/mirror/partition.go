@@ -2,9 +2,9 @@ package mirror
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -18,61 +18,72 @@ const (
 	maxAppends    = 4 // in flight
 	appendTimeout = 30 * event.Second
 	// maxAppendBackoff limits the backoff after failed appends, each of which wastes what was fetched for it.
-	maxAppendBackoff = 32 * backoff
+	maxAppendBackoff = 32 * retryDelay
 )
 
 // partition copies one partition, during one leader epoch of this broker.
 //
-//	      committed         end      position
-//	log ------|--appending---|--empty--|--------- source
+//	logStart      progress.End                 queueEnd       position
+//	    |--committed--|--queued or being appended--|--no records--|--not fetched yet--
 type partition struct {
+	manager      *Manager
 	link         *link
 	topic        string
 	tp           event.TP
 	leaderEpoch  int32
 	origin       metadata.Origin
 	tombstoneMs  int64 // delete.retention.ms
-	skipsDeleted bool  // see metadata.Mirror.SkipDeleted
+	skipsDeleted bool  // the topic matches metadata.Mirror.SkipDeleted
 
-	source     event.Leader // the partition's leader in the source
-	stream     *stream      // nil if that is unknown
-	mismatches int          // see recreatedAfter
+	// The partition at the source.
+	sourceLeader event.Leader // its Node is negative if the leader is unknown
+	stream       *stream      // nil if the leader is unknown
+	idMismatches int          // consecutive metadata responses with another topic ID
+	sourceStart  int64        // the source's log start offset
 
-	closed        bool // this broker no longer copies it
-	loaded        bool // progress includes the stored checkpoint
-	probed        bool // the offsets below match the log
-	fetching      bool
-	trimming      bool
-	requests      int // probes and appends in flight
-	probes        int // started so far; a fetch that precedes the last is void
+	// The state of the copy.
+	closed     bool   // this broker no longer copies the partition
+	loaded     bool   // progress includes the stored checkpoint
+	probed     bool   // the offsets below match the log
+	failure    string // why the last attempt failed, or ""
+	stopReason string // why the copy will never continue, or ""
+
+	// Requests.
+	fetching      bool       // a stream has a request in flight for the partition
+	trimming      bool       // a ShardDeleteRecords is in flight
+	inFlight      int        // appends, or the one probe
+	probes        int        // started so far; a fetch that was sent before the last one is ignored
+	retryAt       event.Time // no fetch, probe or trim starts before it
 	appendBackoff timer.Backoff
-	retryAt       event.Time
-	failure       string // why the last attempt failed
-	stopped       string // why the partition will never continue
 
-	fresh       bool  // nothing has been copied, so the copy may start at any offset
-	start       int64 // the log start offset
-	end         int64 // where the log will end once the queue is appended
-	position    int64 // the next offset to fetch
-	epoch       int32 // the source's leader epoch before position, or -1
-	queue       []record.Batch
-	backlog     int64 // bytes queued or being appended
-	sourceStart int64
-	skip        *skip // nil unless deleted offsets are being skipped
-	sample      sample
-	drainedAt   int64 // the revision at which the last fetch found nothing left, or 0
+	// Offsets and batches. They are valid while probed is set.
+	fresh     bool  // nothing has been copied, so the copy may start at any offset
+	logStart  int64 // the log start offset in this cluster
+	queueEnd  int64 // where the log will end once the queue is appended
+	position  int64 // the next offset to fetch
+	lastEpoch int32 // the source's leader epoch before position, or -1
+	queue     []record.Batch
+	backlog   int64  // bytes queued or being appended
+	skip      *skip  // nil unless deleted offsets are being skipped
+	sample    sample // the zero value unless the copy has yet to reach an observed end of the source
+	drainedAt int64  // the mirror's revision when the last fetch was sent, if it found nothing left; otherwise 0
 
-	progress Checkpoint // the fields that outlast a leader
+	// progress holds the fields of the checkpoint that accumulate, and that the next leader therefore continues from.
+	// The checkpoint method derives the others.
+	progress Checkpoint
 	saved    Checkpoint // as last committed
 }
 
-// sample is an observation that the source's log ended at or before offset at the wall time ms.
-type sample struct{ offset, ms int64 }
-
 func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin metadata.Origin) *partition {
 	return &partition{
-		link: l, topic: topic, tp: tp, leaderEpoch: leaderEpoch, origin: origin, source: event.UnknownLeader(),
-		appendBackoff: timer.Backoff{Min: backoff, Max: maxAppendBackoff},
+		manager:       l.manager,
+		link:          l,
+		topic:         topic,
+		tp:            tp,
+		leaderEpoch:   leaderEpoch,
+		origin:        origin,
+		sourceLeader:  event.UnknownLeader(),
+		appendBackoff: timer.Backoff{Min: retryDelay, Max: maxAppendBackoff},
 		progress:      Checkpoint{Topic: tp.Topic, Epoch: -1, SourceEnd: -1, SafeMs: origin.CreatedMs},
 	}
 }
@@ -82,242 +93,216 @@ func (p *partition) close() {
 	p.discardQueue()
 }
 
-// fail notes an error that a later attempt may not have.
-func (p *partition) fail(reason string) { p.failure, p.drainedAt = reason, 0 }
-
-// stop ends the copy for good. Batches that are already queued are still appended.
-func (p *partition) stop(reason string) {
-	p.stopped, p.drainedAt = cmp.Or(p.stopped, reason), 0
-}
-
-func (p *partition) shard() event.Machine {
-	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(p.tp, p.link.m.cfg.Shards)}
-}
-
-func (p *partition) hold(bytes int64) {
-	p.backlog += bytes
-	p.link.m.buffered += bytes
-}
-
-func (p *partition) discardQueue() {
-	for _, b := range p.queue {
-		p.hold(-int64(len(b)))
-	}
-	p.queue = nil
-}
-
-// advance sends the shard whatever is due.
-func (p *partition) advance() {
-	switch {
-	case p.closed || !p.loaded:
-	case p.probed:
-		for len(p.queue) > 0 && p.requests < maxAppends {
-			p.append()
-		}
-		p.trim()
-	case p.requests == 0 && p.link.m.now >= p.retryAt: // an earlier append could still move the end of the log
-		p.requests++
-		p.probes++
-		send(p.link.m, p.shard(), &event.ProbeMirror{TP: p.tp, LeaderEpoch: p.leaderEpoch}, p.onProbed)
-	}
-}
-
-// onProbed continues the copy from the end of the log (MI-1).
-func (p *partition) onProbed(r *event.MirrorProbed) {
-	p.requests--
-	if r.Code != event.CodeNone {
-		p.failLocally(r.Failure)
-		return
-	}
-	c, last := &p.progress, record.Batch(r.Last)
-	if r.End < c.End { // after an unclean election
-		c.SafeMs, c.SyncedMs, p.sample = p.origin.CreatedMs, 0, sample{}
-	}
-	if last != nil {
-		c.Epoch = sourceEpoch(last)
-	} else if r.End != c.End {
-		c.Epoch = -1
-	}
-	if mutant.Enabled(mutant.MirrorForgetsEpoch) {
-		c.Epoch = -1
-	}
-	c.End = r.End
-	c.Started = c.Started || r.End > 0 && (last == nil || !last.IsFiller() || c.Epoch >= 0)
-	p.probed, p.fresh, p.start, p.end, p.position, p.epoch = true, !c.Started, r.Start, r.End, r.End, c.Epoch
+// setFailure notes an error that a later attempt may not have. An empty reason clears the last one.
+func (p *partition) setFailure(reason string) {
+	p.failure = reason
 	p.drainedAt = 0
-	p.beginSkip(r.Open)
+}
+
+// stop ends the copy for good, and keeps the first reason. Batches that are already queued are still appended.
+func (p *partition) stop(reason string) {
+	p.stopReason = cmp.Or(p.stopReason, reason)
+	p.drainedAt = 0
+}
+
+func (p *partition) stopped() bool { return p.stopReason != "" }
+
+// shouldFetch reports whether the partition is neither closed, stopped nor paused.
+func (p *partition) shouldFetch() bool { return !p.closed && !p.stopped() && !p.link.paused() }
+
+// resumeStream lets the partition's stream fetch without waiting for the next tick.
+func (p *partition) resumeStream() {
 	if p.stream != nil {
 		p.stream.fetch()
 	}
 }
 
-func (p *partition) failLocally(f event.Failure) {
-	p.fail("cannot append: " + cmp.Or(f.Reason, describe(f.Code)))
-	p.retryAt = p.link.m.now + p.appendBackoff.Peek()
+func (p *partition) shard() event.Machine {
+	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(p.tp, p.manager.cfg.Shards)}
+}
+
+// advance sends the shard whatever is due.
+func (p *partition) advance() {
+	if p.closed || !p.loaded {
+		return
+	}
+	if p.probed {
+		for len(p.queue) > 0 && p.inFlight < maxAppends {
+			p.sendAppend()
+		}
+		p.trim()
+		return
+	}
+	// A probe waits for the earlier appends, because they could still move the end of the log.
+	if p.inFlight == 0 && p.manager.now >= p.retryAt {
+		p.inFlight++
+		p.probes++
+		send(p.manager, p.shard(), &event.ProbeMirror{TP: p.tp, LeaderEpoch: p.leaderEpoch}, p.onProbed)
+	}
+}
+
+// onProbed continues the copy from the end of the log (MI-1).
+func (p *partition) onProbed(log *event.MirrorProbed) {
+	p.inFlight--
+	if p.probed || p.inFlight != 0 || p.backlog != 0 {
+		invariant.Violated("MI-6: %s was copied during a probe: probed %t, %d appends in flight, backlog %d bytes",
+			p.tp, p.probed, p.inFlight, p.backlog)
+	}
+	if log.Code != event.CodeNone {
+		// Unlike a failed append, a failed probe wastes no fetch, so it does not lengthen the backoff.
+		p.retryFromProbe(log.Failure, p.appendBackoff.Peek())
+		return
+	}
+
+	p.fitProgressToLog(log)
+	p.probed = true
+	p.fresh = !p.progress.Started
+	p.logStart = log.Start
+	p.queueEnd = log.End
+	p.position = log.End
+	p.lastEpoch = p.progress.Epoch
+	p.drainedAt = 0
+	p.beginSkip(log.Open)
+	p.resumeStream()
+}
+
+// fitProgressToLog corrects the checkpoint, which can be behind the log or ahead of it.
+func (p *partition) fitProgressToLog(log *event.MirrorProbed) {
+	progress, last := &p.progress, record.Batch(log.Last)
+	if log.End < progress.End { // An unclean election has lost records, so the times that they proved are void.
+		progress.SafeMs = p.origin.CreatedMs
+		progress.SyncedMs = 0
+		p.sample = sample{}
+	}
+
+	switch {
+	case last != nil:
+		progress.Epoch = sourceEpoch(last)
+	case log.End != progress.End: // The log is empty, and the checkpoint's epoch belongs to another offset.
+		progress.Epoch = -1
+	}
+	if mutant.Enabled(mutant.MirrorForgetsEpoch) {
+		progress.Epoch = -1
+	}
+	progress.End = log.End
+
+	// Fillers without an epoch only lead up to the source's first offset, which may still move (see fill).
+	onlyLeadingFillers := last != nil && last.IsFiller() && progress.Epoch < 0
+	if log.End > 0 && !onlyLeadingFillers {
+		progress.Started = true
+	}
+}
+
+// retryFromProbe notes an error of the local log, and makes the partition probe it again after delay.
+func (p *partition) retryFromProbe(cause event.Failure, delay event.Time) {
+	p.setFailure("cannot append: " + cmp.Or(cause.Reason, describe(cause.Code)))
+	p.retryAt = p.manager.now + delay
 	p.rewind()
 }
 
 // rewind discards what has been fetched, so that the copy continues from the end of the log.
 func (p *partition) rewind() {
-	p.probed, p.skip = false, nil
+	p.probed = false
+	p.skip = nil
 	p.discardQueue()
 }
 
-func (p *partition) enqueue(b record.Batch) {
-	p.queue, p.end = append(p.queue, b), b.NextOffset()
-	p.hold(int64(len(b)))
+// enqueue adds the next batch of the log to the queue.
+func (p *partition) enqueue(batch record.Batch) {
+	if !p.probed || p.closed || p.stopped() {
+		invariant.Violated("MI-6: %s queues a batch, but is not copying: probed %t, closed %t, stopped %t",
+			p.tp, p.probed, p.closed, p.stopped())
+	}
+	if batch.BaseOffset() != p.queueEnd {
+		invariant.Violated("MI-1: %s queues a batch at offset %d, but its queue ends at %d",
+			p.tp, batch.BaseOffset(), p.queueEnd)
+	}
+	p.queue = append(p.queue, batch)
+	p.queueEnd = batch.NextOffset()
+	p.addBacklog(int64(len(batch)))
 }
 
-// accept queues the batches of a successful fetch, which was sent at the wall time sentMs.
-func (p *partition) accept(r *event.FetchPartitionReply, sentMs int64) {
-	c, fresh := &p.progress, p.fresh
-	if fresh {
-		c.SafeMs = max(c.SafeMs, sentMs)
+func (p *partition) discardQueue() {
+	for _, batch := range p.queue {
+		p.addBacklog(-int64(len(batch)))
 	}
-	for _, piece := range r.Records {
-		b := record.Batch(piece)
-		if b.NextOffset() <= p.position {
-			continue
-		}
-		if reason := p.check(b, fresh); reason != "" {
-			p.stop(reason)
-			return
-		}
-		p.position, p.epoch = b.NextOffset(), b.LeaderEpoch()
-		if b.Count() > 0 {
-			if !p.fill(b.BaseOffset()) {
-				return
-			}
-			p.enqueue(b)
-		}
-	}
-	// A source that is itself a copy looks empty until it has found its own first offset.
-	undecided := p.fresh && r.HighWatermark == 0 && len(p.origin.Clusters) > 1
-	// A consumer cannot cross a gap that no batch follows, so such a gap is filled only if it ends the source's log.
-	if p.position == r.HighWatermark && !undecided && !p.fill(p.position) {
-		return
-	}
-	p.sourceStart = r.LogStart
-	if p.backlog == 0 {
-		c.Started, p.failure = !p.fresh, ""
-	}
-	p.observe(r.HighWatermark, sentMs)
+	p.queue = nil
 }
 
-// check returns why b must not be the next batch, or "".
-func (p *partition) check(b record.Batch, fresh bool) string {
-	compacted := b.BaseOffset() > p.position || b.Count() <= b.LastOffsetDelta()
-	behindMs := p.link.m.wall - p.progress.SafeMs
-	if mutant.Enabled(mutant.MirrorMissesTombstones) {
-		compacted = false
-	}
-	switch {
-	case b.BaseOffset() < p.end:
-		return fmt.Sprintf("the source's log has changed: its batch [%d, %d) overlaps the copy, which ends at %d",
-			b.BaseOffset(), b.NextOffset(), p.end)
-	case b.BaseOffset()-p.end > maxGap:
-		return fmt.Sprintf("the source's next offset, %d, is too large", b.BaseOffset())
-	case int64(len(b)) > p.link.m.settings.LargestBatch():
-		return fmt.Sprintf("the source's batch [%d, %d) has %d bytes, but a log here can hold at most %d in one",
-			b.BaseOffset(), b.NextOffset(), len(b), p.link.m.settings.LargestBatch())
-	case compacted && !fresh && behindMs > p.tombstoneMs: // MI-2
-		return fmt.Sprintf("the source has compacted offsets from %d, and may have removed tombstones or transaction "+
-			"markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
-			p.position, behindMs, p.tombstoneMs)
-	}
-	return ""
-}
-
-// fill queues fillers up to offset to, which fixes the first offset of the copy. If it cannot, it rewinds the partition
-// and returns false.
-func (p *partition) fill(to int64) bool {
-	if !p.endSkip(to) {
-		return false
-	}
-	epoch := p.epoch
-	if p.fresh { // tells the next leader that nothing has been copied
-		epoch = -1
-	}
-	for _, b := range fillers(p.end, to, epoch) {
-		p.enqueue(b)
-	}
-	p.fresh = false
-	return true
-}
-
-// onOutOfRange handles a fetch that the source's leader has rejected. start is that leader's log start offset.
-func (p *partition) onOutOfRange(start int64) {
-	fresh := p.fresh
-	if mutant.Enabled(mutant.MirrorSkipsDeleted) {
-		fresh = true
-	}
-	switch {
-	case start <= p.position:
-		p.stop(fmt.Sprintf("the source was truncated: its log ends before offset %d", p.position))
-	case start-p.end > maxGap:
-		p.stop(fmt.Sprintf("the source's first offset, %d, is too large", start))
-	case fresh:
-		p.position, p.epoch = start, -1
-	case p.skipsDeleted:
-		p.rewind()
-		p.skip = &skip{to: start}
-	default:
-		p.stop(fmt.Sprintf("the source deleted offsets %d to %d before they were copied", p.position, start-1))
-		p.progress.Overtaken = true
+// addBacklog counts bytes against the memory limit, or releases them if bytes is negative.
+func (p *partition) addBacklog(bytes int64) {
+	p.backlog += bytes
+	p.manager.buffered += bytes
+	if p.backlog < 0 || p.backlog > p.manager.buffered {
+		invariant.Violated("MI-8: %s has a backlog of %d bytes, and %d are counted in all",
+			p.tp, p.backlog, p.manager.buffered)
 	}
 }
 
-// observe notes that the source's log ended at or before offset end at the wall time ms.
-func (p *partition) observe(end, ms int64) {
-	p.progress.SourceEnd = max(end, p.position)
-	if p.sample.ms == 0 || end <= p.progress.End {
-		p.sample = sample{end, ms}
-	}
-	p.passSample()
+// appended summarizes the batches of one append.
+type appended struct {
+	bytes        int64
+	end          int64 // the offset after the last batch
+	lastEpoch    int32 // the source's leader epoch of the last batch
+	maxTimestamp int64
 }
 
-func (p *partition) passSample() {
-	if c := &p.progress; p.sample.ms != 0 && p.sample.offset <= c.End {
-		c.SafeMs, c.SyncedMs, p.sample = max(c.SafeMs, p.sample.ms), max(c.SyncedMs, p.sample.ms), sample{}
-	}
-}
+// sendAppend sends the first batches of the queue to the shard.
+func (p *partition) sendAppend() {
+	req := &event.ShardProduce{Acks: -1, Wait: appendTimeout, Deadline: p.manager.now + appendTimeout}
+	var sent appended
+	for len(p.queue) > 0 && sent.bytes < appendBytes && len(req.Items) < appendBatches {
+		batch := p.queue[0]
+		p.queue[0] = nil // The array must not keep the batch in memory after the append.
+		p.queue = p.queue[1:]
 
-// append sends the first batches of the queue to the shard.
-func (p *partition) append() {
-	m := p.link.m
-	req := &event.ShardProduce{Acks: -1, Wait: appendTimeout, Deadline: m.now + appendTimeout}
-	size, timestamp, epoch, end := int64(0), int64(0), int32(0), int64(0)
-	for len(p.queue) > 0 && size < appendBytes && len(req.Items) < appendBatches {
-		b := p.queue[0]
-		p.queue[0], p.queue = nil, p.queue[1:]
-		size, timestamp = size+int64(len(b)), max(timestamp, b.MaxTimestamp())
-		epoch, end = sourceEpoch(b), b.NextOffset()
+		sent.bytes += int64(len(batch))
+		sent.end = batch.NextOffset()
+		sent.lastEpoch = sourceEpoch(batch)
+		sent.maxTimestamp = max(sent.maxTimestamp, batch.MaxTimestamp())
 		req.Items = append(req.Items, event.ShardProduceItem{
-			TP: p.tp, Batch: b, Internal: true, Mirrored: true, LeaderEpoch: p.leaderEpoch,
+			TP: p.tp, Batch: batch, Internal: true, Mirrored: true, LeaderEpoch: p.leaderEpoch,
 		})
 	}
-	p.requests++
-	send(m, p.shard(), req, func(r *event.ShardProduced) {
-		p.requests--
-		p.hold(-size)
-		for _, result := range r.Results {
-			if result.Code != event.CodeNone && p.probed {
-				p.failLocally(event.Failure{Code: result.Code, Reason: result.Reason})
-				p.appendBackoff.Next()
-			}
+	p.inFlight++
+	send(p.manager, p.shard(), req, func(reply *event.ShardProduced) { p.onAppended(sent, reply.Results) })
+}
+
+func (p *partition) onAppended(sent appended, results []event.ProducePartitionReply) {
+	p.inFlight--
+	p.addBacklog(-sent.bytes)
+
+	// After the first failure the results no longer matter, because the next probe finds out what the log has.
+	for i := range results {
+		if result := &results[i]; p.probed && result.Code != event.CodeNone {
+			delay := p.appendBackoff.Next()
+			p.retryFromProbe(event.Failure{Code: result.Code, Reason: result.Reason}, delay)
 		}
-		if c := &p.progress; p.probed && end > c.End {
-			c.End, c.Epoch, c.Started, p.failure = end, epoch, true, ""
-			p.appendBackoff.Reset()
-			c.SyncedMs = max(c.SyncedMs, min(timestamp, m.wall))
-			p.link.copied += uint64(size)
-			p.passSample()
-		}
-		p.advance()
-		if p.stream != nil {
-			p.stream.fetch()
-		}
-	})
+	}
+	if p.probed && sent.end > p.progress.End {
+		p.onCommitted(sent)
+	}
+
+	p.advance()
+	p.resumeStream()
+}
+
+// onCommitted moves the progress to the end of a successful append.
+func (p *partition) onCommitted(sent appended) {
+	if sent.end > p.queueEnd {
+		invariant.Violated("MI-7: %s is committed up to offset %d, but its queue ends at %d",
+			p.tp, sent.end, p.queueEnd)
+	}
+	p.failure = ""
+	p.appendBackoff.Reset()
+	p.link.copied += uint64(sent.bytes)
+
+	progress := &p.progress
+	progress.End = sent.end
+	progress.Epoch = sent.lastEpoch
+	progress.Started = true
+	progress.SyncedMs = max(progress.SyncedMs, min(sent.maxTimestamp, p.manager.wall))
+	p.applySample()
 }
 
 // wantedStart returns the source's log start offset, as far as the log can follow it.
@@ -325,20 +310,22 @@ func (p *partition) wantedStart() int64 { return min(p.sourceStart, p.progress.E
 
 // trim deletes the records that the source has deleted.
 func (p *partition) trim() {
-	m, to := p.link.m, p.wantedStart()
-	if p.trimming || to <= p.start || m.now < p.retryAt {
+	m, start := p.manager, p.wantedStart()
+	if p.trimming || start <= p.logStart || m.now < p.retryAt {
 		return
 	}
-	p.trimming = true
-	send(m, p.shard(), &event.ShardDeleteRecords{
+
+	req := &event.ShardDeleteRecords{
 		Deadline: m.now + appendTimeout, Index: []int{0}, TP: []event.TP{p.tp}, Mirrored: true,
-		Items: []event.DeleteRecordsPartition{{Offset: to}},
-	}, func(r *event.ShardDeletedRecords) {
+		Items: []event.DeleteRecordsPartition{{Offset: start}},
+	}
+	p.trimming = true
+	send(m, p.shard(), req, func(reply *event.ShardDeletedRecords) {
 		p.trimming = false
-		if r.Results[0].Code == event.CodeNone {
-			p.start = max(p.start, to)
+		if reply.Results[0].Code == event.CodeNone {
+			p.logStart = max(p.logStart, start)
 		} else {
-			p.retryAt = m.now + backoff
+			p.retryAt = m.now + retryDelay
 		}
 	})
 }

@@ -12,135 +12,178 @@ import (
 // recommitInterval is how often unchanged offsets are committed again, so that they do not expire.
 const recommitInterval = 60 * event.Second
 
-// listGroups asks every source broker for its groups.
+// listGroups is the step that asks every source broker for its groups.
 func (r *round) listGroups() {
-	l := r.link
-	if l.Groups == "" {
+	if r.link.def.Groups == "" {
 		return
 	}
-	for _, b := range r.cluster.Brokers {
-		r.tasks = append(r.tasks, func() {
-			call(l.m, l.source(b.Node, &event.ListGroups{}), func(reply *event.ListGroupsReply, failure string) {
-				r.done(func() { r.onGroupsListed(b.Node, reply, failure) })
-			})
+	for _, broker := range r.source.Brokers {
+		req := r.link.toSource(broker.Node, &event.ListGroups{})
+		addCall(r, req, func(reply *event.ListGroupsReply, failure string) {
+			r.onGroupsListed(broker.Node, reply, failure)
 		})
 	}
 }
 
 // onGroupsListed does not abort the round after an error, so that the groups of the other brokers are still copied.
 func (r *round) onGroupsListed(broker event.NodeID, reply *event.ListGroupsReply, failure string) {
-	if failure == "" && reply.Code != event.CodeNone {
+	if failure == "" {
 		failure = describe(reply.Code)
 	}
 	if failure != "" {
 		r.unsettled = true
-		r.problem("cannot list the groups of source broker %d: %s", broker, failure)
+		r.addProblem("cannot list the groups of source broker %d: %s", broker, failure)
 		return
 	}
-	for _, g := range reply.Groups {
-		switch {
-		case strings.HasPrefix(g.ID, metadata.MirrorGroupPrefix) || !r.link.rounds.groups(g.ID):
-		case strings.EqualFold(g.Type, "share"):
-			r.note("share group %s: its progress is not copied", g.ID)
-		default:
-			r.groups = append(r.groups, event.GroupID(g.ID))
+
+	for _, group := range reply.Groups {
+		holdsCheckpoints := strings.HasPrefix(group.ID, metadata.MirrorGroupPrefix)
+		if holdsCheckpoints || !r.rounds.selectsGroup(group.ID) {
+			continue
 		}
+		if strings.EqualFold(group.Type, "share") {
+			r.addNote("share group %s: its progress is not copied", group.ID)
+			continue
+		}
+		r.groups = append(r.groups, event.GroupID(group.ID))
 	}
 }
 
-// syncGroups copies the offsets of each group.
+// groupSync is the state of the step syncGroups.
+type groupSync struct {
+	round        *round
+	copies       map[string]*metadata.Topic // the mirrored topics in this cluster, by name
+	commitAll    bool                       // even unchanged offsets are committed
+	copiedBefore map[event.GroupID]uint64   // rounds.copied, as the last round left it
+	activeBefore map[event.GroupID]bool     // rounds.active, as the last round left it
+}
+
+// syncGroups is the step that copies the offsets of each group.
 func (r *round) syncGroups() {
-	l, x := r.link, &r.link.rounds
-	promoting := l.State == metadata.MirrorPromoting
-	previous, all := x.copied, promoting || l.m.now >= x.copiedAt+recommitInterval
-	active := x.active
-	x.copied, x.active = map[event.GroupID]uint64{}, map[event.GroupID]bool{}
-	if all {
-		x.copiedAt = l.m.now
+	l, rs, now := r.link, r.rounds, r.manager.now
+	step := &groupSync{
+		round:        r,
+		copies:       map[string]*metadata.Topic{},
+		commitAll:    l.promoting() || now >= rs.allCopiedAt+recommitInterval,
+		copiedBefore: rs.copied,
+		activeBefore: rs.active,
 	}
-	topics := map[string]*metadata.Topic{}
-	for _, t := range r.topics {
-		topics[t.Name] = r.copyOf(t)
+	for _, topic := range r.topics {
+		step.copies[topic.Name] = r.copyOf(topic)
 	}
-	if l.Groups != "" && len(r.groups) == 0 && !r.unsettled { // missing ACLs must show before the promotion
-		r.note("no consumer group that the mirror's user may describe matches %s", l.Groups)
+
+	// New maps forget the groups that the source no longer has.
+	rs.copied = map[event.GroupID]uint64{}
+	rs.active = map[event.GroupID]bool{}
+	if step.commitAll {
+		rs.allCopiedAt = now
 	}
+
+	// The source hides groups that the user may not describe. The operator must learn of that before the promotion.
+	if l.def.Groups != "" && len(r.groups) == 0 && !r.unsettled {
+		r.addNote("no consumer group that the mirror's user may describe matches %s", l.def.Groups)
+	}
+
 	slices.Sort(r.groups)
-	for _, id := range slices.Compact(r.groups) {
-		req := &event.OffsetFetch{GroupID: id, All: true, RequireStable: promoting}
-		r.tasks = append(r.tasks, func() {
-			call(l.m, l.source(event.NoNode, req), func(reply *event.OffsetFetchReply, failure string) {
-				r.done(func() {
-					if failure == "" && reply.Code != event.CodeNone {
-						failure = describe(reply.Code)
-					}
-					if failure != "" {
-						r.unsettled = true
-						r.problem("group %s: cannot read its offsets: %s", id, failure)
-						return
-					}
-					commit, sum := r.translate(id, reply.Topics, topics)
-					if len(commit.Topics) > 0 && sum != previous[id] {
-						r.moved = id
-					}
-					x.copied[id] = sum
-					if len(commit.Topics) > 0 && (all || active[id] || sum != previous[id]) {
-						r.commit(commit)
-					}
-				})
-			})
+	r.groups = slices.Compact(r.groups) // Two brokers list a group while its coordinator moves.
+	for _, id := range r.groups {
+		req := &event.OffsetFetch{GroupID: id, All: true, RequireStable: l.promoting()}
+		addCall(r, l.toSource(event.NoNode, req), func(reply *event.OffsetFetchReply, failure string) {
+			step.onOffsets(id, reply, failure)
 		})
 	}
 }
 
-// translate returns the commit for a group's offsets in the mirrored topics, and its digest (MI-3).
-func (r *round) translate(
-	id event.GroupID, offsets []event.TopicOffsets, topics map[string]*metadata.Topic,
-) (commit *event.OffsetCommit, sum uint64) {
-	commit = r.link.newCommit(id)
-	for _, source := range offsets {
-		t := topics[source.Name]
-		r.link.m.out.Touch(len(source.Partitions))
-		for i := 0; t != nil && i < len(source.Partitions); i++ {
-			o := &source.Partitions[i]
-			c := r.checkpoints[event.TP{Topic: t.ID, Partition: o.Partition}]
-			offset := min(o.Offset, c.End)
-			if mutant.Enabled(mutant.MirrorOffsetsUnclamped) {
-				offset = o.Offset
+// onOffsets commits the offsets that a group has at the source, unless this cluster already has them.
+func (s *groupSync) onOffsets(id event.GroupID, reply *event.OffsetFetchReply, failure string) {
+	r := s.round
+	if failure == "" {
+		failure = describe(reply.Code)
+	}
+	if failure != "" {
+		r.unsettled = true
+		r.addProblem("group %s: cannot read its offsets: %s", id, failure)
+		return
+	}
+
+	commit, sum := s.buildCommit(id, reply.Topics)
+	r.rounds.copied[id] = sum
+	if len(commit.Topics) == 0 {
+		return
+	}
+	moved := sum != s.copiedBefore[id]
+	if moved {
+		r.movedGroup = id
+	}
+	if moved || s.commitAll || s.activeBefore[id] {
+		addCall(r, toTarget(commit), func(reply *event.GroupReply, failure string) {
+			r.onGroupCommitted(id, reply, failure)
+		})
+	}
+}
+
+// buildCommit returns the commit for a group's offsets in the mirrored topics, and its digest.
+func (s *groupSync) buildCommit(id event.GroupID, topics []event.TopicOffsets) (*event.OffsetCommit, uint64) {
+	r := s.round
+	commit := r.link.newCommit(id)
+	sum := uint64(0)
+	for _, offsets := range topics {
+		r.manager.out.Touch(len(offsets.Partitions))
+		local := s.copies[offsets.Name]
+		if local == nil {
+			continue
+		}
+		for _, source := range offsets.Partitions {
+			if source.Code != event.CodeNone {
+				r.addProblem("group %s: cannot read its offset in %s-%d: %s",
+					id, local.Name, source.Partition, describe(source.Code))
+				continue
 			}
-			switch {
-			case o.Code != event.CodeNone:
-				r.problem("group %s: cannot read its offset in %s-%d: %s", id, t.Name, o.Partition, describe(o.Code))
-			case (o.Offset == 0 || o.Offset > 0 && c.Started) && c.State != Stopped:
-				addOffset(commit, t.Name, o.Partition, offset, o.Metadata)
-				sum += digest(1, t.ID, o.Partition, offset, o.Metadata) // the source's order may vary
+			checkpoint := r.checkpoints[event.TP{Topic: local.ID, Partition: source.Partition}]
+			if offset, ok := offsetToCopy(source.Offset, &checkpoint); ok {
+				addOffset(commit, local.Name, source.Partition, offset, source.Metadata)
+				sum += digest(local.ID, source.Partition, offset, source.Metadata)
 			}
 		}
 	}
 	return commit, sum
 }
 
-func (r *round) commit(req *event.OffsetCommit) {
-	r.tasks = append(r.tasks, func() {
-		call(r.link.m, target(req), func(reply *event.GroupReply, failure string) {
-			r.done(func() {
-				active := false
-				for i := 0; failure == "" && i < len(reply.Items); i++ {
-					if code := reply.Items[i]; code == event.CodeGroupSubscribedToTopic {
-						active = true
-					} else if code != event.CodeNone {
-						failure = describe(code)
-					}
-				}
-				if failure != "" {
-					r.unsettled = true
-					r.problem("group %s: cannot commit its offsets: %s", req.GroupID, failure)
-					delete(r.link.rounds.copied, req.GroupID)
-				} else if active {
-					r.note("group %s has members in this cluster, so it keeps its own offsets", req.GroupID)
-					r.link.rounds.active[req.GroupID] = true
-				}
-			})
-		})
-	})
+// offsetToCopy returns what to commit here for a group's offset at the source, if anything (MI-3).
+func offsetToCopy(source int64, c *Checkpoint) (offset int64, ok bool) {
+	offset = min(source, c.End)
+	if mutant.Enabled(mutant.MirrorOffsetsUnclamped) {
+		offset = source
+	}
+	// Until the first offset of the copy is fixed, c.End is not a position in the source's log.
+	hasPosition := source == 0 || source > 0 && c.Started
+	return offset, hasPosition && c.State != Stopped
+}
+
+func (r *round) onGroupCommitted(id event.GroupID, reply *event.GroupReply, failure string) {
+	hasMembers := false
+	if failure == "" {
+		hasMembers = slices.Contains(reply.Items, event.CodeGroupSubscribedToTopic)
+		failure = describe(firstCommitError(reply.Items))
+	}
+
+	switch {
+	case failure != "":
+		r.unsettled = true
+		r.addProblem("group %s: cannot commit its offsets: %s", id, failure)
+		delete(r.rounds.copied, id)
+	case hasMembers:
+		r.addNote("group %s has members in this cluster, so it keeps its own offsets", id)
+		r.rounds.active[id] = true
+	}
+}
+
+// firstCommitError returns the first error other than the refusal of a group that has members here, or CodeNone.
+func firstCommitError(codes []event.Code) event.Code {
+	for _, code := range codes {
+		if code != event.CodeNone && code != event.CodeGroupSubscribedToTopic {
+			return code
+		}
+	}
+	return event.CodeNone
 }

@@ -3,75 +3,100 @@ package mirror
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // quiet records since when consecutive rounds have found the target complete and the source unchanged.
 type quiet struct {
-	valid bool
-	since event.Time
-	ends  uint64
+	started    bool
+	since      event.Time
+	endsDigest uint64 // round.endsDigest of those rounds
 }
 
-func (r *round) wait(format string, args ...any) {
+// delayPromotion records why the promotion cannot complete in this round. Only the first reason is reported.
+func (r *round) delayPromotion(format string, args ...any) {
 	r.waiting = cmp.Or(r.waiting, fmt.Sprintf(format, args...))
 }
 
-// checkDrained finds out whether the target has every record, during a promotion. It is the last step, so that it also
-// covers the time in which the offsets were copied.
+// endQuery asks one source broker where its partitions end.
+type endQuery struct {
+	broker   event.NodeID
+	request  event.ListOffsets
+	copyEnds []int64 // where the copy of each partition of request ends
+}
+
+// endQueries has one query for each source broker.
+type endQueries []*endQuery
+
+// add includes a partition of the source, whose copy ends at copyEnd, in the query to its leader.
+func (qs *endQueries) add(topic string, source *event.MetadataPartition, copyEnd int64) {
+	q := qs.open(source.Leader.Node)
+	q.copyEnds = append(q.copyEnds, copyEnd)
+	q.request.Partitions = append(q.request.Partitions, event.ListOffsetsPartition{
+		Name: topic, Partition: source.Partition, CurrentEpoch: source.Leader.Epoch, Timestamp: event.TimestampLatest,
+	})
+}
+
+// open returns the query to a broker, and creates it if necessary.
+func (qs *endQueries) open(broker event.NodeID) *endQuery {
+	for _, q := range *qs {
+		if q.broker == broker {
+			return q
+		}
+	}
+	q := &endQuery{broker: broker}
+	*qs = append(*qs, q)
+	return q
+}
+
+// checkDrained is the step that finds out whether the target has every record, during a promotion. It is the last step,
+// so that it also covers the time in which the offsets were copied.
 func (r *round) checkDrained() {
-	l := r.link
-	if l.State != metadata.MirrorPromoting {
+	if !r.link.promoting() {
 		return
 	}
-	type request struct {
-		broker event.NodeID
-		body   event.ListOffsets
-		ends   []int64
-	}
-	var requests []*request
-	for _, t := range r.topics {
-		local := r.copyOf(t)
-		for j := 0; local != nil && j < len(t.Partitions); j++ {
-			p := &t.Partitions[j]
-			c, found := r.checkpoints[event.TP{Topic: local.ID, Partition: p.Partition}]
-			if reason := whyNotDrained(&c, found && c.Revision == l.Revision); reason != "" {
-				r.wait("%s-%d %s", t.Name, p.Partition, reason)
-			} else if p.Leader.Node < 0 {
-				r.wait("%s-%d has no leader at the source", t.Name, p.Partition)
-			}
-			i := slices.IndexFunc(requests, func(q *request) bool { return q.broker == p.Leader.Node })
-			if i < 0 {
-				i, requests = len(requests), append(requests, &request{broker: p.Leader.Node})
-			}
-			q := requests[i]
-			q.ends, q.body.Partitions = append(q.ends, c.End), append(q.body.Partitions, event.ListOffsetsPartition{
-				Name: t.Name, Partition: p.Partition, CurrentEpoch: p.Leader.Epoch, Timestamp: event.TimestampLatest,
-			})
-			r.ends += digest(1, t.ID, p.Partition, c.End)
-		}
-		if local == nil {
-			r.wait("topic %s does not exist here", t.Name)
-		}
+	var queries endQueries
+	for _, topic := range r.topics {
+		r.checkTopicDrained(topic, &queries)
 	}
 	if mutant.Enabled(mutant.MirrorPromotesEarly) {
-		r.waiting, r.ends, requests = "", 0, nil
+		r.waiting = ""
+		r.endsDigest = 0
+		return
 	}
-	for i := 0; i < len(requests) && r.waiting == ""; i++ {
-		q := requests[i]
-		ask(r, "read the source's end offsets", l.source(q.broker, &q.body), func(reply *event.ListOffsetsReply) {
-			for i, got := range reply.Partitions {
-				if p := &q.body.Partitions[i]; got.Code != event.CodeNone {
-					r.wait("%s-%d: cannot read the source's end offset: %s", p.Name, p.Partition, describe(got.Code))
-				} else if got.Offset != q.ends[i] {
-					r.wait("%s-%d is still being written at the source: stop its producers", p.Name, p.Partition)
-				}
-			}
+	if r.waiting != "" {
+		return
+	}
+
+	// Every checkpoint is drained, but the source may have received records since.
+	for _, q := range queries {
+		req := r.link.toSource(q.broker, &q.request)
+		addRequiredCall(r, "read the source's end offsets", req, func(reply *event.ListOffsetsReply) {
+			r.compareEnds(q, reply)
 		})
+	}
+}
+
+// checkTopicDrained examines the checkpoints of a topic of the source, and adds its partitions to queries.
+func (r *round) checkTopicDrained(topic *event.MetadataTopicReply, queries *endQueries) {
+	local := r.copyOf(topic)
+	if local == nil {
+		r.delayPromotion("topic %s does not exist here", topic.Name)
+		return
+	}
+	for i := range topic.Partitions {
+		source := &topic.Partitions[i]
+		checkpoint, found := r.checkpoints[event.TP{Topic: local.ID, Partition: source.Partition}]
+		current := found && checkpoint.Revision == r.link.def.Revision
+		if reason := whyNotDrained(&checkpoint, current); reason != "" {
+			r.delayPromotion("%s-%d %s", topic.Name, source.Partition, reason)
+		} else if source.Leader.Node < 0 {
+			r.delayPromotion("%s-%d has no leader at the source", topic.Name, source.Partition)
+		}
+		queries.add(topic.Name, source, checkpoint.End)
+		r.endsDigest += digest(topic.ID, source.Partition, checkpoint.End)
 	}
 }
 
@@ -80,7 +105,7 @@ func whyNotDrained(c *Checkpoint, current bool) string {
 	switch {
 	case current && c.Drained:
 		return ""
-	case c.State == Stopped || current && c.State == Failing:
+	case c.State == Stopped, current && c.State == Failing:
 		return "is " + c.State + ": " + c.Reason
 	case current && c.LagRecords() > 0:
 		return fmt.Sprintf("is %d offsets behind", c.LagRecords())
@@ -90,31 +115,50 @@ func whyNotDrained(c *Checkpoint, current bool) string {
 	return "is being checked by its leader"
 }
 
-// mayPromote reports whether the promotion is complete (MI-4). If not, it sets r.waiting.
-func (r *round) mayPromote() bool {
-	l, q := r.link, &r.link.rounds.quiet
-	if l.State != metadata.MirrorPromoting {
-		return false
-	}
-	if problems := l.rounds.problems; len(problems) > 0 {
-		r.waiting = problems[0]
-	}
-	switch complete := r.waiting == ""; {
-	case !complete:
-		*q = quiet{}
-		return false
-	case q.valid && q.ends != r.ends:
-		r.waiting = "the source is still being written: stop its producers"
-	case q.valid && r.moved != "":
-		r.waiting = fmt.Sprintf("group %.255s is still committing offsets at the source: stop its members", r.moved)
-	case q.valid && l.m.now >= q.since+l.QuietPeriod:
-		return true
-	default:
-		r.waiting = "confirming that the source has stopped changing"
-		if q.valid {
-			return false
+// compareEnds delays the promotion unless each partition of q ends at the source where its copy does.
+func (r *round) compareEnds(q *endQuery, reply *event.ListOffsetsReply) {
+	for i, result := range reply.Partitions {
+		asked := &q.request.Partitions[i]
+		switch {
+		case result.Code != event.CodeNone:
+			r.delayPromotion("%s-%d: cannot read the source's end offset: %s",
+				asked.Name, asked.Partition, describe(result.Code))
+		case result.Offset != q.copyEnds[i]:
+			r.delayPromotion("%s-%d is still being written at the source: stop its producers",
+				asked.Name, asked.Partition)
 		}
 	}
-	*q = quiet{valid: true, since: l.m.now, ends: r.ends}
+}
+
+// advancePromotion starts, continues or cancels the quiet period according to the outcome of the round, and reports
+// whether the promotion is complete (MI-4). If it is not, r.waiting says why.
+func (r *round) advancePromotion() (complete bool) {
+	const confirming = "confirming that the source has stopped changing"
+	rs, now := r.rounds, r.manager.now
+	if len(rs.problems) > 0 {
+		r.waiting = rs.problems[0]
+	}
+	if r.waiting != "" {
+		rs.quiet = quiet{}
+		return false
+	}
+
+	fromNow := quiet{started: true, since: now, endsDigest: r.endsDigest}
+	switch {
+	case !rs.quiet.started:
+		r.waiting = confirming
+		rs.quiet = fromNow
+	case rs.quiet.endsDigest != r.endsDigest:
+		r.waiting = "the source is still being written: stop its producers"
+		rs.quiet = fromNow
+	case r.movedGroup != "":
+		r.waiting = fmt.Sprintf("group %.255s is still committing offsets at the source: stop its members",
+			r.movedGroup)
+		rs.quiet = fromNow
+	case now < rs.quiet.since+r.link.def.QuietPeriod:
+		r.waiting = confirming
+	default:
+		return true
+	}
 	return false
 }

@@ -22,7 +22,8 @@ type skip struct {
 // resumeOvertaken continues a partition that has stopped at deleted offsets, if it may now skip them.
 func (p *partition) resumeOvertaken() {
 	if p.skipsDeleted && p.progress.Overtaken {
-		p.stopped, p.progress.Overtaken = "", false
+		p.stopReason = ""
+		p.progress.Overtaken = false
 	}
 }
 
@@ -31,33 +32,41 @@ func (p *partition) beginSkip(open []event.ProducerState) {
 	if p.skip == nil {
 		return
 	}
-	p.skip.open, p.position, p.epoch = open, p.skip.to, -1
-	p.progress.SafeMs = p.link.m.wall // no record stays that an earlier tombstone could apply to
+	p.skip.open = open
+	p.position = p.skip.to
+	p.lastEpoch = -1
+	p.progress.SafeMs = p.manager.wall // No record stays that an earlier tombstone could apply to.
 }
 
 // endSkip queues the abort markers, once the next batch is known to start at offset next. That can be below skip.to,
-// because a log can start within a batch. If the markers do not fit, it rewinds the partition and returns false.
-func (p *partition) endSkip(next int64) bool {
-	s, gap := p.skip, next-p.end
+// because a log can start within a batch. If the markers do not fit, it rewinds the partition.
+func (p *partition) endSkip(next int64) {
+	if p.skip == nil {
+		return
+	}
+	open := p.skip.open
 	p.skip = nil
-	if s == nil || gap == 0 {
-		return true
+
+	gap := next - p.queueEnd
+	if gap == 0 {
+		return
 	}
-	if gap < int64(len(s.open)) {
-		p.failLocally(event.Failure{Reason: fmt.Sprintf("the %d deleted offset(s) from %d leave no room to abort %d "+
-			"open transactions: the copy continues once the source has deleted more", gap, p.end, len(s.open))})
-		p.appendBackoff.Next()
-		return false
+	if gap < int64(len(open)) {
+		reason := fmt.Sprintf("the %d deleted offset(s) from %d leave no room to abort %d open transactions: "+
+			"the copy continues once the source has deleted more", gap, p.queueEnd, len(open))
+		delay := p.appendBackoff.Next()
+		p.retryFromProbe(event.Failure{Reason: reason}, delay)
+		return
 	}
-	p.progress.Skipped = Range{p.end, next}
+
+	p.progress.Skipped = Range{From: p.queueEnd, To: next}
 	p.link.skipped += uint64(gap)
 	if mutant.Enabled(mutant.MirrorSkipsMarkers) {
-		return true
+		return
 	}
-	for _, x := range s.open {
-		marker := record.NewMarker(event.Marker{Producer: x.Producer}, x.LastTimestamp)
-		marker.Stamp(p.end, -1)
+	for _, txn := range open {
+		marker := record.NewMarker(event.Marker{Producer: txn.Producer}, txn.LastTimestamp)
+		marker.Stamp(p.queueEnd, -1)
 		p.enqueue(marker)
 	}
-	return true
 }

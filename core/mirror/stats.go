@@ -30,29 +30,39 @@ type TopicStats struct {
 func (m *Manager) Stats() *Stats { return m.stats }
 
 func (m *Manager) measure() *Stats {
-	s := &Stats{}
+	stats := &Stats{}
 	for _, l := range m.links {
-		s.Mirrors = append(s.Mirrors, LinkStats{
-			Name: l.Name, Bytes: l.copied, Skipped: l.skipped, Problems: l.rounds.problems,
+		stats.Mirrors = append(stats.Mirrors, LinkStats{
+			Name: l.def.Name, Bytes: l.copied, Skipped: l.skipped, Problems: l.rounds.problems,
 		})
 		for i, p := range l.partitions {
 			if i == 0 || p.topic != l.partitions[i-1].topic {
-				s.Topics = append(s.Topics, TopicStats{Mirror: l.Name, Topic: p.topic})
+				stats.Topics = append(stats.Topics, TopicStats{Mirror: l.def.Name, Topic: p.topic})
 			}
-			t, c := &s.Topics[len(s.Topics)-1], p.checkpoint()
-			t.LagRecords, t.LagMs = t.LagRecords+max(c.LagRecords(), 0), max(t.LagMs, c.LagMs(m.wall))
-			switch c.State {
-			case Failing:
-				t.Failing++
-			case Stopped:
-				t.Stopped++
-			default:
-				continue
-			}
-			if t.State != Stopped && t.State != c.State {
-				t.Partition, t.Reason, t.State = p.tp.Partition, c.Reason, c.State
-			}
+			checkpoint := p.checkpoint()
+			stats.Topics[len(stats.Topics)-1].add(p.tp.Partition, &checkpoint, m.wall)
 		}
 	}
-	return s
+	return stats
+}
+
+// add includes the next partition of the topic, as of the wall time nowMs.
+func (t *TopicStats) add(partition int32, c *Checkpoint, nowMs int64) {
+	t.LagRecords += max(c.LagRecords(), 0)
+	t.LagMs = max(t.LagMs, c.LagMs(nowMs))
+
+	var worstSoFar bool
+	switch c.State {
+	case Failing:
+		t.Failing++
+		worstSoFar = t.Failing == 1 && t.Stopped == 0
+	case Stopped:
+		t.Stopped++
+		worstSoFar = t.Stopped == 1
+	}
+	if worstSoFar {
+		t.Partition = partition
+		t.Reason = c.Reason
+		t.State = c.State
+	}
 }

@@ -2,10 +2,9 @@ package mirror
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -15,181 +14,274 @@ const (
 	minFetch  = 1 << 20
 	maxFetch  = 32 << 20
 	slowFetch = 2 * event.Second
-	// longWaitMs and shortWaitMs limit a fetch's wait for records. It is short if a partition may soon want to join.
-	longWaitMs, shortWaitMs = 500, 20
+)
+
+// Limits on a fetch's wait for records. The wait is short if another partition may soon be ready to join.
+const (
+	longWaitMs  = 500
+	shortWaitMs = 20
 )
 
 // stream fetches the partitions that one source broker leads, one request at a time. The next request is sent while
 // the batches of the last are appended.
 type stream struct {
-	link       *link
-	broker     event.NodeID
-	partitions []*partition // those that have had records last are at the end
-	size       int64
-	busy       bool
-	measuring  bool
+	manager *Manager
+	link    *link
+	broker  event.NodeID
+	// partitions is in the order of the next fetch. Those that have had records last are at the end, so that a full
+	// response does not starve the others.
+	partitions []*partition
+	nextSize   int64 // bytes that the next fetch would ask for, without the limits
+	busy       bool  // a fetch, or the ListOffsets that follows it, is in flight
+	measuring  bool  // the request of measureIdle is in flight
 }
 
-// fetched identifies the state of a partition when a fetch was sent.
-type fetched struct {
-	*partition
-	probe  int
-	leader event.Leader
+// fetchItem is one partition of a request to the source, with its state when the request was sent.
+type fetchItem struct {
+	partition   *partition
+	probes      int
+	sourceEpoch int32 // the leader epoch that the request names
 }
 
-// current reports whether the response still applies.
-func (f fetched) current() bool {
-	return f.probed && f.probes == f.probe && f.copying()
+// current reports whether the response still applies to the partition.
+func (it fetchItem) current() bool {
+	p := it.partition
+	return p.probed && p.probes == it.probes && p.shouldFetch()
 }
 
-// copying reports whether the partition should fetch.
-func (p *partition) copying() bool {
-	return !p.closed && p.stopped == "" && p.link.State != metadata.MirrorPaused
+// sentFetch is a fetch in flight.
+type sentFetch struct {
+	items    []fetchItem
+	size     int64 // bytes asked for, and counted against the memory limit
+	at       event.Time
+	wallMs   int64
+	revision int64 // of the mirror
+	rate     int64 // of the link, which may lead nothing and have no share by the time of the response
 }
 
 // fetch sends the next request, if memory and the rate limit allow it.
 func (s *stream) fetch() {
-	l, m := s.link, s.link.m
-	if s.busy || m.now < l.notBefore {
+	m, l := s.manager, s.link
+	if s.busy || m.now < l.nextFetchAt || s.awaitsMemory() {
 		return
-	}
-	room, limit := m.cfg.Memory-m.buffered, max(min(maxFetch, m.cfg.Memory/3), minFetch)
-	size := max(min(s.size, limit, room), minFetch)
-	if l.rate > 0 {
-		size = min(size, l.rate/4+1)
-	}
-	req := &event.Fetch{MaxWaitMs: longWaitMs, MinBytes: 1, MaxBytes: int32(size)}
-	var asked []fetched
-	for _, p := range s.partitions {
-		switch {
-		case room < minFetch && p.backlog > 0:
-			return
-		case !p.copying():
-		case !p.probed || p.fetching || m.now < p.retryAt || p.backlog > limit:
-			req.MaxWaitMs = shortWaitMs
-		default:
-			// A leader from before the last batch would report a truncation.
-			leader := event.Leader{Node: s.broker, Epoch: max(p.source.Epoch, p.epoch)}
-			asked = append(asked, fetched{p, p.probes, leader})
-			req.Partitions = append(req.Partitions, event.FetchPartition{
-				Name: p.topic, ID: p.origin.Topic, Partition: p.tp.Partition, CurrentEpoch: leader.Epoch,
-				LastFetchedEpoch: p.epoch, Offset: p.position, MaxBytes: int32(size),
-			})
-		}
 	}
 	m.out.Touch(len(s.partitions))
-	if len(asked) == 0 {
+	size := s.fetchSize()
+	req, items := s.buildFetch(size)
+	if len(items) == 0 {
 		return
 	}
-	s.setBusy(asked, true)
+
+	s.setBusy(items, true)
 	m.buffered += size
-	sentAt, sentMs, revision := m.now, m.wall, l.Revision
-	rate := l.rate // by the time of the response, the broker may lead nothing and have no share
-	call(m, l.source(s.broker, req), func(r *event.FetchReply, failure string) {
-		m.buffered -= size
-		s.setBusy(asked, false)
-		if failure == "" && r.Code != event.CodeNone {
-			failure = describe(r.Code)
-		}
-		if failure != "" {
-			s.size = minFetch
-			for _, f := range asked {
-				s.retry(f.partition, failure)
-			}
-			return
-		}
-		bytes := s.onFetched(asked, r, sentMs, revision)
-		s.size = size / 2
-		if bytes > size/2 && m.now-sentAt < slowFetch {
-			s.size = 4 * size
-		} else if bytes > size/4 {
-			s.size = size
-		}
-		if rate > 0 && revision == l.Revision {
-			l.notBefore = max(l.notBefore, sentAt-tickInterval) + event.Time(bytes)*event.Second/event.Time(rate)
-		}
-		s.fetch()
+	sent := &sentFetch{items: items, size: size, at: m.now, wallMs: m.wall, revision: l.def.Revision, rate: l.rate}
+	call(m, l.toSource(s.broker, req), func(reply *event.FetchReply, failure string) {
+		s.onFetched(sent, reply, failure)
 	})
 }
 
-func (s *stream) setBusy(asked []fetched, busy bool) {
+func (m *Manager) freeMemory() int64 { return m.cfg.Memory - m.buffered }
+
+// sizeLimit returns the size of the largest fetch in bytes. It is also the backlog above which a partition is not
+// fetched.
+func (m *Manager) sizeLimit() int64 { return max(min(maxFetch, m.cfg.Memory/3), minFetch) }
+
+// awaitsMemory reports whether memory is short and the stream's own appends will free some. A stream without a backlog
+// always fetches, so that the others cannot starve it.
+func (s *stream) awaitsMemory() bool {
+	if s.manager.freeMemory() >= minFetch {
+		return false
+	}
+	for _, p := range s.partitions {
+		if p.backlog > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// fetchSize returns how many bytes the next fetch asks for.
+func (s *stream) fetchSize() int64 {
+	size := max(min(s.nextSize, s.manager.sizeLimit(), s.manager.freeMemory()), minFetch)
+	if rate := s.link.rate; rate > 0 {
+		size = min(size, rate/4+1) // Small fetches spread the bytes evenly over each second.
+	}
+	return size
+}
+
+// buildFetch returns a request for at most size bytes from the partitions that are ready, and one item for each.
+func (s *stream) buildFetch(size int64) (req *event.Fetch, items []fetchItem) {
+	m := s.manager
+	req = &event.Fetch{MaxWaitMs: longWaitMs, MinBytes: 1, MaxBytes: int32(size)}
+	for _, p := range s.partitions {
+		if !p.shouldFetch() {
+			continue
+		}
+		ready := p.probed && !p.fetching && m.now >= p.retryAt && p.backlog <= m.sizeLimit()
+		if !ready {
+			req.MaxWaitMs = shortWaitMs
+			continue
+		}
+
+		// The epoch fences a source leader from before the last batch, which would wrongly report a truncation.
+		epoch := max(p.sourceLeader.Epoch, p.lastEpoch)
+		items = append(items, fetchItem{partition: p, probes: p.probes, sourceEpoch: epoch})
+		req.Partitions = append(req.Partitions, event.FetchPartition{
+			Name: p.topic, ID: p.origin.Topic, Partition: p.tp.Partition, CurrentEpoch: epoch,
+			LastFetchedEpoch: p.lastEpoch, Offset: p.position, MaxBytes: int32(size),
+		})
+	}
+	return req, items
+}
+
+// setBusy marks the start or the end of a request for items.
+func (s *stream) setBusy(items []fetchItem, busy bool) {
+	if s.busy == busy {
+		invariant.Violated("MI-5: the stream from source broker %d has overlapping requests", s.broker)
+	}
 	s.busy = busy
-	for _, f := range asked {
-		f.fetching = busy
+	for _, it := range items {
+		if it.partition.fetching == busy {
+			invariant.Violated("MI-5: %s is in overlapping requests to the source", it.partition.tp)
+		}
+		it.partition.fetching = busy
 	}
 }
 
-// retry makes p fetch again later, from the leader that the source then names.
-func (s *stream) retry(p *partition, failure string) {
-	p.fail(fmt.Sprintf("cannot fetch offset %d from source broker %d: %s", p.position, s.broker, failure))
-	p.retryAt = s.link.m.now + backoff
-	s.link.refreshSoon()
+func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure string) {
+	s.manager.buffered -= sent.size
+	s.setBusy(sent.items, false)
+	if failure == "" {
+		failure = describe(reply.Code)
+	}
+	if failure != "" {
+		s.nextSize = minFetch
+		for _, it := range sent.items {
+			s.retryLater(it.partition, failure)
+		}
+		return
+	}
+
+	received := int64(0)
+	for i := range sent.items {
+		received += int64(reply.Partitions[i].Bytes())
+	}
+	s.applyResults(sent, reply.Partitions)
+	s.adaptSize(sent, received)
+	s.link.throttle(sent, received)
+	s.fetch()
 }
 
-// onFetched applies a response, and returns the size of its records in bytes.
-func (s *stream) onFetched(asked []fetched, r *event.FetchReply, sentMs, revision int64) (bytes int64) {
-	var outOfRange []fetched
-	served := map[*partition]bool{}
-	for i, f := range asked {
-		p, result := f.partition, &r.Partitions[i]
-		bytes += int64(result.Bytes())
+// adaptSize chooses the size of the next fetch from the bytes that the last one received.
+func (s *stream) adaptSize(sent *sentFetch, received int64) {
+	fast := s.manager.now-sent.at < slowFetch
+	switch {
+	case received > sent.size/2 && fast:
+		s.nextSize = 4 * sent.size
+	case received > sent.size/4:
+		s.nextSize = sent.size
+	default:
+		s.nextSize = sent.size / 2
+	}
+}
+
+// throttle delays the link's next fetch by the time that the received bytes take at its rate.
+func (l *link) throttle(sent *sentFetch, received int64) {
+	if sent.rate <= 0 || sent.revision != l.def.Revision {
+		return
+	}
+	// A delayed fetch starts up to one tick late. The link is credited with that time, but not with a longer pause.
+	start := max(l.nextFetchAt, sent.at-tickInterval)
+	l.nextFetchAt = start + event.Time(received)*event.Second/event.Time(sent.rate)
+}
+
+// retryLater makes p fetch again after a delay, from the leader that the source then names.
+func (s *stream) retryLater(p *partition, failure string) {
+	p.setFailure(fmt.Sprintf("cannot fetch offset %d from source broker %d: %s", p.position, s.broker, failure))
+	p.retryAt = s.manager.now + retryDelay
+	s.link.refreshBy(s.link.refreshedAt + retryDelay)
+}
+
+// applyResults applies the results of a fetch, which are in the order of its items.
+func (s *stream) applyResults(sent *sentFetch, results []event.FetchPartitionReply) {
+	var outOfRange []fetchItem
+	hadRecords := map[*partition]bool{}
+	for i, it := range sent.items {
+		p, result := it.partition, &results[i]
 		if mutant.Enabled(mutant.MirrorIgnoresDivergence) {
 			if result.Diverging {
-				p.epoch = -1
+				p.lastEpoch = -1
 				continue
 			}
 		}
+		if !it.current() {
+			continue
+		}
+
 		switch {
-		case !f.current():
-		case result.Code == event.CodeThrottlingQuotaExceeded: // the source's quota is a rate limit, not an error
-			p.retryAt = s.link.m.now + tickInterval
+		case result.Code == event.CodeThrottlingQuotaExceeded: // The source's quota is a rate limit, not an error.
+			p.retryAt = s.manager.now + tickInterval
 		case result.Code == event.CodeOffsetOutOfRange:
-			outOfRange = append(outOfRange, f)
+			outOfRange = append(outOfRange, it)
 		case result.Code != event.CodeNone:
-			s.retry(p, describe(result.Code))
+			s.retryLater(p, describe(result.Code))
 		case result.Diverging:
 			p.stop(fmt.Sprintf("the source was truncated: its leader epoch %d ends at offset %d, but the copy has "+
-				"epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.epoch, p.position))
+				"epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.lastEpoch, p.position))
 		default:
-			p.accept(result, sentMs)
-			p.drainedAt = 0
-			if p.position == result.HighWatermark && result.LastStable == result.HighWatermark {
-				p.drainedAt = revision
-			}
-			p.progress.Open = result.LastStable < result.HighWatermark
-			served[p] = len(result.Records) > 0
-			p.advance()
+			p.onFetched(sent, result)
+			hadRecords[p] = len(result.Records) > 0
 		}
 	}
-	var last []*partition
-	s.partitions = slices.DeleteFunc(s.partitions, func(p *partition) bool {
-		if served[p] {
-			last = append(last, p)
-		}
-		return served[p]
-	})
-	s.partitions = append(s.partitions, last...)
+	s.moveToEnd(hadRecords)
 	s.findStarts(outOfRange)
-	return bytes
+}
+
+// onFetched applies a successful result, and appends its batches.
+func (p *partition) onFetched(sent *sentFetch, result *event.FetchPartitionReply) {
+	p.accept(result, sent.wallMs)
+
+	p.progress.Open = result.LastStable < result.HighWatermark
+	p.drainedAt = 0
+	if p.position == result.HighWatermark && result.LastStable == result.HighWatermark {
+		p.drainedAt = sent.revision
+	}
+	p.advance()
+}
+
+// moveToEnd moves the selected partitions behind the others, and otherwise keeps their order.
+func (s *stream) moveToEnd(selected map[*partition]bool) {
+	var moved []*partition
+	kept := s.partitions[:0]
+	for _, p := range s.partitions {
+		if selected[p] {
+			moved = append(moved, p)
+		} else {
+			kept = append(kept, p)
+		}
+	}
+	s.partitions = append(kept, moved...)
 }
 
 // findStarts asks for the log start offsets of partitions whose fetch was out of range, in the same leader epoch.
-func (s *stream) findStarts(asked []fetched) {
-	if len(asked) == 0 {
+func (s *stream) findStarts(items []fetchItem) {
+	if len(items) == 0 {
 		return
 	}
-	s.setBusy(asked, true)
-	call(s.link.m, s.listOffsets(asked, event.TimestampEarliest), func(r *event.ListOffsetsReply, failure string) {
-		s.setBusy(asked, false)
-		for i, f := range asked {
+	s.setBusy(items, true)
+	call(s.manager, s.listOffsets(items, event.TimestampEarliest), func(reply *event.ListOffsetsReply, failure string) {
+		s.setBusy(items, false)
+		for i, it := range items {
+			if !it.current() {
+				continue
+			}
 			switch {
-			case !f.current():
 			case failure != "":
-				s.retry(f.partition, failure)
-			case r.Partitions[i].Code != event.CodeNone:
-				s.retry(f.partition, describe(r.Partitions[i].Code))
+				s.retryLater(it.partition, failure)
+			case reply.Partitions[i].Code != event.CodeNone:
+				s.retryLater(it.partition, describe(reply.Partitions[i].Code))
 			default:
-				f.onOutOfRange(r.Partitions[i].Offset)
+				it.partition.onOutOfRange(reply.Partitions[i].Offset)
 			}
 		}
 		s.fetch()
@@ -198,38 +290,51 @@ func (s *stream) findStarts(asked []fetched) {
 
 // measureIdle updates the lag of the partitions that are paused, or held back by the rate limit.
 func (s *stream) measureIdle() {
-	m := s.link.m
-	var asked []fetched
-	for _, p := range s.partitions {
-		if p.probed && p.stopped == "" && (!p.copying() || s.link.notBefore > m.now+event.Second) {
-			asked = append(asked, fetched{p, p.probes, p.source})
-		}
-	}
-	if s.measuring || len(asked) == 0 {
+	m := s.manager
+	if s.measuring {
 		return
 	}
+	throttled := s.link.nextFetchAt > m.now+event.Second
+	var items []fetchItem
+	for _, p := range s.partitions {
+		idle := throttled || !p.shouldFetch()
+		if idle && p.probed && !p.stopped() {
+			items = append(items, fetchItem{partition: p, probes: p.probes, sourceEpoch: p.sourceLeader.Epoch})
+		}
+	}
+	if len(items) == 0 {
+		return
+	}
+
 	s.measuring = true
 	sentMs := m.wall
-	call(m, s.listOffsets(asked, event.TimestampLatest), func(r *event.ListOffsetsReply, failure string) {
+	call(m, s.listOffsets(items, event.TimestampLatest), func(reply *event.ListOffsetsReply, failure string) {
 		s.measuring = false
-		for i, f := range asked {
-			if failure != "" || r.Partitions[i].Code != event.CodeNone {
-				continue
-			}
-			f.observe(r.Partitions[i].Offset, sentMs)
-			if !f.copying() {
-				f.failure = ""
+		if failure != "" {
+			return
+		}
+		for i, it := range items {
+			if result := &reply.Partitions[i]; result.Code == event.CodeNone {
+				it.partition.onMeasured(result.Offset, sentMs)
 			}
 		}
 	})
 }
 
-func (s *stream) listOffsets(asked []fetched, timestamp int64) *event.MirrorCall {
+func (p *partition) onMeasured(sourceEnd, sentMs int64) {
+	p.observeSourceEnd(sourceEnd, sentMs)
+	if !p.shouldFetch() { // No fetch will clear an earlier error, but the source has now responded.
+		p.failure = ""
+	}
+}
+
+func (s *stream) listOffsets(items []fetchItem, timestamp int64) *event.MirrorCall {
 	req := &event.ListOffsets{}
-	for _, f := range asked {
+	for _, it := range items {
+		p := it.partition
 		req.Partitions = append(req.Partitions, event.ListOffsetsPartition{
-			Name: f.topic, Partition: f.tp.Partition, CurrentEpoch: f.leader.Epoch, Timestamp: timestamp,
+			Name: p.topic, Partition: p.tp.Partition, CurrentEpoch: it.sourceEpoch, Timestamp: timestamp,
 		})
 	}
-	return s.link.source(s.broker, req)
+	return s.link.toSource(s.broker, req)
 }
