@@ -12,9 +12,15 @@ import (
 // load creates the State of a partition and starts replaying its log.
 func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 	p := &Partition{
-		rt: r, id: r.nextID(), tp: tp, epoch: epoch, calls: map[uint64]*Call{}, callbacks: map[uint64]func(){},
-		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress}, writer: writer{open: record.NewBuilder()},
-		backoff: timer.Backoff{Min: minBackoff, Max: maxBackoff},
+		rt:        r,
+		id:        r.nextID(),
+		tp:        tp,
+		epoch:     epoch,
+		calls:     map[uint64]*Call{},
+		callbacks: map[uint64]func(){},
+		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress},
+		writer:    writer{open: record.NewBuilder()},
+		backoff:   timer.Backoff{Min: minBackoff, Max: maxBackoff},
 	}
 	p.state = r.cfg.NewState(p)
 	r.byID[p.id] = p
@@ -61,11 +67,10 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 	missedTombstones := p.loadNext > 0 && purged > max(p.purged, p.loadNext)
 	p.purged = max(p.purged, purged)
 	if missedTombstones {
-		p.rt.bytes, p.bytes = p.rt.bytes-p.bytes, 0
-		p.state, p.loadNext = p.rt.cfg.NewState(p), 0
-		p.retryLater(p.readPage)
+		p.restartLoading()
 		return
 	}
+
 	before := p.loadNext
 	if r.Code == event.CodeOffsetOutOfRange {
 		p.loadNext = max(p.loadNext, r.LogStart)
@@ -81,37 +86,55 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 		p.retryLater(p.readPage)
 		return
 	}
-	p.Schedule(&p.retry, 0, p.readPage) // a cached log would otherwise be replayed in a single step
+	p.Schedule(&p.retry, 0, p.readPage) // A cached log would otherwise be replayed in a single step.
+}
+
+// restartLoading discards the State, and replays the log into a new one.
+func (p *Partition) restartLoading() {
+	p.rt.bytes -= p.bytes
+	p.bytes = 0
+	p.state = p.rt.cfg.NewState(p)
+	p.loadNext = 0
+	p.retryLater(p.readPage)
 }
 
 var errCompressed = errors.New("the batch is compressed, so no coordinator wrote it")
 
 // replay applies whole batches. Compaction may have removed any of their records, or the batches between them.
 func (p *Partition) replay(batches []byte) error {
-	txns, _ := p.state.(TxnState)
 	for len(batches) > 0 {
-		b, rest, err := record.Parse(batches)
-		switch {
-		case err != nil || b.Count() == 0:
-		case b.Control():
-			if m, ok := b.Marker(); ok && txns != nil {
-				txns.ReplayMarker(m)
-			}
-		case b.Codec() != 0:
-			err = errCompressed
-		case b.Transactional() && txns != nil:
-			producer := event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
-			err = b.WalkStored(b.Records(), func(r *record.Record) error {
-				return txns.ReplayTxn(producer, r.Key, r.Value)
-			})
-		default:
-			err = b.WalkStored(b.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
-		}
+		batch, rest, err := record.Parse(batches)
 		if err != nil {
 			return err
 		}
+		if err := p.replayBatch(batch); err != nil {
+			return err
+		}
 		p.rt.out.Touch(1)
-		p.loadNext, batches = b.NextOffset(), rest
+		p.loadNext = batch.NextOffset()
+		batches = rest
 	}
 	return nil
+}
+
+func (p *Partition) replayBatch(batch record.Batch) error {
+	txns, hasTxns := p.state.(TxnState)
+	switch {
+	case batch.Count() == 0:
+		return nil
+	case batch.Control():
+		if marker, ok := batch.Marker(); ok && hasTxns {
+			txns.ReplayMarker(marker)
+		}
+		return nil
+	case batch.Codec() != record.CodecNone:
+		return errCompressed
+	case batch.Transactional() && hasTxns:
+		producer := event.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}
+		return batch.WalkStored(batch.Records(), func(r *record.Record) error {
+			return txns.ReplayTxn(producer, r.Key, r.Value)
+		})
+	default:
+		return batch.WalkStored(batch.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
+	}
 }

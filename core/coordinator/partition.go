@@ -26,10 +26,12 @@ type Partition struct {
 	retry     Timer
 	backoff   timer.Backoff
 
-	notLoaded         event.Failure // the response to calls; zero once loaded
-	loadNext, loadEnd int64
-	purged            int64 // tombstones below this offset were removed before the last page was read
-	writer
+	notLoaded event.Failure // the response to calls; zero once loaded
+	loadNext  int64         // the next offset to replay
+	loadEnd   int64         // the end of the log when loading began
+	purged    int64         // tombstones below this offset were removed before the last page was read
+
+	writer // the partition's own write state, in write.go
 }
 
 // Call is a request in progress.
@@ -96,17 +98,22 @@ func (p *Partition) Scheduled(t *Timer) bool { return p.callbacks[t.id] != nil }
 
 // Cancel stops t.
 func (p *Partition) Cancel(t *Timer) {
-	if p.deadlines.Cancel(t.id) {
+	wasScheduled := p.deadlines.Cancel(t.id)
+	if wasScheduled {
 		delete(p.callbacks, t.id)
 		p.rt.deadlines.Set(p.id, p.deadlines.Next())
 	}
 }
 
 func (p *Partition) fireTimers() {
-	for id, due := p.deadlines.Pop(p.rt.now); due; id, due = p.deadlines.Pop(p.rt.now) {
-		f := p.callbacks[id]
+	for {
+		id, due := p.deadlines.Pop(p.rt.now)
+		if !due {
+			break
+		}
+		callback := p.callbacks[id]
 		delete(p.callbacks, id)
-		f()
+		callback()
 		p.endOperation()
 		p.rt.out.Touch(1)
 	}
@@ -119,8 +126,10 @@ const (
 	maxBackoff = 200 * event.Millisecond
 )
 
+// retryLater calls f after the next delay of the backoff.
 func (p *Partition) retryLater(f func()) {
-	p.Schedule(&p.retry, p.backoff.Next(), f)
+	delay := p.backoff.Next()
+	p.Schedule(&p.retry, delay, f)
 }
 
 // internalRequest marks the sequence number of a request that no client sent.
@@ -130,6 +139,12 @@ const internalRequest = 1 << 63
 func (p *Partition) sendToShard(m event.Body) {
 	shard := event.Machine{Role: event.RoleShard, Index: p.rt.cfg.Shard}
 	p.rt.out.SendMachine(shard, event.RequestID{Seq: internalRequest | p.id}, m)
+}
+
+// epochEnded reports whether the partition has been deleted, or has another leader or leader epoch.
+func (p *Partition) epochEnded() bool {
+	_, assignment := p.rt.image.Partition(p.tp)
+	return assignment == nil || assignment.Leader != p.rt.cfg.Node || assignment.LeaderEpoch != p.epoch
 }
 
 // unload fails all calls in progress and drops the unsent records.

@@ -64,21 +64,37 @@ func New(cfg Config) *Runtime {
 
 // Step applies a message or a tick. The last event of a turn sends the records written in that turn.
 func (r *Runtime) Step(ev *event.Event, out *event.Buf) {
-	r.now, r.wall, r.out = ev.Now, ev.Wall, out
+	r.now = ev.Now
+	r.wall = ev.Wall
+	r.out = out
+
 	if ev.Kind == event.KindMessage {
 		r.onMessage(ev)
 	} else {
-		for id, due := r.deadlines.Pop(r.now); due; id, due = r.deadlines.Pop(r.now) {
-			r.byID[id].fireTimers()
-		}
+		r.fireTimers()
 	}
 	if !ev.More {
-		for _, p := range r.unflushed {
-			p.flush()
-		}
-		clear(r.unflushed)
-		r.unflushed = r.unflushed[:0]
+		r.flush()
 	}
+}
+
+func (r *Runtime) fireTimers() {
+	for {
+		id, due := r.deadlines.Pop(r.now)
+		if !due {
+			return
+		}
+		r.byID[id].fireTimers()
+	}
+}
+
+// flush sends the records that the partitions have written in this turn.
+func (r *Runtime) flush() {
+	for _, p := range r.unflushed {
+		p.flush()
+	}
+	clear(r.unflushed)
+	r.unflushed = r.unflushed[:0]
 }
 
 // NextDeadline returns when the next KindTick is due.
@@ -117,29 +133,27 @@ func (r *Runtime) onMessage(ev *event.Event) {
 }
 
 // onImage unloads the partitions whose leader epoch has ended, and starts loading those newly led by this shard.
-func (r *Runtime) onImage(im *metadata.Image) {
-	r.image = im
-	for i, p := range r.partitions {
-		if p == nil {
-			continue
-		}
-		if _, now := im.Partition(p.tp); now == nil || now.Leader != r.cfg.Node || now.LeaderEpoch != p.epoch {
+func (r *Runtime) onImage(image *metadata.Image) {
+	r.image = image
+	for number, p := range r.partitions {
+		if p != nil && p.epochEnded() {
 			p.unload()
-			r.partitions[i] = nil
+			r.partitions[number] = nil
 		}
 	}
-	t := im.TopicNamed(r.cfg.Topic)
-	if t == nil {
+
+	topic := image.TopicNamed(r.cfg.Topic)
+	if topic == nil {
 		return
 	}
-	for len(r.partitions) < int(t.Count()) {
+	for len(r.partitions) < int(topic.Count()) {
 		r.partitions = append(r.partitions, nil)
 	}
-	for part := range t.Partitions() {
-		tp := event.TP{Topic: t.ID, Partition: part.Number}
-		led := part.Leader == r.cfg.Node && metadata.ShardOf(tp, r.cfg.Shards) == r.cfg.Shard
-		if led && r.partitions[part.Number] == nil {
-			r.partitions[part.Number] = r.load(tp, part.LeaderEpoch)
+	for assignment := range topic.Partitions() {
+		tp := event.TP{Topic: topic.ID, Partition: assignment.Number}
+		led := assignment.Leader == r.cfg.Node && metadata.ShardOf(tp, r.cfg.Shards) == r.cfg.Shard
+		if led && r.partitions[tp.Partition] == nil {
+			r.partitions[tp.Partition] = r.load(tp, assignment.LeaderEpoch)
 		}
 	}
 }

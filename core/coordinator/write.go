@@ -71,11 +71,16 @@ func (p *Partition) WriteTxn(producer event.Producer, key, value []byte) {
 	if size > p.MaxRecord() {
 		invariant.Violated("CO-5: record of %d bytes exceeds the limit of %d", size, p.MaxRecord())
 	}
-	if p.open.Size()+size+recordOverhead > p.rt.cfg.MaxBatch ||
-		p.open.ProducerID != producer.ID || p.open.ProducerEpoch != producer.Epoch {
+
+	fits := p.open.Size()+size+recordOverhead <= p.rt.cfg.MaxBatch
+	sameProducer := p.open.ProducerID == producer.ID && p.open.ProducerEpoch == producer.Epoch
+	if !fits || !sameProducer {
 		p.seal()
 	}
-	p.open.ProducerID, p.open.ProducerEpoch, p.open.Transactional = producer.ID, producer.Epoch, producer.ID >= 0
+
+	p.open.ProducerID = producer.ID
+	p.open.ProducerEpoch = producer.Epoch
+	p.open.Transactional = producer.ID >= 0
 	p.open.Add(p.rt.wall, key, value)
 	p.countRecord()
 }
@@ -107,6 +112,8 @@ func (p *Partition) countRecord() {
 	}
 }
 
+// endOperation follows each call, timer and response that a State has handled. A batch is normally sealed here, so
+// that the records of one operation stay in one batch.
 func (p *Partition) endOperation() {
 	if p.open.Size() >= p.batchTarget() {
 		p.seal()
@@ -132,8 +139,10 @@ func (p *Partition) flushAtEndOfTurn() {
 // flush sends the oldest uncommitted batches.
 func (p *Partition) flush() {
 	if p.committed == p.written {
-		return // unloaded in this turn
+		return // The partition was unloaded in this turn.
 	}
+
+	// The write ends before the second batch of any producer (CO-4). The open batch joins it if it can.
 	var items []event.ShardProduceItem
 	for i := range maxInFlight {
 		if i == len(p.sealed) && !hasProducer(p.sealed, p.open.ProducerID) {
@@ -161,6 +170,7 @@ func (p *Partition) onProduced(results []event.ProducePartitionReply) {
 			return
 		}
 	}
+
 	for _, b := range p.sealed[:len(results)] {
 		p.committed += int64(b.Count())
 		p.backlog -= min(len(b), p.batchTarget())
@@ -169,17 +179,31 @@ func (p *Partition) onProduced(results []event.ProducePartitionReply) {
 	p.busy = false
 	p.failure = event.Failure{}
 	p.backoff.Reset()
-	n := 0
-	for ; n < len(p.held) && p.held[n].records <= p.committed; n++ {
-		p.ReplyNow(p.held[n].call, p.held[n].reply)
-	}
-	p.held = slices.Delete(p.held, 0, n)
+
+	p.sendCommittedReplies()
 	if p.committed < p.written {
 		p.flushAtEndOfTurn()
 	}
-	for n = 0; n < len(p.actions) && p.actions[n].records <= p.committed; n++ {
+	p.runCommittedActions()
+}
+
+// sendCommittedReplies sends the held responses whose records are committed.
+func (p *Partition) sendCommittedReplies() {
+	n := 0
+	for n < len(p.held) && p.held[n].records <= p.committed {
+		p.ReplyNow(p.held[n].call, p.held[n].reply)
+		n++
+	}
+	p.held = slices.Delete(p.held, 0, n)
+}
+
+// runCommittedActions runs the functions of AfterCommit whose records are committed. They may add more.
+func (p *Partition) runCommittedActions() {
+	n := 0
+	for n < len(p.actions) && p.actions[n].records <= p.committed {
 		p.actions[n].run()
 		p.endOperation()
+		n++
 	}
 	p.actions = slices.Delete(p.actions, 0, n)
 }
@@ -190,8 +214,8 @@ func (p *Partition) onWriteFailed(r *event.ProducePartitionReply) {
 	if r.Code.WrongLeader() || r.Code == event.CodeKafkaStorageError {
 		p.failure.Code = event.CodeNotCoordinator
 	}
-	for _, h := range p.held {
-		p.ReplyNow(h.call, h.call.Request.ErrorReply(p.failure))
+	for _, held := range p.held {
+		p.ReplyNow(held.call, held.call.Request.ErrorReply(p.failure))
 	}
 	p.held = nil
 	p.retryLater(p.flushAtEndOfTurn)
