@@ -111,7 +111,7 @@ func (f *fixture) alter(kind int8, name, config string) event.Code {
 func (f *fixture) configure(kind int8, name string, configs ...string) {
 	f.Helper()
 	for _, config := range configs {
-		f.want(f.alter(kind, name, config), 0)
+		f.want(f.alter(kind, name, config), event.CodeNone)
 	}
 }
 
@@ -124,7 +124,7 @@ func (f *fixture) produce(n int, value string) {
 	}
 	f.want(f.call(0, &event.Produce{
 		Acks: -1, TimeoutMs: 5000, Partitions: []event.ProducePartition{{Name: "t", Batch: b.Build(), Earliest: -1}},
-	}).(*event.ProduceReply).Partitions[0].Code, 0)
+	}).(*event.ProduceReply).Partitions[0].Code, event.CodeNone)
 }
 
 func (f *fixture) offsets(action event.ShareOffsetsAction, start int64) *event.ShareOffsetsReply {
@@ -172,7 +172,7 @@ type member struct {
 
 func (f *fixture) join() *member {
 	m := &member{fixture: f, conn: event.ConnID(f.seq)}
-	f.want(m.heartbeat(event.EpochJoin).Code, 0)
+	f.want(m.heartbeat(event.EpochJoin).Code, event.CodeNone)
 	return m
 }
 

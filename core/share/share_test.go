@@ -19,7 +19,7 @@ func TestAcquire_Modes(t *testing.T) {
 	f.want(a.fetch(3), "[{0 9 1}]")
 	b.strict = true
 	f.want(b.fetch(3), "[{10 12 1}]")
-	f.want(a.ack(4, 5, event.AckRelease), 0)
+	f.want(a.ack(4, 5, event.AckRelease), event.CodeNone)
 	f.want(b.fetch(3), "[{4 5 2} {13 13 1}]")
 }
 
@@ -29,10 +29,10 @@ func TestAcquire_LockLimit(t *testing.T) {
 	f.produce(1, "v")
 	a := f.join()
 	f.want(a.fetch(500), "[{0 149 1}]")
-	f.want(a.ack(1, 149, event.AckAccept), 0)
+	f.want(a.ack(1, 149, event.AckAccept), event.CodeNone)
 	f.want(a.fetch(500), "[]")
 	f.wantProgress(0, 2, "")
-	f.want(a.ack(0, 0, event.AckAccept), 0)
+	f.want(a.ack(0, 0, event.AckAccept), event.CodeNone)
 	f.wantProgress(150, 1, "") // Kafka's start offset trails by one acknowledgement
 	f.want(a.fetch(500), "[{150 150 1}]")
 }
@@ -43,7 +43,7 @@ func TestAcquire_StopsAtTheLockLimit(t *testing.T) {
 	f.produce(100, "v")
 	f.produce(1, "v")
 	markers := &event.WriteTxnMarkers{Markers: []event.PartitionMarker{{Topic: "t"}}}
-	f.want(f.call(0, markers).(*event.GroupReply).Items, "[0]")
+	f.want(f.call(0, markers).(*event.GroupReply).Items, "[NONE]")
 	a := f.join()
 	f.want(a.fetch(500), "[{0 99 1}]")
 	f.wantProgress(0, 102, "")
@@ -79,37 +79,38 @@ func TestAcknowledge_NeedsTheLock(t *testing.T) {
 	a, b := f.join(), f.join()
 	a.fetch(1)
 	f.want(b.fetch(1), "[]")
-	f.want(b.ack(1, 1, event.AckAccept), 121)
-	f.want(a.ack(1, 4, event.AckAccept), 121)
-	f.want(a.ack(1, 1, event.AckAccept), 0)
-	f.want(a.ack(1, 1, event.AckAccept), 121)
-	f.want(a.ack(0, 0, event.AckAccept), 0)
-	f.want(a.ack(1, 1, event.AckAccept), 0)
+	f.want(b.ack(1, 1, event.AckAccept), event.CodeInvalidRecordState)
+	f.want(a.ack(1, 4, event.AckAccept), event.CodeInvalidRecordState)
+	f.want(a.ack(1, 1, event.AckAccept), event.CodeNone)
+	f.want(a.ack(1, 1, event.AckAccept), event.CodeInvalidRecordState)
+	f.want(a.ack(0, 0, event.AckAccept), event.CodeNone)
+	f.want(a.ack(1, 1, event.AckAccept), event.CodeNone)
 
 	f.sleep(20 * event.Second)
-	f.want(a.ack(3, 3, event.AckRenew), 0)
+	f.want(a.ack(3, 3, event.AckRenew), event.CodeNone)
 	f.sleep(20 * event.Second)
 	f.want(b.fetch(9), "[{2 2 2}]")
 	f.configure(event.ResourceGroup, "g", "share.renew.acknowledge.enable=false")
-	f.want(a.ack(3, 3, event.AckRenew), 121)
+	f.want(a.ack(3, 3, event.AckRenew), event.CodeInvalidRecordState)
 }
 
 func TestSessions(t *testing.T) {
 	f := newFixture(t)
 	f.produce(4, "v")
 	a, b := f.join(), f.join()
-	f.want(a.send(0).Code, 123)
+	f.want(a.send(0).Code, event.CodeInvalidShareSessionEpoch)
 	a.epoch = 0
 	a.fetch(1)
 	a.epoch = 7
-	f.want(a.send(1).Code, 123)
+	f.want(a.send(1).Code, event.CodeInvalidShareSessionEpoch)
 	f.queue = append(f.queue, event.Event{Kind: event.KindConnClosed, RequestID: event.RequestID{Conn: a.conn}})
 	f.want(b.fetch(1), "[{0 3 2}]")
-	f.want(a.send(1).Code, 122)
+	f.want(a.send(1).Code, event.CodeShareSessionNotFound)
 
+	// Kafka has no memory limit.
 	wide := &event.ShareFetch{Group: "g", Member: "wide", Partitions: make([]event.ShareFetchPartition, 2000)}
-	f.want(f.call(0, wide).(*event.ShareFetchReply).Code, 133) // Kafka has no memory limit
-	for i, code := range []int{0, 0, 133} {
+	f.want(f.call(0, wide).(*event.ShareFetchReply).Code, event.CodeShareSessionLimitReached)
+	for i, code := range []event.Code{event.CodeNone, event.CodeNone, event.CodeShareSessionLimitReached} {
 		f.want((&member{fixture: f, conn: event.ConnID(100 + i)}).send(1).Code, code)
 	}
 }
@@ -126,29 +127,29 @@ func TestSessions_GroupIDsCountAsMemory(t *testing.T) {
 	}
 	f.want(opened, 31) // of 1 MiB
 	f.sleep(61 * event.Second)
-	f.want(f.join().send(1).Code, 0)
+	f.want(f.join().send(1).Code, event.CodeNone)
 }
 
 func TestMembership(t *testing.T) {
 	f := newFixture(t)
 	a := f.join()
 	f.want(a.heartbeat(2).Epoch, 2)
-	f.want(a.heartbeat(3).Code, 110)
+	f.want(a.heartbeat(3).Code, event.CodeFencedMemberEpoch)
 	f.join()
 	f.join()
 	f.restart()
 	f.want(a.heartbeat(2).Assignment[0].Partitions, "[0]")
-	f.want((&member{fixture: f}).heartbeat(0).Code, 81)
-	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, 68)
+	f.want((&member{fixture: f}).heartbeat(0).Code, event.CodeGroupMaxSizeReached)
+	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, event.CodeNonEmptyGroup)
 	f.sleep(46 * event.Second)
-	f.want(a.heartbeat(4).Code, 25)
+	f.want(a.heartbeat(4).Code, event.CodeUnknownMemberID)
 
 	consumer := &event.ConsumerHeartbeat{GroupID: "g", Topics: []string{"t"}, Owned: []event.TP{}}
-	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, 69)
-	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, 0)
-	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, 0)
+	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, event.CodeGroupIDNotFound)
+	f.want(f.call(0, &event.DeleteGroup{GroupID: "g"}).(*event.GroupReply).Code, event.CodeNone)
+	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, event.CodeNone)
 	f.restart()
-	f.want(a.heartbeat(0).Code, 69)
+	f.want(a.heartbeat(0).Code, event.CodeGroupIDNotFound)
 }
 
 func TestLevel1_HasNoShareGroups(t *testing.T) {
@@ -157,7 +158,9 @@ func TestLevel1_HasNoShareGroups(t *testing.T) {
 	f.call(0, &event.FindCoordinator{Keys: []string{"g"}})
 	f.sleep(event.Second)
 	m := &member{fixture: f}
-	f.want([]event.Code{m.heartbeat(0).Code, m.send(1).Code, f.offsets(event.AlterOffsets, 0).Code}, "[35 35 35]")
+	f.want(m.heartbeat(0).Code, event.CodeUnsupportedVersion)
+	f.want(m.send(1).Code, event.CodeUnsupportedVersion)
+	f.want(f.offsets(event.AlterOffsets, 0).Code, event.CodeUnsupportedVersion)
 }
 
 func TestOffsetReset(t *testing.T) {
@@ -181,7 +184,7 @@ func TestConfigs_RejectBadValues(t *testing.T) {
 		"share.auto.offset.reset=by_duration:PT", "share.delivery.count.limit=11", "share.record.lock.duration.ms=1",
 		"errors.deadletterqueue.topic.name=__x",
 	} {
-		f.want(fmt.Sprint(config, f.alter(event.ResourceGroup, "g", config)), config+"40")
+		f.want(fmt.Sprint(config, f.alter(event.ResourceGroup, "g", config)), fmt.Sprint(config, event.CodeInvalidConfig))
 	}
 }
 
@@ -191,13 +194,13 @@ func TestOffsets_ChangesFenceTheLeader(t *testing.T) {
 	f.produce(4, "v")
 	a := f.join()
 	a.fetch(9)
-	f.want(f.offsets(event.AlterOffsets, 2).Code, 68)
+	f.want(f.offsets(event.AlterOffsets, 2).Code, event.CodeNonEmptyGroup)
 	a.heartbeat(event.EpochLeave)
-	f.want(f.offsets(event.AlterOffsets, 2).Code, 0)
-	f.want(a.ack(0, 3, event.AckAccept), 6)
+	f.want(f.offsets(event.AlterOffsets, 2).Code, event.CodeNone)
+	f.want(a.ack(0, 3, event.AckAccept), event.CodeNotLeaderOrFollower)
 	f.want(a.fetch(9), "[{2 3 1}]")
-	f.want(a.ack(2, 3, event.AckAccept), 0)
-	f.want(f.offsets(event.DeleteOffsets, 0).Topics[0].Code, 0)
+	f.want(a.ack(2, 3, event.AckAccept), event.CodeNone)
+	f.want(f.offsets(event.DeleteOffsets, 0).Topics[0].Code, event.CodeNone)
 	f.wantProgress(-1, -1, "")
 	b := f.join()
 	f.want(append(b.fetch(9), b.fetch(9)...), "[{0 3 1}]")
@@ -249,8 +252,8 @@ func TestDeadLetters_WaitForTheirTopic(t *testing.T) {
 	f.produce(2, "v")
 	a := f.join()
 	a.fetch(9)
-	f.want(a.ack(0, 0, event.AckReject), 0)
-	f.want(a.ack(1, 1, event.AckAccept), 0)
+	f.want(a.ack(0, 0, event.AckReject), event.CodeNone)
+	f.want(a.ack(1, 1, event.AckAccept), event.CodeNone)
 	blocked := func(reason string) {
 		t.Helper()
 		f.sleep(3 * event.Second)
