@@ -58,7 +58,7 @@ var policy = []row{
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
 		"metalog stores the metadata log without interpreting it"},
 	{"core/acl", "core/event core/metadata", "", "authorization depends only on a request and the metadata image"},
-	{"core/coordinator", "core/event core/invariant core/record core/timer core/metadata", "",
+	{"core/coordinator", "core/event core/invariant core/record core/timer core/wait core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
 	{"core/share", "core/event core/invariant core/record core/timer core/wait core/wire core/metadata core/acl", "",
 		"a share manager reaches logs and coordinators only by messages"},

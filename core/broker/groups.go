@@ -12,7 +12,7 @@ import (
 func (c *Config) groupRuntime(i int, s *metadata.Settings, groups *group.Config) *coordinator.Runtime {
 	rng := rand.New(rand.Mix2(rand.Label(c.Incarnation.String()), uint64(i)))
 	return coordinator.New(coordinator.Config{
-		Node: c.Node, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.OffsetsTopic,
+		Node: c.Node, Role: event.RoleGroups, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.OffsetsTopic,
 		MaxBatch:     int(maxBatch(&c.Shards[i])),
 		MaxBytes:     c.GroupBytes,
 		WriteTimeout: event.Time(s.Int32("offsets.commit.timeout.ms")) * event.Millisecond,

@@ -17,7 +17,8 @@ func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime,
 	cfg := txn.NewConfig(s)
 	cfg.FirstEpoch = c.FirstProducerEpoch
 	runtime := coordinator.New(coordinator.Config{
-		Node: c.Node, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.TransactionsTopic,
+		Node: c.Node, Role: event.RoleTransactions, Shard: uint8(i), Shards: len(c.Shards),
+		Topic:    metadata.TransactionsTopic,
 		MaxBatch: int(maxBatch(&c.Shards[i])), MaxBytes: c.TransactionBytes, WriteTimeout: txnWriteTimeout,
 		NewState: func(p *coordinator.Partition) coordinator.State { return txn.New(cfg, p) },
 	})

@@ -13,7 +13,7 @@ import (
 func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 	p := &Partition{
 		rt:        r,
-		id:        r.nextID(),
+		id:        r.requests.NextNumber(),
 		tp:        tp,
 		epoch:     epoch,
 		calls:     map[uint64]*Call{},
@@ -31,10 +31,11 @@ func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 // findLogEnd requests the latest offset. The shard refuses until the high watermark reaches the start of the leader
 // epoch (KIP-207), and only this Partition appends in that epoch, so the result is the end of the log (CO-2).
 func (p *Partition) findLogEnd() {
-	p.sendToShard(&event.ShardListOffsets{
+	req := &event.ShardListOffsets{
 		Index: []int{0}, TP: []event.TP{p.tp},
 		Items: []event.ListOffsetsPartition{{CurrentEpoch: p.epoch, Timestamp: event.TimestampLatest}},
-	})
+	}
+	send(p, p.shard(), req, func(reply *event.ShardListedOffsets) { p.onLogEnd(&reply.Results[0]) })
 }
 
 func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
@@ -57,7 +58,8 @@ func (p *Partition) readPage() {
 	item := event.ShardFetchItem{
 		TP: p.tp, CurrentEpoch: p.epoch, LastFetchedEpoch: -1, Offset: p.loadNext, MaxBytes: int32(p.batchTarget()),
 	}
-	p.sendToShard(&event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}})
+	req := &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}}
+	send(p, p.shard(), req, func(data *event.ShardData) { p.onPage(&data.Results[0], data.Purged) })
 }
 
 // onPage replays a page. Loading starts again if compaction has meanwhile removed tombstones that were still to be

@@ -86,7 +86,7 @@ type Timer struct{ id uint64 }
 // Schedule calls f after delay, replacing t's previous callback. Even a zero delay defers f to a later step.
 func (p *Partition) Schedule(t *Timer, delay event.Time, f func()) {
 	if t.id == 0 {
-		t.id = p.rt.nextID()
+		t.id = p.rt.requests.NextNumber()
 	}
 	p.callbacks[t.id] = f
 	p.deadlines.Set(t.id, p.rt.now+max(delay, event.Microsecond))
@@ -132,14 +132,9 @@ func (p *Partition) retryLater(f func()) {
 	p.Schedule(&p.retry, delay, f)
 }
 
-// internalRequest marks the sequence number of a request that no client sent.
-const internalRequest = 1 << 63
+func (p *Partition) shard() event.Machine { return p.rt.machine(event.RoleShard) }
 
-// sendToShard sends a request. A partition has at most one in flight, so its ID identifies the response.
-func (p *Partition) sendToShard(m event.Body) {
-	shard := event.Machine{Role: event.RoleShard, Index: p.rt.cfg.Shard}
-	p.rt.out.SendMachine(shard, event.RequestID{Seq: internalRequest | p.id}, m)
-}
+func (p *Partition) unloaded() bool { return p.rt.byID[p.id] == nil }
 
 // epochEnded reports whether the partition has been deleted, or has another leader or leader epoch.
 func (p *Partition) epochEnded() bool {

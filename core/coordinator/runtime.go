@@ -2,9 +2,9 @@ package coordinator
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/timer"
+	"github.com/highwater-log/highwater/core/wait"
 )
 
 // State is the state machine of one partition.
@@ -30,7 +30,8 @@ type TxnState interface {
 // Config configures a Runtime.
 type Config struct {
 	Node         event.NodeID
-	Shard        uint8 // index of this worker's shard
+	Role         event.Role // of the runtime itself; it makes the IDs of its requests unique in the broker
+	Shard        uint8      // index of this worker's shard
 	Shards       int
 	Topic        string     // name of the internal topic
 	MaxBatch     int        // largest batch that the shard accepts, in bytes
@@ -45,11 +46,10 @@ type Runtime struct {
 	image      *metadata.Image
 	partitions []*Partition          // by partition number; nil if not led here
 	byID       map[uint64]*Partition // lookups only
-	requests   map[uint64]request    // by sequence number
-	lastID     uint64
-	bytes      int64        // charged by all States
-	deadlines  timer.Heap   // by Partition.id
-	unflushed  []*Partition // may have a batch to send
+	requests   *wait.Calls           // to other state machines; also numbers partitions, calls and timers
+	bytes      int64                 // charged by all States
+	deadlines  timer.Heap            // by Partition.id
+	unflushed  []*Partition          // may have a batch to send
 
 	// The current step.
 	now  event.Time
@@ -59,7 +59,8 @@ type Runtime struct {
 
 // New returns a runtime, which starts loading partitions at its first ImageUpdate.
 func New(cfg Config) *Runtime {
-	return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}, requests: map[uint64]request{}}
+	self := event.Machine{Role: cfg.Role, Index: cfg.Shard}
+	return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}, requests: wait.NewCalls(self)}
 }
 
 // Step applies a message or a tick. The last event of a turn sends the records written in that turn.
@@ -104,31 +105,18 @@ func (r *Runtime) NextDeadline() event.Time { return r.deadlines.Next() }
 func (r *Runtime) HasWrites() bool { return len(r.unflushed) > 0 }
 
 func (r *Runtime) onMessage(ev *event.Event) {
-	p := r.byID[ev.RequestID.Seq&^internalRequest] // for shard responses; nil if unloaded since the request
 	switch m := ev.Body.(type) {
 	case *event.ImageUpdate:
 		r.onImage(m.Image.(*metadata.Image))
 	case *event.CoordinatorCall:
 		r.onCall(m.Partition, &Call{Request: m.Request, from: ev.From, requestID: ev.RequestID, index: m.Index})
-	case *event.ShardListedOffsets:
-		if p != nil {
-			p.onLogEnd(&m.Results[0])
-		}
 	case *event.ShardData:
-		if p != nil {
-			p.onPage(&m.Results[0], m.Purged)
-		}
-		if len(m.Held) > 0 {
+		r.requests.Complete(ev.RequestID, m)
+		if len(m.Held) > 0 { // The buffers are returned even if the partition has been unloaded.
 			r.out.SendMachine(ev.From, ev.RequestID, &event.ReturnBuffers{Held: m.Held})
 		}
-	case *event.ShardProduced:
-		if p != nil {
-			p.onProduced(m.Results)
-		}
-	case *event.TxnResult, *event.ShareResult, *event.PIDBlock:
-		r.onResponse(ev)
 	default:
-		invariant.Violated("CO-1: coordinator received unexpected message %T", ev.Body)
+		r.requests.Complete(ev.RequestID, m)
 	}
 }
 
@@ -168,7 +156,7 @@ func (r *Runtime) onCall(partition int32, c *Call) {
 		r.send(c, c.Request.ErrorReply(p.notLoaded))
 		return
 	}
-	c.id = r.nextID()
+	c.id = r.requests.NextNumber()
 	p.calls[c.id] = c
 	p.state.Handle(c)
 	p.endOperation()
@@ -176,9 +164,4 @@ func (r *Runtime) onCall(partition int32, c *Call) {
 
 func (r *Runtime) send(c *Call, reply event.Body) {
 	r.out.SendMachine(c.from, c.requestID, &event.CoordinatorResult{Index: c.index, Reply: reply})
-}
-
-func (r *Runtime) nextID() uint64 {
-	r.lastID++
-	return r.lastID
 }

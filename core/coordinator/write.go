@@ -155,8 +155,9 @@ func (p *Partition) flush() {
 			TP: p.tp, Batch: p.sealed[i], Internal: true, LeaderEpoch: p.epoch,
 		})
 	}
-	wait := p.rt.cfg.WriteTimeout
-	p.sendToShard(&event.ShardProduce{Acks: -1, Wait: wait, Deadline: p.rt.now + wait, Items: items})
+	timeout := p.rt.cfg.WriteTimeout
+	req := &event.ShardProduce{Acks: -1, Wait: timeout, Deadline: p.rt.now + timeout, Items: items}
+	send(p, p.shard(), req, func(reply *event.ShardProduced) { p.onProduced(reply.Results) })
 }
 
 func hasProducer(batches []record.Batch, id int64) bool {

@@ -40,7 +40,8 @@ type Result struct{ Reply event.Body }
 // New returns a harness whose broker, number 1, has loaded an empty log.
 func New(newState func(*coordinator.Partition) coordinator.State) *Harness {
 	h := &Harness{Image: metadata.New(event.UUID{1}), Runtime: coordinator.New(coordinator.Config{
-		Node: 1, Shards: 1, Topic: metadata.OffsetsTopic, MaxBatch: MaxBatch, MaxBytes: MaxBytes, NewState: newState,
+		Node: 1, Role: event.RoleGroups, Shards: 1, Topic: metadata.OffsetsTopic,
+		MaxBatch: MaxBatch, MaxBytes: MaxBytes, NewState: newState,
 	})}
 	h.Apply(&metadata.RegisterBrokerRecord{Broker: 1})
 	h.CreateTopic(metadata.OffsetsTopic, 1)
