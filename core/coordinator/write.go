@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -54,7 +55,9 @@ func (p *Partition) batchTarget() int { return p.rt.cfg.MaxBatch / 4 }
 // must check it to bound the backlog.
 func (p *Partition) Unwritable() event.Failure {
 	if p.backlog >= maxSealed*p.batchTarget() || len(p.held) >= maxHeld {
-		return event.Failure{Code: event.CodeCoordinatorNotAvailable, Reason: "Too many writes are in progress."}
+		return event.Failure{Code: event.CodeCoordinatorNotAvailable, Reason: fmt.Sprintf(
+			"Too many writes to %s-%d await replication: retry later, and check that its replicas are in sync.",
+			p.rt.cfg.Topic, p.tp.Partition)}
 	}
 	return p.failure
 }

@@ -146,22 +146,31 @@ func call[R event.Body](m *Manager, req *event.MirrorCall, then func(reply R, fa
 	m.out.SendRequest(event.NoNode, "", uint64(id), req)
 }
 
-// describe explains an error code of the source or of a group coordinator. It returns "" for CodeNone.
+// describe returns the name of an error code of either cluster, after its meaning for a mirror if there is one. It
+// returns "" for CodeNone.
 func describe(code event.Code) string {
-	switch code {
-	case event.CodeNone:
+	if code == event.CodeNone {
 		return ""
+	}
+	if meaning := meaningOf(code); meaning != "" {
+		return fmt.Sprintf("%s (%s)", meaning, code)
+	}
+	return code.String()
+}
+
+func meaningOf(code event.Code) string {
+	switch code {
 	case event.CodeTopicAuthorizationFailed:
-		return "the mirror's user needs Describe, DescribeConfigs and Read on the topic (TOPIC_AUTHORIZATION_FAILED)"
+		return "the mirror's user needs Describe, DescribeConfigs and Read on the topic"
 	case event.CodeGroupAuthorizationFailed:
-		return "the mirror's user needs Describe on the group (GROUP_AUTHORIZATION_FAILED)"
+		return "the mirror's user needs Describe on the group"
 	case event.CodeUnknownTopicOrPartition, event.CodeUnknownTopicID, event.CodeInconsistentTopicID:
 		return "the topic or partition does not exist"
 	case event.CodeNotLeaderOrFollower, event.CodeLeaderNotAvailable, event.CodeFencedLeaderEpoch,
 		event.CodeUnknownLeaderEpoch, event.CodeOffsetNotAvailable:
-		return fmt.Sprintf("the leader is changing or unavailable (error %d)", code)
+		return "the leader is changing or unavailable"
 	case event.CodeNotCoordinator, event.CodeCoordinatorNotAvailable, event.CodeCoordinatorLoadInProgress:
-		return fmt.Sprintf("the group coordinator is unavailable (error %d)", code)
+		return "the group coordinator is unavailable"
 	case event.CodeUnstableOffsetCommit:
 		return "an open transaction holds its offsets"
 	case event.CodeCorruptMessage:
@@ -173,5 +182,5 @@ func describe(code event.Code) string {
 	case event.CodeKafkaStorageError:
 		return "the broker has a storage error"
 	}
-	return fmt.Sprintf("Kafka error %d", code)
+	return ""
 }

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -140,7 +141,7 @@ func (p *partition) createDeadLetterTopic() {
 		if result.Code == event.CodeNone || result.Code == event.CodeTopicAlreadyExists {
 			p.retryAttempt("") // The topic may not be in this broker's image yet.
 		} else {
-			p.failAttempt("it cannot be created: " + result.Reason)
+			p.failAttempt("it cannot be created: " + cmp.Or(result.Reason, result.Code.String()))
 		}
 	})
 }

@@ -64,7 +64,7 @@ func (b *letterBatch) onRead(offset int64, data *event.FetchPartitionReply) {
 	case data.Code == event.CodeNone:
 		p.retryAttempt("")
 	default:
-		p.failAttempt(fmt.Sprintf("offset %d cannot be read for copying (error %d)", offset, data.Code))
+		p.failAttempt(fmt.Sprintf("offset %d cannot be read for copying (%s)", offset, data.Code))
 	}
 }
 
@@ -184,6 +184,6 @@ func (b *letterBatch) send() {
 			return
 		}
 		reason := cmp.Or(result.Reason, "its leader or too many of its replicas are unavailable")
-		p.failAttempt(fmt.Sprintf("partition %d: %s (error %d)", b.destination.Partition, reason, result.Code))
+		p.failAttempt(fmt.Sprintf("partition %d: %s (%s)", b.destination.Partition, reason, result.Code))
 	})
 }

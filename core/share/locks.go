@@ -20,12 +20,15 @@ func (l *lock) delivered() bool { return l.expires != event.Never }
 func (p *partition) checkAcks(from *session, acks []event.Ack) event.Failure {
 	for _, ack := range acks {
 		if ack.Type == event.AckRenew && !p.group.config.mayRenew {
-			return failure(event.CodeInvalidRecordState, "The group has %s=false.", metadata.ShareRenew)
+			return failure(event.CodeInvalidRecordState,
+				"The group does not allow renewing locks: set %s=true on it.", metadata.ShareRenew)
 		}
 		for first, s := range p.window.between(ack.First, ack.Last+1) {
 			knownGap := ack.Type == event.AckGap && s.state == finished
 			if !s.heldBy(from) && !knownGap {
-				return failure(event.CodeInvalidRecordState, "The member does not hold the lock on offset %d.", first)
+				return failure(event.CodeInvalidRecordState, "The member does not hold the lock on offset %d. "+
+					"If the lock has expired, acknowledge sooner or raise %s, which is %d.",
+					first, metadata.ShareLockDuration, p.group.config.lockMs)
 			}
 		}
 	}

@@ -29,10 +29,11 @@ type Config struct {
 	Inflate func(b record.Batch, dst []byte) ([]byte, error)
 }
 
-// Configs that the package reads or sets, besides those that core/metadata names.
+// Configs that the package reads, sets or names in a message, besides those of core/metadata.
 const (
 	fetchMaxBytesConfig = "fetch.max.bytes"
 	maxSessionsConfig   = "group.share.max.share.sessions"
+	memoryMaxConfig     = "memory.max.bytes"
 	cleanupPolicyConfig = "cleanup.policy"
 	// brokerDefaultPrefix turns the name of a group config into that of the broker config with its default.
 	brokerDefaultPrefix = "group."

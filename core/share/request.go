@@ -182,7 +182,8 @@ func (r *request) acknowledge(it *item, listed *event.ShareFetchPartition) {
 	case listed.Invalid != "":
 		it.result.Ack = event.Failure{Code: event.CodeInvalidRequest, Reason: listed.Invalid}
 	case !it.loaded():
-		it.result.Ack = failure(event.CodeInvalidRecordState, "This leader has not delivered records to the member.")
+		it.result.Ack = failure(event.CodeInvalidRecordState, "This leader has not delivered records to the member. "+
+			"Locks end when the leader changes, and their records are delivered again.")
 	default:
 		it.result.Ack = it.partition.checkAcks(r.session, listed.Acks)
 	}
@@ -330,8 +331,9 @@ func (r *request) completeResult(it *item) {
 	if p.dropped {
 		it.result.Ack.Code = cmp.Or(it.result.Code, event.CodeNotLeaderOrFollower)
 	} else {
-		it.result.Ack = failure(event.CodeRequestTimedOut,
-			"The group's coordinator has not stored the acknowledgements yet.")
+		it.result.Ack = failure(event.CodeRequestTimedOut, "The group's coordinator has not stored the "+
+			"acknowledgements within %d ms. If it never does, the records are delivered again.",
+			int64(commitTimeout/event.Millisecond))
 	}
 }
 

@@ -38,27 +38,35 @@ func (m *Manager) checkSession(s *session, req *event.ShareFetch) event.Failure 
 	continuing := !opening && req.Epoch != event.EpochLeave
 	switch {
 	case opening && req.AcknowledgeOnly:
-		return failure(event.CodeInvalidShareSessionEpoch, "ShareAcknowledge cannot open a session.")
+		return failure(event.CodeInvalidShareSessionEpoch,
+			"ShareAcknowledge cannot open a share session: send ShareFetch with epoch 0 first.")
 	case m.image == nil, s == nil && !opening:
-		return failure(event.CodeShareSessionNotFound, "The member has no share session on this broker.")
+		return failure(event.CodeShareSessionNotFound,
+			"The member has no share session on broker %d: open one with epoch 0.", m.cfg.Node)
 	case m.image.Level() < event.Level2:
 		return event.Failure{Code: event.CodeUnsupportedVersion, Reason: event.Level2.Required("share groups")}
 	case continuing && req.Epoch != s.nextEpoch:
-		return failure(event.CodeInvalidShareSessionEpoch, "The session's next epoch is %d.", s.nextEpoch)
-	case !m.hasRoom(s, req):
-		return failure(event.CodeShareSessionLimitReached, "The shard has %d share sessions and %d bytes of "+
-			"share state: raise %s or the memory budget.", m.sessions, m.memory, maxSessionsConfig)
+		return failure(event.CodeInvalidShareSessionEpoch,
+			"The share session expects epoch %d, not %d: open it again with epoch 0.", s.nextEpoch, req.Epoch)
 	}
-	return event.Failure{}
+	return m.checkLimits(s, req)
 }
 
-// hasRoom reports whether the limits allow req to extend s, or to create it if it is nil.
-func (m *Manager) hasRoom(s *session, req *event.ShareFetch) bool {
+// checkLimits returns why req may not extend s, or create it if it is nil, or else the zero Failure.
+func (m *Manager) checkLimits(s *session, req *event.ShareFetch) event.Failure {
 	if s == nil && m.sessions >= m.maxSessions {
-		return false
+		return failure(event.CodeShareSessionLimitReached,
+			"Shard %d of broker %d has %d share sessions: close some consumers, or raise %s.",
+			m.cfg.Worker, m.cfg.Node, m.sessions, maxSessionsConfig)
 	}
-	added := addedBytes(s, req)
-	return added == 0 || m.cfg.Memory == 0 || m.memory+int64(added) <= m.cfg.Memory
+	added := int64(addedBytes(s, req))
+	if added > 0 && m.cfg.Memory > 0 && m.memory+added > m.cfg.Memory {
+		return failure(event.CodeShareSessionLimitReached,
+			"Shard %d of broker %d uses %d of its %d bytes for share groups, and the request needs %d more: "+
+				"close some consumers, or raise %s.",
+			m.cfg.Worker, m.cfg.Node, m.memory, m.cfg.Memory, added, memoryMaxConfig)
+	}
+	return event.Failure{}
 }
 
 // addedBytes estimates the memory that req adds by extending s, or by creating it if it is nil.
