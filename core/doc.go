@@ -3,9 +3,9 @@
 //
 //	event  invariant  mutant      events and effects, invariant checks, mutation testing
 //	rand  wire                    deterministic random numbers, Kafka's primitive encodings
-//	record  quorum  timer         record batches, majority arithmetic, deadlines
+//	record  quorum  timer         record batches, majority arithmetic, deadlines and backoff
 //	log  journal                  per-partition log state, the write-ahead log
-//	producer  wait                idempotent producer state, request purgatory
+//	producer  wait                idempotent producer state, requests in progress
 //	compact  tier                 log compaction decisions, tiered storage
 //	store                         journal, segments, checkpoints and hard state on disk
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
