@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -113,6 +114,10 @@ func (p *partition) fill(to int64) {
 
 // onOutOfRange handles a fetch that the source's leader has rejected. start is that leader's log start offset.
 func (p *partition) onOutOfRange(start int64) {
+	if p.fresh && (p.progress.Started || p.backlog > 0) {
+		invariant.Violated("MI-2: %s would start at offset %d, but has already copied or queued up to offset %d",
+			p.tp, start, p.queueEnd)
+	}
 	mayStartLater := p.fresh
 	if mutant.Enabled(mutant.MirrorSkipsDeleted) {
 		mayStartLater = true

@@ -17,6 +17,9 @@ const (
 
 // checkpoint returns the current state of p.
 func (p *partition) checkpoint() Checkpoint {
+	if p.closed {
+		invariant.Violated("MI-6: %s reports its progress after leader epoch %d has ended", p.tp, p.leaderEpoch)
+	}
 	c := p.progress
 	c.Revision = p.link.def.Revision
 	c.WrittenMs = p.manager.wall

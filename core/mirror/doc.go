@@ -51,14 +51,14 @@
 //	MI-1  A batch is appended only at the offset that it has in the source, and only if the source still has the
 //	      leader epoch of the batch before it. The queue has no gaps, so the log is a prefix of the source's.
 //	MI-2  Offsets are skipped only before the first copied record, if compaction at the source cannot have removed a
-//	      tombstone or marker among them, or if the operator allows it for deleted ones. (by construction)
+//	      tombstone or marker among them, or if the operator allows it for deleted ones.
 //	MI-3  A copied group offset is not above the committed end of its partition. (by construction)
 //	MI-4  A mirror promotes itself only after a complete round without problems, and only if the source's logs and
 //	      offsets stayed the same for its quiet period, and the target has all of them.
 //	MI-5  The Manager sends only requests that the I/O layer can execute. A stream has at most one fetch in flight,
 //	      and a partition is in at most one.
 //	MI-6  A partition loads its checkpoint once, before its first probe. Nothing is queued or appended during a
-//	      probe, and only a copying partition queues batches.
+//	      probe, and only a copying partition queues batches. A closed partition reports no checkpoint.
 //	MI-7  After a probe, the committed end of a partition is at most the end of its queue, and equals it when no
 //	      batch is queued or being appended.
 //	MI-8  The memory that is counted is that of the fetches, queues and appends in progress.

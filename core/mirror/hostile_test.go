@@ -28,7 +28,7 @@ type pendingReply struct {
 	body event.Body
 }
 
-// No response of the source, and no order of responses, violates MI-1, MI-5, MI-6, MI-7 or MI-8.
+// No response of the source, and no order of responses, violates MI-1, MI-2, MI-5, MI-6, MI-7 or MI-8.
 func TestPartition_SurvivesHostileSource(t *testing.T) {
 	settings, err := metadata.NewSettings(nil, 0)
 	if err != nil {
@@ -183,7 +183,13 @@ func (w *hostileWorld) fetch(offset int64) (result event.FetchPartitionReply) {
 	}
 	for range w.rng.IntN(4) {
 		base, epoch := w.near(offset), int32(w.rng.IntN(4))-1
-		b := batch(base, epoch, -1)
+		builder := record.NewBuilder()
+		builder.BaseOffset = base
+		builder.LeaderEpoch = epoch
+		for range 1 + w.rng.IntN(4) {
+			builder.Add(0, nil, nil)
+		}
+		b := builder.Build()
 		if w.oneIn(3) {
 			b = record.Filler(base, base+1+int64(w.rng.IntN(5)), epoch)
 		}

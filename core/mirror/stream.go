@@ -123,6 +123,9 @@ func (s *stream) buildFetch(size int64) (req *event.Fetch, items []fetchItem) {
 			continue
 		}
 
+		if p.skip == nil && p.position < p.queueEnd {
+			invariant.Violated("MI-1: %s fetches offset %d, but its queue ends at %d", p.tp, p.position, p.queueEnd)
+		}
 		// The epoch fences a source leader from before the last batch, which would wrongly report a truncation.
 		epoch := max(p.sourceLeader.Epoch, p.lastEpoch)
 		items = append(items, fetchItem{partition: p, probes: p.probes, sourceEpoch: epoch})

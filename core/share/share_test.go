@@ -184,7 +184,9 @@ func TestConfigs_RejectBadValues(t *testing.T) {
 		"share.auto.offset.reset=by_duration:PT", "share.delivery.count.limit=11", "share.record.lock.duration.ms=1",
 		"errors.deadletterqueue.topic.name=__x",
 	} {
-		f.want(fmt.Sprint(config, f.alter(event.ResourceGroup, "g", config)), fmt.Sprint(config, event.CodeInvalidConfig))
+		if code := f.alter(event.ResourceGroup, "g", config); code != event.CodeInvalidConfig {
+			t.Errorf("%s: got %s, want %s", config, code, event.CodeInvalidConfig)
+		}
 	}
 }
 
