@@ -71,11 +71,9 @@ type cleaning struct {
 func newCleaner(s *Shard) *cleaner {
 	c := &cleaner{cfg: s.cfg.Cleaner, store: s.store, partitions: s.partitions, readBytes: s.cfg.Store.MaxReadBytes}
 	c.read = func(r store.Read, out *event.Buf) {
-		r.Cookie = s.nextCookie()
-		if done, now := s.store.Read(r, out); now {
+		done, now := s.readLog(r, c, 0, out)
+		if now {
 			c.onRead(s, 0, &done, out)
-		} else {
-			s.reads[r.Cookie] = readTarget{receiver: c}
 		}
 	}
 	return c

@@ -26,11 +26,9 @@ func startReadAhead(s *Shard, previous *store.ReadDone, out *event.Buf) *readAhe
 		return nil
 	}
 	a := &readAhead{shard: s, from: r.From}
-	r.Cookie = s.nextCookie()
-	if done, now := s.store.Read(r, out); now {
+	done, now := s.readLog(r, a, 0, out)
+	if now {
 		a.result = &done
-	} else {
-		s.reads[r.Cookie] = readTarget{receiver: a}
 	}
 	return a
 }

@@ -84,9 +84,7 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			}
 			if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
 				w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
-				cookie := s.nextCookie()
-				s.reads[cookie] = readTarget{w, i}
-				s.store.FindTimestamp(w.tps[i], ts, end, cookie, out)
+				s.findTimestamp(w.tps[i], ts, end, w, i, out)
 				return
 			}
 			lookupSpecialOffset(p, w.items[i].Timestamp, r)

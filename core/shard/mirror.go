@@ -56,13 +56,10 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 		out.SendMachine(w.from, w.requestID, &w.reply)
 		return
 	}
-	read := store.Read{
-		TP: m.TP, From: w.reply.End - 1, To: w.reply.End, Whole: true, Beyond: true, Cookie: s.nextCookie(),
-	}
-	if done, now := s.store.Read(read, out); now {
+	read := store.Read{TP: m.TP, From: w.reply.End - 1, To: w.reply.End, Whole: true, Beyond: true}
+	done, now := s.readLog(read, w, 0, out)
+	if now {
 		w.onRead(s, 0, &done, out)
-	} else {
-		s.reads[read.Cookie] = readTarget{receiver: w}
 	}
 }
 

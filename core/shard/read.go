@@ -28,6 +28,25 @@ func (s *Shard) nextCookie() uint64 {
 	return s.cookie
 }
 
+// readLog starts the store read r for item i of receiver, and sets r.Cookie. If the read completes at once, now is
+// true and the caller must handle done. Otherwise receiver.onRead gets the result in a later step.
+func (s *Shard) readLog(r store.Read, receiver readReceiver, i int, out *event.Buf) (done store.ReadDone, now bool) {
+	r.Cookie = s.nextCookie()
+	done, now = s.store.Read(r, out)
+	if !now {
+		s.reads[r.Cookie] = readTarget{receiver, i}
+	}
+	return done, now
+}
+
+// findTimestamp starts a search of the log below end for item i of receiver. Unlike readLog, it always delivers the
+// result to receiver.onRead.
+func (s *Shard) findTimestamp(tp event.TP, timestamp, end int64, receiver readReceiver, i int, out *event.Buf) {
+	cookie := s.nextCookie()
+	s.reads[cookie] = readTarget{receiver, i}
+	s.store.FindTimestamp(tp, timestamp, end, cookie, out)
+}
+
 // onReadDone routes a completed store read to its request.
 func (s *Shard) onReadDone(done store.ReadDone, out *event.Buf) {
 	x, ok := s.reads[done.Cookie]
@@ -107,10 +126,8 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	if mutant.Enabled(mutant.TxnReadsUnstable) {
 		to = st.HighWatermark
 	}
-	cookie := s.nextCookie()
-	done, now := s.store.Read(store.Read{
-		TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true, Cookie: cookie,
-	}, out)
+	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
+	done, now := s.readLog(read, w, i, out)
 	if now {
 		w.onRead(s, i, &done, out)
 		return
@@ -119,7 +136,6 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 	if mutant.Enabled(mutant.TxnDelayedReadUnfiltered) {
 		g.Item.ReadCommitted = false
 	}
-	s.reads[cookie] = readTarget{w, i}
 }
 
 // onRead stores the records read for item i.

@@ -81,11 +81,10 @@ func (x *abortedLookup) advance(s *Shard, out *event.Buf) {
 		out.Hit("shard/marker-lookahead")
 		r := store.Read{
 			TP: x.p.tp, From: from, To: end, Bytes: min(lookaheadBytes, s.cfg.Store.MaxReadBytes), Whole: true,
-			Beyond: true, Cookie: s.nextCookie(),
+			Beyond: true,
 		}
-		done, now := s.store.Read(r, out)
+		done, now := s.readLog(r, x, 0, out)
 		if !now {
-			s.reads[r.Cookie] = readTarget{receiver: x}
 			return
 		}
 		if !x.consume(&done, out) {

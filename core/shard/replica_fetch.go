@@ -100,7 +100,6 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 	}
 	x.contexts[i] = readContext{p: p, epoch: p.replica.Epoch()}
 	x.remaining++
-	cookie := s.nextCookie()
 	bytes := left
 	if isPatchRequest(st) {
 		bytes = min(left, patchBytes)
@@ -115,15 +114,14 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 	if mutant.Enabled(mutant.BudgetByLowerBound) {
 		upper = lower
 	}
-	done, now := s.store.Read(store.Read{
-		TP: p.tp, From: st.Offset, To: log.End(), Bytes: bytes, Whole: true, Beyond: true, Cookie: cookie,
-		Cached: !isPatchRequest(st),
-	}, out)
+	read := store.Read{
+		TP: p.tp, From: st.Offset, To: log.End(), Bytes: bytes, Whole: true, Beyond: true, Cached: !isPatchRequest(st),
+	}
+	done, now := s.readLog(read, x, i, out)
 	if now {
 		x.onRead(s, i, &done, out)
 	} else {
 		out.Hit("shard/follower-reads-from-disk")
-		s.reads[cookie] = readTarget{x, i}
 	}
 	return min(left, upper)
 }

@@ -122,11 +122,10 @@ func (r tieredReplica) Read(from, to, bytes int64, then func([][]byte, producer.
 		then(nil, nil)
 		return
 	}
-	read := store.Read{TP: r.p.tp, From: from, To: to, Bytes: bytes, Whole: true, Beyond: true, Cookie: s.nextCookie()}
-	if done, now := s.store.Read(read, out); now {
+	read := store.Read{TP: r.p.tp, From: from, To: to, Bytes: bytes, Whole: true, Beyond: true}
+	done, now := s.readLog(read, x, 0, out)
+	if now {
 		x.onRead(s, 0, &done, out)
-	} else {
-		s.reads[read.Cookie] = readTarget{receiver: x}
 	}
 }
 

@@ -58,16 +58,15 @@ func (w *watch) measure(s *Shard, out *event.Buf) {
 			continue
 		}
 		out.Hit("shard/watch-measured")
-		r := store.Read{
-			TP: x.item.TP, From: x.item.Offset, To: x.part.log.Log().End(), Whole: true, Cookie: s.nextCookie(),
-		}
+		r := store.Read{TP: x.item.TP, From: x.item.Offset, To: x.part.log.Log().End(), Whole: true}
 		if x.measured.position(x.part, r.From).IsExact() {
 			r.From = readableEnd(&x.item, &x.state)
 		}
-		if done, now := s.store.Read(r, out); now {
+		done, now := s.readLog(r, w, i, out)
+		if now {
 			w.applyMeasurement(s, i, &done, out)
 		} else {
-			w.measuring, s.reads[r.Cookie] = true, readTarget{w, i}
+			w.measuring = true
 		}
 	}
 }
