@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 const (
@@ -11,8 +12,9 @@ const (
 	holdTime = event.Second
 	// failureMemory is how long readers get the error of a failed load before it is tried again.
 	failureMemory = 500 * event.Millisecond
-	idleTime      = 60 * event.Second // after which an entry is dropped even if its memory is not needed
-	maxEntries    = 2048
+	// idleTime is how long an unused entry stays, even if its memory is not needed.
+	idleTime   = 60 * event.Second
+	maxEntries = 2048
 )
 
 // cache holds indexes and blocks. Memory is reserved before a load starts, so loads in flight count too.
@@ -35,12 +37,12 @@ const indexBlock = -1
 
 // entry is the result of one request: an index, or consecutive blocks of one data object.
 type entry struct {
-	key       cacheKey // of the first block
-	count     int
-	size      int64
+	key       cacheKey // the first block
+	count     int      // blocks; 1 for an index
+	size      int64    // bytes charged to the cache; 0 once the load has failed
 	loading   bool
 	failed    bool
-	heldUntil event.Time
+	heldUntil event.Time // the entry is not evicted, nor a failed load repeated, before this time
 
 	index    []Block
 	memory   *event.Buffer
@@ -48,9 +50,10 @@ type entry struct {
 	verified []bool // by block
 }
 
+// capacity returns the bytes that the manifests leave for entries.
 func (c *cache) capacity() int64 { return c.limit - min(c.manifests, c.limit/2) }
 
-// get returns the entry for key, or nil.
+// get returns the entry for key, or nil. It forgets a failure that is older than failureMemory.
 func (c *cache) get(m *Manager, key cacheKey) *entry {
 	e := c.entries[key]
 	if e != nil && e.failed && m.now >= e.heldUntil {
@@ -63,36 +66,61 @@ func (c *cache) get(m *Manager, key cacheKey) *entry {
 // reserve adds an entry that is loading, or returns nil if too many others are in use. A prefetch leaves a quarter of
 // the cache to readers that are waiting. One block is always admitted beside the indexes, however large.
 func (c *cache) reserve(m *Manager, key cacheKey, count int, size int64, prefetch bool) *entry {
-	held, entries, room, alone := int64(0), 0, c.capacity(), !prefetch
+	var heldBytes int64
+	heldEntries := 0
+	anySize := !prefetch
 	for _, e := range c.list {
-		if e.isHeld(m.now) {
-			held, entries = held+e.size, entries+1
-			alone = alone && e.key.block == indexBlock && key.block != indexBlock
+		if !e.isHeld(m.now) {
+			continue
+		}
+		heldBytes += e.size
+		heldEntries++
+		if e.key.block != indexBlock || key.block == indexBlock {
+			anySize = false
 		}
 	}
+
+	byteLimit := c.capacity()
+	entryLimit := maxEntries
 	if prefetch {
-		room, entries = room-room/4, entries+maxEntries/4
+		byteLimit -= byteLimit / 4
+		entryLimit -= entryLimit / 4
 	}
-	if held+size > room && !alone || entries >= maxEntries {
+	fits := anySize || heldBytes+size <= byteLimit
+	if !fits || heldEntries >= entryLimit {
 		return nil
 	}
-	for c.used > held && c.used+size > c.capacity() || len(c.list) >= maxEntries {
-		var oldest *entry
-		for _, e := range c.list {
-			if !e.isHeld(m.now) && (oldest == nil || e.heldUntil < oldest.heldUntil) {
-				oldest = e
-			}
-		}
-		m.out.Hit("tier/evicted")
-		c.remove(m, oldest)
+
+	for c.used > heldBytes && c.used+size > c.capacity() {
+		c.evictOldest(m)
 	}
+	for len(c.list) >= maxEntries {
+		c.evictOldest(m)
+	}
+
 	e := &entry{key: key, count: count, size: size, loading: true}
 	for range count {
+		if c.entries[key] != nil {
+			invariant.Violated("TS-10: block %d of segment %v of %s is cached twice", key.block, key.segment, key.tp)
+		}
 		c.entries[key] = e
 		key.block++
 	}
-	c.list, c.used = append(c.list, e), c.used+size
+	c.list = append(c.list, e)
+	c.used += size
 	return e
+}
+
+// evictOldest removes the least recently used of the entries that are not held. There must be one.
+func (c *cache) evictOldest(m *Manager) {
+	var oldest *entry
+	for _, e := range c.list {
+		if !e.isHeld(m.now) && (oldest == nil || e.heldUntil < oldest.heldUntil) {
+			oldest = e
+		}
+	}
+	m.out.Hit("tier/evicted")
+	c.remove(m, oldest)
 }
 
 func (e *entry) isHeld(now event.Time) bool { return e.loading || now < e.heldUntil }
@@ -104,19 +132,43 @@ func (c *cache) fail(m *Manager, e *entry) {
 	*e = entry{key: e.key, count: e.count, failed: true, heldUntil: m.now + failureMemory}
 }
 
+// remove drops e and releases its memory.
 func (c *cache) remove(m *Manager, e *entry) {
+	if e.loading {
+		invariant.Violated("TS-10: block %d of segment %v of %s is removed while a request fills its buffer",
+			e.key.block, e.key.segment, e.key.tp)
+	}
 	for key := e.key; key.block < e.key.block+e.count; key.block++ {
 		delete(c.entries, key)
 	}
 	i := slices.Index(c.list, e)
-	c.list, c.used = slices.Delete(c.list, i, i+1), c.used-e.size
+	c.list = slices.Delete(c.list, i, i+1)
+	c.used -= e.size
 	m.out.Drop(e.memory)
 }
 
+// expire drops the entries that have not been used for idleTime.
 func (c *cache) expire(m *Manager) {
 	for _, e := range slices.Clone(c.list) {
 		if !e.isHeld(m.now - idleTime) {
 			c.remove(m, e)
+		}
+	}
+	c.checkTotals()
+}
+
+// checkTotals compares the totals of the cache with its entries.
+func (c *cache) checkTotals() {
+	if invariant.Expensive {
+		var bytes int64
+		keys := 0
+		for _, e := range c.list {
+			bytes += e.size
+			keys += e.count
+		}
+		if bytes != c.used || keys != len(c.entries) {
+			invariant.Violated("TS-10: the cache counts %d bytes and %d keys, but its entries have %d and %d",
+				c.used, len(c.entries), bytes, keys)
 		}
 	}
 }

@@ -66,18 +66,20 @@ func (b *Block) Verify(data []byte) bool {
 	return int64(len(data)) >= b.Length() && record.Checksum(data[:b.Length()]) == b.Checksum
 }
 
-// aborted returns the transactions of a verified block.
+// aborted decodes the aborted transactions that follow the batches in data, which must have passed Verify.
 func (b *Block) aborted(data []byte) (list producer.Aborted) {
-	for r := wire.NewReader(data[b.Size:b.Length()]); r.Len() > 0; {
+	r := wire.NewReader(data[b.Size:b.Length()])
+	for r.Len() > 0 {
 		list = append(list, producer.Txn{Producer: r.Int64(), First: r.Int64(), Marker: r.Int64()})
 	}
 	return list
 }
 
+// appendAborted appends the encoding of list, which follows the batches of a block.
 func appendAborted(dst []byte, list producer.Aborted) []byte {
 	w := wire.NewWriter(dst)
-	for _, x := range list {
-		writeInts(w, x.Producer, x.First, x.Marker)
+	for _, txn := range list {
+		writeInts(w, txn.Producer, txn.First, txn.Marker)
 	}
 	return w.Bytes()
 }
@@ -121,12 +123,14 @@ func (m *Manifest) Encode() []byte {
 		w.CompactString(c.Key)
 		w.CompactString(c.Value)
 	}
+
 	writeInts(w, m.Written, m.Start)
 	w.CompactArray(len(m.Epochs))
 	for _, e := range m.Epochs {
 		w.Int32(e.Epoch)
 		w.Int64(e.Start)
 	}
+
 	w.CompactArray(len(m.Segments))
 	for _, s := range m.Segments {
 		w.Int32(s.Index.ID.Epoch)
@@ -139,20 +143,23 @@ func (m *Manifest) Encode() []byte {
 	return seal(manifestMagic, w.Bytes())
 }
 
-// DecodeManifest verifies and decodes a manifest. The result does not alias p.
-func DecodeManifest(p []byte) (*Manifest, error) {
-	r, err := open(manifestMagic, p)
+// DecodeManifest verifies and decodes a manifest. The result does not alias object.
+func DecodeManifest(object []byte) (*Manifest, error) {
+	r, err := open(manifestMagic, object)
 	if err != nil {
 		return nil, err
 	}
+
 	m := &Manifest{Topic: r.CompactString(), Partitions: r.Int32()}
 	for range r.CompactArray(2) {
 		m.Configs = append(m.Configs, event.ConfigEntry{Key: r.CompactString(), Value: r.CompactString()})
 	}
-	m.Written, m.Start = r.Int64(), r.Int64()
+	m.Written = r.Int64()
+	m.Start = r.Int64()
 	for range r.CompactArray(12) {
 		m.Epochs = append(m.Epochs, log.EpochEntry{Epoch: r.Int32(), Start: r.Int64()})
 	}
+
 	count := r.CompactArray(segmentSize)
 	m.Segments = slices.Grow(m.Segments, count)
 	for range count {
@@ -163,9 +170,7 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 			Base: r.Int64(), End: r.Int64(), Size: r.Int64(), MaxTimestamp: r.Int64(), Uploaded: r.Int64(),
 			Parts: r.Int32(),
 		}
-		n := len(m.Segments)
-		if s.Base < 0 || s.End <= s.Base || s.Index.Size <= 0 || s.Parts <= 0 || n == 0 && s.Base > m.Start ||
-			n > 0 && (s.Base != m.Segments[n-1].End || CompareIDs(s.Index.ID, m.Segments[n-1].Index.ID) <= 0) {
+		if !m.canAppend(&s) {
 			r.Fail(fmt.Errorf("segment [%d, %d) is invalid or out of order", s.Base, s.End))
 		}
 		m.Segments = append(m.Segments, s)
@@ -173,6 +178,19 @@ func DecodeManifest(p []byte) (*Manifest, error) {
 	return m, r.End()
 }
 
+// canAppend reports whether s is well formed and continues the segments of m.
+func (m *Manifest) canAppend(s *Segment) bool {
+	if s.Base < 0 || s.End <= s.Base || s.Index.Size <= 0 || s.Parts <= 0 {
+		return false
+	}
+	if len(m.Segments) == 0 {
+		return s.Base <= m.Start
+	}
+	last := &m.Segments[len(m.Segments)-1]
+	return s.Base == last.End && CompareIDs(s.Index.ID, last.Index.ID) > 0
+}
+
+// encodeIndex returns the index object of a segment with the given blocks.
 func encodeIndex(blocks []Block) []byte {
 	w := wire.NewWriter(make([]byte, headerSize, headerSize+len(blocks)*blockSize+checksumSize))
 	for _, b := range blocks {
@@ -185,32 +203,42 @@ func encodeIndex(blocks []Block) []byte {
 	return seal(indexMagic, w.Bytes())
 }
 
-// DecodeIndex verifies that p is the index of s, and returns its blocks.
-func (s *Segment) DecodeIndex(p []byte) ([]Block, error) {
-	r, err := open(indexMagic, p)
+// DecodeIndex verifies that object is the index of s, and returns its blocks.
+func (s *Segment) DecodeIndex(object []byte) ([]Block, error) {
+	r, err := open(indexMagic, object)
 	if err != nil {
 		return nil, err
 	}
-	if RefTo(s.Index.ID, p) != s.Index {
+	if RefTo(s.Index.ID, object) != s.Index {
 		return nil, errors.New("it is not the index that the manifest names")
 	}
-	blocks, last := make([]Block, 0, len(p)/blockSize), Block{End: s.Base}
+
+	blocks := make([]Block, 0, len(object)/blockSize)
+	last := Block{End: s.Base}
 	for r.Len() > 0 {
 		b := Block{
 			End: r.Int64(), MaxTimestamp: r.Int64(), Part: r.Int32(), Pos: r.Int32(), Size: r.Int32(),
 			Aborted: r.Int32(), Checksum: r.Uint32(),
 		}
-		follows := b.Part == last.Part && int64(b.Pos) == int64(last.Pos)+last.Length() ||
-			b.Part == last.Part+1 && b.Pos == 0
-		if b.End <= last.End || b.Size <= 0 || b.Aborted < 0 || b.Length() > maxBlockBytes || !follows {
+		wellFormed := b.Size > 0 && b.Aborted >= 0 && b.Length() <= maxBlockBytes
+		if !wellFormed || !b.follows(&last) {
 			r.Fail(fmt.Errorf("the block that ends at offset %d is invalid or out of order", b.End))
 		}
-		blocks, last = append(blocks, b), b
+		blocks = append(blocks, b)
+		last = b
 	}
+
 	if last.End != s.End || last.Part != s.Parts-1 {
 		r.Fail(fmt.Errorf("it ends at offset %d, but its segment at %d", last.End, s.End))
 	}
 	return blocks, r.End()
+}
+
+// follows reports whether b has later offsets than previous, and is stored directly after it.
+func (b *Block) follows(previous *Block) bool {
+	continuesPart := b.Part == previous.Part && int64(b.Pos) == int64(previous.Pos)+previous.Length()
+	startsNextPart := b.Part == previous.Part+1 && b.Pos == 0
+	return b.End > previous.End && (continuesPart || startsNextPart)
 }
 
 // maxBlockBytes is far above the largest batch. It bounds what a reader allocates.
@@ -222,28 +250,32 @@ func RefTo(id event.ObjectID, object []byte) event.ObjectRef {
 	return event.ObjectRef{ID: id, Size: int32(len(object)), Checksum: sum}
 }
 
-// seal fills in the header at the front of p, and appends the checksum.
-func seal(magic string, p []byte) []byte {
-	p[copy(p, magic)] = formatVersion
-	binary.BigEndian.PutUint32(p[len(magic)+1:], uint32(len(p)+checksumSize))
-	return binary.BigEndian.AppendUint32(p, record.Checksum(p))
+// seal fills in the header at the front of object, and appends the checksum.
+func seal(magic string, object []byte) []byte {
+	copy(object, magic)
+	object[len(magic)] = formatVersion
+	binary.BigEndian.PutUint32(object[len(magic)+1:], uint32(len(object)+checksumSize))
+	return binary.BigEndian.AppendUint32(object, record.Checksum(object))
 }
 
 // open verifies what seal has written, and returns a reader for the content.
-func open(magic string, p []byte) (*wire.Reader, error) {
-	end := len(p) - checksumSize
-	switch {
-	case end < headerSize || string(p[:len(magic)]) != magic:
+func open(magic string, object []byte) (*wire.Reader, error) {
+	end := len(object) - checksumSize
+	if end < headerSize || string(object[:len(magic)]) != magic {
 		return nil, fmt.Errorf("it does not start with %s", magic)
-	case int64(binary.BigEndian.Uint32(p[len(magic)+1:])) != int64(len(p)):
-		return nil, fmt.Errorf("it has %d bytes, but its header says %d", len(p),
-			binary.BigEndian.Uint32(p[len(magic)+1:]))
-	case record.Checksum(p[:end]) != binary.BigEndian.Uint32(p[end:]):
-		return nil, errors.New("its checksum does not match")
-	case p[len(magic)] != formatVersion:
-		return nil, fmt.Errorf("it has format version %d, but this release reads only %d", p[len(magic)], formatVersion)
 	}
-	return wire.NewReader(p[headerSize:end]), nil
+
+	version := object[len(magic)]
+	length := binary.BigEndian.Uint32(object[len(magic)+1:])
+	switch {
+	case int64(length) != int64(len(object)):
+		return nil, fmt.Errorf("it has %d bytes, but its header says %d", len(object), length)
+	case record.Checksum(object[:end]) != binary.BigEndian.Uint32(object[end:]):
+		return nil, errors.New("its checksum does not match")
+	case version != formatVersion:
+		return nil, fmt.Errorf("it has format version %d, but this release reads only %d", version, formatVersion)
+	}
+	return wire.NewReader(object[headerSize:end]), nil
 }
 
 func writeInts(w *wire.Writer, values ...int64) {

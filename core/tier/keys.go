@@ -21,6 +21,7 @@ func PartitionPrefix(tp event.TP) string {
 	return TopicPrefix(tp.Topic) + strconv.Itoa(int(tp.Partition)) + "/"
 }
 
+// stem returns the common prefix of the keys that have the given ID.
 func stem(tp event.TP, id event.ObjectID) string {
 	return fmt.Sprintf("%s%010d-%012d", PartitionPrefix(tp), id.Epoch, id.Sequence)
 }
@@ -39,9 +40,9 @@ func DataKey(tp event.TP, id event.ObjectID, part int32) string {
 // ParseKey returns the ID in the key of one of the objects of tp. ok is false for any other key.
 func ParseKey(tp event.TP, key string) (id event.ObjectID, ok bool) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(key, PartitionPrefix(tp)), ".")
-	left, right, _ := strings.Cut(name, "-")
-	epoch, _ := strconv.ParseUint(left, 10, 31) // the comparison below detects errors
-	sequence, _ := strconv.ParseUint(right, 10, 63)
+	epochText, sequenceText, _ := strings.Cut(name, "-")
+	epoch, _ := strconv.ParseUint(epochText, 10, 31)       // after an error, the ID does not reproduce the key
+	sequence, _ := strconv.ParseUint(sequenceText, 10, 63) // likewise
 	id = event.ObjectID{Epoch: int32(epoch), Sequence: int64(sequence)}
 	return id, strings.HasPrefix(key, stem(tp, id)+".")
 }

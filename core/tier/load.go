@@ -23,37 +23,51 @@ const (
 type readers struct {
 	waiters []func()
 	streams [4]stream // most recently used first
-	// failure is why the offsets [from, to) could not be read, until they can, they are deleted, or it expires.
+
+	// failure is why the offsets [from, to) could not be read. It is reported until they are read or deleted, or
+	// until it expires.
 	failure  string
 	from, to int64
 	expires  event.Time
 }
 
-// requestErrorMemory is how long a failed request is reported. Its reader may have left, so that nothing repeats it.
+// requestErrorMemory is how long a failed request is reported. The report must expire, because the reader may have
+// left, and then no later request would clear it.
 const requestErrorMemory = 30 * event.Second
 
+// problem describes the last failed read of p, or returns "" if that no longer matters.
 func (r *readers) problem(p *Partition) string {
-	if r.failure == "" || !p.state.Active || r.to <= p.state.Start || p.m.now >= r.expires {
+	deleted := !p.state.Active || r.to <= p.state.Start
+	if r.failure == "" || deleted || p.manager.now >= r.expires {
 		return ""
 	}
 	return fmt.Sprintf("offsets [%d, %d) cannot be read: %s", r.from, r.to, r.failure)
 }
 
-// noteRead records the outcome of loading or verifying the offsets [from, to).
+// noteRead records the outcome of loading or verifying the offsets [from, to). failure is "" after a success.
 func (p *Partition) noteRead(from, to int64, failure string) {
-	if r := &p.readers; failure != "" || r.failure != "" && from <= r.from && r.from < to {
-		r.failure, r.from, r.to, r.expires = failure, from, to, event.Never
-		p.Wake()
+	r := &p.readers
+	coversLastFailure := r.failure != "" && from <= r.from && r.from < to
+	if failure == "" && !coversLastFailure {
+		return
+	}
+	r.failure = failure
+	r.from = from
+	r.to = to
+	r.expires = event.Never
+	p.Wake()
+}
+
+// noteFailedLoad records that the request with the given result did not load the offsets [from, to).
+func (p *Partition) noteFailedLoad(from, to int64, failure string, result *event.ObjectResult) {
+	p.noteRead(from, to, failure)
+	if isOutage(result) {
+		p.readers.expires = p.manager.now + requestErrorMemory
 	}
 }
 
-// noteFailedLoad records that the request with result r did not load the offsets [from, to).
-func (p *Partition) noteFailedLoad(from, to int64, failure string, r *event.ObjectResult) {
-	p.noteRead(from, to, failure)
-	if r.Error != "" && !r.NotFound {
-		p.readers.expires = p.m.now + requestErrorMemory
-	}
-}
+// isOutage reports whether a request failed without showing that its object is missing.
+func isOutage(result *event.ObjectResult) bool { return result.Error != "" && !result.NotFound }
 
 // Wait calls retry once after a result of Loading: when data has arrived, when p is closed, or after a short time.
 func (p *Partition) Wait(retry func()) {
@@ -61,6 +75,7 @@ func (p *Partition) Wait(retry func()) {
 	p.poll()
 }
 
+// notifyReaders makes the readers that got Loading try again.
 func (p *Partition) notifyReaders() {
 	waiters := p.readers.waiters
 	p.readers.waiters = nil
@@ -72,12 +87,14 @@ func (p *Partition) notifyReaders() {
 	}
 }
 
-// use returns the availability of e, which is nil if there was no memory for it, and keeps it in the cache.
+// use returns the availability of e, and keeps it in the cache for holdTime. e is nil if the cache had no room for it.
 func (p *Partition) use(e *entry, prefetch bool) Availability {
 	switch {
 	case e == nil && !prefetch:
-		p.m.out.Hit("tier/cache-full")
-		p.awaited = false // the cache may be full of blocks whose reader needs the room of this manifest
+		p.manager.out.Hit("tier/cache-full")
+		// Allow this manifest to be unloaded. The blocks that fill the cache may belong to a reader that waits for
+		// room for its own manifest.
+		p.awaited = false
 		p.poll()
 		return Loading
 	case e == nil || e.loading:
@@ -85,53 +102,66 @@ func (p *Partition) use(e *entry, prefetch bool) Availability {
 	case e.failed:
 		return Failed
 	}
-	e.heldUntil = p.m.now + holdTime
+	e.heldUntil = p.manager.now + holdTime
 	return Ready
 }
 
-// loaded completes the load of e.
-func (p *Partition) loaded(e *entry, failure string) {
-	e.loading, e.heldUntil = false, p.m.now+holdTime
-	if failure != "" || p.m.stopped {
-		p.m.cache.fail(p.m, e)
+// endLoad completes the load of e. failure is "" after a success.
+func (p *Partition) endLoad(e *entry, failure string) {
+	m := p.manager
+	e.loading = false
+	e.heldUntil = m.now + holdTime
+	if failure != "" || m.stopped {
+		m.cache.fail(m, e)
 	}
-	// The cache outlives p, so a later leader epoch may be waiting.
-	if i := p.m.position(p.tp); i < len(p.m.partitions) && p.m.partitions[i].tp == p.tp {
-		p.m.partitions[i].notifyReaders()
+
+	// The cache outlives p, so the readers may belong to a later leader epoch.
+	if i, found := m.position(p.tp); found {
+		m.partitions[i].notifyReaders()
 	}
 }
 
 // index returns the blocks of s, and starts to load them if necessary.
 func (p *Partition) index(s Segment, prefetch bool) ([]Block, Availability) {
-	m, key := p.m, cacheKey{p.tp, s.Index.ID, indexBlock}
+	m := p.manager
+	key := cacheKey{p.tp, s.Index.ID, indexBlock}
 	e := m.cache.get(m, key)
 	if e == nil {
 		e = m.cache.reserve(m, key, 1, int64(s.Index.Size), prefetch)
 		if e != nil {
-			get := &event.ObjectRequest{Key: IndexKey(p.tp, s.Index.ID), Data: make([]byte, s.Index.Size)}
-			m.send(get, func(r *event.ObjectResult) {
-				var err error
-				e.index, err = s.DecodeIndex(get.Data[:r.N])
-				failure := m.badObject(get.Key, r, err)
-				if failure != "" {
-					p.noteFailedLoad(s.Base, s.End, failure, r)
-				} else if strings.Contains(p.readers.failure, get.Key) { // the index was repaired
-					p.noteRead(s.Base, s.End, "")
-				}
-				p.loaded(e, failure)
-			})
+			p.loadIndex(s, e)
 		}
 	}
-	if a := p.use(e, prefetch); a != Ready {
-		return nil, a
+
+	availability := p.use(e, prefetch)
+	if availability != Ready {
+		return nil, availability
 	}
 	return e.index, Ready
 }
 
+// loadIndex requests the index of s for the new entry e.
+func (p *Partition) loadIndex(s Segment, e *entry) {
+	get := &event.ObjectRequest{Op: event.ObjectGet, Key: IndexKey(p.tp, s.Index.ID), Data: make([]byte, s.Index.Size)}
+	p.manager.send(get, func(result *event.ObjectResult) {
+		blocks, err := s.DecodeIndex(get.Data[:result.N])
+		e.index = blocks
+		failure := p.manager.badObject(get.Key, result, err)
+		if failure != "" {
+			p.noteFailedLoad(s.Base, s.End, failure, result)
+		} else if strings.Contains(p.readers.failure, get.Key) {
+			p.noteRead(s.Base, s.End, "") // the index has been repaired
+		}
+		p.endLoad(e, failure)
+	})
+}
+
+// findBlock returns the index of the first block that ends after offset.
 func findBlock(blocks []Block, offset int64) int {
 	return sort.Search(len(blocks), func(i int) bool { return blocks[i].End > offset })
 }
 
+// blockBase returns the first offset of block i of s.
 func blockBase(s *Segment, blocks []Block, i int) int64 {
 	if i == 0 {
 		return s.Base
@@ -140,66 +170,88 @@ func blockBase(s *Segment, blocks []Block, i int) int64 {
 }
 
 // blockEntry returns the entry that holds block i of s, and starts to load it if necessary. A reader that is waiting
-// loads one block, and a prefetch the rest of the data object.
+// loads one block, and a prefetch the rest of the data object. The result is nil if the cache has no room.
 func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool) *entry {
-	m, key := p.m, cacheKey{p.tp, s.Index.ID, i}
-	if e := m.cache.get(m, key); e != nil {
+	m := p.manager
+	key := cacheKey{p.tp, s.Index.ID, i}
+	e := m.cache.get(m, key)
+	if e != nil {
 		return e
 	}
-	end, size := i+1, blocks[i].Length()
-	for ; prefetch && end < len(blocks) && blocks[end].Part == blocks[i].Part; end++ {
-		if m.cache.entries[cacheKey{p.tp, s.Index.ID, end}] != nil || size+blocks[end].Length() > m.partBytes {
+
+	end := i + 1
+	size := blocks[i].Length()
+	for prefetch && end < len(blocks) && blocks[end].Part == blocks[i].Part {
+		if p.isCached(s, end) || size+blocks[end].Length() > m.partBytes {
 			break
 		}
 		size += blocks[end].Length()
+		end++
 	}
-	e := m.cache.reserve(m, key, end-i, size, prefetch)
+	e = m.cache.reserve(m, key, end-i, size, prefetch)
 	if e == nil {
 		return nil
 	}
-	e.memory, e.verified = m.alloc(size), make([]bool, end-i)
+	e.memory = m.alloc(size)
+	e.verified = make([]bool, end-i)
+
 	get := &event.ObjectRequest{
-		Key: DataKey(p.tp, s.Index.ID, blocks[i].Part), Offset: int64(blocks[i].Pos), Data: e.memory.Bytes[:size],
+		Op: event.ObjectGet, Key: DataKey(p.tp, s.Index.ID, blocks[i].Part), Offset: int64(blocks[i].Pos),
+		Data: e.memory.Bytes[:size],
 	}
-	from, to := blockBase(s, blocks, i), blocks[end-1].End
+	from := blockBase(s, blocks, i)
+	to := blocks[end-1].End
 	m.stats.LentBuffers++
-	m.send(get, func(r *event.ObjectResult) {
+	m.send(get, func(result *event.ObjectResult) {
 		m.stats.LentBuffers--
-		failure := m.badObject(get.Key, r, nil)
-		e.data = get.Data[:r.N]
+		e.data = get.Data[:result.N]
+		failure := m.badObject(get.Key, result, nil)
 		if failure != "" {
-			p.noteFailedLoad(from, to, failure, r)
+			p.noteFailedLoad(from, to, failure, result)
 		}
-		p.loaded(e, failure)
+		p.endLoad(e, failure)
 	})
 	return e
+}
+
+// isCached reports whether block i of s has an entry, which may still be loading or may have failed.
+func (p *Partition) isCached(s *Segment, i int) bool {
+	return p.manager.cache.entries[cacheKey{p.tp, s.Index.ID, i}] != nil
 }
 
 // block returns the verified bytes of block i of s (TS-4), and the entry that holds them.
 func (p *Partition) block(s *Segment, blocks []Block, i int) ([]byte, *entry, Availability) {
 	e := p.blockEntry(s, blocks, i, false)
-	if a := p.use(e, false); a != Ready {
-		return nil, nil, a
+	availability := p.use(e, false)
+	if availability != Ready {
+		return nil, nil, availability
 	}
+
 	b := &blocks[i]
-	data := e.data[min(int(b.Pos-blocks[e.key.block].Pos), len(e.data)):]
-	if verified := &e.verified[i-e.key.block]; !*verified {
-		*verified = b.Verify(data)
-		if mutant.Enabled(mutant.TierReadUnverified) {
-			*verified = int64(len(data)) >= b.Length()
-		}
-		p.m.out.Touch(int(b.Length() / event.BlockSize))
-		if !*verified {
-			err := fmt.Errorf("the checksum of its %d bytes at position %d does not match", b.Length(), b.Pos)
-			failure := p.m.badObject(DataKey(p.tp, s.Index.ID, b.Part), &event.ObjectResult{}, err)
-			p.noteRead(blockBase(s, blocks, i), b.End, failure)
-			p.m.cache.fail(p.m, e)
-			if e.count > 1 { // the other blocks may be intact, so they are loaded one by one
-				p.m.cache.remove(p.m, e)
-			}
-			return nil, nil, Failed
-		}
-		p.noteRead(blockBase(s, blocks, i), b.End, "")
+	position := int(b.Pos - blocks[e.key.block].Pos)
+	data := e.data[min(position, len(e.data)):] // a truncated object yields too few bytes, which fail verification
+	if e.verified[i-e.key.block] {
+		return data[:b.Length()], e, Ready
 	}
+
+	m := p.manager
+	intact := b.Verify(data)
+	if mutant.Enabled(mutant.TierReadUnverified) {
+		intact = int64(len(data)) >= b.Length()
+	}
+	m.out.Touch(int(b.Length() / event.BlockSize))
+	if !intact {
+		err := fmt.Errorf("the checksum of its %d bytes at position %d does not match", b.Length(), b.Pos)
+		failure := m.badObject(DataKey(p.tp, s.Index.ID, b.Part), &event.ObjectResult{}, err)
+		p.noteRead(blockBase(s, blocks, i), b.End, failure)
+		m.cache.fail(m, e)
+		if e.count > 1 {
+			m.cache.remove(m, e) // the other blocks may be intact, so readers load them one by one
+		}
+		return nil, nil, Failed
+	}
+
+	e.verified[i-e.key.block] = true
+	p.noteRead(blockBase(s, blocks, i), b.End, "")
 	return data[:b.Length()], e, Ready
 }

@@ -14,8 +14,8 @@ import (
 type Config struct {
 	Machine    event.Machine
 	Configured bool       // the broker has an object store
-	Stopped    bool       // it does no work, as after Stop
-	Interval   event.Time // between passes over all partitions
+	Stopped    bool       // the Manager does no work, as after Stop
+	Interval   event.Time // time between passes over all partitions
 	Memory     int64      // bytes for upload buffers, manifests and the cache
 	CopyRate   int64      // limit on uploads in bytes per second; 0 for none
 	BlockBytes int64      // batches are read, verified and cached in blocks of about this size
@@ -27,10 +27,10 @@ type Config struct {
 
 // Limits per shard.
 const (
-	maxTasks      = 8 // partitions that upload, sweep or load their manifest at a time
-	uploadBuffers = 4 // data objects being filled or sent
-	plansPerStep  = 64
-	maxCommits    = 256 // per request
+	maxTasks      = 8   // partitions that upload, sweep or load their manifest at a time
+	uploadBuffers = 4   // data objects being filled or sent
+	plansPerStep  = 64  // partitions that one Run plans
+	maxCommits    = 256 // proposals per CommitTier request
 	// pollInterval is the wait for memory, journal space and other resources that send no notification.
 	pollInterval = 20 * event.Millisecond
 	// commitRetry is the wait for an assignment that confirms a commit, before it is sent again.
@@ -65,7 +65,7 @@ type Manager struct {
 	stats     Stats
 
 	requests map[event.IOID]request // lookups only
-	sequence uint64
+	sequence uint64                 // of the last request
 
 	stopped      bool
 	cluster      string
@@ -77,12 +77,12 @@ type Manager struct {
 	nextPass     event.Time
 
 	partitions []*Partition // sorted by TP
-	due        []*Partition // to be planned
-	waiting    []*Partition // for one of maxTasks
+	due        []*Partition // those that the next Run plans
+	waiting    []*Partition // those that have a task to start, once fewer than maxTasks run
 	loaded     []*Partition // those with manifestBytes, oldest first
-	polled     []*Partition
+	polled     []*Partition // those that try again at nextPoll
 	nextPoll   event.Time
-	tasks      int
+	tasks      int // running, including those of closed partitions
 
 	uploads uploadQueue
 	commits commitQueue
@@ -90,25 +90,37 @@ type Manager struct {
 	cache   cache
 }
 
+// request is an object request in flight.
 type request struct {
-	*event.ObjectRequest
+	sent *event.ObjectRequest
 	then func(*event.ObjectResult)
 }
 
 // New returns a Manager without partitions.
 func New(cfg Config) *Manager {
-	cfg.Interval, cfg.PageKeys = cmp.Or(cfg.Interval, 30*event.Second), cmp.Or(cfg.PageKeys, 1000)
-	cfg.Memory, cfg.BlockBytes = cmp.Or(cfg.Memory, 128<<20), cmp.Or(cfg.BlockBytes, 1<<20)
-	m := &Manager{cfg: cfg, stopped: cfg.Stopped, requests: map[event.IOID]request{}}
-	m.partBytes = min(max(cfg.Memory/(4*uploadBuffers)/cfg.BlockBytes, 1), 8) * cfg.BlockBytes
-	m.cache = cache{limit: max(cfg.Memory-uploadBuffers*m.partBytes, m.partBytes), entries: map[cacheKey]*entry{}}
-	m.cfg.ManifestBytes = cmp.Or(cfg.ManifestBytes, m.cache.limit/2)
-	return m
+	cfg.Interval = cmp.Or(cfg.Interval, 30*event.Second)
+	cfg.PageKeys = cmp.Or(cfg.PageKeys, 1000)
+	cfg.Memory = cmp.Or(cfg.Memory, 128<<20)
+	cfg.BlockBytes = cmp.Or(cfg.BlockBytes, 1<<20)
+
+	// The upload buffers get about a quarter of the memory, and the cache gets the rest.
+	const maxPartBlocks = 8
+	partBlocks := cfg.Memory / (4 * uploadBuffers) / cfg.BlockBytes
+	partBytes := min(max(partBlocks, 1), maxPartBlocks) * cfg.BlockBytes
+	cacheBytes := max(cfg.Memory-uploadBuffers*partBytes, partBytes)
+	cfg.ManifestBytes = cmp.Or(cfg.ManifestBytes, cacheBytes/2)
+
+	return &Manager{
+		cfg: cfg, partBytes: partBytes, stopped: cfg.Stopped, requests: map[event.IOID]request{},
+		cache: cache{limit: cacheBytes, entries: map[cacheKey]*entry{}},
+	}
 }
 
 // Begin starts a step. wall is in Unix milliseconds. Effects go to out until the next call.
 func (m *Manager) Begin(now event.Time, wall int64, out *event.Buf) {
-	m.now, m.wall, m.out = now, wall, out
+	m.now = now
+	m.wall = wall
+	m.out = out
 }
 
 // SetCluster gives the ID of the cluster, and the deleted topics whose objects this Manager must remove.
@@ -123,9 +135,11 @@ func (m *Manager) ExpectOwner() { m.wasOwned = true }
 
 // Stop ends all work and releases all buffers, except those of requests in flight until they complete.
 func (m *Manager) Stop() {
-	m.stopped, m.owned = true, false
+	m.stopped = true
+	m.owned = false
 	for len(m.uploads.ready) > 0 {
-		pop(&m.uploads.ready).proceed()
+		u := pop(&m.uploads.ready)
+		u.proceed() // the prefix no longer counts as owned, so this ends the upload
 	}
 	for _, e := range slices.Clone(m.cache.list) {
 		if !e.loading {
@@ -146,33 +160,46 @@ func (m *Manager) Run(tick bool) {
 		m.beginPass()
 	}
 	if len(m.polled) > 0 && m.now >= m.nextPoll {
-		polled := m.polled
-		m.polled = nil
-		for _, p := range polled {
-			p.polled = false
-			p.notifyReaders()
-			p.Wake()
-		}
+		m.wakePolled()
 	}
-	for n := 0; n < plansPerStep && (len(m.due) > 0 || m.canStartWaiting()); n++ {
-		if m.canStartWaiting() { // first, so that a busy partition cannot keep its place
-			p := pop(&m.waiting)
-			p.waiting = false
-			p.plan(true)
-		} else {
-			p := pop(&m.due)
-			p.due = false
-			p.plan(len(m.waiting) == 0)
-		}
-		m.out.Touch(1)
-	}
-	if !m.canStartWaiting() {
+	m.planPartitions()
+	if !m.canStartWaiting() { // otherwise a waiting task is about to need its manifest
 		m.unloadManifests(false)
 	}
 	if tick {
 		m.uploads.run(m)
 	}
 	m.commits.send(m)
+}
+
+func (m *Manager) wakePolled() {
+	polled := m.polled
+	m.polled = nil
+	for _, p := range polled {
+		p.polled = false
+		p.notifyReaders()
+		p.Wake()
+	}
+}
+
+// planPartitions plans up to plansPerStep partitions. Those that wait to start a task go first, so that a partition
+// that always has work cannot starve them.
+func (m *Manager) planPartitions() {
+	for range plansPerStep {
+		switch {
+		case m.canStartWaiting():
+			p := pop(&m.waiting)
+			p.waiting = false
+			p.plan(true)
+		case len(m.due) > 0:
+			p := pop(&m.due)
+			p.due = false
+			p.plan(len(m.waiting) == 0)
+		default:
+			return
+		}
+		m.out.Touch(1)
+	}
 }
 
 // NextDeadline returns when Run has work.
@@ -190,15 +217,19 @@ func (m *Manager) NextDeadline() event.Time {
 	return max(next, m.now)
 }
 
+// inUse reports whether the Manager makes passes. Without a store it does so only while it has tiered partitions.
 func (m *Manager) inUse() bool {
-	return m.cluster != "" && !m.stopped && (m.cfg.Configured || len(m.partitions)+len(m.uploads.ready) > 0)
+	hasWork := len(m.partitions) > 0 || len(m.uploads.ready) > 0
+	return m.cluster != "" && !m.stopped && (m.cfg.Configured || hasWork)
 }
 
 func (m *Manager) canStartWaiting() bool { return len(m.waiting) > 0 && m.tasks < maxTasks }
 
+// pop removes and returns the first element of a queue.
 func pop[T any](queue *[]*T) *T {
 	first := (*queue)[0]
-	(*queue)[0], *queue = nil, (*queue)[1:]
+	(*queue)[0] = nil
+	*queue = (*queue)[1:]
 	return first
 }
 
@@ -207,7 +238,8 @@ func (m *Manager) Stats() Stats {
 	s := m.stats
 	s.CacheBytes = m.cache.used
 	if problem := m.StoreProblem(); problem != "" {
-		s.Problems, s.LastProblem = s.Problems+1, problem
+		s.Problems = s.Problems + 1
+		s.LastProblem = problem
 	}
 	if s.Problems == 0 {
 		s.LastProblem = ""
@@ -222,59 +254,74 @@ func (m *Manager) StoreProblem() string { return cmp.Or(m.storeProblem, m.purger
 func (m *Manager) beginPass() {
 	m.nextPass = m.now + m.cfg.Interval
 	m.cache.expire(m)
-	if m.checking { // the store is slow, and retention must not wait for it
-		if m.now-m.checkStarted >= hungCheck {
-			m.storeProblem = fmt.Sprintf("no response from the store in remote.storage.url for %ds: check the store",
-				hungCheck/event.Second)
-		}
-		m.wakeAll()
+	if !m.checking {
+		m.checking = true
+		m.checkStarted = m.now
+		m.checkOwner(true)
 		return
 	}
-	m.checking, m.checkStarted = true, m.now
-	m.checkOwner(true)
+
+	// The previous check is still in flight. Retention must not wait for a slow store.
+	if m.now-m.checkStarted >= hungCheck {
+		m.storeProblem = fmt.Sprintf("no response from the store in remote.storage.url for %ds: check the store",
+			hungCheck/event.Second)
+	}
+	m.wakeAll()
 }
 
+// wakeAll plans every partition, and lifts the limits that last for one pass.
 func (m *Manager) wakeAll() {
 	m.out.Touch(len(m.partitions) / plansPerStep)
 	for _, p := range m.partitions {
-		p.backingOff, p.tookActive = false, false
+		p.backingOff = false
+		p.tookActive = false
 		p.Wake()
 	}
 }
 
 // checkOwner reads the owner of the prefix. If there is none and claim is set, it first writes this cluster's ID.
 func (m *Manager) checkOwner(claim bool) {
-	data := make([]byte, 64)
-	m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: OwnerKey, Data: data}, func(r *event.ObjectResult) {
-		switch owner := strings.TrimSpace(string(data[:r.N])); {
-		case r.NotFound && m.wasOwned: // uploads to an empty mount point would be lost when the store returns
+	get := &event.ObjectRequest{Op: event.ObjectGet, Key: OwnerKey, Data: make([]byte, 64)}
+	m.send(get, func(result *event.ObjectResult) {
+		owner := strings.TrimSpace(string(get.Data[:result.N]))
+		switch {
+		case result.NotFound && m.wasOwned:
+			// This may be an empty mount point. Uploads to it would be lost when the store returns.
 			m.endCheck("the object " + OwnerKey + " has disappeared from remote.storage.url: mount or repair the " +
 				"store, or claim it again with 'highwater tier claim'")
-		case r.NotFound && claim:
-			m.out.Hit("tier/prefix-claimed")
-			put := &event.ObjectRequest{
-				Op: event.ObjectPut, Key: OwnerKey, Data: []byte(m.cluster + "\n"), IfAbsent: true,
-			}
-			m.send(put, func(r *event.ObjectResult) {
-				if r.Error != "" {
-					m.endCheck(r.Error)
-					return
-				}
-				m.checkOwner(false)
-			})
-		case r.Error == "" && owner != m.cluster:
+		case result.NotFound && claim:
+			m.claimPrefix()
+		case result.Error == "" && owner != m.cluster:
 			m.endCheck(fmt.Sprintf("the prefix in remote.storage.url belongs to cluster %q, not to this cluster (%s): "+
 				"choose another prefix, or adopt its data with 'highwater tier restore --take-over'", owner, m.cluster))
 		default:
-			m.endCheck(r.Error)
+			m.endCheck(result.Error)
 		}
 	})
 }
 
+// claimPrefix writes this cluster's ID as the owner. It then reads the owner again, because another cluster may have
+// been first.
+func (m *Manager) claimPrefix() {
+	m.out.Hit("tier/prefix-claimed")
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: OwnerKey, Data: []byte(m.cluster + "\n"), IfAbsent: true}
+	m.send(put, func(result *event.ObjectResult) {
+		if result.Error != "" {
+			m.endCheck(result.Error)
+			return
+		}
+		m.checkOwner(false)
+	})
+}
+
+// endCheck records the result of checkOwner. problem is "" if this cluster owns the prefix.
 func (m *Manager) endCheck(problem string) {
-	m.checking, m.owned, m.storeProblem = false, problem == "" && !m.stopped, problem
-	m.wasOwned = m.wasOwned || m.owned
-	if !m.owned {
+	m.checking = false
+	m.storeProblem = problem
+	m.owned = problem == "" && !m.stopped
+	if m.owned {
+		m.wasOwned = true
+	} else {
 		m.retrySoon()
 	}
 	m.wakeAll()
@@ -285,46 +332,54 @@ func (m *Manager) endCheck(problem string) {
 func (m *Manager) retrySoon() { m.nextPass = min(m.nextPass, m.now+maxRetry) }
 
 // send issues a request. then is called with its result.
-func (m *Manager) send(r *event.ObjectRequest, then func(*event.ObjectResult)) {
+func (m *Manager) send(req *event.ObjectRequest, then func(*event.ObjectResult)) {
+	modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete
+	if modifies && !m.owned && req.Key != OwnerKey {
+		invariant.Violated("TS-6: %s request (key %q, %d more) for a prefix that the cluster is not known to own",
+			req.Op, req.Key, len(req.Keys))
+	}
 	m.sequence++
-	r.ID = event.NewIOID(m.cfg.Machine, m.sequence)
-	m.requests[r.ID] = request{r, then}
-	m.stats.Requests[r.Op]++
-	m.out.RequestObject(r)
+	req.ID = event.NewIOID(m.cfg.Machine, m.sequence)
+	m.requests[req.ID] = request{req, then}
+	m.stats.Requests[req.Op]++
+	m.out.RequestObject(req)
 }
 
 // OnResult completes a request.
-func (m *Manager) OnResult(r *event.ObjectResult) {
-	q, ok := m.requests[r.ID]
+func (m *Manager) OnResult(result *event.ObjectResult) {
+	req, ok := m.requests[result.ID]
 	if !ok {
-		invariant.Violated("TS-5: result for object request %s, which is not in flight", r.ID)
+		invariant.Violated("TS-5: result for object request %s, which is not in flight", result.ID)
 	}
-	delete(m.requests, r.ID)
+	delete(m.requests, result.ID)
+
 	switch {
-	case r.NotFound && q.Key == OwnerKey:
-	case r.Error != "":
-		m.stats.Errors[q.Op]++
-	case q.Op == event.ObjectPut:
-		m.stats.UploadedBytes += uint64(len(q.Data))
+	case result.NotFound && req.sent.Key == OwnerKey:
+		// A new prefix has no owner, so this does not count as an error.
+	case result.Error != "":
+		m.stats.Errors[req.sent.Op]++
+	case req.sent.Op == event.ObjectPut:
+		m.stats.UploadedBytes += uint64(len(req.sent.Data))
 	default:
-		m.stats.LoadedBytes += uint64(r.N)
+		m.stats.LoadedBytes += uint64(result.N)
 	}
-	q.then(r)
+	req.then(result)
 }
 
-// badObject describes an object that cannot be used, or returns "" if there is neither a failure nor err.
-func (m *Manager) badObject(key string, r *event.ObjectResult, err error) string {
+// badObject describes why an object cannot be used, and counts it if it is missing or corrupt. err is the error from
+// decoding or verifying it. The description is "" if the object is intact.
+func (m *Manager) badObject(key string, result *event.ObjectResult, err error) string {
 	const remedy = ": restore it from a backup, or give up its records with DeleteRecords"
 	switch {
-	case r.NotFound:
+	case result.NotFound:
 		m.stats.BadObjects++
 		return "object " + key + " is missing" + remedy
-	case r.Error == "" && err != nil:
+	case result.Error == "" && err != nil:
 		m.stats.BadObjects++
 		m.out.Hit("tier/object-corrupt")
 		return "object " + key + " is corrupt (" + err.Error() + ")" + remedy
 	}
-	return r.Error
+	return result.Error
 }
 
 func (m *Manager) alloc(size int64) *event.Buffer {
@@ -333,7 +388,7 @@ func (m *Manager) alloc(size int64) *event.Buffer {
 	return b
 }
 
-func (m *Manager) position(tp event.TP) int {
-	i, _ := slices.BinarySearchFunc(m.partitions, tp, func(p *Partition, tp event.TP) int { return p.tp.Compare(tp) })
-	return i
+// position returns the index that tp has, or would have, in m.partitions.
+func (m *Manager) position(tp event.TP) (i int, found bool) {
+	return slices.BinarySearchFunc(m.partitions, tp, func(p *Partition, tp event.TP) int { return p.tp.Compare(tp) })
 }

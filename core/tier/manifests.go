@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 // A manifest grows with its partition's history, so a shard keeps only as many as fit in half of its cache. Of the
@@ -13,18 +14,21 @@ import (
 
 // summary is what planning needs of a manifest.
 type summary struct {
-	Manifest       // with only the oldest segment
-	bytes    int64 // of all segments
+	head  Manifest // has only the oldest segment
+	bytes int64    // size of all segments
 }
 
 func summarize(m *Manifest) *summary {
-	s := &summary{Manifest: *m}
-	s.Segments = slices.Clone(m.Segments[:min(len(m.Segments), 1)])
+	s := &summary{head: *m}
+	s.head.Segments = slices.Clone(m.Segments[:min(len(m.Segments), 1)])
 	for i := range m.Segments {
 		s.bytes += m.Segments[i].Size
 	}
 	return s
 }
+
+// emptyManifest stands in for the manifest of a partition that has none. Its negative Start makes it stale.
+func emptyManifest() *Manifest { return &Manifest{Start: -1} }
 
 // memory returns the bytes that unloading m, which may be nil, would free.
 func (m *Manifest) memory() int64 {
@@ -36,7 +40,8 @@ func (m *Manifest) memory() int64 {
 
 // setManifest records the manifest that p.state names, or nil if it is not known yet.
 func (p *Partition) setManifest(next *Manifest) {
-	p.manifest, p.summary = next, nil
+	p.manifest = next
+	p.summary = nil
 	if next != nil {
 		p.summary = summarize(next)
 	}
@@ -53,20 +58,28 @@ func (p *Partition) remoteBytes() int64 {
 
 // countManifests updates the cache after a change to the committed or the proposed manifest of p.
 func (p *Partition) countManifests() {
-	c, bytes := &p.m.cache, p.manifest.memory()
+	m := p.manager
+	bytes := p.manifest.memory()
 	if p.proposal != nil {
 		bytes += p.proposal.manifest.memory()
 	}
 	if p.closed {
 		bytes = 0
 	}
+
 	if bytes > 0 && p.manifestBytes == 0 {
-		p.m.loaded = append(p.m.loaded, p)
+		m.loaded = append(m.loaded, p)
 	} else if bytes == 0 && p.manifestBytes > 0 {
-		i := slices.Index(p.m.loaded, p)
-		p.m.loaded = slices.Delete(p.m.loaded, i, i+1)
+		i := slices.Index(m.loaded, p)
+		m.loaded = slices.Delete(m.loaded, i, i+1)
 	}
-	c.manifests, p.manifestBytes = c.manifests+bytes-p.manifestBytes, bytes
+
+	if m.cache.manifests < p.manifestBytes {
+		invariant.Violated("TS-10: the cache counts %d bytes of manifests, but %s alone has %d",
+			m.cache.manifests, p.tp, p.manifestBytes)
+	}
+	m.cache.manifests += bytes - p.manifestBytes
+	p.manifestBytes = bytes
 }
 
 // unloadManifests frees the oldest manifests that are not in use, until the rest are within their limit. forReader
@@ -74,79 +87,116 @@ func (p *Partition) countManifests() {
 func (m *Manager) unloadManifests(forReader bool) bool {
 	for i := 0; i < len(m.loaded) && m.cache.manifests > m.cfg.ManifestBytes; {
 		p := m.loaded[i]
-		read := m.now < p.readUntil && (p.awaited || !forReader)
-		if read || p.busy || p.uploaded != nil || p.proposal != nil && m.now < p.proposal.made+holdTime {
+		if p.needsManifest(forReader) {
 			i++
 			continue
 		}
+
 		m.out.Hit("tier/manifest-unloaded")
-		p.manifest, p.awaited = nil, false
+		p.manifest = nil
+		p.awaited = false
 		if p.proposal != nil {
 			p.proposal.manifest = nil // it is loaded from the store once it is committed
 		}
-		p.countManifests()
+		p.countManifests() // removes p from m.loaded
 	}
 	return m.cache.manifests <= m.cfg.ManifestBytes
 }
 
-// noteServed records that a reader has had a result, and may continue.
-func (p *Partition) noteServed() { p.awaited, p.readUntil = false, p.m.now+holdTime }
+// needsManifest reports whether unloadManifests must keep the manifests of p.
+func (p *Partition) needsManifest(forReader bool) bool {
+	now := p.manager.now
+	reading := now < p.readUntil && (p.awaited || !forReader)
+	committing := p.uploaded != nil || p.proposal != nil && now < p.proposal.madeAt+holdTime
+	return reading || committing || p.busy
+}
 
-// requireManifest loads the manifest for a reader, which does not wait for one of maxTasks.
+// noteServed records that a reader has had a result. The manifest stays loaded for holdTime, in case it reads on.
+func (p *Partition) noteServed() {
+	p.awaited = false
+	p.readUntil = p.manager.now + holdTime
+}
+
+// requireManifest returns the availability of the manifest, and starts to load it if necessary. A reader does not wait
+// for a turn among the tasks, so this can exceed maxTasks.
 func (p *Partition) requireManifest() Availability {
-	m := p.m
+	m := p.manager
 	switch {
 	case p.closed || m.stopped:
 		return Failed
 	case p.manifest != nil:
 		return Ready
 	case p.busy:
+		p.awaited = true
+		return Loading
 	case m.now < p.reloadAt:
 		return Failed
-	case !m.unloadManifests(true):
-		p.poll()
-	default:
+	}
+
+	hasRoom := m.unloadManifests(true)
+	if hasRoom {
 		p.beginTask()
 		p.loadManifest()
+	} else {
+		p.poll()
 	}
 	p.awaited = true
 	return Loading
 }
 
+// loadManifest is the task that reads the committed manifest.
 func (p *Partition) loadManifest() {
-	m, ref := p.m, p.state.Manifest
-	key, data := ManifestKey(p.tp, ref.ID), make([]byte, ref.Size)
+	m := p.manager
+	ref := p.state.Manifest
+	get := &event.ObjectRequest{Op: event.ObjectGet, Key: ManifestKey(p.tp, ref.ID), Data: make([]byte, ref.Size)}
 	m.cache.manifests += int64(ref.Size)
-	m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: data}, func(r *event.ObjectResult) {
+	m.send(get, func(result *event.ObjectResult) {
 		m.cache.manifests -= int64(ref.Size)
 		if p.closed || p.state.Manifest != ref {
 			p.endTask("")
 			return
 		}
-		manifest, err := DecodeManifest(data[:r.N])
-		if err == nil && RefTo(ref.ID, data[:r.N]) != ref {
-			err = errors.New("it is not the manifest that was committed")
-		}
-		problem := m.badObject(key, r, err)
-		if problem == "" {
-			m.out.Hit("tier/manifest-loaded")
-		} else if p.state.Start == p.state.End && (r.Error == "" || r.NotFound) { // it lists only deleted records
-			m.out.Hit("tier/empty-manifest-unreadable")
-			manifest, problem = &Manifest{Start: -1}, ""
-			p.sweep.restart()
-		} else {
-			manifest, p.reloadAt = nil, m.now+failureMemory
-		}
-		if manifest != nil || r.Error == "" || r.NotFound { // a summary outlasts an outage, but not a loss
-			p.setManifest(manifest)
-		}
+
+		problem := p.applyLoadedManifest(get, result)
 		if p.awaited {
 			p.readUntil = m.now + holdTime
 		}
-		if manifest != nil && !p.waiting { // its task comes next, or the manifest might be unloaded first
-			p.waiting, m.waiting = true, slices.Insert(m.waiting, 0, p)
+		if problem == "" && !p.waiting {
+			// The task that needs the manifest goes first. Otherwise the manifest might be unloaded before its turn.
+			p.waiting = true
+			m.waiting = slices.Insert(m.waiting, 0, p)
 		}
 		p.endTask(problem)
 		p.notifyReaders()
 	})
+}
+
+// applyLoadedManifest sets the manifest from the result of get. It returns why that is impossible, or "".
+func (p *Partition) applyLoadedManifest(get *event.ObjectRequest, result *event.ObjectResult) (problem string) {
+	m := p.manager
+	object := get.Data[:result.N]
+	manifest, err := DecodeManifest(object)
+	if err == nil && RefTo(p.state.Manifest.ID, object) != p.state.Manifest {
+		err = errors.New("it is not the manifest that was committed")
+	}
+	problem = m.badObject(get.Key, result, err)
+
+	switch {
+	case problem == "":
+		m.out.Hit("tier/manifest-loaded")
+		p.setManifest(manifest)
+	case isOutage(result):
+		// The manifest may well be intact, so its summary remains valid.
+		p.reloadAt = m.now + failureMemory
+	case p.state.Start == p.state.End:
+		// The manifest listed only deleted records, so nothing is lost.
+		m.out.Hit("tier/empty-manifest-unreadable")
+		p.sweep.restart()
+		p.setManifest(emptyManifest())
+		return ""
+	default:
+		p.reloadAt = m.now + failureMemory
+		p.setManifest(nil)
+	}
+	return problem
 }

@@ -12,7 +12,8 @@ import (
 func LogStart(s *event.TierState, local int64) int64 {
 	// A local log can start after the remote one ends if it was trimmed, before tiering began, by an earlier leader
 	// whose followers never learned of that.
-	if !s.Active || local > s.End && local <= s.Activated {
+	trimmedBeforeTiering := local > s.End && local <= s.Activated
+	if !s.Active || trimmedBeforeTiering {
 		return local
 	}
 	return min(s.Start, local) // a new start takes effect once the local log has it too
@@ -24,8 +25,14 @@ func Diverged(s *event.TierState, l *log.Log, unclean bool) bool {
 	if mutant.Enabled(mutant.TierDivergenceIgnored) {
 		return false
 	}
-	return s.Active && (l.End() < s.End ||
-		unclean && s.Start < s.End && l.Start() < s.End && EpochAt(l.Epochs(), s.End-1) != s.LastEpoch)
+	if !s.Active {
+		return false
+	}
+	if l.End() < s.End {
+		return true
+	}
+	bothHaveLastRecord := s.Start < s.End && l.Start() < s.End
+	return unclean && bothHaveLastRecord && EpochAt(l.Epochs(), s.End-1) != s.LastEpoch
 }
 
 // EpochAt returns the leader epoch of the record at offset, or -1.
@@ -41,7 +48,7 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	if p.summary == nil {
 		return -1
 	}
-	return EpochAt(p.summary.Epochs, offset)
+	return EpochAt(p.summary.head.Epochs, offset)
 }
 
 // EndOffsetFor returns the largest leader epoch that is at most epoch, and its end offset (KIP-279), for an epoch that
@@ -50,20 +57,23 @@ func (p *Partition) EpochAt(offset int64) int32 {
 func (p *Partition) EndOffsetFor(epoch int32, local int64) (found int32, end int64, ok bool) {
 	start := LogStart(&p.state, local)
 	switch {
-	case start == local:
+	case start == local: // no record is only remote
 		return epoch, start, true
 	case local == p.state.End && epoch >= p.state.LastEpoch:
 		return p.state.LastEpoch, local, true
 	case p.summary == nil:
 		return epoch, local, false
 	}
-	epochs := p.summary.Epochs
-	switch n := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > epoch }); {
-	case n == 0 || n < len(epochs) && epochs[n].Start <= start:
+
+	epochs := p.summary.head.Epochs
+	next := sort.Search(len(epochs), func(i int) bool { return epochs[i].Epoch > epoch })
+	deleted := next == 0 || next < len(epochs) && epochs[next].Start <= start
+	switch {
+	case deleted:
 		return epoch, start, true
-	case n == len(epochs):
-		return epochs[n-1].Epoch, local, true
+	case next == len(epochs):
+		return epochs[next-1].Epoch, local, true
 	default:
-		return epochs[n-1].Epoch, min(epochs[n].Start, local), true
+		return epochs[next-1].Epoch, min(epochs[next].Start, local), true
 	}
 }

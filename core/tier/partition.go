@@ -40,7 +40,7 @@ type Local struct {
 
 // Partition is tiered storage for one partition during one leader epoch.
 type Partition struct {
-	m       *Manager
+	manager *Manager
 	replica Replica
 	tp      event.TP
 	epoch   int32
@@ -50,15 +50,15 @@ type Partition struct {
 	limits     event.TopicLimits
 	partitions int32
 	configs    []event.ConfigEntry
-	state      event.TierState
-	proposal   *proposal
+	state      event.TierState // committed
+	proposal   *proposal       // nil unless the next state is undecided
 
 	manifest      *Manifest  // the one that state names; nil unless it is loaded
 	summary       *summary   // of that manifest; nil until it has been loaded once
 	manifestBytes int64      // p's part of cache.manifests
 	awaited       bool       // a reader has asked for the manifest, and has had no result yet
-	readUntil     event.Time // until then it stays loaded for its readers
-	reloadAt      event.Time // after a failed load
+	readUntil     event.Time // the manifest stays loaded for its readers until this time
+	reloadAt      event.Time // after a failed load, readers get Failed until this time
 	sequence      int64      // last ObjectID.Sequence used
 
 	busy       bool    // a task is running: an upload, a page of a sweep, or the load of the manifest
@@ -82,14 +82,21 @@ type contribution struct {
 // Lead starts tiered storage for a partition that replica leads. previous is its closed Partition of the preceding
 // leader epoch, or nil.
 func (m *Manager) Lead(a *event.Assignment, replica Replica, previous *Partition) *Partition {
-	p := &Partition{m: m, replica: replica, tp: a.TP, epoch: a.LeaderEpoch, state: a.Tier.State}
+	i, found := m.position(a.TP)
+	if found {
+		invariant.Violated("TS-11: %s is led in epoch %d while epoch %d is still open",
+			a.TP, a.LeaderEpoch, m.partitions[i].epoch)
+	}
+
+	p := &Partition{manager: m, replica: replica, tp: a.TP, epoch: a.LeaderEpoch, state: a.Tier.State}
 	if p.state.Manifest == (event.ObjectRef{}) {
-		p.setManifest(&Manifest{Start: -1})
+		p.setManifest(emptyManifest())
 	} else if previous != nil && previous.state.Manifest == p.state.Manifest {
-		p.manifest, p.summary = previous.manifest, previous.summary
+		p.manifest = previous.manifest
+		p.summary = previous.summary
 		p.countManifests()
 	}
-	m.partitions = slices.Insert(m.partitions, m.position(p.tp), p)
+	m.partitions = slices.Insert(m.partitions, i, p)
 	p.Assign(a)
 	return p
 }
@@ -99,10 +106,14 @@ func (p *Partition) Epoch() int32 { return p.epoch }
 
 // Close ends p, because its replica no longer leads. Requests in flight complete without further effects.
 func (p *Partition) Close() {
-	m := p.m
+	m := p.manager
+	i, found := m.position(p.tp)
+	if !found || m.partitions[i] != p {
+		invariant.Violated("TS-11: leader epoch %d of %s is closed twice", p.epoch, p.tp)
+	}
 	p.closed = true
-	i := m.position(p.tp)
 	m.partitions = slices.Delete(m.partitions, i, i+1)
+
 	p.endProposal()
 	p.notifyReaders()
 	p.countManifests()
@@ -111,16 +122,22 @@ func (p *Partition) Close() {
 
 // Assign applies a later assignment of the same leader epoch.
 func (p *Partition) Assign(a *event.Assignment) {
-	p.name, p.limits, p.partitions, p.configs = a.Name, a.Limits, a.Tier.Partitions, restoreConfigs(a)
-	old, proposed := p.state, p.proposal
+	p.name = a.Name
+	p.limits = a.Limits
+	p.partitions = a.Tier.Partitions
+	p.configs = restoreConfigs(a)
+
+	old := p.state
+	proposed := p.proposal
 	p.state = a.Tier.State
 	if p.state.Version != old.Version {
 		p.endProposal()
 	}
+
 	if p.state.Manifest != old.Manifest {
-		next := (*Manifest)(nil)
+		var next *Manifest // stays nil if it must be loaded from the store
 		if !p.state.Active {
-			next = &Manifest{Start: -1}
+			next = emptyManifest()
 		} else if proposed != nil && proposed.state.Manifest == p.state.Manifest {
 			next = proposed.manifest
 		}
@@ -150,66 +167,87 @@ func restoreConfigs(a *event.Assignment) []event.ConfigEntry {
 // Wake makes the next Run plan p.
 func (p *Partition) Wake() {
 	if !p.due && !p.closed {
-		p.due, p.m.due = true, append(p.m.due, p)
+		p.due = true
+		p.manager.due = append(p.manager.due, p)
 	}
 }
 
 // poll makes p try again after pollInterval.
 func (p *Partition) poll() {
-	if m := p.m; !p.polled && !p.closed {
-		if len(m.polled) == 0 {
-			m.nextPoll = m.now + pollInterval
-		}
-		p.polled, m.polled = true, append(m.polled, p)
+	if p.polled || p.closed {
+		return
 	}
+	m := p.manager
+	if len(m.polled) == 0 {
+		m.nextPoll = m.now + pollInterval
+	}
+	p.polled = true
+	m.polled = append(m.polled, p)
 }
 
 // plan takes the next step: it proposes a state, trims the local log and, if it is p's turn, starts a task.
-func (p *Partition) plan(turn bool) {
+func (p *Partition) plan(hasTurn bool) {
 	if p.closed {
 		return
 	}
-	if !p.replica.Prepare(p.m.out) {
+	m := p.manager
+	ready := p.replica.Prepare(m.out)
+	if !ready {
 		p.poll()
 		return
 	}
 	local := p.replica.Local()
+
 	if p.proposal == nil {
 		p.proposeNext(&local)
 	}
-	if start := min(p.localStart(&local), local.Committed); start > local.Start && !p.replica.Trim(start, p.m.out) {
-		p.poll()
+
+	start := min(p.localStart(&local), local.Committed)
+	if start > local.Start {
+		trimmed := p.replica.Trim(start, m.out)
+		if !trimmed {
+			p.poll()
+		}
 	}
-	if task := p.nextTask(&local); task != nil && turn && p.m.tasks < maxTasks {
+
+	task := p.nextTask(&local)
+	if task != nil && hasTurn && m.tasks < maxTasks {
 		p.beginTask()
 		task()
 	} else if task != nil && !p.waiting {
-		p.waiting, p.m.waiting = true, append(p.m.waiting, p)
+		p.waiting = true
+		m.waiting = append(m.waiting, p)
 	}
-	p.report(contribution{p.remoteBytes(), p.pendingBytes(&local), p.problem(&local)})
+
+	p.report(contribution{remote: p.remoteBytes(), pending: p.pendingBytes(&local), problem: p.problem(&local)})
 }
 
+// proposeNext proposes the next state, if it differs from the committed one.
 func (p *Partition) proposeNext(local *Local) {
-	next := p.state
-	switch {
-	case !next.Active && p.limits.Tier.Enabled:
-		p.propose(event.TierState{
-			Active: true, Start: local.Start, End: local.Start, LastEpoch: -1, Activated: local.Log.End(),
-		}, nil)
+	if !p.state.Active {
+		if p.limits.Tier.Enabled {
+			p.propose(event.TierState{
+				Active: true, Start: local.Start, End: local.Start, LastEpoch: -1, Activated: local.Log.End(),
+			}, nil)
+		}
 		return
-	case !next.Active:
-		return
-	case !p.limits.Tier.Enabled && !p.busy:
-		p.m.out.Hit("tier/disabled")
+	}
+	if !p.limits.Tier.Enabled && !p.busy {
+		p.manager.out.Hit("tier/disabled")
 		p.uploaded = nil
 		p.sweep.restart()
 		p.propose(event.TierState{}, nil)
 		return
 	}
+
+	next := p.state
 	var manifest *Manifest
-	if u := p.uploaded; u != nil {
-		p.uploaded, manifest = nil, u.manifest
-		next.Manifest, next.End, next.LastEpoch = u.ref, max(next.End, manifest.End()), manifest.LastEpoch()
+	if p.uploaded != nil {
+		manifest = p.uploaded.manifest
+		next.Manifest = p.uploaded.ref
+		next.End = max(next.End, manifest.End())
+		next.LastEpoch = manifest.LastEpoch()
+		p.uploaded = nil
 	}
 	next.Start = max(next.Start, LogStart(&p.state, local.Start), local.DeleteBefore, p.retentionStart(local))
 	next.End = max(next.End, next.Start)
@@ -218,33 +256,34 @@ func (p *Partition) proposeNext(local *Local) {
 	}
 }
 
-// localStart returns where the local log should start.
+// localStart returns where the local log should start. The log is not trimmed if it already starts later.
 func (p *Partition) localStart(local *Local) int64 {
-	switch {
-	case p.state.Active:
-	case p.limits.Tier.Enabled || p.proposal != nil:
-		return 0
-	default:
-		return local.DeleteBefore // accepted while tiering was on
+	if !p.state.Active {
+		if p.limits.Tier.Enabled || p.proposal != nil {
+			return 0 // tiering is about to begin, at the current start
+		}
+		return local.DeleteBefore // this DeleteRecords request was accepted while tiering was on
 	}
-	start, end := p.state.Start, p.state.End
+
+	end := p.state.End
 	if mutant.Enabled(mutant.TierTrimsUncommitted) {
 		if p.proposal != nil {
 			end = p.proposal.state.End
 		}
 	}
 	// Local records are the only good copy if the store is no longer the one that they were uploaded to.
-	if !p.m.owned || p.summary == nil || !p.limits.Tier.Enabled {
-		return start
+	if !p.manager.owned || p.summary == nil || !p.limits.Tier.Enabled {
+		return p.state.Start
 	}
-	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.m.wall)
-	if local.DamageEnd <= end {
+
+	expired, _ := local.Log.RetentionStart(p.localRetention(), min(end, local.Committed), p.manager.wall)
+	if local.DamageEnd <= end { // the damaged records can be served from the store instead
 		expired = max(expired, local.DamageEnd)
 	}
 	if expired > max(end, local.Start) {
 		invariant.Violated("TS-2: local retention of %s reaches offset %d, but uploads end at %d", p.tp, expired, end)
 	}
-	return max(start, expired)
+	return max(p.state.Start, expired)
 }
 
 func (p *Partition) localRetention() log.Retention {
@@ -254,35 +293,49 @@ func (p *Partition) localRetention() log.Retention {
 // retentionStart returns the log start offset that retention.bytes and retention.ms require. They apply to remote
 // and local records together.
 func (p *Partition) retentionStart(local *Local) int64 {
-	start, limits := p.state.Start, log.Retention{Bytes: p.limits.RetentionBytes, Ms: p.limits.RetentionMs}
-	if !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0 || p.summary == nil && start < p.state.End ||
-		p.hasGap(local) {
+	start := p.state.Start
+	limits := log.Retention{Bytes: p.limits.RetentionBytes, Ms: p.limits.RetentionMs}
+	unlimited := !p.limits.Deleted || limits.Bytes < 0 && limits.Ms < 0
+	hasRemote := p.state.Start < p.state.End
+	remoteUnknown := hasRemote && p.summary == nil
+	if unlimited || remoteUnknown || p.hasGap(local) {
 		return start
 	}
-	if start < p.state.End {
-		excess := int64(-1)
-		if limits.Bytes >= 0 {
-			excess = p.remoteBytes() + local.Log.BytesBetween(p.state.End, local.Log.End()) - limits.Bytes
-		}
-		if mutant.Enabled(mutant.TierCountsTwice) {
-			if limits.Bytes >= 0 {
-				excess += local.Log.BytesBetween(local.Start, p.state.End)
-			}
-		}
-		segments := cmp.Or(p.manifest, &p.summary.Manifest).Segments
+
+	if hasRemote {
+		excess := p.excessBytes(local)
+		segments := cmp.Or(p.manifest, &p.summary.head).Segments
 		for i := range segments {
 			s := &segments[i]
-			if s.End > start && s.Size > excess && !s.expired(limits.Ms, p.m.wall) {
+			withinLimits := s.Size > excess && !s.expired(limits.Ms, p.manager.wall)
+			if s.End > start && withinLimits {
 				return start
 			}
-			start, excess = max(start, s.End), excess-s.Size
+			start = max(start, s.End)
+			excess -= s.Size
 		}
-		if p.manifest == nil { // the new start makes the manifest stale, and so has it loaded
+		if p.manifest == nil {
+			// The summary has only the oldest segment. Committing the new start makes the manifest stale, so it is
+			// loaded for an upload, and a later plan sees the other segments.
 			return start
 		}
 	}
-	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.m.wall)
+
+	expired, _ := local.Log.RetentionStart(limits, local.Committed, p.manager.wall)
 	return max(start, expired)
+}
+
+// excessBytes returns by how much the log exceeds retention.bytes, or a negative number if it does not. Records that
+// are both remote and local count once.
+func (p *Partition) excessBytes(local *Local) int64 {
+	if p.limits.RetentionBytes < 0 {
+		return -1
+	}
+	size := p.remoteBytes() + local.Log.BytesBetween(p.state.End, local.Log.End())
+	if mutant.Enabled(mutant.TierCountsTwice) {
+		size += local.Log.BytesBetween(local.Start, p.state.End)
+	}
+	return size - p.limits.RetentionBytes
 }
 
 // expired reports whether s is older than ms. If its timestamps are missing or in the future, it ages from its upload.
@@ -294,70 +347,98 @@ func (s *Segment) expired(ms, wall int64) bool {
 	return ms >= 0 && wall-since > ms
 }
 
-// nextTask returns the task that p should run, or nil. Uploads and sweeps never overlap each other or a proposal, so
-// a sweep knows the fate of every object that this leader has written (TS-3).
+// nextTask returns the task that p should run, or nil. An upload or a sweep starts only while no other task runs and
+// nothing is undecided, so a sweep knows the fate of every object that this leader has written (TS-3).
 func (p *Partition) nextTask(local *Local) func() {
-	switch {
-	case p.busy || p.backingOff:
+	if p.busy || p.backingOff {
 		return nil
-	case p.summary == nil:
+	}
+	if p.summary == nil {
 		return p.loadManifest
 	}
+
 	undecided := p.proposal != nil || p.uploaded != nil
 	if mutant.Enabled(mutant.TierSweepsUndecided) {
-		if undecided && p.m.owned && p.manifest != nil && p.state.Version > 0 && !p.sweep.ranLast {
+		if undecided && p.manager.owned && p.manifest != nil && p.state.Version > 0 && !p.sweep.ranLast {
 			return p.sweepPage
 		}
 	}
-	if undecided || !p.m.owned || p.state.Version == 0 || p.hasGap(local) {
+	neverTiered := p.state.Version == 0
+	if undecided || neverTiered || !p.manager.owned || p.hasGap(local) {
 		return nil
 	}
+
 	end := p.uploadEnd(local)
-	uploadDue := p.state.Active && p.limits.Tier.Enabled && (end > p.state.End || p.manifestIsStale())
-	if !uploadDue {
-		p.taskProblem = "" // whatever failed is no longer needed
+	if !p.needsUpload(end) {
+		p.taskProblem = "" // the task that failed is no longer needed
 	}
 	// Once per pass is enough for the active segment. Otherwise each write to it could add a segment to the manifest.
-	active := local.Log.Active().Base
-	if p.tookActive && end > active {
-		end = active
-		uploadDue = uploadDue && (end > p.state.End || p.manifestIsStale())
+	activeBase := local.Log.Active().Base
+	if p.tookActive {
+		end = min(end, activeBase)
 	}
+	uploadDue := p.needsUpload(end)
+
 	// An unreadable manifest is replaced before its objects are deleted, or a restore would find them missing.
-	sweepDue := p.sweep.isDue(p.m.now) && (p.summary.Start >= 0 || p.state.Manifest == event.ObjectRef{})
+	unreadable := p.summary.head.Start < 0 && p.state.Manifest != event.ObjectRef{}
+	sweepDue := p.sweep.isDue(p.manager.now) && !unreadable
+
 	switch {
 	case p.manifest == nil && (uploadDue || sweepDue):
 		return p.loadManifest
-	case sweepDue && (!uploadDue || !p.sweep.ranLast):
+	case sweepDue && (!uploadDue || !p.sweep.ranLast): // if both are due, they alternate
 		return p.sweepPage
 	case uploadDue:
 		return func() {
-			p.tookActive, p.sweep.ranLast = p.tookActive || end > max(active, p.state.End), false
+			if end > max(activeBase, p.state.End) {
+				p.tookActive = true
+			}
+			p.sweep.ranLast = false
 			p.beginUpload(end)
 		}
 	}
 	return nil
 }
 
-// manifestIsStale reports whether a restore would now bring back deleted records or old configuration.
-func (p *Partition) manifestIsStale() bool {
-	return p.summary.Start != p.state.Start || p.summary.Topic != p.name || p.summary.Partitions != p.partitions ||
-		!slices.Equal(p.summary.Configs, p.configs)
+// needsUpload reports whether an upload of the records below end would change the manifest.
+func (p *Partition) needsUpload(end int64) bool {
+	return p.state.Active && p.limits.Tier.Enabled && (end > p.state.End || p.manifestIsStale())
 }
 
-func (p *Partition) beginTask() { p.busy, p.sweep.running, p.m.tasks = true, false, p.m.tasks+1 }
+// manifestIsStale reports whether a restore would now bring back deleted records or old configuration.
+func (p *Partition) manifestIsStale() bool {
+	stored := &p.summary.head
+	return stored.Start != p.state.Start || stored.Topic != p.name || stored.Partitions != p.partitions ||
+		!slices.Equal(stored.Configs, p.configs)
+}
+
+// beginTask precedes the start of a task, which must call endTask exactly once.
+func (p *Partition) beginTask() {
+	if p.busy || p.closed {
+		invariant.Violated("TS-7: %s starts a task (another is running %t, closed %t)", p.tp, p.busy, p.closed)
+	}
+	p.busy = true
+	p.sweep.running = false
+	p.manager.tasks++
+}
 
 // endTask ends the running task. problem is why it failed, or "". Sweeps and uploads alternate, so each keeps its own
 // problem, which the success of the other does not hide.
 func (p *Partition) endTask(problem string) {
+	if !p.busy {
+		invariant.Violated("TS-7: %s ends a task, but none is running", p.tp)
+	}
+	p.busy = false
+	p.manager.tasks--
+
 	if p.sweep.running {
 		p.sweep.problem = problem
 	} else {
 		p.taskProblem = problem
 	}
-	p.busy, p.backingOff, p.m.tasks = false, problem != "", p.m.tasks-1
+	p.backingOff = problem != ""
 	if p.backingOff {
-		p.m.retrySoon()
+		p.manager.retrySoon()
 	}
 	p.Wake()
 }
@@ -368,6 +449,7 @@ func (p *Partition) hasGap(local *Local) bool {
 	return p.state.Active && local.Start > p.state.End && LogStart(&p.state, local.Start) < local.Start
 }
 
+// problem returns what an operator should know about p, or "".
 func (p *Partition) problem(local *Local) string {
 	if p.hasGap(local) {
 		return fmt.Sprintf("offsets [%d, %d) are neither local nor in the committed manifest, as after a loss of "+
@@ -377,16 +459,19 @@ func (p *Partition) problem(local *Local) string {
 	return cmp.Or(p.readers.problem(p), p.taskProblem, p.sweep.problem)
 }
 
-func (p *Partition) report(c contribution) {
-	s, old := &p.m.stats, p.reported
-	s.RemoteBytes, s.PendingBytes = s.RemoteBytes+c.remote-old.remote, s.PendingBytes+c.pending-old.pending
-	if old.problem != "" {
-		s.Problems--
+// report replaces p's part of the Manager's gauges.
+func (p *Partition) report(next contribution) {
+	stats := &p.manager.stats
+	stats.RemoteBytes += next.remote - p.reported.remote
+	stats.PendingBytes += next.pending - p.reported.pending
+	if p.reported.problem != "" {
+		stats.Problems--
 	}
-	if c.problem != "" {
-		s.Problems, s.LastProblem = s.Problems+1, fmt.Sprintf("%s-%d: %s", p.name, p.tp.Partition, c.problem)
+	if next.problem != "" {
+		stats.Problems++
+		stats.LastProblem = fmt.Sprintf("%s-%d: %s", p.name, p.tp.Partition, next.problem)
 	}
-	p.reported = c
+	p.reported = next
 }
 
 // Status describes p for operators.
@@ -395,7 +480,7 @@ func (p *Partition) Status() *event.TierStatus {
 	s := &event.TierStatus{
 		State: p.state, LogStart: LogStart(&p.state, local.Log.Start()), LocalStart: local.Log.Start(),
 		HighWatermark: local.Committed, RemoteBytes: p.remoteBytes(), PendingBytes: p.pendingBytes(&local),
-		Problem: cmp.Or(p.m.StoreProblem(), p.problem(&local)),
+		Problem: cmp.Or(p.manager.StoreProblem(), p.problem(&local)),
 	}
 	if p.summary == nil {
 		s.RemoteBytes = -1

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Both periods are in units of Config.Interval. With its default they are an hour and ten minutes.
+// Both periods are in units of Config.Interval. With its default they are an hour and ten minutes. A deposed leader
+// can still write objects for a while, so one listing is not enough.
 const (
-	sweepPeriod = 120 // between two full sweeps of a partition, which find what deposed leaders wrote late
-	purgeDelay  = 20  // from the first purge of a deleted topic to the last, which does the same
+	sweepPeriod = 120 // between two full sweeps of a partition
+	purgeDelay  = 20  // from the first listing of a deleted topic to the last
 )
 
 // sweep deletes the objects of a partition that the committed manifest does not name, one page of a listing at a time.
@@ -27,71 +29,101 @@ type sweep struct {
 
 func (s *sweep) isDue(now event.Time) bool { return s.front || now >= s.nextFull }
 
-func (s *sweep) restart() { s.nextFull, s.after = 0, "" }
+// restart makes a full sweep due now, from the first key.
+func (s *sweep) restart() {
+	s.nextFull = 0
+	s.after = ""
+}
 
-// onReplaced deletes the old manifest, and schedules the deletion of the segments that next omits.
+// onReplaced deletes the old manifest, and schedules the deletion of the segments that next omits. If either manifest
+// is not in memory, it leaves both jobs to a full sweep.
 func (s *sweep) onReplaced(p *Partition, old event.ObjectRef, next *Manifest) {
-	if !p.state.Active || p.manifest == nil || next == nil || !p.m.owned {
+	if !p.state.Active || p.manifest == nil || next == nil || !p.manager.owned {
 		s.restart()
 		return
 	}
-	s.front = s.front || len(p.manifest.Segments) > 0 && !next.HasSegment(p.manifest.Segments[0].Index.ID)
-	if old != (event.ObjectRef{}) {
-		remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: []string{ManifestKey(p.tp, old.ID)}}
-		p.m.send(remove, func(r *event.ObjectResult) {
-			if r.Error != "" {
-				s.restart()
-			}
-		})
+	if segments := p.manifest.Segments; len(segments) > 0 && !next.HasSegment(segments[0].Index.ID) {
+		s.front = true
 	}
+	if old == (event.ObjectRef{}) {
+		return
+	}
+
+	remove := &event.ObjectRequest{Op: event.ObjectDelete, Keys: []string{ManifestKey(p.tp, old.ID)}}
+	p.manager.send(remove, func(result *event.ObjectResult) {
+		if result.Error != "" {
+			s.restart()
+		}
+	})
 }
 
+// sweepPage is the task that lists one page of keys and deletes the garbage among them.
 func (p *Partition) sweepPage() {
-	s, m := &p.sweep, p.m
+	m := p.manager
+	s := &p.sweep
+	s.ranLast = true
+	s.running = true
+
 	front := s.front
 	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), Limit: m.cfg.PageKeys}
-	s.ranLast, s.running = true, true
 	if !front {
 		list.After = s.after
 	}
-	m.send(list, func(r *event.ObjectResult) {
-		if r.Error != "" || p.closed || p.manifest == nil || !m.owned {
-			p.endTask(r.Error)
+	m.send(list, func(result *event.ObjectResult) {
+		if result.Error != "" || p.closed || p.manifest == nil || !m.owned {
+			p.endTask(result.Error)
 			return
 		}
-		var garbage []string
-		for _, o := range r.Objects {
-			if p.isGarbage(o.Key) {
-				garbage = append(garbage, o.Key)
-			}
-		}
-		m.out.Touch(len(r.Objects) / 8)
+		garbage := p.findGarbage(result)
 		m.remove(garbage, func(problem string) {
 			switch {
 			case problem != "":
+				// The next sweep task repeats this page.
 			case front:
 				s.front = len(garbage) == list.Limit
-			case s.after != list.After: // restarted
-			case len(r.Objects) == list.Limit:
-				s.after = r.Objects[list.Limit-1].Key
+			case s.after != list.After:
+				// The sweep was restarted while this page was in flight.
+			case len(result.Objects) == list.Limit:
+				s.after = result.Objects[list.Limit-1].Key
 			default:
-				s.after, s.nextFull = "", m.now+sweepPeriod*m.cfg.Interval
+				s.after = ""
+				s.nextFull = m.now + sweepPeriod*m.cfg.Interval
 			}
 			p.endTask(problem)
 		})
 	})
 }
 
+// findGarbage returns the keys in a listing that may be deleted.
+func (p *Partition) findGarbage(listing *event.ObjectResult) (garbage []string) {
+	undecided := p.uploaded != nil || p.proposal != nil && p.proposal.manifest != nil
+	if mutant.Enabled(mutant.TierSweepsUndecided) {
+		undecided = false
+	}
+	if undecided {
+		invariant.Violated("TS-3: %s is swept while a manifest of leader epoch %d is undecided", p.tp, p.epoch)
+	}
+
+	for _, object := range listing.Objects {
+		if p.isGarbage(object.Key) {
+			garbage = append(garbage, object.Key)
+		}
+	}
+	p.manager.out.Touch(len(listing.Objects) / 8)
+	return garbage
+}
+
 func (p *Partition) isGarbage(key string) bool {
 	id, ok := ParseKey(p.tp, key)
-	later := id.Epoch > p.epoch
+	ofLaterLeader := id.Epoch > p.epoch
 	if mutant.Enabled(mutant.TierSweepsLaterEpochs) {
-		later = false
+		ofLaterLeader = false
 	}
 	if mutant.Enabled(mutant.TierKeepsOrphans) {
-		later = id.Epoch != p.epoch
+		ofLaterLeader = id.Epoch != p.epoch
 	}
-	return ok && !later && id != p.state.Manifest.ID && !p.manifest.HasSegment(id)
+	referenced := id == p.state.Manifest.ID || p.manifest.HasSegment(id)
+	return ok && !ofLaterLeader && !referenced
 }
 
 // remove deletes objects and calls then with the error, or "".
@@ -112,58 +144,68 @@ type purger struct {
 	problem string
 }
 
+// purge is the progress of one deleted topic.
 type purge struct {
-	topic    event.UUID
-	at, last event.Time // when the next listing is due, and the last one
+	topic   event.UUID
+	nextAt  event.Time // when the next listing is due
+	finalAt event.Time // an empty listing that starts at this time or later ends the purge
 }
 
-func (g *purger) set(m *Manager, topics []event.UUID) {
-	old := g.topics
-	g.topics = nil
+// set replaces the list of deleted topics. Those that stay on it keep their progress.
+func (pg *purger) set(m *Manager, topics []event.UUID) {
+	old := pg.topics
+	pg.topics = nil
 	for _, id := range topics {
-		if i := slices.IndexFunc(old, func(x *purge) bool { return x.topic == id }); i >= 0 {
-			g.topics = append(g.topics, old[i])
+		if i := slices.IndexFunc(old, func(t *purge) bool { return t.topic == id }); i >= 0 {
+			pg.topics = append(pg.topics, old[i])
 		} else {
-			g.topics = append(g.topics, &purge{topic: id, last: m.now + purgeDelay*m.cfg.Interval})
+			pg.topics = append(pg.topics, &purge{topic: id, finalAt: m.now + purgeDelay*m.cfg.Interval})
 		}
 	}
 	if len(topics) == 0 {
-		g.problem = ""
+		pg.problem = ""
 	}
-	g.start(m)
+	pg.start(m)
 }
 
-func (g *purger) start(m *Manager) {
-	i := slices.IndexFunc(g.topics, func(x *purge) bool { return x.at <= m.now })
-	if g.running || !m.owned || i < 0 {
+// start lists and deletes one page of the first topic that is due, unless a page is in progress.
+func (pg *purger) start(m *Manager) {
+	i := slices.IndexFunc(pg.topics, func(t *purge) bool { return t.nextAt <= m.now })
+	if pg.running || !m.owned || i < 0 {
 		return
 	}
-	x, started := g.topics[i], m.now
-	done := func(problem string) {
-		g.running, g.problem = false, problem
-		if problem == "" {
-			g.start(m)
-		}
-	}
-	g.running = true
-	list := &event.ObjectRequest{Op: event.ObjectList, Key: TopicPrefix(x.topic), Limit: m.cfg.PageKeys}
-	m.send(list, func(r *event.ObjectResult) {
-		// A topic that is no longer listed may have been restored.
-		if r.Error != "" || !m.owned || !slices.Contains(g.topics, x) {
-			done(r.Error)
+	pg.running = true
+	target := pg.topics[i]
+	startedAt := m.now
+
+	list := &event.ObjectRequest{Op: event.ObjectList, Key: TopicPrefix(target.topic), Limit: m.cfg.PageKeys}
+	m.send(list, func(result *event.ObjectResult) {
+		// A topic that the metadata no longer lists as deleted may have been restored.
+		if result.Error != "" || !m.owned || !slices.Contains(pg.topics, target) {
+			pg.endPage(m, result.Error)
 			return
 		}
+
 		var keys []string
-		for _, o := range r.Objects {
-			keys = append(keys, o.Key)
+		for _, object := range result.Objects {
+			keys = append(keys, object.Key)
 		}
 		if len(keys) == 0 {
-			x.at = max(x.last, started+m.cfg.Interval)
+			target.nextAt = max(target.finalAt, startedAt+m.cfg.Interval)
+			if startedAt >= target.finalAt {
+				m.out.Hit("tier/topic-purged")
+				m.commits.purged = append(m.commits.purged, target.topic)
+			}
 		}
-		if len(keys) == 0 && started >= x.last {
-			m.out.Hit("tier/topic-purged")
-			m.commits.purged = append(m.commits.purged, x.topic)
-		}
-		m.remove(keys, done)
+		m.remove(keys, func(problem string) { pg.endPage(m, problem) })
 	})
+}
+
+// endPage continues with the next page. After a problem, the purger waits for the next pass instead.
+func (pg *purger) endPage(m *Manager, problem string) {
+	pg.running = false
+	pg.problem = problem
+	if problem == "" {
+		pg.start(m)
+	}
 }

@@ -1,11 +1,11 @@
 package tier
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/producer"
@@ -25,53 +25,64 @@ const (
 //	read a block --> fill a data object --> put     ...     put the index     ...     list --> put the manifest
 //	|<------------------------- for each segment ---------------------------->|
 type upload struct {
-	p         *Partition
+	partition *Partition
 	next, end int64 // offsets that remain to be read
 	segments  []Segment
-	bytes     int64
-	blocks    []Block       // of the last segment, while it is incomplete
-	part      *event.Buffer // the data object being filled, or nil
-	filled    int64
-	written   map[string]int64 // sizes by key; lookups only
-	pending   int              // reads and puts in flight, plus one until all have started
+	bytes     int64            // size of all blocks so far
+	blocks    []Block          // of the last segment, while it is incomplete
+	part      *event.Buffer    // the data object being filled, or nil
+	filled    int64            // bytes used in part
+	written   map[string]int64 // sizes of the objects that no listing has confirmed yet, by key; lookups only
+	pending   int              // puts in flight, plus one until the reading ends
 	stopped   bool
-	problem   string
+	problem   string // why it stopped; "" if it is merely no longer wanted
 
+	// Set by putManifest.
 	manifest *Manifest
 	ref      event.ObjectRef
 }
 
 // uploadQueue shares the upload buffers and the rate limit among the uploads of a shard.
 type uploadQueue struct {
-	ready     []*upload // can read their next block, if they have or get a buffer
-	buffers   int       // in use
-	notBefore event.Time
+	ready     []*upload  // can read their next block, if they have or get a buffer
+	buffers   int        // in use
+	notBefore event.Time // the earliest time for the next read
 
-	pace      int64 // bytes per second
-	paceUntil event.Time
+	pace      int64      // bytes per second
+	paceUntil event.Time // the pace is not lowered before this time
 }
 
 // minPace is the lowest rate, in bytes per second, to which a shard's uploads are slowed.
 const minPace = 16 << 20
 
-// maxSpread keeps a put far below the timeouts of stores, however low the limit on the rate is.
+// maxSpread limits the time over which the bytes of one put are sent. Without it, a low Config.CopyRate could make a
+// put last longer than the store allows.
 const maxSpread = event.Second
 
 // duration returns how long the shard should take to upload size bytes. At full speed, copying, hashing and sending a
 // segment would compete with produce requests for the processors, so uploads aim to finish what is due in one interval.
 // The pace is kept for that long, because it would otherwise fall with the backlog.
 func (q *uploadQueue) duration(m *Manager, size int64) event.Time {
-	pace := max(m.stats.PendingBytes*1000/int64(max(m.cfg.Interval/event.Millisecond, 1)), minPace)
+	intervalMs := int64(max(m.cfg.Interval/event.Millisecond, 1))
+	pace := max(m.stats.PendingBytes*1000/intervalMs, minPace)
 	if pace >= q.pace || m.now >= q.paceUntil {
-		q.pace, q.paceUntil = pace, m.now+m.cfg.Interval
+		q.pace = pace
+		q.paceUntil = m.now + m.cfg.Interval
 	}
-	return event.Time(size) * event.Second / event.Time(min(q.pace, cmp.Or(m.cfg.CopyRate, q.pace)))
+
+	rate := q.pace
+	if m.cfg.CopyRate != 0 {
+		rate = min(rate, m.cfg.CopyRate)
+	}
+	return event.Time(size) * event.Second / event.Time(rate)
 }
 
+// first returns the index of the first ready upload that has or can get a buffer, or -1.
 func (q *uploadQueue) first() int {
 	return slices.IndexFunc(q.ready, func(u *upload) bool { return u.part != nil || q.buffers < uploadBuffers })
 }
 
+// deadline returns when run has work.
 func (q *uploadQueue) deadline() event.Time {
 	if q.first() < 0 {
 		return event.Never
@@ -91,158 +102,249 @@ func (q *uploadQueue) run(m *Manager) {
 // uploadEnd returns the offset up to which records are due for upload: the sealed segments that have reached the copy
 // lag, and all that local retention would delete (TS-1).
 func (p *Partition) uploadEnd(local *Local) int64 {
-	if !p.limits.Tier.Enabled || p.limits.Tier.CopyDisabled || p.state.Active && local.Start > p.state.End {
+	limits := &p.limits.Tier
+	nextIsDeleted := p.state.Active && local.Start > p.state.End
+	if !limits.Enabled || limits.CopyDisabled || nextIsDeleted {
 		return 0
 	}
+
 	stable := local.Stable
 	if mutant.Enabled(mutant.TierUploadsUnstable) {
 		stable = local.Committed
 	}
-	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.m.wall)
+	expired, _ := local.Log.RetentionStart(p.localRetention(), stable, p.manager.wall)
 	sealed := local.Log.Segments()[local.Log.Find(stable)].Base
-	if t := &p.limits.Tier; t.LagBytes != 0 && t.LagMs != 0 {
-		sealed = min(sealed, local.Log.FirstRetained(log.Retention{Bytes: t.LagBytes, Ms: t.LagMs}, stable, p.m.wall))
+	if limits.LagBytes != 0 && limits.LagMs != 0 {
+		lag := log.Retention{Bytes: limits.LagBytes, Ms: limits.LagMs}
+		sealed = min(sealed, local.Log.FirstRetained(lag, stable, p.manager.wall))
 	}
 	return min(max(sealed, expired), stable)
 }
 
+// pendingBytes returns the size of the records that are due for upload.
 func (p *Partition) pendingBytes(local *Local) int64 {
 	return local.Log.BytesBetween(p.state.End, p.uploadEnd(local))
 }
 
+// nextID returns an ID that no object of the partition has had, because each leader epoch has one Partition (TS-11).
 func (p *Partition) nextID() event.ObjectID {
 	p.sequence++
 	return event.ObjectID{Epoch: p.epoch, Sequence: p.sequence}
 }
 
+// beginUpload is the task that uploads the records below end, if there are any, and writes the next manifest.
 func (p *Partition) beginUpload(end int64) {
-	u := &upload{p: p, next: p.state.End, end: end, written: map[string]int64{}, pending: 1}
+	if p.proposal != nil || p.uploaded != nil {
+		invariant.Violated("TS-8: %s starts an upload at offset %d while the next state is undecided",
+			p.tp, p.state.End)
+	}
+	u := &upload{partition: p, next: p.state.End, end: end, written: map[string]int64{}, pending: 1}
 	u.proceed()
 }
 
 // proceed queues the next read, or ends the reading.
 func (u *upload) proceed() {
-	more := len(u.blocks) > 0 || len(u.segments) < maxUploadSegments && u.bytes < maxUploadBytes
-	if q := &u.p.m.uploads; u.next < u.end && more && !u.isStopped() {
-		q.ready = append(q.ready, u)
-		return
+	m := u.partition.manager
+	withinSegment := len(u.blocks) > 0
+	belowLimits := len(u.segments) < maxUploadSegments && u.bytes < maxUploadBytes
+	if u.next < u.end && (withinSegment || belowLimits) {
+		u.stopIfUnwanted()
+		if !u.stopped {
+			m.uploads.ready = append(m.uploads.ready, u)
+			return
+		}
 	}
+
 	if u.part != nil {
-		u.p.m.out.Drop(u.part)
-		u.part, u.p.m.uploads.buffers = nil, u.p.m.uploads.buffers-1
+		m.uploads.releaseBuffer(m, u.part)
+		u.part = nil
 	}
 	u.complete()
 }
 
-// isStopped reports whether the upload has failed or is no longer wanted.
-func (u *upload) isStopped() bool {
-	p := u.p
-	u.stopped = u.stopped || p.closed || !p.limits.Tier.Enabled || !p.m.owned || p.manifest == nil
-	return u.stopped
+// takeBuffer returns a buffer for a data object. One of the uploadBuffers must be free.
+func (q *uploadQueue) takeBuffer(m *Manager) *event.Buffer {
+	if q.buffers < 0 || q.buffers >= uploadBuffers {
+		invariant.Violated("TS-10: an upload takes a buffer while %d of %d are in use", q.buffers, uploadBuffers)
+	}
+	q.buffers++
+	return m.alloc(m.partBytes)
 }
 
-func (u *upload) fail(problem string) {
-	if !u.stopped {
-		u.stopped, u.problem = true, problem
+func (q *uploadQueue) releaseBuffer(m *Manager, buffer *event.Buffer) {
+	m.out.Drop(buffer)
+	q.buffers--
+}
+
+// stopIfUnwanted stops the upload for good if its partition can no longer use the result. It must precede each write.
+func (u *upload) stopIfUnwanted() {
+	p := u.partition
+	if p.closed || !p.limits.Tier.Enabled || !p.manager.owned || p.manifest == nil {
+		u.stopped = true
 	}
 }
 
+// fail stops the upload. Only the first cause is kept.
+func (u *upload) fail(problem string) {
+	if !u.stopped {
+		u.stopped = true
+		u.problem = problem
+	}
+}
+
+// readBlock reads the next block from the local log, adds it, and proceeds.
 func (u *upload) readBlock() {
-	p, m := u.p, u.p.m
-	if u.isStopped() {
+	p := u.partition
+	m := p.manager
+	u.stopIfUnwanted()
+	if u.stopped {
 		u.proceed()
 		return
 	}
 	if u.part == nil {
-		u.part, u.filled, m.uploads.buffers = m.alloc(m.partBytes), 0, m.uploads.buffers+1
+		u.part = m.uploads.takeBuffer(m)
+		u.filled = 0
 	}
-	l := p.replica.Local().Log
-	to := min(l.Segments()[l.Find(u.next)].End, u.end)
-	p.replica.Read(u.next, to, m.cfg.BlockBytes, func(batches [][]byte, aborted producer.Aborted) {
-		if u.next < p.state.Start { // deleted meanwhile
+
+	local := p.replica.Local().Log
+	segmentEnd := min(local.Segments()[local.Find(u.next)].End, u.end)
+	p.replica.Read(u.next, segmentEnd, m.cfg.BlockBytes, func(batches [][]byte, aborted producer.Aborted) {
+		u.stopIfUnwanted()
+		if u.next < p.state.Start { // the records were deleted during the upload
 			u.stopped = true
-		} else if !u.isStopped() && u.addBlock(batches, aborted) && u.next >= to {
-			u.endSegment()
+		}
+		if !u.stopped {
+			added := u.addBlock(batches, aborted)
+			if added && u.next >= segmentEnd {
+				u.endSegment()
+			}
 		}
 		u.proceed()
 	}, m.out)
 }
 
-// addBlock copies batches into the data object. If they do not fit, it sends the object and returns false, and they
-// are read again.
+// addBlock copies batches into the data object, and reports whether it did. If they do not fit, it sends the object,
+// and they are read again.
 func (u *upload) addBlock(batches [][]byte, aborted producer.Aborted) bool {
-	m := u.p.m
+	m := u.partition.manager
 	if mutant.Enabled(mutant.TierAbortedOmitted) {
 		aborted = nil
 	}
-	b := Block{End: u.next, MaxTimestamp: -1, Pos: int32(u.filled), Aborted: int32(len(aborted))}
-	contiguous := len(batches) > 0
-	for batch := range record.Batches(batches) {
-		contiguous = contiguous && batch.BaseOffset() <= b.End && b.End < batch.NextOffset()
-		b.End, b.Size = batch.NextOffset(), b.Size+int32(len(batch))
-		b.MaxTimestamp = max(b.MaxTimestamp, batch.MaxTimestamp())
-	}
-	switch {
-	case !contiguous:
+	block, contiguous := describeBlock(u.next, batches, aborted)
+	if !contiguous {
 		u.fail(fmt.Sprintf("offset %d cannot be read from the local log for upload: check the partition for damage",
 			u.next))
 		return false
-	case u.filled+b.Length() <= int64(len(u.part.Bytes)):
-	case u.filled > 0:
-		u.putPart()
-		return false
-	default:
+	}
+
+	if u.filled+block.Length() > int64(len(u.part.Bytes)) {
+		if u.filled > 0 {
+			u.putPart()
+			return false
+		}
+		// The block is larger than a buffer, so it gets a data object of its own size.
 		m.out.Drop(u.part)
-		u.part = m.alloc(b.Length())
+		u.part = m.alloc(block.Length())
 	}
 	data := u.part.Bytes[u.filled:u.filled]
 	for _, piece := range batches {
 		data = append(data, piece...)
 	}
+	data = appendAborted(data, aborted)
+
 	if len(u.blocks) == 0 {
 		u.segments = append(u.segments, Segment{
-			Index: event.ObjectRef{ID: u.p.nextID()}, Base: u.next, MaxTimestamp: -1, Uploaded: m.wall,
+			Index: event.ObjectRef{ID: u.partition.nextID()}, Base: u.next, MaxTimestamp: -1, Uploaded: m.wall,
 		})
 	}
-	s := &u.segments[len(u.segments)-1]
-	b.Part, b.Checksum = s.Parts, record.Checksum(appendAborted(data, aborted))
-	s.End, s.Size, s.MaxTimestamp = b.End, s.Size+int64(b.Size), max(s.MaxTimestamp, b.MaxTimestamp)
-	u.blocks, u.next, u.bytes, u.filled = append(u.blocks, b), b.End, u.bytes+b.Length(), u.filled+b.Length()
-	m.out.Touch(int(b.Length() / event.BlockSize))
-	m.uploads.notBefore = max(m.uploads.notBefore, m.now-pollInterval) + m.uploads.duration(m, b.Length())
+	s := u.lastSegment()
+	s.End = block.End
+	s.Size += int64(block.Size)
+	s.MaxTimestamp = max(s.MaxTimestamp, block.MaxTimestamp)
+
+	block.Part = s.Parts
+	block.Pos = int32(u.filled)
+	block.Checksum = record.Checksum(data)
+	u.blocks = append(u.blocks, block)
+	u.next = block.End
+	u.bytes += block.Length()
+	u.filled += block.Length()
+
+	// A read that started late may make up for at most pollInterval.
+	m.out.Touch(int(block.Length() / event.BlockSize))
+	duration := m.uploads.duration(m, block.Length())
+	m.uploads.notBefore = max(m.uploads.notBefore, m.now-pollInterval) + duration
+
 	if u.filled+m.cfg.BlockBytes > m.partBytes {
 		u.putPart()
 	}
 	return true
 }
 
+// describeBlock returns the index entry for batches, without its position and checksum. contiguous is false unless
+// they start at the offset from, and have no gaps.
+func describeBlock(from int64, batches [][]byte, aborted producer.Aborted) (block Block, contiguous bool) {
+	block = Block{End: from, MaxTimestamp: -1, Aborted: int32(len(aborted))}
+	for batch := range record.Batches(batches) {
+		if block.End < batch.BaseOffset() || block.End >= batch.NextOffset() {
+			return block, false
+		}
+		block.End = batch.NextOffset()
+		block.Size += int32(len(batch))
+		block.MaxTimestamp = max(block.MaxTimestamp, batch.MaxTimestamp())
+	}
+	return block, len(batches) > 0
+}
+
+func (u *upload) lastSegment() *Segment { return &u.segments[len(u.segments)-1] }
+
+// putPart sends the data object that is being filled. Its buffer stays in use until the put completes.
 func (u *upload) putPart() {
-	m, s, part := u.p.m, &u.segments[len(u.segments)-1], u.part
-	u.part, s.Parts, m.stats.LentBuffers = nil, s.Parts+1, m.stats.LentBuffers+1
-	u.put(DataKey(u.p.tp, s.Index.ID, s.Parts-1), part.Bytes[:u.filled], func() {
-		m.out.Drop(part)
-		m.uploads.buffers, m.stats.LentBuffers = m.uploads.buffers-1, m.stats.LentBuffers-1
+	m := u.partition.manager
+	s := u.lastSegment()
+	key := DataKey(u.partition.tp, s.Index.ID, s.Parts)
+	s.Parts++
+
+	part := u.part
+	u.part = nil
+	m.stats.LentBuffers++
+	u.put(key, part.Bytes[:u.filled], func() {
+		m.stats.LentBuffers--
+		m.uploads.releaseBuffer(m, part)
 	})
 }
 
+// endSegment sends the last data object of a segment, and its index.
 func (u *upload) endSegment() {
 	if u.part != nil {
 		u.putPart()
 	}
-	s, index := &u.segments[len(u.segments)-1], encodeIndex(u.blocks)
-	s.Index, u.blocks = RefTo(s.Index.ID, index), nil
-	u.put(IndexKey(u.p.tp, s.Index.ID), index, func() {})
+	s := u.lastSegment()
+	index := encodeIndex(u.blocks)
+	s.Index = RefTo(s.Index.ID, index)
+	u.blocks = nil
+
+	if invariant.Expensive {
+		if _, err := s.DecodeIndex(index); err != nil {
+			invariant.Violated("TS-9: the new index of offsets [%d, %d) of %s is invalid: %v",
+				s.Base, s.End, u.partition.tp, err)
+		}
+	}
+	u.put(IndexKey(u.partition.tp, s.Index.ID), index, func() {})
 }
 
+// put writes a data object or an index. It calls release once data is no longer needed.
 func (u *upload) put(key string, data []byte, release func()) {
-	u.written[key], u.pending = int64(len(data)), u.pending+1
-	m := u.p.m
-	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data}
-	put.Spread = min(m.uploads.duration(m, int64(len(data))), maxSpread)
-	m.send(put, func(r *event.ObjectResult) {
+	m := u.partition.manager
+	u.written[key] = int64(len(data))
+	u.pending++
+
+	duration := m.uploads.duration(m, int64(len(data)))
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data, Spread: min(duration, maxSpread)}
+	m.send(put, func(result *event.ObjectResult) {
 		release()
-		if r.Error != "" {
-			u.fail(r.Error)
+		if result.Error != "" {
+			u.fail(result.Error)
 		}
 		u.complete()
 	})
@@ -261,35 +363,38 @@ func (u *upload) complete() {
 		u.verify("")
 		return
 	}
-	u.verify(stem(u.p.tp, u.segments[0].Index.ID))
+	u.verify(stem(u.partition.tp, u.segments[0].Index.ID))
 }
 
 // verify lists the keys that follow after, until it has seen every object of the upload with its size. The store has
 // checked their content on arrival.
 func (u *upload) verify(after string) {
-	p := u.p
-	switch {
-	case u.isStopped():
+	p := u.partition
+	m := p.manager
+	u.stopIfUnwanted()
+	if u.stopped {
 		u.abandon()
 		return
-	case len(u.written) == 0:
+	}
+	if len(u.written) == 0 {
 		u.putManifest()
 		return
 	}
-	list := &event.ObjectRequest{
-		Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: after, Limit: p.m.cfg.PageKeys,
-	}
-	p.m.send(list, func(r *event.ObjectResult) {
-		for _, o := range r.Objects {
-			after = o.Key
-			if u.written[o.Key] == o.Size {
-				delete(u.written, o.Key)
+
+	list := &event.ObjectRequest{Op: event.ObjectList, Key: PartitionPrefix(p.tp), After: after, Limit: m.cfg.PageKeys}
+	m.send(list, func(result *event.ObjectResult) {
+		for _, object := range result.Objects {
+			after = object.Key
+			if u.written[object.Key] == object.Size {
+				delete(u.written, object.Key)
 			}
 		}
-		if r.Error != "" {
-			u.fail(r.Error)
-		} else if len(r.Objects) < list.Limit && len(u.written) > 0 {
-			p.m.out.Hit("tier/upload-incomplete")
+
+		lastPage := len(result.Objects) < list.Limit
+		if result.Error != "" {
+			u.fail(result.Error)
+		} else if lastPage && len(u.written) > 0 {
+			m.out.Hit("tier/upload-incomplete")
 			u.fail(fmt.Sprintf("the store acknowledged %d objects under %s that it then did not list with their "+
 				"sizes: check the store", len(u.written), list.Key))
 		}
@@ -297,67 +402,86 @@ func (u *upload) verify(after string) {
 	})
 }
 
-// putManifest writes the next manifest and reads it back, because all older records depend on it.
+// putManifest writes the next manifest.
 func (u *upload) putManifest() {
-	p := u.p
+	p := u.partition
+	m := p.manager
+	if u.pending != 0 || len(u.blocks) > 0 {
+		invariant.Violated("TS-9: %s writes a manifest with %d puts in flight and %d blocks that no index lists",
+			p.tp, u.pending, len(u.blocks))
+	}
 	u.manifest = p.nextManifest(u.segments)
 	data := u.manifest.Encode()
 	u.ref = RefTo(p.nextID(), data)
-	key := ManifestKey(p.tp, u.ref.ID)
-	p.m.out.Touch(len(data) / event.BlockSize)
-	p.m.send(&event.ObjectRequest{Op: event.ObjectPut, Key: key, Data: data}, func(r *event.ObjectResult) {
-		if r.Error != "" {
-			u.fail(r.Error)
+	m.out.Touch(len(data) / event.BlockSize)
+
+	put := &event.ObjectRequest{Op: event.ObjectPut, Key: ManifestKey(p.tp, u.ref.ID), Data: data}
+	m.send(put, func(result *event.ObjectResult) {
+		if result.Error != "" {
+			u.fail(result.Error)
 			u.abandon()
 			return
 		}
-		stored := make([]byte, len(data))
-		p.m.send(&event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: stored}, func(r *event.ObjectResult) {
-			if r.Error != "" {
-				u.fail(r.Error)
-			} else if !slices.Equal(stored[:r.N], data) {
-				u.fail("object " + key + " differs from what was just written: check the store")
-			}
-			if u.isStopped() {
-				u.abandon()
-				return
-			}
-			p.m.out.Hit("tier/uploaded")
-			p.uploaded = u
-			p.endTask("")
-		})
+		u.verifyManifest(put.Key, data)
 	})
 }
 
+// verifyManifest reads the new manifest back, because all older records depend on it. It then ends the task.
+func (u *upload) verifyManifest(key string, written []byte) {
+	p := u.partition
+	get := &event.ObjectRequest{Op: event.ObjectGet, Key: key, Data: make([]byte, len(written))}
+	p.manager.send(get, func(result *event.ObjectResult) {
+		if result.Error != "" {
+			u.fail(result.Error)
+		} else if !slices.Equal(get.Data[:result.N], written) {
+			u.fail("object " + key + " differs from what was just written: check the store")
+		}
+		u.stopIfUnwanted()
+		if u.stopped {
+			u.abandon()
+			return
+		}
+
+		p.manager.out.Hit("tier/uploaded")
+		p.uploaded = u
+		p.endTask("")
+	})
+}
+
+// abandon ends the task of a stopped upload, and leaves its objects to a sweep.
 func (u *upload) abandon() {
-	u.p.m.out.Hit("tier/upload-abandoned")
-	u.p.sweep.restart()
-	u.p.endTask(u.problem)
+	p := u.partition
+	p.manager.out.Hit("tier/upload-abandoned")
+	p.sweep.restart()
+	p.endTask(u.problem)
 }
 
 // nextManifest returns the committed manifest without its deleted segments, and with added.
 func (p *Partition) nextManifest(added []Segment) *Manifest {
-	m := &Manifest{
-		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.m.wall, Start: p.state.Start,
+	next := &Manifest{
+		Topic: p.name, Partitions: p.partitions, Configs: p.configs, Written: p.manager.wall, Start: p.state.Start,
 		Segments: slices.Concat(p.manifest.Segments, added),
 	}
-	m.Segments = m.Segments[m.find(m.Start):]
-	if len(m.Segments) == 0 {
-		return m
+	next.Segments = next.Segments[next.find(next.Start):]
+	if len(next.Segments) == 0 {
+		return next
 	}
-	add := func(epochs []log.EpochEntry, from int64) {
-		for i, e := range epochs {
-			ended := i+1 < len(epochs) && epochs[i+1].Start <= from
-			if !ended && e.Start < m.End() && e.Epoch > m.LastEpoch() {
-				m.Epochs = append(m.Epochs, log.EpochEntry{Epoch: e.Epoch, Start: max(e.Start, from)})
-			}
-		}
-	}
-	if m.Start < p.manifest.End() {
-		add(p.manifest.Epochs, m.Start)
+
+	if next.Start < p.manifest.End() {
+		next.addEpochs(p.manifest.Epochs, next.Start)
 	}
 	if len(added) > 0 {
-		add(p.replica.Local().Log.Epochs(), max(added[0].Base, m.Start))
+		next.addEpochs(p.replica.Local().Log.Epochs(), max(added[0].Base, next.Start))
 	}
-	return m
+	return next
+}
+
+// addEpochs appends those of epochs that are new to m and have records between the offset from and the end of m.
+func (m *Manifest) addEpochs(epochs []log.EpochEntry, from int64) {
+	for i, e := range epochs {
+		ended := i+1 < len(epochs) && epochs[i+1].Start <= from
+		if !ended && e.Start < m.End() && e.Epoch > m.LastEpoch() {
+			m.Epochs = append(m.Epochs, log.EpochEntry{Epoch: e.Epoch, Start: max(e.Start, from)})
+		}
+	}
 }
