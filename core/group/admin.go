@@ -9,22 +9,25 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
+// listGroups returns the groups that pass the filters of req, which are sorted and in lower case.
 func (c *Coordinator) listGroups(req *event.ListGroups) *event.ListGroupsReply {
-	matches := func(filter []string, s string) bool {
-		_, found := slices.BinarySearch(filter, strings.ToLower(s))
+	passes := func(filter []string, value string) bool {
+		_, found := slices.BinarySearch(filter, strings.ToLower(value))
 		return found || len(filter) == 0
 	}
+
 	reply := &event.ListGroupsReply{}
 	for _, id := range slices.Sorted(maps.Keys(c.groups)) {
-		if l := c.groups[id].membership.listing(); matches(req.States, l.State) && matches(req.Types, l.Type) {
-			reply.Groups = append(reply.Groups, l)
+		listing := c.groups[id].membership.listing()
+		if passes(req.States, listing.State) && passes(req.Types, listing.Type) {
+			reply.Groups = append(reply.Groups, listing)
 		}
 	}
 	return reply
 }
 
 // findAs returns a group's membership if it has type M, which is called kind in the error message.
-func findAs[M membership](c *Coordinator, id event.GroupID, kind string) (m M, f event.Failure) {
+func findAs[M membership](c *Coordinator, id event.GroupID, kind string) (m M, notFound event.Failure) {
 	g := c.groups[string(id)]
 	if g == nil {
 		return m, failure(event.CodeGroupIDNotFound, "Group %s not found.", id)
@@ -33,25 +36,28 @@ func findAs[M membership](c *Coordinator, id event.GroupID, kind string) (m M, f
 	if !ok {
 		return m, failure(event.CodeGroupIDNotFound, "Group %s is not a %s group.", id, kind)
 	}
-	return m, f
+	return m, event.Failure{}
 }
 
 func failure(code event.Code, format string, args ...any) event.Failure {
 	return event.Failure{Code: code, Reason: fmt.Sprintf(format, args...)}
 }
 
+// describeGroup describes a classic group. As in Kafka, only a stable group reports its protocol and metadata.
 func (c *Coordinator) describeGroup(req *event.DescribeGroup) *event.DescribeGroupReply {
-	g, f := findAs[*classicGroup](c, req.GroupID, "classic")
+	g, notFound := findAs[*classicGroup](c, req.GroupID, "classic")
 	if g == nil {
-		return &event.DescribeGroupReply{Failure: f, State: stateDead}
+		return &event.DescribeGroupReply{Failure: notFound, State: stateDead}
 	}
+
 	reply := &event.DescribeGroupReply{State: g.state, ProtocolType: g.protocolType}
 	for _, m := range g.members {
-		d := event.ClassicMember{Member: m.Member, Client: m.client, Assignment: m.assignment}
+		described := event.ClassicMember{Member: m.Member, Client: m.client, Assignment: m.assignment}
 		if g.state == stateStable {
-			reply.Protocol, d.Metadata = g.protocol, m.protocols.metadata(g.protocol)
+			reply.Protocol = g.protocol
+			described.Metadata = m.protocols.metadata(g.protocol)
 		}
-		reply.Members = append(reply.Members, d)
+		reply.Members = append(reply.Members, described)
 	}
 	return reply
 }
@@ -73,6 +79,6 @@ func (g *group) delete() {
 	g.deleteOffsetsIf(func(string, *offset) bool { return true })
 	g.deleteStaged()
 	g.membership.erase()
-	delete(g.groups, g.id)
+	delete(g.coordinator.groups, g.id)
 	g.recharge()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 // Group states, with the names that clients expect.
@@ -19,7 +20,10 @@ const (
 
 // classicGroup is the membership of a group that uses JoinGroup and SyncGroup, or that only stores offsets.
 type classicGroup struct {
-	*group
+	group   *group
+	runtime *coordinator.Partition
+	cfg     *Config
+
 	state          string
 	stateChangedAt int64 // Unix milliseconds; -1 if unknown
 	generation     int32
@@ -50,7 +54,7 @@ type classicMember struct {
 	protocols              protocols
 	assignment             []byte
 	joinCall, syncCall     *coordinator.Call // waiting requests, or nil
-	unsynced               bool
+	unsynced               bool              // has not sent SyncGroup in this generation
 	session                coordinator.Timer
 }
 
@@ -61,28 +65,52 @@ func (m *classicMember) size() int {
 }
 
 func newClassicGroup(g *group) *classicGroup {
-	return &classicGroup{group: g, state: stateEmpty, stateChangedAt: -1}
+	return &classicGroup{group: g, runtime: g.runtime, cfg: g.coordinator.cfg, state: stateEmpty, stateChangedAt: -1}
 }
 
 func (g *classicGroup) empty() bool { return g.state == stateEmpty }
 
+// unused reports whether nothing would be lost by forgetting the membership.
 func (g *classicGroup) unused() bool { return g.empty() && !g.stored && len(g.pending) == 0 }
 
 func (g *classicGroup) listing() event.ListedGroup {
-	return event.ListedGroup{ID: g.id, ProtocolType: g.protocolType, State: g.state, Type: "classic"}
+	return event.ListedGroup{ID: g.group.id, ProtocolType: g.protocolType, State: g.state, Type: "classic"}
 }
 
-func (g *classicGroup) setState(state string) { g.state, g.stateChangedAt = state, g.rt.Wall() }
+func (g *classicGroup) setState(next string) {
+	if !canChangeState(g.state, next) {
+		invariant.Violated("G-11: classic group %q changes from %s to %s", g.group.id, g.state, next)
+	}
+	g.state = next
+	g.stateChangedAt = g.runtime.Wall()
+}
+
+// canChangeState reports whether the state diagram of a classic group has a transition.
+func canChangeState(from, to string) bool {
+	switch to {
+	case statePreparing:
+		return from != statePreparing
+	case stateCompleting:
+		return from == statePreparing || from == stateEmpty // a converted KIP-848 group starts here
+	case stateStable:
+		return from == stateCompleting
+	}
+	return to == stateEmpty && from == statePreparing
+}
 
 // store writes the group's record. It returns false if the record is too large.
 func (g *classicGroup) store() bool {
-	key, value := groupKey(keyClassicGroup, g.id), g.encode()
-	if len(key)+len(value) > g.rt.MaxRecord() {
+	g.group.checkCurrent(g)
+	key := groupKey(keyClassicGroup, g.group.id)
+	value := g.encode()
+	if len(key)+len(value) > g.runtime.MaxRecord() {
 		return false
 	}
-	g.rt.Write(key, value)
-	g.stored, g.newStaticID = true, false
-	g.recharge()
+
+	g.runtime.Write(key, value)
+	g.stored = true
+	g.newStaticID = false
+	g.group.recharge()
 	return true
 }
 
@@ -90,22 +118,22 @@ func (g *classicGroup) resume() {
 	for _, m := range g.members {
 		g.renewSession(m)
 	}
-	if !g.empty() && g.leader == nil { // stored during a rebalance
+	if !g.empty() && g.leader == nil { // the record was stored during a rebalance
 		g.rebalance()
 	}
 }
 
 func (g *classicGroup) erase() {
-	g.rt.Cancel(&g.phase)
+	g.runtime.Cancel(&g.phase)
 	for _, id := range slices.Sorted(maps.Keys(g.pending)) {
 		g.removePending(id)
 	}
 	for _, m := range g.members {
-		g.rt.Cancel(&m.session)
+		g.runtime.Cancel(&m.session)
 		g.failCalls(m, event.CodeRebalanceInProgress)
 	}
 	if g.stored {
-		g.rt.Write(groupKey(keyClassicGroup, g.id), nil)
+		g.runtime.Write(groupKey(keyClassicGroup, g.group.id), nil)
 	}
 }
 
@@ -117,7 +145,8 @@ func (g *classicGroup) add(m *classicMember) {
 // index adds m to the lookup tables and totals. unindex must precede any change to its IDs or protocols.
 func (g *classicGroup) index(m *classicMember) {
 	if g.byID == nil {
-		g.byID, g.byInstance = map[string]*classicMember{}, map[string]*classicMember{}
+		g.byID = map[string]*classicMember{}
+		g.byInstance = map[string]*classicMember{}
 	}
 	g.byID[m.MemberID] = m
 	if m.InstanceID != "" {
@@ -141,7 +170,7 @@ func (g *classicGroup) removeIf(match func(*classicMember) bool) {
 			return false
 		}
 		g.failCalls(m, event.CodeUnknownMemberID)
-		g.rt.Cancel(&m.session)
+		g.runtime.Cancel(&m.session)
 		g.unindex(m)
 		if g.leader == m {
 			g.leader = nil
@@ -150,24 +179,26 @@ func (g *classicGroup) removeIf(match func(*classicMember) bool) {
 	})
 }
 
-// failCalls fails the waiting requests of m.
+// failCalls responds to the waiting JoinGroup and SyncGroup requests of m with code.
 func (g *classicGroup) failCalls(m *classicMember, code event.Code) {
 	if m.joinCall != nil {
 		g.joined--
 	}
-	g.fail(m.joinCall, code)
-	g.fail(m.syncCall, code)
-	m.joinCall, m.syncCall = nil, nil
+	g.group.coordinator.fail(m.joinCall, code)
+	g.group.coordinator.fail(m.syncCall, code)
+	m.joinCall = nil
+	m.syncCall = nil
 }
 
 // renewSession restarts the session timeout. A member cannot heartbeat while it waits for a response, so it does not
 // expire then; the response renews the session.
 func (g *classicGroup) renewSession(m *classicMember) {
-	g.rt.Schedule(&m.session, millis(m.sessionMs), func() {
-		if m.joinCall == nil && m.syncCall == nil {
-			g.removeIf(func(x *classicMember) bool { return x == m })
-			g.rebalance()
+	g.runtime.Schedule(&m.session, millis(m.sessionMs), func() {
+		if m.joinCall != nil || m.syncCall != nil {
+			return
 		}
+		g.removeIf(func(other *classicMember) bool { return other == m })
+		g.rebalance()
 	})
 }
 
@@ -181,7 +212,7 @@ func (g *classicGroup) member(id event.Member) (*classicMember, event.Code) {
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
-		g.confirmLeader() // G-10
+		g.group.coordinator.confirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone
@@ -209,37 +240,43 @@ func (g *classicGroup) heartbeat(req *event.Heartbeat) event.Code {
 }
 
 func (g *classicGroup) leave(members []event.Member) []event.Code {
-	codes, leaving := make([]event.Code, len(members)), map[*classicMember]bool{}
+	codes := make([]event.Code, len(members))
+	leaving := map[*classicMember]bool{}
 	for i, id := range members {
-		if g.removePending(id.MemberID) {
+		if g.pending[id.MemberID] != nil {
+			g.removePending(id.MemberID)
 			continue
 		}
-		if m := g.byInstance[id.InstanceID]; m != nil && id.MemberID == "" {
-			id = m.Member
+		// An administrator may remove a static member by its instance ID alone.
+		if static := g.byInstance[id.InstanceID]; static != nil && id.MemberID == "" {
+			id = static.Member
 		}
-		var m *classicMember
-		m, codes[i] = g.member(id)
+		m, code := g.member(id)
+		codes[i] = code
 		if m != nil {
 			leaving[m] = true
 		}
 	}
+
 	if len(leaving) > 0 {
 		g.removeIf(func(m *classicMember) bool { return leaving[m] })
 		g.rebalance()
 	}
-	g.completeJoinIfReady()
+	g.completeJoinIfReady() // the join phase may have been waiting for a pending member
 	return codes
 }
 
 func (g *classicGroup) checkCommit(req *event.OffsetCommit, transactional bool) event.Code {
 	if req.Generation < 0 && g.empty() {
-		return event.CodeNone
+		return event.CodeNone // the client uses the group only to store offsets
 	}
 	m, code := g.currentMember(req.Member, req.Generation)
 	if m == nil {
 		return code
 	}
-	if transactional { // sent by a producer, which neither rejoins nor shows that the consumer is alive
+
+	// A transactional commit comes from a producer, which neither rejoins nor shows that the consumer is alive.
+	if transactional {
 		return event.CodeNone
 	}
 	if g.state == stateCompleting {
@@ -250,9 +287,13 @@ func (g *classicGroup) checkCommit(req *event.OffsetCommit, transactional bool) 
 }
 
 func (g *classicGroup) subscriptions() (topics map[string]bool, known bool) {
-	if g.empty() || g.protocolType != consumerProtocolType {
-		return nil, g.empty()
+	if g.empty() {
+		return nil, true
 	}
+	if g.protocolType != consumerProtocolType {
+		return nil, false
+	}
+
 	topics = map[string]bool{}
 	for _, m := range g.members {
 		d := newDecoder(m.protocols.metadata(g.protocol))

@@ -23,29 +23,36 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 		sessionMs: req.SessionTimeoutMs, rebalanceMs: req.RebalanceTimeoutMs,
 	}
 	if req.MemberID == "" {
-		next.MemberID = g.newMemberID(cmp.Or(req.InstanceID, req.ClientID))
+		next.MemberID = g.group.coordinator.newMemberID(cmp.Or(req.InstanceID, req.ClientID))
 	}
+
 	growth := next.size()
 	if m != nil {
 		growth -= m.size()
 	}
-	switch {
-	case len(g.id)+len(req.ProtocolType)+g.size+growth > g.rt.MaxRecord():
+	if len(g.group.id)+len(req.ProtocolType)+g.size+growth > g.runtime.MaxRecord() {
 		return event.CodeUnknownServer // Kafka's code for a group that is too large to store
-	case !g.rt.CanGrow(growth):
+	}
+	if !g.runtime.CanGrow(growth) {
 		return event.CodeGroupMaxSizeReached
-	case req.Member == event.Member{} && req.RequireMemberID:
+	}
+
+	switch {
+	case needsMemberID(req):
 		return g.issueMemberID(call, next.MemberID, req.SessionTimeoutMs)
 	case m == nil:
 		g.removePending(next.MemberID)
-		g.protocolType, g.grew = req.ProtocolType, true
-		g.newStaticID = g.newStaticID || req.InstanceID != ""
+		g.protocolType = req.ProtocolType
+		g.grew = true
+		if req.InstanceID != "" {
+			g.newStaticID = true
+		}
 		g.add(next)
 		g.awaitJoin(next, call)
 	case req.MemberID == "":
 		g.replaceStatic(m, next, call, req.CanSkipAssignment)
-	case m.protocols.equal(next.protocols) && (g.state == stateCompleting || g.state == stateStable && m != g.leader):
-		g.rt.Reply(call, g.joinReply(m)) // the member missed the response
+	case g.missedJoinResponse(m, next.protocols):
+		g.runtime.Reply(call, g.joinReply(m))
 	default:
 		g.update(m, next)
 		g.awaitJoin(m, call)
@@ -53,20 +60,40 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	return event.CodeNone
 }
 
+// needsMemberID reports whether req is the first join of a dynamic member that must join again with an ID (KIP-394).
+func needsMemberID(req *event.JoinGroup) bool {
+	return req.MemberID == "" && req.InstanceID == "" && req.RequireMemberID
+}
+
+// missedJoinResponse reports whether a JoinGroup from m only repeats the one that started this generation. The leader
+// of a stable group is an exception: it rejoins with the same protocols to assign again.
+func (g *classicGroup) missedJoinResponse(m *classicMember, requested protocols) bool {
+	if !m.protocols.equal(requested) {
+		return false
+	}
+	return g.state == stateCompleting || g.state == stateStable && m != g.leader
+}
+
 // admit validates req and returns the member that it updates or replaces, or nil for a new member.
 func (g *classicGroup) admit(req *event.JoinGroup) (*classicMember, event.Code) {
-	_, common := g.support.firstCommon(req.Protocols, len(g.members))
-	switch {
-	case !common || req.ProtocolType == "" || !g.empty() && req.ProtocolType != g.protocolType:
+	_, hasCommonProtocol := g.support.firstCommon(req.Protocols, len(g.members))
+	typeMatches := req.ProtocolType != "" && (g.empty() || req.ProtocolType == g.protocolType)
+	if !hasCommonProtocol || !typeMatches {
 		return nil, event.CodeInconsistentGroupProtocol
-	case req.MemberID != "" && (g.pending[req.MemberID] == nil || req.InstanceID != ""):
+	}
+
+	usesPendingID := g.pending[req.MemberID] != nil && req.InstanceID == ""
+	if req.MemberID != "" && !usesPendingID {
 		return g.member(req.Member)
-	case g.byInstance[req.InstanceID] == nil && len(g.members) >= g.cfg.maxClassicSize:
+	}
+
+	replaced := g.byInstance[req.InstanceID]
+	if replaced == nil && len(g.members) >= g.cfg.maxClassicSize {
 		g.removePending(req.MemberID)
 		g.completeJoinIfReady()
 		return nil, event.CodeGroupMaxSizeReached
 	}
-	return g.byInstance[req.InstanceID], event.CodeNone
+	return replaced, event.CodeNone
 }
 
 // issueMemberID makes the client join again with an ID, so that its retries do not each add a member (KIP-394).
@@ -77,77 +104,94 @@ func (g *classicGroup) issueMemberID(call *coordinator.Call, id string, sessionM
 	if g.pending == nil {
 		g.pending = map[string]*coordinator.Timer{}
 	}
+
 	g.pending[id] = &coordinator.Timer{}
-	g.rt.Schedule(g.pending[id], millis(sessionMs), func() {
+	g.runtime.Schedule(g.pending[id], millis(sessionMs), func() {
 		g.removePending(id)
 		g.completeJoinIfReady()
-		g.dropIfUnused()
-		g.recharge()
+		g.group.dropIfUnused()
+		g.group.recharge()
 	})
-	g.rt.Reply(call, &event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: id})
+	g.runtime.Reply(call, &event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: id})
 	return event.CodeNone
 }
 
-// removePending reports whether id was pending.
-func (g *classicGroup) removePending(id string) bool {
-	t := g.pending[id]
-	if t != nil {
-		g.rt.Cancel(t)
+// removePending forgets a member ID that was issued but not used. It does nothing for any other ID.
+func (g *classicGroup) removePending(id string) {
+	if expiry := g.pending[id]; expiry != nil {
+		g.runtime.Cancel(expiry)
 		delete(g.pending, id)
 	}
-	return t != nil
 }
 
 // update copies the fields that JoinGroup sets from next to m.
 func (g *classicGroup) update(m, next *classicMember) {
 	g.unindex(m)
-	m.MemberID, m.client, m.protocols = next.MemberID, next.client, next.protocols
-	m.sessionMs, m.rebalanceMs = next.sessionMs, next.rebalanceMs
+	m.MemberID = next.MemberID
+	m.client = next.client
+	m.protocols = next.protocols
+	m.sessionMs = next.sessionMs
+	m.rebalanceMs = next.rebalanceMs
 	g.index(m)
 }
 
 // replaceStatic gives a restarted static member a new ID and fences the old one. A stable group keeps its assignment
 // unless its protocol would change (KIP-345) or the old process was to start the next rebalance.
 func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.Call, canSkipAssignment bool) {
-	oldID, settled := m.MemberID, g.state == stateStable && !g.awaitsRevocation(m)
+	oldID := m.MemberID
+	settled := g.state == stateStable && !g.awaitsRevocation(m)
 	g.failCalls(m, event.CodeFencedInstanceID)
 	g.update(m, next)
 	g.newStaticID = true
-	if !settled || g.selectProtocol() != g.protocol || !g.store() {
+
+	if !settled || g.selectProtocol() != g.protocol {
 		g.awaitJoin(m, call)
 		return
 	}
+	stored := g.store()
+	if !stored {
+		g.awaitJoin(m, call)
+		return
+	}
+
 	g.renewSession(m)
 	reply := g.joinReply(m)
-	if m == g.leader && canSkipAssignment {
-		reply.SkipAssignment = true
-	} else if m == g.leader { // an older client must not learn that it leads, or it would assign
-		reply.Leader, reply.Members = oldID, nil
+	if m == g.leader {
+		if canSkipAssignment {
+			reply.SkipAssignment = true
+		} else {
+			// An older client must not learn that it leads, or it would compute an assignment.
+			reply.Leader = oldID
+			reply.Members = nil
+		}
 	}
-	g.rt.Reply(call, reply)
+	g.runtime.Reply(call, reply)
 }
 
 // awaitsRevocation reports whether m owned a partition that is now assigned to no member. In a cooperative rebalance,
 // it stays so until m has released it and joined again (KIP-429).
 func (g *classicGroup) awaitsRevocation(m *classicMember) bool {
-	sub, err := g.parseSubscription(m.protocols.metadata(g.protocol))
+	image := g.runtime.Image()
+	sub, err := parseSubscription(image, m.protocols.metadata(g.protocol))
 	if err != nil || g.protocolType != consumerProtocolType {
 		return false
 	}
-	assigned := func(x *classicMember) partitions {
-		d := newDecoder(x.assignment)
+	assignedTo := func(member *classicMember) partitions {
+		d := newDecoder(member.assignment)
 		d.Int16() // version
-		return g.readClassicPartitions(d)
+		return readClassicPartitions(image, d)
 	}
-	lost := sub.owned.without(assigned(m).has)
+
+	lost := sub.owned.without(assignedTo(m).has)
 	if len(lost) == 0 {
 		return false
 	}
-	var all []event.TP
-	for _, x := range g.members {
-		all = append(all, assigned(x)...)
+	var assigned []event.TP
+	for _, member := range g.members {
+		assigned = append(assigned, assignedTo(member)...)
 	}
-	return len(lost.without(newPartitions(all).has)) > 0
+	unassigned := lost.without(newPartitions(assigned).has)
+	return len(unassigned) > 0
 }
 
 // awaitJoin holds call until the join phase ends.
@@ -161,27 +205,32 @@ func (g *classicGroup) awaitJoin(m *classicMember, call *coordinator.Call) {
 // rebalance starts the join phase if necessary, and ends it if all members have joined.
 func (g *classicGroup) rebalance() {
 	if g.state != statePreparing {
-		for _, m := range g.members {
-			if m.syncCall != nil {
-				g.failCalls(m, event.CodeRebalanceInProgress)
-				g.renewSession(m)
-			}
-		}
-		g.delaying = g.empty() && g.cfg.initialDelay > 0
-		if g.delaying {
-			g.delayJoin(g.cfg.initialDelay, g.rebalanceTimeout())
-		} else {
-			g.rt.Schedule(&g.phase, g.rebalanceTimeout(), g.completeJoin)
-		}
-		g.setState(statePreparing)
+		g.beginJoinPhase()
 	}
 	g.completeJoinIfReady()
+}
+
+func (g *classicGroup) beginJoinPhase() {
+	for _, m := range g.members {
+		if m.syncCall != nil {
+			g.failCalls(m, event.CodeRebalanceInProgress)
+			g.renewSession(m)
+		}
+	}
+
+	g.delaying = g.empty() && g.cfg.initialDelay > 0
+	if g.delaying {
+		g.delayJoin(g.cfg.initialDelay, g.rebalanceTimeout())
+	} else {
+		g.runtime.Schedule(&g.phase, g.rebalanceTimeout(), g.completeJoin)
+	}
+	g.setState(statePreparing)
 }
 
 // delayJoin extends the first join phase for as long as new members arrive, up to limit (KIP-134).
 func (g *classicGroup) delayJoin(delay, limit event.Time) {
 	g.grew = false
-	g.rt.Schedule(&g.phase, delay, func() {
+	g.runtime.Schedule(&g.phase, delay, func() {
 		if left := limit - delay; g.grew && left > 0 {
 			g.delayJoin(min(delay, left), left)
 		} else {
@@ -190,6 +239,7 @@ func (g *classicGroup) delayJoin(delay, limit event.Time) {
 	})
 }
 
+// rebalanceTimeout returns the longest rebalance timeout among the members.
 func (g *classicGroup) rebalanceTimeout() event.Time {
 	var ms int32
 	for _, m := range g.members {
@@ -198,50 +248,98 @@ func (g *classicGroup) rebalanceTimeout() event.Time {
 	return millis(ms)
 }
 
+// completeJoinIfReady ends the join phase early if it has no member left to wait for.
 func (g *classicGroup) completeJoinIfReady() {
-	if g.state == statePreparing && !g.delaying && g.joined == len(g.members) && len(g.pending) == 0 {
+	allJoined := g.joined == len(g.members) && len(g.pending) == 0
+	if g.state == statePreparing && !g.delaying && allJoined {
 		g.completeJoin()
 	}
 }
 
 // completeJoin starts the next generation. Static members that did not rejoin stay until their sessions expire.
 func (g *classicGroup) completeJoin() {
-	g.rt.Cancel(&g.phase)
+	g.runtime.Cancel(&g.phase)
 	g.delaying = false
 	g.removeIf(func(m *classicMember) bool { return m.joinCall == nil && m.InstanceID == "" })
+	g.checkWaitingCalls()
 	if len(g.members) == 0 {
-		g.generation, g.protocol = g.generation+1, ""
-		g.members, g.byID, g.byInstance, g.support = nil, nil, nil, nil
-		g.setState(stateEmpty)
-		g.store() // smaller than the group was when its last member joined
+		g.becomeEmpty()
 		return
 	}
-	if g.joined == 0 { // no member can lead; the lower limit keeps a zero timeout from spinning
-		g.rt.Schedule(&g.phase, max(g.rebalanceTimeout(), event.Second), g.completeJoin)
+	if g.joined == 0 {
+		// Only absent static members are left, so none can lead. The lower limit keeps a zero timeout from spinning.
+		g.runtime.Schedule(&g.phase, max(g.rebalanceTimeout(), event.Second), g.completeJoin)
 		return
 	}
+
 	if g.leader == nil || g.leader.joinCall == nil {
-		g.leader = g.members[slices.IndexFunc(g.members, func(m *classicMember) bool { return m.joinCall != nil })]
+		first := slices.IndexFunc(g.members, func(m *classicMember) bool { return m.joinCall != nil })
+		g.leader = g.members[first]
 	}
 	g.protocol = g.selectProtocol()
 	if mutant.Enabled(mutant.GroupStaticIDUnwritten) {
 		g.newStaticID = false
 	}
 	if g.stored && g.newStaticID {
-		g.store() // or the next coordinator would fence the new ID, which is fatal to the client (G-7)
+		// Without this record, the next coordinator would fence the new ID, which is fatal to the client (G-7).
+		g.store()
+	}
+	g.beginSyncPhase()
+}
+
+// checkWaitingCalls checks the requests that wait at the end of the join phase.
+func (g *classicGroup) checkWaitingCalls() {
+	joins, syncs := 0, 0
+	for _, m := range g.members {
+		if m.joinCall != nil {
+			joins++
+		}
+		if m.syncCall != nil {
+			syncs++
+		}
+	}
+	if joins != g.joined || syncs > 0 {
+		invariant.Violated("G-11: the join phase of group %q ends with %d JoinGroup (%d counted) and %d SyncGroup "+
+			"requests waiting", g.group.id, joins, g.joined, syncs)
+	}
+}
+
+// becomeEmpty starts a generation without members.
+func (g *classicGroup) becomeEmpty() {
+	if g.size != 0 || len(g.support) > 0 || len(g.byID) > 0 || len(g.byInstance) > 0 {
+		invariant.Violated("G-14: empty classic group %q still counts %d bytes, %d protocols, %d IDs and %d instances",
+			g.group.id, g.size, len(g.support), len(g.byID), len(g.byInstance))
 	}
 	g.generation++
+	g.protocol = ""
+
+	// Maps do not shrink, and an empty group may stay for days.
+	g.members = nil
+	g.byID = nil
+	g.byInstance = nil
+	g.support = nil
+
+	g.setState(stateEmpty)
+	g.store() // the record fits, because it is smaller than when the last member joined
+}
+
+// beginSyncPhase starts the next generation, and responds to the members that have joined. Members that do not send
+// SyncGroup in time are removed.
+func (g *classicGroup) beginSyncPhase() {
+	g.generation++
 	g.setState(stateCompleting)
-	g.joined, g.unsynced = 0, len(g.members)
+	g.joined = 0
+	g.unsynced = len(g.members)
 	for _, m := range g.members {
 		m.unsynced = true
 		if m.joinCall != nil {
-			g.rt.Reply(m.joinCall, g.joinReply(m))
+			g.runtime.Reply(m.joinCall, g.joinReply(m))
 			m.joinCall = nil
 			g.renewSession(m)
 		}
 	}
-	g.rt.Schedule(&g.phase, g.rebalanceTimeout(), func() {
+
+	g.runtime.Schedule(&g.phase, g.rebalanceTimeout(), func() {
 		g.removeIf(func(m *classicMember) bool { return m.unsynced })
 		g.rebalance()
 	})
@@ -253,7 +351,7 @@ func (g *classicGroup) selectProtocol() (best string) {
 	for _, m := range g.members {
 		name, ok := g.support.firstCommon(m.protocols, len(g.members))
 		if !ok {
-			invariant.Violated("G-4: the members of group %q have no common protocol", g.id)
+			invariant.Violated("G-4: the members of group %q have no common protocol", g.group.id)
 		}
 		votes[name]++
 		if votes[name] > votes[best] {
@@ -263,15 +361,16 @@ func (g *classicGroup) selectProtocol() (best string) {
 	return best
 }
 
+// joinReply returns the JoinGroup response for m. Only the leader gets the list of members.
 func (g *classicGroup) joinReply(m *classicMember) *event.JoinGroupReply {
 	reply := &event.JoinGroupReply{
 		Generation: g.generation, ProtocolType: g.protocolType, Protocol: g.protocol, Leader: g.leader.MemberID,
 		MemberID: m.MemberID,
 	}
 	if m == g.leader {
-		for _, x := range g.members {
+		for _, member := range g.members {
 			reply.Members = append(reply.Members,
-				event.ClassicMember{Member: x.Member, Metadata: x.protocols.metadata(g.protocol)})
+				event.ClassicMember{Member: member.Member, Metadata: member.protocols.metadata(g.protocol)})
 		}
 	}
 	return reply

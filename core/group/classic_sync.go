@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -18,14 +19,20 @@ func (g *classicGroup) sync(call *coordinator.Call, req *event.SyncGroup) event.
 	case g.state == statePreparing:
 		return event.CodeRebalanceInProgress
 	}
+
 	if m.unsynced {
 		m.unsynced = false
 		g.unsynced--
+		if g.unsynced < 0 {
+			invariant.Violated("G-11: group %q counts more SyncGroup requests than members in generation %d",
+				g.group.id, g.generation)
+		}
 		if g.unsynced == 0 {
-			g.rt.Cancel(&g.phase)
+			g.runtime.Cancel(&g.phase)
 		}
 	}
-	g.failCalls(m, event.CodeRebalanceInProgress)
+
+	g.failCalls(m, event.CodeRebalanceInProgress) // this request replaces an earlier one
 	m.syncCall = call
 	if g.state == stateStable {
 		g.completeSync(m)
@@ -42,9 +49,11 @@ func syncMatches(req *event.SyncGroup, protocolType, protocol string) bool {
 
 // assign stores the leader's assignment and passes it to the waiting members. Omitted members get an empty one.
 func (g *classicGroup) assign(assignments []event.MemberAssignment) {
-	previous, before := make([][]byte, len(g.members)), g.footprint()
+	oldFootprint := g.footprint()
+	previous := make([][]byte, len(g.members))
 	for i, m := range g.members {
-		previous[i], m.assignment = m.assignment, nil
+		previous[i] = m.assignment
+		m.assignment = nil
 	}
 	for _, a := range assignments {
 		if m := g.byID[a.MemberID]; m != nil {
@@ -54,8 +63,14 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 			}
 		}
 	}
+
 	g.setState(stateStable)
-	if !g.rt.CanGrow(g.footprint()-before) || !g.store() {
+	stored := false
+	if g.runtime.CanGrow(g.footprint() - oldFootprint) {
+		stored = g.store()
+	}
+	if !stored {
+		// The assignment does not fit in memory or in a record, so no member may use it.
 		for i, m := range g.members {
 			m.assignment = previous[i]
 			g.failCalls(m, event.CodeUnknownServer)
@@ -64,6 +79,7 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 		g.rebalance()
 		return
 	}
+
 	for _, m := range g.members {
 		if m.syncCall != nil {
 			g.completeSync(m)
@@ -71,8 +87,9 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 	}
 }
 
+// completeSync responds to the waiting SyncGroup of m with its assignment.
 func (g *classicGroup) completeSync(m *classicMember) {
-	g.rt.Reply(m.syncCall,
+	g.runtime.Reply(m.syncCall,
 		&event.SyncGroupReply{ProtocolType: g.protocolType, Protocol: g.protocol, Assignment: m.assignment})
 	m.syncCall = nil
 	g.renewSession(m)

@@ -54,6 +54,7 @@ func (d *decoder) version(firstFlexible, newest int16) int16 {
 	return v
 }
 
+// endStruct skips the tagged fields that end a struct in a flexible version.
 func (d decoder) endStruct() {
 	if d.flexible {
 		d.SkipTags()

@@ -26,48 +26,53 @@ type Config struct {
 	consumerSessionMs, consumerHeartbeatMs, assignmentIntervalMs int32
 	maxConsumerSize                                              int
 	assignors                                                    []string
-	upgrade, downgrade                                           bool
+	upgrade, downgrade                                           bool // group.consumer.migration.policy allows it
 
+	// Share groups.
 	shareSessionMs, shareHeartbeatMs int32
 	maxShareSize                     int
 }
 
+// defaultPrefix turns the name of a group config into that of the broker config with its default.
+const defaultPrefix = "group."
+
 // NewConfig reads the group settings and checks that they are consistent.
 func NewConfig(s *metadata.Settings) (*Config, error) {
 	for _, pair := range [][2]string{
-		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
-		{"group.consumer.heartbeat.interval.ms", "group.consumer.session.timeout.ms"},
+		{metadata.GroupMinSessionTimeout, metadata.GroupMaxSessionTimeout},
+		{defaultPrefix + metadata.GroupHeartbeatInterval, defaultPrefix + metadata.GroupSessionTimeout},
 	} {
 		if low, high := s.Int32(pair[0]), s.Int32(pair[1]); low > high {
 			return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", pair[0], low, pair[1], high)
 		}
 	}
-	assignors, policy := s.String("group.consumer.assignors"), s.String("group.consumer.migration.policy")
+	assignors := s.String(metadata.ConsumerAssignors)
+	policy := s.String(metadata.ConsumerMigrationPolicy)
 	if assignors == "" {
-		return nil, errors.New("group.consumer.assignors is empty: list uniform, range or both")
+		return nil, errors.New(metadata.ConsumerAssignors + " is empty: list uniform, range or both")
 	}
 	return &Config{
 		policy:         acl.NewPolicy(s),
-		initialDelay:   millis(s.Int32("group.initial.rebalance.delay.ms")),
-		minSessionMs:   s.Int32("group.min.session.timeout.ms"),
-		maxSessionMs:   s.Int32("group.max.session.timeout.ms"),
-		maxClassicSize: int(s.Int32("group.max.size")),
+		initialDelay:   millis(s.Int32(metadata.GroupInitialDelay)),
+		minSessionMs:   s.Int32(metadata.GroupMinSessionTimeout),
+		maxSessionMs:   s.Int32(metadata.GroupMaxSessionTimeout),
+		maxClassicSize: int(s.Int32(metadata.GroupMaxSize)),
 		maxGroups:      int(s.Int32(metadata.MaxGroupsConfig)),
-		maxMetadata:    min(int(s.Int32("offset.metadata.max.bytes")), math.MaxInt16),
-		retentionMs:    s.Int64("offsets.retention.minutes") * 60_000,
-		retentionCheck: millis(s.Int32("offsets.retention.check.interval.ms")),
+		maxMetadata:    min(int(s.Int32(metadata.OffsetMetadataMaxBytes)), math.MaxInt16),
+		retentionMs:    s.Int64(metadata.OffsetsRetention) * 60_000,
+		retentionCheck: millis(s.Int32(metadata.OffsetsRetentionCheck)),
 
-		consumerSessionMs:    s.Int32("group.consumer.session.timeout.ms"),
-		consumerHeartbeatMs:  s.Int32("group.consumer.heartbeat.interval.ms"),
-		assignmentIntervalMs: s.Int32("group.consumer.assignment.interval.ms"),
-		maxConsumerSize:      int(s.Int32("group.consumer.max.size")),
+		consumerSessionMs:    s.Int32(defaultPrefix + metadata.GroupSessionTimeout),
+		consumerHeartbeatMs:  s.Int32(defaultPrefix + metadata.GroupHeartbeatInterval),
+		assignmentIntervalMs: s.Int32(defaultPrefix + metadata.GroupAssignmentInterval),
+		maxConsumerSize:      int(s.Int32(metadata.ConsumerMaxSize)),
 		assignors:            strings.Split(assignors, ","),
 		upgrade:              policy == "bidirectional" || policy == "upgrade",
 		downgrade:            policy == "bidirectional" || policy == "downgrade",
 
-		shareSessionMs:   s.Int32("group.share.session.timeout.ms"),
-		shareHeartbeatMs: s.Int32("group.share.heartbeat.interval.ms"),
-		maxShareSize:     int(s.Int32("group.share.max.size")),
+		shareSessionMs:   s.Int32(defaultPrefix + metadata.ShareSessionTimeout),
+		shareHeartbeatMs: s.Int32(defaultPrefix + metadata.ShareHeartbeatInterval),
+		maxShareSize:     int(s.Int32(metadata.ShareMaxSize)),
 	}, nil
 }
 
@@ -75,6 +80,9 @@ func millis(ms int32) event.Time { return event.Time(ms) * event.Millisecond }
 
 // allowsMetadata reports whether an offset's metadata is short enough. Despite the name of its config, Kafka counts
 // characters. The bytes must still fit in the strings of old OffsetFetch versions.
-func (c *Config) allowsMetadata(s string) bool {
-	return len(s) <= c.maxMetadata || len(s) <= math.MaxInt16 && len([]rune(s)) <= c.maxMetadata
+func (c *Config) allowsMetadata(text string) bool {
+	if len(text) <= c.maxMetadata {
+		return true
+	}
+	return len(text) <= math.MaxInt16 && len([]rune(text)) <= c.maxMetadata
 }

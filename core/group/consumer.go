@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
@@ -20,7 +21,10 @@ const (
 
 // consumerGroup is the membership of a KIP-848 group.
 type consumerGroup struct {
-	*group
+	group   *group
+	runtime *coordinator.Partition
+	cfg     *Config
+
 	epoch           int32 // increases when members, subscriptions or subscribed topics change
 	topicsHash      int64 // of the subscribed topics' IDs and partition counts
 	assignmentEpoch int32 // the epoch for which the members' targets were computed
@@ -49,10 +53,13 @@ const (
 
 type consumerMember struct {
 	memberMetadata
-	epoch, previousEpoch       int32
-	state                      memberState
-	target, assigned, revoking partitions
-	since                      map[event.TP]int32 // the epoch at which it got each assigned or revoking partition
+	epoch, previousEpoch int32
+	state                memberState
+
+	target   partitions         // what the assignor has chosen for it
+	assigned partitions         // what it may consume now
+	revoking partitions         // what it has been told to release, but may still be consuming
+	since    map[event.TP]int32 // the epoch at which it got each assigned or revoking partition
 
 	identity *event.Identity // from its last heartbeat to this coordinator, if ACLs are enforced
 
@@ -71,6 +78,7 @@ type memberMetadata struct {
 	protocols             protocols // classic members only
 }
 
+// classic reports whether the member uses JoinGroup and SyncGroup.
 func (m *memberMetadata) classic() bool { return len(m.protocols) > 0 }
 
 // size returns an upper bound on the bytes of the member's metadata record, without the group ID.
@@ -85,8 +93,9 @@ func (m *memberMetadata) size() int {
 
 func newConsumerGroup(g *group) *consumerGroup {
 	return &consumerGroup{
-		group: g, epoch: 1, assignmentEpoch: 1, members: map[string]*consumerMember{},
-		byInstance: map[string]*consumerMember{}, owners: map[event.TP]*consumerMember{},
+		group: g, runtime: g.runtime, cfg: g.coordinator.cfg, epoch: 1, assignmentEpoch: 1,
+		members: map[string]*consumerMember{}, byInstance: map[string]*consumerMember{},
+		owners: map[event.TP]*consumerMember{},
 	}
 }
 
@@ -102,21 +111,25 @@ func (g *consumerGroup) sortedMembers() []*consumerMember {
 
 func (g *consumerGroup) empty() bool { return len(g.members) == 0 }
 
+// reconciled reports whether m has exactly its target.
 func (g *consumerGroup) reconciled(m *consumerMember) bool {
 	return m.state == memberStable && m.epoch == g.assignmentEpoch
 }
 
 func (g *consumerGroup) listing() event.ListedGroup {
-	l := event.ListedGroup{ID: g.id, ProtocolType: consumerProtocolType, State: stateStable, Type: "consumer"}
+	listing := event.ListedGroup{ID: g.group.id, ProtocolType: consumerProtocolType, Type: "consumer"}
+	reconciling := func(m *consumerMember) bool { return !g.reconciled(m) }
 	switch {
 	case g.empty():
-		l.State = stateEmpty
+		listing.State = stateEmpty
 	case g.epoch > g.assignmentEpoch:
-		l.State = stateAssigning
-	case slices.ContainsFunc(g.sortedMembers(), func(m *consumerMember) bool { return !g.reconciled(m) }):
-		l.State = stateReconciling
+		listing.State = stateAssigning
+	case slices.ContainsFunc(g.sortedMembers(), reconciling):
+		listing.State = stateReconciling
+	default:
+		listing.State = stateStable
 	}
-	return l
+	return listing
 }
 
 // resume also builds the derived state, because a compacted log presents a group's records in any order.
@@ -134,14 +147,14 @@ func (g *consumerGroup) resume() {
 }
 
 func (g *consumerGroup) erase() {
-	g.rt.Cancel(&g.regexes.timer)
+	g.runtime.Cancel(&g.regexes.timer)
 	for _, m := range g.sortedMembers() {
-		g.rt.Cancel(&m.session)
-		g.rt.Cancel(&m.rebalance)
+		g.runtime.Cancel(&m.session)
+		g.runtime.Cancel(&m.rebalance)
 		g.writeMemberTombstones(m)
 	}
-	g.rt.Write(groupKey(keyAssignmentEpoch, g.id), nil)
-	g.rt.Write(groupKey(keyGroupEpoch, g.id), nil)
+	g.runtime.Write(groupKey(keyAssignmentEpoch, g.group.id), nil)
+	g.runtime.Write(groupKey(keyGroupEpoch, g.group.id), nil)
 }
 
 // index adds m to the lookup tables and totals. unindex must precede any change to its metadata.
@@ -159,6 +172,7 @@ func (g *consumerGroup) unindex(m *consumerMember) {
 	g.count(m, -1)
 }
 
+// count adds m to the totals if delta is 1, and subtracts it if delta is -1.
 func (g *consumerGroup) count(m *consumerMember, delta int) {
 	g.size += delta * m.size()
 	if m.classic() {
@@ -177,7 +191,7 @@ func (g *consumerGroup) member(id event.Member) (*consumerMember, event.Code) {
 	case m == nil:
 		return nil, event.CodeUnknownMemberID
 	case m.MemberID != id.MemberID:
-		g.confirmLeader() // G-10
+		g.group.coordinator.confirmLeader() // G-10
 		return nil, event.CodeFencedInstanceID
 	}
 	return m, event.CodeNone
@@ -189,17 +203,21 @@ const maxGroupRecords = 16
 // checkRoom checks that next can replace the metadata of m, or be added if m is nil. Half of each record is reserved
 // for the member's partitions.
 func (g *consumerGroup) checkRoom(m *consumerMember, next *memberMetadata) event.Failure {
-	size := g.size + next.size()
+	growth := next.size()
 	if m != nil {
-		size -= m.size()
+		growth -= m.size()
 	}
-	switch limit := g.rt.MaxRecord() / 2; {
-	case len(g.id)+next.size() > limit:
-		return failure(event.CodeUnknownServer, "The member's IDs and subscription exceed %d bytes.", limit)
-	case m == nil && len(g.members) >= g.cfg.maxConsumerSize || size > maxGroupRecords*g.rt.MaxRecord():
+	memberLimit := g.runtime.MaxRecord() / 2
+	tooManyMembers := m == nil && len(g.members) >= g.cfg.maxConsumerSize
+	tooManyBytes := g.size+growth > maxGroupRecords*g.runtime.MaxRecord()
+
+	switch {
+	case len(g.group.id)+next.size() > memberLimit:
+		return failure(event.CodeUnknownServer, "The member's IDs and subscription exceed %d bytes.", memberLimit)
+	case tooManyMembers || tooManyBytes:
 		return failure(event.CodeGroupMaxSizeReached,
 			"The group is full, with %d members and %d bytes of subscriptions.", len(g.members), g.size)
-	case !g.rt.CanGrow(size - g.size):
+	case !g.runtime.CanGrow(growth):
 		return failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
 	}
 	return event.Failure{}
@@ -209,21 +227,24 @@ func (g *consumerGroup) checkRoom(m *consumerMember, next *memberMetadata) event
 // static member takes over the partitions of m.
 func (g *consumerGroup) update(m *consumerMember, next *memberMetadata) *consumerMember {
 	added := m == nil
+	replaced := !added && m.MemberID != next.MemberID
+	if !added && !replaced && bytes.Equal(m.encode(), next.encode()) {
+		return m
+	}
+
 	if added {
 		m = &consumerMember{previousEpoch: -1}
-	} else if bytes.Equal(m.encode(), next.encode()) && m.MemberID == next.MemberID {
-		return m
 	} else {
 		g.unindex(m)
 	}
-	replaced := !added && m.MemberID != next.MemberID
 	if replaced {
 		g.writeMemberTombstones(m)
 	}
-	reassign := added || m.regex != next.regex || m.assignor != next.assignor || !slices.Equal(m.topics, next.topics)
+	resubscribed := m.regex != next.regex || m.assignor != next.assignor || !slices.Equal(m.topics, next.topics)
 	m.memberMetadata = *next
 	g.index(m)
-	if reassign {
+
+	if added || resubscribed {
 		g.bumpEpoch()
 	}
 	if added || replaced {
@@ -236,8 +257,11 @@ func (g *consumerGroup) update(m *consumerMember, next *memberMetadata) *consume
 
 // remove deletes a member and frees its partitions. The caller then calls membersRemoved.
 func (g *consumerGroup) remove(m *consumerMember) {
-	g.rt.Cancel(&m.session)
-	g.rt.Cancel(&m.rebalance)
+	if g.members[m.MemberID] != m {
+		invariant.Violated("G-14: member %q is removed from group %q, which does not have it", m.MemberID, g.group.id)
+	}
+	g.runtime.Cancel(&m.session)
+	g.runtime.Cancel(&m.rebalance)
 	g.release(m, slices.Concat(m.assigned, m.revoking))
 	g.unindex(m)
 	g.writeMemberTombstones(m)
@@ -247,94 +271,111 @@ func (g *consumerGroup) remove(m *consumerMember) {
 func (g *consumerGroup) membersRemoved() {
 	g.bumpEpoch()
 	if g.empty() {
-		g.assignmentEpoch, g.assignedAt = g.epoch, 0
+		if g.size != 0 || g.classics != 0 || len(g.support) > 0 || len(g.owners) > 0 {
+			invariant.Violated("G-14: empty group %q still counts %d bytes, %d classic members, %d protocols and %d "+
+				"owned partitions", g.group.id, g.size, g.classics, len(g.support), len(g.owners))
+		}
+		// There is nothing to assign, and the next member need not wait for the assignment interval.
+		g.assignmentEpoch = g.epoch
+		g.assignedAt = 0
 		g.writeAssignmentEpoch()
 	}
 	g.downgradeIfAllClassic()
 }
 
+// fence removes a member that has left or timed out. Like membersRemoved, it may convert the group.
 func (g *consumerGroup) fence(m *consumerMember) {
 	g.remove(m)
 	g.membersRemoved()
-	g.recharge()
+	g.group.recharge()
 }
 
 func (g *consumerGroup) sessionMs() int32 {
-	return g.rt.Image().GroupConfig(g.id, metadata.GroupSessionTimeout, g.cfg.consumerSessionMs)
+	return g.runtime.Image().GroupConfig(g.group.id, metadata.GroupSessionTimeout, g.cfg.consumerSessionMs)
 }
 
 func (g *consumerGroup) renewSession(m *consumerMember) {
-	g.rt.Schedule(&m.session, millis(cmp.Or(m.sessionMs, g.sessionMs())), func() { g.fence(m) })
+	g.runtime.Schedule(&m.session, millis(cmp.Or(m.sessionMs, g.sessionMs())), func() { g.fence(m) })
 }
 
+// startRebalanceTimer removes m unless it takes its next step within its rebalance timeout.
 func (g *consumerGroup) startRebalanceTimer(m *consumerMember) {
-	g.rt.Schedule(&m.rebalance, millis(m.rebalanceMs), func() { g.fence(m) })
+	g.runtime.Schedule(&m.rebalance, millis(m.rebalanceMs), func() { g.fence(m) })
 }
 
 // checkCommit also accepts an older epoch, if the member has held each of the partitions since then (KIP-1251).
 func (g *consumerGroup) checkCommit(req *event.OffsetCommit, _ bool) event.Code {
 	if req.Generation < 0 && g.empty() {
-		return event.CodeNone
+		return event.CodeNone // the client uses the group only to store offsets
 	}
-	m, stale := g.members[req.MemberID], event.CodeStaleMemberEpoch
+	m := g.members[req.MemberID]
 	switch {
 	case m == nil:
 		return event.CodeUnknownMemberID
-	case m.classic():
-		stale = event.CodeIllegalGeneration
-	case !req.KnowsEpochs:
+	case !m.classic() && !req.KnowsEpochs:
 		return event.CodeUnsupportedVersion
-	}
-	if req.Generation == m.epoch {
+	case req.Generation == m.epoch:
 		return event.CodeNone
 	}
-	for _, t := range req.Topics {
-		topic := g.topic(t.MetadataTopic)
-		for _, p := range t.Partitions {
+
+	for _, requested := range req.Topics {
+		topic := g.group.coordinator.topic(requested.MetadataTopic)
+		for _, p := range requested.Partitions {
 			if topic == nil || topic.Partition(p.Partition) == nil {
-				continue // fails with its own error
+				continue // the partition fails with its own error
 			}
 			since, held := m.since[event.TP{Topic: topic.ID, Partition: p.Partition}]
 			if !held || req.Generation < since || req.Generation > m.epoch {
-				return stale
+				return m.staleEpochCode()
 			}
 		}
 	}
 	return event.CodeNone
 }
 
-func (g *consumerGroup) checkFetch(req *event.OffsetFetch) event.Code {
-	switch m := g.members[req.MemberID]; {
-	case req.MemberID == "" && req.MemberEpoch < 0:
-		return event.CodeNone
-	case m == nil:
-		return event.CodeUnknownMemberID
-	case m.epoch == req.MemberEpoch:
-		return event.CodeNone
-	case m.classic():
+// staleEpochCode returns the error for an offset request with a wrong epoch, in the protocol of m.
+func (m *consumerMember) staleEpochCode() event.Code {
+	if m.classic() {
 		return event.CodeIllegalGeneration
 	}
 	return event.CodeStaleMemberEpoch
 }
 
+// checkFetch returns an error code unless req comes from a member with its current epoch, or names no member.
+func (g *consumerGroup) checkFetch(req *event.OffsetFetch) event.Code {
+	if req.MemberID == "" && req.MemberEpoch < 0 {
+		return event.CodeNone
+	}
+	m := g.members[req.MemberID]
+	if m == nil {
+		return event.CodeUnknownMemberID
+	}
+	if m.epoch != req.MemberEpoch {
+		return m.staleEpochCode()
+	}
+	return event.CodeNone
+}
+
 func (c *Coordinator) describeConsumerGroup(req *event.DescribeConsumerGroup) *event.DescribeConsumerGroupReply {
-	g, f := findAs[*consumerGroup](c, req.GroupID, "consumer")
+	g, rejection := findAs[*consumerGroup](c, req.GroupID, "consumer")
 	if req.GroupID == "" {
-		f = event.Failure{Code: event.CodeInvalidGroupID}
+		rejection = event.Failure{Code: event.CodeInvalidGroupID}
 	}
 	if g == nil {
-		return &event.DescribeConsumerGroupReply{Failure: f}
+		return &event.DescribeConsumerGroupReply{Failure: rejection}
 	}
+
+	image := c.runtime.Image()
 	members := g.sortedMembers()
 	reply := &event.DescribeConsumerGroupReply{
 		State: g.listing().State, Assignor: g.selectAssignor(members), Epoch: g.epoch,
 		AssignmentEpoch: g.assignmentEpoch,
 	}
 	for _, m := range members {
+		owned := newPartitions(slices.Concat(m.assigned, m.revoking))
 		reply.Members = append(reply.Members, event.ConsumerMember{
 			Member: m.Member, Client: m.client, Epoch: m.epoch, Rack: m.rack, Regex: m.regex, Topics: m.topics,
-			Assignment: newPartitions(slices.Concat(m.assigned, m.revoking)).named(c.rt.Image()),
-			Target:     m.target.named(c.rt.Image()), Classic: m.classic(),
+			Assignment: owned.named(image), Target: m.target.named(image), Classic: m.classic(),
 		})
 	}
 	return reply

@@ -12,14 +12,18 @@ import (
 // subscribers returns, for each subscribed topic name, the indexes of its subscribers in members. known is false until
 // each of their regular expressions has been matched once.
 func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[string][]int, known bool) {
-	if !g.regexes.update(g.rt, members) {
+	known = g.regexes.update(g.runtime, members)
+	if !known {
 		return nil, false
 	}
+
 	byTopic = map[string][]int{}
 	visible := map[regexViewer][]string{}
 	for i, m := range members {
 		for _, name := range slices.Concat(m.topics, g.visibleMatches(m, visible)) {
-			if list := byTopic[name]; len(list) == 0 || list[len(list)-1] != i {
+			list := byTopic[name]
+			alreadyListed := len(list) > 0 && list[len(list)-1] == i // by name, and now by expression
+			if !alreadyListed {
 				byTopic[name] = append(list, i)
 			}
 		}
@@ -27,6 +31,7 @@ func (g *consumerGroup) subscribers(members []*consumerMember) (byTopic map[stri
 	return byTopic, true
 }
 
+// regexViewer is the key under which members with the same expression and principal share a result.
 type regexViewer struct {
 	regex  string
 	client event.Identity
@@ -35,23 +40,26 @@ type regexViewer struct {
 // visibleMatches returns the topics that match m's expression and that m may describe. After a coordinator change, m's
 // principal is unknown until its next heartbeat, and it keeps the topics that it has.
 func (g *consumerGroup) visibleMatches(m *consumerMember, cache map[regexViewer][]string) []string {
-	matches, im := g.regexes.results[m.regex].topics, g.rt.Image()
+	matches := g.regexes.results[m.regex].topics
 	if g.cfg.policy == nil || len(matches) == 0 {
 		return matches
 	}
+
+	image := g.runtime.Image()
 	if m.identity == nil {
 		var kept []string
 		for _, tp := range m.target {
-			if t := im.Topic(tp.Topic); t != nil {
-				kept = append(kept, t.Name)
+			if topic := image.Topic(tp.Topic); topic != nil {
+				kept = append(kept, topic.Name)
 			}
 		}
 		return kept
 	}
+
 	key := regexViewer{m.regex, *m.identity}
 	if cache[key] == nil {
 		cache[key] = slices.DeleteFunc(slices.Clone(matches), func(name string) bool {
-			return !g.cfg.policy.Operations(im, m.identity, event.ACLTopic, name).Has(event.ACLDescribe)
+			return !g.cfg.policy.Operations(image, m.identity, event.ACLTopic, name).Has(event.ACLDescribe)
 		})
 	}
 	return cache[key]
@@ -68,13 +76,18 @@ func (g *consumerGroup) subscriptions() (topics map[string]bool, known bool) {
 
 // resolveTopics returns the subscribed topics that exist, and their hash, once they are known.
 func (g *consumerGroup) resolveTopics(members []*consumerMember) (topics []subscribedTopic, hash int64, known bool) {
+	image := g.runtime.Image()
 	byTopic, known := g.subscribers(members)
-	g.imageOffset, g.regexes.changed = g.rt.Image().Offset(), false
+	g.imageOffset = image.Offset()
+	g.regexes.changed = false
+
 	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
-		if t := g.rt.Image().TopicNamed(name); t != nil {
-			topics = append(topics, subscribedTopic{id: t.ID, partitions: t.Count(), subscribers: byTopic[name]})
-			hash = int64(rand.Mix3(uint64(hash), rand.Label(string(t.ID[:])), uint64(t.Count())))
+		topic := image.TopicNamed(name)
+		if topic == nil {
+			continue
 		}
+		topics = append(topics, subscribedTopic{id: topic.ID, partitions: topic.Count(), subscribers: byTopic[name]})
+		hash = int64(rand.Mix3(uint64(hash), rand.Label(string(topic.ID[:])), uint64(topic.Count())))
 	}
 	return topics, hash, known
 }
@@ -87,10 +100,13 @@ func (g *consumerGroup) bumpEpoch() {
 
 // refreshTopics starts a new epoch if a subscribed topic was created, deleted or extended since the last assignment.
 func (g *consumerGroup) refreshTopics() {
-	if g.epoch != g.assignmentEpoch || g.imageOffset == g.rt.Image().Offset() && !g.regexes.changed {
+	assignmentDue := g.epoch != g.assignmentEpoch
+	mayHaveChanged := g.imageOffset != g.runtime.Image().Offset() || g.regexes.changed
+	if assignmentDue || !mayHaveChanged {
 		return
 	}
-	if _, hash, known := g.resolveTopics(g.sortedMembers()); known && hash != g.topicsHash {
+	_, hash, known := g.resolveTopics(g.sortedMembers())
+	if known && hash != g.topicsHash {
 		g.bumpEpoch()
 	}
 }
@@ -107,10 +123,12 @@ func (g *consumerGroup) selectAssignor(members []*consumerMember) string {
 // assignIfDue computes new targets if they are out of date and at least intervalMs old.
 func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 	g.refreshTopics()
-	age := g.rt.Wall() - g.assignedAt
-	if g.epoch == g.assignmentEpoch || g.assignedAt != 0 && age >= 0 && age < int64(intervalMs) {
+	ageMs := g.runtime.Wall() - g.assignedAt // negative if an earlier coordinator's clock was ahead
+	tooSoon := g.assignedAt != 0 && ageMs >= 0 && ageMs < int64(intervalMs)
+	if g.epoch == g.assignmentEpoch || tooSoon {
 		return event.Failure{}
 	}
+
 	members := g.sortedMembers()
 	topics, hash, known := g.resolveTopics(members)
 	if !known {
@@ -120,82 +138,106 @@ func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 		g.topicsHash = hash
 		g.writeEpoch()
 	}
-	var targets []partitions
-	if g.selectAssignor(members) == assignorRange {
-		targets = assignRange(topics, len(members))
-	} else {
-		for _, m := range members {
-			targets = append(targets, m.target)
-		}
-		targets = assignUniform(topics, targets)
-	}
+
+	targets := g.computeTargets(members, topics)
+	checkTargets(g.group.id, topics, targets)
 	for _, target := range targets {
-		if target.size() > g.rt.MaxRecord()/2 {
+		if target.size() > g.runtime.MaxRecord()/2 {
 			return failure(event.CodeUnknownServer,
 				"An assignment of %d partitions is too large to store: add members to the group.", len(target))
 		}
 	}
+
 	for i, m := range members {
 		if !slices.Equal(m.target, targets[i]) {
 			m.target = targets[i]
 			g.writeTarget(m)
 		}
 	}
-	g.assignmentEpoch, g.assignedAt = g.epoch, g.rt.Wall()
-	g.writeAssignmentEpoch() // last, so that a partly written assignment is computed again
+	// The epoch is written last, so that the next coordinator computes a partly written assignment again.
+	g.assignmentEpoch = g.epoch
+	g.assignedAt = g.runtime.Wall()
+	g.writeAssignmentEpoch()
 	return event.Failure{}
+}
+
+// computeTargets runs the group's assignor, and returns the target of each of members.
+func (g *consumerGroup) computeTargets(members []*consumerMember, topics []subscribedTopic) []partitions {
+	if g.selectAssignor(members) == assignorRange {
+		return assignRange(topics, len(members))
+	}
+	previous := make([]partitions, len(members))
+	for i, m := range members {
+		previous[i] = m.target
+	}
+	return assignUniform(topics, previous)
 }
 
 // reconcile moves m towards its target, given the partitions that it reports to own (nil if unreported). It returns
 // whether the assigned partitions changed.
 func (g *consumerGroup) reconcile(m *consumerMember, owned partitions) bool {
-	mayOwn := func(ps partitions) bool { return len(ps) > 0 && (owned == nil || slices.ContainsFunc(ps, owned.has)) }
-	blocked := m.state == memberUnreleased && m.epoch == g.assignmentEpoch && !slices.ContainsFunc(m.target, g.isFree)
-	if mutant.Enabled(mutant.GroupIgnoresRelease) {
-		blocked = m.state == memberUnreleased && m.epoch == g.assignmentEpoch
+	mayOwnAny := func(set partitions) bool {
+		return len(set) > 0 && (owned == nil || slices.ContainsFunc(set, owned.has))
 	}
-	if g.reconciled(m) || blocked || mayOwn(m.revoking) {
+	awaitsRelease := m.state == memberUnreleased && m.epoch == g.assignmentEpoch
+	blocked := awaitsRelease && !slices.ContainsFunc(m.target, g.isFree)
+	if mutant.Enabled(mutant.GroupIgnoresRelease) {
+		blocked = awaitsRelease
+	}
+	if g.reconciled(m) || blocked || mayOwnAny(m.revoking) {
 		return false
 	}
+
+	// The member has released everything that it was told to.
 	g.release(m, m.revoking)
-	g.rt.Cancel(&m.rebalance)
-	before, lost := m.assigned, m.assigned.without(m.target.has)
+	g.runtime.Cancel(&m.rebalance)
 	m.previousEpoch = m.epoch
-	if mayOwn(lost) {
-		m.state, m.assigned, m.revoking = memberRevoking, m.assigned.without(lost.has), lost
+
+	before := m.assigned
+	lost := m.assigned.without(m.target.has)
+	if mayOwnAny(lost) {
+		// It keeps its epoch until it has released these too.
+		m.state = memberRevoking
+		m.assigned = m.assigned.without(lost.has)
+		m.revoking = lost
 		g.startRebalanceTimer(m)
 	} else {
 		g.release(m, lost)
-		m.state, m.epoch, m.revoking = memberStable, g.assignmentEpoch, nil
+		m.epoch = g.assignmentEpoch
+		m.revoking = nil
 		m.assigned = g.acquire(m, m.target)
+		m.state = memberStable
 		if len(m.assigned) < len(m.target) {
 			m.state = memberUnreleased
 		}
 	}
+
 	g.writeAssignment(m)
 	return !slices.Equal(before, m.assigned)
 }
 
 func (g *consumerGroup) isFree(tp event.TP) bool { return g.owners[tp] == nil }
 
-// acquire gives m the free partitions of ps (G-5), and returns the partitions of ps that it then owns.
-func (g *consumerGroup) acquire(m *consumerMember, ps partitions) partitions {
+// acquire gives m those of the wanted partitions that are free (G-5), and returns those that it then owns.
+func (g *consumerGroup) acquire(m *consumerMember, wanted partitions) partitions {
 	if m.since == nil {
 		m.since = map[event.TP]int32{}
 	}
-	for _, tp := range ps {
+	for _, tp := range wanted {
 		if mutant.Enabled(mutant.GroupSkipsRevocation) {
 			delete(g.owners, tp)
 		}
 		if g.isFree(tp) {
-			g.owners[tp], m.since[tp] = m, m.epoch
+			g.owners[tp] = m
+			m.since[tp] = m.epoch
 		}
 	}
-	return ps.without(func(tp event.TP) bool { return g.owners[tp] != m })
+	return wanted.without(func(tp event.TP) bool { return g.owners[tp] != m })
 }
 
-func (g *consumerGroup) release(m *consumerMember, ps partitions) {
-	for _, tp := range ps {
+// release frees partitions that m owns. The caller removes them from m.assigned or m.revoking.
+func (g *consumerGroup) release(m *consumerMember, released partitions) {
+	for _, tp := range released {
 		delete(g.owners, tp)
 		delete(m.since, tp)
 	}

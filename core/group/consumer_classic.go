@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/wire"
 )
 
@@ -15,78 +16,90 @@ import (
 func (g *consumerGroup) join(call *coordinator.Call, req *event.JoinGroup) event.Code {
 	if g.empty() {
 		g.erase()
-		g.membership = newClassicGroup(g.group)
-		return g.membership.join(call, req)
+		classic := newClassicGroup(g.group)
+		g.group.membership = classic
+		return classic.join(call, req)
 	}
-	if _, common := g.support.firstCommon(req.Protocols, g.classics); !common ||
-		req.ProtocolType != consumerProtocolType || !g.cfg.upgrade && !g.cfg.downgrade {
+
+	_, hasCommonProtocol := g.support.firstCommon(req.Protocols, g.classics)
+	mayMigrate := g.cfg.upgrade || g.cfg.downgrade
+	if !hasCommonProtocol || req.ProtocolType != consumerProtocolType || !mayMigrate {
 		return event.CodeInconsistentGroupProtocol
 	}
-	sub, err := g.parseSubscription(req.Protocols[0].Metadata)
+	sub, err := parseSubscription(g.runtime.Image(), req.Protocols[0].Metadata)
 	if err != nil {
 		return event.CodeInconsistentGroupProtocol
 	}
+
 	next := &memberMetadata{
 		Member: req.Member, client: req.Client, rack: sub.rack, topics: sub.topics, protocols: req.Protocols,
 		rebalanceMs: req.RebalanceTimeoutMs, sessionMs: req.SessionTimeoutMs,
 	}
 	m, code := g.member(req.Member)
 	if req.MemberID == "" {
-		m, next.MemberID = g.byInstance[req.InstanceID], g.newMemberID(cmp.Or(req.InstanceID, req.ClientID))
+		m = g.byInstance[req.InstanceID] // a restarted static member replaces its old process
+		next.MemberID = g.group.coordinator.newMemberID(cmp.Or(req.InstanceID, req.ClientID))
 	} else if m == nil && req.InstanceID != "" {
 		return code
 	}
-	if f := g.checkRoom(m, next); f.Code != event.CodeNone {
-		return f.Code
+	if rejection := g.checkRoom(m, next); rejection.Code != event.CodeNone {
+		return rejection.Code
 	}
-	if req.Member == (event.Member{}) && req.RequireMemberID {
-		g.rt.Reply(call,
+	if needsMemberID(req) { // the ID is not recorded, because this group accepts any ID from a dynamic member
+		g.runtime.Reply(call,
 			&event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: next.MemberID})
 		return event.CodeNone
 	}
+
 	m = g.update(m, next)
 	g.renewSession(m)
-	if f := g.assignIfDue(0); f.Code != event.CodeNone {
-		return f.Code
+	rejection := g.assignIfDue(0)
+	if rejection.Code != event.CodeNone {
+		return rejection.Code
 	}
 	g.reconcile(m, sub.owned)
-	g.startRebalanceTimer(m)
-	g.rt.Reply(call, &event.JoinGroupReply{
+	g.startRebalanceTimer(m) // until its SyncGroup
+
+	g.runtime.Reply(call, &event.JoinGroupReply{
 		Generation: m.epoch, ProtocolType: consumerProtocolType, Protocol: m.protocols[0].Name, MemberID: m.MemberID,
 	})
 	g.downgradeIfAllClassic()
 	return event.CodeNone
 }
 
+// classicMember looks up a member that uses the classic protocol, and checks its generation.
 func (g *consumerGroup) classicMember(id event.Member, generation int32) (*consumerMember, event.Code) {
-	switch m, code := g.member(id); {
+	m, code := g.member(id)
+	switch {
 	case m == nil:
 		return nil, code
 	case !m.classic():
 		return nil, event.CodeUnknownMemberID
 	case m.epoch != generation:
 		return nil, event.CodeIllegalGeneration
-	default:
-		return m, event.CodeNone
 	}
+	return m, event.CodeNone
 }
 
 func (g *consumerGroup) sync(call *coordinator.Call, req *event.SyncGroup) event.Code {
 	m, code := g.classicMember(req.Member, req.Generation)
-	switch {
-	case m == nil:
+	if m == nil {
 		return code
-	case m.epoch < g.assignmentEpoch && m.state != memberRevoking:
+	}
+	// A member that is revoking partitions keeps its old epoch, and needs the assignment that omits them.
+	if m.epoch < g.assignmentEpoch && m.state != memberRevoking {
 		return event.CodeRebalanceInProgress
-	case req.Protocol != "" && m.protocols.metadata(req.Protocol) == nil ||
-		!syncMatches(req, consumerProtocolType, req.Protocol):
+	}
+	supportsProtocol := req.Protocol == "" || m.protocols.metadata(req.Protocol) != nil
+	if !supportsProtocol || !syncMatches(req, consumerProtocolType, req.Protocol) {
 		return event.CodeInconsistentGroupProtocol
 	}
-	g.rt.Cancel(&m.rebalance)
+
+	g.runtime.Cancel(&m.rebalance)
 	g.renewSession(m)
-	g.rt.Reply(call, &event.SyncGroupReply{
+	g.runtime.Reply(call, &event.SyncGroupReply{
 		ProtocolType: consumerProtocolType, Protocol: cmp.Or(req.Protocol, m.protocols[0].Name),
-		Assignment: g.encodeClassicAssignment(m),
+		Assignment: encodeClassicAssignment(g.runtime.Image(), m),
 	})
 	return event.CodeNone
 }
@@ -98,16 +111,19 @@ func (g *consumerGroup) heartbeat(req *event.Heartbeat) event.Code {
 		return code
 	}
 	g.renewSession(m)
-	if g.rt.Unwritable().Code != event.CodeNone {
+	if g.runtime.Unwritable().Code != event.CodeNone {
 		return event.CodeNone // a join would be refused
 	}
+
 	g.refreshTopics()
-	released := m.state == memberUnreleased &&
-		!slices.ContainsFunc(m.target, func(tp event.TP) bool { return !g.isFree(tp) && g.owners[tp] != m })
-	if m.epoch == g.epoch && m.state != memberRevoking && !released {
+	ownedByOther := func(tp event.TP) bool { return !g.isFree(tp) && g.owners[tp] != m }
+	canTakeTarget := m.state == memberUnreleased && !slices.ContainsFunc(m.target, ownedByOther)
+	mustRejoin := m.epoch != g.epoch || m.state == memberRevoking || canTakeTarget
+	if !mustRejoin {
 		return event.CodeNone
 	}
-	if !g.rt.Scheduled(&m.rebalance) {
+
+	if !g.runtime.Scheduled(&m.rebalance) {
 		g.startRebalanceTimer(m)
 	}
 	return event.CodeRebalanceInProgress
@@ -117,15 +133,17 @@ func (g *consumerGroup) heartbeat(req *event.Heartbeat) event.Code {
 func (g *consumerGroup) leave(members []event.Member) []event.Code {
 	codes := make([]event.Code, len(members))
 	for i, id := range members {
-		if m := g.byInstance[id.InstanceID]; m != nil && id.MemberID == "" {
-			id = m.Member
+		// An administrator may remove a static member by its instance ID alone.
+		if static := g.byInstance[id.InstanceID]; static != nil && id.MemberID == "" {
+			id = static.Member
 		}
-		var m *consumerMember
-		m, codes[i] = g.member(id)
+		m, code := g.member(id)
+		codes[i] = code
 		if m != nil {
 			g.remove(m)
 		}
 	}
+
 	if slices.Contains(codes, event.CodeNone) {
 		g.membersRemoved()
 	}
@@ -139,14 +157,16 @@ type subscription struct {
 	rack   string
 }
 
-func (c *Coordinator) parseSubscription(p []byte) (subscription, error) {
-	d := newDecoder(p)
+// parseSubscription decodes the metadata of a classic consumer.
+func parseSubscription(image *metadata.Image, data []byte) (subscription, error) {
+	d := newDecoder(data)
 	version, topics := subscribedTopics(d)
 	slices.Sort(topics)
 	sub := subscription{topics: slices.Compact(topics), owned: partitions{}}
+
 	d.bytes() // user data
 	if version >= 1 && d.Len() > 0 {
-		sub.owned = c.readClassicPartitions(d)
+		sub.owned = readClassicPartitions(image, d)
 	}
 	if version >= 3 {
 		d.Int32() // generation
@@ -156,13 +176,14 @@ func (c *Coordinator) parseSubscription(p []byte) (subscription, error) {
 }
 
 // readClassicPartitions reads partitions by topic name, omitting unknown ones. The result is not nil.
-func (c *Coordinator) readClassicPartitions(d decoder) partitions {
+func readClassicPartitions(image *metadata.Image, d decoder) partitions {
 	tps := []event.TP{}
 	for range d.count(6) {
-		t := c.rt.Image().TopicNamed(d.string())
+		topic := image.TopicNamed(d.string())
 		for range d.count(4) {
-			if p := d.Int32(); t != nil && t.Partition(p) != nil {
-				tps = append(tps, event.TP{Topic: t.ID, Partition: p})
+			partition := d.Int32()
+			if topic != nil && topic.Partition(partition) != nil {
+				tps = append(tps, event.TP{Topic: topic.ID, Partition: partition})
 			}
 		}
 	}
@@ -170,16 +191,19 @@ func (c *Coordinator) readClassicPartitions(d decoder) partitions {
 }
 
 // encodeClassicAssignment returns a classic member's ConsumerProtocolAssignment in the version of its subscription.
-func (c *Coordinator) encodeClassicAssignment(m *consumerMember) []byte {
+func encodeClassicAssignment(image *metadata.Image, m *consumerMember) []byte {
 	const maxVersion = 3 // all versions have the same layout
-	w, topics := wire.NewWriter(nil), m.assigned.named(c.rt.Image())
-	w.Int16(min(max(newDecoder(m.protocols[0].Metadata).Int16(), 0), maxVersion))
+	version := newDecoder(m.protocols[0].Metadata).Int16()
+	topics := m.assigned.named(image)
+
+	w := wire.NewWriter(nil)
+	w.Int16(min(max(version, 0), maxVersion))
 	w.Int32(int32(len(topics)))
-	for _, t := range topics {
-		putString(w, t.Name)
-		w.Int32(int32(len(t.Partitions)))
-		for _, p := range t.Partitions {
-			w.Int32(p)
+	for _, topic := range topics {
+		putString(w, topic.Name)
+		w.Int32(int32(len(topic.Partitions)))
+		for _, partition := range topic.Partitions {
+			w.Int32(partition)
 		}
 	}
 	w.Int32(-1) // no user data

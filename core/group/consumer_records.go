@@ -22,7 +22,7 @@ func newValue() *wire.Writer { return wire.NewWriter(make([]byte, 2, 128)) }
 
 // putTag ends a struct with one tagged field, number 0.
 func putTag(w *wire.Writer, content []byte) {
-	w.Raw([]byte{1, 0})
+	w.Raw([]byte{1, 0}) // the number of fields, and the tag
 	w.Uvarint(uint32(len(content)))
 	w.Raw(content)
 }
@@ -42,7 +42,9 @@ func (g *consumerGroup) writeAssignmentEpoch() {
 	g.writeEpochRecord(keyAssignmentEpoch, g.assignmentEpoch, g.assignedAt)
 }
 
+// writeEpochRecord writes one of the two records that consist of an epoch and an optional tagged number.
 func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) {
+	g.group.checkCurrent(g)
 	w := newValue()
 	w.Int32(epoch)
 	if tagged == 0 {
@@ -50,7 +52,7 @@ func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) 
 	} else {
 		putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
 	}
-	g.rt.Write(groupKey(kind, g.id), w.Bytes())
+	g.runtime.Write(groupKey(kind, g.group.id), w.Bytes())
 }
 
 func readEpochRecord(d decoder) (epoch int32, tagged int64) {
@@ -59,6 +61,7 @@ func readEpochRecord(d decoder) (epoch int32, tagged int64) {
 	return epoch, tagged
 }
 
+// writeMember writes all three records of m.
 func (g *consumerGroup) writeMember(m *consumerMember) {
 	g.writeMetadata(m)
 	g.writeTarget(m)
@@ -67,14 +70,15 @@ func (g *consumerGroup) writeMember(m *consumerMember) {
 
 func (g *consumerGroup) writeMemberTombstones(m *consumerMember) {
 	for _, kind := range []int16{keyAssignment, keyTarget, keyMember} {
-		g.rt.Write(groupKey(kind, g.id, m.MemberID), nil)
+		g.runtime.Write(groupKey(kind, g.group.id, m.MemberID), nil)
 	}
 }
 
 func (g *consumerGroup) writeMetadata(m *consumerMember) {
-	g.rt.Write(groupKey(keyMember, g.id, m.MemberID), m.encode())
+	g.runtime.Write(groupKey(keyMember, g.group.id, m.MemberID), m.encode())
 }
 
+// encode returns the member's ConsumerGroupMemberMetadataValue.
 func (m *memberMetadata) encode() []byte {
 	w := newValue()
 	w.CompactNullableString(m.InstanceID, m.InstanceID == "")
@@ -85,6 +89,7 @@ func (m *memberMetadata) encode() []byte {
 	for _, name := range m.topics {
 		w.CompactString(name)
 	}
+
 	w.CompactString(m.regex)
 	w.Int32(m.rebalanceMs)
 	w.CompactNullableString(m.assignor, m.assignor == "")
@@ -92,6 +97,7 @@ func (m *memberMetadata) encode() []byte {
 		putTag(w, []byte{0}) // null; Kafka would read an absent field as a classic member
 		return w.Bytes()
 	}
+
 	classic := wire.NewWriter([]byte{1}) // the struct is not null
 	classic.Int32(m.sessionMs)
 	classic.CompactArray(len(m.protocols))
@@ -100,20 +106,25 @@ func (m *memberMetadata) encode() []byte {
 		classic.CompactBytes(p.Metadata)
 		classic.Tags()
 	}
+
 	classic.Tags()
 	putTag(w, classic.Bytes())
 	return w.Bytes()
 }
 
+// readMetadata reverses memberMetadata.encode.
 func readMetadata(id string, d decoder) memberMetadata {
 	m := memberMetadata{
 		Member: event.Member{MemberID: id, InstanceID: d.string()}, rack: d.string(),
 		client: event.Client{ClientID: d.string(), ClientHost: d.string()},
 	}
+
 	for range d.count(1) {
 		m.topics = append(m.topics, d.string())
 	}
-	m.regex, m.rebalanceMs, m.assignor = d.string(), d.Int32(), d.string()
+	m.regex = d.string()
+	m.rebalanceMs = d.Int32()
+	m.assignor = d.string()
 	d.readTag(func(d decoder) {
 		if d.Int8() <= 0 {
 			return
@@ -131,10 +142,11 @@ func (g *consumerGroup) writeTarget(m *consumerMember) {
 	w := newValue()
 	putPartitions(w, m.target, nil)
 	w.Tags()
-	g.rt.Write(groupKey(keyTarget, g.id, m.MemberID), w.Bytes())
+	g.runtime.Write(groupKey(keyTarget, g.group.id, m.MemberID), w.Bytes())
 }
 
 func (g *consumerGroup) writeAssignment(m *consumerMember) {
+	g.group.checkCurrent(g)
 	w := newValue()
 	w.Int32(m.epoch)
 	w.Int32(m.previousEpoch)
@@ -142,27 +154,30 @@ func (g *consumerGroup) writeAssignment(m *consumerMember) {
 	putPartitions(w, m.assigned, m.since)
 	putPartitions(w, m.revoking, m.since)
 	w.Tags()
-	g.rt.Write(groupKey(keyAssignment, g.id, m.MemberID), w.Bytes())
+	g.runtime.Write(groupKey(keyAssignment, g.group.id, m.MemberID), w.Bytes())
 }
 
-// putPartitions writes ps, with their epochs unless since is nil.
-func putPartitions(w *wire.Writer, ps partitions, since map[event.TP]int32) {
-	runs := ps.byTopic()
+// putPartitions writes set, with the epoch of each partition unless since is nil.
+func putPartitions(w *wire.Writer, set partitions, since map[event.TP]int32) {
+	runs := set.byTopic()
 	w.CompactArray(len(runs))
 	for _, run := range runs {
-		epochs := wire.NewWriter(nil)
 		w.UUID(run[0].Topic)
 		w.CompactArray(len(run))
-		epochs.CompactArray(len(run))
 		for _, tp := range run {
 			w.Int32(tp.Partition)
-			epochs.Int32(since[tp])
 		}
 		if since == nil {
 			w.Tags()
-		} else {
-			putTag(w, epochs.Bytes())
+			continue
 		}
+
+		epochs := wire.NewWriter(nil)
+		epochs.CompactArray(len(run))
+		for _, tp := range run {
+			epochs.Int32(since[tp])
+		}
+		putTag(w, epochs.Bytes())
 	}
 }
 
@@ -170,14 +185,21 @@ func putPartitions(w *wire.Writer, ps partitions, since map[event.TP]int32) {
 func readPartitions(d decoder, since map[event.TP]int32) partitions {
 	var tps []event.TP
 	for range d.count(18) {
-		topic, first := d.UUID(), len(tps)
+		topic := d.UUID()
+		first := len(tps)
 		for range d.count(4) {
 			tps = append(tps, event.TP{Topic: topic, Partition: d.Int32()})
 		}
-		d.readTag(func(d decoder) {
-			if since != nil && d.count(4) == len(tps)-first {
-				for _, tp := range tps[first:] {
-					since[tp] = d.Int32()
+
+		run := tps[first:]
+		d.readTag(func(epochs decoder) {
+			if since == nil {
+				return
+			}
+			count := epochs.count(4)
+			if count == len(run) {
+				for _, tp := range run {
+					since[tp] = epochs.Int32()
 				}
 			}
 		})
@@ -188,38 +210,47 @@ func readPartitions(d decoder, since map[event.TP]int32) partitions {
 // replayConsumer applies a record of a KIP-848 group. After compaction, any of them can be the first of its group or
 // member.
 func (g *group) replayConsumer(kind int16, memberID string, value []byte) error {
-	cg, ok := g.membership.(*consumerGroup)
-	if value == nil { // the other tombstones are always followed by one of these two
+	consumer, ok := g.membership.(*consumerGroup)
+	if value == nil {
+		// Each of the other tombstones is always followed by one of these two.
 		if ok && kind == keyMember {
-			delete(cg.members, memberID)
+			delete(consumer.members, memberID)
 		} else if ok && kind == keyGroupEpoch {
 			g.membership = newClassicGroup(g)
 		}
 		return nil
 	}
 	if !ok {
-		cg = newConsumerGroup(g)
-		g.membership = cg
+		consumer = newConsumerGroup(g)
+		g.membership = consumer
 	}
+
 	d := newDecoder(value)
 	d.version(0, 0)
 	switch kind {
 	case keyGroupEpoch:
-		cg.epoch, cg.topicsHash = readEpochRecord(d)
+		consumer.epoch, consumer.topicsHash = readEpochRecord(d)
 	case keyAssignmentEpoch:
-		cg.assignmentEpoch, cg.assignedAt = readEpochRecord(d)
+		consumer.assignmentEpoch, consumer.assignedAt = readEpochRecord(d)
 	case keyMember:
-		cg.replayedMember(memberID).memberMetadata = readMetadata(memberID, d)
+		m := consumer.replayedMember(memberID)
+		m.memberMetadata = readMetadata(memberID, d)
 	case keyTarget:
-		cg.replayedMember(memberID).target = readPartitions(d, nil)
+		m := consumer.replayedMember(memberID)
+		m.target = readPartitions(d, nil)
 	case keyAssignment:
-		m := cg.replayedMember(memberID)
-		m.epoch, m.previousEpoch, m.state, m.since = d.Int32(), d.Int32(), memberState(d.Int8()), map[event.TP]int32{}
-		m.assigned, m.revoking = readPartitions(d, m.since), readPartitions(d, m.since)
+		m := consumer.replayedMember(memberID)
+		m.epoch = d.Int32()
+		m.previousEpoch = d.Int32()
+		m.state = memberState(d.Int8())
+		m.since = map[event.TP]int32{}
+		m.assigned = readPartitions(d, m.since)
+		m.revoking = readPartitions(d, m.since)
 	}
 	return d.Err()
 }
 
+// replayedMember returns the member with the given ID, and adds it if this is its first record.
 func (g *consumerGroup) replayedMember(id string) *consumerMember {
 	if g.members[id] == nil {
 		g.members[id] = &consumerMember{memberMetadata: memberMetadata{Member: event.Member{MemberID: id}}}

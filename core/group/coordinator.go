@@ -15,7 +15,7 @@ import (
 // Coordinator holds the groups of one partition. It implements coordinator.TxnState.
 type Coordinator struct {
 	cfg       *Config
-	rt        *coordinator.Partition
+	runtime   *coordinator.Partition
 	rand      *rand.Source
 	groups    map[string]*group
 	producers producerTable
@@ -25,7 +25,9 @@ type Coordinator struct {
 
 // group is a group ID with its offsets. Its membership can change type while the offsets stay.
 type group struct {
-	*Coordinator
+	coordinator *Coordinator
+	runtime     *coordinator.Partition
+
 	id         string
 	offsets    offsetTable
 	staged     stagedOffsets
@@ -40,6 +42,7 @@ type membership interface {
 	sync(call *coordinator.Call, req *event.SyncGroup) event.Code
 	heartbeat(req *event.Heartbeat) event.Code
 	leave(members []event.Member) []event.Code
+	// checkCommit returns an error code unless the sender may commit offsets (G-3).
 	checkCommit(req *event.OffsetCommit, transactional bool) event.Code
 	// subscriptions returns the topics that members consume. known is false if any topic might be in use.
 	subscriptions() (topics map[string]bool, known bool)
@@ -54,9 +57,9 @@ type membership interface {
 }
 
 // New returns an empty coordinator. rng generates member IDs and must differ between incarnations.
-func New(cfg *Config, rt *coordinator.Partition, rng *rand.Source) *Coordinator {
+func New(cfg *Config, runtime *coordinator.Partition, rng *rand.Source) *Coordinator {
 	return &Coordinator{
-		cfg: cfg, rt: rt, rand: rng, groups: map[string]*group{},
+		cfg: cfg, runtime: runtime, rand: rng, groups: map[string]*group{},
 		producers: producerTable{byID: map[int64]*txnProducer{}},
 	}
 }
@@ -72,89 +75,96 @@ func (c *Coordinator) Loaded() {
 
 // Handle implements coordinator.State.
 func (c *Coordinator) Handle(call *coordinator.Call) {
-	if req, ok := call.Request.(*event.Heartbeat); ok { // keeps sessions alive even while writes fail
-		g, code := c.find(req.GroupID, event.CodeUnknownMemberID)
-		if g != nil {
-			code = g.membership.heartbeat(req)
-		}
-		if code != event.CodeFencedInstanceID { // which waits for a write below (G-10)
-			c.rt.ReplyNow(call, &event.GroupReply{Code: code})
+	// A classic heartbeat needs no write, so it keeps the session alive even while writes fail. Only the response
+	// that fences a member must wait for one (G-10).
+	if req, ok := call.Request.(*event.Heartbeat); ok {
+		code := c.heartbeat(req)
+		if code != event.CodeFencedInstanceID {
+			c.runtime.ReplyNow(call, &event.GroupReply{Code: code})
 			return
 		}
 	}
-	if f := c.rt.Unwritable(); f.Code != event.CodeNone {
+
+	if unwritable := c.runtime.Unwritable(); unwritable.Code != event.CodeNone {
 		switch req := call.Request.(type) {
 		case *event.ConsumerHeartbeat:
 			c.renewWithoutWriting(req)
 		case *event.ShareHeartbeat:
 			c.renewShareMember(req)
 		}
-		c.rt.ReplyNow(call, call.Request.ErrorReply(f))
+		c.runtime.ReplyNow(call, call.Request.ErrorReply(unwritable))
 		return
 	}
-	switch req := call.Request.(type) {
-	case *event.Heartbeat:
-		c.fail(call, event.CodeFencedInstanceID)
-	case *event.JoinGroup:
-		c.fail(call, c.joinGroup(call, req))
-	case *event.SyncGroup:
-		g, code := c.find(req.GroupID, event.CodeUnknownMemberID)
-		if g != nil {
-			code = g.membership.sync(call, req)
+
+	c.dispatch(call)
+	if req, ok := call.Request.(event.KeyedRequest); ok {
+		if g := c.groups[req.CoordinatorKey()]; g != nil {
+			g.recharge()
 		}
-		c.fail(call, code)
-	case *event.LeaveGroup:
-		c.rt.Reply(call, c.leaveGroup(req))
-	case *event.ConsumerHeartbeat:
-		c.rt.Reply(call, c.consumerHeartbeat(req))
-	case *event.DescribeConsumerGroup:
-		c.rt.Reply(call, c.describeConsumerGroup(req))
-	case *event.ShareHeartbeat:
-		c.rt.Reply(call, c.shareHeartbeat(req))
-	case *event.DescribeShareGroup:
-		c.rt.Reply(call, c.describeShareGroup(req))
-	case *event.ShareOffsets:
-		c.serveShareOffsets(call, req)
-	case *event.ShareOp:
-		c.rt.Reply(call, c.serveShareOp(req))
-	case *event.OffsetCommit:
-		c.rt.Reply(call, c.commitOffsets(req, nil))
-	case *event.TxnOffsetCommit:
-		c.commitTxnOffsets(call, req)
-	case *event.WriteMarker:
-		c.rt.Reply(call, &event.TxnResult{Code: c.writeMarker(req)})
-	case *event.OffsetFetch:
-		c.rt.Reply(call, c.fetchStableOffsets(req))
-	case *event.OffsetDelete:
-		c.rt.Reply(call, c.deleteOffsets(req))
-	case *event.ListGroups:
-		c.rt.Reply(call, c.listGroups(req))
-	case *event.DescribeGroup:
-		c.rt.Reply(call, c.describeGroup(req))
-	case *event.DeleteGroup:
-		c.rt.Reply(call, &event.GroupReply{Code: c.deleteGroup(req)})
-	default:
-		invariant.Violated("G-1: group coordinator received unexpected request %T", req)
-	}
-	if req, ok := call.Request.(event.KeyedRequest); ok && c.groups[req.CoordinatorKey()] != nil {
-		c.groups[req.CoordinatorKey()].recharge()
 	}
 	c.scheduleExpiry()
 }
 
+// dispatch serves a call while the partition is writable.
+func (c *Coordinator) dispatch(call *coordinator.Call) {
+	switch req := call.Request.(type) {
+	case *event.Heartbeat: // Handle has responded to all others
+		c.fail(call, event.CodeFencedInstanceID)
+	case *event.JoinGroup:
+		code := c.joinGroup(call, req)
+		c.fail(call, code)
+	case *event.SyncGroup:
+		code := c.syncGroup(call, req)
+		c.fail(call, code)
+	case *event.LeaveGroup:
+		c.runtime.Reply(call, c.leaveGroup(req))
+	case *event.ConsumerHeartbeat:
+		c.runtime.Reply(call, c.consumerHeartbeat(req))
+	case *event.DescribeConsumerGroup:
+		c.runtime.Reply(call, c.describeConsumerGroup(req))
+	case *event.ShareHeartbeat:
+		c.runtime.Reply(call, c.shareHeartbeat(req))
+	case *event.DescribeShareGroup:
+		c.runtime.Reply(call, c.describeShareGroup(req))
+	case *event.ShareOffsets:
+		c.serveShareOffsets(call, req)
+	case *event.ShareOp:
+		c.runtime.Reply(call, c.serveShareOp(req))
+	case *event.OffsetCommit:
+		c.runtime.Reply(call, c.commitOffsets(req, nil))
+	case *event.TxnOffsetCommit:
+		c.commitTxnOffsets(call, req)
+	case *event.WriteMarker:
+		c.runtime.Reply(call, &event.TxnResult{Code: c.writeMarker(req)})
+	case *event.OffsetFetch:
+		c.runtime.Reply(call, c.fetchStableOffsets(req))
+	case *event.OffsetDelete:
+		c.runtime.Reply(call, c.deleteOffsets(req))
+	case *event.ListGroups:
+		c.runtime.Reply(call, c.listGroups(req))
+	case *event.DescribeGroup:
+		c.runtime.Reply(call, c.describeGroup(req))
+	case *event.DeleteGroup:
+		c.runtime.Reply(call, &event.GroupReply{Code: c.deleteGroup(req)})
+	default:
+		invariant.Violated("G-1: group coordinator received unexpected request %T", req)
+	}
+}
+
 // confirmLeader must precede a response that would do harm if this coordinator has been replaced (ADR 0064).
 func (c *Coordinator) confirmLeader() {
-	c.rt.ConfirmLeader(appendOffsetKey(nil, "", "", -1)) // no topic has an empty name
+	unusedKey := appendOffsetKey(nil, "", "", -1) // no topic has an empty name
+	c.runtime.ConfirmLeader(unusedKey)
 }
 
 // fail responds with code, unless call is nil or code is CodeNone.
 func (c *Coordinator) fail(call *coordinator.Call, code event.Code) {
 	if call != nil && code != event.CodeNone {
-		c.rt.Reply(call, call.Request.ErrorReply(event.Failure{Code: code}))
+		c.runtime.Reply(call, call.Request.ErrorReply(event.Failure{Code: code}))
 	}
 }
 
-// find returns a group for an API that forbids the empty group ID. If there is none, it returns an error code.
+// find returns a group for an API that forbids the empty group ID. If there is no such group, the code is missing.
 func (c *Coordinator) find(id event.GroupID, missing event.Code) (*group, event.Code) {
 	if id == "" {
 		return nil, event.CodeInvalidGroupID
@@ -167,19 +177,23 @@ func (c *Coordinator) find(id event.GroupID, missing event.Code) (*group, event.
 
 // findOrCreate returns a group, creating an empty classic one if the limits allow it.
 func (c *Coordinator) findOrCreate(id event.GroupID) (*group, event.Code) {
-	switch g := c.groups[string(id)]; {
-	case g != nil:
+	if g := c.groups[string(id)]; g != nil {
 		return g, event.CodeNone
-	case len(id) > min(math.MaxInt16, c.rt.MaxRecord()/2):
+	}
+	if len(id) > c.maxGroupID() {
 		return nil, event.CodeInvalidGroupID
-	case len(c.groups) >= c.cfg.maxGroups || !c.rt.CanAddKey():
+	}
+	if len(c.groups) >= c.cfg.maxGroups || !c.runtime.CanAddKey() {
 		return nil, event.CodePolicyViolation
 	}
 	return c.addGroup(string(id)), event.CodeNone
 }
 
+// maxGroupID returns the most bytes that a group ID may have. Every key of the group contains it.
+func (c *Coordinator) maxGroupID() int { return min(math.MaxInt16, c.runtime.MaxRecord()/2) }
+
 func (c *Coordinator) addGroup(id string) *group {
-	g := &group{Coordinator: c, id: id}
+	g := &group{coordinator: c, runtime: c.runtime, id: id}
 	g.membership = newClassicGroup(g)
 	c.groups[id] = g
 	return g
@@ -187,16 +201,33 @@ func (c *Coordinator) addGroup(id string) *group {
 
 // dropIfUnused forgets a group that has neither records nor members.
 func (g *group) dropIfUnused() {
-	if cg, ok := g.membership.(*classicGroup); ok && cg.unused() && len(g.offsets) == 0 && len(g.staged) == 0 {
-		delete(g.groups, g.id)
+	classic, ok := g.membership.(*classicGroup)
+	if ok && classic.unused() && !g.hasOffsets() {
+		delete(g.coordinator.groups, g.id)
 		g.recharge()
+	}
+}
+
+// hasOffsets reports whether the group has an offset, committed or in an open transaction.
+func (g *group) hasOffsets() bool { return len(g.offsets) > 0 || len(g.staged) > 0 }
+
+// exists reports whether the group has not been deleted or forgotten. Its ID may since belong to another group.
+func (g *group) exists() bool { return g.coordinator.groups[g.id] == g }
+
+// checkCurrent precedes a write by m. A timer or caller that outlived a conversion or a deletion would otherwise
+// overwrite the records of its successor (G-13).
+func (g *group) checkCurrent(m membership) {
+	if g.membership != m || !g.exists() {
+		invariant.Violated("G-13: a replaced or deleted %T writes a record of group %q", m, g.id)
 	}
 }
 
 // newMemberID returns prefix followed by a random UUID.
 func (c *Coordinator) newMemberID(prefix string) string {
-	a, b := c.rand.Uint64(), c.rand.Uint64()
-	return fmt.Sprintf("%.255s-%08x-%04x-%04x-%04x-%012x", prefix, a>>32, uint16(a>>16), uint16(a), b>>48, b<<16>>16)
+	high := c.rand.Uint64()
+	low := c.rand.Uint64()
+	return fmt.Sprintf("%.255s-%08x-%04x-%04x-%04x-%012x",
+		prefix, high>>32, uint16(high>>16), uint16(high), low>>48, low&(1<<48-1))
 }
 
 func (c *Coordinator) joinGroup(call *coordinator.Call, req *event.JoinGroup) event.Code {
@@ -208,16 +239,35 @@ func (c *Coordinator) joinGroup(call *coordinator.Call, req *event.JoinGroup) ev
 	case req.MemberID != "" && c.groups[string(req.GroupID)] == nil:
 		return event.CodeUnknownMemberID
 	}
+
 	g, code := c.findOrCreate(req.GroupID)
 	if g == nil {
 		return code
 	}
+
 	defer g.dropIfUnused()
 	return g.membership.join(call, req)
 }
 
+func (c *Coordinator) syncGroup(call *coordinator.Call, req *event.SyncGroup) event.Code {
+	g, code := c.find(req.GroupID, event.CodeUnknownMemberID)
+	if g == nil {
+		return code
+	}
+	return g.membership.sync(call, req)
+}
+
+func (c *Coordinator) heartbeat(req *event.Heartbeat) event.Code {
+	g, code := c.find(req.GroupID, event.CodeUnknownMemberID)
+	if g == nil {
+		return code
+	}
+	return g.membership.heartbeat(req)
+}
+
 func (c *Coordinator) leaveGroup(req *event.LeaveGroup) *event.GroupReply {
-	switch g, code := c.find(req.GroupID, event.CodeUnknownMemberID); code {
+	g, code := c.find(req.GroupID, event.CodeUnknownMemberID)
+	switch code {
 	case event.CodeNone:
 		return &event.GroupReply{Items: g.membership.leave(req.Members)}
 	case event.CodeUnknownMemberID:

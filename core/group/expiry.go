@@ -16,20 +16,28 @@ const (
 
 // scheduleExpiry schedules the next pass, if there are groups and none is scheduled.
 func (c *Coordinator) scheduleExpiry() {
-	if len(c.groups) > 0 && !c.rt.Scheduled(&c.expiry) {
-		c.rt.Schedule(&c.expiry, c.cfg.retentionCheck, func() { c.expireGroups(slices.Sorted(maps.Keys(c.groups))) })
+	if len(c.groups) == 0 || c.runtime.Scheduled(&c.expiry) {
+		return
 	}
+	c.runtime.Schedule(&c.expiry, c.cfg.retentionCheck, func() {
+		c.expireGroups(slices.Sorted(maps.Keys(c.groups)))
+	})
 }
 
 // expireGroups continues a pass over the given groups. It abandons the pass if writes fail.
 func (c *Coordinator) expireGroups(ids []string) {
-	for work := 0; len(ids) > 0 && c.rt.Unwritable().Code == event.CodeNone; ids = ids[1:] {
+	work := 0
+	for i, id := range ids {
+		if c.runtime.Unwritable().Code != event.CodeNone {
+			break
+		}
 		if work >= expiryStep {
-			c.rt.Schedule(&c.expiry, expiryPause, func() { c.expireGroups(ids) })
+			c.runtime.Schedule(&c.expiry, expiryPause, func() { c.expireGroups(ids[i:]) })
 			return
 		}
-		if g := c.groups[ids[0]]; g != nil {
-			work += 1 + g.expire()
+		if g := c.groups[id]; g != nil {
+			examined := g.expire()
+			work += 1 + examined
 			g.recharge()
 		}
 	}
@@ -39,20 +47,25 @@ func (c *Coordinator) expireGroups(ids []string) {
 // expire deletes expired offsets (KIP-211) and those of deleted topics, and then the group if nothing is left of it. It
 // returns the number of offsets examined.
 func (g *group) expire() (examined int) {
-	if sg, ok := g.membership.(*shareGroup); ok { // as in Kafka, it lasts until it is deleted
-		sg.deleteStatesIf(func(tp event.TP) bool { return g.rt.Image().Topic(tp.Topic) == nil })
-		return len(sg.states)
+	image := g.runtime.Image()
+	// As in Kafka, a share group lasts until it is deleted.
+	if share, ok := g.membership.(*shareGroup); ok {
+		share.deleteStatesIf(func(tp event.TP) bool { return image.Topic(tp.Topic) == nil })
+		return len(share.states)
 	}
+
 	subscribed, known := g.membership.subscriptions()
-	emptySince, joining := int64(-1), false
-	if cg, ok := g.membership.(*classicGroup); ok {
-		joining = len(cg.pending) > 0
-		if cg.state == stateEmpty {
-			emptySince = cg.stateChangedAt
-		} else if cg.state != stateStable {
-			known = false // KAFKA-13636
+	emptySince := int64(-1)
+	joining := false
+	if classic, ok := g.membership.(*classicGroup); ok {
+		joining = len(classic.pending) > 0
+		if classic.state == stateEmpty {
+			emptySince = classic.stateChangedAt
+		} else if classic.state != stateStable {
+			known = false // the subscriptions may be incomplete during a rebalance (KAFKA-13636)
 		}
 	}
+
 	g.deleteOffsetsIf(func(topic string, o *offset) bool {
 		examined++
 		if mutant.Enabled(mutant.GroupExpiresEarly) {
@@ -61,16 +74,18 @@ func (g *group) expire() (examined int) {
 		switch {
 		case g.staged.has(topic, o.partition): // a tombstone would delete the staged offset too
 			return false
-		case !o.belongsTo(g.rt.Image().TopicNamed(topic)):
+		case !o.belongsTo(image.TopicNamed(topic)):
 			return true
 		case !known || subscribed[topic]:
 			return false
-		case o.expiresAt >= 0:
-			return g.rt.Wall() >= o.expiresAt
+		case o.attrs.expiresAt >= 0:
+			return g.runtime.Wall() >= o.attrs.expiresAt
 		}
-		return g.rt.Wall()-max(o.committedAt, emptySince) >= g.cfg.retentionMs
+		idleMs := g.runtime.Wall() - max(o.committedAt, emptySince)
+		return idleMs >= g.coordinator.cfg.retentionMs
 	})
-	if len(g.offsets) == 0 && len(g.staged) == 0 && g.membership.empty() && !joining {
+
+	if !g.hasOffsets() && g.membership.empty() && !joining {
 		g.delete()
 	}
 	return examined

@@ -12,16 +12,16 @@ const (
 	stagedBytes   = 256
 )
 
-// recharge updates the group's charge against the memory limit.
+// recharge updates the group's charge against the memory limit. A group that no longer exists is charged nothing.
 func (g *group) recharge() {
 	bytes := 0
-	if g.groups[g.id] == g {
+	if g.exists() {
 		bytes = groupBytes + len(g.id) + g.membership.footprint()
 		for i := range g.offsets {
 			bytes += topicBytes + len(g.offsets[i].name) + g.offsets[i].bytes
 		}
 	}
-	g.rt.Charge(&g.charged, bytes)
+	g.runtime.Charge(&g.charged, bytes)
 }
 
 func (g *classicGroup) footprint() int {
@@ -45,17 +45,18 @@ func (a *offsetAttrs) footprint() int {
 }
 
 // reserveOffset charges for committing an offset, until the next recharge. It returns false if that does not fit.
+// staged is set for an offset in a transaction.
 func (g *group) reserveOffset(topic string, partition int32, attrs *offsetAttrs, staged bool) bool {
 	growth := attrs.footprint()
 	if staged {
-		return g.rt.CanGrow(stagedBytes + growth) // putOffset charges the producer
+		return g.runtime.CanGrow(stagedBytes + growth) // putOffset charges the producer
 	}
 	if old := g.offsets.get(topic, partition); old != nil {
-		growth -= old.footprint()
+		growth -= old.attrs.footprint()
 	}
-	if !g.rt.CanGrow(growth) {
+	if !g.runtime.CanGrow(growth) {
 		return false
 	}
-	g.rt.Charge(&g.charged, g.charged+growth)
+	g.runtime.Charge(&g.charged, g.charged+growth)
 	return true
 }

@@ -45,5 +45,5 @@ func TestMemoryLimit_RefusesGrowthAndRecovers(t *testing.T) {
 	for i := range groups {
 		h.Call(&event.DeleteGroup{GroupID: event.GroupID(strconv.Itoa(i))})
 	}
-	h.is("all memory is free", h.c.rt.CanGrow(coordinatortest.MaxBytes), true)
+	h.is("all memory is free", h.c.runtime.CanGrow(coordinatortest.MaxBytes), true)
 }

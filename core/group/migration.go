@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // upgrade creates the KIP-848 group that req joins. It replaces a classic group, whose members keep their partitions.
@@ -14,23 +15,28 @@ func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, eve
 	if base == nil {
 		return nil, failure(code, "The group ID is too long, or the coordinator has too many groups.")
 	}
-	if _, ok := base.membership.(*shareGroup); ok {
+	old, ok := base.membership.(*classicGroup)
+	if !ok {
 		return nil, failure(event.CodeGroupIDNotFound, "Group %s is not a consumer group.", base.id)
 	}
 	defer base.dropIfUnused()
-	old, g := base.membership.(*classicGroup), newConsumerGroup(base)
+
+	// The new membership is built and checked first, so that a failure leaves the classic group as it was.
+	g := newConsumerGroup(base)
 	if !old.empty() {
-		if err := g.adoptMembers(old); err != nil {
-			return nil, failure(event.CodeGroupIDNotFound, "Cannot upgrade classic group %s: %v.", g.id, err)
+		err := g.adoptMembers(old)
+		if err != nil {
+			return nil, failure(event.CodeGroupIDNotFound, "Cannot upgrade classic group %s: %v.", base.id, err)
 		}
 	}
 	var replaced *consumerMember
-	if m := old.byInstance[req.InstanceID]; m != nil {
-		replaced = g.members[m.MemberID]
+	if static := old.byInstance[req.InstanceID]; static != nil {
+		replaced = g.members[static.MemberID]
 	}
-	if f := g.checkRoom(replaced, metadataAfter(nil, req)); f.Code != event.CodeNone {
-		return nil, f
+	if rejection := g.checkRoom(replaced, metadataAfter(nil, req)); rejection.Code != event.CodeNone {
+		return nil, rejection
 	}
+
 	old.erase()
 	base.membership = g
 	g.writeEpoch()
@@ -42,39 +48,24 @@ func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, eve
 	return g, event.Failure{}
 }
 
-// adoptMembers copies the members of old to a new group, without side effects.
+// adoptMembers copies the members of old to the new group g. It changes nothing outside g.
 func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 	switch {
 	case !g.cfg.upgrade:
-		return errors.New("group.consumer.migration.policy forbids it")
+		return errors.New(metadata.ConsumerMigrationPolicy + " forbids it")
 	case old.protocolType != consumerProtocolType:
 		return fmt.Errorf("its protocol type is %s", old.protocolType)
 	}
+
 	g.epoch = max(old.generation, 1)
 	g.assignmentEpoch = g.epoch
-	for _, x := range old.members {
-		sub, err := g.parseSubscription(x.protocols[0].Metadata)
-		m := &consumerMember{epoch: g.epoch, previousEpoch: g.epoch, revoking: sub.owned,
-			memberMetadata: memberMetadata{
-				Member: x.Member, client: x.client, rack: sub.rack, topics: sub.topics, protocols: x.protocols,
-				rebalanceMs: x.rebalanceMs, sessionMs: x.sessionMs,
-			}}
-		d := newDecoder(x.assignment)
-		if d.Len() > 0 {
-			d.Int16() // version
-			m.assigned = g.acquire(m, g.readClassicPartitions(d))
-			if len(d.bytes()) > 0 {
-				return errors.New("it uses a custom assignor with user data")
-			}
+	for _, classic := range old.members {
+		err := g.adoptMember(classic)
+		if err != nil {
+			return err
 		}
-		if err = cmp.Or(err, d.Err()); err != nil {
-			return fmt.Errorf("member %s has malformed metadata: %w", m.MemberID, err)
-		}
-		if max(len(g.id)+m.size(), m.assigned.size()+m.revoking.size()) > g.rt.MaxRecord()/2 {
-			return fmt.Errorf("member %s has too many topics", m.MemberID)
-		}
-		m.target, g.members[m.MemberID] = m.assigned, m
 	}
+
 	// Between the two rounds of a cooperative rebalance, a member may still own partitions that are assigned to none.
 	for _, m := range g.sortedMembers() {
 		m.revoking = g.acquire(m, m.revoking.without(m.assigned.has))
@@ -85,26 +76,70 @@ func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 	return nil
 }
 
+// adoptMember adds a copy of a classic member, with its assignment as its target. For adoptMembers, it leaves all the
+// partitions that the member reported to own in revoking.
+func (g *consumerGroup) adoptMember(classic *classicMember) error {
+	if g.members[classic.MemberID] != nil { // only a record from another writer can repeat an ID
+		return fmt.Errorf("it lists member %s twice", classic.MemberID)
+	}
+	image := g.runtime.Image()
+	sub, subscriptionErr := parseSubscription(image, classic.protocols[0].Metadata)
+	m := &consumerMember{
+		memberMetadata: memberMetadata{
+			Member: classic.Member, client: classic.client, rack: sub.rack, topics: sub.topics,
+			protocols: classic.protocols, rebalanceMs: classic.rebalanceMs, sessionMs: classic.sessionMs,
+		},
+		epoch: g.epoch, previousEpoch: g.epoch, revoking: sub.owned,
+	}
+
+	d := newDecoder(classic.assignment)
+	if d.Len() > 0 {
+		d.Int16() // version
+		m.assigned = g.acquire(m, readClassicPartitions(image, d))
+		userData := d.bytes()
+		if len(userData) > 0 {
+			return errors.New("it uses a custom assignor with user data")
+		}
+	}
+	if err := cmp.Or(subscriptionErr, d.Err()); err != nil {
+		return fmt.Errorf("member %s has malformed metadata: %w", m.MemberID, err)
+	}
+
+	limit := g.runtime.MaxRecord() / 2
+	if len(g.group.id)+m.size() > limit || m.assigned.size()+m.revoking.size() > limit {
+		return fmt.Errorf("member %s has too many topics", m.MemberID)
+	}
+	m.target = m.assigned
+	g.members[m.MemberID] = m
+	return nil
+}
+
 // downgradeIfAllClassic converts the group to a classic one, and starts a rebalance, once no KIP-848 member is left.
 func (g *consumerGroup) downgradeIfAllClassic() {
-	if !g.cfg.downgrade || g.empty() || g.classics < len(g.members) || g.classics > g.cfg.maxClassicSize {
+	allClassic := !g.empty() && g.classics >= len(g.members)
+	if !g.cfg.downgrade || !allClassic || g.classics > g.cfg.maxClassicSize {
 		return
 	}
-	cg, newest := newClassicGroup(g.group), int32(0)
+
+	classic := newClassicGroup(g.group)
 	for _, m := range g.sortedMembers() {
-		newest = max(newest, m.epoch)
-		cg.add(&classicMember{
+		classic.generation = max(classic.generation, m.epoch)
+		classic.add(&classicMember{
 			Member: m.Member, client: m.client, sessionMs: m.sessionMs, rebalanceMs: m.rebalanceMs,
-			protocols: m.protocols, assignment: g.encodeClassicAssignment(m),
+			protocols: m.protocols, assignment: encodeClassicAssignment(g.runtime.Image(), m),
 		})
 	}
-	cg.protocolType, cg.protocol, cg.generation = consumerProtocolType, cg.selectProtocol(), newest
-	if len(g.id)+max(cg.size, len(cg.encode()))+fixedFields > g.rt.MaxRecord() {
-		return
+	classic.protocolType = consumerProtocolType
+	classic.protocol = classic.selectProtocol()
+	recordSize := len(g.group.id) + max(classic.size, len(classic.encode())) + fixedFields
+	if recordSize > g.runtime.MaxRecord() {
+		return // a classic group is a single record, so this one remains a KIP-848 group
 	}
+
 	g.erase()
-	g.membership = cg
-	cg.setState(stateCompleting) // the assignment is incomplete
-	cg.store()
-	cg.resume()
+	g.group.membership = classic
+	// The assignment may be incomplete. The group has no leader, so resume starts a rebalance.
+	classic.setState(stateCompleting)
+	classic.store()
+	classic.resume()
 }

@@ -14,25 +14,30 @@ const mirroredEpoch = math.MinInt32
 
 // commitMirrored stores the offsets that the named mirror has copied (ADR 0061).
 func (c *Coordinator) commitMirrored(name string, req *event.OffsetCommit) *event.GroupReply {
-	if m, _ := c.rt.Image().Mirror(name); req.MemberID != m.MemberID() { // delayed from an earlier revision
+	image := c.runtime.Image()
+	mirror, _ := image.Mirror(name)
+	if req.MemberID != mirror.MemberID() { // the request was sent for an earlier revision of the mirror
 		return &event.GroupReply{Code: event.CodeIllegalGeneration}
 	}
+
 	g, code := c.groupForCommit(&event.OffsetCommit{GroupID: req.GroupID, Generation: -1, Topics: req.Topics}, false)
 	if g == nil {
 		return &event.GroupReply{Code: code}
 	}
 	defer g.dropIfUnused()
-	if code != event.CodeNone && code != event.CodeUnknownMemberID { // members matter only for their own topics
+	// CodeUnknownMemberID means that the group has members. They block only the topics to which they subscribe.
+	if code != event.CodeNone && code != event.CodeUnknownMemberID {
 		return &event.GroupReply{Code: code}
 	}
+
 	subscribed, known := g.membership.subscriptions()
 	reply := &event.GroupReply{}
-	for _, t := range req.Topics {
-		topic := c.topic(t.MetadataTopic)
-		for _, p := range t.Partitions {
-			code = event.CodeNone
+	for _, requested := range req.Topics {
+		topic := c.topic(requested.MetadataTopic)
+		for _, p := range requested.Partitions {
+			code := event.CodeNone
 			switch {
-			case topic == nil || topic.Partition(p.Partition) == nil || !c.rt.Image().IsMirrored(topic.Name):
+			case topic == nil || topic.Partition(p.Partition) == nil || !image.IsMirrored(topic.Name):
 				code = event.CodeUnknownTopicOrPartition
 			case !known || subscribed[topic.Name]:
 				code = event.CodeGroupSubscribedToTopic

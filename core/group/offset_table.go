@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
@@ -24,7 +25,7 @@ type offset struct {
 	leaderEpoch int32
 	offset      int64
 	committedAt int64 // Unix milliseconds
-	*offsetAttrs
+	attrs       *offsetAttrs
 }
 
 // offsetAttrs holds the fields that rarely differ within a topic. It is immutable, and adjacent offsets share it.
@@ -34,8 +35,11 @@ type offsetAttrs struct {
 	expiresAt int64 // Unix milliseconds; -1 unless the client chose a retention time
 }
 
+// search returns the index that topic has, or would have, and whether it is present.
 func (t offsetTable) search(topic string) (int, bool) {
-	return slices.BinarySearchFunc(t, topic, func(x topicOffsets, s string) int { return strings.Compare(x.name, s) })
+	return slices.BinarySearchFunc(t, topic, func(entry topicOffsets, name string) int {
+		return strings.Compare(entry.name, name)
+	})
 }
 
 func (t *topicOffsets) search(partition int32) (int, bool) {
@@ -56,57 +60,70 @@ func (t offsetTable) get(topic string, partition int32) *offset {
 
 // put adds or replaces o, with the given attributes.
 func (t *offsetTable) put(topic string, o offset, attrs offsetAttrs) {
-	i, ok := t.search(topic)
-	if !ok {
+	i, found := t.search(topic)
+	if !found {
 		*t = slices.Insert(*t, i, topicOffsets{name: topic})
 	}
-	x := &(*t)[i]
-	j, ok := x.search(o.partition)
-	for _, near := range x.offsets[max(j-1, 0):min(j+2, len(x.offsets))] {
-		if *near.offsetAttrs == attrs {
-			o.offsetAttrs = near.offsetAttrs
+	entry := &(*t)[i]
+	j, found := entry.search(o.partition)
+
+	// To save memory, o shares equal attributes with the offset that it replaces or with a neighbor.
+	for _, near := range entry.offsets[max(j-1, 0):min(j+2, len(entry.offsets))] {
+		if *near.attrs == attrs {
+			o.attrs = near.attrs
 			break
 		}
 	}
-	if o.offsetAttrs == nil {
-		o.offsetAttrs = new(attrs)
+	if o.attrs == nil {
+		o.attrs = new(attrs)
 	}
-	x.bytes += attrs.footprint()
-	if ok {
-		x.bytes -= x.offsets[j].footprint()
-		x.offsets[j] = o
+
+	entry.bytes += attrs.footprint()
+	if found {
+		entry.bytes -= entry.offsets[j].attrs.footprint()
+		entry.offsets[j] = o
 	} else {
-		x.offsets = slices.Insert(x.offsets, j, o)
+		entry.offsets = slices.Insert(entry.offsets, j, o)
 	}
 }
 
 // remove deletes an offset and reports whether it existed.
 func (t *offsetTable) remove(topic string, partition int32) bool {
-	i, ok := t.search(topic)
-	if !ok {
+	i, found := t.search(topic)
+	if !found {
 		return false
 	}
-	x := &(*t)[i]
-	j, ok := x.search(partition)
-	if !ok {
+	entry := &(*t)[i]
+	j, found := entry.search(partition)
+	if !found {
 		return false
 	}
-	x.bytes -= x.offsets[j].footprint()
-	x.offsets = slices.Delete(x.offsets, j, j+1)
-	if len(x.offsets) == 0 {
+
+	entry.bytes -= entry.offsets[j].attrs.footprint()
+	entry.offsets = slices.Delete(entry.offsets, j, j+1)
+	entry.checkBytes()
+	if len(entry.offsets) == 0 {
 		*t = slices.Delete(*t, i, i+1)
 	}
 	return true
 }
 
-// belongsTo reports whether o was committed for t, which may be nil, and not for a deleted topic of the same name.
-func (o *offset) belongsTo(t *metadata.Topic) bool {
-	return t != nil && (o.topicID == t.ID || o.topicID.IsZero())
+// checkBytes checks the total after offsets have been removed.
+func (t *topicOffsets) checkBytes() {
+	if t.bytes < len(t.offsets)*offsetBytes || len(t.offsets) == 0 && t.bytes != 0 {
+		invariant.Violated("G-14: %d offsets of topic %q are counted as %d bytes", len(t.offsets), t.name, t.bytes)
+	}
 }
 
+// belongsTo reports whether o was committed for t, which may be nil, and not for a deleted topic of the same name.
+func (o *offset) belongsTo(t *metadata.Topic) bool {
+	return t != nil && (o.attrs.topicID == t.ID || o.attrs.topicID.IsZero())
+}
+
+// describe returns o as clients see it.
 func (o *offset) describe() event.PartitionOffset {
 	p := event.PartitionOffset{
-		Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.metadata,
+		Partition: o.partition, LeaderEpoch: o.leaderEpoch, Offset: o.offset, Metadata: o.attrs.metadata,
 	}
 	if o.leaderEpoch == mirroredEpoch {
 		p.LeaderEpoch = -1

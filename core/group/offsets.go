@@ -12,9 +12,9 @@ import (
 // topic resolves a topic by ID or name. It returns nil if there is none.
 func (c *Coordinator) topic(t event.MetadataTopic) *metadata.Topic {
 	if t.ID.IsZero() {
-		return c.rt.Image().TopicNamed(t.Name)
+		return c.runtime.Image().TopicNamed(t.Name)
 	}
-	return c.rt.Image().Topic(t.ID)
+	return c.runtime.Image().Topic(t.ID)
 }
 
 // commitOffsets stores the valid offsets of req. As in Kafka, an unknown partition takes precedence over group errors.
@@ -26,24 +26,30 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer
 	g, groupCode := c.groupForCommit(req, txn != nil)
 	expiresAt := int64(-1)
 	if req.RetentionMs != -1 {
-		expiresAt = c.rt.Wall() + min(max(req.RetentionMs, 0), math.MaxInt64/2)
+		retentionMs := min(max(req.RetentionMs, 0), math.MaxInt64/2) // the limit keeps the sum from overflowing
+		expiresAt = c.runtime.Wall() + retentionMs
 	}
+
 	reply := &event.GroupReply{}
-	for _, t := range req.Topics {
-		topic := c.topic(t.MetadataTopic)
-		for i := range t.Partitions {
-			p, code := &t.Partitions[i], groupCode
+	for _, requested := range req.Topics {
+		topic := c.topic(requested.MetadataTopic)
+		for i := range requested.Partitions {
+			p := &requested.Partitions[i]
+			var code event.Code
 			switch {
-			case topic == nil && !t.ID.IsZero():
+			case topic == nil && !requested.ID.IsZero():
 				code = event.CodeUnknownTopicID
 			case topic == nil || p.Partition < 0 || p.Partition >= topic.Count():
 				code = event.CodeUnknownTopicOrPartition
-			case code == event.CodeNone:
+			case groupCode != event.CodeNone:
+				code = groupCode
+			default:
 				code = g.commit(topic, p, expiresAt, txn)
 			}
 			reply.Items = append(reply.Items, code)
 		}
 	}
+
 	if g != nil {
 		g.dropIfUnused()
 	}
@@ -54,7 +60,8 @@ func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer
 // so they can be far larger than the request.
 const maxCommitRecords = 4
 
-// groupForCommit returns the group of req and whether the sender may commit to it (G-3).
+// groupForCommit returns the group of req, and an error code unless the sender may commit to it (G-3). It may create
+// the group, so the caller must call dropIfUnused.
 func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool) (*group, event.Code) {
 	if req.Generation >= 0 && c.groups[string(req.GroupID)] == nil {
 		if req.KnowsEpochs {
@@ -62,13 +69,15 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool
 		}
 		return nil, event.CodeIllegalGeneration
 	}
+
 	size := 0
-	for _, t := range req.Topics {
-		size += len(t.Partitions) * (len(req.GroupID) + len(t.Name) + fixedFields)
+	for _, topic := range req.Topics {
+		size += len(topic.Partitions) * (len(req.GroupID) + len(topic.Name) + fixedFields)
 	}
-	if size > maxCommitRecords*c.rt.MaxRecord() {
+	if size > maxCommitRecords*c.runtime.MaxRecord() {
 		return nil, event.CodeInvalidCommitOffsetSize
 	}
+
 	g, code := c.findOrCreate(req.GroupID)
 	if g == nil {
 		return nil, code
@@ -76,36 +85,44 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool
 	if mutant.Enabled(mutant.GroupCommitUnfenced) {
 		return g, event.CodeNone
 	}
-	if transactional && req.Generation < 0 && req.Member == (event.Member{}) { // a producer from before KIP-447
+	// A producer from before KIP-447 does not name its consumer, so it cannot be fenced.
+	namesNoMember := req.Generation < 0 && req.Member == event.Member{}
+	if transactional && namesNoMember {
 		return g, event.CodeNone
 	}
 	return g, g.membership.checkCommit(req, transactional)
 }
 
+// commit writes and applies one offset. expiresAt and txn are as for offsetAttrs and commitOffsets.
 func (g *group) commit(
 	topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64, txn *event.Producer,
 ) event.Code {
-	if !g.cfg.allowsMetadata(p.Metadata) {
+	c := g.coordinator
+	if !c.cfg.allowsMetadata(p.Metadata) {
 		return event.CodeOffsetMetadataTooLarge
 	}
-	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.rt.Wall()}
+	o := offset{partition: p.Partition, leaderEpoch: p.LeaderEpoch, offset: p.Offset, committedAt: g.runtime.Wall()}
 	attrs := offsetAttrs{topicID: topic.ID, metadata: p.Metadata, expiresAt: expiresAt}
-	key := appendOffsetKey(g.buf[:0], g.id, topic.Name, p.Partition)
-	g.buf = appendOffsetValue(key, &o, &attrs)
-	if len(g.buf) > g.rt.MaxRecord() {
+
+	key := appendOffsetKey(c.buf[:0], g.id, topic.Name, p.Partition)
+	c.buf = appendOffsetValue(key, &o, &attrs)
+	value := c.buf[len(key):]
+	if len(key)+len(value) > g.runtime.MaxRecord() {
 		return event.CodeInvalidCommitOffsetSize
 	}
-	if !g.reserveOffset(topic.Name, p.Partition, &attrs, txn != nil) {
+	reserved := g.reserveOffset(topic.Name, p.Partition, &attrs, txn != nil)
+	if !reserved {
 		return event.CodePolicyViolation
 	}
+
 	if mutant.Enabled(mutant.GroupCommitUnwritten) {
 		g.offsets.put(topic.Name, o, attrs)
 		return event.CodeNone
 	}
 	if txn != nil {
-		g.rt.WriteTxn(*txn, key, g.buf[len(key):])
+		g.runtime.WriteTxn(*txn, key, value)
 	} else {
-		g.rt.Write(key, g.buf[len(key):])
+		g.runtime.Write(key, value)
 	}
 	g.putOffset(topic.Name, o, attrs, txn)
 	return event.CodeNone
@@ -113,10 +130,10 @@ func (g *group) commit(
 
 // fetchOffsets reads offsets. Those of deleted topics are hidden until the next expiry pass removes them.
 func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchReply {
-	var table offsetTable
+	var table offsetTable // an unknown group has no offsets, which is not an error
 	if g := c.groups[string(req.GroupID)]; g != nil {
-		if cg, ok := g.membership.(*consumerGroup); ok {
-			if code := cg.checkFetch(req); code != event.CodeNone {
+		if consumer, ok := g.membership.(*consumerGroup); ok {
+			if code := consumer.checkFetch(req); code != event.CodeNone {
 				return &event.OffsetFetchReply{Code: code}
 			}
 		}
@@ -125,41 +142,46 @@ func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchRep
 	if req.All {
 		return &event.OffsetFetchReply{Topics: c.allOffsets(table)}
 	}
+
 	reply := &event.OffsetFetchReply{Topics: make([]event.TopicOffsets, len(req.Topics))}
-	for i, t := range req.Topics {
-		topic, results := c.topic(t.MetadataTopic), make([]event.PartitionOffset, len(t.Partitions))
-		for j, p := range t.Partitions {
-			results[j] = event.PartitionOffset{Partition: p, LeaderEpoch: -1, Offset: -1}
+	for i, requested := range req.Topics {
+		topic := c.topic(requested.MetadataTopic)
+		results := make([]event.PartitionOffset, len(requested.Partitions))
+		for j, partition := range requested.Partitions {
+			results[j] = event.PartitionOffset{Partition: partition, LeaderEpoch: -1, Offset: -1}
 			if topic != nil {
-				if o := table.get(topic.Name, p); o != nil && o.belongsTo(topic) {
+				if o := table.get(topic.Name, partition); o != nil && o.belongsTo(topic) {
 					results[j] = o.describe()
 				}
-			} else if !t.ID.IsZero() {
+			} else if !requested.ID.IsZero() {
 				results[j].Code = event.CodeUnknownTopicID
 			}
 		}
-		reply.Topics[i] = event.TopicOffsets{MetadataTopic: t.MetadataTopic, Partitions: results}
+		reply.Topics[i] = event.TopicOffsets{MetadataTopic: requested.MetadataTopic, Partitions: results}
 	}
 	return reply
 }
 
+// allOffsets returns the offsets in table whose topics exist.
 func (c *Coordinator) allOffsets(table offsetTable) (topics []event.TopicOffsets) {
-	for _, t := range table {
-		topic, results := c.rt.Image().TopicNamed(t.name), make([]event.PartitionOffset, 0, len(t.offsets))
-		for i := range t.offsets {
-			if o := &t.offsets[i]; o.belongsTo(topic) {
+	for _, entry := range table {
+		topic := c.runtime.Image().TopicNamed(entry.name)
+		results := make([]event.PartitionOffset, 0, len(entry.offsets))
+		for i := range entry.offsets {
+			if o := &entry.offsets[i]; o.belongsTo(topic) {
 				results = append(results, o.describe())
 			}
 		}
 		if len(results) > 0 {
 			topics = append(topics, event.TopicOffsets{
-				MetadataTopic: event.MetadataTopic{Name: t.name, ID: topic.ID}, Partitions: results,
+				MetadataTopic: event.MetadataTopic{Name: entry.name, ID: topic.ID}, Partitions: results,
 			})
 		}
 	}
 	return topics
 }
 
+// deleteOffsets serves OffsetDelete, which may not remove the offsets of a topic that a member consumes (KIP-496).
 func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 	g, code := c.find(req.GroupID, event.CodeGroupIDNotFound)
 	if g == nil {
@@ -168,19 +190,23 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 	if !g.membership.empty() && g.membership.listing().ProtocolType != consumerProtocolType {
 		return &event.GroupReply{Code: event.CodeNonEmptyGroup}
 	}
+
 	subscribed, known := g.membership.subscriptions()
 	reply := &event.GroupReply{}
-	for _, t := range req.Topics {
-		topic := c.topic(t.MetadataTopic)
-		for _, p := range t.Partitions {
+	for _, requested := range req.Topics {
+		topic := c.topic(requested.MetadataTopic)
+		for _, partition := range requested.Partitions {
 			code := event.CodeNone
 			switch {
-			case topic == nil || topic.Partition(p) == nil:
+			case topic == nil || topic.Partition(partition) == nil:
 				code = event.CodeUnknownTopicOrPartition
 			case !known || subscribed[topic.Name]:
 				code = event.CodeGroupSubscribedToTopic
-			case g.offsets.remove(topic.Name, p) || g.staged.has(topic.Name, p):
-				g.writeOffsetTombstone(topic.Name, p)
+			default:
+				removed := g.offsets.remove(topic.Name, partition)
+				if removed || g.staged.has(topic.Name, partition) {
+					g.writeOffsetTombstone(topic.Name, partition)
+				}
 			}
 			reply.Items = append(reply.Items, code)
 		}
@@ -191,24 +217,29 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 // deleteOffsetsIf deletes the offsets for which match returns true.
 func (g *group) deleteOffsetsIf(match func(topic string, o *offset) bool) {
 	for i := range g.offsets {
-		t := &g.offsets[i]
-		kept := t.offsets[:0]
-		for j := range t.offsets {
-			if o := &t.offsets[j]; match(t.name, o) {
-				t.bytes -= o.footprint()
-				g.writeOffsetTombstone(t.name, o.partition)
+		entry := &g.offsets[i]
+		kept := entry.offsets[:0]
+		for j := range entry.offsets {
+			o := &entry.offsets[j]
+			if match(entry.name, o) {
+				entry.bytes -= o.attrs.footprint()
+				g.writeOffsetTombstone(entry.name, o.partition)
 			} else {
 				kept = append(kept, *o)
 			}
 		}
-		clear(t.offsets[len(kept):])
-		t.offsets = kept
+		clear(entry.offsets[len(kept):])
+		entry.offsets = kept
+		entry.checkBytes()
 	}
-	g.offsets = slices.DeleteFunc(g.offsets, func(t topicOffsets) bool { return len(t.offsets) == 0 })
+	g.offsets = slices.DeleteFunc(g.offsets, func(entry topicOffsets) bool { return len(entry.offsets) == 0 })
 }
 
+// writeOffsetTombstone deletes the stored offset of a partition. It also drops the partition's staged offsets, because
+// compaction will remove their records.
 func (g *group) writeOffsetTombstone(topic string, partition int32) {
-	g.buf = appendOffsetKey(g.buf[:0], g.id, topic, partition)
-	g.rt.Write(g.buf, nil)
+	c := g.coordinator
+	c.buf = appendOffsetKey(c.buf[:0], g.id, topic, partition)
+	g.runtime.Write(c.buf, nil)
 	g.staged.set(topic, partition, nil)
 }

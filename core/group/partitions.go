@@ -21,6 +21,7 @@ func (ps partitions) has(tp event.TP) bool {
 	return found
 }
 
+// without returns a copy that lacks the matching partitions.
 func (ps partitions) without(match func(event.TP) bool) partitions {
 	return slices.DeleteFunc(slices.Clone(ps), match)
 }
@@ -32,7 +33,8 @@ func (ps partitions) byTopic() (runs []partitions) {
 		for n < len(ps) && ps[n].Topic == ps[0].Topic {
 			n++
 		}
-		runs, ps = append(runs, ps[:n]), ps[n:]
+		runs = append(runs, ps[:n])
+		ps = ps[n:]
 	}
 	return runs
 }
@@ -54,11 +56,11 @@ func (ps partitions) byID() []event.TopicPartitions {
 }
 
 // named is like byID, but adds the topic names and omits deleted topics.
-func (ps partitions) named(im *metadata.Image) (topics []event.TopicPartitions) {
-	for _, x := range ps.byID() {
-		if t := im.Topic(x.ID); t != nil {
-			x.Name = t.Name
-			topics = append(topics, x)
+func (ps partitions) named(image *metadata.Image) (topics []event.TopicPartitions) {
+	for _, entry := range ps.byID() {
+		if topic := image.Topic(entry.ID); topic != nil {
+			entry.Name = topic.Name
+			topics = append(topics, entry)
 		}
 	}
 	return topics

@@ -13,6 +13,7 @@ const consumerProtocolType = "consumer"
 // protocols lists the protocols of a classic member in order of preference. The names are distinct.
 type protocols []event.GroupProtocol
 
+// metadata returns the member's metadata for the named protocol, or nil.
 func (ps protocols) metadata(name string) []byte {
 	for _, p := range ps {
 		if p.Name == name {
@@ -39,6 +40,7 @@ func (ps protocols) size() (n int) {
 // protocolSupport counts the members that support each protocol.
 type protocolSupport map[string]int
 
+// add counts a member with the given protocols if delta is 1, and discounts it if delta is -1.
 func (s *protocolSupport) add(ps protocols, delta int) {
 	if *s == nil {
 		*s = protocolSupport{}
@@ -61,8 +63,8 @@ func (s *protocolSupport) firstCommon(ps protocols, members int) (name string, o
 	return "", false
 }
 
-// subscribedTopics reads the topics of a ConsumerProtocolSubscription. It ignores the version and the later fields,
-// because kafka-go labels the version 0 layout as version 1.
+// subscribedTopics reads the start of a ConsumerProtocolSubscription. It does not require the fields that the version
+// implies, because kafka-go labels the version 0 layout as version 1.
 func subscribedTopics(d decoder) (version int16, topics []string) {
 	version = d.Int16()
 	for range d.count(2) {

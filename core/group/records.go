@@ -23,32 +23,39 @@ func (c *Coordinator) ReplayTxn(p event.Producer, key, value []byte) error {
 	return c.replay(key, value, &p)
 }
 
+// replay applies one record. txn is the producer whose transaction it belongs to, or nil.
 func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
-	k := newDecoder(key)
-	kind := k.Int16()
-	if kind < keyLegacyOffset || kind > keyAssignment && !isShareRecord(kind) {
+	keyDecoder := newDecoder(key)
+	kind := keyDecoder.Int16()
+	known := kind >= keyLegacyOffset && kind <= keyAssignment || isShareRecord(kind)
+	if !known {
 		return nil
 	}
-	id := k.stringView()
+	id := keyDecoder.stringView()
 	g := c.groups[string(id)]
 	if g == nil {
 		g = c.addGroup(string(id))
 	}
+
 	var err error
 	switch kind {
 	case keyLegacyOffset, keyOffset:
-		err = g.replayOffset(k.string(), k.Int32(), value, txn)
+		topic := keyDecoder.string()
+		partition := keyDecoder.Int32()
+		err = g.replayOffset(topic, partition, value, txn)
 	case keyShareMember, keyShareGroup, keyShareState:
-		err = g.replayShare(kind, k, value)
+		err = g.replayShare(kind, keyDecoder, value)
 	case keyClassicGroup:
 		err = g.replayClassic(value)
 	case keyGroupEpoch, keyAssignmentEpoch:
 		err = g.replayConsumer(kind, "", value)
 	case keyMember, keyTarget, keyAssignment:
-		err = g.replayConsumer(kind, k.string(), value)
+		memberID := keyDecoder.string()
+		err = g.replayConsumer(kind, memberID, value)
 	}
 	g.dropIfUnused()
-	if err = cmp.Or(k.Err(), err); err != nil {
+
+	if err = cmp.Or(keyDecoder.Err(), err); err != nil {
 		return fmt.Errorf("record of type %d for group %q: %w", kind, g.id, err)
 	}
 	return nil
@@ -84,6 +91,7 @@ func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 		w.Int64(attrs.expiresAt)
 		return w.Bytes()
 	}
+
 	w.Int16(4)
 	w.Int64(o.offset)
 	w.Int32(o.leaderEpoch)
@@ -93,20 +101,25 @@ func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 	return w.Bytes()
 }
 
+// replayOffset applies an OffsetCommitValue of any version, or a tombstone.
 func (g *group) replayOffset(topic string, partition int32, value []byte, txn *event.Producer) error {
 	if value == nil {
 		g.offsets.remove(topic, partition)
 		g.staged.set(topic, partition, nil)
 		return nil
 	}
+
 	d := newDecoder(value)
-	v := d.version(4, 4)
-	o, attrs := offset{partition: partition, offset: d.Int64(), leaderEpoch: -1}, offsetAttrs{expiresAt: -1}
-	if v >= 3 {
+	version := d.version(4, 4)
+	o := offset{partition: partition, leaderEpoch: -1}
+	attrs := offsetAttrs{expiresAt: -1}
+	o.offset = d.Int64()
+	if version >= 3 {
 		o.leaderEpoch = d.Int32()
 	}
-	attrs.metadata, o.committedAt = d.string(), d.Int64()
-	if v == 1 {
+	attrs.metadata = d.string()
+	o.committedAt = d.Int64()
+	if version == 1 {
 		attrs.expiresAt = d.Int64()
 	}
 	if d.flexible {
@@ -116,6 +129,7 @@ func (g *group) replayOffset(topic string, partition int32, value []byte, txn *e
 			}
 		}
 	}
+
 	g.putOffset(topic, o, attrs, txn)
 	return d.Err()
 }
@@ -127,6 +141,7 @@ func (g *classicGroup) encode() []byte {
 	if g.state == stateStable {
 		leader = g.leader.MemberID
 	}
+
 	w := wire.NewWriter(nil)
 	w.Int16(3)
 	putString(w, g.protocolType)
@@ -148,36 +163,50 @@ func (g *classicGroup) encode() []byte {
 	return w.Bytes()
 }
 
+// replayClassic replaces the membership with that of a GroupMetadataValue of any version, or of a tombstone.
 func (g *group) replayClassic(value []byte) error {
-	cg := newClassicGroup(g)
-	g.membership = cg
+	classic := newClassicGroup(g)
+	g.membership = classic
 	if value == nil {
 		return nil
 	}
+	classic.stored = true
+
 	d := newDecoder(value)
-	v := d.version(4, 4)
-	cg.stored, cg.protocolType, cg.generation, cg.protocol = true, d.string(), d.Int32(), d.string()
-	leader := d.string()
-	if v >= 2 {
-		cg.stateChangedAt = d.Int64()
+	version := d.version(4, 4)
+	classic.protocolType = d.string()
+	classic.generation = d.Int32()
+	classic.protocol = d.string()
+	leaderID := d.string()
+	if version >= 2 {
+		classic.stateChangedAt = d.Int64()
 	}
 	for range d.count(15) {
-		m := &classicMember{Member: event.Member{MemberID: d.string()}}
-		if v >= 3 {
-			m.InstanceID = d.string()
-		}
-		m.client = event.Client{ClientID: d.string(), ClientHost: d.string()}
-		m.rebalanceMs = d.Int32()
-		m.sessionMs = m.rebalanceMs
-		if v >= 1 { // version 0 has one timeout for both
-			m.sessionMs = d.Int32()
-		}
-		m.protocols, m.assignment = protocols{{Name: cg.protocol, Metadata: d.bytes()}}, d.bytes()
-		d.endStruct()
-		cg.add(m)
+		classic.add(readClassicMember(d, version, classic.protocol))
 	}
-	if len(cg.members) > 0 {
-		cg.state, cg.leader = stateStable, cg.byID[leader]
+
+	if len(classic.members) > 0 {
+		classic.state = stateStable
+		classic.leader = classic.byID[leaderID]
 	}
 	return d.Err()
+}
+
+// readClassicMember reads one member of a GroupMetadataValue, which has its metadata for the group's protocol only.
+func readClassicMember(d decoder, version int16, protocol string) *classicMember {
+	m := &classicMember{}
+	m.MemberID = d.string()
+	if version >= 3 {
+		m.InstanceID = d.string()
+	}
+	m.client = event.Client{ClientID: d.string(), ClientHost: d.string()}
+	m.rebalanceMs = d.Int32()
+	m.sessionMs = m.rebalanceMs // version 0 has one timeout for both
+	if version >= 1 {
+		m.sessionMs = d.Int32()
+	}
+	m.protocols = protocols{{Name: protocol, Metadata: d.bytes()}}
+	m.assignment = d.bytes()
+	d.endStruct()
+	return m
 }

@@ -1,10 +1,14 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
+// regexCompileCost is the work that a scan counts for compiling one expression.
 const regexCompileCost = coordinator.RegexStep / 4
 
 // regexMatcher finds the topics that match the expressions of a group's members, in steps of bounded work.
@@ -21,70 +25,79 @@ type regexResult struct {
 
 // regexScan is the progress of matching some expressions against all topic names.
 type regexScan struct {
-	exprs, names []string
-	namesHash    uint64
+	exprs     []string // those that remain
+	names     []string
+	namesHash uint64
 
-	// For exprs[0].
-	matches    func(string) bool // nil if a stored expression exceeds the limits; it then matches nothing
-	size, next int
-	matched    []string
+	// The progress of exprs[0].
+	matches func(string) bool // nil if a stored expression exceeds the limits; it then matches nothing
+	size    int               // of the compiled expression
+	next    int               // index in names
+	matched []string
 }
 
 // update starts a scan if the expressions of members or the topic names have changed, unless one is in progress. It
 // reports whether every expression has a result.
-func (r *regexMatcher) update(rt *coordinator.Partition, members []*consumerMember) bool {
+func (r *regexMatcher) update(runtime *coordinator.Partition, members []*consumerMember) bool {
+	// Only the results for expressions that are still in use are kept.
 	var exprs []string
 	used := map[string]regexResult{}
 	for _, m := range members {
 		if _, seen := used[m.regex]; !seen && m.regex != "" {
-			used[m.regex], exprs = r.results[m.regex], append(exprs, m.regex)
+			used[m.regex] = r.results[m.regex]
+			exprs = append(exprs, m.regex)
 		}
 	}
 	r.results = used
-	if len(exprs) > 0 && !rt.Scheduled(&r.timer) {
-		r.continueScan(rt, r.newScan(rt, exprs))
+
+	if len(exprs) > 0 && !runtime.Scheduled(&r.timer) {
+		r.continueScan(runtime, r.newScan(runtime.Image(), exprs))
 	}
-	for _, expr := range exprs {
-		if r.results[expr].namesHash == 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(exprs, func(expr string) bool { return r.results[expr].namesHash == 0 })
 }
 
 // newScan returns a scan of those of exprs whose results are out of date.
-func (r *regexMatcher) newScan(rt *coordinator.Partition, exprs []string) *regexScan {
-	s := &regexScan{}
-	for t := range rt.Image().Topics() { // not empty: it includes __consumer_offsets
-		s.names, s.namesHash = append(s.names, t.Name), rand.Mix2(s.namesHash, rand.Label(t.Name))|1
+func (r *regexMatcher) newScan(image *metadata.Image, exprs []string) *regexScan {
+	// There is at least one name, that of __consumer_offsets, so the hash is never 0.
+	scan := &regexScan{}
+	for topic := range image.Topics() {
+		scan.names = append(scan.names, topic.Name)
+		scan.namesHash = rand.Mix2(scan.namesHash, rand.Label(topic.Name)) | 1
 	}
+
 	for _, expr := range exprs {
-		if r.results[expr].namesHash != s.namesHash {
-			s.exprs = append(s.exprs, expr)
+		if r.results[expr].namesHash != scan.namesHash {
+			scan.exprs = append(scan.exprs, expr)
 		}
 	}
-	return s
+	return scan
 }
 
-func (r *regexMatcher) continueScan(rt *coordinator.Partition, s *regexScan) {
-	for work := 0; len(s.exprs) > 0; {
+// continueScan does one step of work, and schedules the next if the scan is not finished.
+func (r *regexMatcher) continueScan(runtime *coordinator.Partition, scan *regexScan) {
+	work := 0
+	for len(scan.exprs) > 0 {
 		if work >= coordinator.RegexStep {
-			rt.Schedule(&r.timer, coordinator.RegexPause, func() { r.continueScan(rt, s) })
+			runtime.Schedule(&r.timer, coordinator.RegexPause, func() { r.continueScan(runtime, scan) })
 			return
 		}
-		if s.next == 0 {
-			s.matches, s.size, _ = coordinator.CompileRegex(s.exprs[0])
+		if scan.next == 0 {
+			scan.matches, scan.size, _ = coordinator.CompileRegex(scan.exprs[0]) // an error leaves matches nil
 			work += regexCompileCost
 		}
-		name := s.names[s.next]
-		if s.matches != nil && s.matches(name) {
-			s.matched = append(s.matched, name)
+
+		name := scan.names[scan.next]
+		if scan.matches != nil && scan.matches(name) {
+			scan.matched = append(scan.matched, name)
 		}
-		work += s.size * len(name)
-		s.next++
-		if s.next == len(s.names) {
-			r.results[s.exprs[0]] = regexResult{s.matched, s.namesHash}
-			s.exprs, s.next, s.matched = s.exprs[1:], 0, nil
+		work += scan.size * len(name)
+		scan.next++
+
+		if scan.next == len(scan.names) {
+			r.results[scan.exprs[0]] = regexResult{topics: scan.matched, namesHash: scan.namesHash}
+			scan.exprs = scan.exprs[1:]
+			scan.next = 0
+			scan.matched = nil
 		}
 	}
 	r.changed = true

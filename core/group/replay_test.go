@@ -18,9 +18,9 @@ func (h *harness) dump() (string, bool) {
 	for _, id := range slices.Sorted(maps.Keys(h.c.groups)) {
 		for _, t := range h.c.groups[id].offsets {
 			for _, o := range t.offsets {
-				fmt.Fprintln(&b, id, t.name, o.describe(), o.committedAt, o.expiresAt)
-				if o.expiresAt < 0 {
-					fmt.Fprintln(&b, o.topicID)
+				fmt.Fprintln(&b, id, t.name, o.describe(), o.committedAt, o.attrs.expiresAt)
+				if o.attrs.expiresAt < 0 {
+					fmt.Fprintln(&b, o.attrs.topicID)
 				}
 			}
 		}

@@ -14,7 +14,10 @@ import (
 // shareGroup is the membership of a share group (KIP-932), with its progress in each partition. Members share
 // partitions, so there is nothing to revoke: the assignment is a function of the subscriptions and is not stored.
 type shareGroup struct {
-	*group
+	group   *group
+	runtime *coordinator.Partition
+	cfg     *Config
+
 	epoch      int32 // increases when members, subscriptions or subscribed topics change
 	topicsHash int64
 	members    map[string]*shareMember
@@ -22,8 +25,8 @@ type shareGroup struct {
 
 	memberSize, stateSize int // bytes of memory
 
-	assignedFor int64 // offset of the image from which the assignment was computed; 0 if it is out of date
-	reminder    coordinator.Timer
+	assignedFor int64             // offset of the image from which the assignment was computed; 0 if it is out of date
+	reminder    coordinator.Timer // see reminderInterval
 }
 
 type shareMember struct {
@@ -32,10 +35,12 @@ type shareMember struct {
 	session  coordinator.Timer
 }
 
+// newShareGroup returns an empty share group. The caller makes it the membership of g.
 func newShareGroup(g *group) *shareGroup {
-	sg := &shareGroup{group: g, epoch: 1, members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{}}
-	g.membership = sg
-	return sg
+	return &shareGroup{
+		group: g, runtime: g.runtime, cfg: g.coordinator.cfg, epoch: 1,
+		members: map[string]*shareMember{}, states: map[event.TP]event.ShareState{},
+	}
 }
 
 // findShareGroup returns a share group. It creates the group if create is set and the ID is unused.
@@ -45,45 +50,55 @@ func (c *Coordinator) findShareGroup(id event.GroupID, create bool) (*shareGroup
 		return nil, failure(event.CodeInvalidGroupID, "GroupId can't be empty.")
 	case !create || c.groups[string(id)] != nil:
 		return findAs[*shareGroup](c, id, "share")
-	case c.rt.Image().Level() < event.Level2:
+	case c.runtime.Image().Level() < event.Level2:
 		return nil, event.Failure{Code: event.CodeUnsupportedVersion, Reason: event.Level2.Required("share groups")}
 	}
+
 	base, code := c.findOrCreate(id)
 	if base == nil {
 		return nil, failure(code, "The group ID is too long, or the coordinator has too many groups.")
 	}
+
 	g := newShareGroup(base)
+	base.membership = g
 	g.writeEpoch()
 	return g, event.Failure{}
 }
 
+// shareHeartbeat serves ShareGroupHeartbeat, with which a member joins, stays and leaves. Members have no epochs of
+// their own: each has that of the group.
 func (c *Coordinator) shareHeartbeat(req *event.ShareHeartbeat) event.Body {
 	joining := req.Epoch == event.EpochJoin
-	g, f := c.findShareGroup(req.GroupID, joining)
+	g, rejection := c.findShareGroup(req.GroupID, joining)
 	if g == nil {
-		return req.ErrorReply(f)
+		return req.ErrorReply(rejection)
 	}
+
 	m := g.members[req.MemberID]
 	switch {
 	case m == nil && !joining:
-		f = failure(event.CodeUnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+		return req.ErrorReply(failure(event.CodeUnknownMemberID, "Member %s is not a member of group %s.",
+			req.MemberID, g.group.id))
 	case req.Epoch > g.epoch:
-		f = failure(event.CodeFencedMemberEpoch, "The group has epoch %d, not %d. The member must rejoin.",
-			g.epoch, req.Epoch)
+		return req.ErrorReply(failure(event.CodeFencedMemberEpoch,
+			"The group has epoch %d, not %d. The member must rejoin.", g.epoch, req.Epoch))
 	case req.Epoch == event.EpochLeave:
 		g.remove(m)
 		return &event.ConsumerHeartbeatReply{MemberID: req.MemberID, Epoch: req.Epoch}
-	default:
-		m, f = g.update(cmp.Or(m, &shareMember{}), req)
+	case m == nil:
+		m = &shareMember{}
 	}
-	if f.Code != event.CodeNone {
-		return req.ErrorReply(f)
+
+	rejection = g.update(m, req)
+	if rejection.Code != event.CodeNone {
+		return req.ErrorReply(rejection)
 	}
 	g.renewSession(m)
 	g.assign()
-	interval := c.rt.Image().GroupConfig(g.id, metadata.ShareHeartbeatInterval, c.cfg.shareHeartbeatMs)
+
+	intervalMs := c.runtime.Image().GroupConfig(g.group.id, metadata.ShareHeartbeatInterval, c.cfg.shareHeartbeatMs)
 	reply := &event.ConsumerHeartbeatReply{
-		MemberID: m.MemberID, Epoch: g.epoch, IntervalMs: min(interval, g.sessionMs()/2),
+		MemberID: m.MemberID, Epoch: g.epoch, IntervalMs: min(intervalMs, g.sessionMs()/2),
 	}
 	if req.Epoch != g.epoch || req.Topics != nil {
 		reply.Assignment = m.assigned.byID()
@@ -92,82 +107,101 @@ func (c *Coordinator) shareHeartbeat(req *event.ShareHeartbeat) event.Body {
 }
 
 // update applies the changes in req to m, and adds m if it is new.
-func (g *shareGroup) update(m *shareMember, req *event.ShareHeartbeat) (*shareMember, event.Failure) {
-	next, added := m.memberMetadata, m.MemberID == ""
-	next.MemberID, next.client, next.rack = req.MemberID, req.Client, cmp.Or(req.Rack, m.rack)
+func (g *shareGroup) update(m *shareMember, req *event.ShareHeartbeat) event.Failure {
+	next := m.memberMetadata
+	next.MemberID = req.MemberID
+	next.client = req.Client
+	next.rack = cmp.Or(req.Rack, m.rack)
 	if req.Topics != nil {
 		next.topics = req.Topics
 	}
+	added := m.MemberID == ""
 	reassign := added || !slices.Equal(m.topics, next.topics)
 	if !reassign && next.client == m.client && next.rack == m.rack {
-		return m, event.Failure{}
+		return event.Failure{}
 	}
+
 	growth := next.size() - m.size()
-	switch limit := g.rt.MaxRecord(); {
-	case len(g.id)+next.size() > limit:
-		return nil, failure(event.CodeInvalidRequest, "The member's IDs and subscription exceed %d bytes.", limit)
-	case added && len(g.members) >= g.cfg.maxShareSize || g.memberSize+growth > maxGroupRecords*limit:
-		return nil, failure(event.CodeGroupMaxSizeReached, "The group is full, with %d members.", len(g.members))
-	case !g.rt.CanGrow(growth):
-		return nil, failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
+	limit := g.runtime.MaxRecord()
+	tooManyMembers := added && len(g.members) >= g.cfg.maxShareSize
+	tooManyBytes := g.memberSize+growth > maxGroupRecords*limit
+	switch {
+	case len(g.group.id)+next.size() > limit:
+		return failure(event.CodeInvalidRequest, "The member's IDs and subscription exceed %d bytes.", limit)
+	case tooManyMembers || tooManyBytes:
+		return failure(event.CodeGroupMaxSizeReached, "The group is full, with %d members.", len(g.members))
+	case !g.runtime.CanGrow(growth):
+		return failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
 	}
-	m.memberMetadata, g.members[next.MemberID] = next, m
+
+	m.memberMetadata = next
+	g.members[m.MemberID] = m
 	if reassign {
-		g.bumpEpoch()
+		g.bumpEpoch() // also counts memberSize again
 	} else {
 		g.memberSize += growth
 	}
 	g.writeMember(m)
-	return m, event.Failure{}
+	return event.Failure{}
 }
 
 func (g *shareGroup) remove(m *shareMember) {
-	g.rt.Cancel(&m.session)
+	g.runtime.Cancel(&m.session)
 	delete(g.members, m.MemberID)
 	g.bumpEpoch()
-	g.rt.Write(groupKey(keyShareMember, g.id, m.MemberID), nil)
-	g.recharge()
+	g.runtime.Write(groupKey(keyShareMember, g.group.id, m.MemberID), nil)
+	g.group.recharge()
 }
 
+// bumpEpoch starts the next epoch with a new assignment.
 func (g *shareGroup) bumpEpoch() {
 	g.epoch++
-	g.topicsHash, g.assignedFor = g.distribute(), g.rt.Image().Offset()
+	g.topicsHash = g.distribute()
+	g.assignedFor = g.runtime.Image().Offset()
 	g.writeEpoch()
 }
 
 // assign brings the assignment up to date with the metadata.
 func (g *shareGroup) assign() {
-	if offset := g.rt.Image().Offset(); g.assignedFor != offset {
-		g.assignedFor = offset
-		if g.distribute() != g.topicsHash {
-			g.bumpEpoch()
-		}
+	imageOffset := g.runtime.Image().Offset()
+	if g.assignedFor == imageOffset {
+		return
+	}
+	g.assignedFor = imageOffset
+	hash := g.distribute()
+	if hash != g.topicsHash {
+		g.bumpEpoch()
 	}
 }
 
-// distribute pairs the partitions of each topic with its subscribers in turn, until each has a partner. It returns
-// a hash of the topics.
+// distribute computes the assignment and memberSize. It pairs the partitions of each topic with its subscribers in
+// turn, until every partition has a member and every subscriber a partition. It returns a hash of the topics.
 func (g *shareGroup) distribute() int64 {
-	members, subscribers := g.sortedMembers(), map[string][]*shareMember{}
+	members := g.sortedMembers()
+	byTopic := map[string][]*shareMember{}
 	for _, m := range members {
 		m.assigned = nil
 		for _, name := range m.topics {
-			subscribers[name] = append(subscribers[name], m)
+			byTopic[name] = append(byTopic[name], m)
 		}
 	}
-	hash, turn := uint64(0), 0
-	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
-		t, among := g.rt.Image().TopicNamed(name), subscribers[name]
-		if t == nil || t.Count() == 0 {
+
+	var hash uint64
+	turn := 0 // continues across topics, so that their extra partitions go to different members
+	for _, name := range slices.Sorted(maps.Keys(byTopic)) {
+		topic := g.runtime.Image().TopicNamed(name)
+		if topic == nil || topic.Count() == 0 {
 			continue
 		}
-		hash = rand.Mix2(hash, rand.Label(t.ID.String())+uint64(t.Count()))
-		for i := range max(t.Count(), int32(len(among))) {
-			m := among[turn%len(among)]
-			m.assigned = append(m.assigned, event.TP{Topic: t.ID, Partition: i % t.Count()})
+		hash = rand.Mix2(hash, rand.Label(topic.ID.String())+uint64(topic.Count()))
+		subscribers := byTopic[name]
+		for i := range max(topic.Count(), int32(len(subscribers))) {
+			m := subscribers[turn%len(subscribers)]
+			m.assigned = append(m.assigned, event.TP{Topic: topic.ID, Partition: i % topic.Count()})
 			turn++
 		}
 	}
+
 	g.memberSize = 0
 	for _, m := range members {
 		m.assigned = newPartitions(m.assigned)
@@ -183,44 +217,50 @@ func (g *shareGroup) sortedMembers() []*shareMember {
 }
 
 func (g *shareGroup) sessionMs() int32 {
-	return g.rt.Image().GroupConfig(g.id, metadata.ShareSessionTimeout, g.cfg.shareSessionMs)
+	return g.runtime.Image().GroupConfig(g.group.id, metadata.ShareSessionTimeout, g.cfg.shareSessionMs)
 }
 
 func (g *shareGroup) renewSession(m *shareMember) {
-	g.rt.Schedule(&m.session, millis(g.sessionMs()), func() { g.remove(m) })
+	g.runtime.Schedule(&m.session, millis(g.sessionMs()), func() { g.remove(m) })
 }
 
-// renewShareMember is renewWithoutWriting for share groups.
+// renewShareMember keeps the sender in its group while the coordinator cannot serve its heartbeats.
 func (c *Coordinator) renewShareMember(req *event.ShareHeartbeat) {
-	if g, _ := c.findShareGroup(req.GroupID, false); g != nil && g.members[req.MemberID] != nil {
-		g.renewSession(g.members[req.MemberID])
+	g, _ := c.findShareGroup(req.GroupID, false)
+	if g == nil {
+		return
+	}
+	if m := g.members[req.MemberID]; m != nil {
+		g.renewSession(m)
 	}
 }
 
 func (c *Coordinator) describeShareGroup(req *event.DescribeShareGroup) event.Body {
-	g, f := c.findShareGroup(req.GroupID, false)
+	g, rejection := c.findShareGroup(req.GroupID, false)
 	if g == nil {
-		return req.ErrorReply(f)
+		return req.ErrorReply(rejection)
 	}
+
 	g.assign()
 	reply := &event.DescribeConsumerGroupReply{
 		State: g.listing().State, Assignor: "simple", Epoch: g.epoch, AssignmentEpoch: g.epoch,
 	}
+
 	for _, m := range g.sortedMembers() {
 		reply.Members = append(reply.Members, event.ConsumerMember{
 			Member: m.Member, Client: m.client, Epoch: g.epoch, Rack: m.rack, Topics: m.topics,
-			Assignment: m.assigned.named(c.rt.Image()),
+			Assignment: m.assigned.named(c.runtime.Image()),
 		})
 	}
 	return reply
 }
 
 func (g *shareGroup) listing() event.ListedGroup {
-	l := event.ListedGroup{ID: g.id, ProtocolType: "share", State: stateStable, Type: "share"}
+	state := stateStable
 	if g.empty() {
-		l.State = stateEmpty
+		state = stateEmpty
 	}
-	return l
+	return event.ListedGroup{ID: g.group.id, ProtocolType: "share", State: state, Type: "share"}
 }
 
 func (g *shareGroup) empty() bool { return len(g.members) == 0 }
@@ -239,9 +279,9 @@ func (g *shareGroup) resume() {
 }
 
 func (g *shareGroup) erase() {
-	g.rt.Cancel(&g.reminder)
+	g.runtime.Cancel(&g.reminder)
 	g.deleteStatesIf(func(event.TP) bool { return true })
-	g.rt.Write(groupKey(keyShareGroup, g.id), nil)
+	g.runtime.Write(groupKey(keyShareGroup, g.group.id), nil)
 }
 
 // A share group refuses the requests of the other protocols.

@@ -19,11 +19,12 @@ func isShareRecord(kind int16) bool {
 }
 
 func (g *shareGroup) writeEpoch() {
+	g.group.checkCurrent(g)
 	w := newValue()
 	w.Int32(g.epoch)
 	w.Int64(g.topicsHash)
 	w.Tags()
-	g.rt.Write(groupKey(keyShareGroup, g.id), w.Bytes())
+	g.runtime.Write(groupKey(keyShareGroup, g.group.id), w.Bytes())
 }
 
 func (g *shareGroup) writeMember(m *shareMember) {
@@ -36,64 +37,76 @@ func (g *shareGroup) writeMember(m *shareMember) {
 		w.CompactString(name)
 	}
 	w.Tags()
-	g.rt.Write(groupKey(keyShareMember, g.id, m.MemberID), w.Bytes())
+	g.runtime.Write(groupKey(keyShareMember, g.group.id, m.MemberID), w.Bytes())
 }
 
 func (g *shareGroup) stateKey(tp event.TP) []byte {
-	w := wire.NewWriter(groupKey(keyShareState, g.id))
+	w := wire.NewWriter(groupKey(keyShareState, g.group.id))
 	w.UUID(tp.Topic)
 	w.Int32(tp.Partition)
 	return w.Bytes()
 }
 
-func (g *shareGroup) putState(tp event.TP, s event.ShareState) {
+// putState replaces and writes the state of a partition.
+func (g *shareGroup) putState(tp event.TP, state event.ShareState) {
+	g.group.checkCurrent(g)
 	g.stateSize -= g.sizeOfState(tp)
-	g.states[tp] = s
+	g.states[tp] = state
 	g.stateSize += g.sizeOfState(tp)
+
 	w := newValue()
-	w.Int32(s.LeaderEpoch)
-	for _, n := range []int64{s.Token, s.Version, s.Start, s.Finished, s.DeadLetters} {
-		w.Int64(n)
-	}
-	w.CompactString(s.Blocked)
-	w.CompactBytes(s.Spans)
+	w.Int32(state.LeaderEpoch)
+	w.Int64(state.Token)
+	w.Int64(state.Version)
+	w.Int64(state.Start)
+	w.Int64(state.Finished)
+	w.Int64(state.DeadLetters)
+	w.CompactString(state.Blocked)
+	w.CompactBytes(state.Spans)
 	w.Tags()
-	g.rt.Write(g.stateKey(tp), w.Bytes())
+	g.runtime.Write(g.stateKey(tp), w.Bytes())
 }
 
-// replayShare applies a record whose key continues in k.
-func (g *group) replayShare(kind int16, k decoder, value []byte) error {
-	sg, ok := g.membership.(*shareGroup)
+// replayShare applies a record of a share group. key is positioned after the group ID.
+func (g *group) replayShare(kind int16, key decoder, value []byte) error {
+	share, ok := g.membership.(*shareGroup)
 	if value == nil {
-		switch {
-		case !ok:
-		case kind == keyShareGroup:
+		if !ok {
+			return nil
+		}
+		switch kind {
+		case keyShareGroup:
 			g.membership = newClassicGroup(g)
-		case kind == keyShareMember:
-			delete(sg.members, k.string())
-		default:
-			delete(sg.states, event.TP{Topic: k.UUID(), Partition: k.Int32()})
+		case keyShareMember:
+			delete(share.members, key.string())
+		case keyShareState:
+			delete(share.states, event.TP{Topic: key.UUID(), Partition: key.Int32()})
 		}
 		return nil
 	}
 	if !ok {
-		sg = newShareGroup(g)
+		share = newShareGroup(g)
+		g.membership = share
 	}
+
 	d := newDecoder(value)
 	d.version(0, 0)
 	switch kind {
 	case keyShareGroup:
-		sg.epoch, sg.topicsHash = d.Int32(), d.Int64()
+		share.epoch = d.Int32()
+		share.topicsHash = d.Int64()
 	case keyShareMember:
 		m := &shareMember{}
-		m.MemberID, m.rack = k.string(), d.string()
+		m.MemberID = key.string()
+		m.rack = d.string()
 		m.client = event.Client{ClientID: d.string(), ClientHost: d.string()}
 		for range d.count(1) {
 			m.topics = append(m.topics, d.string())
 		}
-		sg.members[m.MemberID] = m
-	default:
-		sg.states[event.TP{Topic: k.UUID(), Partition: k.Int32()}] = event.ShareState{
+		share.members[m.MemberID] = m
+	case keyShareState:
+		tp := event.TP{Topic: key.UUID(), Partition: key.Int32()}
+		share.states[tp] = event.ShareState{
 			LeaderEpoch: d.Int32(), Token: d.Int64(), Version: d.Int64(), Start: d.Int64(), Finished: d.Int64(),
 			DeadLetters: d.Int64(), Blocked: d.string(), Spans: bytes.Clone(d.stringView()),
 		}

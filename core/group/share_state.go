@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -22,37 +23,66 @@ const (
 
 // serveShareOp serves a ShareLoad or ShareSave from a partition's leader (G-8).
 func (c *Coordinator) serveShareOp(op *event.ShareOp) event.Body {
-	fenced := op.ErrorReply(event.Failure{Code: event.CodeFencedStateEpoch})
 	g, _ := c.findShareGroup(op.GroupID, false)
-	if g == nil {
-		return fenced
-	}
-	s, found := g.states[op.TP]
-	if op.Kind == event.ShareLoad {
-		if !found && (!g.assigns(op.TP) || !c.rt.CanGrow(shareStateBytes)) || op.State.LeaderEpoch < s.LeaderEpoch {
-			return fenced
-		}
-		if !found {
-			s.Start = -1
-		}
-		s.LeaderEpoch, s.Token, s.Version = op.State.LeaderEpoch, int64(c.rand.Uint64()|1), 0
-		g.putState(op.TP, s)
-		return &event.ShareResult{State: s}
-	}
 	switch {
-	case !found || s.Token != op.State.Token:
-		return fenced
-	case len(g.id)+len(op.State.Spans)+len(op.State.Blocked)+2*fixedFields > c.rt.MaxRecord():
-		return op.ErrorReply(event.Failure{Code: event.CodeMessageTooLarge})
-	case op.State.Version > s.Version: // otherwise a later save has overtaken this one, and includes its changes
-		if mutant.Enabled(mutant.ShareSaveUnwritten) {
-			g.states[op.TP] = op.State
-			break
+	case g == nil:
+		return fencedShareOp(op)
+	case op.Kind == event.ShareLoad:
+		return g.loadState(op)
+	}
+	return g.saveState(op)
+}
+
+// fencedShareOp returns the response that makes a leader discard its copy of the state.
+func fencedShareOp(op *event.ShareOp) event.Body {
+	return op.ErrorReply(event.Failure{Code: event.CodeFencedStateEpoch})
+}
+
+// loadState returns the state of a partition with a new token, which fences the saves of every earlier copy.
+func (g *shareGroup) loadState(op *event.ShareOp) event.Body {
+	state, found := g.states[op.TP]
+	if !found {
+		g.assign()
+		if !g.assigns(op.TP) || !g.runtime.CanGrow(shareStateBytes) {
+			return fencedShareOp(op)
 		}
+		state.Start = -1 // the leader chooses the start offset
+	}
+	if op.State.LeaderEpoch < state.LeaderEpoch {
+		return fencedShareOp(op)
+	}
+
+	state.LeaderEpoch = op.State.LeaderEpoch
+	state.Token = int64(g.group.coordinator.rand.Uint64() | 1) // never 0, which stands for no token
+	state.Version = 0
+	g.putState(op.TP, state)
+	return &event.ShareResult{State: state}
+}
+
+// saveState stores a snapshot from the leader that loaded the state last.
+func (g *shareGroup) saveState(op *event.ShareOp) event.Body {
+	state, found := g.states[op.TP]
+	if !found || state.Token != op.State.Token {
+		return fencedShareOp(op)
+	}
+	if len(g.group.id)+len(op.State.Spans)+len(op.State.Blocked)+2*fixedFields > g.runtime.MaxRecord() {
+		return op.ErrorReply(event.Failure{Code: event.CodeMessageTooLarge})
+	}
+
+	// A save that a later one has overtaken succeeds without a write, because the later one includes its changes.
+	write := op.State.Version > state.Version
+	if mutant.Enabled(mutant.ShareSaveUnwritten) {
+		if write {
+			g.states[op.TP] = op.State
+			write = false
+		}
+	}
+	if write {
 		g.putState(op.TP, op.State)
 	}
-	if op.State.DeadLetters > 0 && !c.rt.Scheduled(&g.reminder) {
-		c.rt.Schedule(&g.reminder, reminderInterval, g.remindLeaders)
+
+	if op.State.DeadLetters > 0 && !g.runtime.Scheduled(&g.reminder) {
+		g.runtime.Schedule(&g.reminder, reminderInterval, g.remindLeaders)
 	}
 	return &event.ShareResult{}
 }
@@ -66,21 +96,23 @@ func (g *shareGroup) sizeOfState(tp event.TP) int {
 	return 0
 }
 
+// assigns reports whether some member is assigned tp.
 func (g *shareGroup) assigns(tp event.TP) bool {
-	g.assign()
 	return slices.ContainsFunc(g.sortedMembers(), func(m *shareMember) bool { return m.assigned.has(tp) })
 }
 
+// partitions returns the partitions that have a state.
 func (g *shareGroup) partitions() partitions {
 	return slices.SortedFunc(maps.Keys(g.states), event.TP.Compare)
 }
 
+// remindLeaders asks the leaders of partitions with unwritten dead letters to write them. It repeats while any remain.
 func (g *shareGroup) remindLeaders() {
 	for _, tp := range g.partitions() {
 		if g.states[tp].DeadLetters > 0 {
-			op := &event.ShareOp{GroupID: event.GroupID(g.id), Kind: event.ShareResume, TP: tp}
-			g.rt.RelayShare(op, func(*event.ShareResult) {})
-			g.rt.Schedule(&g.reminder, reminderInterval, g.remindLeaders)
+			op := &event.ShareOp{GroupID: event.GroupID(g.group.id), Kind: event.ShareResume, TP: tp}
+			g.runtime.RelayShare(op, func(*event.ShareResult) {})
+			g.runtime.Schedule(&g.reminder, reminderInterval, g.remindLeaders)
 		}
 	}
 }
@@ -90,129 +122,172 @@ func (g *shareGroup) deleteStatesIf(match func(event.TP) bool) {
 		if match(tp) {
 			g.stateSize -= g.sizeOfState(tp)
 			delete(g.states, tp)
-			g.rt.Write(g.stateKey(tp), nil)
+			g.runtime.Write(g.stateKey(tp), nil)
 		}
 	}
 }
 
+// serveShareOffsets describes, alters or deletes the start offsets of a share group.
 func (c *Coordinator) serveShareOffsets(call *coordinator.Call, req *event.ShareOffsets) {
-	g, f := c.findShareGroup(req.GroupID, req.Action == event.AlterOffsets)
-	switch describing := req.Action == event.DescribeOffsets; {
-	case describing && f.Code == event.CodeGroupIDNotFound:
-		(&shareGroup{group: &group{Coordinator: c}}).describeOffsets(call, req)
+	describing := req.Action == event.DescribeOffsets
+	g, rejection := c.findShareGroup(req.GroupID, req.Action == event.AlterOffsets)
+	switch {
+	case describing && rejection.Code == event.CodeGroupIDNotFound:
+		c.describeShareOffsets(call, req, nil) // an unknown group has no offsets, which is not an error
 	case g == nil:
-		c.rt.Reply(call, req.ErrorReply(f))
+		c.runtime.Reply(call, req.ErrorReply(rejection))
 	case describing:
-		g.describeOffsets(call, req)
+		c.describeShareOffsets(call, req, g.states)
 	case !g.empty():
-		c.rt.Reply(call, req.ErrorReply(failure(event.CodeNonEmptyGroup, "Group %s has members: stop them.", g.id)))
+		rejection = failure(event.CodeNonEmptyGroup, "Group %s has members: stop them.", g.group.id)
+		c.runtime.Reply(call, req.ErrorReply(rejection))
 	default:
-		c.rt.Reply(call, g.changeOffsets(req))
+		c.runtime.Reply(call, g.changeOffsets(req))
 	}
 }
 
-// newOffsetsReply returns a copy of the requested topics, with the IDs of those that exist.
-func (g *shareGroup) newOffsetsReply(req *event.ShareOffsets) *event.ShareOffsetsReply {
+// newShareOffsetsReply returns a copy of the requested topics, with the IDs of those that exist.
+func newShareOffsetsReply(image *metadata.Image, req *event.ShareOffsets) *event.ShareOffsetsReply {
 	reply := &event.ShareOffsetsReply{}
-	for _, t := range req.Topics {
-		if topic := g.rt.Image().TopicNamed(t.Name); topic != nil {
-			t.ID = topic.ID
+	for _, requested := range req.Topics {
+		if topic := image.TopicNamed(requested.Name); topic != nil {
+			requested.ID = topic.ID
 		}
-		t.Partitions = slices.Clone(t.Partitions)
-		reply.Topics = append(reply.Topics, t)
+		requested.Partitions = slices.Clone(requested.Partitions)
+		reply.Topics = append(reply.Topics, requested)
 	}
 	return reply
 }
 
 // changeOffsets alters or deletes start offsets. Either discards the token, which fences the leader's copy.
 func (g *shareGroup) changeOffsets(req *event.ShareOffsets) event.Body {
-	reply, stored, deleted := g.newOffsetsReply(req), map[event.UUID]bool{}, map[event.UUID]bool{}
+	stored := map[event.UUID]bool{}
 	for _, tp := range g.partitions() {
 		stored[tp.Topic] = true
 	}
+
+	// A deletion names only topics, and an alteration names partitions.
+	reply := newShareOffsetsReply(g.runtime.Image(), req)
+	deleted := map[event.UUID]bool{}
 	for i := range reply.Topics {
-		t := &reply.Topics[i]
-		deleted[t.ID] = req.Action == event.DeleteOffsets
-		if deleted[t.ID] && !stored[t.ID] {
-			t.Code = event.CodeUnknownTopicOrPartition
-		}
-		for j := range t.Partitions {
-			o := &t.Partitions[j]
-			tp := event.TP{Topic: t.ID, Partition: o.Partition}
-			switch _, p := g.rt.Image().Partition(tp); {
-			case p == nil:
-				o.Code = event.CodeUnknownTopicOrPartition
-			case o.Start < -1 || o.Start >= 1<<62:
-				o.Code = event.CodeInvalidRequest
-			case g.rt.Unwritable().Code != event.CodeNone: // bounds the records of one request
-				o.Code = g.rt.Unwritable().Code
-			case !g.rt.CanGrow(shareStateBytes - g.sizeOfState(tp)):
-				o.Code = event.CodePolicyViolation
-			default:
-				g.putState(tp, event.ShareState{LeaderEpoch: g.states[tp].LeaderEpoch, Start: o.Start})
-				g.recharge()
+		topic := &reply.Topics[i]
+		if req.Action == event.DeleteOffsets {
+			deleted[topic.ID] = true
+			if !stored[topic.ID] {
+				topic.Code = event.CodeUnknownTopicOrPartition
 			}
 		}
+		for j := range topic.Partitions {
+			o := &topic.Partitions[j]
+			o.Code = g.alterStart(event.TP{Topic: topic.ID, Partition: o.Partition}, o.Start)
+		}
 	}
+
 	g.deleteStatesIf(func(tp event.TP) bool { return deleted[tp.Topic] })
 	return reply
 }
 
-func (g *shareGroup) describeOffsets(call *coordinator.Call, req *event.ShareOffsets) {
-	reply := g.newOffsetsReply(req)
+// alterStart replaces the state of a partition with one that has only a start offset.
+func (g *shareGroup) alterStart(tp event.TP, start int64) event.Code {
+	_, partition := g.runtime.Image().Partition(tp)
+	unwritable := g.runtime.Unwritable() // checked for each partition, to bound the records of one request
+	switch {
+	case partition == nil:
+		return event.CodeUnknownTopicOrPartition
+	case start < -1 || start >= 1<<62:
+		return event.CodeInvalidRequest
+	case unwritable.Code != event.CodeNone:
+		return unwritable.Code
+	case !g.runtime.CanGrow(shareStateBytes - g.sizeOfState(tp)):
+		return event.CodePolicyViolation
+	}
+
+	g.putState(tp, event.ShareState{LeaderEpoch: g.states[tp].LeaderEpoch, Start: start})
+	g.group.recharge()
+	return event.CodeNone
+}
+
+// describeShareOffsets responds with the start offsets in states, and with their lags once the partition leaders have
+// reported their high watermarks.
+func (c *Coordinator) describeShareOffsets(
+	call *coordinator.Call, req *event.ShareOffsets, states map[event.TP]event.ShareState,
+) {
+	reply := newShareOffsetsReply(c.runtime.Image(), req)
 	if req.Topics == nil {
-		for _, t := range g.partitions().named(g.rt.Image()) {
-			topic := event.ShareTopicOffsets{MetadataTopic: t.MetadataTopic}
-			for _, p := range t.Partitions {
-				topic.Partitions = append(topic.Partitions, event.ShareOffset{Partition: p})
+		all := partitions(slices.SortedFunc(maps.Keys(states), event.TP.Compare))
+		for _, stored := range all.named(c.runtime.Image()) {
+			topic := event.ShareTopicOffsets{MetadataTopic: stored.MetadataTopic}
+			for _, partition := range stored.Partitions {
+				topic.Partitions = append(topic.Partitions, event.ShareOffset{Partition: partition})
 			}
 			reply.Topics = append(reply.Topics, topic)
 		}
 	}
-	ends := map[event.TP]int64{} // -1 until known; a request may repeat a partition
-	var timeout coordinator.Timer
-	waiting := 0
-	respond := func() {
-		waiting = 0
-		g.rt.Cancel(&timeout)
-		for tp, o := range offsetsOf(reply) {
-			if end := ends[tp]; end < 0 || o.Start < 0 {
-				o.Lag = -1
-			} else {
-				o.Lag = max(o.Lag+end, 0)
-			}
-		}
-		g.rt.Reply(call, reply)
-	}
+
+	query := &lagQuery{runtime: c.runtime, call: call, reply: reply, ends: map[event.TP]int64{}}
 	for tp, o := range offsetsOf(reply) {
-		s, found := g.states[tp]
-		o.Start = -1
-		if !found || s.Start < 0 {
+		state, found := states[tp]
+		if !found || state.Start < 0 {
+			o.Start = -1
 			continue
 		}
-		o.Start, o.LeaderEpoch, o.Blocked = s.Start, s.LeaderEpoch, s.Blocked
-		o.Lag = -s.Start - s.Finished // respond adds the end
-		if _, asked := ends[tp]; asked {
-			continue
-		}
-		ends[tp] = -1
-		waiting++
-		g.rt.RelayShare(&event.ShareOp{Kind: event.ShareFindEnd, TP: tp}, func(r *event.ShareResult) {
-			if r.Code == event.CodeNone {
-				ends[tp] = r.End
-			}
-			waiting--
-			if waiting == 0 {
-				respond()
-			}
-		})
+		o.Start = state.Start
+		o.LeaderEpoch = state.LeaderEpoch
+		o.Blocked = state.Blocked
+		o.Lag = -state.Start - state.Finished // respond adds the high watermark
+		query.requestEnd(tp)
 	}
-	g.rt.Schedule(&timeout, lagTimeout, respond)
-	if waiting == 0 {
-		respond()
+
+	c.runtime.Schedule(&query.timeout, lagTimeout, query.respond)
+	if query.waiting == 0 {
+		query.respond()
 	}
 }
 
+// lagQuery is a description of share offsets that waits for high watermarks.
+type lagQuery struct {
+	runtime   *coordinator.Partition
+	call      *coordinator.Call
+	reply     *event.ShareOffsetsReply
+	ends      map[event.TP]int64 // high watermarks; -1 until known
+	waiting   int                // requests without a result
+	timeout   coordinator.Timer
+	responded bool
+}
+
+// requestEnd asks the leader of tp for its high watermark, unless the request has named tp before.
+func (q *lagQuery) requestEnd(tp event.TP) {
+	if _, asked := q.ends[tp]; asked {
+		return
+	}
+	q.ends[tp] = -1
+	q.waiting++
+	q.runtime.RelayShare(&event.ShareOp{Kind: event.ShareFindEnd, TP: tp}, func(result *event.ShareResult) {
+		if result.Code == event.CodeNone {
+			q.ends[tp] = result.End
+		}
+		q.waiting--
+		if q.waiting == 0 && !q.responded {
+			q.respond()
+		}
+	})
+}
+
+// respond completes the lags and sends the response. A lag is -1 if the high watermark is not known.
+func (q *lagQuery) respond() {
+	q.responded = true
+	q.runtime.Cancel(&q.timeout)
+	for tp, o := range offsetsOf(q.reply) {
+		if end := q.ends[tp]; end < 0 || o.Start < 0 {
+			o.Lag = -1
+		} else {
+			o.Lag = max(o.Lag+end, 0)
+		}
+	}
+	q.runtime.Reply(q.call, q.reply)
+}
+
+// offsetsOf yields each partition of reply, for the caller to fill in.
 func offsetsOf(reply *event.ShareOffsetsReply) iter.Seq2[event.TP, *event.ShareOffset] {
 	return func(yield func(event.TP, *event.ShareOffset) bool) {
 		for _, t := range reply.Topics {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
@@ -15,7 +16,7 @@ type stagedOffsets map[string]map[int32][]stagedOffset
 
 type stagedOffset struct {
 	producerID int64
-	offset
+	offset     offset
 	// superseded is set once a later record for the partition has taken effect. Compaction keeps only that record, so
 	// this one must not take effect even if its transaction commits (G-2).
 	superseded bool
@@ -40,6 +41,7 @@ func (s *stagedOffsets) set(topic string, partition int32, list []stagedOffset) 
 
 func (s stagedOffsets) has(topic string, partition int32) bool { return len(s[topic][partition]) > 0 }
 
+// supersede marks all of list as overwritten by a later record.
 func supersede(list []stagedOffset) {
 	for i := range list {
 		list[i].superseded = true
@@ -53,11 +55,12 @@ type txnProducer struct {
 	coordinatorEpoch int32       // of the last marker
 	staged           []stagedKey // non-empty while a transaction is open
 	charged          int         // bytes of the staged offsets
-	markers          uint64      // how many have arrived
+	markers          uint64      // markers applied so far
 	verifying        int         // VerifyTxn requests in progress
 	lastUse          uint64      // value of producerTable.uses
 }
 
+// stagedKey locates one of a producer's staged offsets. The offset, and even its group, may since have been deleted.
 type stagedKey struct {
 	group     *group
 	topic     string
@@ -67,9 +70,9 @@ type stagedKey struct {
 // producerTable holds the producers with an open transaction, and the most recently used others.
 type producerTable struct {
 	byID      map[int64]*txnProducer
-	uses      uint64
-	pruneAt   int
-	verifying int // total over all producers
+	uses      uint64 // calls of use so far
+	pruneAt   int    // the size at which idle producers are next removed
+	verifying int    // total over all producers
 }
 
 const (
@@ -94,6 +97,7 @@ func (t *producerTable) use(id int64) *txnProducer {
 	return p
 }
 
+// prune removes the idle producers that are not among the keptProducers most recently used.
 func (t *producerTable) prune() {
 	ids := slices.Sorted(maps.Keys(t.byID))
 	slices.SortFunc(ids, func(a, b int64) int { return int(t.byID[b].lastUse - t.byID[a].lastUse) })
@@ -107,11 +111,13 @@ func (t *producerTable) prune() {
 
 // commitTxnOffsets stages offsets, after confirming that the transaction coordinator will send a marker (G-6).
 func (c *Coordinator) commitTxnOffsets(call *coordinator.Call, req *event.TxnOffsetCommit) {
-	switch p := c.producers.use(req.Producer.ID); {
+	p := c.producers.use(req.Producer.ID)
+	alreadyVerified := req.Producer.Epoch == p.Epoch && len(p.staged) > 0
+	switch {
 	case req.Producer.Epoch < p.Epoch:
 		c.fail(call, event.CodeInvalidProducerEpoch)
-	case req.Producer.Epoch == p.Epoch && len(p.staged) > 0:
-		c.rt.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
+	case alreadyVerified:
+		c.runtime.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
 	case c.producers.verifying >= maxVerifying:
 		c.fail(call, event.CodeCoordinatorNotAvailable)
 	default:
@@ -119,25 +125,33 @@ func (c *Coordinator) commitTxnOffsets(call *coordinator.Call, req *event.TxnOff
 	}
 }
 
+// verify asks the transaction coordinator whether this partition is in p's transaction, and then continues the commit.
 func (c *Coordinator) verify(call *coordinator.Call, req *event.TxnOffsetCommit, p *txnProducer) {
-	markers := p.markers
+	markersBefore := p.markers
 	p.verifying++
 	c.producers.verifying++
+
 	query := &event.VerifyTxn{
-		TransactionalID: req.TransactionalID, Producer: req.Producer, TP: c.rt.TP(), Add: req.Add,
+		TransactionalID: req.TransactionalID, Producer: req.Producer, TP: c.runtime.TP(), Add: req.Add,
 	}
-	c.rt.Relay(query, func(r *event.TxnResult) {
+	c.runtime.Relay(query, func(result *event.TxnResult) {
+		if c.producers.byID[p.ID] != p {
+			invariant.Violated("G-6: producer %d was forgotten during a verification, and may have missed a marker",
+				p.ID)
+		}
 		p.verifying--
 		c.producers.verifying--
+
+		fromDeposedCoordinator := result.CoordinatorEpoch < p.coordinatorEpoch
 		switch {
-		case r.Code != event.CodeNone:
-			c.fail(call, r.Code)
-		case r.CoordinatorEpoch < p.coordinatorEpoch || c.rt.Unwritable().Code != event.CodeNone:
+		case result.Code != event.CodeNone:
+			c.fail(call, result.Code)
+		case fromDeposedCoordinator || c.runtime.Unwritable().Code != event.CodeNone:
 			c.fail(call, event.CodeCoordinatorNotAvailable)
-		case p.markers != markers: // the verified transaction may have ended
+		case p.markers != markersBefore: // the verified transaction may have ended
 			c.commitTxnOffsets(call, req)
 		default:
-			c.rt.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
+			c.runtime.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
 			c.scheduleExpiry()
 		}
 	})
@@ -154,61 +168,86 @@ func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.
 		g.offsets.put(topic, o, attrs)
 		return
 	}
-	p := g.producers.use(txn.ID)
-	p.Epoch, o.offsetAttrs = txn.Epoch, new(attrs)
-	g.rt.Charge(&p.charged, p.charged+stagedBytes+attrs.footprint())
+
+	p := g.coordinator.producers.use(txn.ID)
+	p.Epoch = txn.Epoch
+	o.attrs = new(attrs)
+	growth := stagedBytes + attrs.footprint()
+
+	// A producer has one staged offset per partition. A new one replaces it, and moves to the end of the list.
 	if i := p.indexIn(list); i >= 0 {
-		g.rt.Charge(&p.charged, p.charged-stagedBytes-list[i].footprint())
+		growth -= stagedBytes + list[i].offset.attrs.footprint()
 		list = slices.Delete(list, i, i+1)
 	} else {
 		p.staged = append(p.staged, stagedKey{g, topic, o.partition})
 	}
-	g.staged.set(topic, o.partition, append(list, stagedOffset{producerID: p.ID, offset: o}))
+	list = append(list, stagedOffset{producerID: p.ID, offset: o})
+	g.staged.set(topic, o.partition, list)
+	g.runtime.Charge(&p.charged, p.charged+growth)
 }
 
+// indexIn returns the index of p's offset in list, or -1.
 func (p *txnProducer) indexIn(list []stagedOffset) int {
 	return slices.IndexFunc(list, func(s stagedOffset) bool { return s.producerID == p.ID })
 }
 
-func (c *Coordinator) writeMarker(m *event.WriteMarker) event.Code {
-	switch p := c.producers.use(m.Producer.ID); {
-	case m.LeaderEpoch != c.rt.Epoch():
+// writeMarker writes and applies a marker, unless its producer or its coordinator has been replaced.
+func (c *Coordinator) writeMarker(req *event.WriteMarker) event.Code {
+	p := c.producers.use(req.Producer.ID)
+	// A marker that bumped the epoch ends a transaction of the previous epoch. If a transaction is open in the marker's
+	// own epoch, the marker is a late duplicate.
+	lateDuplicate := req.Bumped && req.Producer.Epoch == p.Epoch && len(p.staged) > 0
+	switch {
+	case req.LeaderEpoch != c.runtime.Epoch():
 		return event.CodeNotLeaderOrFollower
-	case m.Producer.Epoch < p.Epoch || m.Bumped && m.Producer.Epoch == p.Epoch && len(p.staged) > 0:
+	case req.Producer.Epoch < p.Epoch || lateDuplicate:
 		return event.CodeInvalidProducerEpoch
-	case m.CoordinatorEpoch >= 0 && m.CoordinatorEpoch < p.coordinatorEpoch:
+	case req.CoordinatorEpoch >= 0 && req.CoordinatorEpoch < p.coordinatorEpoch:
 		return event.CodeTxnCoordinatorFenced
 	}
-	c.rt.WriteMarker(m.Marker)
-	c.ReplayMarker(m.Marker)
+
+	c.runtime.WriteMarker(req.Marker)
+	c.ReplayMarker(req.Marker)
 	return event.CodeNone
 }
 
 // ReplayMarker implements coordinator.TxnState.
-func (c *Coordinator) ReplayMarker(m event.Marker) {
-	p := c.producers.use(m.Producer.ID)
-	for _, k := range p.staged {
-		g := k.group
-		list := g.staged[k.topic][k.partition]
-		i := p.indexIn(list)
-		if i < 0 {
-			continue // deleted
-		}
-		if s := list[i]; m.Commit && !s.superseded {
-			supersede(list[:i])
-			g.offsets.put(k.topic, s.offset, *s.offsetAttrs)
-		}
-		g.staged.set(k.topic, k.partition, slices.Delete(list, i, i+1))
-		g.dropIfUnused()
+func (c *Coordinator) ReplayMarker(marker event.Marker) {
+	p := c.producers.use(marker.Producer.ID)
+	for _, key := range p.staged {
+		key.group.resolveStaged(p, key.topic, key.partition, marker.Commit)
 	}
-	for i, k := range p.staged {
-		if i == 0 || k.group != p.staged[i-1].group {
-			k.group.recharge()
+	// A recharge visits every topic of the group, so consecutive offsets of one group share it.
+	for i, key := range p.staged {
+		if i == 0 || key.group != p.staged[i-1].group {
+			key.group.recharge()
 		}
 	}
-	c.rt.Charge(&p.charged, 0)
-	p.Epoch, p.coordinatorEpoch, p.staged = m.Producer.Epoch, max(p.coordinatorEpoch, m.CoordinatorEpoch), nil
+
+	c.runtime.Charge(&p.charged, 0)
+	p.staged = nil
+	p.Epoch = marker.Producer.Epoch
+	p.coordinatorEpoch = max(p.coordinatorEpoch, marker.CoordinatorEpoch)
 	p.markers++
+}
+
+// resolveStaged commits or discards the offset that p has staged for a partition.
+func (g *group) resolveStaged(p *txnProducer, topic string, partition int32, commit bool) {
+	list := g.staged[topic][partition]
+	i := p.indexIn(list)
+	if i < 0 {
+		return // the offset was deleted during the transaction
+	}
+	if !g.exists() {
+		invariant.Violated("G-13: deleted group %q still has an offset of producer %d", g.id, p.ID)
+	}
+
+	if staged := list[i]; commit && !staged.superseded {
+		supersede(list[:i])
+		g.offsets.put(topic, staged.offset, *staged.offset.attrs)
+	}
+	g.staged.set(topic, partition, slices.Delete(list, i, i+1))
+	g.dropIfUnused()
 }
 
 // deleteStaged deletes the group's offsets in open transactions.
@@ -230,15 +269,17 @@ func (c *Coordinator) fetchStableOffsets(req *event.OffsetFetch) *event.OffsetFe
 	if confirm {
 		c.confirmLeader()
 	}
-	reply, g := c.fetchOffsets(req), c.groups[string(req.GroupID)]
+
+	reply := c.fetchOffsets(req)
+	g := c.groups[string(req.GroupID)]
 	if !req.RequireStable || g == nil || len(g.staged) == 0 {
 		return reply
 	}
-	for _, t := range reply.Topics {
-		topic := c.topic(t.MetadataTopic)
-		for i, p := range t.Partitions {
+	for _, fetched := range reply.Topics {
+		topic := c.topic(fetched.MetadataTopic)
+		for i, p := range fetched.Partitions {
 			if topic != nil && g.staged.has(topic.Name, p.Partition) {
-				t.Partitions[i] = event.PartitionOffset{
+				fetched.Partitions[i] = event.PartitionOffset{
 					Partition: p.Partition, LeaderEpoch: -1, Offset: -1, Code: event.CodeUnstableOffsetCommit,
 				}
 			}

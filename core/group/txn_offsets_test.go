@@ -21,7 +21,7 @@ func (h *harness) stage(producerID int64, c *event.OffsetCommit) event.Code {
 }
 
 func (h *harness) mark(m event.Marker) event.Body {
-	return h.Call(&event.WriteMarker{Marker: m, LeaderEpoch: h.c.rt.Epoch()}).Reply
+	return h.Call(&event.WriteMarker{Marker: m, LeaderEpoch: h.c.runtime.Epoch()}).Reply
 }
 
 func (h *harness) fetchStable() event.Code {

@@ -23,10 +23,10 @@ type Config struct {
 // NewConfig reads the transaction settings.
 func NewConfig(s *metadata.Settings) *Config {
 	return &Config{
-		maxTimeoutMs:      s.Int32("transaction.max.timeout.ms"),
-		expirationMs:      s.Int32("transactional.id.expiration.ms"),
+		maxTimeoutMs:      s.Int32(metadata.TransactionMaxTimeout),
+		expirationMs:      s.Int32(metadata.TransactionalIDExpiration),
 		maxIDs:            int(s.Int32(metadata.MaxTransactionalIDsConfig)),
-		offsetsPartitions: s.Int32("offsets.topic.num.partitions"),
+		offsetsPartitions: s.Int32(metadata.OffsetsPartitions),
 	}
 }
 
