@@ -32,64 +32,73 @@ const (
 
 // listing is a ListTransactions request that matches its pattern in steps of bounded work.
 type listing struct {
-	call               *coordinator.Call
-	matches            func(id string) bool
-	size               int // of the pattern
-	remaining, matched []event.ListedTransaction
-	deadline           event.Time
-	timer              coordinator.Timer
+	call      *coordinator.Call
+	matches   func(id string) bool
+	size      int                       // of the compiled pattern
+	remaining []event.ListedTransaction // not matched against the pattern yet
+	matched   []event.ListedTransaction
+	deadline  event.Time
+	timer     coordinator.Timer // runs the next step
 }
 
+// list serves ListTransactions.
 func (c *Coordinator) list(call *coordinator.Call, req *event.ListTransactions) {
 	if req.Pattern == "" {
-		c.rt.Reply(call, &event.ListTransactionsReply{Transactions: c.filter(req)})
+		c.runtime.Reply(call, &event.ListTransactionsReply{Transactions: c.filter(req)})
 		return
 	}
 	if c.pausedListings >= maxPausedListings {
 		c.fail(call, event.CodeCoordinatorLoadInProgress) // clients retry
 		return
 	}
+
 	matches, size, err := coordinator.CompileRegex(req.Pattern)
 	if err != nil {
 		c.fail(call, event.CodeInvalidRegularExpression)
 		return
 	}
+
 	c.continueListing(&listing{
-		call: call, matches: matches, size: size, remaining: c.filter(req), deadline: c.rt.Now() + maxListingTime,
+		call: call, matches: matches, size: size, remaining: c.filter(req), deadline: c.runtime.Now() + maxListingTime,
 	})
 }
 
+// continueListing does one step of work, and then responds or schedules the next.
 func (c *Coordinator) continueListing(l *listing) {
-	for work := 0; len(l.remaining) > 0; l.remaining = l.remaining[1:] {
+	work := 0
+	for len(l.remaining) > 0 {
 		next := l.remaining[0]
 		cost := l.size * len(next.ID)
-		switch {
-		case cost > maxMatchCost || c.rt.Now() >= l.deadline:
+		if cost > maxMatchCost || c.runtime.Now() >= l.deadline {
 			c.fail(l.call, event.CodeInvalidRegularExpression)
 			return
-		case work >= coordinator.RegexStep:
+		}
+		if work >= coordinator.RegexStep {
 			c.pausedListings++
-			c.rt.Schedule(&l.timer, coordinator.RegexPause, func() {
+			c.runtime.Schedule(&l.timer, coordinator.RegexPause, func() {
 				c.pausedListings--
 				c.continueListing(l)
 			})
 			return
-		case l.matches(next.ID):
+		}
+
+		if l.matches(next.ID) {
 			l.matched = append(l.matched, next)
 		}
+		l.remaining = l.remaining[1:]
 		work += cost
 	}
-	c.rt.Reply(l.call, &event.ListTransactionsReply{Transactions: l.matched})
+	c.runtime.Reply(l.call, &event.ListTransactionsReply{Transactions: l.matched})
 }
 
 // filter returns the IDs that pass the filters of req other than its pattern.
 func (c *Coordinator) filter(req *event.ListTransactions) (listed []event.ListedTransaction) {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
-		if passes(req.States, t.state.String()) && passes(req.ProducerIDs, t.producer.ID) &&
-			(req.MinDurationMs < 0 || c.rt.Wall()-t.startedAt > req.MinDurationMs) {
-			listed = append(listed,
-				event.ListedTransaction{ID: string(id), State: t.state.String(), ProducerID: t.producer.ID})
+		state := t.state.String()
+		oldEnough := req.MinDurationMs < 0 || c.runtime.Wall()-t.startedAt > req.MinDurationMs
+		if oldEnough && passes(req.States, state) && passes(req.ProducerIDs, t.producer.ID) {
+			listed = append(listed, event.ListedTransaction{ID: string(id), State: state, ProducerID: t.producer.ID})
 		}
 	}
 	return listed

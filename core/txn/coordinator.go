@@ -32,21 +32,21 @@ func NewConfig(s *metadata.Settings) *Config {
 
 // Coordinator holds the transactional IDs of one partition. It implements coordinator.State.
 type Coordinator struct {
-	cfg  *Config
-	rt   *coordinator.Partition
-	txns map[event.TransactionalID]*transaction
-	buf  []byte // scratch space for one record
+	cfg     *Config
+	runtime *coordinator.Partition
+	txns    map[event.TransactionalID]*transaction
+	buf     []byte // scratch space for one record
 
 	ids          event.PIDBlock // unused producer IDs
-	idsRequested bool
-	awaitingIDs  waitList
+	idsRequested bool           // a request for the next block is in flight
+	awaitingIDs  waitList       // calls that need a producer ID
 
-	pausedListings int
+	pausedListings int // listings that wait for their next step
 }
 
 // New returns an empty coordinator.
-func New(cfg *Config, rt *coordinator.Partition) *Coordinator {
-	return &Coordinator{cfg: cfg, rt: rt, txns: map[event.TransactionalID]*transaction{}}
+func New(cfg *Config, runtime *coordinator.Partition) *Coordinator {
+	return &Coordinator{cfg: cfg, runtime: runtime, txns: map[event.TransactionalID]*transaction{}}
 }
 
 // Loaded implements coordinator.State. It finishes the transactions that an earlier leader prepared.
@@ -54,50 +54,55 @@ func (c *Coordinator) Loaded() {
 	for _, id := range slices.Sorted(maps.Keys(c.txns)) {
 		t := c.txns[id]
 		t.recharge()
-		if t.prepared() {
-			t.preparedAt = c.rt.Now()
-			if mutant.Enabled(mutant.TxnMarkersNotResent) {
-				continue
-			}
-			t.sendMarkers()
-		} else {
+		if !t.prepared() {
 			t.scheduleTimeout()
+			continue
 		}
+
+		// The log does not say which partitions have their markers, so all are sent again.
+		t.preparedAt = c.runtime.Now()
+		if mutant.Enabled(mutant.TxnMarkersNotResent) {
+			continue
+		}
+		t.sendMarkers()
 	}
 }
 
 // Handle implements coordinator.State.
 func (c *Coordinator) Handle(call *coordinator.Call) {
-	if f := c.rt.Unwritable(); f.Code != event.CodeNone {
-		c.rt.ReplyNow(call, call.Request.ErrorReply(f))
+	if unwritable := c.runtime.Unwritable(); unwritable.Code != event.CodeNone {
+		c.runtime.ReplyNow(call, call.Request.ErrorReply(unwritable))
 		return
 	}
+
 	switch req := call.Request.(type) {
 	case *event.ListTransactions:
 		c.list(call, req)
 	case *event.DescribeTransaction:
-		c.rt.Reply(call, c.describe(req))
+		c.runtime.Reply(call, c.describe(req))
 	default:
-		c.handleProducer(call, event.TransactionalID(req.(event.KeyedRequest).CoordinatorKey()))
+		key := req.(event.KeyedRequest).CoordinatorKey()
+		c.handleProducer(call, event.TransactionalID(key))
 	}
 }
 
 // handleProducer serves a request that may change a transactional ID.
 func (c *Coordinator) handleProducer(call *coordinator.Call, id event.TransactionalID) {
 	t := c.txns[id]
-	if t != nil && t.prepared() { // TX-3
+	if t != nil && t.prepared() { // the ID must not change until its markers are written (TX-3)
 		t.awaitMarkers(call)
 		return
 	}
+
 	switch req := call.Request.(type) {
 	case *event.InitProducerID:
 		c.initProducer(call, t, req)
 	case *event.EndTxn:
 		c.endTransaction(call, t, req)
 	case *event.AddPartitionsToTxn:
-		c.rt.Reply(call, c.addPartitions(t, req))
+		c.runtime.Reply(call, c.addPartitions(t, req))
 	case *event.AddOffsetsToTxn:
-		c.rt.Reply(call, &event.GroupReply{Code: c.addOffsets(t, req)})
+		c.runtime.Reply(call, &event.GroupReply{Code: c.addOffsets(t, req)})
 	case *event.VerifyTxn:
 		if t != nil && req.Add && len(t.partitions) >= manyPartitions {
 			t.deferAdd(call)
@@ -109,9 +114,10 @@ func (c *Coordinator) handleProducer(call *coordinator.Call, id event.Transactio
 	}
 }
 
+// fail responds to call with an error.
 func (c *Coordinator) fail(call *coordinator.Call, code event.Code) {
 	c.confirmRejection(code)
-	c.rt.Reply(call, call.Request.ErrorReply(event.Failure{Code: code}))
+	c.runtime.Reply(call, call.Request.ErrorReply(event.Failure{Code: code}))
 }
 
 // confirmRejection must precede a response with the given code. A deposed coordinator does not know the producer's
@@ -120,7 +126,7 @@ func (c *Coordinator) confirmRejection(code event.Code) {
 	switch code {
 	case event.CodeProducerFenced, event.CodeInvalidProducerIDMapping, event.CodeInvalidTxnState,
 		event.CodeTransactionAbortable:
-		c.rt.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
+		c.runtime.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
 	}
 }
 
@@ -136,44 +142,64 @@ const (
 	maxWaiting = 4096
 )
 
-func (c *Coordinator) hold(w *waitList, call *coordinator.Call) {
-	busy := func(call *coordinator.Call) { c.fail(call, event.CodeConcurrentTransactions) }
-	if len(w.calls) >= maxWaiting {
-		busy(call)
-	} else {
-		w.calls = append(w.calls, call)
-		if len(w.calls) == 1 {
-			c.rt.Schedule(&w.timer, maxWait, func() { c.release(w, busy) })
-		}
+// hold adds call to list. All calls on the list fail maxWait after the first was added, unless it is released before.
+func (c *Coordinator) hold(list *waitList, call *coordinator.Call) {
+	if len(list.calls) >= maxWaiting {
+		c.failAsBusy(call)
+		return
+	}
+	list.calls = append(list.calls, call)
+	if len(list.calls) == 1 {
+		c.runtime.Schedule(&list.timer, maxWait, func() { c.release(list, c.failAsBusy) })
 	}
 }
 
-// release passes the held calls to f, which may hold them again.
-func (c *Coordinator) release(w *waitList, f func(*coordinator.Call)) {
-	calls := w.calls
-	w.calls = nil
-	c.rt.Cancel(&w.timer)
+func (c *Coordinator) failAsBusy(call *coordinator.Call) {
+	c.fail(call, event.CodeConcurrentTransactions)
+}
+
+// release empties list and passes its calls to serve, which may hold them again.
+func (c *Coordinator) release(list *waitList, serve func(*coordinator.Call)) {
+	calls := list.calls
+	list.calls = nil
+	c.runtime.Cancel(&list.timer)
 	for _, call := range calls {
-		f(call)
+		serve(call)
 	}
 }
 
-// reserveID reports whether takeID may be called. If not, it requests a block from the controller.
-func (c *Coordinator) reserveID() bool {
-	if c.ids.Count == 0 && !c.idsRequested {
-		c.idsRequested = true
-		c.rt.AllocateProducerIDs(func(block *event.PIDBlock) {
-			c.ids, c.idsRequested = *block, false
-			if block.Count > 0 {
-				c.release(&c.awaitingIDs, c.Handle)
-			}
-		})
-	}
-	return c.ids.Count > 0
+// hasID reports whether takeID may be called.
+func (c *Coordinator) hasID() bool { return c.ids.Count > 0 }
+
+// awaitIDs holds call until the controller has sent more producer IDs.
+func (c *Coordinator) awaitIDs(call *coordinator.Call) {
+	c.requestIDs()
+	c.hold(&c.awaitingIDs, call)
 }
 
+// requestIDs asks the controller for a block of producer IDs, unless a request is in flight. If the request fails, the
+// held calls time out, and a retry by a client makes the next one.
+func (c *Coordinator) requestIDs() {
+	if c.idsRequested {
+		return
+	}
+	c.idsRequested = true
+	c.runtime.AllocateProducerIDs(func(block *event.PIDBlock) {
+		c.idsRequested = false
+		c.ids = *block
+		if c.hasID() {
+			c.release(&c.awaitingIDs, c.Handle)
+		}
+	})
+}
+
+// takeID returns an unused producer ID.
 func (c *Coordinator) takeID() int64 {
+	if !c.hasID() {
+		invariant.Violated("TX-7: producer ID %d is taken, but the block from the controller is used up", c.ids.First)
+	}
+	id := c.ids.First
 	c.ids.First++
 	c.ids.Count--
-	return c.ids.First - 1
+	return id
 }

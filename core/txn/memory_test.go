@@ -26,5 +26,5 @@ func TestMemoryLimit_RefusesNewIDsUntilOthersExpire(t *testing.T) {
 	}
 	h.is("an existing ID", h.do(initAs(noProducer())), "&{0 100 1}")
 	h.Advance(120 * event.Second)
-	h.is("all memory is free", h.c.rt.CanGrow(coordinatortest.MaxBytes), true)
+	h.is("all memory is free", h.c.runtime.CanGrow(coordinatortest.MaxBytes), true)
 }

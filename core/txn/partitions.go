@@ -44,13 +44,14 @@ func (s partitionSet) footprint() (bytes int) {
 	return bytes
 }
 
-// union returns a new set.
+// union returns a new set with the partitions of s and of more, which may be unsorted.
 func (s partitionSet) union(more []partition) partitionSet {
 	all := slices.Concat(s, more)
 	slices.SortFunc(all, partition.compare)
 	return slices.Compact(all)
 }
 
+// byTopic returns the set in the form that records and responses use.
 func (s partitionSet) byTopic() (topics []event.TopicPartitions) {
 	for i, p := range s {
 		if i == 0 || p.topic != s[i-1].topic {
@@ -64,7 +65,7 @@ func (s partitionSet) byTopic() (topics []event.TopicPartitions) {
 
 // lookup returns the metadata of p. The partition is nil if it does not exist.
 func (c *Coordinator) lookup(p partition) (*metadata.Topic, *metadata.Partition) {
-	if t := c.rt.Image().TopicNamed(p.topic); t != nil {
+	if t := c.runtime.Image().TopicNamed(p.topic); t != nil {
 		return t, t.Partition(p.number)
 	}
 	return nil, nil
@@ -73,37 +74,46 @@ func (c *Coordinator) lookup(p partition) (*metadata.Topic, *metadata.Partition)
 // add adds partitions, starting a transaction if none is ongoing. They must fit in a record and in memory.
 func (t *transaction) add(partitions ...partition) event.Code {
 	all := t.partitions.union(partitions)
-	if maxRecordSize(t.id, all) > t.rt.MaxRecord() || !t.rt.CanGrow(all.footprint()-t.partitions.footprint()) {
+	growth := all.footprint() - t.partitions.footprint()
+	if maxRecordSize(t.id, all) > t.runtime.MaxRecord() || !t.runtime.CanGrow(growth) {
 		return event.CodePolicyViolation
 	}
+
 	t.partitions = all
 	if t.state != event.TxnOngoing {
-		t.state, t.startedAt, t.bumped = event.TxnOngoing, t.rt.Wall(), false
+		t.setState(event.TxnOngoing)
+		t.startedAt = t.runtime.Wall()
+		t.bumped = false
 		t.scheduleTimeout()
 	}
 	t.store()
 	return event.CodeNone
 }
 
-// addPartitions serves req. As in Kafka, an unknown partition takes precedence over the producer's errors.
+// addPartitions serves req for t, which may be nil. It adds all partitions or none. As in Kafka, an unknown partition
+// takes precedence over the producer's errors.
 func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTxn) *event.GroupReply {
 	var partitions []partition
 	reply := &event.GroupReply{}
+	allValid := true
 	for _, topic := range req.Topics {
 		for _, number := range topic.Partitions {
-			p, code := partition{topic.Name, number}, event.CodeOperationNotAttempted
-			if _, current := c.lookup(p); current == nil {
-				code = event.CodeUnknownTopicOrPartition
-			} else if c.rt.Image().IsMirrored(p.topic) { // a marker would take an offset of the source's
-				code = event.CodePolicyViolation
+			p := partition{topic.Name, number}
+			code := c.checkAddable(p)
+			if code == event.CodeNone {
+				code = event.CodeOperationNotAttempted // its result if another partition is invalid
+			} else {
+				allValid = false
 			}
-			partitions, reply.Items = append(partitions, p), append(reply.Items, code)
+			partitions = append(partitions, p)
+			reply.Items = append(reply.Items, code)
 		}
 	}
-	if slices.ContainsFunc(reply.Items, func(code event.Code) bool { return code != event.CodeOperationNotAttempted }) {
+	if !allValid {
 		return reply
 	}
-	code := t.check(req.TransactionalID, req.Producer)
+
+	code := checkProducer(t, req.TransactionalID, req.Producer)
 	if code == event.CodeNone && !req.VerifyOnly {
 		code = t.add(partitions...)
 	}
@@ -117,39 +127,57 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 	return reply
 }
 
+// checkAddable returns an error code unless a transaction may write to p.
+func (c *Coordinator) checkAddable(p partition) event.Code {
+	if _, current := c.lookup(p); current == nil {
+		return event.CodeUnknownTopicOrPartition
+	}
+	// A mirror keeps the offsets of its source, and a marker would take one of them.
+	if c.runtime.Image().IsMirrored(p.topic) {
+		return event.CodePolicyViolation
+	}
+	return event.CodeNone
+}
+
+// addOffsets adds the partition of __consumer_offsets that holds the group of req to t, which may be nil.
 func (c *Coordinator) addOffsets(t *transaction, req *event.AddOffsetsToTxn) event.Code {
-	if code := t.check(req.TransactionalID, req.Producer); code != event.CodeNone {
+	if code := checkProducer(t, req.TransactionalID, req.Producer); code != event.CodeNone {
 		c.confirmRejection(code)
 		return code
 	}
-	count := c.cfg.offsetsPartitions // the client's next FindCoordinator may create the topic
-	if topic := c.rt.Image().TopicNamed(metadata.OffsetsTopic); topic != nil {
+
+	// The topic need not exist yet. The client's next FindCoordinator then creates it with the configured count.
+	count := c.cfg.offsetsPartitions
+	if topic := c.runtime.Image().TopicNamed(metadata.OffsetsTopic); topic != nil {
 		count = topic.Count()
 	}
 	return t.add(partition{metadata.OffsetsTopic, metadata.PartitionOfKey(req.Group, count)})
 }
 
-// manyPartitions is the size from which a transaction adds partitions in groups.
+// manyPartitions is the number of partitions from which a transaction uses deferAdd.
 const manyPartitions = 64
 
 // deferAdd serves a VerifyTxn together with the others that arrive before the next tick. Every record lists all
 // partitions, so a record for each added partition would take quadratic space and time. The relays bound the calls.
 func (t *transaction) deferAdd(call *coordinator.Call) {
 	t.deferredAdds = append(t.deferredAdds, call)
-	if len(t.deferredAdds) > 1 {
+	if len(t.deferredAdds) == 1 {
+		t.runtime.Schedule(new(coordinator.Timer), 0, t.serveDeferredAdds)
+	}
+}
+
+func (t *transaction) serveDeferredAdds() {
+	calls := t.deferredAdds
+	t.deferredAdds = nil
+	if t.state == event.TxnOngoing {
+		t.coordinator.verify(t, calls...)
 		return
 	}
-	t.rt.Schedule(new(coordinator.Timer), 0, func() {
-		calls := t.deferredAdds
-		t.deferredAdds = nil
-		if t.state == event.TxnOngoing {
-			t.verify(t, calls...)
-			return
-		}
-		for _, call := range calls {
-			t.Handle(call)
-		}
-	})
+
+	// The transaction has ended meanwhile, so the calls start over.
+	for _, call := range calls {
+		t.coordinator.Handle(call)
+	}
 }
 
 // verify serves VerifyTxn calls for t, which may be nil, with at most one record.
@@ -157,28 +185,31 @@ func (c *Coordinator) verify(t *transaction, calls ...*coordinator.Call) {
 	var missing []partition
 	for _, call := range calls {
 		req := call.Request.(*event.VerifyTxn)
-		if p, code := c.checkPartition(t, req); code == event.CodeTransactionAbortable && req.Add {
+		p, code := c.checkPartition(t, req)
+		if code == event.CodeTransactionAbortable && req.Add {
 			missing = append(missing, p)
 		}
 	}
 	if len(missing) > 0 {
-		t.add(missing...) // if they do not fit, they fail the second check
+		t.add(missing...) // if the partitions do not fit, the check below fails again
 	}
+
 	for _, call := range calls {
 		_, code := c.checkPartition(t, call.Request.(*event.VerifyTxn))
 		c.confirmRejection(code)
-		c.rt.Reply(call, &event.TxnResult{Code: code, CoordinatorEpoch: c.rt.Epoch()})
+		c.runtime.Reply(call, &event.TxnResult{Code: code, CoordinatorEpoch: c.runtime.Epoch()})
 	}
 }
 
 // checkPartition returns the partition of req, with CodeTransactionAbortable if it is not in the transaction.
 func (c *Coordinator) checkPartition(t *transaction, req *event.VerifyTxn) (partition, event.Code) {
-	if code := t.check(req.TransactionalID, req.Producer); code != event.CodeNone {
+	if code := checkProducer(t, req.TransactionalID, req.Producer); code != event.CodeNone {
 		return partition{}, code
 	}
-	topic, current := c.rt.Image().Partition(req.TP)
-	// This image may be behind, and sendUnsent would take the partition for deleted.
-	if current == nil || c.rt.Image().IsMirrored(topic.Name) {
+	topic, current := c.runtime.Image().Partition(req.TP)
+	// This broker's metadata may be behind the sender's. The partition must not be added yet, because sendUnsent would
+	// treat it as deleted and send no marker.
+	if current == nil || c.runtime.Image().IsMirrored(topic.Name) {
 		return partition{}, event.CodeCoordinatorNotAvailable
 	}
 	p := partition{topic.Name, current.Number}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/wire"
 )
 
@@ -19,11 +20,15 @@ const (
 	tagClientVersion = 2
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
+
+	// bumpingVersion is the transaction version from which the prepare record increases the epoch (KIP-890).
+	bumpingVersion = 2
 )
 
 // maxRecordSize bounds the bytes of the key and the value, in any state.
 func maxRecordSize(id event.TransactionalID, partitions partitionSet) int {
-	const fixedFields, perTopic = 80, 8
+	const fixedFields = 80
+	const perTopic = 8
 	size := fixedFields + len(id) + 4*len(partitions)
 	for i, p := range partitions {
 		if i == 0 || p.topic != partitions[i-1].topic {
@@ -40,17 +45,33 @@ func appendKey(dst []byte, id event.TransactionalID) []byte {
 	return append(w.Bytes(), id...)
 }
 
-// store writes t's record.
+// store writes t's record, which replaces all earlier ones.
 func (t *transaction) store() {
+	c := t.coordinator
+	if c.txns[t.id] != t {
+		invariant.Violated("TX-8: transactional ID %q is stored after it has expired", t.id)
+	}
 	t.recharge()
-	t.updatedAt = t.rt.Wall()
-	key := appendKey(t.buf[:0], t.id)
-	w := wire.NewWriter(key)
+	t.updatedAt = t.runtime.Wall()
+
+	key := appendKey(c.buf[:0], t.id)
+	c.buf = t.appendValue(key)
+	if invariant.Expensive && len(c.buf) > maxRecordSize(t.id, t.partitions) {
+		invariant.Violated("TX-9: the record of transactional ID %q has %d bytes, but only %d were allowed for",
+			t.id, len(c.buf), maxRecordSize(t.id, t.partitions))
+	}
+	t.runtime.Write(key, c.buf[len(key):])
+}
+
+// appendValue appends t's TransactionLogValue.
+func (t *transaction) appendValue(dst []byte) []byte {
+	w := wire.NewWriter(dst)
 	w.Int16(valueVersion)
 	w.Int64(t.producer.ID)
 	w.Int16(t.producer.Epoch)
 	w.Int32(t.timeoutMs)
 	w.Int8(int8(t.state))
+
 	topics := t.partitions.byTopic()
 	if t.state == event.TxnEmpty {
 		w.CompactNull()
@@ -65,25 +86,28 @@ func (t *transaction) store() {
 		}
 		w.Tags()
 	}
+
 	w.Int64(t.updatedAt)
 	w.Int64(t.startedAt)
 	w.Tags(t.tags()...)
-	t.buf = w.Bytes()
-	t.rt.Write(key, t.buf[len(key):])
+	return w.Bytes()
 }
 
 // tags returns the tagged fields that differ from their defaults.
 func (t *transaction) tags() []wire.Tag {
 	tags := make([]wire.Tag, 0, 4)
-	put := func(number uint32, v int64, size int) {
-		if v >= 0 {
-			tags = append(tags, wire.Tag{Number: number, Data: binary.BigEndian.AppendUint64(nil, uint64(v))[8-size:]})
+	// put adds a field of size bytes, unless the value is negative, which stands for none.
+	put := func(number uint32, value int64, size int) {
+		if value >= 0 {
+			data := binary.BigEndian.AppendUint64(nil, uint64(value))
+			tags = append(tags, wire.Tag{Number: number, Data: data[8-size:]})
 		}
 	}
+
 	put(tagPreviousID, t.previous.ID, 8)
 	put(tagNextID, t.nextID, 8)
 	if t.bumped {
-		put(tagClientVersion, 2, 2)
+		put(tagClientVersion, bumpingVersion, 2)
 	}
 	put(tagPreviousEpoch, int64(t.previous.Epoch), 2)
 	return tags
@@ -91,41 +115,54 @@ func (t *transaction) tags() []wire.Tag {
 
 // Replay implements coordinator.State. Like Kafka, it skips records of unknown types.
 func (c *Coordinator) Replay(key, value []byte) error {
-	k := wire.NewReader(key)
-	if k.Int16() != keyType {
+	keyReader := wire.NewReader(key)
+	kind := keyReader.Int16()
+	if kind != keyType {
 		return nil
 	}
-	id := event.TransactionalID(k.Raw(int(k.Uint16())))
+
+	id := event.TransactionalID(keyReader.Raw(int(keyReader.Uint16())))
 	if value == nil {
 		delete(c.txns, id)
-		return k.Err()
+		return keyReader.Err()
 	}
-	t := &transaction{Coordinator: c, id: id, previous: noProducer(), nextID: -1}
-	if err := cmp.Or(k.Err(), t.decode(wire.NewReader(value))); err != nil {
+
+	t := c.newTransaction(id)
+	err := t.decode(wire.NewReader(value))
+	if err = cmp.Or(keyReader.Err(), err); err != nil {
 		return fmt.Errorf("record for transactional ID %q: %w", id, err)
 	}
+
 	c.txns[id] = t
 	return nil
 }
 
+// decode reverses appendValue.
 func (t *transaction) decode(r *wire.Reader) error {
-	if v := r.Int16(); v != valueVersion {
-		return fmt.Errorf("value version %d is not supported", v)
+	version := r.Int16()
+	if version != valueVersion {
+		return fmt.Errorf("value version %d is not supported", version)
 	}
-	t.producer, t.timeoutMs = event.Producer{ID: r.Int64(), Epoch: r.Int16()}, r.Int32()
+	t.producer = event.Producer{ID: r.Int64(), Epoch: r.Int16()}
+	t.timeoutMs = r.Int32()
 	t.state = event.TxnState(r.Int8())
 	if t.state < event.TxnEmpty || t.state > event.TxnCompleteAbort {
 		return fmt.Errorf("state %d is not supported", t.state)
 	}
+
 	var partitions []partition
-	for topics, _ := r.CompactNullableArray(3); topics > 0; topics-- {
+	topics, _ := r.CompactNullableArray(3) // null reads as empty
+	for range topics {
 		name := r.CompactString()
 		for range r.CompactArray(4) {
 			partitions = append(partitions, partition{name, r.Int32()})
 		}
 		r.SkipTags()
 	}
-	t.partitions, t.updatedAt, t.startedAt = t.partitions.union(partitions), r.Int64(), r.Int64()
+	t.partitions = t.partitions.union(partitions)
+
+	t.updatedAt = r.Int64()
+	t.startedAt = r.Int64()
 	for tag, field := range r.Tags() {
 		switch tag {
 		case tagPreviousID:
@@ -133,7 +170,7 @@ func (t *transaction) decode(r *wire.Reader) error {
 		case tagNextID:
 			t.nextID = field.Int64()
 		case tagClientVersion:
-			t.bumped = field.Int16() >= 2
+			t.bumped = field.Int16() >= bumpingVersion
 		case tagPreviousEpoch:
 			t.previous.Epoch = field.Int16()
 		}

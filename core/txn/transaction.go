@@ -5,14 +5,16 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/timer"
 )
 
 // transaction is a transactional ID with its current or last transaction.
 type transaction struct {
-	*Coordinator
-	id event.TransactionalID
+	coordinator *Coordinator
+	runtime     *coordinator.Partition
+	id          event.TransactionalID
 
 	// Stored fields.
 	producer event.Producer
@@ -26,13 +28,17 @@ type transaction struct {
 	partitions           partitionSet
 	updatedAt, startedAt int64 // Unix milliseconds
 
-	timer           coordinator.Timer // by state: the transaction timeout, the marker retry or the ID's expiry
-	awaitingMarkers waitList
+	timer           coordinator.Timer   // by state: the transaction timeout, the marker retry or the ID's expiry
+	awaitingMarkers waitList            // calls that arrived while it is prepared
 	deferredAdds    []*coordinator.Call // see deferAdd
-	preparedAt      event.Time          // or when the prepare record was loaded
+	preparedAt      event.Time          // when the prepare record was written or loaded
 	unsent          []partition         // markers to send again
 	backoff         timer.Backoff
 	charged         int // bytes; see recharge
+}
+
+func (c *Coordinator) newTransaction(id event.TransactionalID) *transaction {
+	return &transaction{coordinator: c, runtime: c.runtime, id: id, previous: noProducer(), nextID: -1}
 }
 
 // transactionBytes is the approximate memory of a transaction with its timer and map entry.
@@ -40,7 +46,7 @@ const transactionBytes = 512
 
 // recharge updates the transaction's charge against the memory limit.
 func (t *transaction) recharge() {
-	t.rt.Charge(&t.charged, transactionBytes+len(t.id)+t.partitions.footprint())
+	t.runtime.Charge(&t.charged, transactionBytes+len(t.id)+t.partitions.footprint())
 }
 
 // lastEpoch is the highest epoch that a producer gets (TX-4).
@@ -48,50 +54,87 @@ const lastEpoch = math.MaxInt16 - 1
 
 func noProducer() event.Producer { return event.Producer{ID: -1, Epoch: -1} }
 
+// prepared reports whether the outcome is decided, and markers remain to be written.
 func (t *transaction) prepared() bool {
 	return t.state == event.TxnPrepareCommit || t.state == event.TxnPrepareAbort
 }
 
-// check returns an error unless p is the current producer of t, which may be nil.
-func (t *transaction) check(id event.TransactionalID, p event.Producer) event.Code {
+func (t *transaction) completed() bool {
+	return t.state == event.TxnCompleteCommit || t.state == event.TxnCompleteAbort
+}
+
+func (t *transaction) setState(next event.TxnState) {
+	if !t.canChangeState(next) {
+		invariant.Violated("TX-3: transactional ID %q changes from %s to %s", t.id, t.state, next)
+	}
+	t.state = next
+}
+
+// canChangeState reports whether the state diagram has a transition to next.
+func (t *transaction) canChangeState(next event.TxnState) bool {
+	switch next {
+	case event.TxnEmpty, event.TxnOngoing:
+		return t.state == event.TxnEmpty || t.completed()
+	case event.TxnPrepareCommit:
+		return t.state == event.TxnOngoing
+	case event.TxnPrepareAbort:
+		return !t.prepared()
+	case event.TxnCompleteCommit:
+		return t.state == event.TxnPrepareCommit
+	case event.TxnCompleteAbort:
+		return t.state == event.TxnPrepareAbort
+	}
+	return false
+}
+
+// checkProducer returns an error code unless p is the current producer of t, which is nil if id is unknown.
+func checkProducer(t *transaction, id event.TransactionalID, p event.Producer) event.Code {
 	switch {
 	case id == "":
 		return event.CodeInvalidRequest
-	case t == nil || p.ID != t.producer.ID && !t.wasProducer(p):
+	case t == nil:
 		return event.CodeInvalidProducerIDMapping
-	case p != t.producer:
+	case p == t.producer:
+		return event.CodeNone
+	case p.ID == t.producer.ID || t.wasProducer(p):
 		return event.CodeProducerFenced
 	}
-	return event.CodeNone
+	return event.CodeInvalidProducerIDMapping
 }
 
+// wasProducer reports whether p is the current client, with the ID and epoch that it had before the last bump.
 func (t *transaction) wasProducer(p event.Producer) bool { return p == t.previous && p != noProducer() }
 
 // canBump reports whether the epoch can increase now. The last epoch needs a new producer ID.
-func (t *transaction) canBump() bool { return t.producer.Epoch < lastEpoch || t.reserveID() }
+func (t *transaction) canBump() bool { return t.producer.Epoch < lastEpoch || t.coordinator.hasID() }
 
 // initProducer gives the caller a new epoch, after aborting any ongoing transaction. A caller that names its current
 // epoch gets a new one only if no other client has taken over (KIP-360).
 func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *event.InitProducerID) {
-	caller := event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	switch {
-	case len(req.TransactionalID) > min(math.MaxInt16, c.rt.MaxRecord()/2):
+	case len(req.TransactionalID) > min(math.MaxInt16, c.runtime.MaxRecord()/2):
 		c.fail(call, event.CodeInvalidRequest)
+		return
 	case req.TimeoutMs <= 0 || req.TimeoutMs > c.cfg.maxTimeoutMs:
 		c.fail(call, event.CodeInvalidTransactionTimeout)
-	case t == nil && (len(c.txns) >= c.cfg.maxIDs || !c.rt.CanAddKey()):
-		c.fail(call, event.CodePolicyViolation)
-	case t == nil && !c.reserveID(), t != nil && !t.canBump():
-		c.hold(&c.awaitingIDs, call)
+		return
 	case t == nil:
-		t = &transaction{Coordinator: c, id: event.TransactionalID(req.TransactionalID), nextID: -1}
-		c.txns[t.id] = t
-		t.grant(call, req, event.Producer{ID: c.takeID(), Epoch: c.cfg.FirstEpoch})
+		c.initFirstProducer(call, req)
+		return
+	case !t.canBump():
+		c.awaitIDs(call)
+		return
+	}
+
+	caller := event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	switch {
 	case t.wasProducer(caller) && t.state != event.TxnOngoing:
+		// The epoch has already been increased for this client, which has not learned of it yet.
 		t.grant(call, req, t.producer)
 	case caller != noProducer() && caller != t.producer:
 		c.fail(call, event.CodeProducerFenced)
 	case t.state == event.TxnOngoing:
+		// The call is served again once the abort is complete.
 		c.hold(&t.awaitingMarkers, call)
 		t.bump(caller)
 		t.prepare(event.TxnPrepareAbort)
@@ -102,11 +145,31 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 	}
 }
 
+// initFirstProducer is initProducer for a transactional ID that does not exist yet.
+func (c *Coordinator) initFirstProducer(call *coordinator.Call, req *event.InitProducerID) {
+	if len(c.txns) >= c.cfg.maxIDs || !c.runtime.CanAddKey() {
+		c.fail(call, event.CodePolicyViolation)
+		return
+	}
+	if !c.hasID() {
+		c.awaitIDs(call)
+		return
+	}
+
+	t := c.newTransaction(event.TransactionalID(req.TransactionalID))
+	c.txns[t.id] = t
+	t.grant(call, req, event.Producer{ID: c.takeID(), Epoch: c.cfg.FirstEpoch})
+}
+
 // grant makes the caller of InitProducerID the producer p.
 func (t *transaction) grant(call *coordinator.Call, req *event.InitProducerID, p event.Producer) {
-	t.producer, t.previous = p, event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	t.state, t.timeoutMs, t.startedAt = event.TxnEmpty, req.TimeoutMs, -1
+	t.setState(event.TxnEmpty)
+	t.producer = p
+	t.previous = event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	t.timeoutMs = req.TimeoutMs
+	t.startedAt = -1
 	t.store()
+
 	t.scheduleTimeout()
 	t.replyProducer(call)
 }
@@ -115,44 +178,58 @@ func (t *transaction) grant(call *coordinator.Call, req *event.InitProducerID, p
 func (t *transaction) replyProducer(call *coordinator.Call) {
 	reply := &event.InitProducerIDReply{ProducerID: t.producer.ID, ProducerEpoch: t.producer.Epoch}
 	if t.nextID >= 0 {
-		reply.ProducerID, reply.ProducerEpoch = t.nextID, 0
+		reply.ProducerID = t.nextID
+		reply.ProducerEpoch = 0
 	}
-	t.rt.Reply(call, reply)
+	t.runtime.Reply(call, reply)
 }
 
+// endTransaction serves EndTxn for t, which may be nil. It responds once the outcome is committed, without waiting for
+// the markers.
 func (c *Coordinator) endTransaction(call *coordinator.Call, t *transaction, req *event.EndTxn) {
-	prepare, complete := event.TxnPrepareAbort, event.TxnCompleteAbort
+	prepared, completed := event.TxnPrepareAbort, event.TxnCompleteAbort
 	if req.Commit {
-		prepare, complete = event.TxnPrepareCommit, event.TxnCompleteCommit
+		prepared = event.TxnPrepareCommit
+		completed = event.TxnCompleteCommit
 	}
-	code := t.check(req.TransactionalID, req.Producer)
+	code := checkProducer(t, req.TransactionalID, req.Producer)
 	if mutant.Enabled(mutant.TxnEndUnfenced) {
 		if code == event.CodeProducerFenced {
 			code = event.CodeNone
 		}
 	}
-	retry := t != nil && t.state >= event.TxnCompleteCommit &&
-		(req.Bump && t.wasProducer(req.Producer) || !req.Bump && code == event.CodeNone)
+
+	// A client that missed the response repeats its request with the epoch that it had then.
+	isRetry := false
+	if t != nil && t.completed() {
+		if req.Bump {
+			isRetry = t.wasProducer(req.Producer)
+		} else {
+			isRetry = code == event.CodeNone
+		}
+	}
+	// A version 2 client may abort at any time, because it cannot know whether a failed write added a partition.
+	allowedWhileIdle := req.Bump && !req.Commit
+
 	switch {
-	case retry && t.state == complete:
-		t.store() // TX-5
+	case isRetry && t.state == completed:
+		t.store() // nothing has changed, but the write shows that this coordinator still leads (TX-5)
 		t.replyProducer(call)
-	case retry:
+	case isRetry:
 		c.fail(call, event.CodeInvalidTxnState)
 	case code != event.CodeNone:
 		c.fail(call, code)
-	case t.state != event.TxnOngoing && (req.Commit || !req.Bump):
-		// A version 2 client may abort at any time, because it cannot know whether a failed write added a partition.
+	case t.state != event.TxnOngoing && !allowedWhileIdle:
 		c.fail(call, event.CodeInvalidTxnState)
 	case req.Bump && !t.canBump():
-		c.hold(&c.awaitingIDs, call)
+		c.awaitIDs(call)
 	default:
 		if req.Bump {
 			t.bump(t.producer)
 		} else {
 			t.previous = noProducer() // the current epoch is in use, so it must not be granted again
 		}
-		t.prepare(prepare)
+		t.prepare(prepared)
 		t.replyProducer(call)
 	}
 }
@@ -160,37 +237,52 @@ func (c *Coordinator) endTransaction(call *coordinator.Call, t *transaction, req
 // bump increases the epoch for the markers, which makes the partitions reject late writes. It requires canBump.
 func (t *transaction) bump(previous event.Producer) {
 	if t.producer.Epoch >= lastEpoch {
-		t.nextID = t.takeID()
+		t.nextID = t.coordinator.takeID()
 	}
 	if mutant.Enabled(mutant.TxnEpochOverflows) {
 		t.nextID = -1
 	}
 	t.producer.Epoch++
-	t.previous, t.bumped = previous, true
+	t.previous = previous
+	t.bumped = true
 }
 
 // scheduleTimeout starts the timer of a transaction that is not prepared. A stored time that is in the future, by
 // this broker's clock, counts as now.
 func (t *transaction) scheduleTimeout() {
-	since, limit := t.updatedAt, int64(t.cfg.expirationMs)
+	since := t.updatedAt
+	limitMs := int64(t.coordinator.cfg.expirationMs)
 	if t.state == event.TxnOngoing {
-		since, limit = t.startedAt, int64(t.timeoutMs)
+		since = t.startedAt
+		limitMs = int64(t.timeoutMs)
 	}
-	elapsed := min(max(t.rt.Wall()-since, 0), limit)
-	t.rt.Schedule(&t.timer, event.Time(limit-elapsed)*event.Millisecond, t.onTimeout)
+	elapsedMs := min(max(t.runtime.Wall()-since, 0), limitMs)
+	t.runtime.Schedule(&t.timer, event.Time(limitMs-elapsedMs)*event.Millisecond, t.onTimeout)
 }
 
 // onTimeout aborts an ongoing transaction, or deletes an idle ID.
 func (t *transaction) onTimeout() {
-	switch ongoing := t.state == event.TxnOngoing; {
-	case t.rt.Unwritable().Code != event.CodeNone || ongoing && !t.canBump():
-		t.rt.Schedule(&t.timer, maxBackoff, t.onTimeout)
-	case ongoing:
+	switch {
+	case t.runtime.Unwritable().Code != event.CodeNone:
+		t.runtime.Schedule(&t.timer, maxBackoff, t.onTimeout)
+	case t.state != event.TxnOngoing:
+		t.expire()
+	case !t.canBump():
+		t.coordinator.requestIDs()
+		t.runtime.Schedule(&t.timer, maxBackoff, t.onTimeout)
+	default:
 		t.bump(t.producer)
 		t.prepare(event.TxnPrepareAbort)
-	default:
-		t.rt.Write(appendKey(nil, t.id), nil)
-		delete(t.txns, t.id)
-		t.rt.Charge(&t.charged, 0)
 	}
+}
+
+// expire deletes an idle transactional ID.
+func (t *transaction) expire() {
+	if t.prepared() || len(t.awaitingMarkers.calls) > 0 {
+		invariant.Violated("TX-8: transactional ID %q expires in state %s, with %d calls waiting for markers",
+			t.id, t.state, len(t.awaitingMarkers.calls))
+	}
+	t.runtime.Write(appendKey(nil, t.id), nil)
+	delete(t.coordinator.txns, t.id)
+	t.runtime.Charge(&t.charged, 0)
 }
