@@ -81,7 +81,9 @@ func newCleaner(s *Shard) *cleaner {
 
 // deadline returns when the cleaner next needs a tick.
 func (c *cleaner) deadline() event.Time {
-	if !c.enabled || c.cfg.Backoff == 0 || c.reading || c.writing || c.store.State() != store.Ready {
+	enabled := c.enabled && c.cfg.Backoff != 0
+	waiting := c.reading || c.writing || c.store.State() != store.Ready
+	if !enabled || waiting {
 		return event.Never
 	}
 	return c.at
@@ -99,10 +101,15 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	if c.job != nil {
 		c.validate(out)
 	}
-	switch {
-	case c.writing:
+	if c.writing {
 		c.write(ev.Wall, out)
-	case ev.Kind != event.KindTick || ev.Now < c.deadline():
+		return
+	}
+	if ev.Kind != event.KindTick || ev.Now < c.deadline() {
+		return
+	}
+
+	switch {
 	case c.job == nil:
 		c.findWork(ev.Now, ev.Wall, out)
 	case len(c.job.input.Batches) == 0:
@@ -110,9 +117,10 @@ func (c *cleaner) step(ev *event.Event, out *event.Buf) {
 	default:
 		before := c.stats.BytesRead + c.stats.BytesWritten
 		c.process(ev.Wall, out)
+		bytes := c.stats.BytesRead + c.stats.BytesWritten - before
 		c.at = ev.Now
 		if c.cfg.Rate > 0 {
-			c.at += event.Time(c.stats.BytesRead+c.stats.BytesWritten-before) * event.Second / event.Time(c.cfg.Rate)
+			c.at += event.Time(bytes) * event.Second / event.Time(c.cfg.Rate)
 		}
 	}
 }
@@ -124,49 +132,68 @@ func isCleanable(p *partition) bool {
 
 // findWork starts a pass over the next log that needs one.
 func (c *cleaner) findWork(now event.Time, wall int64, out *event.Buf) {
-	list := c.store.Partitions()
-	at, _ := slices.BinarySearchFunc(list, c.from, func(p *store.Partition, tp event.TP) int {
+	logs := c.store.Partitions()
+	first, _ := slices.BinarySearchFunc(logs, c.from, func(p *store.Partition, tp event.TP) int {
 		return p.TP().Compare(tp)
 	})
 	c.at = now
-	for cost := 0; at < len(list) && !c.store.Full(); at++ {
-		c.from = list[at].TP()
-		if cost > cleanerStepSegments {
-			return
+
+	segments := 0
+	for _, stored := range logs[first:] {
+		if c.store.Full() {
+			break
 		}
-		cost += len(list[at].Log().Segments())
-		if p := c.partitions[c.from]; isCleanable(p) && c.beginPass(p, now, wall, out) {
+		c.from = stored.TP()
+		if segments > cleanerStepSegments {
+			return // the next step continues here
+		}
+		segments += len(stored.Log().Segments())
+
+		p := c.partitions[c.from]
+		if !isCleanable(p) {
+			continue
+		}
+		began := c.beginPass(p, now, wall, out)
+		if began {
 			c.from.Partition++
 			return
 		}
 	}
+
+	// The round is over. The next one starts at once if this one completed a pass.
 	if !c.progress {
 		c.at += c.cfg.Backoff
 	}
-	c.from, c.progress = event.TP{}, false
+	c.from = event.TP{}
+	c.progress = false
 }
 
 // beginPass starts a pass over the log of p, and reports whether one was due.
 func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event.Buf) bool {
-	l, policy := p.log.Log(), p.replica.Assignment().Limits.Compaction
+	l := p.log.Log()
+	policy := p.replica.Assignment().Limits.Compaction
 	if now >= p.rollAt && compact.NeedsRoll(l, policy, wall) && c.store.AppendCapacity() > 0 {
 		out.Hit("shard/compaction-rolled")
 		c.store.Rewriter().Roll(p.log, out)
 		p.rollAt = now + c.cfg.Backoff
 	}
+
 	committed := min(p.replica.HighWatermark(), l.Flushed())
 	stable := p.lastStable(committed)
 	if mutant.Enabled(mutant.TxnCompactsUnstable) {
 		stable = committed
 	}
+
 	r, due := compact.Plan(l, policy, stable, wall, now >= p.purgeAt)
 	if !due {
 		return false
 	}
+
 	largest := c.store.MaxBatch()
 	if p.replica.Assignment().Level >= event.Level2 {
 		largest = c.store.LargestBatch()
 	}
+
 	pass := compact.NewPass(compact.Config{
 		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: largest,
 		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
@@ -178,10 +205,12 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 
 // validate ends the pass if its log has changed, other than by appends or by trims that leave its input in place.
 func (c *cleaner) validate(out *event.Buf) {
-	x, l := c.job, c.job.log.Log()
+	job := c.job
+	l := job.log.Log()
+	sameLog := c.partitions[job.p.tp] == job.p && job.p.log == job.log && l.Generation() == job.generation
+	trimmed := sameLog && (l.Start() > job.next || job.end > 0 && l.Segments()[0].Base > job.base)
 	switch {
-	case c.store.State() != store.Ready || c.partitions[x.p.tp] != x.p || x.p.log != x.log || !isCleanable(x.p) ||
-		l.Generation() != x.generation || l.Start() > x.next || x.end > 0 && l.Segments()[0].Base > x.base:
+	case c.store.State() != store.Ready || !sameLog || !isCleanable(job.p) || trimmed:
 		out.Hit("shard/compaction-interrupted")
 		c.endPass(out)
 	case c.store.Full():
@@ -191,6 +220,7 @@ func (c *cleaner) validate(out *event.Buf) {
 
 const reasonNoSpace = "the disk is full; free enough space for one segment"
 
+// fail ends the pass, and records why for the metrics.
 func (c *cleaner) fail(reason string, out *event.Buf) {
 	out.Hit("shard/compaction-failed")
 	c.stats.Failures++
@@ -205,29 +235,35 @@ func (c *cleaner) endPass(out *event.Buf) {
 		c.job.input.Drop(out)
 		c.job.ahead.discard(out)
 		c.store.Rewriter().Abandon()
-		c.job, c.writing = nil, false
+		c.job = nil
+		c.writing = false
 	}
 }
 
 // startRead reads the next batches, from the log start offset if the scan has just ended.
 func (c *cleaner) startRead(out *event.Buf) {
-	x, l := c.job, c.job.log.Log()
-	if !x.scanned && x.next >= x.pass.End {
-		x.scanned, x.next = true, l.Start()
-		if x.next >= x.pass.End {
+	job := c.job
+	l := c.job.log.Log()
+	if !job.scanned && job.next >= job.pass.End {
+		job.scanned = true
+		job.next = l.Start()
+		if job.next >= job.pass.End {
 			c.endPass(out)
 			return
 		}
 	}
-	ahead := x.ahead
-	c.reading, x.ahead = true, nil
-	if ahead != nil && ahead.from == x.next {
+
+	ahead := job.ahead
+	c.reading = true
+	job.ahead = nil
+	if ahead != nil && ahead.from == job.next {
 		ahead.claim(c, out)
 		return
 	}
+
 	ahead.discard(out)
 	c.read(store.Read{
-		TP: x.p.tp, From: x.next, To: l.Segments()[l.Find(x.next)].End, Bytes: c.readBytes, Whole: true, Beyond: true,
+		TP: job.p.tp, From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes, Whole: true, Beyond: true,
 	}, out)
 }
 
@@ -239,13 +275,17 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 		c.endPass(out)
 		return
 	}
-	x := c.job
-	x.input, x.ahead, c.reading = *done, startReadAhead(s, done, out), true
-	findAborted(s, x.p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
+
+	job := c.job
+	job.input = *done
+	job.ahead = startReadAhead(s, done, out)
+	c.reading = true
+	findAborted(s, job.p, done, func(aborted producer.Aborted, code event.Code, out *event.Buf) {
 		if mutant.Enabled(mutant.TxnAbortedDisplaces) {
 			aborted = nil
 		}
-		x.pass.Aborted, c.reading = aborted, false
+		job.pass.Aborted = aborted
+		c.reading = false
 		if code != event.CodeNone {
 			c.endPass(out)
 		}
@@ -254,9 +294,9 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 
 // process scans or filters one step's worth of input.
 func (c *cleaner) process(wall int64, out *event.Buf) {
-	x := c.job
-	in := &x.input
-	for limit := x.pass.Work + cleanerStepBytes; len(in.Batches) > 0 && x.pass.Work < limit; {
+	job := c.job
+	in := &job.input
+	for limit := job.pass.Work + cleanerStepBytes; len(in.Batches) > 0 && job.pass.Work < limit; {
 		b := firstBatch(in.Batches)
 		in.Batches[0] = in.Batches[0][len(b):]
 		if len(in.Batches[0]) == 0 {
@@ -267,32 +307,36 @@ func (c *cleaner) process(wall int64, out *event.Buf) {
 			return
 		}
 		c.stats.BytesRead += uint64(len(b))
-		x.next = b.NextOffset()
-		if !x.scanned && x.next >= x.pass.End {
+		job.next = b.NextOffset()
+		if !job.scanned && job.next >= job.pass.End {
 			in.Batches = nil
 		}
 	}
+
 	if len(in.Batches) == 0 {
 		in.Drop(out)
 	}
-	if x.scanned {
+	if job.scanned {
 		c.write(wall, out)
 	}
 }
 
+// processBatch adds b to the key map during the scan. Afterwards it filters b into the segment being written, which
+// it begins if necessary.
 func (c *cleaner) processBatch(b record.Batch) error {
-	x := c.job
-	if !x.scanned {
-		return x.pass.Scan(b)
+	job := c.job
+	if !job.scanned {
+		return job.pass.Scan(b)
 	}
-	if x.end == 0 {
-		x.base = b.BaseOffset()
-		x.end = compact.GroupEnd(x.log.Log(), &x.p.replica.Assignment().Limits, x.base, x.pass.End)
-		c.store.Rewriter().Begin(x.log, x.base)
+	if job.end == 0 {
+		job.base = b.BaseOffset()
+		job.end = compact.GroupEnd(job.log.Log(), &job.p.replica.Assignment().Limits, job.base, job.pass.End)
+		c.store.Rewriter().Begin(job.log, job.base)
 	}
-	return x.pass.Filter(b, c.emit)
+	return job.pass.Filter(b, c.emit)
 }
 
+// emit receives the batches that the pass keeps.
 func (c *cleaner) emit(b record.Batch) {
 	c.stats.BytesWritten += uint64(len(b))
 	c.store.Rewriter().Add(b)
@@ -300,25 +344,30 @@ func (c *cleaner) emit(b record.Batch) {
 
 // write writes the filtered batches, and replaces the group of segments once all of it is filtered.
 func (c *cleaner) write(wall int64, out *event.Buf) {
-	x, l := c.job, c.job.log.Log()
+	job := c.job
+	l := c.job.log.Log()
 	var status store.RewriteStatus
-	if x.next < x.end {
+	if job.next < job.end {
 		status = c.store.Rewriter().Write(out)
 	} else {
-		x.pass.Flush(c.emit)
-		status = c.store.Rewriter().Commit(x.pass.State(l.Compaction(), x.end, wall), out)
+		job.pass.Flush(c.emit)
+		status = c.store.Rewriter().Commit(job.pass.State(l.Compaction(), job.end, wall), out)
 	}
+
 	c.writing = status == store.RewritePending
 	switch {
 	case status == store.RewriteNoSpace:
 		c.fail(reasonNoSpace, out)
-	case c.writing || x.next < x.end:
-	case x.end < x.pass.End:
-		x.generation, x.end = l.Generation(), 0
+	case c.writing || job.next < job.end:
+// The group of segments is not finished yet.
+	case job.end < job.pass.End:
+// The next batch begins another group.
+		job.generation = l.Generation()
+		job.end = 0
 	default:
 		out.Hit("shard/compacted")
 		c.stats.Passes++
-		c.stats.RecordsRemoved += uint64(x.pass.Removed)
+		c.stats.RecordsRemoved += uint64(job.pass.Removed)
 		c.progress = true
 		c.endPass(out)
 	}

@@ -20,8 +20,10 @@ func startReadAhead(s *Shard, previous *store.ReadDone, out *event.Buf) *readAhe
 	r := previous.Read
 	for last := [][]byte{previous.Batches[len(previous.Batches)-1]}; len(last[0]) > 0; {
 		b := firstBatch(last)
-		r.From, last[0] = b.NextOffset(), last[0][len(b):]
+		r.From = b.NextOffset()
+		last[0] = last[0][len(b):]
 	}
+
 	if r.From >= r.To {
 		return nil
 	}

@@ -45,20 +45,29 @@ func (p *partition) isRemote(offset int64) bool {
 
 // divergesFromTier reports whether the leader p must not use its log until that has been restarted.
 func (p *partition) divergesFromTier() bool {
-	return p.tier.state.Active && p.replica.Role() == replica.Leader && (p.tier.restarting ||
-		len(p.log.Damaged()) == 0 && tier.Diverged(&p.tier.state, p.log.Log(), p.replica.Assignment().Recovering))
+	if !p.tier.state.Active || p.replica.Role() != replica.Leader {
+		return false
+	}
+	if p.tier.restarting {
+		return true
+	}
+	intact := len(p.log.Damaged()) == 0
+	return intact && tier.Diverged(&p.tier.state, p.log.Log(), p.replica.Assignment().Recovering)
 }
 
 // assignTier starts, updates or ends the tiered storage of p after its replica has applied a.
 func (s *Shard) assignTier(p *partition, a *event.Assignment) {
 	previous := p.tier.leader
 	p.tier.state = a.Tier.State
-	if previous != nil && previous.Epoch() == a.LeaderEpoch { // a second one in the epoch would reuse object IDs
+	// An epoch keeps its tier.Partition, because a second one would reuse the IDs of its objects.
+	if previous != nil && previous.Epoch() == a.LeaderEpoch {
 		previous.Assign(a)
 		return
 	}
+
 	p.closeTier()
-	if p.replica.Role() == replica.Leader && (a.Limits.Tier.Enabled || a.Tier.State.Version > 0) {
+	everTiered := a.Limits.Tier.Enabled || a.Tier.State.Version > 0
+	if p.replica.Role() == replica.Leader && everTiered {
 		p.tier.leader = s.tier.Lead(a, tieredReplica{s, p}, previous)
 	}
 }
@@ -72,33 +81,38 @@ func (p *partition) closeTier() {
 
 // tieredReplica implements tier.Replica.
 type tieredReplica struct {
-	s *Shard
-	p *partition
+	shard     *Shard
+	partition *partition
 }
 
 func (r tieredReplica) Prepare(out *event.Buf) bool {
-	s, p := r.s, r.p
-	switch {
-	case s.store.State() != store.Ready || p.replica.Role() != replica.Leader:
+	s, p := r.shard, r.partition
+	if s.store.State() != store.Ready || p.replica.Role() != replica.Leader {
 		return false
-	case p.tier.restarting:
+	}
+
+	if p.tier.restarting {
 		p.tier.restarting = !s.store.IsCreateDurable(p.log)
 		s.refreshWatches(p)
-	case p.divergesFromTier() && s.resetLog(p, p.tier.state.End, nil, out):
-		out.Hit("shard/log-restarted-at-tier")
-		p.tier.restarting, s.isr.led = true, nil
-		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
+	} else if p.divergesFromTier() {
+		restarted := s.resetLog(p, p.tier.state.End, nil, out)
+		if restarted {
+			out.Hit("shard/log-restarted-at-tier")
+			p.tier.restarting = true
+			s.isr.led = nil
+			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
+		}
 	}
 	return !p.divergesFromTier()
 }
 
 func (r tieredReplica) Local() tier.Local {
-	p := r.p
+	p := r.partition
 	local := tier.Local{Log: p.log.Log(), Start: p.log.StagedStart()}
 	local.Committed = min(p.replica.HighWatermark(), local.Log.Flushed())
 	local.Stable = p.lastStable(local.Committed)
-	for _, x := range p.trims {
-		local.DeleteBefore = max(local.DeleteBefore, x.start)
+	for _, trim := range p.trims {
+		local.DeleteBefore = max(local.DeleteBefore, trim.start)
 	}
 	if damage := p.log.Damaged(); len(damage) > 0 {
 		local.DamageEnd = damage[0].To
@@ -107,58 +121,64 @@ func (r tieredReplica) Local() tier.Local {
 }
 
 func (r tieredReplica) Trim(start int64, out *event.Buf) bool {
-	if !r.s.store.CanTrim() {
+	if !r.shard.store.CanTrim() {
 		return false
 	}
-	r.s.advanceLogStart(r.p, start, out)
+	r.shard.advanceLogStart(r.partition, start, out)
 	return true
 }
 
-func (r tieredReplica) OnRemoteData() { r.s.refreshWatches(r.p) }
+func (r tieredReplica) OnRemoteData() { r.shard.refreshWatches(r.partition) }
 
 func (r tieredReplica) Read(from, to, bytes int64, then func([][]byte, producer.Aborted), out *event.Buf) {
-	s, x := r.s, &uploadRead{r.p, then}
+	s := r.shard
 	if s.store.State() != store.Ready {
 		then(nil, nil)
 		return
 	}
-	read := store.Read{TP: r.p.tp, From: from, To: to, Bytes: bytes, Whole: true, Beyond: true}
-	done, now := s.readLog(read, x, 0, out)
+
+	receiver := &uploadRead{r.partition, then}
+	read := store.Read{TP: r.partition.tp, From: from, To: to, Bytes: bytes, Whole: true, Beyond: true}
+	done, now := s.readLog(read, receiver, 0, out)
 	if now {
-		x.onRead(s, 0, &done, out)
+		receiver.onRead(s, 0, &done, out)
 	}
 }
 
 // uploadRead is a read of the local log for an upload.
 type uploadRead struct {
-	p    *partition
-	then func([][]byte, producer.Aborted)
+	partition *partition
+	then      func([][]byte, producer.Aborted)
 }
 
-func (x *uploadRead) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) {
+// onRead implements readReceiver. It finds the aborted transactions among the batches before it passes them on.
+func (u *uploadRead) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) {
 	finish := func(aborted producer.Aborted, code event.Code, out *event.Buf) {
 		if code != event.CodeNone {
 			done.Batches = nil
 		}
-		x.then(done.Batches, aborted)
+		u.then(done.Batches, aborted)
 		done.Drop(out)
 	}
 	if done.Code != event.CodeNone || len(done.Batches) == 0 {
 		finish(nil, event.CodeKafkaStorageError, out)
 		return
 	}
-	findAborted(s, x.p, done, finish, out)
+	findAborted(s, u.partition, done, finish, out)
 }
 
 // remoteFetchState fills in st for a consumer at a remote offset. Nothing is readable until the data is cached, so a
 // slow store delays neither the other partitions of the fetch nor its max_wait.
 func remoteFetchState(p *partition, item *event.ShardFetchItem, st *event.ShardFetchState) {
-	if p.tier.leader == nil { // between two leader epochs
+	if p.tier.leader == nil { // the replica is between two leader epochs
 		st.Code = event.CodeNotLeaderOrFollower
 		return
 	}
-	switch bytes, a := p.tier.leader.Probe(item.Offset); a {
-	case tier.Ready: // waiting for min_bytes would not add to what a read returns
+
+	bytes, availability := p.tier.leader.Probe(item.Offset)
+	switch availability {
+	case tier.Ready:
+		// Waiting for min_bytes would not add to what a read returns, so the item counts as full.
 		st.Bytes = max(bytes, int64(item.MaxBytes))
 	case tier.Failed:
 		st.Code = event.CodeKafkaStorageError
@@ -168,35 +188,43 @@ func remoteFetchState(p *partition, item *event.ShardFetchItem, st *event.ShardF
 // readRemote completes item i from remote storage. If the data is not cached, it tries again until deadline. If
 // compaction has emptied all remaining remote batches, the read continues in the local log.
 func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.Time, out *event.Buf) {
-	g, r := &w.grants[i], &w.data.Results[i]
-	to, bytes := r.HighWatermark, s.responseMemory.available(g.Bytes)
-	if g.Item.ReadCommitted {
-		to = r.LastStable
+	grant := &w.grants[i]
+	result := &w.data.Results[i]
+	to := result.HighWatermark
+	if grant.Item.ReadCommitted {
+		to = result.LastStable
 	}
-	found, a := p.tier.leader.Read(g.Item.Offset, to, bytes, g.Whole)
+	bytes := s.responseMemory.available(grant.Bytes)
+	found, availability := p.tier.leader.Read(grant.Item.Offset, to, bytes, grant.Whole)
+
+	emptiedByCompaction := availability == tier.Ready && len(found.Batches) == 0 && found.Next >= p.log.Log().Start()
 	switch {
-	case a == tier.Loading && s.now < deadline:
+	case availability == tier.Loading && s.now < deadline:
 		out.Hit("shard/remote-read-waits")
 		p.tier.leader.Wait(func() { s.beginRead(w, i, deadline, s.out) })
 		return
-	case a == tier.Failed:
-		r.Code = event.CodeKafkaStorageError
-	case a == tier.Ready && len(found.Batches) == 0 && found.Next >= p.log.Log().Start():
-		g.Item.Offset, g.Item.LastFetchedEpoch = found.Next, -1
+	case availability == tier.Failed:
+		result.Code = event.CodeKafkaStorageError
+	case emptiedByCompaction:
+		grant.Item.Offset = found.Next
+		grant.Item.LastFetchedEpoch = -1
 		s.beginRead(w, i, deadline, out)
 		return
-	case bytes < g.Bytes && len(found.Batches) > 0: // memory is short, and a cached buffer may be far larger
-		r.Records = [][]byte{slices.Concat(found.Batches...)}
+	case bytes < grant.Bytes && len(found.Batches) > 0:
+		// Response memory is short, so the batches are copied. The buffers that hold them may be far larger.
+		result.Records = [][]byte{slices.Concat(found.Batches...)}
 		for _, memory := range found.Held {
 			out.Drop(memory)
 		}
 	default:
 		out.Hit("shard/remote-read")
-		r.Records, w.data.Held = found.Batches, append(w.data.Held, found.Held...)
+		result.Records = found.Batches
+		w.data.Held = append(w.data.Held, found.Held...)
 		s.responseMemory.pin(found.Held)
 	}
-	if g.Item.ReadCommitted {
-		r.Aborted = found.Aborted.ForFetch()
+
+	if grant.Item.ReadCommitted {
+		result.Aborted = found.Aborted.ForFetch()
 	}
 	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
 	w.finish(s, out)
@@ -204,38 +232,46 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 
 // findRemote extends a search by timestamp to the records before the local log, and completes item i. The local
 // search comes first, so that records which local retention removes meanwhile are not missed.
-func (w *pendingLookup) findRemote(s *Shard, i int, l *tier.Lookup, deadline event.Time, out *event.Buf) {
-	p, done := w.contexts[i].p, store.ReadDone{Code: event.CodeNotLeaderOrFollower}
-	if p.tier.leader != nil && p.tier.leader.Epoch() == w.contexts[i].epoch {
-		switch batches, a := p.tier.leader.Find(l); {
-		case a == tier.Ready:
-			out.Hit("shard/remote-lookup")
-			done = store.ReadDone{Batches: batches}
-		case a == tier.Loading && s.now < deadline:
-			start := p.logStart()
-			p.tier.leader.Wait(func() {
-				if len(l.Local) > 0 && p.logStart() > max(start, record.Batch(l.Local[0]).BaseOffset()) {
-					s.out.Hit("shard/remote-lookup-restarted") // the local match may have been deleted meanwhile
-					s.beginLookup(w, i, s.out)
-					return
-				}
-				w.findRemote(s, i, l, deadline, s.out)
-			})
-			return
-		default:
-			done.Code = event.CodeKafkaStorageError
-		}
+func (w *pendingLookup) findRemote(s *Shard, i int, lookup *tier.Lookup, deadline event.Time, out *event.Buf) {
+	p := w.contexts[i].p
+	leader := p.tier.leader
+	if leader == nil || leader.Epoch() != w.contexts[i].epoch {
+		w.complete(s, i, &store.ReadDone{Code: event.CodeNotLeaderOrFollower}, out)
+		return
 	}
-	w.complete(s, i, &done, out)
+
+	batches, availability := leader.Find(lookup)
+	switch {
+	case availability == tier.Ready:
+		out.Hit("shard/remote-lookup")
+		w.complete(s, i, &store.ReadDone{Batches: batches}, out)
+	case availability == tier.Loading && s.now < deadline:
+		start := p.logStart()
+		leader.Wait(func() {
+			// The local match may have been deleted during the wait.
+			if len(lookup.Local) > 0 && p.logStart() > max(start, record.Batch(lookup.Local[0]).BaseOffset()) {
+				s.out.Hit("shard/remote-lookup-restarted")
+				s.beginLookup(w, i, s.out)
+				return
+			}
+			w.findRemote(s, i, lookup, deadline, s.out)
+		})
+	default:
+		w.complete(s, i, &store.ReadDone{Code: event.CodeKafkaStorageError}, out)
+	}
 }
 
 // lookupTieredOffset resolves the timestamps of KIP-1005 and KIP-1023. Both offsets are -1 unless p is tiered.
-func lookupTieredOffset(p *partition, special int64, r *event.ListOffsetsPartitionReply) {
-	switch state, start := &p.tier.state, p.logStart(); {
-	case special == event.TimestampLatestTiered && state.Start < state.End && start < state.End:
-		r.Offset, r.Epoch = state.End-1, state.LastEpoch
+func lookupTieredOffset(p *partition, special int64, reply *event.ListOffsetsPartitionReply) {
+	state := &p.tier.state
+	start := p.logStart()
+	hasRemoteRecords := state.Start < state.End && start < state.End
+	switch {
+	case special == event.TimestampLatestTiered && hasRemoteRecords:
+		reply.Offset = state.End - 1
+		reply.Epoch = state.LastEpoch
 	case special == event.TimestampPendingUpload && p.replica.Assignment().Limits.Tier.Enabled:
-		r.Offset = max(state.End, start)
-		r.Epoch = epochOf(p, r.Offset)
+		reply.Offset = max(state.End, start)
+		reply.Epoch = epochOf(p, reply.Offset)
 	}
 }

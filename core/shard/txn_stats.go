@@ -18,6 +18,7 @@ type txnMonitor struct {
 	stats TransactionStats
 }
 
+// wake schedules a sample within a second.
 func (m *txnMonitor) wake(now event.Time) { m.at = min(m.at, now+event.Second) }
 
 // run takes a sample, if one is due, and aborts the transactions that a promoted mirror has left open.
@@ -26,21 +27,28 @@ func (m *txnMonitor) run(s *Shard, out *event.Buf) {
 		return
 	}
 	*m = txnMonitor{at: event.Never}
-	for _, sp := range s.store.Partitions() {
-		p := s.partitions[sp.TP()]
+
+	for _, stored := range s.store.Partitions() {
+		p := s.partitions[stored.TP()]
 		if p == nil || !p.producers().Transactional() {
 			continue
 		}
-		hw, open := p.replica.HighWatermark(), p.producers().OpenCount()
-		age, lag := p.producers().OldestOpenAge(s.now), hw-p.lastStable(hw) // a follower keeps ages for its election
+		hw := p.replica.HighWatermark()
+		open := p.producers().OpenCount()
+		age := p.producers().OldestOpenAge(s.now) // a follower calls this too, so that it has the ages if it is elected
+		lag := hw - p.lastStable(hw)
 		if open > 0 || lag > 0 {
 			m.wake(s.now)
 		}
-		if p.replica.Role() == replica.Leader {
-			m.stats = TransactionStats{m.stats.Open + open, max(m.stats.Oldest, age), max(m.stats.StableLag, lag)}
-			if open > 0 && p.replica.Assignment().Mirror == event.Promoted && !p.log.Rebuilding() {
-				abortMirrored(s, p, out)
-			}
+		if p.replica.Role() != replica.Leader {
+			continue
+		}
+
+		m.stats.Open += open
+		m.stats.Oldest = max(m.stats.Oldest, age)
+		m.stats.StableLag = max(m.stats.StableLag, lag)
+		if open > 0 && p.replica.Assignment().Mirror == event.Promoted && !p.log.Rebuilding() {
+			abortMirrored(s, p, out)
 		}
 	}
 }

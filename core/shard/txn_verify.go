@@ -71,16 +71,22 @@ func newVerifier(shard event.Machine) verifier {
 // admit decides on a client's transactional batch for leader p. It returns CodeNone if the batch may proceed,
 // codePending if resume will retry it, and otherwise the error for the client. obsolete is set if the batch will not
 // be appended in any case.
-func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event.Buf) (event.Code, string) {
-	b := record.Batch(x.w.response.Items[x.i].Batch)
-	key, scope := producerKey{p.tp, b.ProducerID()}, verifyScope{*x.w.txn, b.ProducerEpoch(), p.replica.Epoch()}
-	epoch, open := p.producers().OpenEpoch(key.id)
+func (vr *verifier) admit(p *partition, item queuedBatch, obsolete bool, out *event.Buf) (event.Code, string) {
+	batch := record.Batch(item.w.response.Items[item.i].Batch)
+	key := producerKey{p.tp, batch.ProducerID()}
+	scope := verifyScope{*item.w.txn, batch.ProducerEpoch(), p.replica.Epoch()}
 	if mutant.Enabled(mutant.TxnUnverified) {
 		obsolete = obsolete || !scope.txn.Add
 	}
+
 	v := vr.byProducer[key]
-	switch first := v != nil && v.queue[0] == x; {
-	case obsolete, (v == nil || first) && open && epoch == scope.epoch:
+	first := v != nil && v.queue[0] == item
+	behindOthers := v != nil && !first
+	openEpoch, open := p.producers().OpenEpoch(key.id)
+	continuesTransaction := open && openEpoch == scope.epoch
+
+	switch {
+	case obsolete, continuesTransaction && !behindOthers:
 		return event.CodeNone, ""
 	case !first && vr.waiting >= maxUnverified:
 		return event.CodeNotEnoughReplicas, "too many batches are waiting for transaction coordinators"
@@ -90,7 +96,7 @@ func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event
 			vr.byProducer[key] = v
 			vr.send(v, scope, out)
 		}
-		v.queue = append(v.queue, x)
+		v.queue = append(v.queue, item)
 		vr.waiting++
 		return codePending, ""
 	case v.scope != scope:
@@ -98,34 +104,47 @@ func (vr *verifier) admit(p *partition, x queuedBatch, obsolete bool, out *event
 		vr.send(v, scope, out)
 		return codePending, ""
 	}
-	return vr.applyResult(v, p.producers(), batchID{scope.epoch, b.BaseSequence(), scope.leaderEpoch})
+	return vr.applyResult(v, p.producers(), batchID{scope.epoch, batch.BaseSequence(), scope.leaderEpoch})
 }
 
 // applyResult decides on the first batch of v, whose result is valid for it.
-func (vr *verifier) applyResult(v *verification, t *producer.Table, b batchID) (event.Code, string) {
-	result, isNew := v.code, !t.HasSequence(v.key.id)
-	if result == event.CodeNone && v.coordinator < t.CoordinatorEpoch(v.key.id) {
-		result = event.CodeCoordinatorNotAvailable // its successor may have ended the transaction
+func (vr *verifier) applyResult(v *verification, producers *producer.Table, batch batchID) (event.Code, string) {
+	result := v.code
+	if result == event.CodeNone && v.coordinator < producers.CoordinatorEpoch(v.key.id) {
+		result = event.CodeCoordinatorNotAvailable // the coordinator's successor may have ended the transaction
 	}
-	first, overtakes := vr.retrying[v.key]
-	overtakes = overtakes && first.leaderEpoch == b.leaderEpoch && first.epoch == b.epoch && first.sequence < b.sequence
-	switch _, open := t.OpenEpoch(v.key.id); {
-	case result != event.CodeNone:
+	isNew := !producers.HasSequence(v.key.id)
+	retried, hasRetry := vr.retrying[v.key]
+	overtakes := hasRetry && retried.precedes(batch)
+
+	if result != event.CodeNone {
 		code, reason := produceError(result, v.scope.txn)
-		if code == event.CodeNotEnoughReplicas && isNew && !overtakes {
+		retriable := code == event.CodeNotEnoughReplicas
+		if retriable && isNew && !overtakes {
 			if len(vr.retrying) >= maxUnverified {
 				clear(vr.retrying)
 			}
-			vr.retrying[v.key] = b
+			vr.retrying[v.key] = batch
 		}
 		return code, reason
-	case open: // consumers tell transactions apart only by their markers
+	}
+
+	// Consumers tell transactions apart only by their markers, so the batch cannot follow an open one.
+	if _, open := producers.OpenEpoch(v.key.id); open {
 		return event.CodeInvalidTxnState, "a transaction of an earlier producer epoch is still open; abort to end it"
-	case isNew && (overtakes || v.scope.txn.Add && b.sequence != 0):
+	}
+	// A version 2 producer has a new epoch for each transaction, so its first batch has sequence 0.
+	skipsFirst := v.scope.txn.Add && batch.sequence != 0
+	if isNew && (overtakes || skipsFirst) {
 		return event.CodeOutOfOrderSequence, "the producer's first batch has not been appended"
 	}
 	delete(vr.retrying, v.key)
 	return event.CodeNone, ""
+}
+
+// precedes reports whether b must be appended before other.
+func (b batchID) precedes(other batchID) bool {
+	return b.leaderEpoch == other.leaderEpoch && b.epoch == other.epoch && b.sequence < other.sequence
 }
 
 // produceError converts a failed verification to an error that the client's version of Produce can handle.
@@ -148,20 +167,28 @@ func produceError(code event.Code, txn event.ProduceTxn) (event.Code, string) {
 	return event.CodeNotEnoughReplicas, "the transaction coordinator could not verify the batch; nothing was appended"
 }
 
+// send asks the transaction coordinator about the first batch of v.
 func (vr *verifier) send(v *verification, scope verifyScope, out *event.Buf) {
 	vr.seq++
-	v.scope, v.code, vr.inFlight[vr.seq] = scope, codePending, v
+	v.scope = scope
+	v.code = codePending
+	vr.inFlight[vr.seq] = v
 	out.SendMachine(vr.relay, event.RequestID{Seq: vr.seq}, &event.VerifyTxn{
 		TransactionalID: scope.txn.ID, Producer: event.Producer{ID: v.key.id, Epoch: scope.epoch}, TP: v.key.tp,
 		Add: scope.txn.Add,
 	})
 }
 
-func (vr *verifier) onResult(id event.RequestID, m *event.TxnResult) {
-	if v := vr.inFlight[id.Seq]; v != nil {
-		delete(vr.inFlight, id.Seq)
-		v.code, v.coordinator, vr.ready = m.Code, m.CoordinatorEpoch, append(vr.ready, v)
+// onResult records the coordinator's response, for resume to act on.
+func (vr *verifier) onResult(id event.RequestID, result *event.TxnResult) {
+	v := vr.inFlight[id.Seq]
+	if v == nil {
+		return
 	}
+	delete(vr.inFlight, id.Seq)
+	v.code = result.Code
+	v.coordinator = result.CoordinatorEpoch
+	vr.ready = append(vr.ready, v)
 }
 
 // onMarker voids the verification of a transaction that the appended marker m may have ended.
@@ -170,32 +197,46 @@ func (vr *verifier) onMarker(tp event.TP, m *event.Marker) {
 		return
 	}
 	v := vr.byProducer[producerKey{tp, m.Producer.ID}]
-	if v != nil && (m.Producer.Epoch > v.scope.epoch || m.Producer.Epoch == v.scope.epoch && !m.Bumped) {
+	if v == nil {
+		return
+	}
+	// A marker that bumped the epoch ends a transaction of the epoch before its own.
+	mayHaveEnded := m.Producer.Epoch > v.scope.epoch || m.Producer.Epoch == v.scope.epoch && !m.Bumped
+	if mayHaveEnded {
 		v.scope = verifyScope{}
 	}
 }
 
 // resume retries the queues that have a result, until the journal is full. It reports whether any batch left its queue.
 func (vr *verifier) resume(s *Shard, out *event.Buf) bool {
-	before, n := vr.waiting, 0
-	for n < len(vr.ready) && vr.drain(s, vr.ready[n], out) {
+	before := vr.waiting
+	n := 0
+	for n < len(vr.ready) {
+		done := vr.drain(s, vr.ready[n], out)
+		if !done {
+			break
+		}
 		n++
 	}
 	vr.ready = slices.Delete(vr.ready, 0, n)
 	return vr.waiting < before
 }
 
-// drain returns false if the first batch of v must wait for journal space.
+// drain retries the batches of v in order. It returns false if the first one must wait for journal space.
 func (vr *verifier) drain(s *Shard, v *verification, out *event.Buf) bool {
-	for ; len(v.queue) > 0; v.queue = v.queue[1:] {
-		x := v.queue[0]
-		if !x.w.closed && x.w.response.Results[x.i].Code == codePending && !s.produceItem(x.w, x.i, out) {
-			return false
+	for len(v.queue) > 0 {
+		item := v.queue[0]
+		if !item.w.closed && item.w.response.Results[item.i].Code == codePending {
+			hadSpace := s.produceItem(item.w, item.i, out)
+			if !hadSpace {
+				return false
+			}
 		}
 		if v.code == codePending {
-			return true // x needs another verification
+			return true // the batch is being verified again
 		}
 		v.queue[0] = queuedBatch{}
+		v.queue = v.queue[1:]
 		vr.waiting--
 	}
 	delete(vr.byProducer, v.key)
