@@ -17,8 +17,8 @@ func TestClassic_RebalanceFencesOldGeneration(t *testing.T) {
 	stale := *a
 	h.is("second member", b.join(), waiting)
 	h.is("heartbeat while preparing", a.heartbeat(), event.CodeRebalanceInProgress)
-	h.is("commit while preparing", a.commit("t", 5), 0)
-	h.is("rejoin", a.join(), 0)
+	h.is("commit while preparing", a.commit("t", 5), event.CodeNone)
+	h.is("rejoin", a.join(), event.CodeNone)
 	h.is("members seen by leader and follower", []int{len(a.joined().Members), len(b.joined().Members)}, "[2 0]")
 	h.is("commit while completing", a.commit("t", 6), event.CodeRebalanceInProgress)
 	early := b.sync()
@@ -29,8 +29,8 @@ func TestClassic_RebalanceFencesOldGeneration(t *testing.T) {
 		h.is("stale commit", stale.commit("t", 7), event.CodeIllegalGeneration)
 		h.is("stale heartbeat", stale.heartbeat(), event.CodeIllegalGeneration)
 		h.is("commit by a non-member", h.code(adminCommit("t", 8)), event.CodeUnknownMemberID)
-		h.is("repeated join by a follower", b.join(), 0)
-		h.is("heartbeat", a.heartbeat(), 0)
+		h.is("repeated join by a follower", b.join(), event.CodeNone)
+		h.is("heartbeat", a.heartbeat(), event.CodeNone)
 		h.is("offset", h.offset("t"), 5)
 		h.Reload()
 	}
@@ -77,10 +77,10 @@ func TestClassic_Timeouts(t *testing.T) {
 		h := newHarness(t)
 		a, b := h.classic(""), h.classic("")
 		a.RequireMemberID, b.RequireMemberID = true, true
-		h.is("first joins", []event.Code{a.join(), b.join()}, "[79 79]")
+		h.is("first joins", []event.Code{a.join(), b.join()}, "[MEMBER_ID_REQUIRED MEMBER_ID_REQUIRED]")
 		h.is("second join", a.join(), waiting)
 		h.wait(10)
-		h.is("second join", code(a.joining), 0)
+		h.is("second join", code(a.joining), event.CodeNone)
 		h.is("expired ID", b.join(), event.CodeUnknownMemberID)
 	})
 }
@@ -93,19 +93,20 @@ func TestClassic_RollingRestartOfStaticMembersMovesNothing(t *testing.T) {
 	}
 	for i, old := range h.stable(instances...) {
 		before, next := h.assigned(old.sync()), h.classic(old.InstanceID)
-		h.is("join", next.join(), 0)
+		h.is("join", next.join(), event.CodeNone)
 		h.is("skip assignment", next.joined().SkipAssignment, i == 0)
 		h.Compact(false)
 		h.Reload()
 		h.is("generation", next.generation, old.generation)
 		h.is("assignment", h.assigned(next.sync()), before)
-		h.is("old process", []event.Code{old.heartbeat(), old.commit("t", 1), old.leave(), old.join()}, "[82 82 82 82]")
+		h.is("old process", []event.Code{old.heartbeat(), old.commit("t", 1), old.leave(), old.join()},
+			"[FENCED_INSTANCE_ID FENCED_INSTANCE_ID FENCED_INSTANCE_ID FENCED_INSTANCE_ID]")
 	}
 	v8 := h.classic("i0")
 	v8.CanSkipAssignment = false
 	v8.join()
 	h.is("an old client sees itself as leader", v8.joined().Leader == v8.MemberID, false)
-	h.is("removal by instance ID", h.classic("i1").leave(), 0)
+	h.is("removal by instance ID", h.classic("i1").leave(), event.CodeNone)
 	h.is("state", h.state(), statePreparing)
 }
 
@@ -128,7 +129,7 @@ func TestClassic_RejectedJoinsLeaveGroupStable(t *testing.T) {
 		c := h.classic("")
 		test.change(c)
 		h.is(fmt.Sprint("case ", i), c.join(), test.want)
-		h.is("heartbeat", a.heartbeat(), 0)
+		h.is("heartbeat", a.heartbeat(), event.CodeNone)
 	}
 	h.classic("").join()
 	h.is("third member", h.classic("").join(), event.CodeGroupMaxSizeReached)
@@ -148,7 +149,7 @@ func TestClassic_SessionsSurviveFailedWrites(t *testing.T) {
 	h.wait(20, a)
 	h.Failure = 0
 	h.wait(1)
-	h.is("commit", a.commit("t", 2), 0)
+	h.is("commit", a.commit("t", 2), event.CodeNone)
 }
 
 func TestClassic_StaticRestartBetweenCooperativeRounds(t *testing.T) {

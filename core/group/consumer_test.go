@@ -37,7 +37,7 @@ func (c *consumerClient) heartbeat() event.Code {
 // expect sends a heartbeat and checks the resulting epoch, partitions and group state.
 func (c *consumerClient) expect(want string) {
 	c.h.t.Helper()
-	c.h.is("heartbeat of "+c.MemberID, c.heartbeat(), 0)
+	c.h.is("heartbeat of "+c.MemberID, c.heartbeat(), event.CodeNone)
 	c.h.is("member "+c.MemberID, fmt.Sprint(c.Epoch, numbers(c.Owned), " ", c.h.state()), want)
 }
 
@@ -80,16 +80,18 @@ func TestKafka44_CommitToConsumerGroup(t *testing.T) {
 	h := newHarness(t)
 	a, b := h.pair("")
 	h.Reload()
-	h.is("current epoch, another member's partition", h.code(commitOf(a.Member, 3, "t", 1, 5)), 0)
-	h.is("higher epoch", h.code(commitOf(a.Member, 4, "t", 1, 0)), 113)
-	h.is("previous epoch, partition kept", h.code(commitOf(a.Member, 2, "t", 1, 0)), 0)
-	h.is("previous epoch, one given up", h.Call(commitOf(a.Member, 2, "t", 1, 0, 5)).Reply, "&{0 [113 113]}")
-	h.is("previous epoch, partition gained since", h.code(commitOf(b.Member, 2, "t", 1, 5)), 113)
-	h.is("OffsetFetch", h.code(&event.OffsetFetch{GroupID: "g", MemberID: "a", MemberEpoch: 2}), 113)
-	h.is("no member ID", h.code(adminCommit("t", 1)), 25)
+	h.is("current epoch, another member's partition", h.code(commitOf(a.Member, 3, "t", 1, 5)), event.CodeNone)
+	h.is("higher epoch", h.code(commitOf(a.Member, 4, "t", 1, 0)), event.CodeStaleMemberEpoch)
+	h.is("previous epoch, partition kept", h.code(commitOf(a.Member, 2, "t", 1, 0)), event.CodeNone)
+	h.is("previous epoch, one given up", h.Call(commitOf(a.Member, 2, "t", 1, 0, 5)).Reply,
+		"&{NONE [STALE_MEMBER_EPOCH STALE_MEMBER_EPOCH]}")
+	h.is("previous epoch, partition gained since", h.code(commitOf(b.Member, 2, "t", 1, 5)), event.CodeStaleMemberEpoch)
+	h.is("OffsetFetch", h.code(&event.OffsetFetch{GroupID: "g", MemberID: "a", MemberEpoch: 2}),
+		event.CodeStaleMemberEpoch)
+	h.is("no member ID", h.code(adminCommit("t", 1)), event.CodeUnknownMemberID)
 	v8 := commitOf(a.Member, 3, "t", 1, 0)
 	v8.KnowsEpochs = false
-	h.is("OffsetCommit v8", h.code(v8), 35)
+	h.is("OffsetCommit v8", h.code(v8), event.CodeUnsupportedVersion)
 }
 
 func TestConsumer_RejectedHeartbeatsChangeNothing(t *testing.T) {
@@ -171,7 +173,8 @@ func TestConsumer_RegexFollowsTopics(t *testing.T) {
 	h.Reload()
 	a.expect("2 [0 1] Stable")
 	id := h.CreateTopic("u1", 1)
-	h.is("OffsetDelete", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("u1")}), 86)
+	h.is("OffsetDelete", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("u1")}),
+		event.CodeGroupSubscribedToTopic)
 	a.expect("3 [0 1 0] Stable")
 	h.Apply(&metadata.RemoveTopicRecord{Topic: id})
 	a.expect("3 [0 1] Reconciling")
@@ -182,14 +185,15 @@ func TestMigration_UpgradeAndDowngrade(t *testing.T) {
 	for _, failover := range []bool{false, true} {
 		h := newHarness(t)
 		old, b := h.stable("")[0], h.consumer("b", "")
-		h.is("ConsumerGroupDescribe of a classic group", h.code(&event.DescribeConsumerGroup{GroupID: "g"}), 69)
+		h.is("ConsumerGroupDescribe of a classic group", h.code(&event.DescribeConsumerGroup{GroupID: "g"}),
+			event.CodeGroupIDNotFound)
 		b.expect("2 [] Reconciling")
-		h.is("commit before rejoining", old.commit("t", 9), 0)
+		h.is("commit before rejoining", old.commit("t", 9), event.CodeNone)
 		h.is("heartbeat", old.heartbeat(), event.CodeRebalanceInProgress)
 		old.join()
 		h.is("assignment", h.assigned(old.sync()), "[0 1 2]")
 		b.expect("2 [3 4 5] Stable")
-		h.is("heartbeat", old.heartbeat(), 0)
+		h.is("heartbeat", old.heartbeat(), event.CodeNone)
 		b.Epoch = event.EpochLeave
 		b.expect("-1 [] PreparingRebalance")
 		if failover {
@@ -210,6 +214,6 @@ func TestMigration_Refused(t *testing.T) {
 		old.join()
 		old.sync()
 		h.is("join", h.consumer("b", "").heartbeat(), event.CodeGroupIDNotFound)
-		h.is("heartbeat", old.heartbeat(), 0)
+		h.is("heartbeat", old.heartbeat(), event.CodeNone)
 	}
 }

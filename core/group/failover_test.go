@@ -21,12 +21,12 @@ func TestFailover_StaticMemberRestartedDuringRebalance(t *testing.T) {
 			m[0].join()
 			next.join()
 		}
-		h.is("join", next.joined().Code, 0)
+		h.is("join", next.joined().Code, event.CodeNone)
 		h.Reload()
 		h.is("old process", m[1].heartbeat(), event.CodeFencedInstanceID)
 		h.is("state", h.state(), statePreparing)
 		m[0].join()
-		h.is("new process", next.join(), 0)
+		h.is("new process", next.join(), event.CodeNone)
 		m[0].sync()
 		h.is("assignment", h.assigned(next.sync()), "[1 3 5]")
 	}

@@ -161,7 +161,7 @@ func (c *classicClient) sync() *result {
 // assigned returns the partitions in a SyncGroup response.
 func (h *harness) assigned(r *result) (partitions []int32) {
 	h.t.Helper()
-	h.is("sync", code(r), 0)
+	h.is("sync", code(r), event.CodeNone)
 	var a kmsg.ConsumerMemberAssignment
 	h.is("decoding the assignment", a.ReadFrom(r.Reply.(*event.SyncGroupReply).Assignment), nil)
 	for _, t := range a.Topics {
@@ -192,7 +192,7 @@ func (h *harness) stable(instances ...string) (members []*classicClient) {
 	}
 	members[0].join()
 	for _, m := range members {
-		h.is("sync", code(m.sync()), 0)
+		h.is("sync", code(m.sync()), event.CodeNone)
 	}
 	return members
 }

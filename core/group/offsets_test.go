@@ -17,17 +17,17 @@ import (
 func TestKafka44_UnknownGroup(t *testing.T) {
 	h := newHarness(t)
 	d := h.Call(&event.DescribeGroup{GroupID: "g"}).Reply.(*event.DescribeGroupReply)
-	h.is("DescribeGroups v6", fmt.Sprint(d.Code, d.State), "69Dead")
-	h.is("DeleteGroups", h.code(&event.DeleteGroup{GroupID: "g"}), 69)
-	h.is("OffsetDelete", h.code(&event.OffsetDelete{GroupID: "g"}), 69)
+	h.is("DescribeGroups v6", fmt.Sprint(d.Code, " ", d.State), "GROUP_ID_NOT_FOUND Dead")
+	h.is("DeleteGroups", h.code(&event.DeleteGroup{GroupID: "g"}), event.CodeGroupIDNotFound)
+	h.is("OffsetDelete", h.code(&event.OffsetDelete{GroupID: "g"}), event.CodeGroupIDNotFound)
 	h.is("OffsetFetch", h.offset("t"), -1)
 	req := commitOf(event.Member{}, 1, "t", 1, 0)
-	h.is("OffsetCommit v9", h.code(req), 69)
+	h.is("OffsetCommit v9", h.code(req), event.CodeGroupIDNotFound)
 	req.KnowsEpochs = false
-	h.is("OffsetCommit v8", h.code(req), 22)
-	h.is("OffsetCommit with generation -1", h.code(adminCommit("t", 1)), 0)
-	h.is("ListGroups", h.Call(&event.ListGroups{States: []string{"empty"}}).Reply, "&{0 [{g  Empty classic}]}")
-	h.is("ListGroups", h.Call(&event.ListGroups{Types: []string{"consumer"}}).Reply, "&{0 []}")
+	h.is("OffsetCommit v8", h.code(req), event.CodeIllegalGeneration)
+	h.is("OffsetCommit with generation -1", h.code(adminCommit("t", 1)), event.CodeNone)
+	h.is("ListGroups", h.Call(&event.ListGroups{States: []string{"empty"}}).Reply, "&{NONE [{g  Empty classic}]}")
+	h.is("ListGroups", h.Call(&event.ListGroups{Types: []string{"consumer"}}).Reply, "&{NONE []}")
 }
 
 func TestKafka44_LiveClassicGroup(t *testing.T) {
@@ -38,27 +38,29 @@ func TestKafka44_LiveClassicGroup(t *testing.T) {
 	a.sync()
 	a.commit("t", 1)
 	a.commit("u", 2)
-	h.is("DeleteGroups", h.code(&event.DeleteGroup{GroupID: "g"}), 68)
-	h.is("OffsetDelete, subscribed", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")}), 86)
-	h.is("OffsetDelete, unsubscribed", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("u")}), 0)
+	h.is("DeleteGroups", h.code(&event.DeleteGroup{GroupID: "g"}), event.CodeNonEmptyGroup)
+	h.is("OffsetDelete, subscribed", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")}),
+		event.CodeGroupSubscribedToTopic)
+	h.is("OffsetDelete, unsubscribed", h.code(&event.OffsetDelete{GroupID: "g", Topics: firstPartition("u")}),
+		event.CodeNone)
 	h.is("offsets", []int64{h.offset("t"), h.offset("u")}, "[1 -1]")
 }
 
 func TestKafka44_DeletedTopic(t *testing.T) {
 	h := newHarness(t)
 	req, byID := adminCommit("t", 1), event.MetadataTopic{ID: h.Image.TopicNamed("t").ID}
-	h.is("commit", h.code(req), 0)
+	h.is("commit", h.code(req), event.CodeNone)
 	h.Apply(&metadata.RemoveTopicRecord{Topic: byID.ID})
-	h.is("commit by name", h.code(req), 3)
+	h.is("commit by name", h.code(req), event.CodeUnknownTopicOrPartition)
 	req.Topics[0].MetadataTopic = byID
-	h.is("commit by ID", h.code(req), 100)
+	h.is("commit by ID", h.code(req), event.CodeUnknownTopicID)
 	h.is("OffsetFetch v10", h.code(&event.OffsetFetch{
 		Topics: []event.TopicPartitions{{MetadataTopic: byID, Partitions: []int32{0}}},
-	}), 100)
+	}), event.CodeUnknownTopicID)
 	h.CreateTopic("t", 1)
 	h.is("offset after re-creation", h.offset("t"), -1)
 	h.Reload()
-	h.is("all offsets", h.Call(&event.OffsetFetch{GroupID: "g", All: true}).Reply, "&{0 []}")
+	h.is("all offsets", h.Call(&event.OffsetFetch{GroupID: "g", All: true}).Reply, "&{NONE []}")
 }
 
 // kmsg is an independent implementation of the record formats.
@@ -105,8 +107,10 @@ func TestOffsets_InvalidPartitionsFailAlone(t *testing.T) {
 	req := commitOf(event.Member{}, -1, "t", 3, 0, 1, 6, -1)
 	req.Topics[0].Partitions[0].Metadata = strings.Repeat("x", 4096)
 	req.Topics[0].Partitions[1].Metadata = strings.Repeat("x", 4097)
-	h.is("commit", h.Call(req).Reply, "&{0 [0 12 3 3]}")
-	h.is("huge commit", h.code(commitOf(event.Member{}, -1, "t", 4, make([]int32, 5000)...)), 28)
+	h.is("commit", h.Call(req).Reply,
+		"&{NONE [NONE OFFSET_METADATA_TOO_LARGE UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION]}")
+	h.is("huge commit", h.code(commitOf(event.Member{}, -1, "t", 4, make([]int32, 5000)...)),
+		event.CodeInvalidCommitOffsetSize)
 	h.is("records", len(h.Records()), 1)
 }
 

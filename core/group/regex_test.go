@@ -35,7 +35,7 @@ func TestRegex_UnicodeIsLimited(t *testing.T) {
 	a := newHarness(t).consumer("a", "")
 	for _, class := range []string{`\pL`, `\PL`, `[a-\x{100}]`, "[a-é]"} {
 		a.HasRegex, a.Regex = true, strings.Repeat(class, 8)
-		a.h.is(a.Regex, a.heartbeat(), 0)
+		a.h.is(a.Regex, a.heartbeat(), event.CodeNone)
 		a.Regex += class
 		a.h.is(a.Regex, a.heartbeat(), event.CodeInvalidRegularExpression)
 	}
@@ -46,7 +46,7 @@ func TestConsumer_RemovalCostIsIndependentOfSize(t *testing.T) {
 	h := newHarness(t)
 	for i := range 500 {
 		c := h.consumer(fmt.Sprint(i), "")
-		h.is("join", c.heartbeat(), 0)
+		h.is("join", c.heartbeat(), event.CodeNone)
 	}
 	g := h.c.groups["g"].membership.(*consumerGroup)
 	members := g.sortedMembers()

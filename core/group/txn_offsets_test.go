@@ -52,7 +52,7 @@ func TestTxnOffsets_FollowLogOrder(t *testing.T) {
 				}
 				delete(open, id)
 			default:
-				h.is("commit", h.stage(id, adminCommit("t", n)), 0)
+				h.is("commit", h.stage(id, adminCommit("t", n)), event.CodeNone)
 				open[id] = n
 			}
 			h.is("offset", h.offset("t"), want)
@@ -67,13 +67,14 @@ func TestTxnOffsets_LateCommitOpensNoTransaction(t *testing.T) {
 	h.mark(event.Marker{CoordinatorEpoch: 3})
 	h.Respond(&event.TxnResult{CoordinatorEpoch: 3})
 	h.Respond(&event.TxnResult{Code: event.CodeTransactionAbortable})
-	h.is("overtaken by the marker", code(r), 120)
+	h.is("overtaken by the marker", code(r), event.CodeTransactionAbortable)
 	h.Reload()
-	h.is("verified by a deposed coordinator", h.stage(0, adminCommit("t", 1)), 15)
-	h.is("marker of a deposed coordinator", h.mark(event.Marker{CoordinatorEpoch: 2}), "&{52 0}")
+	h.is("verified by a deposed coordinator", h.stage(0, adminCommit("t", 1)), event.CodeCoordinatorNotAvailable)
+	h.is("marker of a deposed coordinator", h.mark(event.Marker{CoordinatorEpoch: 2}),
+		"&{TRANSACTION_COORDINATOR_FENCED 0}")
 	h.mark(event.Marker{Producer: event.Producer{Epoch: 1}, CoordinatorEpoch: 3})
-	h.is("old epoch", h.stage(0, adminCommit("t", 1)), 47)
-	h.is("stable", h.fetchStable(), 0)
+	h.is("old epoch", h.stage(0, adminCommit("t", 1)), event.CodeInvalidProducerEpoch)
+	h.is("stable", h.fetchStable(), event.CodeNone)
 }
 
 func TestTxnOffsets_SurviveExpiryAndPruning(t *testing.T) {
@@ -85,7 +86,7 @@ func TestTxnOffsets_SurviveExpiryAndPruning(t *testing.T) {
 		h.c.ReplayMarker(event.Marker{Producer: event.Producer{ID: 1 + id}})
 	}
 	h.is("producers", len(h.c.producers.byID), keptProducers+2)
-	h.is("marker of the previous transaction", h.mark(event.Marker{Bumped: true}), "&{47 0}")
+	h.is("marker of the previous transaction", h.mark(event.Marker{Bumped: true}), "&{INVALID_PRODUCER_EPOCH 0}")
 	h.mark(event.Marker{Commit: true})
 	h.is("offset", h.offset("t"), 2)
 }
@@ -110,17 +111,18 @@ func TestTxnOffsets_AreFencedByGeneration(t *testing.T) {
 	h := newHarness(t)
 	a := h.classic("")
 	a.join()
-	h.is("while rebalancing", h.stage(0, commitOf(a.Member, a.generation, "t", 1, 0)), 0)
-	h.is("old generation", h.stage(0, commitOf(a.Member, a.generation-1, "t", 1, 0)), 22)
-	h.is("unknown member", h.stage(0, commitOf(event.Member{MemberID: "z"}, a.generation, "t", 1, 0)), 25)
-	h.is("no member", h.stage(0, adminCommit("t", 1)), 0)
+	h.is("while rebalancing", h.stage(0, commitOf(a.Member, a.generation, "t", 1, 0)), event.CodeNone)
+	h.is("old generation", h.stage(0, commitOf(a.Member, a.generation-1, "t", 1, 0)), event.CodeIllegalGeneration)
+	h.is("unknown member", h.stage(0, commitOf(event.Member{MemberID: "z"}, a.generation, "t", 1, 0)),
+		event.CodeUnknownMemberID)
+	h.is("no member", h.stage(0, adminCommit("t", 1)), event.CodeNone)
 }
 
 // G-9. A deposed coordinator's writes time out.
 func TestTxnOffsets_StableFetchNeedsLeadership(t *testing.T) {
 	h := newHarness(t)
 	h.Call(adminCommit("t", 1))
-	h.is("leader", h.fetchStable(), 0)
+	h.is("leader", h.fetchStable(), event.CodeNone)
 	h.Reload()
 	h.is("groups", len(h.c.groups), 1)
 	h.Failure = event.CodeRequestTimedOut

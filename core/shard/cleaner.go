@@ -359,9 +359,9 @@ func (c *cleaner) write(wall int64, out *event.Buf) {
 	case status == store.RewriteNoSpace:
 		c.fail(reasonNoSpace, out)
 	case c.writing || job.next < job.end:
-// The group of segments is not finished yet.
+		// The group of segments is not finished yet.
 	case job.end < job.pass.End:
-// The next batch begins another group.
+		// The next batch begins another group.
 		job.generation = l.Generation()
 		job.end = 0
 	default:

@@ -24,16 +24,16 @@ func TestList_BoundsPatternWork(t *testing.T) {
 		paused = list(slow)
 		h.is("response in the first step", paused.Reply, nil)
 	}
-	h.is("one listing too many", list(slow).Reply, "&{14 []}")
+	h.is("one listing too many", list(slow).Reply, "&{COORDINATOR_LOAD_IN_PROGRESS []}")
 	h.is("without a pattern", len(list("").Reply.(*event.ListTransactionsReply).Transactions), 6)
 	h.Advance(event.Second)
-	h.is("result", paused.Reply, "&{0 [{x Empty 100}]}")
-	h.is("too costly for one ID", list("a{999}b{999}c{999}").Reply, "&{128 []}")
-	h.is("too long to parse", list("["+strings.Repeat("x", 1<<15)+"]").Reply, "&{128 []}")
+	h.is("result", paused.Reply, "&{NONE [{x Empty 100}]}")
+	h.is("too costly for one ID", list("a{999}b{999}c{999}").Reply, "&{INVALID_REGULAR_EXPRESSION []}")
+	h.is("too long to parse", list("["+strings.Repeat("x", 1<<15)+"]").Reply, "&{INVALID_REGULAR_EXPRESSION []}")
 	paused = list(slow)
 	h.Now += maxListingTime
 	h.Advance(0)
-	h.is("out of time", paused.Reply, "&{128 []}")
+	h.is("out of time", paused.Reply, "&{INVALID_REGULAR_EXPRESSION []}")
 }
 
 func TestVerify_DoesNotWaitForOverdueMarkers(t *testing.T) {
@@ -43,9 +43,9 @@ func TestVerify_DoesNotWaitForOverdueMarkers(t *testing.T) {
 	h.Call(end(2, 0, true))
 	h.is("first attempt", h.Call(h.write(1, true)).Reply, nil)
 	h.Advance(maxWait)
-	h.is("retry", h.Call(h.write(1, true)).Reply, "&{51 0}")
+	h.is("retry", h.Call(h.write(1, true)).Reply, "&{CONCURRENT_TRANSACTIONS 0}")
 	h.settle()
-	h.is("after the markers", h.do(h.write(1, true)), "&{0 0}")
+	h.is("after the markers", h.do(h.write(1, true)), "&{NONE 0}")
 }
 
 func TestVerify_AddsManyPartitionsInOneRecord(t *testing.T) {
@@ -64,9 +64,9 @@ func TestVerify_AddsManyPartitionsInOneRecord(t *testing.T) {
 	fenced := write(7, n)
 	h.Advance(event.Millisecond)
 	for _, r := range results {
-		h.is("result", r.Reply, "&{0 0}")
+		h.is("result", r.Reply, "&{NONE 0}")
 	}
-	h.is("wrong epoch", fenced.Reply, "&{90 0}")
+	h.is("wrong epoch", fenced.Reply, "&{PRODUCER_FENCED 0}")
 	h.is("records", len(h.Records()), 1+manyPartitions+1)
 	h.Reload()
 	late := write(0, n)

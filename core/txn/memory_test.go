@@ -24,7 +24,7 @@ func TestMemoryLimit_RefusesNewIDsUntilOthersExpire(t *testing.T) {
 		h.Reload()
 		h.Advance(event.Second)
 	}
-	h.is("an existing ID", h.do(initAs(noProducer())), "&{0 100 1}")
+	h.is("an existing ID", h.do(initAs(noProducer())), "&{NONE 100 1}")
 	h.Advance(120 * event.Second)
 	h.is("all memory is free", h.c.runtime.CanGrow(coordinatortest.MaxBytes), true)
 }

@@ -31,7 +31,7 @@ func newHarness(t *testing.T) *harness {
 		return h.c
 	})
 	h.topic = h.CreateTopic("t", 2)
-	h.is("first producer", h.do(initAs(noProducer())), "&{0 100 0}")
+	h.is("first producer", h.do(initAs(noProducer())), "&{NONE 100 0}")
 	return h
 }
 
@@ -89,32 +89,32 @@ func end(version int, e int16, commit bool) *event.EndTxn {
 
 func TestKafka44_Version2(t *testing.T) {
 	h := newHarness(t)
-	h.is("implicit add", h.do(h.write(0, true)), "&{0 0}")
-	h.is("commit", h.do(end(2, 0, true)), "&{0 100 1}")
-	h.is("retry", h.do(end(2, 0, true)), "&{0 100 1}")
-	h.is("retry with the opposite outcome", h.do(end(2, 0, false)), "&{48 -1 -1}")
-	h.is("late write", h.do(h.write(0, true)), "&{90 0}")
-	h.is("empty commit", h.do(end(2, 1, true)), "&{48 -1 -1}")
-	h.is("empty abort", h.do(end(2, 1, false)), "&{0 100 2}")
+	h.is("implicit add", h.do(h.write(0, true)), "&{NONE 0}")
+	h.is("commit", h.do(end(2, 0, true)), "&{NONE 100 1}")
+	h.is("retry", h.do(end(2, 0, true)), "&{NONE 100 1}")
+	h.is("retry with the opposite outcome", h.do(end(2, 0, false)), "&{INVALID_TXN_STATE -1 -1}")
+	h.is("late write", h.do(h.write(0, true)), "&{PRODUCER_FENCED 0}")
+	h.is("empty commit", h.do(end(2, 1, true)), "&{INVALID_TXN_STATE -1 -1}")
+	h.is("empty abort", h.do(end(2, 1, false)), "&{NONE 100 2}")
 	h.is("markers", h.markers, "[{{100 1} true 0 true}]")
 }
 
 func TestKafka44_Version1(t *testing.T) {
 	h := newHarness(t)
-	h.is("write before add", h.do(h.write(0, false)), "&{120 0}")
-	h.is("add", h.do(add(0, "t", 0)), "&{0 [0]}")
-	h.is("write", h.do(h.write(0, false)), "&{0 0}")
-	h.is("commit", h.do(end(1, 0, true)), "&{0 100 0}")
-	h.is("late write", h.do(h.write(0, false)), "&{120 0}")
+	h.is("write before add", h.do(h.write(0, false)), "&{TRANSACTION_ABORTABLE 0}")
+	h.is("add", h.do(add(0, "t", 0)), "&{NONE [NONE]}")
+	h.is("write", h.do(h.write(0, false)), "&{NONE 0}")
+	h.is("commit", h.do(end(1, 0, true)), "&{NONE 100 0}")
+	h.is("late write", h.do(h.write(0, false)), "&{TRANSACTION_ABORTABLE 0}")
 	h.is("markers", h.markers, "[{{100 0} true 0 false}]")
 }
 
 func TestKafka44_NewProducerAbortsAndFences(t *testing.T) {
 	h := newHarness(t)
 	h.do(h.write(0, true))
-	h.is("new producer", h.do(initAs(noProducer())), "&{0 100 2}")
+	h.is("new producer", h.do(initAs(noProducer())), "&{NONE 100 2}")
 	h.is("markers", h.markers, "[{{100 1} false 0 true}]")
-	h.is("old producer", h.do(end(2, 0, true)), "&{90 -1 -1}")
+	h.is("old producer", h.do(end(2, 0, true)), "&{PRODUCER_FENCED -1 -1}")
 }
 
 func TestKafka44_Timeout(t *testing.T) {
@@ -124,8 +124,8 @@ func TestKafka44_Timeout(t *testing.T) {
 	h.Reload() // does not restart the timeout
 	h.is("state", h.state(), "Ongoing")
 	h.Advance(event.Second)
-	h.is("commit", h.do(end(2, 0, true)), "&{48 -1 -1}")
-	h.is("abort", h.do(end(2, 0, false)), "&{0 100 1}")
+	h.is("commit", h.do(end(2, 0, true)), "&{INVALID_TXN_STATE -1 -1}")
+	h.is("abort", h.do(end(2, 0, false)), "&{NONE 100 1}")
 }
 
 func TestZombie_CannotDisturbTheNextTransaction(t *testing.T) {
@@ -134,7 +134,7 @@ func TestZombie_CannotDisturbTheNextTransaction(t *testing.T) {
 	h.do(end(2, 0, false))
 	h.do(h.write(1, true))
 	for _, req := range []event.Rejectable{end(2, 0, false), end(1, 0, true), end(2, 2, true), initAs(epoch(0))} {
-		h.is(fmt.Sprint(req), h.do(req), "&{90 -1 -1}")
+		h.is(fmt.Sprint(req), h.do(req), "&{PRODUCER_FENCED -1 -1}")
 	}
 	h.is("state", h.state(), "Ongoing")
 }
@@ -144,7 +144,7 @@ func TestMarkers_FollowThePrepareRecordAndAreResent(t *testing.T) {
 	h := newHarness(t)
 	h.do(add(0, "t", 0, 1))
 	h.Failure = event.CodeRequestTimedOut
-	h.is("commit", h.Call(end(1, 0, true)).Reply, "&{15 -1 -1}")
+	h.is("commit", h.Call(end(1, 0, true)).Reply, "&{COORDINATOR_NOT_AVAILABLE -1 -1}")
 	h.is("markers before the commit", len(h.Sent), 0)
 	h.Failure = 0
 	h.Advance(event.Second)
@@ -153,10 +153,10 @@ func TestMarkers_FollowThePrepareRecordAndAreResent(t *testing.T) {
 	next := h.Call(add(0, "t", 0))
 	h.is("held request", next.Reply, nil)
 	h.Advance(maxWait)
-	h.is("held too long", next.Reply, "&{51 []}")
+	h.is("held too long", next.Reply, "&{CONCURRENT_TRANSACTIONS []}")
 	h.is("retried markers", len(h.Sent), 1)
 	h.Reload()
-	h.is("next transaction", h.do(add(0, "t", 0)), "&{0 [0]}")
+	h.is("next transaction", h.do(add(0, "t", 0)), "&{NONE [NONE]}")
 	h.is("markers", h.markers, "[{{100 0} true 0 false} {{100 0} true 1 false} {{100 0} true 1 false}]")
 	h.Apply(&metadata.RemoveTopicRecord{Topic: h.topic})
 	h.Call(end(1, 0, false))
@@ -183,7 +183,7 @@ func TestEpochExhaustion(t *testing.T) {
 		h.Advance(maxBackoff)
 		for range 2 {
 			h.Reload()
-			h.is(name, h.do(req), "&{0 500 0}")
+			h.is(name, h.do(req), "&{NONE 500 0}")
 		}
 		if name != "idle" {
 			h.is("marker", h.markers[1].Producer, "{100 32767}")
@@ -196,9 +196,9 @@ func TestRetriedCommit_NeedsAWrite(t *testing.T) {
 	h := newHarness(t)
 	h.do(add(0, "t", 0))
 	h.do(end(1, 0, true))
-	h.is("retry", h.do(end(1, 0, true)), "&{0 100 0}")
+	h.is("retry", h.do(end(1, 0, true)), "&{NONE 100 0}")
 	h.Failure = event.CodeNotLeaderOrFollower
-	h.is("retry when deposed", h.do(end(1, 0, true)), "&{16 -1 -1}")
+	h.is("retry when deposed", h.do(end(1, 0, true)), "&{NOT_COORDINATOR -1 -1}")
 }
 
 func TestBadInput_ChangesNothing(t *testing.T) {
@@ -210,19 +210,20 @@ func TestBadInput_ChangesNothing(t *testing.T) {
 	}
 	h.CreateTopic("wide", coordinatortest.MaxBatch/4)
 	for req, want := range map[event.Rejectable]string{
-		&event.InitProducerID{TransactionalID: "x", TimeoutMs: 10_001}:        "&{50 ",
-		&event.InitProducerID{TransactionalID: "x"}:                           "&{50 ",
-		&event.InitProducerID{TransactionalID: "z", TimeoutMs: 1}:             "&{44 ",
-		&event.InitProducerID{TransactionalID: strings.Repeat("z", 1<<15)}:    "&{42 ",
-		&event.EndTxn{TransactionalID: "x", Producer: noProducer()}:           "&{49 ",
-		&event.AddOffsetsToTxn{TransactionalID: "z"}:                          "&{49 ",
-		&event.VerifyTxn{TransactionalID: "x", Producer: epoch(0), Add: true}: "&{15 ",
-		&event.ListTransactions{Pattern: "("}:                                 "&{128 ",
-		&event.EndTxn{}:                                                       "&{42 ",
-		end(1, 0, false):                                                      "&{48 ",
-		add(1, "t", 0):                                                        "&{0 [90]",
-		add(0, "t", 0, 2, -1):                                                 "&{0 [55 3 3]",
-		huge:                                                                  "&{0 [44 ",
+		&event.InitProducerID{TransactionalID: "x", TimeoutMs: 10_001}:        "&{INVALID_TRANSACTION_TIMEOUT ",
+		&event.InitProducerID{TransactionalID: "x"}:                           "&{INVALID_TRANSACTION_TIMEOUT ",
+		&event.InitProducerID{TransactionalID: "z", TimeoutMs: 1}:             "&{POLICY_VIOLATION ",
+		&event.InitProducerID{TransactionalID: strings.Repeat("z", 1<<15)}:    "&{INVALID_REQUEST ",
+		&event.EndTxn{TransactionalID: "x", Producer: noProducer()}:           "&{INVALID_PRODUCER_ID_MAPPING ",
+		&event.AddOffsetsToTxn{TransactionalID: "z"}:                          "&{INVALID_PRODUCER_ID_MAPPING ",
+		&event.VerifyTxn{TransactionalID: "x", Producer: epoch(0), Add: true}: "&{COORDINATOR_NOT_AVAILABLE ",
+		&event.ListTransactions{Pattern: "("}:                                 "&{INVALID_REGULAR_EXPRESSION ",
+		&event.EndTxn{}:                                                       "&{INVALID_REQUEST ",
+		end(1, 0, false):                                                      "&{INVALID_TXN_STATE ",
+		add(1, "t", 0):                                                        "&{NONE [PRODUCER_FENCED]",
+		add(0, "t", 0, 2, -1): "&{NONE [OPERATION_NOT_ATTEMPTED " +
+			"UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION]",
+		huge: "&{NONE [POLICY_VIOLATION ",
 	} {
 		h.is(fmt.Sprintf("%T", req), fmt.Sprint(h.do(req))[:len(want)], want)
 	}
@@ -250,8 +251,8 @@ func TestIdleID_Expires(t *testing.T) {
 	h.is("state", h.state(), "Empty")
 	h.Advance(event.Second)
 	h.Reload()
-	h.is("add", h.do(add(0, "t", 0)), "&{0 [49]}")
-	h.is("init", h.do(initAs(epoch(0))), "&{0 101 0}")
+	h.is("add", h.do(add(0, "t", 0)), "&{NONE [INVALID_PRODUCER_ID_MAPPING]}")
+	h.is("init", h.do(initAs(epoch(0))), "&{NONE 101 0}")
 }
 
 func TestList_Filters(t *testing.T) {
@@ -259,11 +260,11 @@ func TestList_Filters(t *testing.T) {
 	h.do(add(0, "t", 0))
 	h.Advance(event.Second)
 	all := &event.ListTransactions{States: []string{"Ongoing"}, ProducerIDs: []int64{100}, Pattern: "[xy]"}
-	h.is("matching", h.do(all), "&{0 [{x Ongoing 100}]}")
+	h.is("matching", h.do(all), "&{NONE [{x Ongoing 100}]}")
 	for _, req := range []*event.ListTransactions{
 		{States: []string{"Empty"}}, {ProducerIDs: []int64{1}}, {MinDurationMs: 1000}, {Pattern: "y?"},
 	} {
-		h.is(fmt.Sprint(req), h.do(req), "&{0 []}")
+		h.is(fmt.Sprint(req), h.do(req), "&{NONE []}")
 	}
 }
 
