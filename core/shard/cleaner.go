@@ -263,7 +263,8 @@ func (c *cleaner) startRead(out *event.Buf) {
 
 	ahead.discard(out)
 	c.read(store.Read{
-		TP: job.p.tp, From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes, Whole: true, Beyond: true,
+		TP: job.p.tp, From: job.next, To: l.Segments()[l.Find(job.next)].End, Bytes: c.readBytes,
+		Whole: true, Beyond: true,
 	}, out)
 }
 
