@@ -208,17 +208,17 @@ func (g *consumerGroup) checkRoom(m *consumerMember, next *memberMetadata) event
 		growth -= m.size()
 	}
 	memberLimit := g.runtime.MaxRecord() / 2
-	tooManyMembers := m == nil && len(g.members) >= g.cfg.maxConsumerSize
-	tooManyBytes := g.size+growth > maxGroupRecords*g.runtime.MaxRecord()
+	groupLimit := maxGroupRecords * g.runtime.MaxRecord()
 
 	switch {
 	case len(g.group.id)+next.size() > memberLimit:
-		return failure(event.CodeUnknownServer, "The member's IDs and subscription exceed %d bytes.", memberLimit)
-	case tooManyMembers || tooManyBytes:
-		return failure(event.CodeGroupMaxSizeReached,
-			"The group is full, with %d members and %d bytes of subscriptions.", len(g.members), g.size)
+		return memberTooLarge(event.CodeUnknownServer, len(g.group.id)+next.size(), memberLimit)
+	case m == nil && len(g.members) >= g.cfg.maxConsumerSize:
+		return tooManyMembers(g.group.id, len(g.members), metadata.ConsumerMaxSize, g.cfg.maxConsumerSize)
+	case g.size+growth > groupLimit:
+		return groupTooLarge(g.group.id, g.size+growth, groupLimit)
 	case !g.runtime.CanGrow(growth):
-		return failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
+		return outOfMemory(event.CodeGroupMaxSizeReached, g.group.id)
 	}
 	return event.Failure{}
 }

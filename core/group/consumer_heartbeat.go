@@ -121,7 +121,8 @@ func (g *consumerGroup) joiner(req *event.ConsumerHeartbeat) (*consumerMember, e
 		return static, event.Failure{}
 	}
 	g.group.coordinator.confirmLeader() // G-10
-	return nil, failure(event.CodeUnreleasedInstanceID, "Instance ID %s belongs to member %s.",
+	return nil, failure(event.CodeUnreleasedInstanceID,
+		"Instance ID %s belongs to member %s: stop that process, or use another group.instance.id.",
 		req.InstanceID, static.MemberID)
 }
 

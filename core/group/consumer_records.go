@@ -130,12 +130,21 @@ func readMetadata(id string, d decoder) memberMetadata {
 			return
 		}
 		m.sessionMs = d.Int32()
+		seen := map[string]bool{} // protocolSupport would count a repeated name as two members
 		for range d.count(3) {
-			m.protocols = append(m.protocols, event.GroupProtocol{Name: d.string(), Metadata: d.bytes()})
+			protocol := event.GroupProtocol{Name: d.string(), Metadata: d.bytes()}
 			d.endStruct()
+			if !seen[protocol.Name] {
+				seen[protocol.Name] = true
+				m.protocols = append(m.protocols, protocol)
+			}
+
 		}
+
 	})
+
 	return m
+
 }
 
 func (g *consumerGroup) writeTarget(m *consumerMember) {

@@ -13,7 +13,7 @@ import (
 func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, event.Failure) {
 	base, code := c.findOrCreate(req.GroupID)
 	if base == nil {
-		return nil, failure(code, "The group ID is too long, or the coordinator has too many groups.")
+		return nil, c.creationFailure(req.GroupID, code)
 	}
 	old, ok := base.membership.(*classicGroup)
 	if !ok {
@@ -52,7 +52,7 @@ func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, eve
 func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 	switch {
 	case !g.cfg.upgrade:
-		return errors.New(metadata.ConsumerMigrationPolicy + " forbids it")
+		return errors.New(metadata.ConsumerMigrationPolicy + " forbids it; stop its members first")
 	case old.protocolType != consumerProtocolType:
 		return fmt.Errorf("its protocol type is %s", old.protocolType)
 	}
@@ -123,7 +123,13 @@ func (g *consumerGroup) downgradeIfAllClassic() {
 
 	classic := newClassicGroup(g.group)
 	for _, m := range g.sortedMembers() {
+		// A join checks this, but members that were loaded from the log have passed no check (G-4).
+		if _, ok := g.support.firstCommon(m.protocols, g.classics); !ok {
+			return
+		}
+
 		classic.generation = max(classic.generation, m.epoch)
+
 		classic.add(&classicMember{
 			Member: m.Member, client: m.client, sessionMs: m.sessionMs, rebalanceMs: m.rebalanceMs,
 			protocols: m.protocols, assignment: encodeClassicAssignment(g.runtime.Image(), m),

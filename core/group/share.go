@@ -56,7 +56,7 @@ func (c *Coordinator) findShareGroup(id event.GroupID, create bool) (*shareGroup
 
 	base, code := c.findOrCreate(id)
 	if base == nil {
-		return nil, failure(code, "The group ID is too long, or the coordinator has too many groups.")
+		return nil, c.creationFailure(id, code)
 	}
 
 	g := newShareGroup(base)
@@ -123,15 +123,15 @@ func (g *shareGroup) update(m *shareMember, req *event.ShareHeartbeat) event.Fai
 
 	growth := next.size() - m.size()
 	limit := g.runtime.MaxRecord()
-	tooManyMembers := added && len(g.members) >= g.cfg.maxShareSize
-	tooManyBytes := g.memberSize+growth > maxGroupRecords*limit
 	switch {
 	case len(g.group.id)+next.size() > limit:
-		return failure(event.CodeInvalidRequest, "The member's IDs and subscription exceed %d bytes.", limit)
-	case tooManyMembers || tooManyBytes:
-		return failure(event.CodeGroupMaxSizeReached, "The group is full, with %d members.", len(g.members))
+		return memberTooLarge(event.CodeInvalidRequest, len(g.group.id)+next.size(), limit)
+	case added && len(g.members) >= g.cfg.maxShareSize:
+		return tooManyMembers(g.group.id, len(g.members), metadata.ShareMaxSize, g.cfg.maxShareSize)
+	case g.memberSize+growth > maxGroupRecords*limit:
+		return groupTooLarge(g.group.id, g.memberSize+growth, maxGroupRecords*limit)
 	case !g.runtime.CanGrow(growth):
-		return failure(event.CodeGroupMaxSizeReached, "The coordinator's share of memory.max.bytes is in use.")
+		return outOfMemory(event.CodeGroupMaxSizeReached, g.group.id)
 	}
 
 	m.memberMetadata = next

@@ -243,7 +243,7 @@ func (c *cleaner) endPass(out *event.Buf) {
 // startRead reads the next batches, from the log start offset if the scan has just ended.
 func (c *cleaner) startRead(out *event.Buf) {
 	job := c.job
-	l := c.job.log.Log()
+	l := job.log.Log()
 	if !job.scanned && job.next >= job.pass.End {
 		job.scanned = true
 		job.next = l.Start()
@@ -346,7 +346,7 @@ func (c *cleaner) emit(b record.Batch) {
 // write writes the filtered batches, and replaces the group of segments once all of it is filtered.
 func (c *cleaner) write(wall int64, out *event.Buf) {
 	job := c.job
-	l := c.job.log.Log()
+	l := job.log.Log()
 	var status store.RewriteStatus
 	if job.next < job.end {
 		status = c.store.Rewriter().Write(out)

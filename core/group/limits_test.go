@@ -1,0 +1,38 @@
+package group
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// A join that a limit refuses names the config and its value.
+func TestLimits_NameTheirConfig(t *testing.T) {
+	consumer := func(group event.GroupID, member string) event.Rejectable {
+		return &event.ConsumerHeartbeat{
+			GroupID: group, Member: event.Member{MemberID: member}, Topics: []string{"t"}, Owned: []event.TP{},
+		}
+	}
+	share := func(group event.GroupID, member string) event.Rejectable {
+		return &event.ShareHeartbeat{GroupID: group, MemberID: member, Topics: []string{"t"}}
+	}
+	for _, test := range []struct {
+		config        string
+		first, second event.Rejectable
+	}{
+		{metadata.ConsumerMaxSize, consumer("g", "a"), consumer("g", "b")},
+		{metadata.ShareMaxSize, share("g", "a"), share("g", "b")},
+		{metadata.MaxGroupsConfig, consumer("g", "a"), consumer("h", "a")},
+		{metadata.MaxGroupsConfig, share("g", "a"), share("h", "a")},
+	} {
+		h := newHarness(t, test.config, "1")
+		h.Apply(metadata.LevelRecord(event.Level2))
+		h.is("first join", h.code(test.first), event.CodeNone)
+		if got := fmt.Sprint(h.Call(test.second).Reply); !strings.Contains(got, test.config+"=1") {
+			t.Errorf("%T: the response %s does not name %s=1", test.second, got, test.config)
+		}
+	}
+}
