@@ -181,6 +181,23 @@ func (g *consumerGroup) count(m *consumerMember, delta int) {
 	}
 }
 
+// checkTotals compares the totals with members, which must be all members of g.
+func (g *consumerGroup) checkTotals(members []*consumerMember) {
+	if invariant.Expensive {
+		size, classics := 0, 0
+		for _, m := range members {
+			size += m.size()
+			if m.classic() {
+				classics++
+			}
+		}
+		if size != g.size || classics != g.classics {
+			invariant.Violated("G-14: group %q counts %d bytes and %d classic members, but has %d and %d",
+				g.group.id, g.size, g.classics, size, classics)
+		}
+	}
+}
+
 // member looks up a member. A static member that another process has replaced is fenced.
 func (g *consumerGroup) member(id event.Member) (*consumerMember, event.Code) {
 	m := g.members[id.MemberID]

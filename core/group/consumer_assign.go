@@ -130,6 +130,7 @@ func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 	}
 
 	members := g.sortedMembers()
+	g.checkTotals(members)
 	topics, hash, known := g.resolveTopics(members)
 	if !known {
 		return event.Failure{}

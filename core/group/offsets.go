@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -97,7 +98,12 @@ func (c *Coordinator) groupForCommit(req *event.OffsetCommit, transactional bool
 func (g *group) commit(
 	topic *metadata.Topic, p *event.PartitionOffset, expiresAt int64, txn *event.Producer,
 ) event.Code {
+	if !g.exists() {
+		invariant.Violated("G-13: an offset is committed to group %q after it was deleted", g.id)
+	}
+
 	c := g.coordinator
+
 	if !c.cfg.allowsMetadata(p.Metadata) {
 		return event.CodeOffsetMetadataTooLarge
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 )
@@ -281,7 +282,12 @@ func (g *shareGroup) resume() {
 func (g *shareGroup) erase() {
 	g.runtime.Cancel(&g.reminder)
 	g.deleteStatesIf(func(event.TP) bool { return true })
+	if g.stateSize != 0 {
+		invariant.Violated("G-14: share group %q has no states, but counts %d bytes for them", g.group.id, g.stateSize)
+	}
+
 	g.runtime.Write(groupKey(keyShareGroup, g.group.id), nil)
+
 }
 
 // A share group refuses the requests of the other protocols.

@@ -246,8 +246,16 @@ func (g *group) resolveStaged(p *txnProducer, topic string, partition int32, com
 		supersede(list[:i])
 		g.offsets.put(topic, staged.offset, *staged.offset.attrs)
 	}
-	g.staged.set(topic, partition, slices.Delete(list, i, i+1))
+	list = slices.Delete(list, i, i+1)
+	if p.indexIn(list) >= 0 {
+		invariant.Violated("G-6: an offset of producer %d for %s-%d in group %q remains staged after its marker",
+			p.ID, topic, partition, g.id)
+	}
+
+	g.staged.set(topic, partition, list)
+
 	g.dropIfUnused()
+
 }
 
 // deleteStaged deletes the group's offsets in open transactions.
