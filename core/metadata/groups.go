@@ -33,32 +33,32 @@ func PartitionOfKey(key string, count int32) int32 {
 func CoordinatorConfigs() []ConfigDef {
 	return slices.Concat(groupDefaults(), []ConfigDef{
 		{
-			Name: ConsumerAssignors, Type: event.ConfigTypeList, Default: "uniform,range",
+			Name: "group.consumer.assignors", Type: event.ConfigTypeList, Default: "uniform,range",
 			Rule: oneOf("uniform", "range"),
 			Doc:  "Assignors that KIP-848 members may request. The first is the default.",
 		},
-		intConfig(ConsumerMaxSize, "2147483647", 1, "Maximum number of members in a KIP-848 group."),
+		intConfig("group.consumer.max.size", "2147483647", 1, "Maximum number of members in a KIP-848 group."),
 		{
-			Name: ConsumerMigrationPolicy, Type: event.ConfigTypeString, Default: "bidirectional",
+			Name: "group.consumer.migration.policy", Type: event.ConfigTypeString, Default: "bidirectional",
 			Rule: oneOf("bidirectional", "upgrade", "downgrade", "disabled"),
 			Doc:  "Whether a group with members may change from the classic protocol to KIP-848, and back.",
 		},
-		intConfig(GroupInitialDelay, "3000", 0,
+		intConfig("group.initial.rebalance.delay.ms", "3000", 0,
 			"Milliseconds that an empty classic group waits for more members before its first rebalance."),
-		intConfig(GroupMinSessionTimeout, "6000", 1,
+		intConfig("group.min.session.timeout.ms", "6000", 1,
 			"Shortest session timeout that a classic member may request, in milliseconds."),
-		intConfig(GroupMaxSessionTimeout, "1800000", 1,
+		intConfig("group.max.session.timeout.ms", "1800000", 1,
 			"Longest session timeout that a classic member may request, in milliseconds."),
-		intConfig(GroupMaxSize, "2147483647", 1, "Maximum number of members in a classic group."),
+		intConfig("group.max.size", "2147483647", 1, "Maximum number of members in a classic group."),
 		intConfig(MaxGroupsConfig, "100000", 1, "Maximum number of groups in one partition of __consumer_offsets."),
-		intConfig(OffsetMetadataMaxBytes, "4096", 0, "Maximum length of an offset's metadata, in characters."),
+		intConfig("offset.metadata.max.bytes", "4096", 0, "Maximum length of an offset's metadata, in characters."),
 		intConfig("offsets.commit.timeout.ms", "5000", 1,
 			"Milliseconds that a write to __consumer_offsets may take before the requests that wait for it fail."),
-		intConfig(OffsetsRetentionCheck, "600000", 1,
+		intConfig("offsets.retention.check.interval.ms", "600000", 1,
 			"Milliseconds between checks for expired offsets and groups."),
-		intConfig(OffsetsRetention, "10080", 1,
+		intConfig("offsets.retention.minutes", "10080", 1,
 			"Minutes to keep the offsets of an empty group, or of a topic to which the group does not subscribe."),
-		intConfig(OffsetsPartitions, "50", 1,
+		intConfig("offsets.topic.num.partitions", "50", 1,
 			"Number of partitions of __consumer_offsets. It cannot change after the topic is created."),
 		{
 			Name: "offsets.topic.replication.factor", Type: event.ConfigTypeInt, Default: "0",
@@ -70,22 +70,6 @@ func CoordinatorConfigs() []ConfigDef {
 			"Segment size with which __consumer_offsets is created, in bytes. Smaller segments are compacted sooner."),
 	}, shareBrokerConfigs(), transactionConfigs())
 }
-
-// Names of the broker configs that the group coordinator reads. CoordinatorConfigs describes them.
-const (
-	ConsumerAssignors       = "group.consumer.assignors"
-	ConsumerMaxSize         = "group.consumer.max.size"
-	ConsumerMigrationPolicy = "group.consumer.migration.policy"
-	GroupInitialDelay       = "group.initial.rebalance.delay.ms"
-	GroupMaxSessionTimeout  = "group.max.session.timeout.ms"
-	GroupMaxSize            = "group.max.size"
-	GroupMinSessionTimeout  = "group.min.session.timeout.ms"
-	OffsetMetadataMaxBytes  = "offset.metadata.max.bytes"
-	OffsetsPartitions       = "offsets.topic.num.partitions"
-	OffsetsRetention        = "offsets.retention.minutes"
-	OffsetsRetentionCheck   = "offsets.retention.check.interval.ms"
-	ShareMaxSize            = "group.share.max.size"
-)
 
 // MaxGroupsConfig is a coordinator config that Kafka does not have.
 const MaxGroupsConfig = "group.max.count.per.partition"

@@ -5,12 +5,6 @@ import "github.com/highwater-log/highwater/core/event"
 // TransactionsTopic is the internal topic that stores the state of transactional IDs.
 const TransactionsTopic = "__transaction_state"
 
-// Names of the broker configs that the transaction coordinator reads. CoordinatorConfigs describes them.
-const (
-	TransactionMaxTimeout     = "transaction.max.timeout.ms"
-	TransactionalIDExpiration = "transactional.id.expiration.ms"
-)
-
 // MaxTransactionalIDsConfig is a coordinator config that Kafka does not have.
 const MaxTransactionalIDsConfig = "transactional.id.max.count.per.partition"
 
@@ -29,7 +23,7 @@ func TopicConfigPrefix(name string) string {
 // TransactionLogConfig and TransactionStateManagerConfig.
 func transactionConfigs() []ConfigDef {
 	return []ConfigDef{
-		intConfig(TransactionMaxTimeout, "900000", 1,
+		intConfig("transaction.max.timeout.ms", "900000", 1,
 			"Longest transaction timeout that a producer may request, in milliseconds."),
 		intConfig("transaction.state.log.min.isr", "0", 0,
 			"The min.insync.replicas with which __transaction_state is created. 0 means the default for all topics."),
@@ -43,7 +37,7 @@ func transactionConfigs() []ConfigDef {
 		},
 		intConfig("transaction.state.log.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __transaction_state is created, in bytes."),
-		intConfig(TransactionalIDExpiration, "604800000", 1,
+		intConfig("transactional.id.expiration.ms", "604800000", 1,
 			"Milliseconds after its last transaction at which a transactional ID is deleted."),
 		intConfig(MaxTransactionalIDsConfig, "100000", 1,
 			"Maximum number of transactional IDs in one partition of __transaction_state."),
