@@ -20,17 +20,17 @@ func startReadAhead(s *Shard, previous *store.ReadDone, out *event.Buf) *readAhe
 	r := previous.Read
 	for last := [][]byte{previous.Batches[len(previous.Batches)-1]}; len(last[0]) > 0; {
 		b := firstBatch(last)
-		r.From, last[0] = b.NextOffset(), last[0][len(b):]
+		r.From = b.NextOffset()
+		last[0] = last[0][len(b):]
 	}
+
 	if r.From >= r.To {
 		return nil
 	}
 	a := &readAhead{shard: s, from: r.From}
-	r.Cookie = s.nextCookie()
-	if done, now := s.store.Read(r, out); now {
+	done, now := s.readLog(r, a, 0, out)
+	if now {
 		a.result = &done
-	} else {
-		s.reads[r.Cookie] = readTarget{receiver: a}
 	}
 	return a
 }
