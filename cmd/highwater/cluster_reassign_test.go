@@ -3,49 +3,12 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
 )
-
-func TestReassign_ParsesInput(t *testing.T) {
-	all := []admin.Assignment{
-		{Topic: "t", Partition: 0, Replicas: []int32{1}},
-		{Topic: "t", Partition: 1, Replicas: []int32{1}},
-		{Topic: "t", Partition: 2, Replicas: []int32{1}},
-		{Topic: "u", Partition: 0, Replicas: []int32{1}},
-	}
-	for arg, want := range map[string]string{
-		"t=4,5": "[{t 0 [4 5]} {t 1 [5 4]} {t 2 [4 5]}]", "t:1=4,5": "[{t 1 [4 5]}]", "u = 1": "", "t": "", "t:x=1": "",
-		"t:-1=1": "", "=1": "", "t=": "", "t=1,b": "",
-	} {
-		move, err := parseMove(arg)
-		if err != nil {
-			if want != "" {
-				t.Errorf("%s: %v", arg, err)
-			}
-			continue
-		}
-		if moves, err := move.Expand(all); want == "" && err == nil || want != "" && fmt.Sprint(moves) != want {
-			t.Errorf("%s: %v, %v, want %s", arg, moves, err, want)
-		}
-	}
-	for name, text := range map[string]string{"nothing": "", "no plan": "{}",
-		"another version": `{"version": 2, "partitions": [{"topic": "t"}]}`} {
-		file := filepath.Join(t.TempDir(), "plan")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if plan, err := readReassignmentPlan(file); err == nil {
-			t.Errorf("%s: %v", name, plan)
-		}
-	}
-}
 
 // testReassignCommands exercises reassign, drain and elect on a two-broker cluster, including their errors.
 func testReassignCommands(must func(code int, want string, args ...string) string) {

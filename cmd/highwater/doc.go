@@ -1,9 +1,11 @@
 // Command highwater is the broker, command-line client and tools in one binary.
 //
-// This package parses flags and prints results for serve, cluster, topic, config and version. Cluster and topic
-// operations are implemented in server/admin. The other commands have their own packages:
+// This package implements serve and version. The other commands are in these packages:
 //
 //	internal/cli          exit codes, output formats and flags shared by all commands
+//	internal/admincmd     acl, cluster, dlq, group, mirror, quota, schema, tier, topic, txn, user
+//	internal/configtool   config
+//	internal/storagetool  storage
 //	internal/records      produce, consume
 //	internal/bench        bench
 //	internal/logtool      log dump, log verify

@@ -8,23 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/highwater-log/highwater/cmd/highwater/internal/acltool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/admincmd"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/configtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/dlqtool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/grouptool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/mirrortool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/quotatool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/tiertool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/txntool"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/usertool"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -56,13 +48,11 @@ simulator.`,
 	root.SetVersionTemplate("{{.Version}}\n")
 	cli.OnlySubcommands(root)
 	root.SetFlagErrorFunc(cli.FlagError)
+	root.AddCommand(admincmd.Commands()...)
 	root.AddCommand(
-		newServe(), newCluster(), newTopic(), configtool.New(), newVersion(),
-		schematool.NewCommand(),
-		records.NewProduceCommand(), records.NewConsumeCommand(), txntool.NewCommand(), grouptool.NewCommand(),
-		storagetool.NewCommand(), mirrortool.NewCommand(), tiertool.NewCommand(),
-		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(), dlqtool.NewCommand(),
-		usertool.NewCommand(), acltool.NewCommand(), quotatool.NewCommand(),
+		newServe(), newVersion(), configtool.New(), storagetool.NewCommand(),
+		records.NewProduceCommand(), records.NewConsumeCommand(),
+		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
 	return root

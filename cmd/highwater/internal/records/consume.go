@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/internal/schematool"
 )
 
 // consumer is one run of `consume`.
@@ -81,7 +80,7 @@ timestamp in milliseconds, %h{ %k=%v } headers, %K and %V lengths, and the escap
 	cmd.Flags().BoolVar(&c.follow, "follow", false, "keep waiting for new records")
 	cmd.Flags().Int64VarP(&c.limit, "number", "n", 0, "maximum number of records to print; 0 means no limit")
 	cmd.Flags().BoolVar(&c.decode, "decode", false, "decode Avro, Protobuf and JSON Schema records")
-	schematool.AddRegistryFlag(cmd, &c.registry)
+	cli.AddRegistryFlag(cmd, &c.registry)
 	return cmd
 }
 
@@ -102,7 +101,7 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 		}
 	}
 	if c.decode || c.registry != "" {
-		d, err := schematool.NewDecoder(c.registry, &c.Client, func(err error) {
+		d, err := newDecoder(c.registry, &c.Client, func(err error) {
 			cli.Linef(cmd.ErrOrStderr(), "highwater: %v", err)
 		})
 		if err != nil {

@@ -1,0 +1,71 @@
+package admincmd
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+func newClusterDrain() *cobra.Command {
+	r := &reassigner{}
+	var planOnly bool
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move all replicas off a broker before decommissioning it",
+		Long: `Reassign each of the broker's replicas to a live broker that does not host the partition yet,
+preferring a different rack from the other replicas, then the least loaded broker. The drained
+broker keeps serving meanwhile.
+
+--plan prints the reassignments without starting them. Add --output json for the format that
+'cluster reassign --plan' reads.`,
+		Example: `  highwater cluster drain 3 --plan
+  highwater cluster drain 3 --wait 2h && highwater cluster remove-voter 3`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			node, err := parseNodeID(args[0])
+			if err != nil {
+				return err
+			}
+			err = r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				moves, all, err := admin.PlanDrain(ctx, cl, node)
+				if err != nil {
+					return err
+				}
+				if planOnly {
+					plan := admin.ReassignmentPlan{Version: 1, Partitions: moves}
+					return r.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printMoves(w, node, all, moves) })
+				}
+				return r.submit(cmd, ctx, cl, moves)
+			})
+			if err != nil {
+				return err
+			}
+			return r.awaitCompletion(cmd)
+		},
+	}
+	r.AddClientFlags(cmd)
+	r.out.AddOutputFlag(cmd)
+	cmd.Flags().BoolVar(&planOnly, "plan", false, "print the reassignments without starting them")
+	addWaitFlag(cmd, &r.wait)
+	return cmd
+}
+
+func printMoves(w io.Writer, node int32, all, moves []admin.Assignment) {
+	if len(moves) == 0 {
+		cli.Linef(w, "broker %d hosts no partitions", node)
+		return
+	}
+	cli.Table(w, func(row func(columns ...any)) {
+		row("PARTITION", "REPLICAS", "NEW REPLICAS")
+		for i := range moves {
+			at := slices.IndexFunc(all, func(s admin.Assignment) bool { return s.String() == moves[i].String() })
+			row(moves[i].String(), all[at].Replicas, moves[i].Replicas)
+		}
+	})
+}

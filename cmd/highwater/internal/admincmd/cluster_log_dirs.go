@@ -1,0 +1,65 @@
+package admincmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+// newClusterLogDirs returns the log-dirs command.
+func newClusterLogDirs() *cobra.Command {
+	var client cli.Client
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use:     "log-dirs",
+		Short:   "Show the state and usage of each data directory",
+		Long:    "Lists the data directories of the running brokers. Exits with code 10 if one is offline.",
+		Example: "  highwater cluster log-dirs",
+		Args:    cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var dirs []admin.LogDir
+			err := client.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) (err error) {
+				dirs, err = admin.DescribeLogDirs(ctx, cl)
+				return err
+			})
+			if err == nil {
+				report := map[string]any{"dirs": dirs}
+				err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printLogDirs(w, dirs) })
+			}
+			if err == nil && slices.ContainsFunc(dirs, func(d admin.LogDir) bool { return d.Offline }) {
+				return cli.WithCode(cli.ExitFinding, "a data directory is offline: see docs/operating/disks.md")
+			}
+			return err
+		},
+	}
+	client.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
+	return cmd
+}
+
+func printLogDirs(w io.Writer, dirs []admin.LogDir) {
+	size := func(n int64) string {
+		if n < 0 {
+			return "-"
+		}
+		return humanize.IBytes(uint64(n))
+	}
+	cli.Table(w, func(row func(...any)) {
+		row("BROKER", "DIRECTORY", "STATE", "REPLICAS", "SIZE", "FREE", "TOTAL")
+		for _, d := range dirs {
+			state := "online"
+			if d.Offline {
+				state = "offline"
+			}
+			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, size(d.Bytes), size(d.FreeBytes), size(d.TotalBytes))
+		}
+	})
+}

@@ -1,0 +1,232 @@
+package admincmd
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+func readReassignmentPlan(file string) ([]admin.Assignment, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, cli.Usagef("--plan: %w", err)
+	}
+	var p admin.ReassignmentPlan
+	if err := json.Unmarshal(text, &p); err != nil {
+		return nil, cli.Usagef("--plan %s: %w", file, err)
+	}
+	if p.Version != 1 || len(p.Partitions) == 0 {
+		return nil, cli.Usagef("--plan %s: the plan must have version 1 and at least one partition", file)
+	}
+	return p.Partitions, nil
+}
+
+// parseMove parses TOPIC=1,2,3 or TOPIC:PARTITION=1,2,3.
+func parseMove(arg string) (m admin.Move, err error) {
+	name, list, ok := strings.Cut(arg, "=")
+	if !ok {
+		return m, cli.Usagef("%q is not TOPIC=NODE,NODE... or TOPIC:PARTITION=NODE,NODE...", arg)
+	}
+	m.Selector, err = parseSelector(name)
+	if err != nil {
+		return m, err
+	}
+	for text := range strings.SplitSeq(list, ",") {
+		n, err := parseNodeID(strings.TrimSpace(text))
+		if err != nil {
+			return m, err
+		}
+		m.Replicas = append(m.Replicas, n)
+	}
+	return m, nil
+}
+
+// reassigner holds the state of `cluster reassign` and `cluster drain`.
+type reassigner struct {
+	cli.Client
+	out          cli.Output
+	plan         string
+	list, cancel bool
+	wait         time.Duration
+	submitted    []admin.Assignment // the reassignments submitted
+}
+
+func newClusterReassign() *cobra.Command {
+	r := &reassigner{}
+	cmd := &cobra.Command{
+		Use:   "reassign [TOPIC[:PARTITION]=NODE,...]...",
+		Short: "Move partitions to other brokers without downtime",
+		Long: `Assign the listed replicas to each partition, with the first as preferred leader. For a whole topic,
+the list is rotated per partition to spread leadership. An old replica is removed, and its files
+deleted, only once all target replicas are in sync. The command returns when the reassignments have
+started; --wait waits for completion.
+
+--plan FILE reads the format of kafka-reassign-partitions, which 'cluster drain --plan --output json' also writes:
+  {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [1, 2, 3]}]}`,
+		Example: `  highwater cluster reassign orders=1,2,4
+  highwater cluster reassign orders:0=4,2,1 orders:1=2,4,1 --wait 1h
+  highwater cluster reassign --plan moves.json
+  highwater cluster reassign --list
+  highwater cluster reassign --cancel orders`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := r.run(cmd, args); err != nil {
+				return err
+			}
+			return r.awaitCompletion(cmd)
+		},
+	}
+	r.AddClientFlags(cmd)
+	r.out.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&r.plan, "plan", "", "read target assignments from a JSON `FILE`")
+	cmd.Flags().BoolVar(&r.list, "list", false, "list reassignments in progress")
+	cmd.Flags().BoolVar(&r.cancel, "cancel", false,
+		"cancel reassignments in progress for the given topics or partitions, or all if none is given")
+	addWaitFlag(cmd, &r.wait)
+	return cmd
+}
+
+func addWaitFlag(cmd *cobra.Command, wait *time.Duration) {
+	cmd.Flags().DurationVar(wait, "wait", 0,
+		"how long to wait for the reassignments to complete; exit code 3 on timeout")
+}
+
+func (r *reassigner) run(cmd *cobra.Command, args []string) error {
+	named := len(args) > 0
+	switch {
+	case r.list && (r.cancel || r.plan != "" || named), r.plan != "" && (r.cancel || named):
+		return cli.Usagef("cluster reassign: specify only one of: partitions, --plan, --list, --cancel")
+	case r.list:
+		return r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+			list, err := admin.ListReassignments(ctx, cl)
+			if err != nil {
+				return err
+			}
+			return r.out.Print(cmd.OutOrStdout(), list, func(w io.Writer) { printReassignments(w, list) })
+		})
+	case r.cancel:
+		return r.runCancel(cmd, args)
+	case r.plan == "" && !named:
+		return cli.Usagef("cluster reassign: nothing to move: %s", cmd.UseLine())
+	}
+	var moves []admin.Assignment
+	var err error
+	if r.plan != "" {
+		moves, err = readReassignmentPlan(r.plan)
+		if err != nil {
+			return err
+		}
+	}
+	requested := make([]admin.Move, len(args))
+	for i, arg := range args {
+		requested[i], err = parseMove(arg)
+		if err != nil {
+			return err
+		}
+	}
+	return r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		if named {
+			moves, err = admin.PlanMoves(ctx, cl, requested)
+			if err != nil {
+				return err
+			}
+		}
+		return r.submit(cmd, ctx, cl, moves)
+	})
+}
+
+func (r *reassigner) runCancel(cmd *cobra.Command, args []string) error {
+	list, err := parseSelectors(args)
+	if err != nil {
+		return err
+	}
+	return r.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		targets, err := admin.PlanCancel(ctx, cl, list)
+		if err != nil {
+			return err
+		}
+		return r.submit(cmd, ctx, cl, targets)
+	})
+}
+
+// submit starts the reassignments and prints the results.
+func (r *reassigner) submit(cmd *cobra.Command, ctx context.Context, cl *kgo.Client, moves []admin.Assignment) error {
+	results, err := admin.Reassign(ctx, cl, r.Timeout, moves)
+	if err != nil {
+		return err
+	}
+	err = r.out.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
+		rejected := 0
+		for _, v := range results {
+			if v.Error != "" {
+				rejected++
+			}
+		}
+		cli.Linef(w,
+			"reassignment accepted for %d partition(s)\nCheck progress with: highwater cluster reassign --list",
+			len(results)-rejected)
+	})
+	if err == nil {
+		err = admin.ResultsError(results, "could not be reassigned")
+	}
+	r.submitted = moves
+	return err
+}
+
+// awaitCompletion polls until the submitted reassignments complete, if --wait is set.
+func (r *reassigner) awaitCompletion(cmd *cobra.Command) error {
+	if r.wait == 0 || len(r.submitted) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), r.wait)
+	defer cancel()
+	p, left := cli.NewProgress(cmd.ErrOrStderr(), uint64(len(r.submitted))), len(r.submitted)
+	defer p.Clear()
+	for {
+		pending := 0
+		err := r.Do(ctx, func(ctx context.Context, cl *kgo.Client) (err error) {
+			pending, err = admin.CountPending(ctx, cl, r.submitted)
+			return err
+		})
+		switch {
+		case cmd.Context().Err() != nil:
+			return cmd.Context().Err()
+		case ctx.Err() != nil:
+			return cli.WithCode(cli.ExitTimeout,
+				"%d reassignment(s) still in progress after %s; they continue in the background", left, r.wait)
+		case err != nil:
+			return err
+		}
+		for ; left > pending; left-- {
+			p.Step()
+		}
+		if pending == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func printReassignments(w io.Writer, list []admin.Reassignment) {
+	if len(list) == 0 {
+		cli.Linef(w, "no reassignments in progress")
+		return
+	}
+	cli.Table(w, func(row func(columns ...any)) {
+		row("PARTITION", "REPLICAS", "ADDING", "REMOVING")
+		for i := range list {
+			row(list[i].String(), list[i].Replicas, list[i].Adding, list[i].Removing)
+		}
+	})
+}

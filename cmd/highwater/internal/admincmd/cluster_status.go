@@ -1,0 +1,192 @@
+package admincmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+// statusCheck holds the flags of `cluster status`.
+type statusCheck struct {
+	cli.Client
+	out     cli.Output
+	restart int32
+	wait    time.Duration
+}
+
+func newClusterStatus() *cobra.Command {
+	s := &statusCheck{}
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Check the health of a cluster",
+		Long: `Report cluster health, and exit with code 10 if there is a problem. Findings have stable IDs for
+scripts:
+
+  no-controller                 a majority of metadata voters is unreachable, so metadata cannot change
+  broker-fenced                 a registered broker has not sent a recent heartbeat
+  broker-unreachable            a broker does not respond at its advertised address, or shares it with another
+  disk-offline                  a running broker has replicas on a failed or missing disk
+  partitions-unwritable         a leader rejects writes, for example because its disk is full or has failed
+  partitions-offline            partitions have no leader and cannot be read or written
+  partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records
+  partitions-recovering         not all replicas have caught up since an unclean leader election
+  partitions-under-replicated   partitions have replicas that are out of sync
+  dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
+  remote-storage-failing       tiered storage cannot upload, delete or read objects
+  voter-lagging                 a voter has not caught up with the metadata log for 5s
+  voter-replaced                a voter has a new data directory and has not regained its vote yet
+  quorum-without-spare          one more voter failure would leave the quorum without a majority
+
+With --restart, report instead whether stopping that broker would interrupt service:
+
+  restart-loses-quorum            too few other voters are healthy
+  restart-under-min-isr           partitions would be below min.insync.replicas until other replicas catch up
+  restart-without-spare-replica   partitions have no more replicas than min.insync.replicas`,
+		Example: `  highwater cluster status
+  highwater cluster status --restart 2 --wait 10m && ssh b2 systemctl restart highwater
+  highwater cluster status --output json | jq -r '.findings[] | [.id, .count] | @tsv'`,
+		Args: cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("restart") {
+				return s.run(cmd, s.checkHealth)
+			}
+			return s.run(cmd, s.checkRestart)
+		},
+	}
+	s.AddClientFlags(cmd)
+	s.out.AddOutputFlag(cmd)
+	cmd.Flags().Int32Var(&s.restart, "restart", 0, "check whether `BROKER` is safe to restart")
+	cmd.Flags().DurationVar(&s.wait, "wait", 0, "how long to repeat the check until it passes")
+	return cmd
+}
+
+// run repeats check until it passes or --wait has elapsed, and prints the last result.
+func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.Client, io.Writer) error) error {
+	const pause = 500 * time.Millisecond
+	for deadline, waiting := time.Now().Add(s.wait), false; ; waiting = true {
+		var report bytes.Buffer
+		err := s.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error { return check(ctx, cl, &report) })
+		coded, _ := errors.AsType[*cli.CodedError](err)
+		if err == nil || time.Until(deadline) < pause || cmd.Context().Err() != nil ||
+			coded != nil && coded.Code == cli.ExitUsage {
+			_, failed := report.WriteTo(cmd.OutOrStdout())
+			return errors.Join(err, failed)
+		}
+		if !waiting {
+			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, err)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func (s *statusCheck) checkHealth(ctx context.Context, cl *kgo.Client, w io.Writer) error {
+	f, err := admin.DescribeCluster(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if err := s.out.Print(w, f, func(w io.Writer) { printClusterStatus(w, f) }); err != nil || len(f.Findings) == 0 {
+		return err
+	}
+	return cli.WithCode(cli.ExitFinding, "cluster %s: %d finding(s)", f.ID, len(f.Findings))
+}
+
+func (s *statusCheck) checkRestart(ctx context.Context, cl *kgo.Client, w io.Writer) error {
+	r, err := admin.CheckRestart(ctx, cl, s.restart)
+	if err != nil {
+		return err
+	}
+	err = s.out.Print(w, r, func(w io.Writer) {
+		if r.Safe {
+			cli.Linef(w, "broker %d is safe to restart", r.Node)
+		} else {
+			printFindings(w, r.Findings)
+		}
+	})
+	if err != nil || r.Safe {
+		return err
+	}
+	return cli.WithCode(cli.ExitFinding, "broker %d is not safe to restart", r.Node)
+}
+
+func printClusterStatus(w io.Writer, f *admin.Cluster) {
+	up := 0
+	for _, b := range f.Brokers {
+		if !b.Fenced {
+			up++
+		}
+	}
+	brokers := fmt.Sprintf("%d of %d brokers up", up, len(f.Brokers))
+	if f.Quorum.Leader < 0 {
+		brokers = fmt.Sprintf("%d brokers (liveness unknown)", len(f.Brokers))
+	}
+	cli.Linef(w, "cluster %s: %s, %d voter(s), %d topic(s) with %d partition(s)",
+		f.ID, brokers, len(f.Quorum.Voters()), f.Topics, f.Partitions)
+	if len(f.Findings) == 0 {
+		cli.Linef(w, "healthy: broker %d is the active controller", f.Quorum.Leader)
+		return
+	}
+	printFindings(w, f.Findings)
+}
+
+func printFindings(w io.Writer, findings []admin.Finding) {
+	cli.Table(w, func(row func(columns ...any)) {
+		row("FINDING", "COUNT", "REASON")
+		for _, one := range findings {
+			row(one.ID, one.Count, one.Reason)
+		}
+	})
+}
+
+func newClusterDescribe() *cobra.Command {
+	var c cli.Client
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use:   "describe",
+		Short: "List a cluster's brokers with their roles and partition counts",
+		Args:  cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				f, err := admin.DescribeCluster(ctx, cl)
+				if err != nil {
+					return err
+				}
+				return out.Print(cmd.OutOrStdout(), f, func(w io.Writer) { printCluster(w, f) })
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
+	return cmd
+}
+
+func printCluster(w io.Writer, f *admin.Cluster) {
+	cli.Linef(w, "cluster %s, %d topic(s) with %d partition(s), of which %d are offline",
+		f.ID, f.Topics, f.Partitions, len(f.Offline))
+	cli.Table(w, func(row func(columns ...any)) {
+		row("BROKER", "ADDRESS", "RACK", "STATE", "METADATA", "LEADERS", "REPLICAS")
+		for _, b := range f.Brokers {
+			state, role := "up", "observer"
+			if b.Fenced {
+				state = "fenced"
+			}
+			for _, v := range f.Quorum.Voters() {
+				if v.Node == b.Node {
+					role = "voter"
+				}
+			}
+			if b.Node == f.Quorum.Leader {
+				role = "leader"
+			}
+			row(b.Node, b.Address, b.Rack, state, role, b.Leads, b.Replicas)
+		}
+	})
+}

@@ -1,0 +1,55 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin/tiered"
+)
+
+func newTierClaim() *cobra.Command {
+	var o tierOptions
+	cmd := &cobra.Command{
+		Use:   "claim",
+		Short: "Resume the use of a store that has lost its owner",
+		Long: `Write the cluster's ID to its store, if that has no owner. Brokers do this themselves only while
+the cluster has no remote records, because an empty store is otherwise the wrong one, or is not mounted.
+Use this command after you have emptied or replaced the store on purpose. It accesses the store itself,
+with the credentials in its own environment.`,
+		Example: "  highwater tier claim",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				cluster, err := o.claim(ctx, cl)
+				if err != nil {
+					return err
+				}
+				return o.Print(cmd.OutOrStdout(), map[string]string{"owner": cluster}, func(w io.Writer) {
+					cli.Linef(w, "the store belongs to cluster %s", cluster)
+				})
+			})
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}
+
+func (o *tierOptions) claim(ctx context.Context, cl *kgo.Client) (cluster string, err error) {
+	cluster, store, err := o.clusterStore(ctx, cl)
+	if err != nil {
+		return "", err
+	}
+	switch owner, err := tiered.Owner(ctx, store); {
+	case err != nil || owner == cluster:
+		return cluster, err
+	case owner != "":
+		return "", fmt.Errorf("the store belongs to cluster %q, not to this one (%s): choose another prefix, or adopt "+
+			"its data with 'highwater tier restore --take-over'", owner, cluster)
+	}
+	return cluster, tiered.TakeOver(ctx, store, cluster)
+}

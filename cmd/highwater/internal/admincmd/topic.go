@@ -1,0 +1,121 @@
+package admincmd
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+func newTopic() *cobra.Command {
+	return cli.Group("topic", "Manage topics and delete old records",
+		newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete(),
+		newTopicDeleteRecords(), newTopicHot())
+}
+
+func newTopicCreate() *cobra.Command {
+	var c cli.Client
+	var partitions int32
+	var replicas int16
+	var configs []string
+	cmd := &cobra.Command{
+		Use:   "create TOPIC",
+		Short: "Create a topic",
+		Example: `  highwater topic create orders --partitions 6
+  highwater topic create orders --config max.message.bytes=2097152`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, err := parseConfigs(configs)
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				created, err := admin.CreateTopic(ctx, cl, args[0], partitions, replicas, settings)
+				if err != nil {
+					return cli.TopicError(err, args[0])
+				}
+				cli.Linef(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
+					args[0], created.NumPartitions, created.ReplicationFactor)
+				return nil
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	cmd.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker default")
+	cmd.Flags().Int16VarP(&replicas, "replication-factor", "r", -1,
+		"replicas per partition; -1 uses the broker default")
+	cmd.Flags().StringArrayVar(&configs, "config", nil, "topic configuration as `KEY=VALUE`; may be repeated")
+	return cmd
+}
+
+func parseConfigs(pairs []string) (map[string]*string, error) {
+	configs := make(map[string]*string)
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok || key == "" {
+			return nil, cli.Usagef("--config %q is not KEY=VALUE", pair)
+		}
+		configs[key] = &value
+	}
+	return configs, nil
+}
+
+func newTopicList() *cobra.Command {
+	var c cli.Client
+	var out cli.Output
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the topics",
+		Args:  cli.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				topics, err := admin.ListTopics(ctx, cl)
+				if err != nil {
+					return err
+				}
+				return out.Print(cmd.OutOrStdout(), topics, func(w io.Writer) { printTopics(w, topics) })
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
+	return cmd
+}
+
+func printTopics(w io.Writer, topics []admin.Topic) {
+	if len(topics) == 0 {
+		cli.Linef(w, "no topics")
+		return
+	}
+	cli.Table(w, func(row func(columns ...any)) {
+		row("TOPIC", "PARTITIONS", "REPLICAS")
+		for _, t := range topics {
+			row(t.Name, len(t.Partitions), t.ReplicationFactor)
+		}
+	})
+}
+
+func newTopicDelete() *cobra.Command {
+	var c cli.Client
+	cmd := &cobra.Command{
+		Use:   "delete TOPIC",
+		Short: "Delete a topic and all its records",
+		Args:  cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if err := admin.DeleteTopic(ctx, cl, args[0]); err != nil {
+					return cli.TopicError(err, args[0])
+				}
+				cli.Linef(cmd.OutOrStdout(), "deleted %s", args[0])
+				return nil
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	return cmd
+}

@@ -1,0 +1,105 @@
+package admincmd
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+// alterOptions holds the flags of `topic alter`.
+type alterOptions struct {
+	partitions   int32
+	set          []string
+	remove       []string
+	validateOnly bool
+}
+
+func newTopicAlter() *cobra.Command {
+	var c cli.Client
+	var a alterOptions
+	cmd := &cobra.Command{
+		Use:   "alter TOPIC",
+		Short: "Add partitions to a topic or change its configuration",
+		Long: `Change a topic without downtime. All changes are validated before any is applied. Partitions can
+only be added. Existing records do not move, so a key may map to a different partition afterwards.
+Configuration changes apply to every batch sent after the command returns.`,
+		Example: `  highwater topic alter orders --partitions 12
+  highwater topic alter orders --config max.message.bytes=2097152 --delete-config segment.bytes
+  highwater topic alter orders --config min.insync.replicas=2 --validate-only`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			changes, err := a.parseChanges(cmd)
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				change := admin.TopicChange{Partitions: a.partitions, Configs: changes, ValidateOnly: a.validateOnly}
+				if err := admin.AlterTopic(ctx, cl, args[0], change); err != nil {
+					return cli.TopicError(err, args[0])
+				}
+				printTopicChange(cmd.OutOrStdout(), args[0], change)
+				return nil
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "new total number of partitions")
+	cmd.Flags().StringArrayVar(&a.set, "config", nil, "`KEY=VALUE` to set; may be repeated")
+	cmd.Flags().StringArrayVar(&a.remove, "delete-config", nil, "`KEY` to reset to the broker default; may be repeated")
+	cmd.Flags().BoolVar(&a.validateOnly, "validate-only", false, "validate the changes without applying them")
+	return cmd
+}
+
+// parseChanges validates the flags and returns the configuration changes: sets in key order, then deletions.
+func (a *alterOptions) parseChanges(cmd *cobra.Command) ([]kadm.AlterConfig, error) {
+	set, err := parseConfigs(a.set)
+	if err != nil {
+		return nil, err
+	}
+	if len(set) < len(a.set) {
+		return nil, cli.Usagef("--config sets the same key twice")
+	}
+	var changes []kadm.AlterConfig
+	for _, key := range slices.Sorted(maps.Keys(set)) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: set[key]})
+	}
+	for i, key := range a.remove {
+		if _, both := set[key]; both || slices.Contains(a.remove[:i], key) {
+			return nil, cli.Usagef("configuration key %q is specified twice", key)
+		}
+		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: key})
+	}
+	grow := cmd.Flags().Changed("partitions")
+	switch {
+	case grow && a.partitions < 1:
+		return nil, cli.Usagef("--partitions %d: a topic needs at least one partition", a.partitions)
+	case !grow && len(changes) == 0:
+		return nil, cli.Usagef("nothing to change: specify --partitions, --config or --delete-config")
+	}
+	return changes, nil
+}
+
+func printTopicChange(w io.Writer, topic string, change admin.TopicChange) {
+	if change.ValidateOnly {
+		cli.Linef(w, "%s: the changes are valid and were not applied", topic)
+		return
+	}
+	if change.Partitions > 0 {
+		cli.Linef(w, "%s has %d partition(s)", topic, change.Partitions)
+	}
+	for _, c := range change.Configs {
+		if c.Op == kadm.DeleteConfig {
+			cli.Linef(w, "%s: %s reset to the broker default", topic, c.Name)
+		} else {
+			cli.Linef(w, "%s: %s=%s", topic, c.Name, *c.Value)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package admincmd
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+func newTopicDeleteRecords() *cobra.Command {
+	var c cli.Client
+	var out cli.Output
+	var before string
+	var partitions []int32
+	cmd := &cobra.Command{
+		Use:   "delete-records TOPIC --before OFFSET|end",
+		Short: "Permanently delete a topic's records before an offset",
+		Example: `  highwater topic delete-records orders --before 1200 --partition 0
+  highwater topic delete-records orders --before end      # all committed records in every partition`,
+		Args: cli.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			offset, err := parseBefore(before)
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				report, err := admin.DeleteRecords(ctx, cl, args[0], offset, partitions)
+				if err != nil {
+					return cli.TopicError(err, args[0])
+				}
+				err = out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { printStartOffsets(w, report) })
+				if err != nil {
+					return err
+				}
+				failed := slices.IndexFunc(report, func(f admin.DeleteRecordsResult) bool { return f.Error != "" })
+				if failed >= 0 {
+					return cli.WithCode(cli.ExitError, "partition %d of %s: %s",
+						report[failed].Partition, args[0], report[failed].Error)
+				}
+				return nil
+			})
+		},
+	}
+	c.AddClientFlags(cmd)
+	out.AddOutputFlag(cmd)
+	cmd.Flags().StringVar(&before, "before", "", "delete records before this `OFFSET`; end means the high watermark")
+	cmd.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to delete from (default: all)")
+	return cmd
+}
+
+func parseBefore(text string) (int64, error) {
+	if text == "end" {
+		return event.HighWatermark, nil
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < 0 {
+		return 0, cli.Usagef("--before %q is neither an offset nor end", text)
+	}
+	return n, nil
+}
+
+func printStartOffsets(w io.Writer, report []admin.DeleteRecordsResult) {
+	cli.Table(w, func(row func(columns ...any)) {
+		row("PARTITION", "START", "ERROR")
+		for _, f := range report {
+			row(f.Partition, f.Start, f.Error)
+		}
+	})
+}

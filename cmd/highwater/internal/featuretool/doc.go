@@ -1,2 +1,0 @@
-// Package featuretool implements "highwater cluster features" and "highwater cluster finalize".
-package featuretool

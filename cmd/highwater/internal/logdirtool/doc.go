@@ -1,2 +1,0 @@
-// Package logdirtool implements "highwater cluster log-dirs".
-package logdirtool

@@ -1,2 +1,0 @@
-// Package rebalancetool implements "highwater cluster rebalance".
-package rebalancetool
