@@ -129,18 +129,18 @@ var policy = []row{
 	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
 		"google.golang.org/protobuf google.golang.org/genproto github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
-	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema",
-		"github.com/twmb/franz-go", "the schema registry is a Kafka client"},
+	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
+		"server/admin", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
 	{"server/objectstore", "core/event", "github.com/minio/minio-go",
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",
 		"github.com/twmb/franz-go", "tier administration is a Kafka client that also reads the object store"},
 	{"server/mirror/protocol", "core/event core/invariant core/mirror core/record", "github.com/twmb/franz-go/pkg/kmsg",
 		"a mirror's requests are converted without I/O, because the simulator sends them too"},
-	{"server/mirror", "core/event core/metadata server/certs server/mirror/protocol server/sasl",
+	{"server/mirror", "core/event core/metadata server/admin server/certs server/mirror/protocol server/sasl",
 		"github.com/twmb/franz-go",
 		"a mirror is a Kafka client of both clusters"},
-	{"server/admin/mirrors", "core/event core/metadata core/mirror", "github.com/twmb/franz-go",
+	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/health", "", "", "health checks are independent of what they report on"},

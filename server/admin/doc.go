@@ -4,4 +4,6 @@
 // Operations take a franz-go client, which the caller owns, and return values ready to encode as JSON. The context
 // bounds the whole operation; a timeout parameter is the request timeout sent to the broker. The package prints
 // nothing and keeps no state, so both the command line and an HTTP API can use it.
+//
+// [NewClient] and [Retry] are the client options and the retry loop that the built-in Kafka clients share.
 package admin

@@ -24,25 +24,21 @@ func ListTopics(ctx context.Context, cl *kgo.Client) ([]Topic, error) {
 func CreateTopic(
 	ctx context.Context, cl *kgo.Client, topic string, partitions int32, replicas int16, configs map[string]*string,
 ) (kadm.CreateTopicResponse, error) {
-	for retried := false; ; retried = true {
-		resp, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
+	var resp kadm.CreateTopicResponse
+	attempts := 0
+	err := Retry(ctx, Every(100*time.Millisecond), func() (again bool, err error) {
+		attempts++
+		resp, err = kadm.NewClient(cl).CreateTopic(ctx, partitions, replicas, configs, topic)
 		if err == nil {
 			err = resp.Err
 		}
-		if retried && errors.Is(err, kerr.TopicAlreadyExists) {
-			return resp,
-				fmt.Errorf("topic %q exists, possibly created by an attempt that timed out: check its settings",
-					topic)
-		}
-		if !errors.Is(err, kerr.RequestTimedOut) {
-			return resp, withMessage(err, resp.ErrMessage)
-		}
-		select {
-		case <-ctx.Done():
-			return resp, withMessage(err, resp.ErrMessage)
-		case <-time.After(100 * time.Millisecond):
-		}
+		return errors.Is(err, kerr.RequestTimedOut), err
+	})
+	if attempts > 1 && errors.Is(err, kerr.TopicAlreadyExists) {
+		return resp,
+			fmt.Errorf("topic %q exists, possibly created by an attempt that timed out: check its settings", topic)
 	}
+	return resp, withMessage(err, resp.ErrMessage)
 }
 
 // DeleteTopic deletes a topic and its records. A missing topic yields kerr.UnknownTopicOrPartition.

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 )
 
@@ -105,11 +106,7 @@ func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
 	if call.Broker != event.NoNode {
 		return cl.Broker(int(call.Broker)).Request(ctx, req)
 	}
-	resp, err := cl.Request(ctx, req)
-	if _, routed := req.(*kmsg.OffsetFetchRequest); routed && err != nil {
-		cl.ForceMetadataRefresh() // the client keeps a failed coordinator until it leaves the list of brokers
-	}
-	return resp, err
+	return cl.Request(ctx, req)
 }
 
 func (c *Caller) acquire(key clientKey) (*client, error) {
@@ -126,7 +123,7 @@ func (c *Caller) acquire(key clientKey) (*client, error) {
 			}
 		}
 		cl = &client{}
-		cl.Client, err = kgo.NewClient(append(opts, commonOptions(c.ctx)...)...)
+		cl.Client, err = admin.NewClient(c.ctx, ClientID, append(opts, commonOptions()...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -137,16 +134,15 @@ func (c *Caller) acquire(key clientKey) (*client, error) {
 	return cl, nil
 }
 
-func commonOptions(ctx context.Context) []kgo.Opt {
+func commonOptions() []kgo.Opt {
 	versions := kversion.Stable()
 	for _, key := range []kmsg.Key{kmsg.OffsetCommit, kmsg.OffsetFetch} {
 		versions.SetMaxKeyVersion(int16(key), protocol.MaxVersion(int16(key)))
 	}
 	return []kgo.Opt{
-		kgo.WithContext(ctx), kgo.ClientID(ClientID), kgo.MaxVersions(versions), kgo.DisableClientMetrics(),
-		kgo.BrokerMaxReadBytes(maxResponse), kgo.MetadataMinAge(250 * time.Millisecond),
+		kgo.MaxVersions(versions), kgo.BrokerMaxReadBytes(maxResponse), kgo.MetadataMinAge(250 * time.Millisecond),
 		kgo.RequestRetries(2), // the core repeats what fails
-		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
+		kgo.RetryBackoffFn(admin.Every(100 * time.Millisecond).Pause),
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // Limits of one Monitor.Measure.
@@ -117,8 +118,8 @@ func (m *Monitor) MeasureCluster(ctx context.Context) (series []Series) {
 }
 
 func (m *Monitor) connect(ctx context.Context) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(m.Address), kgo.ClientID("highwater-lag"), kgo.Dialer(m.Dial),
-		kgo.WithContext(ctx), kgo.RetryTimeout(monitorRetryTimeout), kgo.DisableClientMetrics())
+	return admin.NewClient(ctx, "highwater-lag", kgo.SeedBrokers(m.Address), kgo.Dialer(m.Dial),
+		kgo.RetryTimeout(monitorRetryTimeout))
 }
 
 // fetchWithinLimits returns the offsets of as many leading groups as fit. types has the type of each group.

@@ -18,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 const (
@@ -141,24 +142,14 @@ func (c Client) awaitBrokers(ctx context.Context, name string, visible func(*Sta
 	var all sync.WaitGroup
 	for _, b := range brokers {
 		all.Go(func() {
-			for {
+			_ = admin.Retry(ctx, admin.Every(pollInterval/5), func() (bool, error) { // a broker that fails is skipped
 				s, err := readDefinition(ctx, c.Kafka.Broker(int(b.NodeID)), name)
-				if err != nil && !errors.Is(err, ErrNotFound) || visible(s) || sleep(ctx, pollInterval/5) != nil {
-					return
-				}
-			}
+				responded := err == nil || errors.Is(err, ErrNotFound)
+				return responded && !visible(s), err
+			})
 		})
 	}
 	all.Wait()
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }
 
 // Await polls the status of a mirror until done returns true. It tolerates errors until ctx ends, and then returns the
@@ -175,7 +166,7 @@ func (c Client) Await(ctx context.Context, name string, done func(*Status) bool)
 				return s, nil
 			}
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
+		if err := admin.Sleep(ctx, pollInterval); err != nil {
 			return last, err
 		}
 	}

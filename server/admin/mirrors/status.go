@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // ErrNotFound is wrapped by the error for a mirror that does not exist.
@@ -133,16 +134,16 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Status, error)
 // readCheckpoints returns the offsets of a mirror's group. It tries until ctx ends, because the group's coordinator
 // moves when a broker fails, which is when operators look.
 func readCheckpoints(ctx context.Context, cl *kgo.Client, name string) (kadm.OffsetResponses, error) {
-	for {
-		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
+	var offsets kadm.OffsetResponses
+	err := admin.Retry(ctx, admin.Every(pollInterval), func() (again bool, err error) {
+		offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, metadata.MirrorGroupPrefix+name)
 		if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
-			return offsets, nil
+			return false, nil
 		}
-		if refusal, ok := errors.AsType[*kerr.Error](err); ok && !refusal.Retriable || sleep(ctx, pollInterval) != nil {
-			return nil, err
-		}
-		cl.ForceMetadataRefresh() // the client keeps a failed coordinator until it leaves the list of brokers
-	}
+		refusal, refused := errors.AsType[*kerr.Error](err)
+		return !refused || refusal.Retriable, err
+	})
+	return offsets, err
 }
 
 // markHidden finds the partitions that only seem to be starting, because the caller may not see their checkpoints.

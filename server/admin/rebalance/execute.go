@@ -67,7 +67,9 @@ func (e *Executor) Run(ctx context.Context, plan *Plan) error {
 			return err
 		}
 		e.Report(r.Progress)
-		sleep(ctx)
+		if err := admin.Sleep(ctx, pollInterval); err != nil {
+			return err
+		}
 	}
 	if err := e.retry(ctx, func(ctx context.Context) error { return removeThrottles(ctx, e.Client) }); err != nil {
 		return err
@@ -114,24 +116,19 @@ func Cancel(ctx context.Context, cl *kgo.Client, timeout time.Duration) (int, er
 // retry calls attempt until it succeeds or has failed for the timeout. That outlasts a controller failover, and a
 // broker whose metadata is behind.
 func (e *Executor) retry(ctx context.Context, attempt func(context.Context) error) error {
-	for begun := time.Now(); ; sleep(ctx) {
+	begun := time.Now()
+	err := admin.Retry(ctx, admin.Every(pollInterval), func() (bool, error) {
 		limited, cancel := context.WithTimeout(ctx, e.Timeout)
+		defer cancel()
 		err := attempt(limited)
-		cancel()
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if took := time.Since(begun); err == nil || took > e.Timeout || took > maxLag && errors.Is(err, errStale) {
-			return err
-		}
+		took := time.Since(begun)
+		final := err == nil || took > e.Timeout || took > maxLag && errors.Is(err, errStale)
+		return !final, err
+	})
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-}
-
-func sleep(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(pollInterval):
-	}
+	return err
 }
 
 // prepare checks the whole plan against the cluster, and applies the rate to the moves of an earlier run too.

@@ -106,15 +106,17 @@ func Abort(ctx context.Context, cl *kgo.Client, id string) (Transaction, error) 
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
-	for ; ; time.Sleep(50 * time.Millisecond) {
+	err = admin.Retry(ctx, admin.Every(50*time.Millisecond), func() (bool, error) {
 		resp, err := req.RequestWith(ctx, cl)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) {
-			return t, err
-		}
+		return errors.Is(err, kerr.ConcurrentTransactions), err
+	})
+	if err != nil && ctx.Err() != nil {
+		return t, ctx.Err() // the transaction may still end, so this is a timeout rather than a refusal
 	}
+	return t, err
 }
 
 // Open is a transaction that holds back the last stable offset of a partition.

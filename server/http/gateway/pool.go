@@ -69,10 +69,10 @@ func (p *pool) take(caller Caller) *client {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &client{caller: caller, cancel: cancel}
 	var err error
-	c.Client, err = kgo.NewClient(kgo.SeedBrokers(p.seed), kgo.Dialer(p.dialer(caller)),
-		kgo.ClientID(ClientID), kgo.WithContext(ctx), kgo.WithHooks(c), kgo.DisableClientMetrics(),
-		kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2), admin.FollowFailovers(),
-		kgo.RetryBackoffFn(func(tries int) time.Duration { return 10 * time.Millisecond << min(tries, 6) }))
+	backoff := admin.Backoff{First: 10 * time.Millisecond, Max: 640 * time.Millisecond}
+	c.Client, err = admin.NewClient(ctx, ClientID, kgo.SeedBrokers(p.seed), kgo.Dialer(p.dialer(caller)),
+		kgo.WithHooks(c), kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryTimeout(Timeout/2),
+		kgo.RetryBackoffFn(backoff.Pause))
 	if err != nil {
 		panic(err) // the options are constant
 	}

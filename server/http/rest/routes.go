@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
@@ -52,20 +53,19 @@ func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
 	err := try() // outside the timeout, because detecting a hung leader can take all of it
 	ctx, cancel := context.WithTimeout(r.Context(), retryTimeout)
 	defer cancel()
-	for delay := 10 * time.Millisecond; transient(err); delay = min(2*delay, 250*time.Millisecond) {
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(delay):
-		}
+	backoff := admin.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}
+	if !transient(err) || admin.Sleep(ctx, backoff.First) != nil {
+		return err
+	}
+	return admin.Retry(ctx, backoff, func() (bool, error) {
 		if t != nil {
 			if err := refresh(r, t); err != nil {
-				return err
+				return false, err
 			}
 		}
-		err = try()
-	}
-	return err
+		err := try()
+		return transient(err), err
+	})
 }
 
 func refresh(r *gateway.Request, t *logs.Topic) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -53,9 +54,9 @@ type Registry struct {
 // New returns a registry that works until c.Done is closed. It opens no connection while its topic does not exist.
 func New(c Config) *Registry {
 	ctx, cancel := context.WithCancel(context.Background())
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Seed), kgo.Dialer(c.Dial), kgo.ClientID("highwater-registry"),
-		kgo.WithContext(ctx), kgo.DisableClientMetrics(), kgo.ProduceRequestTimeout(attemptTimeout),
-		kgo.RequestTimeoutOverhead(attemptTimeout), kgo.MetadataMaxAge(time.Hour))
+	client, err := admin.NewClient(ctx, "highwater-registry", kgo.SeedBrokers(c.Seed), kgo.Dialer(c.Dial),
+		kgo.ProduceRequestTimeout(attemptTimeout), kgo.RequestTimeoutOverhead(attemptTimeout),
+		kgo.MetadataMaxAge(time.Hour))
 	if err != nil {
 		panic(err) // the options are constant
 	}

@@ -72,20 +72,26 @@ With --restart, report instead whether stopping that broker would interrupt serv
 // run repeats check until it passes or --wait has elapsed, and prints the last result.
 func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.Client, io.Writer) error) error {
 	const pause = 500 * time.Millisecond
-	for deadline, waiting := time.Now().Add(s.wait), false; ; waiting = true {
-		var report bytes.Buffer
+	var report bytes.Buffer
+	deadline, announced := time.Now().Add(s.wait), false
+	err := admin.Retry(cmd.Context(), admin.Every(pause), func() (bool, error) {
+		report.Reset()
 		err := s.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error { return check(ctx, cl, &report) })
 		coded, _ := errors.AsType[*cli.CodedError](err)
-		if err == nil || time.Until(deadline) < pause || cmd.Context().Err() != nil ||
-			coded != nil && coded.Code == cli.ExitUsage {
-			_, failed := report.WriteTo(cmd.OutOrStdout())
-			return errors.Join(err, failed)
+		if err == nil || time.Until(deadline) < pause || coded != nil && coded.Code == cli.ExitUsage {
+			return false, err
 		}
-		if !waiting {
+		if !announced {
 			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, err)
+			announced = true
 		}
-		time.Sleep(pause)
+		return true, err
+	})
+	if err != nil && cmd.Context().Err() != nil {
+		return cmd.Context().Err()
 	}
+	_, failed := report.WriteTo(cmd.OutOrStdout())
+	return errors.Join(err, failed)
 }
 
 func (s *statusCheck) checkHealth(ctx context.Context, cl *kgo.Client, w io.Writer) error {

@@ -78,20 +78,13 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	// A short timeout must not be spent in one pause.
+	backoff := admin.Backoff{First: 40 * time.Millisecond, Max: min(2560*time.Millisecond, c.Timeout/10)}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(seeds...),
-		kgo.ClientID(clientID),
-		kgo.RetryTimeout(c.Timeout),
-		kgo.RetryBackoffFn(func(tries int) time.Duration { // a short timeout must not be spent in one pause
-			return min(40*time.Millisecond<<min(tries, 6), c.Timeout/10)
-		}),
-		admin.FollowFailovers(),
-		kgo.Dialer(d.Dial),
-		kgo.SASL(d.SASL()...),
-		kgo.WithContext(ctx), // a request's own context does not end the wait for a connection's first response
-		kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(seeds...), kgo.Dialer(d.Dial), kgo.SASL(d.SASL()...),
+		kgo.RetryTimeout(c.Timeout), kgo.RetryBackoffFn(backoff.Pause),
 	}
-	return kgo.NewClient(append(base, opts...)...)
+	return admin.NewClient(ctx, clientID, append(base, opts...)...)
 }
 
 // DoAdmin is like Do, with a kadm client.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 const (
@@ -60,8 +62,8 @@ func (d *Dialer) ping(address string) error {
 	ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
 	defer cancel()
 	const longest = 15 * time.Minute // the most that franz-go accepts; ctx is the real limit
-	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID(clientID), kgo.WithContext(ctx),
-		kgo.DisableClientMetrics(), kgo.RequestTimeoutOverhead(longest), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...))
+	cl, err := admin.NewClient(ctx, clientID, kgo.SeedBrokers(address),
+		kgo.RequestTimeoutOverhead(longest), kgo.Dialer(d.connect), kgo.SASL(d.SASL()...))
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// NewClient returns a Kafka client with the options that all built-in clients share, followed by opts. The client
+// follows a coordinator to another broker, and sends no client metrics. Its requests fail once ctx is done, which a
+// request's own context does not ensure while a new connection waits for its first response. The caller must close it.
+func NewClient(ctx context.Context, clientID string, opts ...kgo.Opt) (*kgo.Client, error) {
+	shared := []kgo.Opt{
+		kgo.WithContext(ctx), kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.WithHooks(new(failoverHook)),
+	}
+	return kgo.NewClient(append(shared, opts...)...)
+}
+
+// Backoff gives the pauses between attempts. Each is twice as long as the one before, from First up to Max.
+type Backoff struct{ First, Max time.Duration }
+
+// Every returns a Backoff whose pauses all have the same length.
+func Every(pause time.Duration) Backoff { return Backoff{First: pause, Max: pause} }
+
+// Pause returns the length of the pause that follows n earlier ones. It is a valid argument of kgo.RetryBackoffFn.
+func (b Backoff) Pause(n int) time.Duration {
+	pause := b.First
+	for ; n > 0 && pause < b.Max; n-- {
+		pause *= 2
+	}
+	return min(pause, b.Max)
+}
+
+// Retry calls attempt at least once, and repeats it after a pause for as long as it returns again. It returns the error
+// of the last attempt, also if ctx ends first, because that error says more than the context's.
+func Retry(ctx context.Context, b Backoff, attempt func() (again bool, err error)) error {
+	for n := 0; ; n++ {
+		again, err := attempt()
+		if !again || Sleep(ctx, b.Pause(n)) != nil {
+			return err
+		}
+	}
+}
+
+// Sleep waits for d or until ctx is done, and returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err()
+}
+
+// HasLeft reports whether the broker of a failed request is no longer in the list of brokers. A request to all brokers
+// must then be repeated, because the others have taken over its partitions.
+func HasLeft(broker kgo.BrokerMetadata) bool { return broker.NodeID == -1 }
+
+// failoverHook reloads the list of brokers when one of them fails. franz-go keeps sending OffsetFetch, DescribeGroups
+// and similar requests to a failed coordinator until it leaves that list; see findings/franz-go-stale-coordinator.sh.
+type failoverHook struct{ client *kgo.Client }
+
+// OnNewClient implements kgo.HookNewClient.
+func (h *failoverHook) OnNewClient(cl *kgo.Client) { h.client = cl }
+
+// OnBrokerConnect implements kgo.HookBrokerConnect.
+func (h *failoverHook) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if isSeed := broker.NodeID < 0; err != nil && !isSeed {
+		h.client.ForceMetadataRefresh()
+	}
+}
+
+// OnBrokerRead implements kgo.HookBrokerRead. Without it, a coordinator that hangs would be noticed only after a second
+// timeout, that of the next connection.
+func (h *failoverHook) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if err != nil && key == kmsg.OffsetFetch.Int16() {
+		h.client.ForceMetadataRefresh()
+	}
+}
