@@ -127,7 +127,7 @@ var policy = []row{
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
 	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
-		"google.golang.org/protobuf google.golang.org/genproto github.com/santhosh-tekuri/jsonschema " +
+		"google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
 		"server/admin", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},

@@ -48,7 +48,7 @@ func (s *protobufSchema) addBuiltin(name, prefix string) error {
 	if _, err := s.files.FindFileByPath(name); err == nil {
 		return nil
 	}
-	file, err := protoregistry.GlobalFiles.FindFileByPath(name)
+	file, err := findBuiltin(name)
 	if err != nil || !strings.HasPrefix(name, prefix) {
 		return fmt.Errorf("import %q is not among the schema's references", name)
 	}

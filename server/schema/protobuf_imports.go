@@ -1,25 +1,64 @@
 package schema
 
 import (
-	// Serializers expect a registry to know google/type/*.proto, and send no references for them.
-	_ "google.golang.org/genproto/googleapis/type/calendarperiod"
-	_ "google.golang.org/genproto/googleapis/type/color"
-	_ "google.golang.org/genproto/googleapis/type/date"
-	_ "google.golang.org/genproto/googleapis/type/datetime"
-	_ "google.golang.org/genproto/googleapis/type/dayofweek"
-	_ "google.golang.org/genproto/googleapis/type/decimal"
-	_ "google.golang.org/genproto/googleapis/type/expr"
-	_ "google.golang.org/genproto/googleapis/type/fraction"
-	_ "google.golang.org/genproto/googleapis/type/interval"
-	_ "google.golang.org/genproto/googleapis/type/latlng"
-	_ "google.golang.org/genproto/googleapis/type/localized_text"
-	_ "google.golang.org/genproto/googleapis/type/money"
-	_ "google.golang.org/genproto/googleapis/type/month"
-	_ "google.golang.org/genproto/googleapis/type/phone_number"
-	_ "google.golang.org/genproto/googleapis/type/postaladdress"
-	_ "google.golang.org/genproto/googleapis/type/quaternion"
-	_ "google.golang.org/genproto/googleapis/type/timeofday"
+	"context"
+	"embed"
+	"io"
+	"io/fs"
+	"strings"
+	"sync"
+
+	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 )
+
+// googleTypeSources holds google/type/*.proto. Serializers expect a registry to know these files, and send no
+// references for them.
+//
+//go:embed google/type/*.proto
+var googleTypeSources embed.FS
+
+// googleTypes compiles googleTypeSources when a schema first needs one of them.
+var googleTypes = sync.OnceValues(func() (*protoregistry.Files, error) {
+	names, err := fs.Glob(googleTypeSources, "google/type/*.proto")
+	if err != nil {
+		return nil, err
+	}
+	open := func(name string) (io.ReadCloser, error) { return googleTypeSources.Open(name) }
+	compiler := protocompile.Compiler{
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: open}),
+	}
+	compiled, err := compiler.Compile(context.Background(), names...)
+	if err != nil {
+		return nil, err
+	}
+	files := &protoregistry.Files{}
+	for _, c := range compiled {
+		// All schemas share the result, so it is linked again as a plain descriptor, which is immutable.
+		file, err := protodesc.NewFile(protodesc.ToFileDescriptorProto(c), protoregistry.GlobalFiles)
+		if err != nil {
+			return nil, err
+		}
+		if err := files.RegisterFile(file); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+})
+
+// findBuiltin returns a file that is part of this program, such as google/protobuf/any.proto.
+func findBuiltin(name string) (protoreflect.FileDescriptor, error) {
+	if !strings.HasPrefix(name, "google/type/") {
+		return protoregistry.GlobalFiles.FindFileByPath(name)
+	}
+	files, err := googleTypes()
+	if err != nil {
+		return nil, err
+	}
+	return files.FindFileByPath(name)
+}
 
 // confluentImports declares the types that Confluent's serializers import without a reference.
 var confluentImports = map[string]string{
