@@ -19,6 +19,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
 	"github.com/highwater-log/highwater/server/platform"
@@ -206,12 +207,12 @@ func (s *serveOptions) settings(cmd *cobra.Command) []config.Setting {
 	for _, f := range []struct{ flag, key, value string }{
 		{"data", config.LogDirs, s.data}, {"listen", config.Listeners, s.listen}, {"node-id", config.NodeID, s.nodeID},
 		{"quorum", config.Quorum, s.quorum}, {"advertise", config.Advertised, s.advertise},
-		{"http", config.HTTPListener, s.http}, {"log-level", config.LoggingLevel, s.level},
+		{"http", config.HTTPListener, s.http}, {"log-level", metadata.LoggingLevel, s.level},
 		{"log-format", config.LoggingFormat, s.format},
 		{"disk-loop", config.DiskLoop, s.loop},
 		{"shards", config.Shards, s.shards},
-		{"replication-factor", config.Replication, s.replicationFactor},
-		{"min-insync-replicas", config.MinISR, s.minISR},
+		{"replication-factor", metadata.DefaultReplicas, s.replicationFactor},
+		{"min-insync-replicas", metadata.MinInsyncReplicas, s.minISR},
 	} {
 		if cmd.Flags().Changed(f.flag) {
 			settings = append(settings, config.Setting{Key: f.key, Value: f.value, Where: "--" + f.flag})

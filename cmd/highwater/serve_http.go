@@ -50,6 +50,8 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	case err != nil:
 		log.Warn("metrics and health checks are disabled: set "+config.HTTPListener+
 			" or --http to a free address, or to off", "error", err)
+		c.Adjust(config.HTTPListener, "off")
+		c.Adjust(config.HTTPAPIEnable, false)
 		return o, nil
 	}
 	security := c.SecurityOf(config.HTTPName)

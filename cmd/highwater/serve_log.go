@@ -5,12 +5,13 @@ import (
 	"log/slog"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
 )
 
 // newLogger returns a logger with the configured level and format.
 func newLogger(w io.Writer, c *config.Config, level *slog.LevelVar) *slog.Logger {
-	_ = level.UnmarshalText([]byte(c.LoggingLevel)) // validated by package config
+	_ = level.UnmarshalText([]byte(c.Value(metadata.LoggingLevel))) // validated by package config
 	options := &slog.HandlerOptions{Level: level}
 	if c.LoggingFormat == "json" {
 		return slog.New(slog.NewJSONHandler(w, options))

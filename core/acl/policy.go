@@ -24,12 +24,12 @@ type Policy struct {
 
 // NewPolicy returns nil if s does not enable authorization.
 func NewPolicy(s *metadata.Settings) *Policy {
-	if s.Text("authorizer.class.name") == "" {
+	if s.String(metadata.Authorizer) == "" {
 		return nil
 	}
 	return &Policy{
-		superUsers:  append(SplitPrincipals(s.Text("super.users")), event.BrokerPrincipal),
-		openDefault: s.Bool("allow.everyone.if.no.acl.found"), autoCreate: s.Bool("auto.create.topics.enable"),
+		superUsers:  append(SplitPrincipals(s.String(metadata.SuperUsers)), event.BrokerPrincipal),
+		openDefault: s.Bool(metadata.AllowEveryone), autoCreate: s.Bool(metadata.AutoCreateTopics),
 	}
 }
 

@@ -115,8 +115,8 @@ func (b *Broker) Status() Status {
 func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
 		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes,
-		Limit:      int(s.Int64("max.producer.ids.per.partition")),
-		Expiration: event.Time(s.Int64("producer.id.expiration.ms")) * event.Millisecond,
-		Check:      event.Time(s.Int64("producer.id.expiration.check.interval.ms")) * event.Millisecond,
+		Limit:      int(s.Int64(metadata.MaxProducerIDs)),
+		Expiration: event.Time(s.Int64(metadata.ProducerExpiration)) * event.Millisecond,
+		Check:      event.Time(s.Int64(metadata.ProducerCheckInterval)) * event.Millisecond,
 	}
 }

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -35,6 +34,8 @@ type Config struct {
 	Address string
 	// Configs is the static broker configuration, with Kafka's key names.
 	Configs []event.ConfigEntry
+	// Server has the configs that the core only reports, and the defaults that depend on the machine or the cluster.
+	Server metadata.ServerConfigs
 	// FirstUser is described in controller.Config.
 	FirstUser []metadata.Record
 	// Replicas is the default replication factor; 0 means 1. A new cluster's min.insync.replicas defaults to a
@@ -75,8 +76,6 @@ type Config struct {
 	MirrorBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
 	GroupBytes, TransactionBytes int64
-	// CleanerBytes, unless 0, replaces log.cleaner.dedupe.buffer.size.
-	CleanerBytes int64
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
@@ -191,7 +190,7 @@ func (c *Config) endpoints() []event.Endpoint {
 // the metadata log, so that all brokers agree.
 func (c *Config) minISR() int {
 	for _, e := range c.Configs {
-		if n, err := strconv.Atoi(e.Value); e.Key == "min.insync.replicas" && err == nil {
+		if n, err := strconv.Atoi(e.Value); e.Key == metadata.MinInsyncReplicas && err == nil {
 			return n
 		}
 	}
@@ -303,23 +302,30 @@ func (c *Config) settings() (*metadata.Settings, error) {
 	for i := range c.Shards {
 		limit = min(limit, largestBatch(&c.Shards[i]))
 	}
-	const key = "log.segment.bytes"
-	given := slices.ContainsFunc(set, func(e event.ConfigEntry) bool { return e.Key == key })
-	if size := c.Shards[0].SegmentBytes; !given && size != productionSegment {
-		set = append(set, event.ConfigEntry{Key: key, Value: strconv.FormatInt(size, 10)})
+	setDefault := func(key string, value int64) {
+		named := func(e event.ConfigEntry) bool { return e.Key == key }
+		if !slices.ContainsFunc(set, named) && !slices.ContainsFunc(c.Server.Defaults, named) {
+			set = append(set, event.ConfigEntry{Key: key, Value: strconv.FormatInt(value, 10)})
+		}
 	}
-	const factor = "default.replication.factor"
-	if c.Replicas > 0 && !slices.ContainsFunc(set, func(e event.ConfigEntry) bool { return e.Key == factor }) {
-		set = append(set, event.ConfigEntry{Key: factor, Value: strconv.Itoa(c.Replicas)})
+	if size := c.Shards[0].SegmentBytes; size != productionSegment {
+		setDefault(metadata.LogSegmentBytes, size)
 	}
-	return metadata.NewSettings(set, limit)
+	if c.Replicas > 0 {
+		setDefault(metadata.DefaultReplicas, int64(c.Replicas))
+	}
+	s, err := metadata.NewSettings(set, limit)
+	if err != nil {
+		return nil, err
+	}
+	return s.WithServer(c.Server)
 }
 
 // retentionCheck returns the interval between retention checks. Intervals long enough to risk overflow (over a
 // century) yield 0, which disables the checks.
 func retentionCheck(s *metadata.Settings) event.Time {
 	const longest = int64(event.Never / event.Millisecond / 2)
-	ms := s.Int64("log.retention.check.interval.ms")
+	ms := s.Int64(metadata.RetentionCheckInterval)
 	if ms > longest {
 		return 0
 	}
@@ -329,11 +335,11 @@ func retentionCheck(s *metadata.Settings) event.Time {
 // cleanerConfig returns one shard's share of the log cleaner's limits.
 func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
 	shards := int64(len(c.Shards))
-	cleaner := shard.CleanerConfig{MapBytes: cmp.Or(c.CleanerBytes, s.Int64("log.cleaner.dedupe.buffer.size")) / shards}
-	if ms := s.Int64("log.cleaner.backoff.ms"); ms < int64(event.Never/event.Millisecond/2) {
+	cleaner := shard.CleanerConfig{MapBytes: s.Int64(metadata.CleanerBuffer) / shards}
+	if ms := s.Int64(metadata.CleanerBackoff); ms < int64(event.Never/event.Millisecond/2) {
 		cleaner.Backoff = event.Time(max(ms, 1)) * event.Millisecond
 	}
-	if rate := s.Int64("log.cleaner.io.max.bytes.per.second"); rate > 0 {
+	if rate := s.Int64(metadata.CleanerRate); rate > 0 {
 		cleaner.Rate = max(rate/shards, 1)
 	}
 	if c.NewCodec != nil {

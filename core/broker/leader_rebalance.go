@@ -29,7 +29,7 @@ func (mm *metadataManager) rebalanceLeaders(im *metadata.Image, out *event.Buf) 
 	before := t.lastImage
 	t.next, t.lastImage = mm.now+mm.times.rebalance, mm.image
 	records := c.CompleteReassignments(im)
-	if before == nil || !mm.settings.At(im, mm.node).Bool("auto.leader.rebalance.enable") {
+	if before == nil || !mm.settings.At(im, mm.node).Bool(metadata.AutoLeaderRebalance) {
 		return records
 	}
 	returned := c.Rebalance(controller.Draft(im, records), before, maxRebalancePartitions)

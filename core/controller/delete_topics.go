@@ -16,7 +16,7 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 		*out = event.DeleteTopicReply{Name: t.Name, ID: t.ID}
 		topic, rej := lookupTopic(im, t)
 		switch {
-		case !c.cfg.Settings.Bool("delete.topic.enable"):
+		case !c.cfg.Settings.Bool(metadata.DeleteTopicEnable):
 			rej = reject(event.CodeTopicDeletionDisabled, "Topic deletion is disabled by delete.topic.enable=false.")
 		case rej == nil && draft.Topic(topic.ID) == nil:
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", topic.Name)

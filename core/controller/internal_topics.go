@@ -16,17 +16,17 @@ func (c *Controller) autoCreatedTopic(im *metadata.Image, name string) event.Cre
 		return event.CreateTopic{Name: name, Partitions: -1, Replicas: -1}
 	}
 	s, prefix := c.cfg.Settings, metadata.TopicConfigPrefix(name)
-	replicas := cmp.Or(int(s.Int32(prefix+"replication.factor")), im.InternalReplicas(c.cfg.Voters))
+	replicas := cmp.Or(int(s.Int32(prefix+metadata.SuffixReplicationFactor)), im.InternalReplicas(c.cfg.Voters))
 	topic := event.CreateTopic{
-		Name: name, Partitions: s.Int32(prefix + "num.partitions"), Replicas: int16(replicas),
+		Name: name, Partitions: s.Int32(prefix + metadata.SuffixPartitions), Replicas: int16(replicas),
 		Configs: []event.ConfigEntry{
 			{Key: "cleanup.policy", Value: "compact"},
 			{Key: "compression.type", Value: "producer"},
-			{Key: "segment.bytes", Value: s.String(prefix + "segment.bytes")},
+			{Key: "segment.bytes", Value: s.String(prefix + metadata.SuffixSegmentBytes)},
 		},
 	}
-	if name == metadata.TransactionsTopic && s.Int32(prefix+"min.isr") > 0 {
-		minISR := event.ConfigEntry{Key: "min.insync.replicas", Value: s.String(prefix + "min.isr")}
+	if name == metadata.TransactionsTopic && s.Int32(prefix+metadata.SuffixMinISR) > 0 {
+		minISR := event.ConfigEntry{Key: metadata.MinInsyncReplicas, Value: s.String(prefix + metadata.SuffixMinISR)}
 		topic.Configs = append(topic.Configs, minISR)
 	}
 	return topic

@@ -14,10 +14,10 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 	}
 	partitions, replicas := t.Partitions, int32(t.Replicas)
 	if partitions == -1 {
-		partitions = c.cfg.Settings.Int32("num.partitions")
+		partitions = c.cfg.Settings.Int32(metadata.DefaultPartitions)
 	}
 	if replicas == -1 {
-		replicas = c.cfg.Settings.Int32("default.replication.factor")
+		replicas = c.cfg.Settings.Int32(metadata.DefaultReplicas)
 	}
 	brokers := activeBrokers(im)
 	switch {

@@ -14,6 +14,8 @@ type ConfigDef struct {
 	Doc     string
 	// Broker is the broker config that provides this topic config's default, or "".
 	Broker string
+	// BrokerDoc continues Doc in the description of Broker.
+	BrokerDoc string
 	// UnitSynonyms are equivalents of Broker in larger units, finest first. If Broker is unset, the first one set
 	// applies.
 	UnitSynonyms []UnitSynonym
@@ -26,6 +28,23 @@ type ConfigDef struct {
 	Reason    string
 	// Static marks a broker config that can only be set at startup.
 	Static bool
+	// NotInKafka marks a config that is specific to Highwater.
+	NotInKafka bool
+	// URL marks a config whose value is described as sensitive if it has the parts of a URL that can hold a secret.
+	URL bool
+	// File describes how a configuration file may give the broker config.
+	File FileSyntax
+}
+
+// FileSyntax describes how a number in a configuration file, a variable or a flag differs from one in a request. The
+// server converts it to the canonical form, which is the only one that the core sees.
+type FileSyntax struct {
+	Bytes         bool // the value may have a unit, as in 1MiB
+	Float         bool // the value may be a floating-point number, which is rounded down
+	AnyNegative   bool // every negative value stands for -1
+	ZeroIsDefault bool // 0 selects the default
+	// Min, unless 0, replaces a lower Rule.Min that requests or the simulator need, but that is a mistake in a file.
+	Min int64
 }
 
 // UnitSynonym is a broker config that expresses another in multiples of Unit, such as log.retention.hours.
@@ -67,7 +86,7 @@ func (d *ConfigDef) Ignored() string {
 // TopicConfigs returns all topic configs, sorted by name.
 func TopicConfigs() []ConfigDef { return slices.Clone(topicConfigs) }
 
-// BrokerConfigs returns the broker configs that the core knows, sorted by name.
+// BrokerConfigs returns the broker configs that the core defines, sorted by name. server/config defines the others.
 func BrokerConfigs() []ConfigDef { return brokerTable() }
 
 // GroupConfigs returns all group configs, sorted by name.

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -39,10 +40,11 @@ func ParseBrokerConfig(c event.ConfigEntry, s *Settings) (value string, code eve
 // CheckDynamic returns an error code and message unless key is a broker config that can be changed at runtime.
 func (s *Settings) CheckDynamic(key string) (event.Code, string) {
 	d := findConfig(s.table, key)
+	ofServer := slices.ContainsFunc(s.server, func(c event.Config) bool { return c.Key == key })
 	switch {
-	case d == nil:
+	case d == nil && !ofServer:
 		return event.CodeInvalidRequest, unknownConfigMessage(s.table, "broker", key)
-	case d.Static:
+	case ofServer || d.Static:
 		return event.CodeInvalidRequest,
 			fmt.Sprintf("Cannot update configuration %s dynamically: it is only read at startup.",
 				key)

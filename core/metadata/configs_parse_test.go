@@ -38,7 +38,7 @@ func TestParse_AcceptsKafkaSyntax(t *testing.T) {
 func TestSettings_ApplyParsedValues(t *testing.T) {
 	s := settings(t,
 		event.ConfigEntry{Key: "auto.create.topics.enable", Value: "True"},
-		event.ConfigEntry{Key: "process.roles", Value: "controller, broker"},
+		event.ConfigEntry{Key: "group.consumer.assignors", Value: "range, uniform"},
 		event.ConfigEntry{Key: "log.retention.ms", Value: " 1000 "},
 		event.ConfigEntry{Key: "log.cleanup.policy", Value: ""})
 	if got := s.Limits(nil); got.RetentionMs != 1000 || got.Deleted || got.Compacted {

@@ -24,8 +24,8 @@ const (
 
 // dynamicBrokerConfigs returns the dynamic broker configs that are not topic defaults.
 func dynamicBrokerConfigs() []ConfigDef {
-	rate := func(name, doc string) ConfigDef {
-		return ConfigDef{Name: name, Type: event.ConfigTypeLong, Default: never, Rule: atLeast(0), Doc: doc}
+	rate := func(name string, file FileSyntax, doc string) ConfigDef {
+		return ConfigDef{Name: name, Type: event.ConfigTypeLong, Default: never, Rule: atLeast(0), File: file, Doc: doc}
 	}
 	threads := func(name, value string) ConfigDef {
 		return ConfigDef{
@@ -34,17 +34,22 @@ func dynamicBrokerConfigs() []ConfigDef {
 		}
 	}
 	return []ConfigDef{
-		rate(LeaderThrottledRate, "Bytes per second that the broker sends to out-of-sync followers of the replicas "+
-			"in "+LeaderThrottledReplicas+"."),
-		rate(FollowerThrottledRate, "Bytes per second that the broker fetches for the out-of-sync replicas in "+
-			FollowerThrottledReplicas+"."),
-		rate("replica.alter.log.dirs.io.max.bytes.per.second", ignored+"replicas do not move between directories."),
+		rate(LeaderThrottledRate, FileSyntax{Bytes: true},
+			"Bytes per second that the broker sends to out-of-sync followers of the replicas in "+
+				LeaderThrottledReplicas+"."),
+		rate(FollowerThrottledRate, FileSyntax{Bytes: true, Min: 64 << 10},
+			"Bytes per second that the broker fetches for the out-of-sync replicas in "+FollowerThrottledReplicas+
+				". The value in the file also limits all out-of-sync replicas with a large backlog, even while a "+
+				"dynamic value is set. In-sync replicas are not throttled."),
+		rate("replica.alter.log.dirs.io.max.bytes.per.second", FileSyntax{},
+			ignored+"replicas do not move between directories."),
 		threads("background.threads", "10"), threads("log.cleaner.threads", "1"), threads("num.io.threads", "8"),
 		threads("num.network.threads", "3"), threads("num.recovery.threads.per.data.dir", "2"),
 		threads("num.replica.fetchers", "1"),
 		{
-			Name: LoggingLevel, Type: event.ConfigTypeString, Default: "info",
-			Rule: oneOf("debug", "info", "warn", "error"), Doc: "Minimum severity of logged messages.",
+			Name: LoggingLevel, Type: event.ConfigTypeString, Default: "info", NotInKafka: true,
+			Rule: oneOf("debug", "info", "warn", "error"),
+			Doc:  "Minimum severity of messages logged to standard error. debug logs every closed connection.",
 		},
 	}
 }

@@ -92,7 +92,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "Maximum size of a record in a batch that the producer compressed, in bytes after decompression.",
 	},
 	{
-		Name: "max.message.bytes", Type: event.ConfigTypeInt, Default: "1048588", Broker: "message.max.bytes",
+		Name: "max.message.bytes", Type: event.ConfigTypeInt, Default: "1048588", Broker: MessageMaxBytes,
+		File: FileSyntax{Bytes: true, Min: 1024},
 		Rule: atLeast(0), Doc: "Maximum record batch size after compression, in bytes; at most 64 MiB.",
 	},
 	{
@@ -121,9 +122,12 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "Minimum time that a record remains uncompacted, in milliseconds.",
 	},
 	{
-		Name: "min.insync.replicas", Type: event.ConfigTypeInt, Default: "1", Broker: "min.insync.replicas",
-		Rule: atLeast(1),
-		Doc:  "Minimum number of in-sync replicas required to commit records; capped at the replication factor.",
+		Name: MinInsyncReplicas, Type: event.ConfigTypeInt, Default: "1", Broker: MinInsyncReplicas,
+		Rule: atLeast(1), File: FileSyntax{ZeroIsDefault: true},
+		Doc: "Minimum number of in-sync replicas required to commit records; capped at the replication factor.",
+		BrokerDoc: "The value in the file is read when the cluster is created, and stored in the metadata log from " +
+			"then on. If it is not set or 0, it is 2 if controller.quorum.voters lists at least three brokers, and " +
+			"otherwise 1.",
 	},
 	{
 		Name: "preallocate", Type: event.ConfigTypeBoolean, Default: "false", Broker: "log.preallocate",
@@ -155,11 +159,12 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 	},
 	{
 		Name: "retention.bytes", Type: event.ConfigTypeLong, Default: "-1", Broker: "log.retention.bytes",
-		Doc: "Partition size in bytes above which the oldest segments are deleted; negative for no limit.",
+		File: FileSyntax{Bytes: true, AnyNegative: true},
+		Doc:  "Partition size in bytes above which the oldest segments are deleted; negative for no limit.",
 	},
 	{
 		Name: "retention.ms", Type: event.ConfigTypeLong, Default: weekMs, Broker: "log.retention.ms",
-		Rule:         atLeast(-1),
+		Rule: atLeast(-1), File: FileSyntax{AnyNegative: true},
 		UnitSynonyms: []UnitSynonym{{"log.retention.minutes", minuteMs}, {"log.retention.hours", hourMs}},
 		Doc:          "Milliseconds after its largest timestamp at which a segment is deleted; -1 for no limit.",
 	},
@@ -168,7 +173,8 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "Whether schema validation, if enabled, checks only the schema ID or the whole payload.",
 	},
 	{
-		Name: "segment.bytes", Type: event.ConfigTypeInt, Default: "1073741824", Broker: "log.segment.bytes",
+		Name: "segment.bytes", Type: event.ConfigTypeInt, Default: "1073741824", Broker: LogSegmentBytes,
+		File: FileSyntax{Bytes: true, Min: 1 << 20},
 		Rule: atLeast(event.BlockSize), Doc: "A segment is rolled before it would grow beyond this many bytes.",
 	},
 	{

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -27,7 +28,7 @@ func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all boo
 	return out
 }
 
-// DescribeBroker returns all broker configs, or those in keys, sorted by name.
+// DescribeBroker returns all broker configs, including the server's, or those in keys, sorted by name.
 func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 	var out []event.Config
 	for i := range s.table {
@@ -37,12 +38,31 @@ func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 		}
 		from := s.synonyms(d.Name)
 		value, _ := s.value(d.Name)
-		out = append(out, event.Config{
+		c := event.Config{
 			Key: d.Name, Value: value, Source: from[0].Source, Type: d.Type, ReadOnly: d.Static, Doc: d.Doc,
 			Synonyms: from,
-		})
+		}
+		if d.URL && strings.ContainsAny(value, "@?#") { // user information, a query or a fragment
+			c = Redacted(c)
+		}
+		out = append(out, c)
 	}
+	for _, c := range s.server {
+		if all || slices.Contains(keys, c.Key) {
+			out = append(out, c)
+		}
+	}
+	slices.SortFunc(out, func(a, b event.Config) int { return strings.Compare(a.Key, b.Key) })
 	return out
+}
+
+// Redacted returns c as a sensitive config, which has no value in any of its sources.
+func Redacted(c event.Config) event.Config {
+	c.Type, c.Value, c.Synonyms = event.ConfigTypePassword, "", slices.Clone(c.Synonyms)
+	for i := range c.Synonyms {
+		c.Synonyms[i].Value = ""
+	}
+	return c
 }
 
 // DescribeAllBrokers returns all dynamic cluster-wide defaults, or those in keys, sorted by name.
@@ -69,14 +89,11 @@ func (s *Settings) synonyms(name string) []event.ConfigSynonym {
 			out = append(out, event.ConfigSynonym{Key: name, Value: value, Source: l.source})
 		}
 	}
-	def := ""
-	if d := findConfig(s.table, name); d != nil {
-		def = d.Default
-		for _, c := range d.UnitSynonyms {
-			if v, source := s.lookup(c.Name); source != event.SourceDefault {
-				out = append(out, event.ConfigSynonym{Key: c.Name, Value: v, Source: source})
-			}
+	d := s.def(name)
+	for _, c := range d.UnitSynonyms {
+		if v, source := s.lookup(c.Name); source != event.SourceDefault {
+			out = append(out, event.ConfigSynonym{Key: c.Name, Value: v, Source: source})
 		}
 	}
-	return append(out, event.ConfigSynonym{Key: name, Value: def, Source: event.SourceDefault})
+	return append(out, event.ConfigSynonym{Key: name, Value: d.Default, Source: event.SourceDefault})
 }

@@ -22,6 +22,7 @@
 //	M-4  Broker, leader and partition epochs and the next producer ID never decrease.
 //	M-5  A topic's partitions are numbered consecutively from 0. The leader and all ISR and ELR members are
 //	     replicas, and the ISR and ELR are disjoint. (by construction)
+//	M-6  The core reads only broker configs that it defines, so a misspelt name cannot select a zero value.
 //
 // Start with record.go, image.go and apply.go. configs.go can be read on its own.
 package metadata

@@ -7,8 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/quorum"
 )
 
-const minISR = "min.insync.replicas"
-
 // MinISR computes a lower bound on each partition's min.insync.replicas that holds for any leader. Nothing is
 // committed while the ISR is smaller (REPL17).
 //
@@ -50,7 +48,7 @@ func (m MinISR) Of(t *Topic, p *Partition) int {
 }
 
 func minISROf(set []event.ConfigEntry) (n int, found bool) {
-	value, found := valueOf(set, minISR)
+	value, found := valueOf(set, MinInsyncReplicas)
 	n, _ = strconv.Atoi(value) // validated by Apply
 	return n, found
 }

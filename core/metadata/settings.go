@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 // Settings is an immutable view of a broker's static configs and, if returned by At, its dynamic configs.
 type Settings struct {
-	table    []ConfigDef // every broker configuration, in name order
+	table    []ConfigDef    // the broker configs that the core defines, in name order
+	server   []event.Config // the others; see ServerConfigs
 	set      []event.ConfigEntry
 	maxBatch int64 // bytes; 0 for no limit
 	// broker and cluster are the dynamic per-broker and cluster-wide configs, sorted by key.
@@ -56,10 +59,42 @@ func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
 	return s, nil
 }
 
+// ServerConfigs is what the program that runs the core adds to the broker configs.
+type ServerConfigs struct {
+	// Described lists the configs that only the server reads. The core reports them, and refuses to change them. One
+	// of type event.ConfigTypePassword must have no value, so that no secret enters the core or its traces.
+	Described []event.Config
+	// Defaults replace the defaults of static configs of the core, for example to fit a memory budget.
+	Defaults []event.ConfigEntry
+}
+
+// WithServer returns s combined with the server's configs. It fails if both define the same config.
+func (s *Settings) WithServer(server ServerConfigs) (*Settings, error) {
+	with := *s
+	with.table, with.server = slices.Clone(s.table), server.Described
+	for _, c := range server.Described {
+		if findConfig(s.table, c.Key) != nil {
+			return nil, fmt.Errorf("configuration %s is defined by both the server and the core", c.Key)
+		}
+	}
+	for _, c := range server.Defaults {
+		d := findConfig(with.table, c.Key)
+		if d == nil || !d.Static {
+			return nil, fmt.Errorf("the default of %s cannot be replaced: it is not a static config of the core", c.Key)
+		}
+		value, reason := s.parse(d, c.Value)
+		if reason != "" {
+			return nil, fmt.Errorf("%s", reason)
+		}
+		d.Default = value
+	}
+	return &with, nil
+}
+
 // parse is d.Parse, but also rejects a batch size above the store's limit. Only the default is silently capped.
 func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 	value, reason = d.Parse(text)
-	if reason != "" || s.maxBatch == 0 || d.Name != "max.message.bytes" && d.Name != "message.max.bytes" {
+	if reason != "" || s.maxBatch == 0 || d.Name != "max.message.bytes" && d.Name != MessageMaxBytes {
 		return value, reason
 	}
 	if n, _ := strconv.ParseInt(value, 10, 64); n > s.maxBatch {
@@ -82,7 +117,7 @@ func brokerTable() []ConfigDef {
 		if d.Broker == "" {
 			continue
 		}
-		d.Doc = "Default for topics: " + d.Doc
+		d.Doc = strings.TrimSpace("Default for the topic config " + d.Name + ". " + d.Doc + " " + d.BrokerDoc)
 		d.Name, d.Broker = d.Broker, ""
 		table = append(table, d)
 		for _, c := range d.UnitSynonyms {
@@ -98,9 +133,9 @@ func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 	n, _ := strconv.ParseInt(fine.Default, 10, 64)
 	return ConfigDef{
 		Name: c.Name, Type: event.ConfigTypeInt, Default: strconv.FormatInt(n/c.Unit, 10),
-		Rule: between(fine.Rule.Min, maxInt32),
-		Doc: fmt.Sprintf("%s in units of %d milliseconds; used if no finer-grained setting is present.",
-			fine.Name, c.Unit),
+		Rule: between(fine.Rule.Min, maxInt32), File: fine.File,
+		Doc: fmt.Sprintf("%s in %s. It is used if no config with a finer unit is set.",
+			fine.Name, c.Name[strings.LastIndex(c.Name, ".")+1:]),
 	}
 }
 
@@ -110,12 +145,10 @@ func (s *Settings) value(name string) (value string, source int8) {
 	if source != event.SourceDefault {
 		return value, source
 	}
-	if d := findConfig(s.table, name); d != nil {
-		for _, c := range d.UnitSynonyms {
-			if v, source := s.lookup(c.Name); source != event.SourceDefault {
-				n, _ := strconv.ParseInt(v, 10, 64) // already validated as 32 bits
-				return strconv.FormatInt(max(n*c.Unit, -1), 10), source
-			}
+	for _, c := range s.def(name).UnitSynonyms {
+		if v, source := s.lookup(c.Name); source != event.SourceDefault {
+			n, _ := strconv.ParseInt(v, 10, 64) // already validated as 32 bits
+			return strconv.FormatInt(max(n*c.Unit, -1), 10), source
 		}
 	}
 	return value, event.SourceDefault
@@ -141,10 +174,16 @@ func (s *Settings) lookup(name string) (value string, source int8) {
 			return value, l.source
 		}
 	}
-	if d := findConfig(s.table, name); d != nil {
-		return d.Default, event.SourceDefault
+	return s.def(name).Default, event.SourceDefault
+}
+
+// def returns the definition of a broker config. The name must come from the code, not from a client.
+func (s *Settings) def(name string) *ConfigDef {
+	i := sort.Search(len(s.table), func(i int) bool { return s.table[i].Name >= name })
+	if i == len(s.table) || s.table[i].Name != name {
+		invariant.Violated("M-6: broker config %q is read, but the core does not define it", name)
 	}
-	return "", event.SourceDefault
+	return &s.table[i]
 }
 
 // valueOf looks up name in entries sorted by key.
@@ -158,9 +197,10 @@ func valueOf(set []event.ConfigEntry, name string) (value string, found bool) {
 	return set[i].Value, true
 }
 
-// String returns a broker config's value, or its default.
+// String returns the effective value of a broker config. For String, Int64, Int32 and Bool, a name that is not in
+// BrokerConfigs is an invariant violation.
 func (s *Settings) String(name string) string {
-	v, _ := s.lookup(name)
+	v, _ := s.value(name)
 	return v
 }
 
@@ -209,7 +249,7 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 		MaxRecordBytes:    int32(number("max.decompressed.message.bytes")),
 		Compression:       s.Compression(set),
 		SegmentBytes:      number("segment.bytes"),
-		MinInsyncReplicas: int32(number("min.insync.replicas")),
+		MinInsyncReplicas: int32(number(MinInsyncReplicas)),
 		LogAppendTime:     text("message.timestamp.type") == "LogAppendTime",
 		TimestampBefore:   number("message.timestamp.before.max.ms"),
 		TimestampAfter:    number("message.timestamp.after.max.ms"),
@@ -234,10 +274,4 @@ func permille(ratio string) int64 {
 	whole, fraction, _ := strings.Cut(ratio, ".")
 	n, _ := strconv.ParseInt(whole+(fraction + "000")[:3], 10, 64)
 	return n
-}
-
-// Text returns the value of a broker config of any type.
-func (s *Settings) Text(name string) string {
-	value, _ := s.value(name)
-	return value
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 )
 
 // configured returns an image with a two-partition topic "t" and the given configs.
@@ -109,5 +110,40 @@ func TestEdit_ABrokersConfigurationTouchesEveryPartition(t *testing.T) {
 	if a, _ := after.Assignment(event.TP{Topic: event.UUID{7}}, settings(t).At(after, 1)); a.Limits.MinInsyncReplicas !=
 		2 {
 		t.Errorf("%+v", a.Limits)
+	}
+}
+
+func TestSettings_UnknownNameViolatesInvariant(t *testing.T) {
+	s := settings(t)
+	for name, read := range map[string]func(){
+		"String": func() { s.String("fetch.max.byte") }, "Int64": func() { s.Int64("zzz") },
+		"Int32": func() { s.Int32("") }, "Bool": func() { s.Bool("retention.ms") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer func() {
+				if v, _ := recover().(invariant.Violation); !strings.HasPrefix(v.Text, "M-6") {
+					t.Errorf("got %q, want a violation of M-6", v.Text)
+				}
+			}()
+			read()
+		})
+	}
+}
+
+func TestSettings_WithServer(t *testing.T) {
+	base := settings(t)
+	s, err := base.WithServer(ServerConfigs{Defaults: []event.ConfigEntry{{Key: CleanerBuffer, Value: "5000"}}})
+	if err != nil || s.Int64(CleanerBuffer) != 5000 || base.Int64(CleanerBuffer) == 5000 {
+		t.Errorf("the default must change in the result, and only there (error %v)", err)
+	}
+	for name, server := range map[string]ServerConfigs{
+		"a second definition":        {Described: []event.Config{{Key: CleanerBuffer}}},
+		"an unknown default":         {Defaults: []event.ConfigEntry{{Key: "x", Value: "1"}}},
+		"an invalid default":         {Defaults: []event.ConfigEntry{{Key: CleanerBuffer, Value: "0"}}},
+		"a default that topics have": {Defaults: []event.ConfigEntry{{Key: LogSegmentBytes, Value: "8192"}}},
+	} {
+		if _, err := base.WithServer(server); err == nil {
+			t.Errorf("%s was accepted", name)
+		}
 	}
 }

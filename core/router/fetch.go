@@ -62,7 +62,7 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		requestID: t, session: s, full: req.Session.Step != event.SessionNext, parts: wanted,
 		items:    make([]fetchItem, len(wanted)),
 		reply:    event.NewFetchReply(len(wanted), event.CodeNone),
-		max:      min(int64(max(req.MaxBytes, 0)), rt.cfg.Settings.Int64("fetch.max.bytes")),
+		max:      min(int64(max(req.MaxBytes, 0)), rt.cfg.Settings.Int64(metadata.FetchMaxBytes)),
 		shards:   make([]watchState, rt.cfg.Shards),
 		waitDone: req.MaxWaitMs <= 0 || req.MinBytes <= 0,
 	}

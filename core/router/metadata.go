@@ -27,7 +27,7 @@ func (rt *Router) metadata(now event.Time, t event.RequestID, req *event.Metadat
 
 // topicsToCreate returns the distinct unknown topic names that may be auto-created.
 func (rt *Router) topicsToCreate(req *event.Metadata) []string {
-	if req.All || !req.AllowAutoCreate || !rt.cfg.Settings.Bool("auto.create.topics.enable") {
+	if req.All || !req.AllowAutoCreate || !rt.cfg.Settings.Bool(metadata.AutoCreateTopics) {
 		return nil
 	}
 	var names []string

@@ -7,7 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Config is a broker's static configuration. Keys documents the key for each field.
+// Config is a broker's static configuration. Keys documents the key for each field. The keys that the
+// core reads have no fields; see Value and Effective.
 type Config struct {
 	MetadataDir string // metadata.log.dir
 
@@ -24,13 +25,6 @@ type Config struct {
 	ReplicaLag       time.Duration
 	bootstrapServers []Address
 
-	Partitions      int32 // default for new topics
-	Replication     int32 // default for new topics; 0 derives it from the number of voters
-	MinISR          int32 // default for a new cluster; 0 derives it from the number of voters
-	AutoCreate      bool
-	Rebalance       bool
-	MaxMessageBytes int32 // per record batch
-	SegmentBytes    int64
 	Shards          int   // 0 keeps the data directory's shard count
 	JournalBytes    int64 // journal size per shard
 	ReserveBytes    int64 // disk space reserved per shard for when the file system is full
@@ -41,19 +35,6 @@ type Config struct {
 
 	ScrubPeriod time.Duration // time between full scrubs; 0 disables scrubbing
 	ScrubRate   int64         // maximum scrub bytes per second, per broker
-	CatchUpRate int64         // maximum catch-up replication bytes per second, per broker
-
-	// Default retention time; -1 means unlimited. The finest unit that is set takes precedence.
-	RetentionMs, RetentionMinutes, RetentionHours int64
-	RetentionBytes                                int64 // per partition
-	RollMs, RollHours                             int64 // age at which a segment rolls; RollMs takes precedence
-	MaxProducers                                  int64
-	ProducerCheckMs                               int64
-	ProducerExpiryMs                              int64
-	RetentionCheckMs                              int64
-
-	CleanerBackoffMs, CleanerBufferBytes int64
-	CleanerRate                          int64 // bytes per second; 0 means no limit
 
 	MaxRequestBytes int32
 	MaxConnections  int
@@ -66,13 +47,10 @@ type Config struct {
 	ResponseBytes       int64         // memory limit for records being sent
 
 	HTTP          *Address // metrics and health listener; nil if disabled
-	LoggingLevel  string
 	LoggingFormat string
 
 	BootstrapUser, BootstrapPasswordFile string
 
-	Authorizer, SuperUsers           string
-	AllowEveryone                    bool
 	QuotaWindows, QuotaWindowSeconds int
 
 	https      bool
@@ -85,8 +63,9 @@ type Config struct {
 	GroupLagInterval time.Duration // pause between measurements of consumer group lag
 	GroupLagSeries   int           // limit on pairs of group and topic in the lag metrics; 0 disables them
 
-	// Core holds the values of the keys that only the core interprets.
-	Core map[string]string
+	// values holds the keys that are set, in canonical form. adjusted holds the values in effect that differ from
+	// those or from the defaults. Copies of a Config share both maps, so they are not modified after Load.
+	values, adjusted map[string]string
 
 	// Set lists the explicitly configured keys, in the order of Keys.
 	Set []string

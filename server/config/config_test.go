@@ -3,10 +3,13 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
@@ -19,7 +22,8 @@ func TestLoad_Defaults(t *testing.T) {
 		c.Listen[0].String() != "127.0.0.1:9092" {
 		t.Errorf("defaults %+v", c)
 	}
-	if !c.AutoCreate || c.MaxIdle != 10*time.Minute || c.MaxMessageBytes != 1048588 || c.Advertised != nil {
+	if c.Value(metadata.AutoCreateTopics) != "true" || c.MaxIdle != 10*time.Minute ||
+		c.Int64(metadata.MessageMaxBytes) != 1048588 || c.Advertised != nil {
 		t.Errorf("defaults %+v", c)
 	}
 }
@@ -35,7 +39,7 @@ func TestLoad_Precedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.NodeID != 4 || c.Partitions != 6 || c.JournalBytes != 512<<20 {
+	if c.NodeID != 4 || c.Int64(metadata.DefaultPartitions) != 6 || c.JournalBytes != 512<<20 {
 		t.Errorf("merged %+v", c)
 	}
 	if len(c.Listen) != 2 || c.Listen[0].String() != "0.0.0.0:1" || !c.Listen[0].IsWildcard() ||
@@ -89,7 +93,7 @@ func TestLoad_ErrorsNameSourceAndRemedy(t *testing.T) {
 func TestKeys_AreDescribed(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, k := range Keys() {
-		if seen[k.Name] || k.Doc == "" || k.Type == "" || k.set == nil || k.Env == "" {
+		if seen[k.Name] || k.Doc == "" || k.Type == "" || (k.set == nil) == (k.core == nil) || k.Env == "" {
 			t.Errorf("key %+v", k)
 		}
 		seen[k.Name] = true
@@ -99,24 +103,23 @@ func TestKeys_AreDescribed(t *testing.T) {
 	}
 }
 
-// Key.Restart must agree with the read-only flag that DescribeConfigs reports.
-func TestKeys_RestartMatchesReadOnly(t *testing.T) {
-	s, err := metadata.NewSettings(nil, 0)
-	if err != nil {
-		t.Fatal(err)
+func TestKeys_AreDefinedOnce(t *testing.T) {
+	for _, d := range metadata.BrokerConfigs() {
+		if slices.ContainsFunc(serverKeys(), func(k Key) bool { return k.Name == d.Name }) {
+			t.Errorf("%s is defined in both server/config and core/metadata", d.Name)
+		}
 	}
-	known := 0
+}
+
+// A key whose type or name suggests a secret must be reported as a password. A path reveals nothing.
+func TestKeys_HideSecrets(t *testing.T) {
+	suspect := regexp.MustCompile(`password|secret|jaas|credential|token|\.key$|url$|endpoint$`)
 	for _, k := range Keys() {
-		described := s.DescribeBroker([]string{k.Name}, false)
-		if len(described) == 0 {
-			continue // unknown to the core
+		hidden := k.reportAs == event.ConfigTypePassword || k.core != nil && k.core.URL
+		// The broker does not start if remote.storage.url has credentials or a query.
+		if (suspect.MatchString(k.Name) || k.Type == "URL") && k.Type != "path" && k.Name != metadata.RemoteURL &&
+			!hidden {
+			t.Errorf("DescribeConfigs would reveal %s", k.Name)
 		}
-		known++
-		if described[0].ReadOnly != k.Restart {
-			t.Errorf("%s: Restart is %v, but ReadOnly is %v", k.Name, k.Restart, described[0].ReadOnly)
-		}
-	}
-	if known < 5 {
-		t.Errorf("the core describes %d keys, want at least 5", known)
 	}
 }

@@ -1,42 +1,136 @@
 package config
 
 import (
+	"cmp"
 	"errors"
-	"slices"
+	"fmt"
+	"math"
+	"strconv"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/acl"
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// withCoreKeys adds the keys that the core defines and validates, unless keys has them, and marks the dynamic ones.
-func withCoreKeys(keys []Key) []Key {
-	for i := range keys {
-		keys[i].Restart = true
-	}
+// coreKeys returns the keys that the core reads. Everything about them comes from their definitions in the core.
+func coreKeys() (keys []Key) {
 	for _, d := range metadata.BrokerConfigs() {
-		if i := slices.IndexFunc(keys, func(k Key) bool { return k.Name == d.Name }); i >= 0 {
-			keys[i].Restart = d.Static
-			continue
+		k := Key{
+			Name: d.Name, Type: cmp.Or(unitName(&d), typeName(&d)), Default: d.Default, Doc: d.Doc, Restart: d.Static,
+			core: &d,
 		}
-		k := Key{Name: d.Name, Type: typeName(&d), Default: d.Default, Doc: d.Doc, Restart: d.Static}
-		if d.Name != metadata.MaxGroupsConfig && d.Name != metadata.MaxTransactionalIDsConfig &&
-			!strings.HasPrefix(d.Name, "remote.storage.") {
+		if !d.NotInKafka {
 			k.Kafka = d.Name
-		}
-		k.ignored, k.set = d.Ignored(), func(c *Config, v string) error {
-			if _, reason := d.Parse(v); reason != "" {
-				return errors.New(reason)
-			}
-			if c.Core == nil {
-				c.Core = map[string]string{}
-			}
-			c.Core[d.Name] = v
-			return nil
 		}
 		keys = append(keys, k)
 	}
 	return keys
+}
+
+// setCore validates and records a setting of the key that d defines.
+func (c *Config) setCore(d *metadata.ConfigDef, s Setting) error {
+	text, err := fromFileSyntax(d, s.Value)
+	if err != nil {
+		return err
+	}
+	if d.File.ZeroIsDefault && text == "0" {
+		delete(c.values, d.Name) // a source with a lower precedence may have set it
+		return nil
+	}
+	value, reason := d.Parse(text)
+	if reason != "" {
+		return errors.New(reason)
+	}
+	c.values[d.Name] = value
+	if d.Ignored() != "" {
+		c.warnf(s, "no effect: %s", d.Ignored())
+	}
+	return checkAuthorization(d.Name, value)
+}
+
+// fromFileSyntax converts text to the syntax of requests. Its errors are worded like those of the server's keys.
+func fromFileSyntax(d *metadata.ConfigDef, text string) (string, error) {
+	switch {
+	case d.Type == event.ConfigTypeInt, d.Type == event.ConfigTypeLong:
+		n, err := parseCoreNumber(d, text)
+		return strconv.FormatInt(n, 10), err
+	case d.Type == event.ConfigTypeBoolean && !strings.EqualFold(text, "true") && !strings.EqualFold(text, "false"):
+		return "", fmt.Errorf("%q is neither true nor false", text)
+	case d.Type == event.ConfigTypeString && d.Rule.OneOf != nil:
+		return text, parseEnum(new(string), text, d.Rule.OneOf...)
+	}
+	return text, nil
+}
+
+// maxFloat limits a floating-point value. Kafka's way to set no limit is the largest double.
+const maxFloat = 1 << 50
+
+func parseCoreNumber(d *metadata.ConfigDef, text string) (n int64, err error) {
+	if whole, err := strconv.ParseInt(text, 10, 64); err == nil {
+		if whole < 0 && d.File.AnyNegative {
+			return -1, nil
+		}
+		if whole == 0 && d.File.ZeroIsDefault {
+			return 0, nil
+		}
+	}
+	if f, err := strconv.ParseFloat(text, 64); d.File.Float && err == nil && f >= 0 {
+		return int64(min(f, maxFloat)), nil
+	}
+	lo, hi := fileRange(d)
+	if d.File.Bytes {
+		err = parseBytes(&n, text, uint64(max(lo, 0)), uint64(hi))
+	} else {
+		err = parseInt(&n, text, lo, hi)
+	}
+	return n, err
+}
+
+// fileRange returns the smallest and the largest value that a file may give a numeric key.
+func fileRange(d *metadata.ConfigDef) (lo, hi int64) {
+	lo, hi = math.MinInt64, math.MaxInt64
+	if d.Type == event.ConfigTypeInt {
+		lo, hi = math.MinInt32, math.MaxInt32
+	}
+	if d.Rule.Bounded {
+		lo, hi = max(lo, d.Rule.Min), min(hi, d.Rule.Max)
+	}
+	if d.Name == metadata.MessageMaxBytes { // the store sets this limit
+		hi = broker.LargestBatch()
+	}
+	return cmp.Or(d.File.Min, lo), hi
+}
+
+// checkAuthorization rejects the values that the core would accept, but with another meaning than the operator's.
+func checkAuthorization(key, value string) error {
+	switch key {
+	case metadata.Authorizer:
+		if value != "" && value != acl.StandardAuthorizer {
+			return fmt.Errorf("%q is not supported: use %s", value, acl.StandardAuthorizer)
+		}
+	case metadata.SuperUsers:
+		for _, p := range acl.SplitPrincipals(value) {
+			if !strings.Contains(p, ":") || strings.Contains(p, ",User:") {
+				return fmt.Errorf("%q is not a principal: use the form User:admin;User:backup", p)
+			}
+		}
+	}
+	return nil
+}
+
+// unitName returns the unit of a broker key, or "" if it has none.
+func unitName(d *metadata.ConfigDef) string {
+	switch last := d.Name[strings.LastIndex(d.Name, ".")+1:]; {
+	case d.File.Bytes:
+		return "bytes"
+	case last == "ms":
+		return "milliseconds"
+	case last == "minutes", last == "hours":
+		return last
+	}
+	return ""
 }
 
 func typeName(d *metadata.ConfigDef) string {

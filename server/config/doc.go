@@ -9,6 +9,10 @@
 //	      unknown keys and variables cause a warning. (by construction)
 //	CF-2  Every accepted key has an effect, or causes a warning. (by construction)
 //
-// Start reading at keys.go, which lists all keys. load.go merges the sources and properties.go parses the file.
+// Each key has one definition. The keys that the core reads are defined in core/metadata, and core_keys.go only
+// converts their values from the syntax of a file. This package defines the others.
+//
+// Start reading at keys.go, which lists the server's keys. load.go merges the sources and properties.go parses the
+// file. effective.go passes the values in effect to the core, which reports them in DescribeConfigs.
 // kafka_keys.go lists the keys of Kafka that Highwater does not implement.
 package config

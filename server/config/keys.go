@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // Key describes a configuration key, as printed by `highwater config explain`.
@@ -23,11 +26,15 @@ type Key struct {
 	Env     string `json:"env"`
 	Restart bool   `json:"needs_restart"`
 
-	set     func(c *Config, value string) error
-	ignored string // why the key has no effect, if so
+	// core is the definition of a key that the core reads. The other fields are for the keys of the server.
+	core *metadata.ConfigDef
+	set  func(c *Config, value string) error
+	// reportAs is the type in DescribeConfigs, if it does not follow from Type. A value that can hold a secret must be
+	// reported as event.ConfigTypePassword.
+	reportAs int8
 }
 
-// Configuration key names.
+// Names of the keys that the server reads. Those of the core are in package metadata.
 const (
 	NodeID      = "node.id"
 	LogDirs     = "log.dirs"
@@ -35,13 +42,6 @@ const (
 	Advertised  = "advertised.listeners"
 	Rack        = "broker.rack"
 	Quorum      = "controller.quorum.voters"
-	Partitions  = "num.partitions"
-	Replication = "default.replication.factor"
-	MinISR      = "min.insync.replicas"
-	AutoCreate  = "auto.create.topics.enable"
-	Rebalance   = "auto.leader.rebalance.enable"
-	MaxMessage  = "message.max.bytes"
-	Segment     = "log.segment.bytes"
 	MaxRequest  = "socket.request.max.bytes"
 	MaxConns    = "max.connections"
 	MaxIdle     = "connections.max.idle.ms"
@@ -50,7 +50,6 @@ const (
 	IndexCache  = "log.index.cache.bytes"
 	ScrubPeriod = "log.scrub.period.ms"
 	ScrubRate   = "log.scrub.max.bytes.per.second"
-	CatchUpRate = "follower.replication.throttled.rate"
 
 	MaxConnsPerIP = "max.connections.per.ip"
 	MaxConnRate   = "max.connection.rate.per.ip"
@@ -61,23 +60,7 @@ const (
 	ResponseBytes = "queued.max.response.bytes"
 
 	HTTPListener  = "http.listener"
-	LoggingLevel  = "logging.level"
 	LoggingFormat = "logging.format"
-
-	RetentionMs      = "log.retention.ms"
-	RetentionMinutes = "log.retention.minutes"
-	RetentionHours   = "log.retention.hours"
-	RetentionBytes   = "log.retention.bytes"
-	RollMs           = "log.roll.ms"
-	RollHours        = "log.roll.hours"
-	MaxProducers     = "max.producer.ids.per.partition"
-	ProducerCheck    = "producer.id.expiration.check.interval.ms"
-	ProducerExpiry   = "producer.id.expiration.ms"
-	RetentionCheck   = "log.retention.check.interval.ms"
-
-	CleanerBackoff = "log.cleaner.backoff.ms"
-	CleanerBuffer  = "log.cleaner.dedupe.buffer.size"
-	CleanerRate    = "log.cleaner.io.max.bytes.per.second"
 
 	Shards   = "num.shards"
 	DiskLoop = "disk.loop"
@@ -96,22 +79,38 @@ func Keys() []Key { return slices.Clone(keyTable()) }
 var keyTable = sync.OnceValue(buildKeys)
 
 func buildKeys() []Key {
+	keys := serverKeys()
+	for i := range keys {
+		keys[i].Restart = true
+	}
+	keys = append(keys, coreKeys()...)
+	for i := range keys {
+		keys[i].Env = EnvName(keys[i].Name)
+	}
+	return keys
+}
+
+// serverKeys returns the keys that only the server reads.
+func serverKeys() []Key {
 	keys := []Key{
 		{Name: NodeID, Type: "int", Default: "1", Kafka: NodeID,
 			Doc: "The broker's unique ID in the cluster. A data directory is permanently bound to one ID.",
 			set: func(c *Config, v string) error { return parseInt(&c.NodeID, v, 0, math.MaxInt32) }},
 		{Name: LogDirs, Type: "list of paths", Default: "./highwater-data", Kafka: LogDirs,
+			reportAs: event.ConfigTypeString,
 			Doc: "The data directories, one per disk. Shards are divided evenly among them at the first start. " +
 				"If one fails, only its replicas go offline.",
 			set: setDataDirs},
 		metadataDirKey(),
 		{Name: Listeners, Type: "list of [NAME://]HOST:PORT", Default: "127.0.0.1:9092", Kafka: Listeners,
+			reportAs: event.ConfigTypeString,
 			Doc: "Addresses to listen on for clients. An empty host or 0.0.0.0 binds all interfaces; port 0 picks a " +
 				"free port. An entry CONTROLLER://HOST:PORT sets the inter-broker listener. That defaults to this " +
 				"broker's entry in controller.quorum.voters, or else to the first listener's host and the first " +
 				"voter's port.",
 			set: func(c *Config, v string) error { return parseListeners(&c.Listen, &c.PeerListen, v) }},
 		{Name: Advertised, Type: "list of [NAME://]HOST:PORT", Default: "", Kafka: Advertised,
+			reportAs: event.ConfigTypeString,
 			Doc: "Address that each listener advertises to its clients, by name. Defaults to the bound address. " +
 				"An entry CONTROLLER://HOST:PORT sets the address advertised to other brokers.",
 			set: func(c *Config, v string) error { return parseListeners(&c.Advertised, &c.PeerAdvertised, v) }},
@@ -125,90 +124,6 @@ func buildKeys() []Key {
 				"broker. A broker that is not listed joins without a vote. If empty, the broker runs standalone, " +
 				"without an inter-broker listener.",
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
-		{Name: Partitions, Type: "int", Default: "1", Kafka: Partitions,
-			Doc: "Default number of partitions for new topics.",
-			set: func(c *Config, v string) error { return parseInt(&c.Partitions, v, 1, 10_000) }},
-		{Name: Replication, Type: "int", Default: "0", Kafka: Replication,
-			Doc: "Default replication factor for new topics. 0 means 3 if controller.quorum.voters lists at least " +
-				"three brokers, and otherwise 1. The active controller's value applies, so use the same on every " +
-				"broker.",
-			set: func(c *Config, v string) error { return parseInt(&c.Replication, v, 0, math.MaxInt16) }},
-		{Name: MinISR, Type: "int", Default: "0", Kafka: MinISR,
-			Doc: "Default minimum number of in-sync replicas required to commit records, capped at the replication " +
-				"factor. Read when the cluster is created and stored in the metadata log from then on. 0 means 2 if " +
-				"controller.quorum.voters lists at least three brokers, and otherwise 1.",
-			set: func(c *Config, v string) error { return parseInt(&c.MinISR, v, 0, math.MaxInt16) }},
-		{Name: AutoCreate, Type: "boolean", Default: "true", Kafka: AutoCreate,
-			Doc: "Whether to create a topic automatically when a client requests an unknown one.",
-			set: func(c *Config, v string) error { return parseBool(&c.AutoCreate, v) }},
-		{Name: Rebalance, Type: "boolean", Default: "true", Kafka: Rebalance,
-			Doc: "Whether leadership returns to the preferred replica once it has been in sync for a few seconds.",
-			set: func(c *Config, v string) error { return parseBool(&c.Rebalance, v) }},
-		{Name: MaxMessage, Type: "bytes", Default: "1048588", Kafka: MaxMessage,
-			Doc: fmt.Sprintf("Maximum size of a record batch after compression, in bytes. Topics can override it "+
-				"with max.message.bytes. At most %d.",
-				broker.LargestBatch()),
-			set: func(c *Config, v string) error {
-				return parseBytes(&c.MaxMessageBytes, v, 1024, uint64(broker.LargestBatch()))
-			}},
-		{Name: Segment, Type: "bytes", Default: "1073741824", Kafka: Segment,
-			Doc: "Maximum size of a segment file, in bytes.",
-			set: func(c *Config, v string) error { return parseBytes(&c.SegmentBytes, v, 1<<20, math.MaxInt32) }},
-		{Name: RetentionMs, Type: "milliseconds", Default: "604800000", Kafka: RetentionMs,
-			Doc: "Milliseconds to keep a segment after its largest timestamp; -1 means no limit. Topics can " +
-				"override it with retention.ms.",
-			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMs, v, math.MaxInt64) }},
-		{Name: RetentionMinutes, Type: "minutes", Default: "10080", Kafka: RetentionMinutes,
-			Doc: "Segment retention time in minutes. Used if log.retention.ms is not set.",
-			set: func(c *Config, v string) error { return parseRetention(&c.RetentionMinutes, v, math.MaxInt32) }},
-		{Name: RetentionHours, Type: "hours", Default: "168", Kafka: RetentionHours,
-			Doc: "Segment retention time in hours. Used if neither log.retention.ms nor log.retention.minutes is set.",
-			set: func(c *Config, v string) error { return parseRetention(&c.RetentionHours, v, math.MaxInt32) }},
-		{Name: RetentionBytes, Type: "bytes", Default: "-1", Kafka: RetentionBytes,
-			Doc: "Partition size in bytes above which the oldest segments are deleted; -1 means no limit. Topics " +
-				"can override it with retention.bytes.",
-			set: func(c *Config, v string) error {
-				if parseInt(&c.RetentionBytes, v, math.MinInt64, -1) == nil {
-					c.RetentionBytes = -1
-					return nil
-				}
-				return parseBytes(&c.RetentionBytes, v, 0, math.MaxInt64)
-			}},
-		{Name: RollMs, Type: "milliseconds", Default: "604800000", Kafka: RollMs,
-			Doc: "Maximum span of record timestamps in one segment, in milliseconds. Topics can override it with " +
-				"segment.ms.",
-			set: func(c *Config, v string) error { return parseInt(&c.RollMs, v, 1, math.MaxInt64) }},
-		{Name: RollHours, Type: "hours", Default: "168", Kafka: RollHours,
-			Doc: "Maximum span of record timestamps in one segment, in hours. Used if log.roll.ms is not set.",
-			set: func(c *Config, v string) error { return parseInt(&c.RollHours, v, 1, math.MaxInt32) }},
-		{Name: RetentionCheck, Type: "milliseconds", Default: "300000", Kafka: RetentionCheck,
-			Doc: "Milliseconds between checks for segments that exceed their retention limits.",
-			set: func(c *Config, v string) error { return parseInt(&c.RetentionCheckMs, v, 1, math.MaxInt64) }},
-		{Name: MaxProducers, Type: "int", Default: "250000",
-			Doc: "Unexpired producer IDs at which a partition rejects new ones. Use one value on all brokers.",
-			set: func(c *Config, v string) error { return parseInt(&c.MaxProducers, v, 1, math.MaxInt32) }},
-		{Name: ProducerCheck, Type: "milliseconds", Default: "600000", Kafka: ProducerCheck,
-			Doc: "Milliseconds between checks for expired producer IDs.",
-			set: func(c *Config, v string) error { return parseInt(&c.ProducerCheckMs, v, 1, math.MaxInt32) }},
-		{Name: ProducerExpiry, Type: "milliseconds", Default: "86400000", Kafka: ProducerExpiry,
-			Doc: "Milliseconds for which an idle producer is remembered. Keep it above delivery.timeout.ms.",
-			set: func(c *Config, v string) error { return parseInt(&c.ProducerExpiryMs, v, 1, math.MaxInt32) }},
-		{Name: CleanerBackoff, Type: "milliseconds", Default: "15000", Kafka: CleanerBackoff,
-			Doc: "Milliseconds that the log cleaner pauses when no log needs compaction.",
-			set: func(c *Config, v string) error { return parseInt(&c.CleanerBackoffMs, v, 0, math.MaxInt64) }},
-		{Name: CleanerBuffer, Type: "bytes", Default: "134217728", Kafka: CleanerBuffer,
-			Doc: "Bytes of memory for the log cleaner's key maps, divided among the shards. A key takes 56 bytes.",
-			set: func(c *Config, v string) error { return parseBytes(&c.CleanerBufferBytes, v, 1<<16, math.MaxInt64) }},
-		{Name: CleanerRate, Type: "bytes", Default: "0", Kafka: CleanerRate,
-			Doc: "Bytes per second that the log cleaner may read and write, divided among the shards. 0 means " +
-				"no limit.",
-			set: func(c *Config, v string) error {
-				if f, err := strconv.ParseFloat(v, 64); err == nil && f >= 0 { // a double in Kafka, up to 1.8e308
-					c.CleanerRate = int64(min(f, 1<<50))
-					return nil
-				}
-				return parseBytes(&c.CleanerRate, v, 0, math.MaxInt64)
-			}},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
 				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +
@@ -239,16 +154,11 @@ func buildKeys() []Key {
 		{Name: ScrubRate, Type: "bytes", Default: "33554432",
 			Doc: "Maximum scrub read rate per broker, in bytes per second.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ScrubRate, v, 64<<10, 1<<40) }},
-		{Name: CatchUpRate, Type: "bytes", Default: "9223372036854775807", Kafka: CatchUpRate,
-			Doc: "Maximum fetch rate per broker for out-of-sync replicas with a large backlog, in bytes per second. " +
-				"The value in the file applies to all of them. A dynamic value is a further limit, on the replicas " +
-				"that topics list in follower.replication.throttled.replicas. In-sync replicas are not throttled.",
-			set: func(c *Config, v string) error { return parseBytes(&c.CatchUpRate, v, 64<<10, math.MaxInt64) }},
 		{Name: DiskLoop, Type: "auto, io_uring or posix", Default: LoopAuto,
 			Doc: "Disk I/O backend: io_uring, or blocking system calls on threads (posix). auto uses io_uring if it " +
 				"works in the data directory, and otherwise logs the reason and uses posix.",
 			set: func(c *Config, v string) error { return parseEnum(&c.DiskLoop, v, LoopAuto, LoopUring, LoopPosix) }},
-		{Name: MaxRequest, Type: "bytes", Default: "104857600", Kafka: MaxRequest,
+		{Name: MaxRequest, Type: "bytes", Default: "104857600", Kafka: MaxRequest, reportAs: event.ConfigTypeInt,
 			Doc: "Maximum request size, in bytes. A connection that sends a larger request is closed.",
 			set: func(c *Config, v string) error { return parseBytes(&c.MaxRequestBytes, v, 4096, math.MaxInt32) }},
 		{Name: MaxConns, Type: "int", Default: "10000", Kafka: MaxConns,
@@ -293,30 +203,17 @@ func buildKeys() []Key {
 				v, c.https = strings.CutPrefix(v, "https://")
 				return parseOptionalAddress(&c.HTTP, strings.TrimPrefix(v, "http://"))
 			}},
-		{Name: "group.lag.interval.ms", Type: "int", Default: "30000",
+		{Name: "group.lag.interval.ms", Type: "milliseconds", Default: "30000",
 			Doc: "Milliseconds between measurements of consumer group lag for /metrics.",
 			set: func(c *Config, v string) error { return parseMillis(&c.GroupLagInterval, v) }},
 		{Name: "group.lag.max.series", Type: "int", Default: "1000",
 			Doc: "Maximum number of pairs of group and topic in this broker's lag metrics. 0 disables them.",
 			set: func(c *Config, v string) error { return parseInt(&c.GroupLagSeries, v, 0, 100_000) }},
-		{Name: LoggingLevel, Type: "debug, info, warn or error", Default: "info",
-			Doc: "Minimum severity of messages logged to standard error. debug logs every closed connection.",
-			set: func(c *Config, v string) error {
-				return parseEnum(&c.LoggingLevel, v, "debug", "info", "warn", "error")
-			}},
 		{Name: LoggingFormat, Type: "text or json", Default: "text",
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
-	keys = append(keys, memoryKey())
-	keys = append(keys, securityKeys()...)
-	keys = append(keys, authorizationKeys()...)
-	keys = append(keys, httpKeys()...)
-	keys = withCoreKeys(append(keys, topologyKeyTable()...))
-	for i := range keys {
-		keys[i].Env = EnvName(keys[i].Name)
-	}
-	return keys
+	return slices.Concat(keys, []Key{memoryKey()}, securityKeys(), quotaKeys(), httpKeys(), topologyKeyTable())
 }
 
 // EnvName is the environment variable that sets key: node.id is HIGHWATER_NODE_ID.
@@ -336,13 +233,6 @@ func parseInt[T ~int | ~int32 | ~int64](to *T, value string, lo, hi int64) error
 	return nil
 }
 
-// parseRetention parses a retention time. As in Kafka, every negative value means no limit.
-func parseRetention(to *int64, value string, hi int64) error {
-	err := parseInt(to, value, -hi-1, hi)
-	*to = max(*to, -1)
-	return err
-}
-
 func parseBytes[T ~int32 | ~int64](to *T, value string, lo, hi uint64) error {
 	n, err := humanize.ParseBytes(strings.TrimPrefix(value, "+"))
 	if err != nil {
@@ -352,18 +242,6 @@ func parseBytes[T ~int32 | ~int64](to *T, value string, lo, hi uint64) error {
 		return fmt.Errorf("%d bytes is out of range: %d to %d", n, lo, hi)
 	}
 	*to = T(n)
-	return nil
-}
-
-func parseBool(to *bool, value string) error {
-	switch strings.ToLower(value) {
-	case "true":
-		*to = true
-	case "false":
-		*to = false
-	default:
-		return fmt.Errorf("%q is neither true nor false", value)
-	}
 	return nil
 }
 

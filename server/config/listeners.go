@@ -54,6 +54,15 @@ func baseName(name string) string {
 // URL renders l as NAME://HOST:PORT.
 func (l Listener) URL() string { return baseName(l.Name) + "://" + l.String() }
 
+// URLs renders listeners as a comma-separated list.
+func URLs(listeners []Listener) string {
+	var texts []string
+	for _, l := range listeners {
+		texts = append(texts, l.URL())
+	}
+	return strings.Join(texts, ",")
+}
+
 func indexOf(listeners []Listener, name string) int {
 	return slices.IndexFunc(listeners, func(l Listener) bool { return l.Name == name })
 }

@@ -105,11 +105,13 @@ func lastOfEach(settings []Setting) (kept []Setting, warnings []Problem) {
 }
 
 func merge(settings []Setting) (Config, error) {
-	var c Config
+	c := Config{values: make(map[string]string)}
 	var problems Problems
 	keys := keyTable()
 	for _, k := range keys {
-		problems.add(Setting{Key: k.Name, Where: "default"}, k.set(&c, k.Default))
+		if k.core == nil {
+			problems.add(Setting{Key: k.Name, Where: "default"}, k.set(&c, k.Default))
+		}
 	}
 	settings = c.normalize(settings)
 	set, topologyValid := make([]bool, len(keys)), true
@@ -119,12 +121,9 @@ func merge(settings []Setting) (Config, error) {
 			problems.add(s, c.checkUndeclared(s))
 			continue
 		}
-		err := keys[at].set(&c, s.Value)
+		err := c.apply(&keys[at], s)
 		problems.add(s, err)
 		set[at], topologyValid = true, topologyValid && (err == nil || !slices.Contains(topologyKeys, s.Key))
-		if err == nil && keys[at].ignored != "" {
-			c.warnf(s, "no effect: %s", keys[at].ignored)
-		}
 	}
 	for i, k := range keys {
 		if set[i] {
@@ -136,11 +135,26 @@ func merge(settings []Setting) (Config, error) {
 		problems.add(Setting{}, err)
 		c.TopologyValid = err == nil
 	}
-	if strings.EqualFold(c.Core[metadata.UncleanElection], "true") {
+	if c.TopologyValid {
+		c.adjustToTopology()
+	}
+	if c.Value(metadata.UncleanElection) == "true" {
 		c.warnf(lookup(settings, metadata.UncleanElection),
 			"acknowledged records are lost when all in-sync replicas of a partition are down")
 	}
 	return c, problems.orNil()
+}
+
+// apply validates and records a setting of k.
+func (c *Config) apply(k *Key, s Setting) error {
+	if k.core != nil {
+		return c.setCore(k.core, s)
+	}
+	if err := k.set(c, s.Value); err != nil {
+		return err
+	}
+	c.values[k.Name] = k.canonical(s.Value)
+	return nil
 }
 
 // lookup returns the setting of key that takes precedence, or the zero Setting.

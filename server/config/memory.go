@@ -8,6 +8,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // MemoryMax is the key of the memory budget.
@@ -57,7 +59,7 @@ func (b MemoryBudget) MaxShards() int { return int(max(b-baseMemory, 0) / shardM
 // FitMemory lowers the limits that were left at their defaults to their shares of the budget. It fails if the budget is
 // too small for the shards, or for the limits that were set.
 func (c *Config) FitMemory(shards int) error {
-	n := int64(shards)
+	n, cleanerBuffer := int64(shards), c.Int64(metadata.CleanerBuffer)
 	needed, causes := baseMemory+n*shardMemory, []string{fmt.Sprintf("%s (%d)", Shards, shards)}
 	for _, limit := range []struct {
 		key          string
@@ -69,11 +71,12 @@ func (c *Config) FitMemory(shards int) error {
 		{IndexCache, &c.IndexCacheBytes, memoryIndexes, n, 1 << 20},
 		{QueuedBytes, &c.QueuedBytes, MemoryRequests, 1, 1 << 20},
 		{ResponseBytes, &c.ResponseBytes, memoryResponses, 1, 1 << 20},
-		{CleanerBuffer, &c.CleanerBufferBytes, memoryCleaner, 1, 1 << 20},
+		{metadata.CleanerBuffer, &cleanerBuffer, memoryCleaner, 1, 1 << 20},
 	} {
 		switch share := max(c.Memory.Of(limit.share)/limit.count, limit.least); {
 		case !c.IsSet(limit.key) || *limit.value == math.MaxInt64:
 			*limit.value = min(*limit.value, share)
+			c.Adjust(limit.key, *limit.value)
 		case *limit.value > share:
 			needed += (min(*limit.value, 1<<50) - limit.least) * limit.count
 			causes = append(causes, fmt.Sprintf("%s (%d)", limit.key, *limit.value))
@@ -81,7 +84,10 @@ func (c *Config) FitMemory(shards int) error {
 	}
 	if !c.IsSet(MaxConns) {
 		c.MaxConnections = min(c.MaxConnections, int(c.Memory.Of(memoryConnections)/connectionMemory))
+		c.Adjust(MaxConns, c.MaxConnections)
 	}
+	c.Adjust(MemoryMax, int64(c.Memory))
+	c.Adjust(Shards, shards)
 	if int64(c.Memory) >= needed {
 		return nil
 	}

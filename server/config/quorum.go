@@ -87,6 +87,18 @@ func (c *Config) PeerAddresses() (listen, advertised Address) {
 	return listen, listen
 }
 
+// defaultReplicas is the default replication factor once the quorum has that many voters. Three replicas tolerate the
+// loss of one broker.
+const defaultReplicas = 3
+
+// DefaultReplicas returns the replication factor that suits the size of the quorum, or 0 to keep the core's default.
+func (c *Config) DefaultReplicas() int {
+	if len(c.Quorum) < defaultReplicas {
+		return 0
+	}
+	return defaultReplicas
+}
+
 // checkQuorum rejects listeners that do not fit the configured quorum.
 func (c *Config) checkQuorum() error {
 	if len(c.Quorum) == 0 && (c.PeerListen != nil || c.PeerAdvertised != nil) {

@@ -75,7 +75,7 @@ func (c *Config) SecurityOf(listener string) *Security { return c.byListener[bas
 
 func securityKeys() []Key {
 	return append([]Key{
-		{Name: ProtocolMap, Type: "list of NAME:PROTOCOL", Kafka: ProtocolMap,
+		{Name: ProtocolMap, Type: "list of NAME:PROTOCOL", Kafka: ProtocolMap, reportAs: event.ConfigTypeString,
 			Doc: "Security protocol of each listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. A listener named " +
 				"after its protocol needs no entry. CONTROLLER:SSL enables mutual TLS between brokers.",
 			set: func(c *Config, v string) (err error) { c.protocols, err = parseProtocolMap(v); return err }},
@@ -137,6 +137,7 @@ func tlsKeys() []Key {
 				return err
 			}},
 		{Name: "ssl.principal.mapping.rules", Type: "list of rules", Default: "DEFAULT",
+			reportAs: event.ConfigTypeString,
 			Doc: "Rules that derive a user name from a certificate's subject: RULE:PATTERN/REPLACEMENT/[L|U], or " +
 				"DEFAULT for the subject itself. The first match applies.",
 			set: func(c *Config, v string) (err error) {
@@ -160,13 +161,17 @@ func saslKeys() []Key {
 				"ends when its token expires.",
 			set: func(c *Config, v string) error { return parseUnits(&c.security.MaxSession, v, time.Millisecond) }},
 		{Name: "connection.failed.authentication.delay.ms", Type: "milliseconds", Default: "100",
-			Doc: "Milliseconds between a failed SASL request and its response.",
-			set: func(c *Config, v string) error { return parseUnits(&c.security.FailureDelay, v, time.Millisecond) }},
-		{Name: MaxSASLReceive, Type: "bytes", Default: "65536",
+			reportAs: event.ConfigTypeInt,
+			Doc:      "Milliseconds between a failed SASL request and its response.",
+			set: func(c *Config, v string) error {
+				return parseUnits(&c.security.FailureDelay, v, time.Millisecond)
+			}},
+		{Name: MaxSASLReceive, Type: "bytes", Default: "65536", reportAs: event.ConfigTypeInt,
 			Doc: "Maximum size of a request before and during SASL authentication, in bytes.",
 			set: func(c *Config, v string) error { return parseBytes(&c.security.MaxReceive, v, 1024, 16<<20) }},
-		{Name: JWKSURL, Type: "URL",
-			Doc: "https, http or file URL of the keys that sign tokens. Required for OAUTHBEARER.",
+		{Name: JWKSURL, Type: "URL", reportAs: event.ConfigTypePassword,
+			Doc: "https, http or file URL of the keys that sign tokens. Required for OAUTHBEARER. DescribeConfigs " +
+				"hides it, because it can hold credentials.",
 			set: func(c *Config, v string) (err error) {
 				c.security.JWKS = nil
 				if v == "" {
@@ -273,6 +278,7 @@ func (c *Config) resolveListener(
 				used[s.Key] = true
 				if err := k.set(&own, s.Value); prefix != "" { // merge reports the others
 					problems.add(Setting{Key: prefix + k.Name, Where: s.Where}, err)
+					c.values[prefix+k.Name] = k.canonical(s.Value)
 				}
 			}
 		}

@@ -7,17 +7,19 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"strconv"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
 )
 
 // entropy is the core's random source. It uses crypto/rand, so it is suitable for keys and IDs.
@@ -29,10 +31,6 @@ func (entropy) Uint64() uint64 {
 	_, _ = rand.Read(p[:]) // never fails: the runtime aborts instead
 	return binary.LittleEndian.Uint64(p[:])
 }
-
-// defaultReplicas is the default replication factor once the quorum has that many voters. Three replicas tolerate the
-// loss of one broker.
-const defaultReplicas = 3
 
 // brokerConfig builds the core configuration for the given shard count. The listeners must be open, so that port 0
 // has been resolved.
@@ -53,15 +51,12 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 			Name: l.name, Host: at.Host, Port: uint16(at.Port), Security: int16(l.security.Protocol),
 		})
 	}
-	c.Configs = coreConfigs(&s.config)
 	c.Quorum = s.config.Quorum
 	if len(c.Quorum) > 0 {
 		c.Address = s.advertisedPeerAddress(advertised)
-		s.log.Info("advertised addresses", "clients", urls(advertised), "brokers", c.Address)
+		s.log.Info("advertised addresses", "clients", config.URLs(advertised), "brokers", c.Address)
 	}
-	if len(c.Quorum) >= defaultReplicas {
-		c.Replicas = defaultReplicas
-	}
+	c.Replicas = s.config.DefaultReplicas()
 	c.SetShards(shards, entropy{})
 	c.LogDirs = s.dirs.Dirs()
 	c.RecoveryEpoch = s.dirs.RecoveryEpoch()
@@ -73,7 +68,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }
-	c.CatchUpRate = s.config.CatchUpRate
+	c.CatchUpRate = s.config.Int64(metadata.FollowerThrottledRate)
 	c.MaxResponseBytes = s.config.ResponseBytes
 	c.TierBytes = s.config.Memory.Of(config.MemoryRemoteCache)
 	c.ShareBytes = s.config.Memory.Of(config.MemoryShareGroups)
@@ -83,7 +78,26 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	for i := range c.Shards {
 		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
 	}
+	c.Configs, c.Server = s.effectiveConfig(&c, advertised).Effective()
 	return c, nil
+}
+
+// effectiveConfig returns the configuration with the values that the server has chosen for c while starting.
+func (s *Server) effectiveConfig(c *broker.Config, advertised []config.Listener) *config.Config {
+	effective := s.config
+	if c.Address != "" {
+		host, port := event.HostPort(c.Address)
+		peer := config.Listener{Address: config.Address{Host: host, Port: int32(port)}, Name: event.PeerListener}
+		advertised = append(slices.Clone(advertised), peer)
+	}
+	effective.Adjust(config.Advertised, config.URLs(advertised))
+	effective.Adjust(config.MetadataLogDir, s.dirs.Home().Root())
+	effective.Adjust(config.DiskLoop, config.LoopPosix)
+	if strings.HasPrefix(s.disk.Name(), config.LoopUring) {
+		effective.Adjust(config.DiskLoop, config.LoopUring)
+	}
+	effective.Adjust(config.MaxConns, min(files.MaxConnections(), s.config.MaxConnections))
+	return &effective
 }
 
 // maxDefaultShards caps the default shard count of a new data directory, because each shard has its own journal on
@@ -133,92 +147,4 @@ func (s *Server) advertisedPeerAddress(clients []config.Listener) string {
 		at.Host = clients[0].Host
 	}
 	return s.advertisedAddress(at, s.peerListener).String()
-}
-
-// coreConfigs returns the explicitly set configs that the core understands, with Kafka's key names and value formats.
-func coreConfigs(c *config.Config) []event.ConfigEntry {
-	var entries []event.ConfigEntry
-	for _, key := range c.Set {
-		if value, known := coreConfig(c, key); known {
-			entries = append(entries, event.ConfigEntry{Key: key, Value: value})
-		}
-	}
-	return entries
-}
-
-func coreConfig(c *config.Config, key string) (value string, known bool) {
-	switch key {
-	case config.NodeID:
-		return strconv.Itoa(int(c.NodeID)), true
-	case config.LogDirs:
-		return c.DataDir, true
-	case config.Listeners:
-		return urls(c.Listen), true
-	case config.Advertised:
-		return urls(c.Advertised), true
-	case config.Roles:
-		return strings.Join(c.Roles, ","), len(c.Roles) > 0
-	case config.LoggingLevel:
-		return c.LoggingLevel, true
-	case config.Rack:
-		return c.Rack, c.Rack != ""
-	case config.Partitions:
-		return strconv.Itoa(int(c.Partitions)), true
-	case config.Replication:
-		return strconv.Itoa(int(c.Replication)), c.Replication > 0
-	case config.MinISR:
-		return strconv.Itoa(int(c.MinISR)), c.MinISR > 0
-	case config.AutoCreate:
-		return strconv.FormatBool(c.AutoCreate), true
-	case config.Rebalance:
-		return strconv.FormatBool(c.Rebalance), true
-	case config.MaxMessage:
-		return strconv.Itoa(int(c.MaxMessageBytes)), true
-	case config.Segment:
-		return strconv.FormatInt(c.SegmentBytes, 10), true
-	case config.RetentionMs:
-		return strconv.FormatInt(c.RetentionMs, 10), true
-	case config.RetentionMinutes:
-		return strconv.FormatInt(c.RetentionMinutes, 10), true
-	case config.RetentionHours:
-		return strconv.FormatInt(c.RetentionHours, 10), true
-	case config.RetentionBytes:
-		return strconv.FormatInt(c.RetentionBytes, 10), true
-	case config.RollMs:
-		return strconv.FormatInt(c.RollMs, 10), true
-	case config.RollHours:
-		return strconv.FormatInt(c.RollHours, 10), true
-	case config.RetentionCheck:
-		return strconv.FormatInt(c.RetentionCheckMs, 10), true
-	case config.MaxProducers:
-		return strconv.FormatInt(c.MaxProducers, 10), true
-	case config.ProducerCheck:
-		return strconv.FormatInt(c.ProducerCheckMs, 10), true
-	case config.ProducerExpiry:
-		return strconv.FormatInt(c.ProducerExpiryMs, 10), true
-	case config.CleanerBackoff:
-		return strconv.FormatInt(c.CleanerBackoffMs, 10), true
-	case config.CleanerBuffer:
-		return strconv.FormatInt(c.CleanerBufferBytes, 10), true
-	case config.CleanerRate:
-		return strconv.FormatInt(c.CleanerRate, 10), true
-	case config.Authorizer:
-		return c.Authorizer, true
-	case config.SuperUsers:
-		return c.SuperUsers, true
-	case config.AllowEveryone:
-		return strconv.FormatBool(c.AllowEveryone), true
-	case config.MaxRequest:
-		return strconv.Itoa(int(c.MaxRequestBytes)), true
-	}
-	value, known = c.Core[key]
-	return value, known
-}
-
-func urls(listeners []config.Listener) string {
-	var texts []string
-	for _, l := range listeners {
-		texts = append(texts, l.URL())
-	}
-	return strings.Join(texts, ",")
 }

@@ -18,7 +18,8 @@ import (
 // CheckConfig returns the errors that Start would find in a loaded configuration and in the certificate and password
 // files that it names. It opens no socket and no data directory.
 func CheckConfig(c *config.Config) (errs []error) {
-	settings, err := metadata.NewSettings(coreConfigs(c), broker.LargestBatch())
+	set, _ := c.Effective()
+	settings, err := metadata.NewSettings(set, broker.LargestBatch())
 	if err == nil {
 		_, err = group.NewConfig(settings)
 	}

@@ -72,7 +72,6 @@ func limitMemory(c *broker.Config, from *config.Config) {
 	shards := int64(len(c.Shards))
 	c.GroupBytes = from.Memory.Of(config.MemoryGroups) / shards
 	c.TransactionBytes = from.Memory.Of(config.MemoryTransactions) / shards
-	c.CleanerBytes = from.CleanerBufferBytes
 	for i := range c.Shards {
 		c.Shards[i].TailBytes = min(c.Shards[i].TailBytes, from.Memory.Of(config.MemoryTail)/shards)
 	}

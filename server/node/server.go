@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
@@ -147,7 +148,7 @@ func newServer(c config.Config, o Options) *Server {
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
 		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
-		quotas: quota.NewLimiter(c.QuotaBurst(), c.Partitions),
+		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
 	s.apiConfig.Host = s
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},

@@ -79,7 +79,7 @@ func BenchmarkCreateTopic(b *testing.B) {
 }
 
 func benchProduce(b *testing.B, size int, shards, loop string) {
-	s := benchServer(b, config.Setting{Key: config.Partitions, Value: "8"}, config.Setting{
+	s := benchServer(b, config.Setting{Key: "num.partitions", Value: "8"}, config.Setting{
 		Key: config.DiskLoop, Value: loop,
 	},
 		config.Setting{Key: config.Shards, Value: shards})

@@ -12,9 +12,9 @@ import (
 // starts and serves its local logs while the store is unavailable.
 func (s *Server) openObjectStore() (err error) {
 	var store objectstore.Store
-	if set := s.config.Core; set[metadata.RemoteURL] != "" {
+	if url := s.config.Value(metadata.RemoteURL); url != "" {
 		store, err = objectstore.Open(objectstore.Config{
-			URL: set[metadata.RemoteURL], Endpoint: set[metadata.RemoteEndpoint], Region: set[metadata.RemoteRegion],
+			URL: url, Endpoint: s.config.Value(metadata.RemoteEndpoint), Region: s.config.Value(metadata.RemoteRegion),
 		})
 		if err != nil {
 			return fmt.Errorf("%s: %w", metadata.RemoteURL, err)

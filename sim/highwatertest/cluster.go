@@ -110,7 +110,7 @@ func (c *Cluster) boot() (err error) {
 		return err
 	}
 	const century = 100 * 365 * 24 * 60 // in minutes; avoids overflow
-	retention := min(settings.Int64("offsets.retention.minutes"), century)
+	retention := min(settings.Int64(metadata.OffsetsRetention), century)
 	c.checkers = check.NewExternal(event.Time(retention) * 60 * event.Second)
 	c.world = world.NewExternal(world.ExternalConfig{
 		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Hooks: c.checkers.Hooks(),

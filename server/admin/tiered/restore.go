@@ -36,6 +36,7 @@ func Cluster(ctx context.Context, cl *kgo.Client) (id string, c objectstore.Conf
 	values := map[string]*string{
 		metadata.RemoteURL: &c.URL, metadata.RemoteEndpoint: &c.Endpoint, metadata.RemoteRegion: &c.Region,
 	}
+	hidden := false
 	for _, b := range cluster.Brokers {
 		var resp *kmsg.DescribeConfigsResponse
 		resp, err = (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
@@ -48,6 +49,7 @@ func Cluster(ctx context.Context, cl *kgo.Client) (id string, c objectstore.Conf
 				if to := values[entry.Name]; to != nil && entry.Value != nil {
 					*to = *entry.Value
 				}
+				hidden = hidden || entry.IsSensitive
 			}
 		}
 		if err == nil {
@@ -56,6 +58,9 @@ func Cluster(ctx context.Context, cl *kgo.Client) (id string, c objectstore.Conf
 	}
 	if err == nil && c.URL == "" {
 		err = errors.New("the cluster has no tiered storage: set " + metadata.RemoteURL + " on all brokers")
+	}
+	if err == nil && hidden && strings.HasPrefix(c.URL, "s3:") {
+		err = errors.New("the brokers do not reveal " + metadata.RemoteEndpoint + ": remove its query or fragment")
 	}
 	return cluster.ClusterID, c, err
 }
