@@ -75,6 +75,7 @@ func parseCoreNumber(d *metadata.ConfigDef, text string) (n int64, err error) {
 		if whole == 0 && d.File.ZeroIsDefault {
 			return 0, nil
 		}
+		text = strconv.FormatInt(whole, 10) // parseBytes does not accept -0
 	}
 	if f, err := strconv.ParseFloat(text, 64); d.File.Float && err == nil && f >= 0 {
 		return int64(min(f, maxFloat)), nil
