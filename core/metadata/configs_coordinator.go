@@ -8,10 +8,23 @@ import (
 
 // Names of coordinator configs.
 const (
+	ConsumerAssignors         = "group.consumer.assignors"
+	ConsumerMaxSize           = "group.consumer.max.size"
+	ConsumerMigrationPolicy   = "group.consumer.migration.policy"
+	GroupInitialDelay         = "group.initial.rebalance.delay.ms"
+	GroupMaxSessionTimeout    = "group.max.session.timeout.ms"
+	GroupMaxSize              = "group.max.size"
+	GroupMinSessionTimeout    = "group.min.session.timeout.ms"
 	MaxGroupsConfig           = "group.max.count.per.partition"
 	MaxTransactionalIDsConfig = "transactional.id.max.count.per.partition"
+	OffsetMetadataMaxBytes    = "offset.metadata.max.bytes"
 	OffsetsCommitTimeout      = "offsets.commit.timeout.ms"
+	OffsetsPartitions         = "offsets.topic.num.partitions"
 	OffsetsRetention          = "offsets.retention.minutes"
+	OffsetsRetentionCheck     = "offsets.retention.check.interval.ms"
+	ShareMaxSize              = "group.share.max.size"
+	TransactionMaxTimeout     = "transaction.max.timeout.ms"
+	TransactionalIDExpiration = "transactional.id.expiration.ms"
 )
 
 // Suffixes of the broker configs with which a coordinator's topic is created; see TopicConfigPrefix.
@@ -27,35 +40,35 @@ const (
 func CoordinatorConfigs() []ConfigDef {
 	return slices.Concat(groupDefaults(), []ConfigDef{
 		{
-			Name: "group.consumer.assignors", Type: event.ConfigTypeList, Default: "uniform,range",
+			Name: ConsumerAssignors, Type: event.ConfigTypeList, Default: "uniform,range",
 			Rule: oneOf("uniform", "range"),
 			Doc:  "Assignors that KIP-848 members may request. The first is the default.",
 		},
-		intConfig("group.consumer.max.size", "2147483647", 1, "Maximum number of members in a KIP-848 group."),
+		intConfig(ConsumerMaxSize, "2147483647", 1, "Maximum number of members in a KIP-848 group."),
 		{
-			Name: "group.consumer.migration.policy", Type: event.ConfigTypeString, Default: "bidirectional",
+			Name: ConsumerMigrationPolicy, Type: event.ConfigTypeString, Default: "bidirectional",
 			Rule: oneOf("bidirectional", "upgrade", "downgrade", "disabled"),
 			Doc:  "Whether a group with members may change from the classic protocol to KIP-848, and back.",
 		},
-		intConfig("group.initial.rebalance.delay.ms", "3000", 0,
+		intConfig(GroupInitialDelay, "3000", 0,
 			"Milliseconds that an empty classic group waits for more members before its first rebalance."),
-		intConfig("group.min.session.timeout.ms", "6000", 1,
+		intConfig(GroupMinSessionTimeout, "6000", 1,
 			"Shortest session timeout that a classic member may request, in milliseconds."),
-		intConfig("group.max.session.timeout.ms", "1800000", 1,
+		intConfig(GroupMaxSessionTimeout, "1800000", 1,
 			"Longest session timeout that a classic member may request, in milliseconds."),
-		intConfig("group.max.size", "2147483647", 1, "Maximum number of members in a classic group."),
+		intConfig(GroupMaxSize, "2147483647", 1, "Maximum number of members in a classic group."),
 		{
 			Name: MaxGroupsConfig, Type: event.ConfigTypeInt, Default: "100000", Rule: atLeast(1), NotInKafka: true,
 			Doc: "Maximum number of groups in one partition of __consumer_offsets.",
 		},
-		intConfig("offset.metadata.max.bytes", "4096", 0, "Maximum length of an offset's metadata, in characters."),
+		intConfig(OffsetMetadataMaxBytes, "4096", 0, "Maximum length of an offset's metadata, in characters."),
 		intConfig(OffsetsCommitTimeout, "5000", 1,
 			"Milliseconds that a write to __consumer_offsets may take before the requests that wait for it fail."),
-		intConfig("offsets.retention.check.interval.ms", "600000", 1,
+		intConfig(OffsetsRetentionCheck, "600000", 1,
 			"Milliseconds between checks for expired offsets and groups."),
 		intConfig(OffsetsRetention, "10080", 1,
 			"Minutes to keep the offsets of an empty group, or of a topic to which the group does not subscribe."),
-		intConfig("offsets.topic.num.partitions", "50", 1,
+		intConfig(OffsetsPartitions, "50", 1,
 			"Number of partitions of __consumer_offsets. It cannot change after the topic is created."),
 		{
 			Name: "offsets.topic.replication.factor", Type: event.ConfigTypeInt, Default: "0",
@@ -72,7 +85,7 @@ func CoordinatorConfigs() []ConfigDef {
 // TransactionLogConfig and TransactionStateManagerConfig.
 func transactionConfigs() []ConfigDef {
 	return []ConfigDef{
-		intConfig("transaction.max.timeout.ms", "900000", 1,
+		intConfig(TransactionMaxTimeout, "900000", 1,
 			"Longest transaction timeout that a producer may request, in milliseconds."),
 		intConfig("transaction.state.log.min.isr", "0", 0,
 			"The min.insync.replicas with which __transaction_state is created. 0 means the default for all topics."),
@@ -86,7 +99,7 @@ func transactionConfigs() []ConfigDef {
 		},
 		intConfig("transaction.state.log.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __transaction_state is created, in bytes."),
-		intConfig("transactional.id.expiration.ms", "604800000", 1,
+		intConfig(TransactionalIDExpiration, "604800000", 1,
 			"Milliseconds after its last transaction at which a transactional ID is deleted."),
 		{
 			Name: MaxTransactionalIDsConfig, Type: event.ConfigTypeInt, Default: "100000", Rule: atLeast(1),

@@ -73,7 +73,7 @@ func shareConfigs() []ConfigDef {
 
 func shareBrokerConfigs() []ConfigDef {
 	return []ConfigDef{
-		intConfig("group.share.max.size", "200", 1, "Maximum number of members in a share group."),
+		intConfig(ShareMaxSize, "200", 1, "Maximum number of members in a share group."),
 		intConfig("group.share.max.share.sessions", "2000", 1, "Maximum number of share sessions on one shard."),
 		{
 			Name: DeadLetterAutoCreate, Type: event.ConfigTypeBoolean, Default: "false",
