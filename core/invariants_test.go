@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Marks in an invariant's text that explain why it has no runtime check.
@@ -35,7 +36,7 @@ const (
 // restating lists packages whose documentation repeats other packages' invariants instead of defining its own.
 var restating = []string{"sim/disk"}
 
-// invariant is a numbered invariant, or a simulator checker, parsed from package documentation.
+// invariant is a numbered invariant, parsed from package documentation.
 type invariant struct {
 	pkg       string
 	number    string // for example J-1
@@ -48,7 +49,7 @@ type invariant struct {
 // catalog holds all invariants in the repository and the errors found while collecting them.
 type catalog struct {
 	invariants []*invariant
-	checkers   []*invariant
+	reporters  map[string][]string // files that report each property, by propertyKey
 	errors     []string
 }
 
@@ -61,6 +62,11 @@ func TestInvariants(t *testing.T) {
 			t.Errorf(
 				"%s: invariant %s has no check, is not mentioned by a test in its package, and is not marked %s or %s",
 				l.pkg, l.number, byConstruction, inSimulation)
+		}
+	}
+	for _, p := range property.All() {
+		if len(b.reporters[propertyKey(string(p.Name))]) == 0 {
+			t.Errorf("no checker reports the property %s", p.Name)
 		}
 	}
 	for _, e := range b.errors {
@@ -94,7 +100,7 @@ func TestRules_AreDocumented(t *testing.T) {
 
 func loadCatalog(t *testing.T) *catalog {
 	t.Helper()
-	b := &catalog{}
+	b := &catalog{reporters: map[string][]string{}}
 	eachFile(t, func(path string, f *ast.File) {
 		pkg := filepath.ToSlash(filepath.Dir(path))
 		if f.Doc != nil && !strings.HasSuffix(path, "_test.go") && !slices.Contains(restating, pkg) {
@@ -108,6 +114,7 @@ func loadCatalog(t *testing.T) *catalog {
 			b.findTests(path, f)
 		} else {
 			b.findChecks(path, f)
+			b.findReporters(path, f)
 		}
 	})
 	return b
@@ -141,22 +148,17 @@ func eachFile(t *testing.T, visit func(path string, f *ast.File)) {
 
 var (
 	invariantLine = regexp.MustCompile(`^//\t([A-Z]{1,2}-[0-9]+)\s{2,}(\S.*)$`)
-	checkerLine   = regexp.MustCompile(`^//\t(O[0-9]+(?:-search)?)\s{2,}(\S.*)$`)
-	gap           = regexp.MustCompile(`\s{2,}`) // between a checker's name and its description
 	continuation  = regexp.MustCompile(`^//\t\s{2,}(\S.*)$`)
 	numbered      = regexp.MustCompile(`^([A-Z]{1,2}-[0-9]+): `)
 )
 
-// parseDoc collects the invariants and checkers listed in one package's documentation.
+// parseDoc collects the invariants listed in one package's documentation.
 func (b *catalog) parseDoc(pkg string, doc *ast.CommentGroup) {
 	var last *invariant
 	for _, c := range doc.List {
 		if m := invariantLine.FindStringSubmatch(c.Text); m != nil {
 			last = &invariant{pkg: pkg, number: m[1], text: m[2]}
 			b.invariants = append(b.invariants, last)
-		} else if m := checkerLine.FindStringSubmatch(c.Text); m != nil {
-			last = &invariant{pkg: pkg, number: m[1], text: gap.ReplaceAllString(m[2], ": ")}
-			b.checkers = append(b.checkers, last)
 		} else if m := continuation.FindStringSubmatch(c.Text); m != nil && last != nil {
 			last.text += " " + m[1]
 		} else {
@@ -221,6 +223,41 @@ func (b *catalog) findChecks(path string, f *ast.File) {
 		}
 		return true
 	})
+}
+
+// checkerPackages matches the packages that report violated properties.
+const checkerPackages = "linearizability/check sim/check sim/mirroring sim/reference sim/world"
+
+// findReporters records the properties that a file of a checker refers to.
+func (b *catalog) findReporters(path string, f *ast.File) {
+	if !matches(checkerPackages, filepath.ToSlash(filepath.Dir(path))) {
+		return
+	}
+	ast.Inspect(f, func(n ast.Node) bool {
+		if s, ok := n.(*ast.SelectorExpr); ok && named(s, "property", s.Sel.Name) {
+			if key := propertyKey(s.Sel.Name); !slices.Contains(b.reporters[key], path) {
+				b.reporters[key] = append(b.reporters[key], path)
+			}
+		}
+		return true
+	})
+}
+
+// propertyKey gives the same result for a property's name, such as lost-record, and for its constant, LostRecord.
+func propertyKey(name string) string { return strings.ToLower(strings.ReplaceAll(name, "-", "")) }
+
+// A string converts to a property.Name implicitly, so the compiler accepts a former ID where a name belongs.
+func TestProperties_AreReferredToByName(t *testing.T) {
+	formerID := regexp.MustCompile(`\bO[0-9]+\b`)
+	for _, file := range goFiles(t, repository) {
+		text, err := os.ReadFile(filepath.Join(repository, file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if id := formerID.Find(text); id != nil && file != "linearizability/property/table.go" {
+			t.Errorf("%s mentions %s: use the name %s", file, id, property.Parse(string(id)))
+		}
+	}
 }
 
 // literalText returns the value of a string literal or of a concatenation of literals, and "" for anything else.
@@ -337,8 +374,9 @@ func (b *catalog) page() string {
 			l.number, tableCell(l.text), l.tier(), formatFiles(l.pkg, l.checks), formatFiles(l.pkg, l.tests))
 	}
 	w.WriteString(checkerHead)
-	for _, l := range b.checkers {
-		fmt.Fprintf(&w, "| %s | %s | `%s` |\n", l.number, tableCell(l.text), l.pkg)
+	for _, p := range property.All() {
+		fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n",
+			p.Name, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]), p.Was)
 	}
 	return w.String()
 }
@@ -363,8 +401,8 @@ func formatFiles(pkg string, files []string) string {
 
 const pageHead = `# Invariants
 
-This page is generated from the package documentation. To change it, edit the documentation of the package that
-owns the invariant and run ` + "`go test ./core -run TestInvariants -update`" + `.
+This page is generated from the package documentation and the table in ` + "`linearizability/property`" + `. To change
+it, edit those and run ` + "`go test ./core -run TestInvariants -update`" + `.
 
 An invariant is checked by a plain if statement in the code that could violate it. A violation stops the process
 with the invariant's number (see ` + "`core/invariant`" + `). Bad input from a client or a disk never violates an
@@ -386,10 +424,9 @@ Numbers with a dash, such as J-4, are invariants. Those without, such as WAL4, a
 const checkerHead = `
 ## Simulator checkers
 
-Checkers share no code with the system they check. In addition to those below, O9 (` + "`sim/world`" + `) checks that
-acknowledged records are durable on the simulated disk when the produce response is sent. A run also fails on an
-invariant violation, an unexplained halt or an invalid response, or if it does not finish.
+Checkers share no code with the system they check. A failed run names the property that it violated, or an invariant
+above as ` + "`assertion-J-4`" + `. The former ID appears in old plans, and as ` + "`checker_id`" + ` in JSON output.
 
-| checker | property | package |
-|---|---|---|
+| property | statement | checked in | former ID |
+|---|---|---|---|
 `

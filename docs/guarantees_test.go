@@ -10,14 +10,13 @@ import (
 )
 
 var (
-	testName    = regexp.MustCompile(`\x60(Test\w+)\x60`)
-	checkerName = regexp.MustCompile(`\bO[0-9]+\b`)
-	// kebab matches a mutant name or, if it has a slash, a probe name.
+	testName = regexp.MustCompile(`\x60(Test\w+)\x60`)
+	// kebab matches the name of a mutant or property or, if it has a slash, a probe name.
 	kebab  = regexp.MustCompile(`\x60([a-z]+(?:[-/][a-z0-9]+)+)\x60`)
 	target = regexp.MustCompile(`\x60make ([a-z]+)`)
 )
 
-// Every test, checker, mutant, probe and make target cited in using/guarantees.md must exist.
+// Every test, property, mutant, probe and make target cited in using/guarantees.md must exist.
 func TestGuarantees_ReferencesExist(t *testing.T) {
 	page := read(t, "using/guarantees.md")
 	tests := testFunctions(t)
@@ -26,23 +25,15 @@ func TestGuarantees_ReferencesExist(t *testing.T) {
 			t.Errorf("test %s does not exist", m[1])
 		}
 	}
-	invariants, known := read(t, "internals/invariants.md"), map[string]bool{}
-	for _, name := range checkerName.FindAllString(invariants, -1) {
-		known[name] = true
-	}
-	for _, name := range checkerName.FindAllString(page, -1) {
-		if !known[name] {
-			t.Errorf("checker %s does not exist", name)
-		}
-	}
-	mutants, probes := read(t, "../core/mutant/mutant.go"), read(t, "../sim/probe/names.go")
+	mutantsAndProperties := read(t, "../core/mutant/table.go") + read(t, "../linearizability/property/table.go")
+	probes := read(t, "../sim/probe/names.go")
 	for _, m := range kebab.FindAllStringSubmatch(page, -1) {
-		where := mutants
+		where := mutantsAndProperties
 		if strings.Contains(m[1], "/") {
 			where = probes
 		}
 		if !strings.Contains(where, `"`+m[1]+`"`) {
-			t.Errorf("mutant or probe %s does not exist", m[1])
+			t.Errorf("mutant, property or probe %s does not exist", m[1])
 		}
 	}
 	makefile := read(t, "../Makefile")

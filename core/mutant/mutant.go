@@ -13,8 +13,7 @@ package mutant
 // ID identifies a mutant or a variant.
 type ID uint16
 
-// Mutants. The simulator must detect those before Count; package tests detect the rest. D is the journal's durable
-// bound.
+// Mutants and variants. Each has a row in table.go, and their order has no meaning. D is the journal's durable bound.
 const (
 	None                   ID = iota
 	AckBeforeFlush            // a produce is acknowledged when its journal frame is submitted
@@ -69,7 +68,7 @@ const (
 	VoteUnsaved               // the hard state is saved without the directory that was voted for
 	MirrorUnwritten           // the mirror copy in a checkpoint file is not written
 
-	// Cluster mutants, detected by the "quorum" profile.
+	// Clusters.
 	StaleController    // a re-elected controller treats its old, overwritten records as committed
 	ForwardTwice       // a request is forwarded to the controller again after a lost response
 	WipedLeads         // a broker that lost its data directory leads its old partitions
@@ -83,7 +82,7 @@ const (
 	FinalizeIgnoresBrokers    // a level is finalized although a broker lacks it
 	LevelUnsaved              // shards use a level before the data directory records it
 
-	// Replication mutants, detected by the "replicas" profile. More are listed below for core/replica.
+	// Replication. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
 	ActiveProducerExpires   // a batch does not reset its producer's idle time
 	SnapshotUntruncated     // a truncation keeps snapshots of producer state from above it
@@ -93,7 +92,7 @@ const (
 	FollowerUncommitted     // a follower serves consumers records above its high watermark
 	EpochsSurviveTruncation // truncation keeps the leader epochs of the removed records
 
-	// The transaction profiles detect these.
+	// Transactions.
 	TxnUnverified             // a batch opens a transaction without asking the coordinator (KAFKA-14402)
 	TxnVerifiedOnce           // a verification stays valid after a marker has ended its transaction (KIP-890)
 	TxnMarkerUnfenced         // neither the relay nor the partition rejects a delayed marker (KIP-98)
@@ -126,7 +125,7 @@ const (
 	ACLDenyIgnored       // an ACL that allows overrides one that denies
 	QuotaNotInSnapshot   // metadata snapshots omit quotas
 
-	// The compaction and group profiles detect these.
+	// Compaction.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
@@ -154,7 +153,7 @@ const (
 	GroupStaticIDUnwritten // a static member's new ID is stored only when the rebalance ends
 	GroupExpiresEarly      // offsets expire without regard to their commit time
 
-	// The share profiles detect these.
+	// Share groups.
 	ShareRespondsEarly  // a response does not wait for its snapshot to commit
 	ShareSaveUnwritten  // the coordinator keeps a snapshot only in memory
 	ShareSpansForgotten // a new leader restores only the start offset
@@ -162,7 +161,7 @@ const (
 	ShareLimitIgnored   // a record is released even at the delivery limit
 	ShareLetterDropped  // a dead letter that cannot be written is discarded
 
-	// The tier profile detects these.
+	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed
 	TierUploadUnverified  // an upload is committed although the store has lost an object
 	TierUploadsUnstable   // records of open transactions are uploaded
@@ -174,8 +173,6 @@ const (
 	TierCommitUnfenced    // the controller accepts a deposed leader's commit
 	TierCountsTwice       // retention.bytes counts records that are both local and remote twice
 	TierDivergenceIgnored // an unclean leader reuses offsets that remote storage holds
-
-	Count
 
 	// The store destroys directly written data before a later journal frame records it as durable. This and the next
 	// five mutants are detected by the tests in core/store, because simulated runs reach them too rarely.
@@ -257,253 +254,14 @@ const (
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
+
+	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
+	VariantInline          // no direct writes
+	VariantSmallGroups     // flush groups hold only a few entries
+	VariantCheckpointOften // checkpoint whenever anything has changed
+	VariantSealAtOnce      // seal journal frames without delay
+	VariantLastLeads       // elect the last eligible replica
+	VariantSmallResponses  // replica fetch responses carry one batch per partition
+	VariantJoinsLate       // a follower joins the ISR only when fully caught up
+	VariantRestartUnseen   // followers skip the redundant check for a leader restart
 )
-
-// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
-const (
-	VariantInline          ID = iota + 300 // no direct writes
-	VariantSmallGroups                     // flush groups hold only a few entries
-	VariantCheckpointOften                 // checkpoint whenever anything has changed
-	VariantSealAtOnce                      // seal journal frames without delay
-	VariantLastLeads                       // elect the last eligible replica
-	VariantSmallResponses                  // replica fetch responses carry one batch per partition
-	VariantJoinsLate                       // a follower joins the ISR only when fully caught up
-	VariantRestartUnseen                   // followers skip the redundant check for a leader restart
-	VariantEnd
-)
-
-// IsVariant reports whether c is a correct variant rather than a bug.
-func (c ID) IsVariant() bool { return c >= VariantInline && c < VariantEnd }
-
-// String returns the name that selects c on the command line. Names are stored in plans and must not change.
-func (c ID) String() string {
-	names := [...]string{
-		None:                    "none",
-		AckBeforeFlush:          "ack-before-flush",
-		AckOutOfOrder:           "ack-out-of-order",
-		ReuseEarly:              "reuse-before-checkpoint",
-		TornTailAccepted:        "torn-tail-accepted",
-		DiscardBelowDurable:     "cut-below-durable",
-		TornFrameReturns:        "torn-frame-returns",
-		CountVolatile:           "count-volatile",
-		RewriteUnjournaled:      "rewrite-unjournaled",
-		DedupWindow:             "dedup-window",
-		ReplayTwice:             "replay-twice",
-		DuplicateEarly:          "duplicate-acked-early",
-		ReadUncommitted:         "read-uncommitted",
-		ReadReleased:            "read-after-release",
-		MetadataEarly:           "metadata-acked-early",
-		StaleLimits:             "stale-limits",
-		TrimEarly:               "trim-before-durable",
-		ReplyByArrival:          "reply-by-arrival",
-		BudgetPerShard:          "budget-per-shard",
-		BudgetByLowerBound:      "budget-by-lower-bound",
-		CacheChargesBatches:     "cache-charges-batches",
-		IndexNeverEvicted:       "index-never-evicted",
-		ReadIgnoresIndex:        "read-ignores-index",
-		ImageBeforeShards:       "image-before-shards",
-		AckBeforeDirect:         "ack-before-direct",
-		DirectRewrites:          "direct-rewrites-block",
-		ShardsUndrained:         "shards-undrained",
-		NoSeal:                  "no-seal",
-		LengthTrusted:           "length-believed",
-		OneSlot:                 "one-slot",
-		CheckpointUnsynced:      "checkpoint-unsynced",
-		ImageUnsynced:           "image-unsynced",
-		DirUnsynced:             "folder-unsynced",
-		ErrorIgnored:            "disk-error-ignored",
-		FrameErrorIgnored:       "frame-error-ignored",
-		CompletionByOrder:       "completion-by-order",
-		StateBeforeAppend:       "state-before-append",
-		ProducersForgotten:      "producers-forgotten",
-		ConfigReset:             "config-reset",
-		CopyIgnored:             "copy-ignored",
-		LostAtRoll:              "lost-at-roll",
-		RetentionEarly:          "retention-early",
-		RetentionLate:           "retention-late",
-		TimestampSkipped:        "timestamp-skipped",
-		SequenceUnwrapped:       "sequence-unwrapped",
-		VoteUnsaved:             "vote-unsaved",
-		WaitByWall:              "wait-by-wall-clock",
-		FilesFirst:              "files-before-record",
-		ChunkUnregistered:       "chunk-uncounted",
-		StaleController:         "stale-controller",
-		ForwardTwice:            "forward-twice",
-		WipedLeads:              "wiped-leads",
-		VoterAddressesOnly:      "voter-addresses-only",
-		SnapshotSkips:           "snapshot-skips",
-		ServeBehind:             "serve-behind",
-		ReadCacheUnbounded:      "read-cache-unbounded",
-		ReadCacheReleasesEarly:  "read-cache-frees-early",
-		ProducersUncopied:       "producers-uncopied",
-		ActiveProducerExpires:   "active-producer-expires",
-		SnapshotUntruncated:     "snapshot-untruncated",
-		SnapshotNotReplayed:     "snapshot-not-replayed",
-		AckAtHandover:           "ack-at-handover",
-		TrimUnfollowed:          "trim-unfollowed",
-		FollowerUncommitted:     "follower-uncommitted",
-		ResetReportedEarly:      "copy-unmade",
-		EpochsSurviveTruncation: "epochs-outlive-cut",
-		MirrorUnwritten:         "half-unwritten",
-		PatchUnproven:           "patch-unproven",
-		TruncateBeforeProven:    "cut-before-proven",
-		IndexSurvivesTruncation: "index-outlives-cut",
-		IndexOfUnflushed:        "index-of-unflushed",
-		OldGeneration:           "old-generation",
-		CheckpointCapturedLate:  "image-of-later",
-		RaftVoteEarly:           "raft-vote-early",
-		RaftEpochInMemory:       "raft-epoch-in-memory",
-		RaftLongerLogWins:       "raft-longer-log-wins",
-		RaftOlderEpoch:          "raft-older-epoch",
-		RaftUnflushed:           "raft-unflushed",
-		RaftLostStateAsZero:     "raft-amnesia-as-zero",
-		RaftPreVoteWaits:        "raft-pre-vote-waits",
-		RaftStaleVote:           "raft-stale-vote",
-		RaftLostStateCounts:     "raft-amnesiac-counts",
-
-		RaftVotersOnCommit:    "raft-voters-on-commit",
-		RaftTwoChanges:        "raft-two-changes",
-		RaftVotersBeforeEpoch: "raft-voters-before-epoch",
-		RaftRemovedCounts:     "raft-removed-counts",
-		RaftWipedVotes:        "raft-wiped-votes",
-		RaftFetchUnflushed:    "raft-fetch-unflushed",
-		RaftSnapshotOffByOne:  "raft-snapshot-off-by-one",
-
-		ReplicaUnflushed:           "replica-unflushed",
-		ReplicaLeaderUnflushed:     "replica-leader-unflushed",
-		ReplicaJoiningUncounted:    "replica-joining-uncounted",
-		ReplicaLeavingUncounted:    "replica-leaving-uncounted",
-		ReplicaNoMinimum:           "replica-no-minimum",
-		ReplicaOldReports:          "replica-old-reports",
-		ReplicaOldIncarnation:      "replica-old-life",
-		ReplicaDivergingCounts:     "replica-diverging-counts",
-		ReplicaDivergingWatermark:  "replica-diverging-tells",
-		ReplicaTruncateToWatermark: "replica-cut-to-watermark",
-		ReplicaTruncateTooFar:      "replica-cut-too-far",
-		ReplicaTruncateByOffset:    "replica-cut-by-offset",
-		ReplicaLateResponse:        "replica-late-answer",
-		ReplicaAppendsGap:          "replica-appends-gap",
-		ReplicaJoinsEarly:          "replica-joins-early",
-		ReplicaOldGrant:            "replica-old-grant",
-		ReplicaLatestEarly:         "replica-latest-early",
-		ReplicaRefusalSettles:      "replica-refusal-settles",
-		ReplicaResponseSettles:     "replica-answer-settles",
-
-		ControllerELRKept:         "standing-kept",
-		ControllerELRKeptByConfig: "standing-kept-by-config",
-		ControllerWipedEligible:   "standing-wiped",
-		ControllerElectsAny:       "standing-outsider",
-		ControllerFencedLeads:     "standing-fenced-leads",
-		ControllerEpochKept:       "standing-epoch-kept",
-		ControllerStaleMember:     "standing-old-member",
-		ControllerStaleProposal:   "standing-stale-proposal",
-
-		TxnUnverified:             "txn-unverified",
-		TxnVerifiedOnce:           "txn-verified-once",
-		TxnMarkerUnfenced:         "txn-marker-unfenced",
-		TxnStableBeforeCommit:     "txn-stable-before-commit",
-		TxnReadsUnstable:          "txn-reads-unstable",
-		TxnDelayedReadUnfiltered:  "txn-delayed-read-unfiltered",
-		TxnNoLookahead:            "txn-no-lookahead",
-		TxnAbortedUnsaved:         "txn-aborted-unsaved",
-		TxnOpenUnsaved:            "txn-open-unsaved",
-		TxnCompactsUnstable:       "txn-compacts-unstable",
-		TxnAbortedDisplaces:       "txn-aborted-displaces",
-		TxnMarkerCompactedEarly:   "txn-marker-compacted-early",
-		TxnRepeatedMarkerRejected: "txn-repeated-marker-rejected",
-		TxnMarkersNotResent:       "txn-markers-not-resent",
-		TxnEndUnfenced:            "txn-end-unfenced",
-		TxnEpochOverflows:         "txn-epoch-overflows",
-		TxnMarkersEarly:           "txn-markers-early",
-		TxnOffsetsAppliedEarly:    "txn-offsets-applied-early",
-		TxnStableUnconfirmed:      "txn-stable-unconfirmed",
-		TxnMarkerDropped:          "txn-marker-dropped",
-
-		CredentialNotReplaced:   "credential-not-replaced",
-		CredentialNotRemoved:    "credential-not-removed",
-		CredentialNotInSnapshot: "credential-not-in-snapshot",
-
-		ACLNotRemoved:        "acl-not-removed",
-		ACLRevivedBySnapshot: "acl-revived-by-snapshot",
-		ACLNotInSnapshot:     "acl-not-in-snapshot",
-		ACLCacheStale:        "acl-cache-stale",
-		ACLDenyIgnored:       "acl-deny-ignored",
-		QuotaNotInSnapshot:   "quota-not-in-snapshot",
-
-		CompactSkipsDirty:       "compact-skips-dirty",
-		CompactDropsLast:        "compact-drops-last",
-		CompactRemovesEarly:     "compact-removes-early",
-		CompactMissesTombstones: "compact-misses-tombstones",
-
-		RereadDiscarded:      "reread-discarded",
-		UnreadableAsZeros:    "unreadable-as-zeros",
-		ReuseNeededFrame:     "reuse-needed-frame",
-		BoundTimerForgotten:  "bound-timer-forgotten",
-		SilentFollowerStays:  "silent-follower-stays",
-		TruncatedVotersKept:  "truncated-voters-kept",
-		LastBatchUninherited: "last-batch-uninherited",
-
-		CodecIgnored:        "codec-ignored",
-		OversizedUnprepared: "oversized-unprepared",
-		LeaderUnthrottled:   "leader-unthrottled",
-		FollowerUnthrottled: "follower-unthrottled",
-		UncleanUnrequested:  "unclean-unrequested",
-
-		GroupSharesAssignment:  "group-shares-assignment",
-		GroupCommitUnfenced:    "group-commit-unfenced",
-		GroupCommitUnwritten:   "group-commit-unwritten",
-		GroupSkipsRevocation:   "group-skips-revocation",
-		GroupIgnoresRelease:    "group-ignores-release",
-		GroupStaticIDUnwritten: "group-static-id-unwritten",
-		GroupExpiresEarly:      "group-expires-early",
-
-		ShareRespondsEarly:    "share-responds-early",
-		ShareSaveUnwritten:    "share-save-unwritten",
-		ShareSpansForgotten:   "share-spans-forgotten",
-		ShareLockShort:        "share-lock-short",
-		ShareLimitIgnored:     "share-limit-ignored",
-		TierTrimsUncommitted:  "tier-trims-uncommitted",
-		TierUploadUnverified:  "tier-upload-unverified",
-		TierUploadsUnstable:   "tier-uploads-unstable",
-		TierAbortedOmitted:    "tier-aborted-omitted",
-		TierReadUnverified:    "tier-read-unverified",
-		TierSweepsUndecided:   "tier-sweeps-undecided",
-		TierSweepsLaterEpochs: "tier-sweeps-later-epochs",
-		TierKeepsOrphans:      "tier-keeps-orphans",
-		TierCommitUnfenced:    "tier-commit-unfenced",
-		TierCountsTwice:       "tier-counts-twice",
-		TierDivergenceIgnored: "tier-divergence-ignored",
-		ShareLetterDropped:    "share-letter-dropped",
-
-		MirrorWritable:          "mirror-writable",
-		MirrorKeepsProducers:    "mirror-keeps-producers",
-		MirrorForgetsEpoch:      "mirror-forgets-epoch",
-		MirrorIgnoresDivergence: "mirror-ignores-divergence",
-		MirrorSkipsDeleted:      "mirror-skips-deleted",
-		MirrorMissesTombstones:  "mirror-misses-tombstones",
-		MirrorOffsetsUnclamped:  "mirror-offsets-unclamped",
-		MirrorRewindsLocal:      "mirror-rewinds-local",
-		MirrorPromotesEarly:     "mirror-promotes-early",
-		MirrorLeavesOpen:        "mirror-leaves-open",
-		MirrorSkipsMarkers:      "mirror-skips-markers",
-
-		VariantInline:          "inline-only",
-		VariantSmallGroups:     "small-groups",
-		VariantCheckpointOften: "checkpoint-often",
-		VariantSealAtOnce:      "seal-at-once",
-		VariantLastLeads:       "last-leads",
-		VariantSmallResponses:  "small-answers",
-		VariantJoinsLate:       "joins-late",
-		VariantRestartUnseen:   "restart-unseen",
-
-		OfflineShardLeads:         "offline-shard-leads",
-		ReplacedShardTrusted:      "replaced-shard-trusted",
-		OfflineBeforeFinalization: "offline-before-finalization",
-		FinalizeIgnoresBrokers:    "finalize-ignores-brokers",
-		LevelUnsaved:              "level-unsaved",
-	}
-	if int(c) < len(names) && names[c] != "" {
-		return names[c]
-	}
-	return "none"
-}

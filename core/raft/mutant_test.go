@@ -34,7 +34,7 @@ func runSeed(seed uint64) string {
 // Random walks kill every mutant except three that need unlikely schedules. The exhaustive search kills those.
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	for c := mutant.RaftVoteEarly; c <= mutant.RaftSnapshotOffByOne; c++ {
+	for _, c := range mutant.DetectedBy(mutant.RaftTests) {
 		if c == mutant.RaftStaleVote || c == mutant.RaftLostStateCounts || c == mutant.RaftVotersBeforeEpoch {
 			continue
 		}
@@ -54,7 +54,7 @@ func TestMutants_AreFoundByWalks(t *testing.T) {
 // The exhaustive search kills every mutant except those that need pre-votes or disk replacement.
 func TestMutants_AreFoundInHistories(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	for c := mutant.RaftVoteEarly; c <= mutant.RaftSnapshotOffByOne; c++ {
+	for _, c := range mutant.DetectedBy(mutant.RaftTests) {
 		b := bounds{epoch: 3, crashes: 1, hardStateLosses: 1}
 		switch c {
 		case mutant.RaftPreVoteWaits, mutant.RaftWipedVotes:

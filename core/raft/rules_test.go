@@ -178,7 +178,7 @@ func TestDocs_ReferencesExist(t *testing.T) {
 		}
 		sources.Write(source)
 	}
-	for c := mutant.RaftVoteEarly; c.String() != "none"; c++ {
+	for _, c := range mutant.DetectedBy(mutant.RaftTests) {
 		fmt.Fprintf(&sources, "%v\n", c)
 	}
 	_, mistakes, _ := strings.Cut(string(text), "## Known bugs in other implementations")

@@ -35,7 +35,7 @@ var scriptedMutants = map[mutant.ID]string{
 
 func TestMutants_AreFoundByWalks(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	for c := mutant.ReplicaUnflushed; c <= mutant.ControllerStaleProposal; c++ {
+	for _, c := range mutant.DetectedBy(mutant.ReplicaTests) {
 		if scriptedMutants[c] != "" {
 			continue
 		}

@@ -1,9 +1,13 @@
 package check
 
-import "github.com/highwater-log/highwater/linearizability/history"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
+)
 
-// checkBindings collects the offset-value pairs from acknowledgements and reads, and reports contradictions (O5,
-// O11).
+// checkBindings collects the offset-value pairs from acknowledgements and reads, and reports contradictions
+// (stable-offsets, idempotence).
 func (l *partition) checkBindings() {
 	for _, op := range l.ops {
 		switch op.Kind {
@@ -29,24 +33,26 @@ func (l *partition) checkBindings() {
 // observe records that op saw v at offset.
 func (l *partition) observe(op *history.Op, offset int64, v history.Value) {
 	if old, ok := l.valueAt[offset]; ok && old != v {
-		l.conflict("O5", op, l.firstToSee(offset), "offset %d has two values: %v and %v", offset, old, v)
+		l.conflict(property.StableOffsets, op, l.firstToSee(offset), "offset %d has two values: %v and %v", offset, old,
+			v)
 	} else if !ok {
 		l.valueAt[offset] = v
 	}
 	if v == history.Foreign {
-		l.violated("O14", op, "offset %d holds a record that no client wrote", offset)
+		l.violated(property.CommittedReads, op, "offset %d holds a record that no client wrote", offset)
 		return
 	}
 	if old, ok := l.offsetOf[v]; ok && old != offset {
 		if w := l.writer[v]; w == nil || w.PID >= 0 || w.Attempts <= 1 {
-			l.conflict("O11", op, l.firstToSee(old), "%v is at offsets %d and %d", v, old, offset)
+			l.conflict(property.Idempotence, op, l.firstToSee(old), "%v is at offsets %d and %d", v, old, offset)
 		}
 	} else if !ok {
 		l.offsetOf[v] = offset
 	}
 }
 
-// checkValues checks that every observed value was sent, was not rejected, and is in its producer's order (O11).
+// checkValues checks that every observed value was sent, was not rejected, and is in its producer's order
+// (idempotence).
 func (l *partition) checkValues() {
 	type producer struct {
 		pid   int64
@@ -60,19 +66,19 @@ func (l *partition) checkValues() {
 		}
 		w := l.writer[v]
 		if w == nil {
-			l.violated("O14", nil, "offset %d holds %v, which was never sent to this log", offset, v)
+			l.violated(property.CommittedReads, nil, "offset %d holds %v, which was never sent to this log", offset, v)
 			continue
 		}
 		if w.Outcome == history.Fail {
-			l.conflict("O11", w, l.firstToSee(offset), "%v was definitively rejected (code %d) but is at offset %d",
-				v, w.Code, offset)
+			l.conflict(property.Idempotence, w, l.firstToSee(offset),
+				"%v was definitively rejected (%s) but is at offset %d", v, event.Code(w.Code), offset)
 		}
 		if w.PID < 0 {
 			continue
 		}
 		p := producer{w.PID, w.Epoch}
 		if prev, ok := last[p]; ok && prev >= v && prev.Client() == v.Client() {
-			l.conflict("O11", w, l.writer[prev], "producer %d epoch %d: %v at offset %d comes after %v",
+			l.conflict(property.Idempotence, w, l.writer[prev], "producer %d epoch %d: %v at offset %d comes after %v",
 				w.PID, w.Epoch, v, offset, prev)
 		}
 		last[p] = v

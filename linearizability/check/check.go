@@ -7,22 +7,23 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
-// Violation describes a violated invariant. Invariant is its ID. Op is the operation that exposes it, or nil if no
+// Violation describes a violated property. Invariant is its name. Op is the operation that exposes it, or nil if no
 // single operation does.
 type Violation struct {
-	Invariant string      `json:"invariant"`
-	Log       string      `json:"log"` // topic and partition
-	Op        *history.Op `json:"op,omitempty"`
-	Other     *history.Op `json:"other,omitempty"` // the operation that Op contradicts, if any
-	Text      string      `json:"text"`
+	Invariant property.Name `json:"invariant"`
+	Log       string        `json:"log"` // topic and partition
+	Op        *history.Op   `json:"op,omitempty"`
+	Other     *history.Op   `json:"other,omitempty"` // the operation that Op contradicts, if any
+	Text      string        `json:"text"`
 }
 
 // String renders v in one line.
-func (v Violation) String() string { return v.Invariant + " " + v.Detail() }
+func (v Violation) String() string { return string(v.Invariant) + " " + v.Detail() }
 
-// Detail describes v and its operations, without the invariant's ID.
+// Detail describes v and its operations, without the name of the property.
 func (v Violation) Detail() string {
 	switch {
 	case v.Op == nil:
@@ -36,15 +37,15 @@ func (v Violation) Detail() string {
 // Options relaxes the checks for behaviour that is expected in a run.
 type Options struct {
 	// ReportedLoss returns whether the broker reported a partition as damaged, and from which offset. Records from
-	// there on may be missing, which relaxes O1, O24 and the high watermark parts of O2 and O14. Nil means that no
-	// loss was reported.
+	// there on may be missing, which relaxes the properties lost-record and no-gaps, and what append-order and
+	// committed-reads say about the high watermark. Nil means that no loss was reported.
 	ReportedLoss func(topicID string, partition int32) (from int64, lossReported bool)
 	// HasRetention reports whether retention may advance a partition's log start offset without a DeleteRecords
-	// request (O15). Nil means true for all partitions.
+	// request. Nil means true for all partitions.
 	HasRetention func(topicID string, partition int32) bool
 	// LeaderChanged reports whether a partition had more than one leader. A deposed leader may return a stale high
-	// watermark or log start offset, so O2, O14 and O15 are relaxed, except for final reads. Nil means false for all
-	// partitions.
+	// watermark or log start offset, so the properties append-order, committed-reads and log-start are relaxed, except
+	// for final reads. Nil means false for all partitions.
 	LeaderChanged func(topicID string, partition int32) bool
 }
 
@@ -114,15 +115,15 @@ func newPartition(ops []*history.Op) *partition {
 	}
 }
 
-func (l *partition) violated(id string, op *history.Op, format string, args ...any) {
-	l.conflict(id, op, nil, format, args...)
+func (l *partition) violated(name property.Name, op *history.Op, format string, args ...any) {
+	l.conflict(name, op, nil, format, args...)
 }
 
 // conflict reports that op contradicts other.
-func (l *partition) conflict(id string, op, other *history.Op, format string, args ...any) {
+func (l *partition) conflict(name property.Name, op, other *history.Op, format string, args ...any) {
 	if len(l.violations) < maxViolations {
 		l.violations = append(l.violations, Violation{
-			Invariant: id, Log: l.name, Op: op, Other: other, Text: fmt.Sprintf(format, args...),
+			Invariant: name, Log: l.name, Op: op, Other: other, Text: fmt.Sprintf(format, args...),
 		})
 	}
 }

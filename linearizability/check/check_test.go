@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // produce returns an idempotent acks=all append by client c of n values, numbered from first.
@@ -46,7 +47,7 @@ func TestCheck(t *testing.T) {
 	v := history.NewValue
 	tests := []struct {
 		name string
-		want string // ID of a violated invariant; empty for none
+		want property.Name // empty for none
 		ops  []*history.Op
 	}{
 		{"a clean run", "", []*history.Op{
@@ -59,31 +60,35 @@ func TestCheck(t *testing.T) {
 		{"an append with unknown outcome may be absent", "", []*history.Op{
 			unknown(produce(0, 0, 1, 1, 0, 0)), final(fetch(20, 21, 0, 0)),
 		}},
-		{"an acked value is gone", "O1",
+		{"an acked value is gone", property.LostRecord,
 			[]*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 1, v(1, 0))), produce(1, 0, 1, 3, 4, 1)}},
-		{"the log ends too early", "O14", []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20, 21, 0, 0))}},
-		{"a later call got an earlier offset", "O2",
+		{"the log ends too early", property.CommittedReads, []*history.Op{produce(0, 0, 1, 1, 2, 0), final(fetch(20,
+			21, 0, 0))}},
+		{"a later call got an earlier offset", property.AppendOrder,
 			[]*history.Op{produce(0, 0, 1, 1, 2, 5), produce(1, 0, 1, 3, 4, 4)}},
 		{"two concurrent calls may swap", "", []*history.Op{produce(0, 0, 1, 1, 4, 5), produce(1, 0, 1, 2, 3, 4)}},
-		{"one offset, two values", "O5", []*history.Op{produce(0, 0, 1, 1, 2, 0), produce(1, 0, 1, 1, 3, 0)}},
-		{"one value, two offsets", "O11", []*history.Op{produce(0, 0, 1, 1, 2, 0), fetch(3, 4, 1, 2, v(0, 0))}},
-		{"a rejected value appears", "O11",
+		{"one offset, two values", property.StableOffsets, []*history.Op{produce(0, 0, 1, 1, 2, 0), produce(1, 0, 1, 1,
+			3, 0)}},
+		{"one value, two offsets", property.Idempotence, []*history.Op{produce(0, 0, 1, 1, 2, 0), fetch(3, 4, 1, 2,
+			v(0, 0))}},
+		{"a rejected value appears", property.Idempotence,
 			[]*history.Op{failed(produce(0, 0, 1, 1, 2, 0)), fetch(3, 4, 0, 1, v(0, 0))}},
-		{"a producer's values are out of order", "O11", []*history.Op{
+		{"a producer's values are out of order", property.Idempotence, []*history.Op{
 			unknown(produce(0, 0, 1, 1, 0, 0)), unknown(produce(0, 1, 1, 2, 0, 0)), fetch(3, 4, 0, 2, v(0, 1), v(0, 0)),
 		}},
-		{"a read skips", "O14", []*history.Op{produce(0, 0, 2, 1, 2, 0), {
+		{"a read skips", property.CommittedReads, []*history.Op{produce(0, 0, 2, 1, 2, 0), {
 			Kind: history.Fetch, Topic: "t", Invoke: 3, Return: 4, Outcome: history.OK, HighWatermark: 2,
 			Records: []history.Record{{Offset: 1, Value: v(0, 1)}},
 		}}},
-		{"a read passes the watermark", "O14", []*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4, 0, 0, v(0, 0))}},
-		{"the watermark goes back", "O14",
+		{"a read passes the watermark", property.CommittedReads, []*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4,
+			0, 0, v(0, 0))}},
+		{"the watermark goes back", property.CommittedReads,
 			[]*history.Op{produce(0, 0, 1, 1, 9, 0), fetch(3, 4, 0, 1, v(0, 0)), fetch(5, 6, 1, 0)}},
-		{"foreign bytes", "O14", []*history.Op{fetch(3, 4, 0, 1, history.Foreign)}},
-		{"the latest offset misses an ack", "O2", []*history.Op{produce(0, 0, 1, 1, 2, 0), {
+		{"foreign bytes", property.CommittedReads, []*history.Op{fetch(3, 4, 0, 1, history.Foreign)}},
+		{"the latest offset misses an ack", property.AppendOrder, []*history.Op{produce(0, 0, 1, 1, 2, 0), {
 			Kind: history.ListOffsets, Topic: "t", Invoke: 3, Return: 4, Outcome: history.OK, Timestamp: -1, Offset: 0,
 		}}},
-		{"the final log has a hole", "O24", []*history.Op{
+		{"the final log has a hole", property.NoGaps, []*history.Op{
 			unknown(produce(0, 0, 3, 1, 0, 0)), final(fetch(20, 21, 0, 3, v(0, 0))),
 			final(fetch(22, 23, 2, 3, v(0, 2))),
 		}},
@@ -120,10 +125,10 @@ func TestCheck_ReportedLossIsAllowed(t *testing.T) {
 	for _, opt := range []Options{{}, reportedFrom(2)} {
 		lost := false
 		for _, v := range Check(ops, opt).Violations {
-			lost = lost || v.Invariant == "O1"
+			lost = lost || v.Invariant == property.LostRecord
 		}
 		if !lost {
-			t.Error("got no O1 violation for an unreported loss")
+			t.Error("got no lost-record violation for an unreported loss")
 		}
 	}
 }

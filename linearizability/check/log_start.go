@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // earliest is the ListOffsets timestamp for the start of a log.
@@ -14,8 +15,9 @@ const earliest = -2
 // outOfRange is Kafka's OFFSET_OUT_OF_RANGE.
 const outOfRange = 1
 
-// checkStart checks O15: the log start offset never decreases, records below it are not returned again, and it does
-// not exceed what DeleteRecords requested. The upper bound is skipped if retention applies or a loss was reported.
+// checkStart checks that the log start offset never decreases, that records below it are not returned again, and that
+// it does not exceed what DeleteRecords requested. The upper bound is skipped if retention applies or a loss was
+// reported.
 //
 // Across leader changes only an acknowledged DeleteRecords is binding, because a new leader may still have records
 // that retention deleted on the old one.
@@ -35,14 +37,15 @@ func (l *partition) checkStart(lossReported, hasRetention bool) {
 		}
 		start, ok := reportedStart(op)
 		if ok && start < reported && !l.mayBeStale(op) {
-			l.violated("O15", op, "log start offset decreased to %d from %d", start, reported)
+			l.violated(property.LogStart, op, "log start offset decreased to %d from %d", start, reported)
 		}
 		if op.Kind == history.Fetch && op.Outcome == history.OK {
 			if op.Offset < reported && !l.mayBeStale(op) {
-				l.violated("O15", op, "read from offset %d after log start offset %d was reported", op.Offset, reported)
+				l.violated(property.LogStart, op, "read from offset %d after log start offset %d was reported",
+					op.Offset, reported)
 			}
 			if op.LogStart > op.HighWatermark {
-				l.violated("O15", op, "log start offset %d is above the high watermark %d",
+				l.violated(property.LogStart, op, "log start offset %d is above the high watermark %d",
 					op.LogStart, op.HighWatermark)
 			}
 		}
@@ -51,12 +54,13 @@ func (l *partition) checkStart(lossReported, hasRetention bool) {
 		}
 		wanted := requestedStart(deletions, op.Return)
 		if ok && start > wanted {
-			l.violated("O15", op, "log start offset is %d, but DeleteRecords requested at most %d", start, wanted)
+			l.violated(property.LogStart, op, "log start offset is %d, but DeleteRecords requested at most %d", start,
+				wanted)
 		}
 		if op.Kind == history.Fetch && op.Code == outOfRange && op.Return > 0 && op.Offset >= wanted &&
 			!l.mayBeStale(op) {
-			l.violated("O15", op, "offset %d is out of range, but DeleteRecords requested a log start of at most %d",
-				op.Offset, wanted)
+			l.violated(property.LogStart, op,
+				"offset %d is out of range, but DeleteRecords requested a log start of at most %d", op.Offset, wanted)
 		}
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkOrder checks each operation against the highest offset acknowledged, and the highest high watermark returned,
-// before its invocation (O2, O14). Only acks=all guarantees visibility to readers; acks=1 only orders appends.
+// before its invocation (append-order, committed-reads). Only acks=all guarantees visibility to readers; acks=1 only
+// orders appends.
 func (l *partition) checkOrder(intactEnd int64) {
 	returned := slices.Clone(l.ops)
 	slices.SortStableFunc(returned, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
@@ -65,13 +67,14 @@ func (l *partition) checkOpOrder(op *history.Op, appended, visible int64) {
 	}
 	switch {
 	case op.Acked() && op.Offset < appended:
-		l.conflict("O2", op, l.firstToSee(appended-1),
+		l.conflict(property.AppendOrder, op, l.firstToSee(appended-1),
 			"appended at %d, although everything below %d was acknowledged before it was sent",
 			op.Offset, appended)
 	case op.Kind == history.Fetch && op.Code == 0 && op.HighWatermark < visible:
-		l.conflict("O14", op, l.firstToSee(visible-1), "got high watermark %d after %d was visible",
+		l.conflict(property.CommittedReads, op, l.firstToSee(visible-1), "got high watermark %d after %d was visible",
 			op.HighWatermark, visible)
 	case op.Kind == history.ListOffsets && op.Timestamp == latest && op.Offset < visible:
-		l.conflict("O2", op, l.firstToSee(visible-1), "got latest offset %d after %d was visible", op.Offset, visible)
+		l.conflict(property.AppendOrder, op, l.firstToSee(visible-1), "got latest offset %d after %d was visible",
+			op.Offset, visible)
 	}
 }

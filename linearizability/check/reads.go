@@ -4,10 +4,11 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkReads checks that each fetch returned contiguous records from the requested offset, all below the high
-// watermark (O14).
+// watermark (committed-reads).
 func (l *partition) checkReads() {
 	for _, op := range l.ops {
 		if op.Kind != history.Fetch || op.Outcome != history.OK {
@@ -16,11 +17,12 @@ func (l *partition) checkReads() {
 		want := op.Offset
 		for _, r := range op.Records {
 			if r.Offset != want {
-				l.violated("O14", op, "read offset %d, want %d", r.Offset, want)
+				l.violated(property.CommittedReads, op, "read offset %d, want %d", r.Offset, want)
 				break
 			}
 			if r.Offset >= op.HighWatermark {
-				l.violated("O14", op, "read offset %d at or above the high watermark %d", r.Offset, op.HighWatermark)
+				l.violated(property.CommittedReads, op, "read offset %d at or above the high watermark %d", r.Offset,
+					op.HighWatermark)
 				break
 			}
 			want++
@@ -28,8 +30,8 @@ func (l *partition) checkReads() {
 	}
 }
 
-// checkFinal checks that the final reads contain every acknowledged record (O1) and have no gap (O24). It skips
-// partitions without final reads, such as those of deleted topics.
+// checkFinal checks that the final reads contain every acknowledged record (lost-record) and have no gap (no-gaps). It
+// skips partitions without final reads, such as those of deleted topics.
 func (l *partition) checkFinal(intactEnd int64) {
 	final := make(map[int64]history.Value)
 	var start, end int64
@@ -50,7 +52,7 @@ func (l *partition) checkFinal(intactEnd int64) {
 	end = min(end, intactEnd)
 	for offset := start; offset < end; offset++ {
 		if _, ok := final[offset]; !ok {
-			l.violated("O24", lastRead, "the final log [%d, %d) has no record at %d", start, end, offset)
+			l.violated(property.NoGaps, lastRead, "the final log [%d, %d) has no record at %d", start, end, offset)
 			break
 		}
 	}
@@ -65,10 +67,10 @@ func (l *partition) checkFinal(intactEnd int64) {
 			}
 			switch got, ok := final[offset]; {
 			case !ok:
-				l.conflict("O1", op, lastRead, "%v was acknowledged at %d and is lost: the final log ends at %d",
-					v, offset, end)
+				l.conflict(property.LostRecord, op, lastRead,
+					"%v was acknowledged at %d and is lost: the final log ends at %d", v, offset, end)
 			case got != v:
-				l.conflict("O1", op, lastRead, "%v was acknowledged at %d, where the final log holds %v",
+				l.conflict(property.LostRecord, op, lastRead, "%v was acknowledged at %d, where the final log holds %v",
 					v, offset, got)
 			}
 		}

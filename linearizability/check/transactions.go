@@ -7,9 +7,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
-// txnChecker checks transactions against read_committed reads (O80 to O84). Its maps are never iterated.
+// txnChecker checks transactions against read_committed reads. Its maps are never iterated.
 type txnChecker struct {
 	res     *Result
 	logs    []*txnLog
@@ -70,10 +71,10 @@ func (c *txnChecker) log(topic string, partition int32) *txnLog {
 	return c.byName[name]
 }
 
-func (c *txnChecker) violated(id, log string, op *history.Op, format string, args ...any) {
+func (c *txnChecker) violated(name property.Name, log string, op *history.Op, format string, args ...any) {
 	if len(c.res.Violations) < maxViolations {
 		c.res.Violations = append(c.res.Violations, Violation{
-			Invariant: id, Log: log, Op: op, Text: fmt.Sprintf(format, args...),
+			Invariant: name, Log: log, Op: op, Text: fmt.Sprintf(format, args...),
 		})
 	}
 }
@@ -94,17 +95,23 @@ func (c *txnChecker) checkRead(l *txnLog, op *history.Op) {
 		other, taken := l.valueAt[r.Offset]
 		switch w := c.writes[r.Value]; {
 		case w == nil || w.Topic != op.Topic || w.Partition != op.Partition:
-			c.violated("O14", l.name, op, "offset %d has %s, which no transaction wrote there", r.Offset, r.Value)
+			c.violated(property.CommittedReads, l.name, op, "offset %d has %s, which no transaction wrote there",
+				r.Offset, r.Value)
 		case r.Offset < next || r.Offset >= op.End:
-			c.violated("O14", l.name, op, "read returned offset %d, expected one in [%d, %d)", r.Offset, next, op.End)
+			c.violated(property.CommittedReads, l.name, op, "read returned offset %d, expected one in [%d, %d)",
+				r.Offset, next, op.End)
 		case w.txn.Outcome == history.Fail:
-			c.violated("O80", l.name, op, "aborted read: offset %d has %s of %s", r.Offset, r.Value, txnName(w.txn))
+			c.violated(property.AbortedRead, l.name, op, "aborted read: offset %d has %s of %s", r.Offset, r.Value,
+				txnName(w.txn))
 		case op.Return != 0 && op.Return < w.txn.Commit:
-			c.violated("O80", l.name, op, "offset %d was read while %s was still open", r.Offset, txnName(w.txn))
+			c.violated(property.AbortedRead, l.name, op, "offset %d was read while %s was still open", r.Offset,
+				txnName(w.txn))
 		case w.Offset >= 0 && w.Offset != r.Offset:
-			c.violated("O83", l.name, op, "duplicate: %s is at offsets %d and %d", r.Value, w.Offset, r.Offset)
+			c.violated(property.TransactionDuplicate, l.name, op, "duplicate: %s is at offsets %d and %d", r.Value,
+				w.Offset, r.Offset)
 		case taken && other != r.Value:
-			c.violated("O83", l.name, op, "offset %d has both %s and %s", r.Offset, other, r.Value)
+			c.violated(property.TransactionDuplicate, l.name, op, "offset %d has both %s and %s", r.Offset, other,
+				r.Value)
 		default:
 			w.Offset, l.valueAt[r.Offset], c.visible[w.txn] = r.Offset, r.Value, true
 		}
@@ -160,11 +167,11 @@ func (c *txnChecker) checkComplete(l *txnLog) {
 }
 
 func (c *txnChecker) missing(l *txnLog, w *txnWrite, where string) {
-	id, anomaly := "O82", "lost write"
+	violation, anomaly := property.LostTransaction, "lost write"
 	if c.visible[w.txn] {
-		id, anomaly = "O81", "partial transaction"
+		violation, anomaly = property.PartialTransaction, "partial transaction"
 	}
-	c.violated(id, l.name, w.txn, "%s: %s lacks %s (offset %d) of %s",
+	c.violated(violation, l.name, w.txn, "%s: %s lacks %s (offset %d) of %s",
 		anomaly, where, w.Value, w.Offset, txnName(w.txn))
 }
 
@@ -207,7 +214,7 @@ func (c *txnChecker) checkInputs(name string, list []txnInput) {
 		switch before := endingAt[x.From]; {
 		case !c.committed(x.txn) || x.From == list[0].From:
 		case len(before) == 0:
-			c.violated("O84", name, x.txn, "%s starts at offset %d, which no transaction committed",
+			c.violated(property.ExactlyOnce, name, x.txn, "%s starts at offset %d, which no transaction committed",
 				txnName(x.txn), x.From)
 		case len(before) == 1:
 			c.visible[before[0]] = true
@@ -219,7 +226,7 @@ func (c *txnChecker) checkInputs(name string, list []txnInput) {
 			continue
 		}
 		if last.txn != nil && x.From < last.To {
-			c.violated("O84", name, x.txn, "%s starts at offset %d, but %s has consumed [%d, %d)",
+			c.violated(property.ExactlyOnce, name, x.txn, "%s starts at offset %d, but %s has consumed [%d, %d)",
 				txnName(x.txn), x.From, txnName(last.txn), last.From, last.To)
 		}
 		last = x

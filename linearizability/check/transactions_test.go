@@ -4,13 +4,15 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 func TestCheck_FindsTransactionAnomalies(t *testing.T) {
 	type run struct{ first, aborted, second, a, b *history.Op }
 	for _, tt := range []struct {
-		name, want string
-		edit       func(h run)
+		name string
+		want property.Name
+		edit func(h run)
 	}{
 		{"valid", "", func(run) {}},
 		{"unknown outcome, not committed", "", func(h run) { h.aborted.Outcome = history.Unknown }},
@@ -18,19 +20,25 @@ func TestCheck_FindsTransactionAnomalies(t *testing.T) {
 		{"compacted", "", func(h run) {
 			h.first.Writes[0].Key, h.second.Writes[0].Key, h.a.Records = "k", "k", h.a.Records[1:]
 		}},
-		{"displaced by an aborted record", "O81", func(h run) {
+		{"displaced by an aborted record", property.PartialTransaction, func(h run) {
 			h.first.Writes[0].Key, h.aborted.Writes[0].Key, h.a.Records = "k", "k", h.a.Records[1:]
 		}},
-		{"aborted read", "O80", func(h run) { h.second.Outcome = history.Fail }},
-		{"read before the commit", "O80", func(h run) { h.second.Commit = 11 }},
-		{"partial transaction", "O81", func(h run) { h.b.Records = nil }},
-		{"only the offsets committed", "O81", func(h run) { h.a.Records, h.b.Records = h.a.Records[1:], nil }},
-		{"skipped write", "O82", func(h run) { h.a.Records = h.a.Records[:1] }},
-		{"lost tail", "O82", func(h run) { h.a.Records, h.a.End = h.a.Records[:1], 4 }},
-		{"duplicate", "O83", func(h run) { h.b.Records = append(h.b.Records, history.Record{Offset: 1, Value: 2}) }},
-		{"input consumed twice", "O84", func(h run) { h.second.Consumed[0].From = 0 }},
-		{"aborted offsets took effect", "O84", func(h run) { h.second.Consumed[0].From = 7 }},
-		{"foreign value", "O14", func(h run) { h.b.Records[0].Value = 9 }},
+		{"aborted read", property.AbortedRead, func(h run) { h.second.Outcome = history.Fail }},
+		{"read before the commit", property.AbortedRead, func(h run) { h.second.Commit = 11 }},
+		{"partial transaction", property.PartialTransaction, func(h run) { h.b.Records = nil }},
+		{"only the offsets committed", property.PartialTransaction, func(h run) {
+			h.a.Records,
+				h.b.Records = h.a.Records[1:], nil
+		}},
+		{"skipped write", property.LostTransaction, func(h run) { h.a.Records = h.a.Records[:1] }},
+		{"lost tail", property.LostTransaction, func(h run) { h.a.Records, h.a.End = h.a.Records[:1], 4 }},
+		{"duplicate", property.TransactionDuplicate, func(h run) {
+			h.b.Records = append(h.b.Records,
+				history.Record{Offset: 1, Value: 2})
+		}},
+		{"input consumed twice", property.ExactlyOnce, func(h run) { h.second.Consumed[0].From = 0 }},
+		{"aborted offsets took effect", property.ExactlyOnce, func(h run) { h.second.Consumed[0].From = 7 }},
+		{"foreign value", property.CommittedReads, func(h run) { h.b.Records[0].Value = 9 }},
 	} {
 		txn := func(outcome history.Outcome, from, to, offset int64, v history.Value) *history.Op {
 			return &history.Op{

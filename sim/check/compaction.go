@@ -10,12 +10,13 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// compactionChecker checks compacted partitions against everything that their leaders appended (O55 to O57).
+// compactionChecker checks compacted partitions against everything that their leaders appended.
 //
 // A leader epoch and an offset identify a record, and each record links to the one before it in its leader's log. The
 // last batch of any replica or response therefore leads to its whole uncompacted history.
@@ -32,7 +33,8 @@ type keyedHistory struct {
 	latest   map[string]int64       // highest offset of each key, in any epoch
 	served   map[int64]*keyedRecord // records that a consumer received or skipped, and their predecessors
 	byOffset map[int64][]*keyedRecord
-	// transactional means that the latest record of a key may be aborted or a marker. O82 then replaces O56 and O57.
+	// transactional means that the latest record of a key may be aborted or a marker. The property lost-transaction
+	// then replaces latest-value and compacted-reads.
 	transactional bool
 }
 
@@ -95,7 +97,8 @@ func (c *compactionChecker) onStepped(w *world.World, node int) violation {
 		for from = max(from, epochs[len(epochs)-1].Start); from < held.Log.End(); {
 			b := held.Buffered(from)
 			if err := c.record(&held, b); err != nil {
-				return violation{"O55", fmt.Sprintf("%s: appended an invalid batch at %d: %v", held.TP, from, err)}
+				return violated(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", held.TP,
+					from, err)
 			}
 			from = b.NextOffset()
 		}
@@ -146,7 +149,7 @@ func (h *keyedHistory) gapBefore(offset int64) int64 {
 }
 
 // match returns the records of the history that the batches in data hold, by offset, and the last of them. It fails
-// unless they are unchanged and in order (O55). Batches below offset from are ignored.
+// unless they are unchanged and in order (compaction-subsequence). Batches below offset from are ignored.
 func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 	present map[int64]*keyedRecord, last *keyedRecord, err error,
 ) {
@@ -176,7 +179,7 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 	return present, last, nil
 }
 
-// onFetch checks that a response skips only tombstones and records that have a successor (O57).
+// onFetch checks that a response skips only tombstones and records that have a successor (compacted-reads).
 func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, resp *event.FetchReply) violation {
 	about := resp.Named
 	if about == nil {
@@ -203,11 +206,11 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int64) violation {
 	present, last, err := c.match(h, data, from)
 	if err != nil {
-		return violation{"O55", err.Error()}
+		return violation{property.CompactionSubsequence, err.Error()}
 	}
 	for b := record.Batch(data); len(b) > 0; b = b[b.Size():] {
 		if b.Count() == 0 {
-			return violation{"O57", fmt.Sprintf("has an empty batch at offset %d", b.BaseOffset())}
+			return violated(property.CompactedReads, "has an empty batch at offset %d", b.BaseOffset())
 		}
 		last = h.records[recordID{b.LeaderEpoch(), b.NextOffset() - 1}]
 	}
@@ -215,7 +218,7 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int
 		h.served[r.offset] = r
 		if r.offset >= from && present[r.offset] != r && !r.tombstone && h.latest[r.key] == r.offset &&
 			!h.transactional {
-			return violation{"O57", fmt.Sprintf("skips offset %d, the latest value of key %q", r.offset, r.key)}
+			return violated(property.CompactedReads, "skips offset %d, the latest value of key %q", r.offset, r.key)
 		}
 	}
 	return violation{}
@@ -252,28 +255,29 @@ func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byt
 	return data[min(pos, int64(len(data))):]
 }
 
-// checkReplica checks that replaying data gives each key the same value as replaying the history of l (O56).
+// checkReplica checks that replaying data gives each key the same value as replaying the history of l (latest-value).
 func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byte) violation {
 	present, _, err := c.match(h, data, l.Start())
 	if err != nil {
-		return violation{"O55", err.Error()}
+		return violation{property.CompactionSubsequence, err.Error()}
 	}
 	newest := map[string]*keyedRecord{}
 	for r := h.before(l, l.End()); r != nil && r.offset >= l.Start(); r = r.previous {
 		n, has := newest[r.key], present[r.offset] != nil
 		switch {
 		case has && present[r.offset] != r:
-			return violation{"O55", fmt.Sprintf("has a record of the wrong leader epoch at offset %d", r.offset)}
+			return violated(property.CompactionSubsequence, "has a record of the wrong leader epoch at offset %d",
+				r.offset)
 		case !has && r.offset == l.End()-1:
-			return violation{"O56", fmt.Sprintf("lacks its last record, %d, so no consumer reaches the end", r.offset)}
+			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
 		case h.transactional:
 		case n == nil && !has && !r.tombstone:
-			return violation{"O56", fmt.Sprintf("lacks offset %d, the latest value of key %q", r.offset, r.key)}
+			return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
 		case n == nil:
 			newest[r.key] = r
 		case has && !r.tombstone && present[n.offset] == nil:
-			return violation{"O56", fmt.Sprintf("has key %q at offset %d, but not the tombstone at %d that deleted it",
-				r.key, r.offset, n.offset)}
+			return violated(property.LatestValue,
+				"has key %q at offset %d, but not the tombstone at %d that deleted it", r.key, r.offset, n.offset)
 		}
 	}
 	return violation{}

@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// configChecker checks the partition counts and configs that one node reports, across restarts (O30, O31, O32). It
-// sees only requests and responses, never the core's state.
+// configChecker checks the partition counts and configs that one node reports, across restarts. It sees only requests
+// and responses, never the core's state.
 //
 //	5 partitions requested   the count may be 5
 //	  ... and acknowledged   at least 5, immediately and after any crash
@@ -33,7 +34,7 @@ type configChecker struct {
 // partitionBounds is the range of partition counts that may be reported for a topic.
 type partitionBounds struct {
 	lower, upper int32
-	converts     bool                   // it has a compression.type, so a batch may grow; O61 checks by how much
+	converts     bool                   // it has a compression.type, so a batch may grow
 	deleted      bool                   // the name may now belong to a smaller topic
 	reported     map[event.ConnID]int32 // in this incarnation
 }
@@ -220,7 +221,7 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 			continue // it may still take effect
 		}
 		if req.Resources[i].Name == workload.ScratchTopic {
-			continue // only O65 models replacements, lists and validation
+			continue // only package reference models replacements, lists and validation
 		}
 		for _, op := range req.Resources[i].Ops {
 			cfg := s.setting(req.Resources[i].Type, req.Resources[i].Name, op.Key)
@@ -244,7 +245,7 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 	}
 }
 
-// checkPartitionCounts checks every topic that a Metadata response returns without an error (O30).
+// checkPartitionCounts checks every topic that a Metadata response returns without an error (partition-count).
 func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.MetadataReply) violation {
 	for i := range r.Topics {
 		t := &r.Topics[i]
@@ -257,8 +258,9 @@ func (s *configChecker) checkPartitionCounts(conn event.ConnID, r *event.Metadat
 		s.batches.names[t.ID] = t.Name
 		c, n := s.topic(t.Name), int32(len(t.Partitions))
 		if lower := max(c.lower, c.reported[conn]); n < lower && !c.deleted || n > c.upper {
-			return violation{"O30", fmt.Sprintf("Metadata reports topic %s with %d partitions, expected at least %d "+
-				"(already reported or acknowledged) and at most %d (requested)", t.Name, n, lower, c.upper)}
+			return violated(property.PartitionCount,
+				"Metadata reports topic %s with %d partitions, expected at least %d (already reported or "+
+					"acknowledged) and at most %d (requested)", t.Name, n, lower, c.upper)
 		}
 		if c.reported == nil {
 			c.reported = map[event.ConnID]int32{}
@@ -279,7 +281,7 @@ func (s *configChecker) onBoot() {
 	}
 }
 
-// checkConfigs checks the described configs that have an acknowledged change (O31).
+// checkConfigs checks the described configs that have an acknowledged change (config-value).
 func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.DescribeConfigsReply) violation {
 	for i := range r.Resources {
 		from := &r.Resources[i]
@@ -291,9 +293,10 @@ func (s *configChecker) checkConfigs(req *event.DescribeConfigs, r *event.Descri
 				continue
 			}
 			if got := overrideOf(from, cfg.key); !cfg.allows(got) {
-				return violation{"O31", fmt.Sprintf("DescribeConfigs reports %s of %q as %s, expected %s (last "+
-					"acknowledged) or the value of one of %d pending changes",
-					cfg.key, cfg.name, formatConfig(got), formatConfig(cfg.value), len(cfg.pending))}
+				return violated(property.ConfigValue,
+					"DescribeConfigs reports %s of %q as %s, expected %s (last acknowledged) or the value of one of "+
+						"%d pending changes", cfg.key, cfg.name, formatConfig(got), formatConfig(cfg.value),
+					len(cfg.pending))
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // script feeds requests and responses to a configChecker.
@@ -37,7 +38,7 @@ func (s *script) respond(t event.RequestID, value string, code event.Code) {
 }
 
 // describe returns the invariant violated by reporting value for the topic. An empty value means unset.
-func (s *script) describe(value string) string {
+func (s *script) describe(value string) property.Name {
 	r := event.ConfigResourceReply{Type: event.ResourceTopic, Name: "t"}
 	c := event.Config{Key: "flush.ms", Value: value, Source: event.SourceTopic}
 	if value == "" {
@@ -50,7 +51,7 @@ func (s *script) describe(value string) string {
 	}).invariant
 }
 
-func (s *script) expect(t *testing.T, what string, values map[string]string) {
+func (s *script) expect(t *testing.T, what string, values map[string]property.Name) {
 	t.Helper()
 	for value, violated := range values {
 		if got := s.describe(value); got != violated {
@@ -62,35 +63,37 @@ func (s *script) expect(t *testing.T, what string, values map[string]string) {
 func TestConfigChecker_Configs(t *testing.T) {
 	s := &script{}
 	first := s.alter("1")
-	s.expect(t, "nothing is acknowledged", map[string]string{"": "", "1": "", "9": ""})
+	s.expect(t, "nothing is acknowledged", map[string]property.Name{"": "", "1": "", "9": ""})
 	s.respond(first, "1", event.CodeNone)
-	s.expect(t, "acknowledged", map[string]string{"1": "", "": "O31", "9": "O31"})
+	s.expect(t, "acknowledged", map[string]property.Name{"1": "", "": property.ConfigValue, "9": property.ConfigValue})
 	lost, again := s.alter("2"), s.alter("3")
-	s.expect(t, "two changes in flight", map[string]string{"1": "", "2": "", "3": "", "": "O31"})
+	s.expect(t, "two changes in flight", map[string]property.Name{"1": "", "2": "", "3": "", "": property.ConfigValue})
 	s.respond(again, "3", event.CodeNone)
-	s.expect(t, "one acknowledged, one in flight", map[string]string{"2": "", "3": "", "1": "O31"})
+	s.expect(t, "one acknowledged, one in flight",
+		map[string]property.Name{"2": "", "3": "", "1": property.ConfigValue})
 	s.respond(lost, "2", event.CodeNone)
-	s.expect(t, "both acknowledged", map[string]string{"2": "", "3": "", "1": "O31"})
+	s.expect(t, "both acknowledged", map[string]property.Name{"2": "", "3": "", "1": property.ConfigValue})
 	s.respond(s.alter("3"), "3", event.CodeNone)
-	s.expect(t, "new change after both ended", map[string]string{"3": "", "2": "O31"})
+	s.expect(t, "new change after both ended", map[string]property.Name{"3": "", "2": property.ConfigValue})
 	gone := s.alter("6")
 	s.onConnClosed(gone.Conn)
-	s.expect(t, "connection closed", map[string]string{"3": "", "6": ""})
+	s.expect(t, "connection closed", map[string]property.Name{"3": "", "6": ""})
 	s.respond(s.alter("3"), "3", event.CodeNone)
-	s.expect(t, "new change after the close", map[string]string{"3": "", "6": "O31"})
+	s.expect(t, "new change after the close", map[string]property.Name{"3": "", "6": property.ConfigValue})
 	rejected := s.alter("4")
 	s.respond(rejected, "4", event.CodeInvalidConfig)
-	s.expect(t, "change rejected", map[string]string{"3": "", "4": "O31"})
+	s.expect(t, "change rejected", map[string]property.Name{"3": "", "4": property.ConfigValue})
 	late := s.alter("5")
 	s.respond(late, "5", event.CodeRequestTimedOut)
-	s.expect(t, "change timed out", map[string]string{"3": "", "5": "", "4": "O31"})
+	s.expect(t, "change timed out", map[string]property.Name{"3": "", "5": "", "4": property.ConfigValue})
 	s.respond(s.alter(""), "", event.CodeNone)
-	s.expect(t, "config deleted", map[string]string{"": "", "3": "O31", "5": "O31"})
+	s.expect(t, "config deleted",
+		map[string]property.Name{"": "", "3": property.ConfigValue, "5": property.ConfigValue})
 }
 
 func TestConfigChecker_PartitionCounts(t *testing.T) {
 	s := &script{}
-	reports := func(n int, code event.Code) string {
+	reports := func(n int, code event.Code) property.Name {
 		reply := event.MetadataTopicReply{Name: "t", Code: code, Partitions: make([]event.MetadataPartition, n)}
 		return s.onReply(event.RequestID{}, &event.Metadata{}, &event.MetadataReply{
 			Topics: []event.MetadataTopicReply{reply},
@@ -101,13 +104,13 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 	for i, step := range []struct {
 		do   func()
 		n    int
-		want string
+		want property.Name
 	}{
 		{nil, 2, ""},
-		{nil, 3, "O30"}, // more than requested
+		{nil, 3, property.PartitionCount}, // more than requested
 		{func() { s.onRequest(event.RequestID{}, grow) }, 2, ""},
 		{nil, 5, ""},
-		{nil, 2, "O30"}, // fewer than already reported
+		{nil, 2, property.PartitionCount}, // fewer than already reported
 		{func() {
 			grow.Topics[0].Count = 7
 			s.onRequest(event.RequestID{}, grow)
@@ -119,7 +122,7 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 			s.onReply(event.RequestID{}, grow, &event.CreatePartitionsReply{
 				Topics: make([]event.CreatePartitionsResult, 1),
 			})
-		}, 5, "O30"}, // fewer than acknowledged
+		}, 5, property.PartitionCount}, // fewer than acknowledged
 		{nil, 7, ""},
 	} {
 		if step.do != nil {
@@ -131,7 +134,7 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 	}
 	grow.Topics[0].Count = 9
 	s.onRequest(event.RequestID{}, grow)
-	other := func(n int) string {
+	other := func(n int) property.Name {
 		reply := event.MetadataTopicReply{Name: "t", Partitions: make([]event.MetadataPartition, n)}
 		return s.onReply(event.RequestID{Conn: 7}, &event.Metadata{}, &event.MetadataReply{
 			Topics: []event.MetadataTopicReply{reply},
@@ -141,8 +144,8 @@ func TestConfigChecker_PartitionCounts(t *testing.T) {
 		t.Error("got a violation, want none: routers may learn of a change at different times")
 	}
 	s.onBoot()
-	if other(7) != "O30" {
-		t.Error("want O30 when a restart loses reported partitions")
+	if other(7) != property.PartitionCount {
+		t.Error("want a violation of partition-count when a restart loses reported partitions")
 	}
 	if reports(0, event.CodeUnknownTopicOrPartition) != "" {
 		t.Error("got a violation for a topic with an error code, want none")
@@ -162,7 +165,7 @@ func TestConfigChecker_MessageSize(t *testing.T) {
 		s.onRequest(requestID, p)
 		return requestID
 	}
-	resp := func(requestID event.RequestID, p *event.Produce, code event.Code) string {
+	resp := func(requestID event.RequestID, p *event.Produce, code event.Code) property.Name {
 		return s.onReply(requestID, p, &event.ProduceReply{
 			Partitions: []event.ProducePartitionReply{{Code: code}},
 		}).invariant
@@ -189,15 +192,15 @@ func TestConfigChecker_MessageSize(t *testing.T) {
 		requestID event.RequestID
 		batch     *event.Produce
 		code      event.Code
-		want      string
+		want      property.Name
 	}{
-		{early, before, none, ""},                  // sent before the change
-		{meanwhile, during, none, ""},              // sent during the change
-		{send(before), before, none, ""},           // a retry, possibly already appended
-		{event.RequestID{}, nil, none, "O32"},      // too large but accepted
-		{event.RequestID{}, nil, large, ""},        // too large and rejected
-		{event.RequestID{Conn: 1}, nil, 0, ""},     // fits and accepted
-		{event.RequestID{Conn: 1}, nil, 10, "O32"}, // fits but rejected
+		{early, before, none, ""},                                 // sent before the change
+		{meanwhile, during, none, ""},                             // sent during the change
+		{send(before), before, none, ""},                          // a retry, possibly already appended
+		{event.RequestID{}, nil, none, property.MessageSize},      // too large but accepted
+		{event.RequestID{}, nil, large, ""},                       // too large and rejected
+		{event.RequestID{Conn: 1}, nil, 0, ""},                    // fits and accepted
+		{event.RequestID{Conn: 1}, nil, 10, property.MessageSize}, // fits but rejected
 	} {
 		if c.batch == nil {
 			size := 500

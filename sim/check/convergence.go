@@ -7,13 +7,14 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // convergenceChecker records the replicated partitions once faults have stopped and all replicas have caught up, and
-// compares their logs after shutdown (O17).
+// compares their logs after shutdown (final-replica-agreement).
 type convergenceChecker struct {
 	logs   []convergedLog
 	stable map[partitionKey]bool // partitions still in leader epoch 0; never iterated
@@ -83,7 +84,8 @@ type storedBatch struct {
 	checksum   uint32 // covers the whole batch
 }
 
-// onStopped checks that in-sync replicas have identical batches on disk, from their highest log start offset (O17).
+// onStopped checks that in-sync replicas have identical batches on disk, from their highest log start offset
+// (final-replica-agreement).
 func (c *convergenceChecker) onStopped(w *world.World) violation {
 	disks := make([]map[event.TP][]storedBatch, w.Plan().Header.NodeCount()) // never iterated
 	for node := range disks {
@@ -91,13 +93,13 @@ func (c *convergenceChecker) onStopped(w *world.World) violation {
 	}
 	for _, l := range c.logs {
 		first := l.inSync[0]
-		l.start = max(l.start, w.Rewritten(l.tp)) // O55 and O56 cover the compacted part
+		l.start = max(l.start, w.Rewritten(l.tp)) // compactionChecker covers the compacted part
 		for _, other := range l.inSync[1:] {
 			if d := diffBatches(batchesAfter(batchesUpTo(disks[first][l.tp], l.end), l.start),
 				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {
-				return violation{"O17", fmt.Sprintf(
-					"%s-%d differs between in-sync replicas %d and %d, expected identical logs: %s",
-					l.name, l.tp.Partition, first, other, d)}
+				return violated(property.FinalReplicaAgreement,
+					"%s-%d differs between in-sync replicas %d and %d, expected identical logs: %s", l.name,
+					l.tp.Partition, first, other, d)
 			}
 		}
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 // External holds the checkers for a world.External. They watch requests and responses at the brokers, and assume
-// nothing about the clients: O1, O3 to O5, O7, O11, O14, O17, O25, O35 to O37, O52 and O80 to O82.
+// nothing about the clients. They cover the metadata quorum, replicas, acknowledged and fetched batches, committed
+// offsets and the outcomes of transactions.
 type External struct {
 	quorum   quorumChecker
 	replicas replicaChecker

@@ -1,20 +1,20 @@
 package check
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // maxCommits is the number of commits that a commitChecker keeps per group and partition.
 const maxCommits = 1024
 
-// commitChecker checks that OffsetFetch never goes back behind an acknowledged OffsetCommit (O52). It accepts offsets
-// that it does not remember, and those of any transaction.
+// commitChecker checks that OffsetFetch never goes back behind an acknowledged OffsetCommit (committed-offsets). It
+// accepts offsets that it does not remember, and those of any transaction.
 type commitChecker struct {
 	retention event.Time
 	groups    map[event.GroupID]*groupCommits // never iterated
@@ -96,7 +96,7 @@ func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, re
 	case *event.OffsetCommit:
 		resp := reply.(*event.GroupReply)
 		if _, copied := metadata.MirrorOfMember(req.MemberID); copied {
-			break // it does not replace a later offset; see O144
+			break // it does not replace a later offset; see property.MirrorOffsets
 		}
 		for i, o := range resolveOffsets(w, node, req.Topics) {
 			list := c.groups[req.GroupID].partitions[o.tp]
@@ -110,8 +110,9 @@ func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, re
 			for _, o := range resolveOffsets(w, node, resp.Topics) {
 				if last, stale := supersededBy(g.partitions[o.tp], o.Offset, arrived); stale &&
 					o.Code == event.CodeNone && w.Now()-last.at < c.retention {
-					return violation{"O52", fmt.Sprintf("%s-%d: broker %d returned offset %d for group %s, expected "+
-						"the acknowledged commit %d", o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset)}
+					return violated(property.CommittedOffsets,
+						"%s-%d: broker %d returned offset %d for group %s, expected the acknowledged commit %d",
+						o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset)
 				}
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -17,8 +18,8 @@ import (
 // maxLedger is the number of batches after which a ledger records no more.
 const maxLedger = 1 << 20
 
-// ledger records the batches that were acknowledged with acks=all or fetched. They must never change (O5), and must be
-// in the final logs (O1).
+// ledger records the batches that were acknowledged with acks=all or fetched. They must never change (stable-offsets),
+// and must be in the final logs (lost-record).
 type ledger struct {
 	batches map[event.TP]map[int64]seenBatch // by base offset
 	size    int
@@ -76,20 +77,20 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 		for data := slices.Concat(got.Records...); t != nil && len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
-				return violation{"O14", fmt.Sprintf("%s-%d: broker %d served a corrupt batch at offset %d",
-					t.Name, p.Partition, node, next)}
+				return violated(property.CommittedReads, "%s-%d: broker %d served a corrupt batch at offset %d", t.Name,
+					p.Partition, node, next)
 			}
 			tp, committed := event.TP{Topic: t.ID, Partition: p.Partition}, got.HighWatermark
 			// A follower may have reset its log since the read.
 			if held, ok := w.Replica(event.NodeID(node), tp); ok && held.Replica.Role() == replica.Leader {
 				committed = min(committed, held.Replica.HighWatermark())
 			}
-			_, mirror := w.Image(node).Origin(t.Name) // a copy has the gaps of its source; see O141
+			_, mirror := w.Image(node).Origin(t.Name) // a copy has the gaps of its source; see property.MirrorSkips
 			skips := b.BaseOffset() > max(next, w.Rewritten(tp)) && mirror == event.NotMirrored
 			if b.NextOffset() > committed || skips {
-				return violation{"O14", fmt.Sprintf("%s-%d: broker %d served offsets [%d, %d), expected a batch from "+
-					"offset %d and below the high watermark %d",
-					t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)}
+				return violated(property.CommittedReads,
+					"%s-%d: broker %d served offsets [%d, %d), expected a batch from offset %d and below the high "+
+						"watermark %d", t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)
 			}
 			seen := seenBatch{record.Checksum(workload.RecordsOf(b)), node, "served"}
 			if v := l.add(w, t, p.Partition, b.BaseOffset(), seen); v != (violation{}) {
@@ -106,8 +107,9 @@ func (l *ledger) add(w *world.World, t *metadata.Topic, partition int32, offset 
 	switch first, known := l.batches[tp][offset]; {
 	case offset < w.Rewritten(tp):
 	case known && first.checksum != b.checksum:
-		return violation{"O5", fmt.Sprintf("%s-%d: broker %d %s a batch at offset %d, but broker %d had %s another",
-			t.Name, partition, b.node, b.how, offset, first.node, first.how)}
+		return violated(property.StableOffsets,
+			"%s-%d: broker %d %s a batch at offset %d, but broker %d had %s another", t.Name, partition, b.node, b.how,
+			offset, first.node, first.how)
 	case !known && l.size < maxLedger:
 		if l.batches[tp] == nil {
 			l.batches[tp] = map[int64]seenBatch{}
@@ -146,15 +148,17 @@ func (l *ledger) checkLog(w *world.World, node int, held *shard.ReplicaView) vio
 		}
 		id := [3]int64{b.ProducerID(), int64(b.ProducerEpoch()), int64(b.BaseSequence())}
 		if first, known := sequences[id]; known {
-			return violation{"O11", fmt.Sprintf("has sequence %d of producer %d at offsets %d and %d, expected it once",
-				b.BaseSequence(), b.ProducerID(), first, b.BaseOffset())}
+			return violated(property.Idempotence,
+				"has sequence %d of producer %d at offsets %d and %d, expected it once", b.BaseSequence(),
+				b.ProducerID(), first, b.BaseOffset())
 		}
 		sequences[id] = b.BaseOffset()
 	}
 	seen := l.batches[held.TP]
 	for _, offset := range slices.Sorted(maps.Keys(seen)) {
 		if b := seen[offset]; offset >= from && stored[offset] != b.checksum {
-			return violation{"O1", fmt.Sprintf("lacks the batch that broker %d %s at offset %d", b.node, b.how, offset)}
+			return violated(property.LostRecord, "lacks the batch that broker %d %s at offset %d", b.node, b.how,
+				offset)
 		}
 	}
 	return l.txns.checkLog(held.TP, data, from)

@@ -6,10 +6,11 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // txnOutcomes records which transactions clients were told had committed or aborted. The markers in the final logs
-// must agree (O80 to O82). Its maps are never iterated.
+// must agree. Its maps are never iterated.
 type txnOutcomes struct {
 	// ended holds the acknowledged EndTxn requests of transaction version 2, where an epoch has one transaction.
 	ended map[event.Producer]bool
@@ -62,11 +63,12 @@ func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64) violation {
 		var v violation
 		switch {
 		case marked && ended && committed != want:
-			v = violation{"O81", fmt.Sprintf("a marker with commit=%t, but EndTxn acknowledged %t", committed, want)}
+			v = violated(property.PartialTransaction, "a marker with commit=%t, but EndTxn acknowledged %t", committed,
+				want)
 		case !committed && c.served[servedBatch{tp, b.BaseOffset(), true}]:
-			v = violation{"O80", "no commit marker, but a read_committed fetch returned it"}
+			v = violation{property.AbortedRead, "no commit marker, but a read_committed fetch returned it"}
 		case committed && c.served[servedBatch{tp, b.BaseOffset(), false}]:
-			v = violation{"O82", "a commit marker, but a read_committed fetch listed it as aborted"}
+			v = violation{property.LostTransaction, "a commit marker, but a read_committed fetch listed it as aborted"}
 		default:
 			continue
 		}

@@ -1,15 +1,14 @@
 package check
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkFetchSize checks that a fetch response stays within the request's MaxBytes, summed over all partitions and
-// shards (O25; see F-2 and KIP-74). The only exception is the first batch of the first non-empty partition, which is
-// always returned whole.
+// shards (fetch-size; see F-2 and KIP-74). The only exception is the first batch of the first non-empty partition,
+// which is always returned whole.
 func checkFetchSize(req *event.Fetch, resp *event.FetchReply) violation {
 	total, first := 0, 0
 	for i := range resp.Partitions {
@@ -24,6 +23,7 @@ func checkFetchSize(req *event.Fetch, resp *event.FetchReply) violation {
 	if total <= max(int(req.MaxBytes), first) {
 		return violation{}
 	}
-	return violation{"O25", fmt.Sprintf("fetch response too large: expected at most %d bytes, got %d (only the "+
-		"first batch, of %d bytes, may exceed the limit)", req.MaxBytes, total, first)}
+	return violated(property.FetchSize,
+		"fetch response too large: expected at most %d bytes, got %d (only the first batch, of %d bytes, may exceed "+
+			"the limit)", req.MaxBytes, total, first)
 }

@@ -1,12 +1,12 @@
 package check
 
 import (
-	"fmt"
 	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/model"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
@@ -15,7 +15,7 @@ import (
 // offsetsRetentionMs is the default of offsets.retention.minutes. Only a skewed clock reaches it.
 const offsetsRetentionMs = 7 * 86_400_000
 
-// groupChecker checks consumer groups (O50 to O52, O75 and O76).
+// groupChecker checks consumer groups.
 type groupChecker struct {
 	groups map[string]*observedGroup // never iterated
 	walls  []wallReading             // each change of a node's wall clock, if offsets can expire
@@ -110,7 +110,7 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 }
 
 // onReply notes whether the coordinator is current, and checks that it does not fence a static member's latest
-// process (O76).
+// process (static-fencing).
 func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) violation {
 	id, g := c.groupOf(req)
 	if g == nil {
@@ -137,7 +137,7 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 	case code == event.CodeNone && g.joins[m.InstanceID] == req:
 		g.latest[m.InstanceID] = memberID
 	case code == event.CodeFencedInstanceID && !isNew && g.latest[m.InstanceID] == m.MemberID:
-		return violation{"O76", fmt.Sprintf("group %s fenced %+v, but no other process has joined since", id, m)}
+		return violated(property.StaticFencing, "group %s fenced %+v, but no other process has joined since", id, m)
 	}
 	return violation{}
 }
@@ -187,11 +187,12 @@ func (g *observedGroup) checkOwners(ops []workload.GroupOp, generationsIncrease 
 			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
 			case b.Member == a.Member:
 			case generationsIncrease && b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
-				return violation{"O50", fmt.Sprintf("a partition has two owners in one generation: %+v and %+v", a, b)}
+				return violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
-				return violation{"O51", fmt.Sprintf("stale commit %+v was accepted after assignment %+v", b, a)}
+				return violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
 			case laterCommit && g.unresolvedAt <= b.Assigned && b.Assigned < a.Invoke:
-				return violation{"O75", fmt.Sprintf("commit %+v was accepted after the partition moved: %+v", b, a)}
+				return violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b,
+					a)
 			}
 		}
 	}
@@ -215,8 +216,8 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
 		register = append(register, r)
 	}
 	if !model.RegisterLinearizable(register) {
-		return violation{"O52", fmt.Sprintf("offsets of group %s, partition %d are not linearizable: %v",
-			ops[0].Group, ops[0].Partition, register)}
+		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %v",
+			ops[0].Group, ops[0].Partition, register)
 	}
 	return violation{}
 }

@@ -10,6 +10,7 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -41,9 +42,9 @@ func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) vi
 	// Sorted, because shrinking needs every run of a plan to give the same message.
 	for _, at := range slices.SortedFunc(maps.Keys(damaged), partitionKey.compare) {
 		if _, may := r.Damage.DamagedFrom(names[at.topic], at.partition); !may {
-			return violation{"O1",
-				fmt.Sprintf("%s/%d returned a storage error, expected it to be readable: no fault damaged it",
-					at.topic, at.partition)}
+			return violated(property.LostRecord,
+				"%s/%d returned a storage error, expected it to be readable: no fault damaged it", at.topic,
+				at.partition)
 		}
 		r.Excuse(world.ExcuseDamaged)
 	}
@@ -132,7 +133,7 @@ func reportedDamaged(r *world.Result) map[partitionKey]bool {
 	return out
 }
 
-// checkFinalReads checks that the final reader reached the end of every log. An unreadable log counts as lost (O1).
+// checkFinalReads checks that the final reader reached the end of every log. An unreadable log counts as lost.
 func checkFinalReads(p *fault.Plan, r *world.Result, damaged map[partitionKey]bool) violation {
 	read := map[partitionKey]bool{}
 	code := map[partitionKey]event.Code{}
@@ -155,9 +156,9 @@ func checkFinalReads(p *fault.Plan, r *world.Result, damaged map[partitionKey]bo
 		for n := range max(t.Partitions, grown[t.Name]) {
 			at := partitionKey{t.Name, n}
 			if !t.ToDelete && !read[at] && !damaged[at] {
-				return violation{"O1", fmt.Sprintf("%s/%d: expected the final read to reach the high watermark, but "+
-					"it stopped early (last error code %d)",
-					t.Name, n, code[at])}
+				return violated(property.LostRecord,
+					"%s/%d: expected the final read to reach the high watermark, but it stopped early (last error "+
+						"code %s)", t.Name, n, code[at])
 			}
 		}
 	}
@@ -185,9 +186,9 @@ func checkWindows(windows []model.Window) (f violation, note string) {
 	for _, w := range windows {
 		switch w.Verdict {
 		case model.Illegal:
-			return violation{"O2-search", fmt.Sprintf("history is not linearizable: no order of the %d operations "+
-				"on offsets [%d, %d) of %s/%d explains the responses",
-				w.Ops, w.From, w.To, w.Topic, w.Partition)}, ""
+			return violated(property.Linearizability,
+				"history is not linearizable: no order of the %d operations on offsets [%d, %d) of %s/%d explains the "+
+					"responses", w.Ops, w.From, w.To, w.Topic, w.Partition), ""
 		case model.Unknown:
 			unknown++
 		}

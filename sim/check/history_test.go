@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -65,16 +66,18 @@ func TestCheckHistory(t *testing.T) {
 		name      string
 		label     string
 		ended     string
-		want      string
+		want      property.Name
 		partition int32 // damaged partition; the history uses partition 0
 		from      int64 // first damaged offset
 		ops       []*history.Op
 	}{
 		{name: "valid", ops: []*history.Op{ack, finalRead(1, v(0))}},
-		{name: "no final read", want: "O1", ops: []*history.Op{ack}},
-		{name: "incomplete final read", want: "O1", ops: []*history.Op{ack, failedRead(notLeader)}},
-		{name: "damage reported without a fault", want: "O1", ops: []*history.Op{ack, failedRead(damaged)}},
-		{name: "two values at one offset", want: "O5", ops: []*history.Op{ack, finalRead(1, v(1)), produceOp(1, 1, 1)}},
+		{name: "no final read", want: property.LostRecord, ops: []*history.Op{ack}},
+		{name: "incomplete final read", want: property.LostRecord, ops: []*history.Op{ack, failedRead(notLeader)}},
+		{name: "damage reported without a fault", want: property.LostRecord, ops: []*history.Op{ack,
+			failedRead(damaged)}},
+		{name: "two values at one offset", want: property.StableOffsets, ops: []*history.Op{ack, finalRead(1, v(1)),
+			produceOp(1, 1, 1)}},
 		{name: "two values, topic possibly re-created", ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, topicOp(history.DeleteTopic, 50, history.OK),
 			produceOp(1, 60, 0), finalRead(0),
@@ -87,37 +90,38 @@ func TestCheckHistory(t *testing.T) {
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, deleteRecordsOp(20, 60, 1), readWithLogStart(1, 30),
 			topicOp(history.DeleteTopic, 50, history.OK), finalRead(0),
 		}},
-		{name: "log start advances without DeleteRecords", want: "O15", ops: []*history.Op{
+		{name: "log start advances without DeleteRecords", want: property.LogStart, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, readWithLogStart(1, 30),
 			topicOp(history.DeleteTopic, 50, history.OK), finalRead(0),
 		}},
-		{name: "two values before the deletion", want: "O5", ops: []*history.Op{
+		{name: "two values before the deletion", want: property.StableOffsets, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, produceOp(1, 40, 0),
 			topicOp(history.DeleteTopic, 50, history.OK),
 		}},
-		{name: "two values, no creation pending", want: "O5", ops: []*history.Op{
+		{name: "two values, no creation pending", want: property.StableOffsets, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.OK), ack, topicOp(history.DeleteTopic, 50, history.OK),
 			produceOp(1, 60, 0),
 		}},
 		{name: "reported damage", label: detect, ops: []*history.Op{ack, failedRead(damaged)}},
 		{
-			name: "damage reported for the wrong partition", label: detect, partition: 1, want: "O1",
+			name: "damage reported for the wrong partition", label: detect, partition: 1, want: property.LostRecord,
 			ops: []*history.Op{ack, failedRead(damaged)},
 		},
 		{name: "loss from the damaged offset", label: detect, from: 1,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(1, v(0)), failedRead(damaged)}},
-		{name: "loss before the damaged offset", label: detect, from: 2, want: "O24",
+		{name: "loss before the damaged offset", label: detect, from: 2, want: property.NoGaps,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(2, v(0)), failedRead(damaged)}},
 		{
-			name: "other error codes do not report damage", label: detect, want: "O1",
+			name: "other error codes do not report damage", label: detect, want: property.LostRecord,
 			ops: []*history.Op{ack, failedRead(notLeader)},
 		},
-		{name: "unreported loss", label: detect, want: "O24",
+		{name: "unreported loss", label: detect, want: property.NoGaps,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(2, v(0))}},
 		{name: "halt with a reason", label: detect, ended: "lost: the journal is gone", ops: []*history.Op{ack}},
-		{name: "halt does not excuse foreign bytes", label: detect, ended: "lost: the journal is gone", want: "O14",
-			ops: []*history.Op{finalRead(1, history.Foreign)}},
-		{name: "damage does not excuse a changed value", label: detect, want: "O5",
+		{name: "halt does not excuse foreign bytes", label: detect, ended: "lost: the journal is gone",
+			want: property.CommittedReads,
+			ops:  []*history.Op{finalRead(1, history.Foreign)}},
+		{name: "damage does not excuse a changed value", label: detect, want: property.StableOffsets,
 			ops: []*history.Op{ack, produceOp(1, 1, 1), finalRead(1, v(1)), failedRead(damaged)}},
 	}
 	for _, tt := range tests {
@@ -144,7 +148,7 @@ func TestCheckLinearizable(t *testing.T) {
 		t.Fatal(f, r.Text)
 	}
 	ops[0].Invoke, ops[0].Return = 5, 6 // invoked after the second produce returned
-	if f := checkLinearizable(r, partitionOutcomes{}); f.invariant != "O2-search" {
+	if f := checkLinearizable(r, partitionOutcomes{}); f.invariant != property.Linearizability {
 		t.Fatal(f)
 	}
 	r.History = append(ops, failedRead(event.CodeKafkaStorageError))
@@ -164,7 +168,7 @@ func TestCheckWindows_ReportsTimeouts(t *testing.T) {
 func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
 	damaged, vacuous := 0, 0
 	for seed := uint64(1); damaged < 30; seed++ {
-		p, err := world.Generate(seed, "rot")
+		p, err := world.Generate(seed, "corruption")
 		if err != nil {
 			t.Fatal(err)
 		}

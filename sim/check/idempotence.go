@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -13,8 +14,8 @@ import (
 // producer's in-flight limit.
 const dedupWindow = 5
 
-// idempotenceChecker checks responses to idempotent producers (O11). A retried batch must get its original offset as
-// long as it is one of the last five.
+// idempotenceChecker checks responses to idempotent producers. A retried batch must get its original offset as long as
+// it is one of the last five.
 type idempotenceChecker struct {
 	producers map[producerKey]*producerState // never iterated
 	deleted   []string                       // names from DeleteTopics requests; they may have been reused
@@ -41,7 +42,7 @@ type ackedBatch struct {
 }
 
 // producerOf returns the producer and batch of p. ok is false if the batch is not idempotent or the protocol layer
-// rejected it, and for the explorer's batches, which break the sequence on purpose (see O61).
+// rejected it, and for the explorer's batches, which break the sequence on purpose. Package reference checks those.
 func producerOf(p *event.ProducePartition) (key producerKey, b record.Batch, ok bool) {
 	if p.Rejected != event.CodeNone || len(p.Batch) < record.HeaderSize {
 		return key, nil, false
@@ -110,24 +111,24 @@ func (s *producerState) check(b record.Batch, resp *event.ProducePartitionReply,
 	case event.CodeDuplicateSequence:
 		at, _ := slices.BinarySearch(s.sequences, this.sequence)
 		if later := len(s.sequences) - at - 1; later < dedupWindow {
-			return violation{"O11", fmt.Sprintf("batch with sequence %d got DUPLICATE_SEQUENCE_NUMBER, expected its "+
-				"original offset: at most %d batches followed it, so it is within the deduplication window",
-				this.sequence, later)}
+			return violated(property.Idempotence,
+				"batch with sequence %d got DUPLICATE_SEQUENCE_NUMBER, expected its original offset: at most %d "+
+					"batches followed it, so it is within the deduplication window", this.sequence, later)
 		}
 	case event.CodeNone:
 		if this.base < 0 {
-			return violation{"O11",
-				fmt.Sprintf("batch with sequence %d was acknowledged with a negative offset, expected its base offset",
-					this.sequence)}
+			return violated(property.Idempotence,
+				"batch with sequence %d was acknowledged with a negative offset, expected its base offset",
+				this.sequence)
 		}
 		for _, prev := range s.acked {
 			if prev.sequence == this.sequence && prev.count == this.count {
 				if prev.base != this.base && deleted {
 					s.acked = []ackedBatch{this}
 				} else if prev.base != this.base {
-					return violation{"O11", fmt.Sprintf("retried batch with sequence %d was acknowledged at offset "+
-						"%d, expected its original offset %d",
-						this.sequence, this.base, prev.base)}
+					return violated(property.Idempotence,
+						"retried batch with sequence %d was acknowledged at offset %d, expected its original offset %d",
+						this.sequence, this.base, prev.base)
 				}
 				return violation{}
 			}

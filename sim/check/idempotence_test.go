@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // batch returns a single-record batch whose value is label.
@@ -58,7 +59,7 @@ func TestIdempotenceChecker(t *testing.T) {
 				req := produce(batch(s.pid, s.sequence, "x"))
 				w.onProduce(req)
 				f := w.onReply(req, produceReply(s.code, s.base), nil)
-				if want := tt.broken && i == len(tt.steps)-1; (f.invariant == "O11") != want ||
+				if want := tt.broken && i == len(tt.steps)-1; (f.invariant == property.Idempotence) != want ||
 					f.invariant == "" != !want {
 					t.Fatalf("step %d: unexpected result %v", i, f)
 				}

@@ -2,18 +2,17 @@ package check
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// journalChecker follows the frames that stores write. It checks the reuse of chunks (O71) and picks the moments for
-// store trials (O70).
+// journalChecker follows the frames that stores write. It checks the reuse of chunks (journal-reuse) and picks the
+// moments for store trials (store-recovery).
 type journalChecker struct {
 	seed   uint64
 	stores []map[event.Machine]*journalWrites // by node; never iterated
@@ -39,14 +38,12 @@ var trialRates = map[journal.EntryKind]struct {
 	journal.EntryDelete: {30, 1}, journal.EntryTruncate: {1, 3}, journal.EntryProducerSnapshot: {1, 2},
 }
 
-func newJournalChecker(p *fault.Plan) *journalChecker {
-	return &journalChecker{
-		seed: p.Header.Seed, stores: make([]map[event.Machine]*journalWrites, p.Header.NodeCount()),
+func attachJournal(r *run) world.Hooks {
+	h := &r.plan.Header
+	c := &journalChecker{
+		seed: h.Seed, stores: make([]map[event.Machine]*journalWrites, h.NodeCount()),
 		trials: map[journal.EntryKind]int{},
 	}
-}
-
-func (c *journalChecker) hooks() world.Hooks {
 	return world.Hooks{
 		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[event.Machine]*journalWrites{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
@@ -68,8 +65,9 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 		x := world.Examine(w.Disk(node), e.File.Store)
 		j.covered = x.ReplayFrom
 		if last >= j.covered && x.Refusal == nil {
-			w.Fail("O71", fmt.Sprintf("broker %d overwrites %s, which holds frame %d, but recovery needs the frames "+
-				"from %d on", node, e.File.Path(), last, j.covered))
+			w.Failf(property.JournalReuse,
+				"broker %d overwrites %s, which holds frame %d, but recovery needs the frames from %d on", node,
+				e.File.Path(), last, j.covered)
 		}
 	}
 	j.last[e.File.Base] = binary.BigEndian.Uint64(e.Data[24:])
@@ -103,7 +101,7 @@ func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 	}
 	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
 		if text := newStoreTrial(w, node, m).run(live); text != "" {
-			w.Fail("O70", fmt.Sprintf("broker %d, copy of %s: %s", node, m, text))
+			w.Failf(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text)
 		}
 	}
 }

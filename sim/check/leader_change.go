@@ -1,9 +1,8 @@
 package check
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -16,7 +15,7 @@ type partitionOutcomes struct {
 
 // relaxLeaderAcks returns a result in which acks=1 produces to partitions that changed leader have an unknown
 // outcome, since failover may lose them. It checks that each such batch is either at its acknowledged offset or
-// absent (O5).
+// absent (stable-offsets).
 func relaxLeaderAcks(r *world.Result, leaderChanged map[partitionKey]bool) (*world.Result, violation) {
 	if len(leaderChanged) == 0 {
 		return r, violation{}
@@ -38,10 +37,9 @@ func relaxLeaderAcks(r *world.Result, leaderChanged map[partitionKey]bool) (*wor
 	for _, op := range r.History {
 		for _, rec := range op.Records {
 			if at, known := ackedAt[rec.Value]; known && at != rec.Offset {
-				return nil, violation{"O5", fmt.Sprintf(
-					"value %v of %s/%d was read at offset %d, expected its acknowledged offset %d",
-					rec.Value, op.Topic, op.Partition,
-					rec.Offset, at)}
+				return nil, violated(property.StableOffsets,
+					"value %v of %s/%d was read at offset %d, expected its acknowledged offset %d", rec.Value, op.Topic,
+					op.Partition, rec.Offset, at)
 			}
 		}
 	}

@@ -231,7 +231,7 @@ func (l *logContent) findGap() string {
 func (l *logContent) diffExtension(old *logContent) string {
 	switch {
 	case l.code != old.code:
-		return fmt.Sprintf("%s: expected error code %d, got %d", l.label(), old.code, l.code)
+		return fmt.Sprintf("%s: expected error %s, got %s", l.label(), old.code, l.code)
 	case l.start < old.start || l.end < old.end:
 		return fmt.Sprintf("%s: expected offsets [%d, %d) to stay or advance, got [%d, %d)",
 			l.label(), old.start, old.end, l.start, l.end)
@@ -279,8 +279,8 @@ func (l *logContent) diffIntactPrefix(lower, upper *logContent) string {
 	return ""
 }
 
-// above returns l without the batches below offset. Compacted batches differ between recoveries; O55 to O57 cover
-// them.
+// above returns l without the batches below offset. Compacted batches differ between recoveries; compactionChecker
+// covers them.
 func (l *logContent) above(offset int64) *logContent {
 	rest := *l
 	for len(rest.batches) > 0 && rest.batches[0].next <= offset {
@@ -315,7 +315,7 @@ func (l *logContent) label() string { return fmt.Sprintf("%s/%d", l.name, l.tp.P
 
 func (l *logContent) diff(old *logContent) string {
 	if l.code != old.code || l.start != old.start || l.end != old.end {
-		return fmt.Sprintf("%s has offsets [%d, %d) and error code %d, expected [%d, %d) and code %d", l.label(),
+		return fmt.Sprintf("%s has offsets [%d, %d) and error %s, expected [%d, %d) and code %s", l.label(),
 			l.start, l.end, l.code, old.start, old.end, old.code)
 	}
 	for i := range min(len(l.batches), len(old.batches)) {

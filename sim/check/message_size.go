@@ -1,11 +1,11 @@
 package check
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // sentBatches tracks produce requests for the max.message.bytes check. Its maps are never iterated.
@@ -39,7 +39,7 @@ func (s *configChecker) recordBatches(req *event.Produce) {
 	}
 }
 
-// checkMessageSize checks a produce response against max.message.bytes (O32). It applies only if the limit is
+// checkMessageSize checks a produce response against max.message.bytes (message-size). It applies only if the limit is
 // unambiguous: acknowledged before the request arrived, with no change requested since. Retries are skipped, because
 // the first attempt may have been appended under an earlier limit.
 func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, r *event.ProduceReply) violation {
@@ -56,13 +56,13 @@ func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, 
 		}
 		switch size := len(p.Batch); {
 		case r.Partitions[i].Code == event.CodeNone && size > limit:
-			return violation{"O32", fmt.Sprintf(
-				"batch of %d bytes was accepted, expected MESSAGE_TOO_LARGE: topic %s has max.message.bytes=%d",
-				size, name, limit)}
+			return violated(property.MessageSize,
+				"batch of %d bytes was accepted, expected MESSAGE_TOO_LARGE: topic %s has max.message.bytes=%d", size,
+				name, limit)
 		case r.Partitions[i].Code == event.CodeMessageTooLarge && size <= limit && !s.topic(name).converts:
-			return violation{"O32", fmt.Sprintf(
+			return violated(property.MessageSize,
 				"batch of %d bytes was rejected as too large, expected it to fit: topic %s has max.message.bytes=%d",
-				size, name, limit)}
+				size, name, limit)
 		}
 	}
 	return violation{}

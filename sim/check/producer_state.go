@@ -11,11 +11,12 @@ import (
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// producerStateChecker checks that each replica's producer state equals a replay of its log (O43). It compares them
-// after every recovery, reset and truncation, and whenever the number of producers changes.
+// producerStateChecker checks that each replica's producer state equals a replay of its log. It compares them after
+// every recovery, reset and truncation, and whenever the number of producers changes.
 //
 // A leader epoch and an offset identify a batch. The checker records each batch as its leader appends it, and can
 // then reconstruct any replica's log from that replica's epochs, without reading a disk.
@@ -42,7 +43,7 @@ type observedLog struct {
 }
 
 func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
-	// Clients must detect these two mutants (O11), and this checker would end the run before they can.
+	// Clients must detect these two mutants (idempotence), and this checker would end the run before they can.
 	if mutant.Enabled(mutant.DedupWindow) {
 		return violation{}
 	}
@@ -70,8 +71,8 @@ func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
 		}
 		seen.generation, seen.producers = held.Log.Generation(), table.Len()
 		if text := c.compare(&held, expirableBefore(w)); text != "" {
-			return violation{"O43", fmt.Sprintf("%s, partition %s-%d, offsets [%d, %d): %s",
-				w.Process(node), held.TP.Topic, held.TP.Partition, held.Log.Start(), held.Log.End(), text)}
+			return violated(property.ProducerState, "%s, partition %s-%d, offsets [%d, %d): %s", w.Process(node),
+				held.TP.Topic, held.TP.Partition, held.Log.Start(), held.Log.End(), text)
 		}
 	}
 	return violation{}

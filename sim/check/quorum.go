@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -33,7 +33,7 @@ type image struct {
 // Whole images are compared at one in imageSampleRate offsets. Sampling is enough because a divergence persists.
 const imageSampleRate = 4
 
-// onStepped checks a node after each of its steps (O35, O36).
+// onStepped checks a node after each of its steps (single-controller, metadata-agreement).
 func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 	if epoch, leads := w.Leads(node); leads {
 		if q.leaders == nil {
@@ -41,8 +41,8 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 		}
 		got := w.Process(node)
 		if prev, known := q.leaders[epoch]; known && prev != got {
-			return violation{"O35", fmt.Sprintf(
-				"%s and %s both lead epoch %d of the metadata quorum, expected one leader per epoch", prev, got, epoch)}
+			return violated(property.SingleController,
+				"%s and %s both lead epoch %d of the metadata quorum, expected one leader per epoch", prev, got, epoch)
 		}
 		q.leaders[epoch] = got
 	}
@@ -62,14 +62,13 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 	case first == nil:
 		q.images[im.Offset()] = now
 	case first.Epoch() != im.Epoch():
-		return violation{"O36",
-			fmt.Sprintf("metadata record %d has epoch %d on node %d, expected epoch %d as on node %d",
-				im.Offset(), im.Epoch(), node,
-				first.Epoch(), first.node)}
+		return violated(property.MetadataAgreement,
+			"metadata record %d has epoch %d on node %d, expected epoch %d as on node %d", im.Offset(), im.Epoch(),
+			node, first.Epoch(), first.node)
 	case rand.Mix2(uint64(im.Offset()), 0)%imageSampleRate == 0 && first.digest() != now.digest():
-		return violation{"O36",
-			fmt.Sprintf("metadata image at offset %d differs between nodes %d and %d, expected identical images",
-				im.Offset(), node, first.node)}
+		return violated(property.MetadataAgreement,
+			"metadata image at offset %d differs between nodes %d and %d, expected identical images", im.Offset(), node,
+			first.node)
 	}
 	return violation{}
 }
@@ -99,7 +98,8 @@ type metadataBatch struct {
 	node     int
 }
 
-// onStopped compares the metadata logs on disk, up to the offset that every node had applied (O37).
+// onStopped compares the metadata logs on disk, up to the offset that every node had applied
+// (final-metadata-agreement).
 func (q *quorumChecker) onStopped(w *world.World) violation {
 	committed := event.Never
 	for _, im := range q.seen {
@@ -125,9 +125,10 @@ func (q *quorumChecker) onStopped(w *world.World) violation {
 				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
 				prev, known := log[b.BaseOffset()]
 				if known && (prev.epoch != got.epoch || prev.checksum != got.checksum) {
-					return violation{"O37", fmt.Sprintf("metadata batch at offset %d has epoch %d and checksum %08x "+
-						"on node %d, expected epoch %d and checksum %08x as on node %d",
-						b.BaseOffset(), got.epoch, got.checksum, node, prev.epoch, prev.checksum, prev.node)}
+					return violated(property.FinalMetadataAgreement,
+						"metadata batch at offset %d has epoch %d and checksum %08x on node %d, expected epoch %d and "+
+							"checksum %08x as on node %d", b.BaseOffset(), got.epoch, got.checksum, node, prev.epoch,
+						prev.checksum, prev.node)
 				}
 				log[b.BaseOffset()] = got
 			}
@@ -163,9 +164,9 @@ func (q *quorumChecker) lostPartitions(w *world.World) (map[partitionKey]bool, v
 				continue
 			}
 			if !unclean && !w.MayLose(t, p) {
-				return nil, violation{"O1", fmt.Sprintf("%s-%d has no leader after the run, expected one: too few "+
-					"of its replicas %v lost their disks to explain data loss",
-					t.Name, p.Number, p.Replicas)}
+				return nil, violated(property.LostRecord,
+					"%s-%d has no leader after the run, expected one: too few of its replicas %v lost their disks to "+
+						"explain data loss", t.Name, p.Number, p.Replicas)
 			}
 			lost[partitionKey{t.Name, p.Number}] = true
 		}
@@ -191,14 +192,15 @@ func excludeLost(r *world.Result, lost map[partitionKey]bool) *world.Result {
 }
 
 // checkTopicOps searches for an order of topic creations and deletions that explains their responses and the final
-// set of topics (O38).
+// set of topics (topic-linearizability).
 func (q *quorumChecker) checkTopicOps(w *world.World, r *world.Result) violation {
 	exists := func(name string) bool { return w.Image(0).TopicNamed(name) != nil }
 	for _, n := range model.CheckTopics(r.History, exists, 0) {
 		switch n.Verdict {
 		case model.Illegal:
-			return violation{"O38", fmt.Sprintf("history is not linearizable: no order of the %d creations and "+
-				"deletions of topic %s explains the responses", n.Ops, n.Topic)}
+			return violated(property.TopicLinearizability,
+				"history is not linearizable: no order of the %d creations and deletions of topic %s explains the "+
+					"responses", n.Ops, n.Topic)
 		case model.Unknown:
 			r.Text += "linearizability search timed out for topic " + n.Topic
 		}

@@ -5,12 +5,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// recoveryChecker checks that recovery is idempotent and crash-safe (O22), using copies of the disk that a node is
-// about to boot from.
+// recoveryChecker checks that recovery is idempotent and crash-safe (repeatable-recovery), using copies of the disk
+// that a node is about to boot from.
 //
 //	recover                               -> first: what the node will serve
 //	recover, kill, recover                -> same as first (WAL9)
@@ -140,13 +141,13 @@ func (b *recoveryHarness) evaluate(what string, c *content, violated violation, 
 	case violated != (violation{}):
 		return violation{violated.invariant, what + ": " + violated.text}
 	case difference != "":
-		return violation{"O22", what + " changed the result of the next recovery: " + difference}
+		return violation{property.RepeatableRecovery, what + " changed the result of the next recovery: " + difference}
 	case c.halted != "" && !b.damage.MayHalt():
-		return violation{"halt", what + ": the broker halted unexpectedly: " + c.halted}
+		return violation{property.UnexpectedHalt, what + ": the broker halted unexpectedly: " + c.halted}
 	}
 	for i := range c.logs {
 		if l := &c.logs[i]; l.damaged() && !b.damage.Affects(l.tp) {
-			return violation{"O1", what + ": " + l.label() +
+			return violation{property.LostRecord, what + ": " + l.label() +
 				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"}
 		}
 	}

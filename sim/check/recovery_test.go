@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -66,7 +67,8 @@ func TestRecovery_DetectsDifference(t *testing.T) {
 			}
 			return c
 		}
-		if _, f := b.check(); f.invariant != "O22" || !strings.Contains(f.text, "belongs to broker 0") {
+		if _, f := b.check(); f.invariant != property.RepeatableRecovery || !strings.Contains(f.text,
+			"belongs to broker 0") {
 			t.Errorf("%v", f)
 		}
 	})
@@ -86,7 +88,9 @@ func TestRecovery_SurvivesInterruption(t *testing.T) {
 // Damage and halts are violations unless an injected fault explains them.
 func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
 	damaged := with(contentOf(), func(l *logContent) { l.code = event.CodeKafkaStorageError })
-	for c, want := range map[*content]string{damaged: "O1", {halted: "lost: x"}: "halt", {}: ""} {
+	for c, want := range map[*content]property.Name{
+		damaged: property.LostRecord, {halted: "lost: x"}: property.UnexpectedHalt, {}: "",
+	} {
 		if f := (&recoveryHarness{}).evaluate("it", c, violation{}, ""); f.invariant != want {
 			t.Errorf("want violation %q, got %v", want, f)
 		}
@@ -96,7 +100,9 @@ func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
 		}
 	}
 	other := &recoveryHarness{damage: world.LogDamage("another", 0, 0)}
-	for c, want := range map[*content]string{damaged: "O1", {halted: "lost: x"}: "halt"} {
+	for c, want := range map[*content]property.Name{
+		damaged: property.LostRecord, {halted: "lost: x"}: property.UnexpectedHalt,
+	} {
 		if f := other.evaluate("it", c, violation{}, ""); f.invariant != want {
 			t.Errorf("damage to another log: want violation %q, got %v", want, f)
 		}
@@ -112,7 +118,7 @@ func TestViolationFromPanic(t *testing.T) {
 		"J-4: two writes"}) {
 		t.Error(f)
 	}
-	if f := violationFromPanic("index out of range"); f.invariant != "panic" {
+	if f := violationFromPanic("index out of range"); f.invariant != property.Panic {
 		t.Error(f)
 	}
 }

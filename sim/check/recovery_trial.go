@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -212,8 +213,8 @@ func (t *trial) execute(e *event.Effect) {
 // violationFromPanic converts a recovered panic value.
 func violationFromPanic(r any) violation {
 	if v, ok := r.(invariant.Violation); ok {
-		violated, _, _ := strings.Cut(v.Text, ":")
-		return violation{violated, v.Text}
+		number, _, _ := strings.Cut(v.Text, ":")
+		return violation{property.Assertion(number), v.Text}
 	}
-	return violation{"panic", fmt.Sprint(r)}
+	return violation{property.Panic, fmt.Sprint(r)}
 }

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 	"sort"
 
@@ -9,18 +8,18 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// replicaChecker checks the state of replicated partitions (O3, O4, O7) before each produce response and after a
-// sample of steps.
+// replicaChecker checks the state of replicated partitions before each produce response and after a sample of steps.
 //
 // A mark is a position in a segment where the log knows the running checksum of all earlier batches (ADR 0018), so
 // two logs can be compared there in constant time. Whenever a high watermark passes a mark, the checksum must equal
-// that of the first replica to commit it (O4). Replicas roll segments the same way and so share most marks.
-// convergenceChecker covers the data after the last marks.
+// that of the first replica to commit it (replica-agreement). Replicas roll segments the same way and so share most
+// marks. convergenceChecker covers the data after the last marks.
 type replicaChecker struct {
 	leaders     map[epochKey]world.Process // never iterated
 	marks       map[mark]committed         // never iterated
@@ -77,8 +76,9 @@ func (r *replicaChecker) checkNode(w *world.World, node int) violation {
 	}
 	by, at := w.Process(node), 0
 	for _, u := range w.Mismatches(node) {
-		return violation{"O4", fmt.Sprintf("leader %s found different batches on follower %d at offsets [%d, %d) of "+
-			"partition %s-%d, expected identical logs", by, u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)}
+		return violated(property.ReplicaAgreement,
+			"leader %s found different batches on follower %d at offsets [%d, %d) of partition %s-%d, expected "+
+				"identical logs", by, u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)
 	}
 	for held := range w.Replicas(node) {
 		prev := r.find(by, at, held.TP)
@@ -127,20 +127,20 @@ func (r *replicaChecker) find(by world.Process, at int, tp event.TP) *view {
 func (r *replicaChecker) checkTransition(prev, got *view, held *shard.ReplicaView) violation {
 	switch {
 	case got.epoch < prev.epoch:
-		return violation{"O7",
-			fmt.Sprintf("leader epoch decreased: %s has epoch %d for partition %s-%d, expected at least %d",
-				got.process, got.epoch, got.tp.Topic, got.tp.Partition, prev.epoch)}
+		return violated(property.SingleLeader,
+			"leader epoch decreased: %s has epoch %d for partition %s-%d, expected at least %d", got.process, got.epoch,
+			got.tp.Topic, got.tp.Partition, prev.epoch)
 	case got.hw < prev.hw:
-		return violation{"O3",
-			fmt.Sprintf("high watermark decreased: %s has %d for partition %s-%d, expected at least %d",
-				got.process, got.hw, got.tp.Topic, got.tp.Partition, prev.hw)}
+		return violated(property.HighWatermarkOrder,
+			"high watermark decreased: %s has %d for partition %s-%d, expected at least %d", got.process, got.hw,
+			got.tp.Topic, got.tp.Partition, prev.hw)
 	}
 	if got.leads {
 		at := epochKey{got.tp, got.epoch}
 		if first, known := r.leaders[at]; known && first != got.process {
-			return violation{"O7",
-				fmt.Sprintf("%s and %s both lead epoch %d of partition %s-%d, expected one leader per epoch",
-					first, got.process, got.epoch, got.tp.Topic, got.tp.Partition)}
+			return violated(property.SingleLeader,
+				"%s and %s both lead epoch %d of partition %s-%d, expected one leader per epoch", first, got.process,
+				got.epoch, got.tp.Topic, got.tp.Partition)
 		}
 		r.leaders[at] = got.process
 	}
@@ -161,7 +161,7 @@ func (r *replicaChecker) checkPassedMarks(got *view, held *shard.ReplicaView, fr
 			continue // the running checksum omits the damaged range
 		}
 		if s.Base < held.Log.Compaction().Rewritten {
-			continue // replicas compact independently; see O55
+			continue // replicas compact independently; see compactionChecker
 		}
 		marks := s.Index.Entries
 		next := sort.Search(len(marks), func(i int) bool { return marks[i].Offset > from })
@@ -187,9 +187,9 @@ func (r *replicaChecker) checkMark(got *view, at mark, checksum uint64) violatio
 	case !known:
 		r.marks[at] = committed{checksum, got.process}
 	case first.checksum != checksum:
-		return violation{"O4", fmt.Sprintf(
+		return violated(property.ReplicaAgreement,
 			"%s and %s committed different batches at offsets [%d, %d) of partition %s-%d, expected identical logs",
-			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)}
+			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)
 	}
 	return violation{}
 }

@@ -5,11 +5,13 @@ import (
 
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // The running checksum of a segment that could not be read to its end covers only part of it.
 func TestReplicaChecker_SkipsChecksumsOfDamagedSegments(t *testing.T) {
-	for want, damage := range map[string][]store.Damage{"O4": nil, "": {{From: 5, To: 6, Kept: true}}} {
+	for want, damage := range map[property.Name][]store.Damage{property.ReplicaAgreement: nil, "": {{From: 5, To: 6,
+		Kept: true}}} {
 		r := &replicaChecker{marks: map[mark]committed{}}
 		r.checkPassedMarks(&view{hw: 7}, &shard.ReplicaView{Log: newLog(1, 2, 3, 4, 5, 6, 7)}, 0)
 		held := &shard.ReplicaView{Log: newLog(1, 2, 3, 4, 5, 9, 7), Damage: damage}

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -46,7 +47,7 @@ func TestReplicaChecker(t *testing.T) {
 	type step struct {
 		view
 		log  *log.Log
-		want string
+		want property.Name
 	}
 	at := func(by world.Process, epoch int32, leads bool, hw int64) view {
 		return view{process: by, epoch: epoch, leads: leads, hw: hw}
@@ -54,15 +55,19 @@ func TestReplicaChecker(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"valid": {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 3), same, ""},
 			{at(n1, 2, true, 7), same, ""}},
-		"two leaders":             {{at(n0, 1, true, 0), same, ""}, {at(n1, 1, true, 0), same, "O7"}},
-		"two incarnations lead":   {{at(n1, 1, true, 0), same, ""}, {at(n1again, 1, true, 0), same, "O7"}},
-		"epoch decreases":         {{at(n0, 2, false, 0), same, ""}, {at(n0, 1, false, 0), same, "O7"}},
-		"HW decreases":            {{at(n0, 1, true, 5), same, ""}, {at(n0, 1, true, 4), same, "O3"}},
+		"two leaders": {{at(n0, 1, true, 0), same, ""}, {at(n1, 1, true, 0), same, property.SingleLeader}},
+		"two incarnations lead": {{at(n1, 1, true, 0), same, ""}, {at(n1again, 1, true, 0), same,
+			property.SingleLeader}},
+		"epoch decreases": {{at(n0, 2, false, 0), same, ""}, {at(n0, 1, false, 0), same,
+			property.SingleLeader}},
+		"HW decreases": {{at(n0, 1, true, 5), same, ""}, {at(n0, 1, true, 4), same,
+			property.HighWatermarkOrder}},
 		"lower HW after restart":  {{at(n1, 1, true, 5), same, ""}, {at(n1again, 2, true, 4), same, ""}},
 		"diverged, not committed": {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 5), other, ""}},
-		"diverged, committed":     {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 7), other, "O4"}},
+		"diverged, committed": {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 7), other,
+			property.ReplicaAgreement}},
 		"diverged, committed in steps": {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 5), other, ""},
-			{at(n1, 1, false, 7), other, "O4"}},
+			{at(n1, 1, false, 7), other, property.ReplicaAgreement}},
 	} {
 		r := &replicaChecker{
 			views: make([][]view, 2), leaders: map[epochKey]world.Process{}, marks: map[mark]committed{},
@@ -127,7 +132,7 @@ func TestDiffBatches(t *testing.T) {
 func TestRelaxLeaderAcks(t *testing.T) {
 	v := func(n uint64) history.Value { return history.NewValue(0, n) }
 	p := &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "t", Partitions: 1, Replicas: 3}}}}
-	checked := func(steady bool, ops ...*history.Op) string {
+	checked := func(steady bool, ops ...*history.Op) property.Name {
 		h := convergenceChecker{stable: map[partitionKey]bool{{"t", 0}: steady}}
 		outcomes := partitionOutcomes{leaderChanged: h.leaderChanges(p)}
 		r, f := relaxLeaderAcks(&world.Result{History: ops}, outcomes.leaderChanged)
@@ -142,13 +147,14 @@ func TestRelaxLeaderAcks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		steady bool
 		ops    []*history.Op
-		want   string
+		want   property.Name
 	}{
 		"gone":                         {false, []*history.Op{all, leaderOnly, finalRead(1, v(0))}, ""},
-		"lost without a leader change": {true, []*history.Op{all, leaderOnly, finalRead(1, v(0))}, "O1"},
+		"lost without a leader change": {true, []*history.Op{all, leaderOnly, finalRead(1, v(0))}, property.LostRecord},
 		"there":                        {false, []*history.Op{all, leaderOnly, finalRead(2, v(0), v(1))}, ""},
-		"at another offset":            {false, []*history.Op{all, leaderOnly, finalRead(3, v(0), v(7), v(1))}, "O5"},
-		"acks=all batch lost":          {false, []*history.Op{all, finalRead(0)}, "O14"},
+		"at another offset": {false, []*history.Op{all, leaderOnly, finalRead(3, v(0), v(7), v(1))},
+			property.StableOffsets},
+		"acks=all batch lost": {false, []*history.Op{all, finalRead(0)}, property.CommittedReads},
 	} {
 		if got := checked(tc.steady, tc.ops...); got != tc.want {
 			t.Errorf("%s: got violation %q, want %q", name, got, tc.want)

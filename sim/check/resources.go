@@ -6,11 +6,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// resourceChecker checks the memory that caches keep alive (O41) and the bytes read per operation (O42).
+// resourceChecker checks the memory that caches keep alive (cache-memory) and the bytes read per operation
+// (bytes-read).
 type resourceChecker struct {
 	events       int
 	largestBatch int64                  // in any produce request or coordinator's write so far
@@ -90,16 +92,17 @@ func (f *fetchCost) onData(m *event.ShardData) violation {
 			continue
 		}
 		if int64(r.Bytes()) > st.Bytes+st.Slack {
-			return violation{"O42", fmt.Sprintf("a shard read %d bytes of a partition, expected at most the %d that "+
-				"it reported for the fetch's budget", r.Bytes(), st.Bytes+st.Slack)}
+			return violated(property.BytesRead,
+				"a shard read %d bytes of a partition, expected at most the %d that it reported for the fetch's budget",
+				r.Bytes(), st.Bytes+st.Slack)
 		}
 		f.read += min(int64(r.Bytes()), f.granted[item])
 	}
 	if f.read <= f.limit {
 		return violation{}
 	}
-	return violation{"O42", fmt.Sprintf("shards read %d bytes of batches for a fetch, expected at most its limit of %d",
-		f.read, f.limit)}
+	return violated(property.BytesRead, "shards read %d bytes of batches for a fetch, expected at most its limit of %d",
+		f.read, f.limit)
 }
 
 func (c *resourceChecker) checkUsage(k *fault.Store, u store.Usage) violation {
@@ -108,17 +111,17 @@ func (c *resourceChecker) checkUsage(k *fault.Store, u store.Usage) violation {
 	excess := k.IndexInterval + record.HeaderSize + 4*(k.IndexInterval+c.largestBatch)
 	switch {
 	case u.TailBytes > k.TailBytes:
-		return violation{"O41", fmt.Sprintf("written batches pin %d bytes of buffers, expected at most %d",
-			u.TailBytes, k.TailBytes)}
+		return violated(property.CacheMemory, "written batches pin %d bytes of buffers, expected at most %d",
+			u.TailBytes, k.TailBytes)
 	case u.CacheBytes > k.CacheBytes:
-		return violation{"O41", fmt.Sprintf("the read cache holds %d bytes of buffers, expected at most %d",
-			u.CacheBytes, k.CacheBytes)}
+		return violated(property.CacheMemory, "the read cache holds %d bytes of buffers, expected at most %d",
+			u.CacheBytes, k.CacheBytes)
 	case k.IndexBytes > 0 && u.IndexBytes > k.IndexBytes:
-		return violation{"O41", fmt.Sprintf("saved index entries take %d bytes, expected at most %d",
-			u.IndexBytes, k.IndexBytes)}
+		return violated(property.CacheMemory, "saved index entries take %d bytes, expected at most %d", u.IndexBytes,
+			k.IndexBytes)
 	case u.ReadExcess > excess:
-		return violation{"O42", fmt.Sprintf("a read exceeded its limit by %d bytes on disk, expected at most %d",
-			u.ReadExcess, excess)}
+		return violated(property.BytesRead, "a read exceeded its limit by %d bytes on disk, expected at most %d",
+			u.ReadExcess, excess)
 	}
 	return violation{}
 }

@@ -1,18 +1,18 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // restartChecker compares what successive incarnations of a node recover. Data that one recovery found must survive
-// unless the next reports it as damaged (O22, WAL10). Data it did not find must never reappear unless a client sent
-// it again (O10).
+// unless the next reports it as damaged (repeatable-recovery, WAL10). Data it did not find must never reappear unless a
+// client sent it again (no-resurrection).
 type restartChecker struct {
 	seen    map[fingerprint]uint64 // event number of each batch's latest arrival; never iterated
 	last    *recoveredState        // from the last completed recovery; nil before the first
@@ -91,7 +91,7 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 			}
 		}
 		if gap := got.findGap(); gap != "" && got.code == event.CodeNone {
-			return violation{"O24", gap}
+			return violation{property.NoGaps, gap}
 		}
 		l.current.logs = append(l.current.logs, keep)
 	}
@@ -102,7 +102,7 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation {
 	if prev.code == event.CodeNone && got.code == event.CodeNone {
 		if d := got.diffExtension(&prev.logContent); d != "" {
-			return violation{"O22", "log changed across a restart: " + d}
+			return violation{property.RepeatableRecovery, "log changed across a restart: " + d}
 		}
 	}
 	for _, b := range got.batches {
@@ -110,9 +110,9 @@ func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation
 			continue
 		}
 		if at := l.seen[b.fingerprint]; at < prev.bootEvent {
-			return violation{"O10", fmt.Sprintf("discarded batch reappeared: %s has %s, last sent at event %d, but "+
-				"the recovery at event %d ended the log at offset %d without it",
-				got.label(), b, at, prev.bootEvent, prev.end)}
+			return violated(property.NoResurrection,
+				"discarded batch reappeared: %s has %s, last sent at event %d, but the recovery at event %d ended the "+
+					"log at offset %d without it", got.label(), b, at, prev.bootEvent, prev.end)
 		}
 	}
 	return violation{}
@@ -130,7 +130,7 @@ func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violati
 			deleted = deleted || t.ToDelete && t.Name == prev.name
 		}
 		if _, ok := now.find(prev.tp); !ok && !deleted {
-			return violation{"O22",
+			return violation{property.RepeatableRecovery,
 				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}
 		}
 	}
@@ -142,28 +142,4 @@ func (l *restartChecker) onRecovered() {
 	if l.current != nil && !l.current.halted {
 		l.last = l.current
 	}
-}
-
-// internalWrites is an Observer that also shows two checkers the batches that coordinators send.
-type internalWrites struct {
-	event.Observer
-	restarts  *restartChecker
-	resources *resourceChecker
-}
-
-// Stepped implements event.Observer.
-func (o internalWrites) Stepped(ev *event.Event, effects []event.Effect) {
-	if m, ok := ev.Body.(*event.ShardProduce); ok {
-		for i := range m.Items {
-			item := &m.Items[i]
-			if !item.Internal && ev.From.Role != event.RoleRelay {
-				continue
-			}
-			o.resources.largestBatch = max(o.resources.largestBatch, int64(len(item.Batch)))
-			if o.restarts.current != nil {
-				o.restarts.onBatch(o.restarts.current.bootEvent, item.Batch) // only the incarnation matters
-			}
-		}
-	}
-	o.Observer.Stepped(ev, effects)
 }

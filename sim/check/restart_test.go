@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -31,18 +32,19 @@ func TestRestartChecker(t *testing.T) {
 		name  string
 		first *content
 		then  *content
-		want  string
+		want  property.Name
 	}{
 		{"unchanged", contentOf(a, b), contentOf(a, b), ""},
 		{"more", contentOf(a), contentOf(a, c), ""},
-		{"less", contentOf(a, b), contentOf(a), "O22"},
-		{"another", contentOf(a, b), contentOf(a, c), "O22"},
-		{"discarded batch reappears", contentOf(a), contentOf(a, b), "O10"},
-		{"batch never sent", contentOf(a), contentOf(a, batch(-1, -1, "d")), "O10"},
-		{"missing log", contentOf(a), &content{}, "O22"},
+		{"less", contentOf(a, b), contentOf(a), property.RepeatableRecovery},
+		{"another", contentOf(a, b), contentOf(a, c), property.RepeatableRecovery},
+		{"discarded batch reappears", contentOf(a), contentOf(a, b), property.NoResurrection},
+		{"batch never sent", contentOf(a), contentOf(a, batch(-1, -1, "d")), property.NoResurrection},
+		{"missing log", contentOf(a), &content{}, property.RepeatableRecovery},
 		{"missing log of a deleted topic", with(contentOf(a), func(l *logContent) { l.name = "doomed" }), &content{},
 			""},
-		{"gap", contentOf(a), with(contentOf(a, c), func(l *logContent) { l.batches = l.batches[:1] }), "O24"},
+		{"gap", contentOf(a), with(contentOf(a, c), func(l *logContent) { l.batches = l.batches[:1] }),
+			property.NoGaps},
 		{"damage", contentOf(a, b), with(contentOf(a), damaged), ""},
 		{"broker refuses to start", contentOf(a, b), &content{halted: "lost: all"}, ""},
 	}
@@ -84,8 +86,8 @@ func TestRestartChecker_RepairedLogMustBeComplete(t *testing.T) {
 	damaged := with(contentOf(a), func(l *logContent) { l.code, l.end = event.CodeKafkaStorageError, -1 })
 	for _, tt := range []struct {
 		then *content
-		want string
-	}{{contentOf(a, b), ""}, {contentOf(a, b, c), ""}, {contentOf(a), "O22"}, {damaged, ""}} {
+		want property.Name
+	}{{contentOf(a, b), ""}, {contentOf(a, b, c), ""}, {contentOf(a), property.RepeatableRecovery}, {damaged, ""}} {
 		var l restartChecker
 		h := &fault.Header{}
 		for i, b := range []record.Batch{a, b, c} {

@@ -2,28 +2,18 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/reference"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Options enables the checkers that cost more than the run itself. All others always run.
 type Options struct {
-	SearchWindows bool // search windows of the history for a linearization (O2-search)
-	Recovery      bool // recover disk copies at every boot and compare restarts (O10, O22)
+	SearchWindows bool // search windows of the history for a linearization
+	Recovery      bool // recover disk copies at every boot and compare restarts (no-resurrection, repeatable-recovery)
 }
 
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers.
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
-	checkOpt.Recovery = checkOpt.Recovery && p.Header.Tier == nil // a copy of a disk has no object store
-	c := New(p, checkOpt)
-	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
-	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts, &c.resources}
-	if p.Header.Share != nil {
-		opt.Hooks = attachShareChecker(opt.Hooks)
-	}
-	if p.Header.Tier != nil {
-		opt.Hooks = attachTierChecker(opt.Hooks)
-	}
+	opt.Hooks = attachCheckers(p, checkOpt).Then(opt.Hooks)
 	return world.Run(p, opt)
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -30,17 +31,17 @@ func TestRun_PreservesDigestAndCallerHooks(t *testing.T) {
 // The test provokes a violation by acknowledging a batch a second time at the next offset.
 func TestHooks_ViolationFailsRun(t *testing.T) {
 	p := plan(t, 3, "calm")
-	j := New(p, Options{})
-	h := j.Hooks()
+	h := attachCheckers(p, Options{})
+	onReply := h.OnReply
 	h.OnReply = func(w *world.World, node int, requestID event.RequestID, request, reply event.Body) {
-		j.onReply(w, node, requestID, request, reply)
+		onReply(w, node, requestID, request, reply)
 		reported, ok := reply.(*event.ProduceReply)
 		if !ok || reported.Partitions[0].Code != event.CodeNone {
 			return
 		}
-		j.onReply(w, node, requestID, request, produceReply(event.CodeNone, reported.Partitions[0].BaseOffset+1))
+		onReply(w, node, requestID, request, produceReply(event.CodeNone, reported.Partitions[0].BaseOffset+1))
 	}
-	if r := world.Run(p, world.Options{Hooks: h}); r.Verdict != world.VerdictFail || r.Checker != "O11" {
+	if r := world.Run(p, world.Options{Hooks: h}); r.Verdict != world.VerdictFail || r.Checker != property.Idempotence {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}
 }

@@ -10,14 +10,15 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// shareChecker checks the share group (O120 to O124). It takes requests and responses at the share managers, whose
-// order and clock decide who holds a lock.
+// shareChecker checks the share group. It takes requests and responses at the share managers, whose order and clock
+// decide who holds a lock.
 type shareChecker struct {
-	event.Observer
+	world.NopObserver
 	w    *world.World
 	node int
 
@@ -61,22 +62,21 @@ type shareRecord struct {
 	copied              *history.Value
 }
 
-// attachShareChecker adds a shareChecker to hooks that have an Observer.
-func attachShareChecker(h world.Hooks) world.Hooks {
+func attachShare(*run) world.Hooks {
 	c := &shareChecker{
-		Observer: h.Observer, requests: map[request]shareRequest{}, conns: map[shareMember]map[event.ConnID]bool{},
+		requests: map[request]shareRequest{}, conns: map[shareMember]map[event.ConnID]bool{},
 		locks: map[shareLockKey]shareLock{}, records: map[shareOffset]*shareRecord{},
 	}
-	h.Observer = c
-	return h.Then(world.Hooks{
-		OnEvent: func(w *world.World, node int, _ *event.Event) { c.w, c.node = w, node },
-		OnReply: c.onReply, OnEnd: c.onEnd,
-	})
+	return world.Hooks{
+		Observer: c,
+		OnEvent:  func(w *world.World, node int, _ *event.Event) { c.w, c.node = w, node },
+		OnReply:  c.onReply, OnEnd: c.onEnd,
+	}
 }
 
-func (c *shareChecker) failf(checker string, at shareOffset, format string, args ...any) {
-	c.failure = cmp.Or(c.failure, violation{checker, fmt.Sprintf("offset %d of partition %d, at event %d: %s",
-		at.offset, at.partition, c.w.Event(), fmt.Sprintf(format, args...))})
+func (c *shareChecker) failf(name property.Name, at shareOffset, format string, args ...any) {
+	c.failure = cmp.Or(c.failure, violated(name, "offset %d of partition %d, at event %d: %s",
+		at.offset, at.partition, c.w.Event(), fmt.Sprintf(format, args...)))
 }
 
 func (c *shareChecker) record(at shareOffset) *shareRecord {
@@ -106,7 +106,6 @@ func (c *shareChecker) unlock(holder func(shareMember) bool) {
 
 // Stepped implements event.Observer.
 func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
-	c.Observer.Stepped(ev, effects)
 	if ev.To.Role != event.RoleShare {
 		return
 	}
@@ -172,8 +171,9 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 				acquired++
 				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
 					a.Deliveries < 1 || int(a.Deliveries) > c.w.Plan().Header.Share.Deliveries {
-					c.failf("O122", at, "delivery %d is record %d of at most %d, and is in %d batches of the response",
-						a.Deliveries, acquired, req.MaxRecords, sent[at.offset])
+					c.failf(property.ShareResponse, at,
+						"delivery %d is record %d of at most %d, and is in %d batches of the response", a.Deliveries,
+						acquired, req.MaxRecords, sent[at.offset])
 				}
 				c.onDelivery(now, req, at)
 			}
@@ -185,10 +185,11 @@ func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffs
 	r, key := c.record(at), shareLockKey{c.node, at}
 	r.delivered = true
 	if r.settledAt != 0 && r.settledAt < req.arrived {
-		c.failf("O120", at, "delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
+		c.failf(property.ShareRedelivery, at, "delivered again, although its acknowledgement was confirmed at event %d",
+			r.settledAt)
 	}
 	if l, locked := c.locks[key]; locked && now < l.until {
-		c.failf("O121", at, "delivered to %s while it is locked for %s", req.Member, l.member.id)
+		c.failf(property.ShareLock, at, "delivered to %s while it is locked for %s", req.Member, l.member.id)
 	}
 	c.locks[key] = shareLock{shareMember{c.node, req.Member}, now + workload.ShareLockMs*event.Millisecond}
 }
@@ -201,7 +202,7 @@ func (c *shareChecker) onReply(w *world.World, _ int, _ event.RequestID, request
 	}
 	for b := range record.Batches(reply.(*event.FetchReply).Partitions[0].Records) {
 		if err := b.WalkStored(b.Records(), c.onLetter); err != nil {
-			w.Fail("O124", "malformed dead letter: "+err.Error())
+			w.Fail(property.DeadLetter, "malformed dead letter: "+err.Error())
 		}
 	}
 }
@@ -216,7 +217,8 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	r := c.record(at)
 	r.lettered = true
 	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
-		c.failf("O124", at, "has the dead letter %v, but was neither rejected nor at the delivery limit", h)
+		c.failf(property.DeadLetter, at, "has the dead letter %v, but was neither rejected nor at the delivery limit",
+			h)
 	}
 	if limits.Copy && h[event.DeadLetterOmitted] == "" {
 		r.copied = new(history.ParseValue(letter.Value))
@@ -239,14 +241,16 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 			at := shareOffset{op.Partition, stored.Offset}
 			visible[at.offset] = true
 			if r := c.record(at); !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
-				c.failf("O123", at, "was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
+				c.failf(property.ShareOutcome, at,
+					"was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
 			} else if r.copied != nil && *r.copied != stored.Value && t.Compacted == nil {
-				c.failf("O124", at, "has the value %v, but its dead letter has %v", stored.Value, *r.copied)
+				c.failf(property.DeadLetter, at, "has the value %v, but its dead letter has %v", stored.Value,
+					*r.copied)
 			}
 		}
 		for at := (shareOffset{op.Partition, op.Offset}); at.offset < op.End && t.Compacted == nil; at.offset++ {
 			if c.record(at).delivered && !visible[at.offset] {
-				c.failf("O122", at, "was delivered, but a read_committed consumer does not see it")
+				c.failf(property.ShareResponse, at, "was delivered, but a read_committed consumer does not see it")
 			}
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// storeTrial recovers copies of a running shard's store, first intact and then with one bad block each (O70). Damage
-// injected into the run itself must be rare, because it exempts logs from other checkers, and it seldom hits a frame
-// that recovery needs.
+// storeTrial recovers copies of a running shard's store, first intact and then with one bad block each
+// (store-recovery). Damage injected into the run itself must be rare, because it exempts logs from other checkers, and
+// it seldom hits a frame that recovery needs.
 type storeTrial struct {
 	*fault.Seq
 	disk    *disk.Disk // cloned, never modified

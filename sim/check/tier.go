@@ -11,14 +11,15 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// tierChecker compares the object store with the metadata log and with what leaders appended (O130 to O134, O136). Its
-// maps are never iterated.
+// tierChecker compares the object store with the metadata log and with what leaders appended. Its maps are never
+// iterated.
 type tierChecker struct {
-	event.Observer
+	world.NopObserver
 	w          *world.World
 	node       int
 	wall       int64
@@ -40,19 +41,17 @@ type tieredLog struct {
 	manifest []tier.Segment // the committed one
 }
 
-// attachTierChecker adds a tierChecker to hooks that have an Observer.
-func attachTierChecker(h world.Hooks) world.Hooks {
+func attachTier(*run) world.Hooks {
 	c := &tierChecker{
-		Observer: h.Observer, batches: map[batchKey]record.Batch{}, partitions: map[event.TP]*tieredLog{},
+		batches: map[batchKey]record.Batch{}, partitions: map[event.TP]*tieredLog{},
 		deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{}, latest: map[int]int64{},
 		appended: map[batchKey]event.Time{},
 	}
-	h.Observer = c
-	return h.Then(world.Hooks{OnEvent: c.onEvent, OnObject: c.onObject, OnReply: c.onReply})
+	return world.Hooks{Observer: c, OnEvent: c.onEvent, OnObject: c.onObject, OnReply: c.onReply}
 }
 
-func (c *tierChecker) failf(checker string, tp event.TP, format string, args ...any) {
-	c.w.Fail(checker, fmt.Sprintf("%s, broker %d: ", tp, c.node)+fmt.Sprintf(format, args...))
+func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args ...any) {
+	c.w.Fail(name, fmt.Sprintf("%s, broker %d: ", tp, c.node)+fmt.Sprintf(format, args...))
 }
 
 func (c *tierChecker) log(tp event.TP) *tieredLog {
@@ -77,31 +76,28 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 
 // Appending implements event.Observer.
 func (c *tierChecker) Appending(tp event.TP, data []byte) {
-	c.Observer.Appending(tp, data)
 	b := record.Batch(data)
 	if key := (batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}); c.batches[key] == nil {
 		c.batches[key], c.appended[key] = slices.Clone(b), c.w.Now()
 	}
 	held, ok := c.w.Replica(event.NodeID(c.node), tp)
 	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && b.BaseOffset() < held.Tier.End {
-		c.failf("O136", tp, "the leader appends at offset %d, but remote storage ends at %d", b.BaseOffset(),
-			held.Tier.End)
+		c.failf(property.TieredOffsets, tp, "the leader appends at offset %d, but remote storage ends at %d",
+			b.BaseOffset(), held.Tier.End)
 	}
 }
 
 // Trimming implements event.Observer.
 func (c *tierChecker) Trimming(tp event.TP, start int64) {
-	c.Observer.Trimming(tp, start)
 	held, ok := c.w.Replica(event.NodeID(c.node), tp)
 	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.End {
-		c.failf("O132", tp, "the leader deletes its records below offset %d, but remote storage ends at %d",
-			start, held.Tier.End)
+		c.failf(property.LocalRetention, tp,
+			"the leader deletes its records below offset %d, but remote storage ends at %d", start, held.Tier.End)
 	}
 }
 
 // Stepped implements event.Observer.
 func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
-	c.Observer.Stepped(ev, effects)
 	for i := range effects {
 		if req, ok := effects[i].Body.(*event.CommitTier); ok && ev.To.Role == event.RoleShard {
 			for _, q := range req.Commits {
@@ -125,14 +121,15 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 }
 
 // mayExpire reports whether a wrong clock can make records reach the default retention.ms, which a tiered partition
-// applies in every pass. O133 then checks the log start offset alone.
+// applies in every pass. checkProposal then checks the log start offset alone.
 func mayExpire(p *fault.Plan) bool {
 	const dayMs = 86_400_000
 	return slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) ||
 		slices.ContainsFunc(p.Faults, func(f fault.Fault) bool { return f.Do == fault.DoClockJump })
 }
 
-// checkProposal checks that a leader uploads only stable records (O130), and deletes only what it may (O133).
+// checkProposal checks that a leader uploads only stable records (uploaded-records), and deletes only what it may
+// (tiered-retention).
 func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierState) {
 	a, l := held.Replica.Assignment(), held.Log
 	if mayHaveLost(c.w, held.TP) {
@@ -140,7 +137,8 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	}
 	stable := max(held.Producers().LastStable(held.Replica.HighWatermark()), l.Start())
 	if next.End > max(held.Tier.End, next.Start, stable) {
-		c.failf("O130", held.TP, "offsets up to %d are uploaded, but the last stable offset is %d", next.End, stable)
+		c.failf(property.UploadedRecords, held.TP, "offsets up to %d are uploaded, but the last stable offset is %d",
+			next.End, stable)
 	}
 	floor := max(held.LogStart(), held.Tier.Start, c.deletions[partitionKey{a.Name, held.TP.Partition}])
 	if held.Tier.Start == held.Tier.End && next.Start <= held.Tier.Activated {
@@ -171,7 +169,7 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 		kept, end = kept+int64(len(b)), b.BaseOffset()
 	}
 	if failure != "" {
-		c.failf("O133", held.TP, "%s", failure)
+		c.failf(property.TieredRetention, held.TP, "%s", failure)
 	}
 }
 
@@ -201,7 +199,7 @@ func (c *tierChecker) skipFutureSegment(held *shard.ReplicaView, floor int64) in
 	return next
 }
 
-// checkCommitted checks that the objects of a committed state hold what leaders appended (O130).
+// checkCommitted checks that the objects of a committed state hold what leaders appended (uploaded-records).
 func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	l := c.log(tp)
 	for _, key := range l.keys {
@@ -217,12 +215,13 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	key := tier.ManifestKey(tp, state.Manifest.ID)
 	m, err := tier.DecodeManifest(c.w.Object(key))
 	if err != nil || tier.RefTo(state.Manifest.ID, c.w.Object(key)) != state.Manifest {
-		c.failf("O130", tp, "the committed manifest %s is missing or differs: %v", key, err)
+		c.failf(property.UploadedRecords, tp, "the committed manifest %s is missing or differs: %v", key, err)
 		return
 	}
 	l.keys = append(l.keys, key)
 	if state.Start < state.End && (m.Start > state.Start || m.End() != state.End) {
-		c.failf("O130", tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start, m.End(), state)
+		c.failf(property.UploadedRecords, tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start,
+			m.End(), state)
 	}
 	l.manifest = m.Segments
 	for _, s := range m.Segments {
@@ -234,7 +233,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	for _, key := range l.keys {
 		c.referenced[key] = tp
 		if c.w.Object(key) == nil {
-			c.failf("O130", tp, "the committed manifest names the missing object %s", key)
+			c.failf(property.UploadedRecords, tp, "the committed manifest names the missing object %s", key)
 		}
 	}
 }
@@ -244,7 +243,7 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 	keys = []string{tier.IndexKey(tp, s.Index.ID)}
 	blocks, err := s.DecodeIndex(c.w.Object(keys[0]))
 	if err != nil {
-		c.failf("O130", tp, "the committed index %s is missing or invalid: %v", keys[0], err)
+		c.failf(property.UploadedRecords, tp, "the committed index %s is missing or invalid: %v", keys[0], err)
 	}
 	next := s.Base
 	for _, block := range blocks {
@@ -252,13 +251,13 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 		data := c.w.Object(key)
 		keys, data = append(keys, key), data[min(int(block.Pos), len(data)):]
 		if !block.Verify(data) {
-			c.failf("O130", tp, "the committed object %s is missing or invalid", key)
+			c.failf(property.UploadedRecords, tp, "the committed object %s is missing or invalid", key)
 			return keys
 		}
 		for b := range record.Batches([][]byte{data[:block.Size]}) {
 			if !c.wasAppended(tp, b) || b.BaseOffset() > next || b.NextOffset() <= next {
-				c.failf("O130", tp, "%s has a batch [%d, %d) that no leader appended at offset %d", key, b.BaseOffset(),
-					b.NextOffset(), next)
+				c.failf(property.UploadedRecords, tp, "%s has a batch [%d, %d) that no leader appended at offset %d",
+					key, b.BaseOffset(), b.NextOffset(), next)
 			}
 			next, c.log(tp).uploaded[b.NextOffset()] = b.NextOffset(), b
 		}
@@ -270,20 +269,22 @@ func (c *tierChecker) wasAppended(tp event.TP, b record.Batch) bool {
 	return bytes.Equal(b, c.batches[batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}])
 }
 
-// onObject checks that objects are immutable, and that referenced ones are not deleted (O131).
+// onObject checks that objects are immutable, and that referenced ones are not deleted (referenced-objects).
 func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest) {
 	c.w, c.node = w, node
 	if old := w.Object(r.Key); r.Op == event.ObjectPut && old != nil && !bytes.Equal(old, r.Data) {
-		w.Fail("O131", fmt.Sprintf("broker %d overwrites the object %s", node, r.Key))
+		w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
 	}
 	for _, key := range r.Keys {
 		if tp, referenced := c.referenced[key]; referenced && c.image.Topic(tp.Topic) != nil {
-			c.failf("O131", tp, "the object %s is deleted, but the committed manifest names it", key)
+			c.failf(property.ReferencedObjects, tp, "the object %s is deleted, but the committed manifest names it",
+				key)
 		}
 	}
 }
 
-// onReply checks that a fetch returns the bytes that were appended and, once they are uploaded, no others (O134).
+// onReply checks that a fetch returns the bytes that were appended and, once they are uploaded, no others
+// (tiered-reads).
 func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
 	req, ok := request.(*event.Fetch)
 	if !ok {
@@ -307,12 +308,14 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
 			size += len(b)
 			if !c.wasAppended(tp, b) || current && uploaded != nil && !bytes.Equal(b, uploaded) {
-				c.failf("O134", tp, "a fetch returns a batch [%d, %d) of epoch %d that differs from the appended or "+
-					"uploaded one", b.BaseOffset(), b.NextOffset(), b.LeaderEpoch())
+				c.failf(property.TieredReads, tp,
+					"a fetch returns a batch [%d, %d) of epoch %d that differs from the appended or uploaded one",
+					b.BaseOffset(), b.NextOffset(), b.LeaderEpoch())
 			}
 		}
 		if size != got.Bytes() {
-			c.failf("O134", tp, "a fetch returns %d bytes, of which only %d are batches", got.Bytes(), size)
+			c.failf(property.TieredReads, tp, "a fetch returns %d bytes, of which only %d are batches", got.Bytes(),
+				size)
 		}
 	}
 }

@@ -1,13 +1,12 @@
 package check
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
-// timeoutChecker checks that requests do not time out early (O34). An empty fetch response or a produce timeout may
-// be sent only after the requested time has elapsed on the monotonic clock.
+// timeoutChecker checks that requests do not time out early (request-timeout). An empty fetch response or a produce
+// timeout may be sent only after the requested time has elapsed on the monotonic clock.
 type timeoutChecker struct {
 	now     event.Time                     // the broker's monotonic time of the current event
 	arrived map[event.RequestID]event.Time // never iterated
@@ -37,9 +36,9 @@ func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) v
 		wait, over = req.TimeoutMs, timedOut(reply)
 	}
 	if waited := p.now - arrivedAt; over && waited < event.Time(wait)*event.Millisecond {
-		return violation{"O34",
-			fmt.Sprintf("request timed out early: expected a wait of at least %d ms, got a response after %d us",
-				wait, waited/event.Microsecond)}
+		return violated(property.RequestTimeout,
+			"request timed out early: expected a wait of at least %d ms, got a response after %d us", wait,
+			waited/event.Microsecond)
 	}
 	return violation{}
 }

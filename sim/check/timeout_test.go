@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 func TestTimeoutChecker(t *testing.T) {
@@ -17,16 +18,17 @@ func TestTimeoutChecker(t *testing.T) {
 		name           string
 		request, reply event.Body
 		after          event.Time // time from request to response
-		want           string
+		want           property.Name
 	}{
-		{"empty, too early", fetch, got(event.CodeNone), 50*event.Millisecond - 1, "O34"},
+		{"empty, too early", fetch, got(event.CodeNone), 50*event.Millisecond - 1, property.RequestTimeout},
 		{"empty, on time", fetch, got(event.CodeNone), 50 * event.Millisecond, ""},
-		{"empty incremental fetch, too early", fetch, &event.FetchReply{Session: 1}, 1, "O34"},
+		{"empty incremental fetch, too early", fetch, &event.FetchReply{Session: 1}, 1, property.RequestTimeout},
 		{"a record", fetch, got(event.CodeNone, []byte("record")), 1, ""},
 		{"an error", fetch, got(event.CodeOffsetOutOfRange), 1, ""},
 		{"unknown session", fetch, &event.FetchReply{Code: event.CodeFetchSessionIDNotFound}, 1, ""},
 		{"zero min bytes", &event.Fetch{MaxWaitMs: 50, MaxBytes: 1000}, got(event.CodeNone), 1, ""},
-		{"timed out, too early", produce, reported(event.CodeRequestTimedOut), 49 * event.Millisecond, "O34"},
+		{"timed out, too early", produce, reported(event.CodeRequestTimedOut), 49 * event.Millisecond,
+			property.RequestTimeout},
 		{"timed out", produce, reported(event.CodeRequestTimedOut), 51 * event.Millisecond, ""},
 		{"acknowledged", produce, reported(event.CodeNone), 1, ""},
 	} {

@@ -1,15 +1,14 @@
 package check
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// topicChecker checks topic visibility on one broker (O26; see K-3). A topic acknowledged by CreateTopics must exist
-// for later requests on every connection. A topic returned by Metadata must exist for later requests to the same
-// worker.
+// topicChecker checks topic visibility on one broker (topic-visibility; see K-3). A topic acknowledged by CreateTopics
+// must exist for later requests on every connection. A topic returned by Metadata must exist for later requests to the
+// same worker.
 type topicChecker struct {
 	known   map[topicKey][]uint64      // per partition, the event that first reported it; never iterated
 	arrived map[event.RequestID]uint64 // event number of each request; never iterated
@@ -114,9 +113,9 @@ func (t *topicChecker) check(
 	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] {
 		return violation{}
 	}
-	return violation{"O26", fmt.Sprintf("request received at event %d found no partition %s%s-%d (error code %d), "+
-		"expected it to exist: a response reported it at event %d",
-		arrivedAt, name, idText(id), partition, code, reported[partition])}
+	return violated(property.TopicVisibility,
+		"request received at event %d found no partition %s%s-%d (error %s), expected it to exist: a response "+
+			"reported it at event %d", arrivedAt, name, idText(id), partition, code, reported[partition])
 }
 
 func idText(id event.UUID) string {

@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"encoding/hex"
-	"fmt"
 	"math"
 	"slices"
 
@@ -16,11 +15,13 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // txnChecker derives each partition's transactions from its committed batches, and compares every replica's last
-// stable offset and every read_committed response with them (O86, O87). Its maps are never iterated.
+// stable offset and every read_committed response with them (stable-offset-response, stable-offset-state). Its maps are
+// never iterated.
 type txnChecker struct {
 	batches  map[batchKey]record.Batch // headers of everything that leaders appended
 	logs     map[event.TP]*txnLog
@@ -75,15 +76,15 @@ func (c *txnChecker) onStepped(w *world.World, node int) violation {
 		}
 		if start := held.Log.Start(); now.stable >= 0 && !leftToClients() {
 			if v := c.checkStable(w, held.TP, max(now.stable, start), start, hw); v.text != "" {
-				return violation{"O87", fmt.Sprintf("%s on node %d: %s", held.Replica.Role(), node, v.text)}
+				return violated(property.StableOffsetState, "%s on node %d: %s", held.Replica.Role(), node, v.text)
 			}
 		}
 	}
 	return violation{}
 }
 
-// leftToClients reports whether a mutant is enabled that clients must detect, and O87 would end the run before they
-// can.
+// leftToClients reports whether a mutant is enabled that clients must detect, and the check of the replicas' state
+// would end the run before they can.
 func leftToClients() bool {
 	if mutant.Enabled(mutant.TxnStableBeforeCommit) {
 		return true
@@ -153,8 +154,9 @@ func (c *txnChecker) checkStable(w *world.World, tp event.TP, stable, start, hw 
 		}
 	}
 	if stable < low || stable > high {
-		return violation{"O86", fmt.Sprintf("%s has last stable offset %d with log start offset %d and high "+
-			"watermark %d, expected %d to %d", tp, stable, start, hw, low, high)}
+		return violated(property.StableOffsetResponse,
+			"%s has last stable offset %d with log start offset %d and high watermark %d, expected %d to %d", tp,
+			stable, start, hw, low, high)
 	}
 	return violation{}
 }
@@ -216,7 +218,7 @@ func (c *txnChecker) onEnd(w *world.World, r *world.Result) {
 	report(w, stuck)
 	if stuck.text == "" {
 		for _, v := range direct.Check(ops, direct.Options{}).Violations {
-			report(w, violation{v.Invariant, v.String()})
+			report(w, violation{v.Invariant, v.Detail()})
 		}
 	}
 }
@@ -227,28 +229,31 @@ func wasElectedUncleanly(w *world.World, op *history.Op) bool {
 	return err == nil && w.UncleanElected(tp)
 }
 
-// checkProgress checks that the final reader found no hanging transaction (O85), and that no leader forgot the
-// sequence of a transaction (O11).
+// checkProgress checks that the final reader found no hanging transaction, and that no leader forgot the sequence of a
+// transaction (idempotence).
 func checkProgress(op *history.Op) violation {
 	switch code := event.Code(op.Code); {
 	case code == event.CodeOutOfOrderSequence:
-		return violation{"O11", fmt.Sprintf("a batch in sequence got OUT_OF_ORDER_SEQUENCE_NUMBER: %+v", *op)}
+		return violated(property.Idempotence, "a batch in sequence got OUT_OF_ORDER_SEQUENCE_NUMBER: %+v", *op)
 	case !op.Final || code == event.CodeNone || code == event.CodeOffsetOutOfRange:
 		return violation{}
 	case op.Kind == history.Transaction:
-		return violation{"O85", fmt.Sprintf("transactional ID %q still gets error %d after its timeout", op.Key, code)}
+		return violated(property.HangingTransaction, "transactional ID %q still gets %s after its timeout",
+			op.Key, code)
 	case code == event.CodeUnstableOffsetCommit:
-		return violation{"O85", fmt.Sprintf("%s/%d has a hanging transaction at offset %d, below high watermark %d",
-			op.Topic, op.Partition, op.Offset, op.HighWatermark)}
+		return violated(property.HangingTransaction,
+			"%s/%d has a hanging transaction at offset %d, below high watermark %d", op.Topic, op.Partition, op.Offset,
+			op.HighWatermark)
 	}
-	return violation{"O1", fmt.Sprintf("%s/%d: the final read stopped at offset %d with error %d",
-		op.Topic, op.Partition, op.Offset, op.Code)}
+	return violated(property.LostRecord, "%s/%d: the final read stopped at offset %d with error %s", op.Topic,
+		op.Partition, op.Offset, event.Code(op.Code))
 }
 
-// attach adds the checker to h. It replaces the checks of the plain history.
-func (c *txnChecker) attach(h world.Hooks) world.Hooks {
-	h.OnEnd = c.onEnd
-	return h.Then(world.Hooks{
-		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) }, OnReply: c.onReply,
-	})
+func attachTransactions(*run) world.Hooks {
+	c := newTxnChecker()
+	return world.Hooks{
+		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
+		OnReply:   c.onReply,
+		OnEnd:     c.onEnd,
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Write encodes p as one JSON object per line.
@@ -87,7 +89,9 @@ func (p *Plan) readLine(text []byte) error {
 		return readStrict(text, &p.Faults[len(p.Faults)-1])
 	case "verdict":
 		p.Verdict = &Verdict{}
-		return readStrict(text, p.Verdict)
+		err := readStrict(text, p.Verdict)
+		p.Verdict.Checker = property.Parse(string(p.Verdict.Checker)) // an old plan has an ID instead of a name
+		return err
 	}
 	return fmt.Errorf("unknown line kind %q: expected header, op, fault or verdict", kind.Line)
 }

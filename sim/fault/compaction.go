@@ -1,11 +1,5 @@
 package fault
 
-// These names select a profile by seed, like AnySingle and AnyCluster, and make most topics compacted.
-const (
-	Compaction        = "compaction"
-	CompactionCluster = "compaction-clusters" // only the profiles with replicated topics
-)
-
 // Cleaner holds the brokers' log.cleaner configs.
 type Cleaner struct {
 	BackoffMs int64 `json:"backoff_ms"`
@@ -20,16 +14,6 @@ type CompactedTopic struct {
 	MinLagMs          int64  `json:"min_lag_ms,omitempty"`
 	MaxLagMs          int64  `json:"max_lag_ms,omitempty"`
 	DeleteRetentionMs int64  `json:"delete_retention_ms,omitempty"`
-}
-
-// drawBaseProfile picks the faults of a profile that adds a workload. In a cluster, topics are replicated.
-func drawBaseProfile(seed uint64, name string, cluster bool) Profile {
-	p := drawProfile(seed, cluster)
-	for s := NewRand(seed, StreamProfile, 35).Seq(); cluster && !p.Replicated; {
-		p = drawProfile(s.Next(), cluster)
-	}
-	p.Name, p.Weight = name, 0
-	return p
 }
 
 // drawCompaction makes all topics but the third compacted, with limits that give many passes in a short run.

@@ -82,7 +82,7 @@ const signatureWords = 10
 // numbers, partition names and bracketed values.
 func (v *Verdict) Signature() string {
 	text, _, _ := strings.Cut(v.Text, ";")
-	words := []string{v.Checker}
+	words := []string{string(v.Checker)}
 	for word := range strings.FieldsSeq(text) {
 		if len(words) <= signatureWords && !strings.ContainsAny(word, `0123456789[]{}"`) {
 			words = append(words, word)

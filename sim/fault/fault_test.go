@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 func generate(seed uint64, name string) *Plan { // the plan of a seed, without operations
@@ -24,7 +25,7 @@ func TestPlan_ReadInvertsWrite(t *testing.T) {
 		p.Ops = []Op{{Client: 1, Do: "produce", Topic: 2, Acks: -1, Records: 3}, {
 			Do: "fetch", Pause: event.Millisecond,
 		}}
-		p.Verdict = &Verdict{Verdict: "FAIL", Checker: "O1", Event: 17, Stale: []int{3}}
+		p.Verdict = &Verdict{Verdict: "FAIL", Checker: property.LostRecord, Event: 17, Stale: []int{3}}
 		var b bytes.Buffer
 		if err := Write(&b, p); err != nil {
 			t.Fatal(err)
@@ -102,8 +103,8 @@ func TestProfiles(t *testing.T) {
 	if p := generate(3, "calm"); len(p.Faults) != 0 || p.Header.Label != LabelSurvive {
 		t.Errorf("profile calm: got faults %+v, want none", p.Faults)
 	}
-	if p := generate(3, "rot"); p.Header.Label != LabelDetect {
-		t.Error("profile rot is not labeled detect")
+	if p := generate(3, "corruption"); p.Header.Label != LabelDetect {
+		t.Error("profile corruption is not labeled detect")
 	}
 	if _, ok := ProfileOf(1, "weather"); ok {
 		t.Error("ProfileOf accepted an unknown name")
@@ -132,7 +133,7 @@ func TestMixed_SelectsEveryWorkload(t *testing.T) {
 		p, _ := ProfileOf(seed, Mixed)
 		seen[p.Name] = true
 	}
-	covered := []string{Mixed, AnySingle, AnyCluster, "full", "older"} // the faults of the last two are part of "all"
+	covered := []string{Mixed, AnySingle, AnyCluster, "disk-full", "stale-restore"} // "all-faults" covers the last two
 	for _, name := range Profiles() {
 		if !seen[name] && !slices.Contains(covered, name) {
 			t.Errorf("%s never selects the profile %s", Mixed, name)

@@ -16,7 +16,7 @@ func FuzzPlan(f *testing.F) {
 		}
 		return b.Bytes()
 	}
-	p := generate(7, "all")
+	p := generate(7, "all-faults")
 	p.Verdict = &Verdict{Verdict: "ok", Stale: []int{1}}
 	p.Ops, p.Faults = []Op{{Do: "fetch", Pause: 5}}, p.Faults[:min(len(p.Faults), 3)]
 	f.Add(write(p))

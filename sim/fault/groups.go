@@ -6,12 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// These names select a profile by seed, like AnySingle and AnyCluster, and add consumer groups.
-const (
-	Groups        = "groups"
-	GroupsCluster = "groups-clusters" // only the profiles with replicated topics
-)
-
 // GroupPartitions is the partition count of the topic to which groups subscribe.
 const GroupPartitions = 3
 

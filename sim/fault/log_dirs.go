@@ -2,12 +2,6 @@ package fault
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Profiles whose brokers have several disks.
-const (
-	Disks   = "disks"
-	Upgrade = "upgrade" // also mixes feature levels
-)
-
 // Actions on one of a node's disks, which Fault.Seed selects. They need Header.LogDirs.
 const (
 	DoFailDisk    = "fail-disk" // every write to one store fails until the next boot

@@ -29,7 +29,9 @@ func TestProfiles_AreInTheManual(t *testing.T) {
 	}
 	var rows strings.Builder
 	for i := range profiles {
-		rows.WriteString(formatRow(&profiles[i]))
+		if p := &profiles[i]; p.base == ownFaults && p.Name != Mirror {
+			rows.WriteString(formatRow(p))
+		}
 	}
 	golden.File(t, manual, before+tableHead+strings.TrimSuffix(rows.String(), "\n")+rest[at:])
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 )
 
@@ -334,12 +335,12 @@ const (
 
 // Verdict is the recorded result of a run.
 type Verdict struct {
-	Verdict string `json:"verdict"` // ok or FAIL
-	Checker string `json:"oracle,omitempty"`
-	Text    string `json:"text,omitempty"`
-	Event   uint64 `json:"event,omitempty"`
-	Digest  string `json:"digest,omitempty"`
-	Stale   []int  `json:"stale,omitempty"` // faults that never fired
+	Verdict string        `json:"verdict"` // ok or FAIL
+	Checker property.Name `json:"oracle,omitempty"`
+	Text    string        `json:"text,omitempty"`
+	Event   uint64        `json:"event,omitempty"`
+	Digest  string        `json:"digest,omitempty"`
+	Stale   []int         `json:"stale,omitempty"` // faults that never fired
 }
 
 // DeletesData reports whether the plan can delete records, through retention, DeleteRecords or DeleteTopics.

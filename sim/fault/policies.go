@@ -1,10 +1,7 @@
 package fault
 
-// These names select a profile by seed, like AnySingle and AnyCluster, and give topics unusual configs.
-const (
-	Policies        = "policies"
-	PoliciesCluster = "policies-clusters" // only the profiles with replicated topics
-)
+// varyPolicies compacts the topics in one run out of eight.
+func varyPolicies(p *Profile, seed uint64) { p.Compacted = seed%8 == 0 }
 
 // DrawPolicies enables either batches that exceed a journal frame or a replication throttle. It also gives some topics
 // a codec, and unclean elections.

@@ -1,20 +1,48 @@
 package fault
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
-// Profile selects the topology of a run and the probability of each fault family.
+// Profile selects the topology and workload of a run, and the probability of each fault family.
 type Profile struct {
-	Name         string
-	Weight       int // relative frequency under AnySingle or AnyCluster; 0 for never
-	Families     []Chance
-	Cluster      bool // several brokers in most runs
-	Replicated   bool // with Cluster: topics are replicated
-	LogDirs      bool // with Replicated: each store has its own disk
-	BadDisk      bool // with Replicated: all damage hits one disk and no data may be lost
+	Name       string
+	Weight     int // relative frequency under AnySingle or AnyCluster; 0 for never
+	Families   []Chance
+	Cluster    bool // several brokers in most runs
+	Replicated bool // with Cluster: topics are replicated
+	LogDirs    bool // with Replicated: each store has its own disk
+	BadDisk    bool // with Replicated: all damage hits one disk and no data may be lost
+	Features
+
+	was     string // an earlier name, which is still accepted
+	summary string // one line of help
+	// base says where the topology and the faults come from. If the profile has a base but no features, a run is the
+	// same as if the base had been named directly.
+	base base
+	// vary, if set, adds features or families for some seeds.
+	vary func(p *Profile, seed uint64)
+}
+
+// base is a set of profiles from which a seed draws one.
+type base uint8
+
+const (
+	ownFaults         base = iota // none: the profile lists its own topology and families
+	anyOfMix                      // see mix
+	singleBroker                  // by weight, the profiles without Cluster
+	anyCluster                    // by weight, those with Cluster
+	replicatedCluster             // by weight, those with Replicated
+)
+
+// Features are the optional parts of a workload.
+type Features struct {
 	Policies     bool // topics use codecs, oversized batches, throttles or unclean elections
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
-	Transactions bool // the clients are transactional
+	Transactions bool // transactional clients replace the producers and consumers
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
 }
@@ -25,12 +53,221 @@ type Chance struct {
 	Num, Den uint64
 }
 
-// These names select a profile by seed. The run is the same as if that profile had been named directly.
+// Profile names that code refers to. The table below describes them.
 const (
-	Mixed      = "mixed"    // any topology and workload
-	AnySingle  = "drawn"    // a single-broker profile
-	AnyCluster = "clusters" // a cluster profile
+	Mixed               = "mixed"
+	AnySingle           = "single-broker"
+	AnyCluster          = "clusters"
+	Disks               = "disk-loss"
+	Upgrade             = "upgrade"
+	Compaction          = "compaction"
+	CompactionCluster   = "compaction-clusters"
+	Policies            = "policies"
+	PoliciesCluster     = "policies-clusters"
+	Groups              = "groups"
+	GroupsCluster       = "groups-clusters"
+	Transactions        = "transactions"
+	TransactionsCluster = "transactions-clusters"
+	Share               = "share"
+	ShareCluster        = "share-clusters"
+	Tier                = "tier"
+	TierCluster         = "tier-clusters"
 )
+
+// profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
+// state is lost too. The order of those with a weight decides which one a seed selects.
+var profiles = []Profile{
+	{Name: Mixed, summary: "any topology and workload, chosen by the seed", base: anyOfMix},
+	{
+		Name: AnySingle, was: "drawn", summary: "a single-broker fault profile, chosen by the seed",
+		base: singleBroker,
+	},
+	{Name: AnyCluster, summary: "a cluster fault profile, chosen by the seed", base: anyCluster},
+
+	{
+		Name: "calm", summary: "one broker, no faults",
+		Weight: 1,
+	},
+	{
+		Name: "crash", summary: "one broker, process kills and power losses",
+		Weight: 4, Families: []Chance{{Crash, 1, 1}},
+	},
+	{
+		Name: "disk-errors", was: "disk", summary: "one broker, I/O errors and a slow disk",
+		Weight: 4, Families: []Chance{
+			{Crash, 7, 8}, {SlowDisk, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
+			{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4},
+			{JournalDamage, 1, 4}, {RarePath, 1, 2},
+		},
+	},
+	{
+		Name: "restarts", was: "starts", summary: "one broker, clean shutdowns and crashes during startup",
+		Weight: 3, Families: []Chance{
+			{BootCrash, 7, 8}, {Stop, 7, 8}, {Crash, 1, 2}, {SyncError, 1, 8}, {RedundantDamage, 1, 8}, {Net, 1, 2},
+		},
+	},
+	{
+		Name: "network", summary: "one broker, faults on client connections",
+		Weight: 4, Families: []Chance{{Net, 1, 1}, {Crash, 7, 8}},
+	},
+	{
+		Name: "clock", summary: "one broker, clocks that jump, stop or drift",
+		Weight: 2, Families: []Chance{{Clock, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}},
+	},
+	{
+		Name: "pauses", summary: "one broker, pauses of the process or of one worker",
+		Weight: 2, Families: []Chance{{Pause, 1, 1}, {Crash, 7, 8}, {Net, 1, 2}, {SlowDisk, 1, 4}},
+	},
+	{
+		Name: "boundaries", summary: "one broker, extreme configuration and request sizes",
+		Weight: 1, Families: []Chance{{Boundary, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}},
+	},
+	{
+		Name: "corruption", was: "rot", summary: "one broker, corrupt, truncated or deleted files",
+		Weight: 1, Families: []Chance{
+			{Crash, 1, 1}, {BitFlip, 1, 2}, {FatalDamage, 3, 4}, {Truncation, 1, 2}, {DirectDamage, 1, 2},
+			{JournalDamage, 1, 2},
+		},
+	},
+	{
+		Name: "disk-full", was: "full", summary: "one broker, a full disk",
+		Families: []Chance{{NoSpace, 1, 1}, {Crash, 1, 2}},
+	},
+	{
+		Name: "stale-restore", was: "older", summary: "one broker, files restored from an older copy",
+		Families: []Chance{{StaleRestore, 1, 1}, {Crash, 1, 2}},
+	},
+	{
+		Name: "all-faults", was: "all", summary: "one broker, all kinds of faults",
+		Weight: 4, Families: []Chance{
+			{Crash, 7, 8}, {Net, 1, 2}, {SlowDisk, 1, 3}, {ReadError, 1, 4}, {WriteError, 1, 4}, {Clock, 1, 3},
+			{Pause, 1, 3}, {Boundary, 1, 8}, {BitFlip, 1, 16}, {SyncError, 1, 8}, {BootCrash, 1, 4}, {Stop, 1, 4},
+			{RedundantDamage, 1, 4}, {NoSpace, 1, 8}, {StaleRestore, 1, 8}, {FatalDamage, 1, 16}, {Truncation, 1, 16},
+			{DirectDamage, 1, 16}, {RarePath, 1, 2},
+		},
+	},
+	{
+		Name: "quorum-calm", summary: "a cluster with unreplicated topics, no faults",
+		Weight: 1, Cluster: true,
+	},
+	{
+		Name: "quorum", summary: "a cluster with unreplicated topics: crashes, partitions, wiped disks",
+		Weight: 6, Cluster: true, Families: []Chance{
+			{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4},
+			{SlowDisk, 1, 4}, {Stop, 1, 4}, {Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 2}, {VoteCrash, 1, 3},
+			{RarePath, 1, 2},
+		},
+	},
+	{
+		Name: "quorum-all", summary: "like quorum, with disk errors too",
+		Weight: 8, Cluster: true, Families: []Chance{
+			{Crash, 7, 8}, {Partition, 1, 2}, {PeerNet, 1, 2}, {Net, 1, 4}, {Clock, 1, 4}, {Pause, 1, 4},
+			{SlowDisk, 1, 4}, {Stop, 1, 4}, {Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 4}, {VoteCrash, 1, 4},
+			{BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4},
+			{NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2},
+		},
+	},
+	{
+		Name: "replicas-calm", summary: "a cluster with replicated topics, no faults",
+		Weight: 1, Cluster: true, Replicated: true,
+	},
+	{
+		Name: "replicas", summary: "a cluster with replicated topics: crashes, partitions, wiped disks",
+		Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
+			{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3},
+			{Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8},
+			{Churn, 1, 2}, {RarePath, 1, 2}, {ReplicaCut, 1, 3},
+		},
+	},
+	{
+		Name: "replicas-all", summary: "like replicas, with disk errors too",
+		Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
+			{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Blackout, 1, 3}, {Wipe, 1, 3}, {PeerNet, 1, 2},
+			{Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8},
+			{VoteCrash, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
+			{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8}, {ReplicaDamage, 1, 4}, {Churn, 1, 6},
+			{RarePath, 1, 2}, {ReplicaCut, 1, 3},
+		},
+	},
+	{
+		Name: Disks, was: "disks", summary: "a cluster with several disks per broker, which fail or are replaced",
+		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+			{DiskLoss, 1, 1}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {Leader, 1, 4}, {Stop, 1, 4},
+			{BootCrash, 1, 4},
+		},
+	},
+	{
+		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
+		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+			{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
+		},
+	},
+	{
+		Name: "replicas-corruption", was: "replicas-rot",
+		summary: "a cluster with corruption on any disk, which must be detected",
+		Weight:  1, Cluster: true, Replicated: true, Families: []Chance{
+			{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},
+			{FatalDamage, 1, 3}, {Truncation, 1, 3}, {DirectDamage, 1, 4}, {StaleRestore, 1, 4},
+		},
+	},
+	{
+		Name: "replicas-bad-disk", summary: "a cluster with corruption on one disk, which must lose no data",
+		Weight: 3, Cluster: true, Replicated: true, BadDisk: true, Families: []Chance{
+			{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {LiveDamage, 1, 2},
+			{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4}, {JournalDamage, 1, 2},
+		},
+	},
+
+	{
+		Name: Compaction, summary: "one broker, compacted topics",
+		base: singleBroker, Features: Features{Compacted: true},
+	},
+	{
+		Name: CompactionCluster, summary: "a cluster, compacted topics",
+		base: replicatedCluster, Features: Features{Compacted: true},
+	},
+	{
+		Name: Policies, summary: "one broker, unusual topic configs, such as codecs and batch limits",
+		base: singleBroker, Features: Features{Policies: true}, vary: varyPolicies,
+	},
+	{
+		Name: PoliciesCluster, summary: "a cluster, codecs, large batches, throttles and unclean elections",
+		base: replicatedCluster, Features: Features{Policies: true}, vary: varyPolicies,
+	},
+	{
+		Name: Groups, summary: "one broker, consumer groups",
+		base: singleBroker, Features: Features{Groups: true},
+	},
+	{
+		Name: GroupsCluster, summary: "a cluster, consumer groups",
+		base: replicatedCluster, Features: Features{Groups: true},
+	},
+	{
+		Name: Transactions, summary: "one broker, exactly-once processing",
+		base: singleBroker, Features: Features{Transactions: true},
+	},
+	{
+		Name: TransactionsCluster, summary: "a cluster, exactly-once processing",
+		base: replicatedCluster, Features: Features{Transactions: true},
+	},
+	{
+		Name: Share, summary: "one broker, a share group with a dead-letter topic",
+		base: singleBroker, Features: Features{Share: true}, vary: varyShare,
+	},
+	{
+		Name: ShareCluster, summary: "a cluster, a share group with a dead-letter topic",
+		base: replicatedCluster, Features: Features{Share: true}, vary: varyShare,
+	},
+	{
+		Name: Tier, summary: "one broker, tiered storage with a faulty object store",
+		base: singleBroker, Features: Features{Tiered: true}, vary: varyTier,
+	},
+	{
+		Name: TierCluster, summary: "a cluster, tiered storage with a faulty object store",
+		base: replicatedCluster, Features: Features{Tiered: true}, vary: varyTier,
+	},
+	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
+}
 
 // mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
 var mix = []string{
@@ -44,142 +281,74 @@ var mix = []string{
 // mirrorOneIn is the share of seeds for which Mixed selects Mirror, whose runs are several times as long as others.
 const mirrorOneIn = 64
 
-// profiles lists all profiles. Most include crashes, because other faults matter most when volatile state is lost
-// too.
-var profiles = []Profile{
-	{Name: "calm", Weight: 1},
-	{Name: "crash", Weight: 4, Families: []Chance{{Crash, 1, 1}}},
-	{Name: "disk", Weight: 4, Families: []Chance{
-		{Crash, 7, 8}, {SlowDisk, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
-		{RedundantDamage, 1, 4}, {NoSpace, 1, 6},
-		{StaleRestore, 1, 4}, {FatalDamage, 1, 8}, {Net, 1, 4}, {JournalDamage, 1, 4}, {RarePath, 1, 2},
-	}},
-	{
-		Name: "starts", Weight: 3, Families: []Chance{{BootCrash, 7, 8}, {Stop, 7, 8}, {Crash, 1, 2}, {SyncError, 1, 8},
-			{RedundantDamage, 1, 8}, {Net, 1, 2}},
-	},
-	{Name: "network", Weight: 4, Families: []Chance{{Net, 1, 1}, {Crash, 7, 8}}},
-	{Name: "clock", Weight: 2, Families: []Chance{{Clock, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}}},
-	{Name: "pauses", Weight: 2, Families: []Chance{{Pause, 1, 1}, {Crash, 7, 8}, {Net, 1, 2}, {SlowDisk, 1, 4}}},
-	{Name: "boundaries", Weight: 1, Families: []Chance{{Boundary, 1, 1}, {Crash, 7, 8}, {Net, 1, 4}}},
-	{
-		Name: "rot", Weight: 1, Families: []Chance{{Crash, 1, 1}, {BitFlip, 1, 2}, {FatalDamage, 3, 4},
-			{Truncation, 1, 2}, {DirectDamage, 1, 2}, {JournalDamage, 1, 2}},
-	},
-	{Name: "full", Families: []Chance{{NoSpace, 1, 1}, {Crash, 1, 2}}},
-	{Name: "older", Families: []Chance{{StaleRestore, 1, 1}, {Crash, 1, 2}}},
-	{Name: "all", Weight: 4, Families: []Chance{
-		{Crash, 7, 8}, {Net, 1, 2}, {SlowDisk, 1, 3}, {ReadError, 1, 4}, {WriteError, 1, 4}, {Clock, 1, 3},
-		{Pause, 1, 3},
-		{Boundary, 1, 8}, {BitFlip, 1, 16}, {SyncError, 1, 8}, {BootCrash, 1, 4}, {Stop, 1, 4}, {RedundantDamage, 1, 4},
-		{NoSpace, 1, 8}, {StaleRestore, 1, 8},
-		{FatalDamage, 1, 16}, {Truncation, 1, 16}, {DirectDamage, 1, 16}, {RarePath, 1, 2},
-	}},
-	{Name: "quorum-calm", Weight: 1, Cluster: true},
-	{Name: "quorum", Weight: 6, Cluster: true, Families: []Chance{
-		{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4},
-		{Wipe, 1, 4}, {Swap, 1, 8},
-		{Leader, 1, 2}, {VoteCrash, 1, 3}, {RarePath, 1, 2},
-	}},
-	{Name: "quorum-all", Weight: 8, Cluster: true, Families: []Chance{
-		{Crash, 7, 8}, {Partition, 1, 2}, {PeerNet, 1, 2}, {Net, 1, 4}, {Clock, 1, 4}, {Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4},
-		{Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 4}, {VoteCrash, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4},
-		{WriteError, 1, 4}, {SyncError, 1, 4},
-		{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2},
-	}},
-	{Name: "replicas-calm", Weight: 1, Cluster: true, Replicated: true},
-	{Name: "replicas", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
-		{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3},
-		{Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8}, {Churn, 1, 2}, {RarePath, 1, 2},
-		{ReplicaCut, 1, 3},
-	}},
-	{Name: "replicas-all", Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
-		{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Blackout, 1, 3}, {Wipe, 1, 3}, {PeerNet, 1, 2},
-		{Pause, 1, 4}, {SlowDisk, 1, 4},
-		{Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8}, {VoteCrash, 1, 4}, {BootCrash, 1, 4},
-		{ReadError, 1, 4},
-		{WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8},
-		{ReplicaDamage, 1, 4}, {Churn, 1, 6}, {RarePath, 1, 2}, {ReplicaCut, 1, 3},
-	}},
-	{Name: Disks, Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
-		{DiskLoss, 1, 1}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {Leader, 1, 4}, {Stop, 1, 4},
-		{BootCrash, 1, 4},
-	}},
-	{Name: Upgrade, Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
-		{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
-	}},
-	{Name: "replicas-rot", Weight: 1, Cluster: true, Replicated: true, Families: []Chance{
-		{Crash, 3, 4}, {Replica, 1, 4}, {Partition, 1, 4}, {SlowDisk, 1, 4}, {ReplicaDamage, 1, 4}, {BitFlip, 1, 3},
-		{FatalDamage, 1, 3}, {Truncation, 1, 3}, {DirectDamage, 1, 4}, {StaleRestore, 1, 4},
-	}},
-	{Name: "replicas-bad-disk", Weight: 3, Cluster: true, Replicated: true, BadDisk: true, Families: []Chance{
-		{Crash, 1, 2}, {Replica, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4}, {LiveDamage, 1, 2},
-		{BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4}, {JournalDamage, 1, 2},
-	}},
+func drawFromMix(seed uint64) string {
+	r := NewRand(seed, StreamProfile, 26)
+	if r.Below(1, mirrorOneIn) == 0 {
+		return Mirror
+	}
+	return mix[r.Below(0, len(mix))]
 }
 
-// Profiles returns the valid profile names, the default first.
+// Profiles returns the profile names, the default first.
 func Profiles() []string {
-	names := []string{Mixed, AnySingle, AnyCluster, Compaction, CompactionCluster, Groups, GroupsCluster, Transactions,
-		TransactionsCluster}
-	names = append(names, Policies, PoliciesCluster)
-	names = append(names, Share, ShareCluster, Tier, TierCluster, Mirror)
+	names := make([]string, len(profiles))
 	for i := range profiles {
-		names = append(names, profiles[i].Name)
+		names[i] = profiles[i].Name
 	}
 	return names
 }
 
-// ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle.
-func ProfileOf(seed uint64, name string) (Profile, bool) {
-	if name == Mixed {
-		r := NewRand(seed, StreamProfile, 26)
-		name = mix[r.Below(0, len(mix))]
-		if r.Below(1, mirrorOneIn) == 0 {
-			name = Mirror
-		}
-	}
-	if name == Mirror {
-		return Profile{Name: Mirror}, true
-	}
-	if name == "" || name == AnySingle || name == AnyCluster {
-		return drawProfile(seed, name == AnyCluster), true
-	}
-	if name == Policies || name == PoliciesCluster {
-		p := drawBaseProfile(seed, name, name == PoliciesCluster)
-		p.Policies, p.Compacted = true, seed%8 == 0
-		return p, true
-	}
-	if name == Compaction || name == CompactionCluster {
-		p := drawBaseProfile(seed, name, name == CompactionCluster)
-		p.Compacted = true
-		return p, true
-	}
-	if name == Transactions || name == TransactionsCluster {
-		p := drawBaseProfile(seed, name, name == TransactionsCluster)
-		p.Transactions = true
-		return p, true
-	}
-	if name == Tier || name == TierCluster {
-		return drawTierProfile(seed, name), true
-	}
-	if name == Share || name == ShareCluster {
-		return drawShareProfile(seed, name), true
-	}
-	if name == Groups || name == GroupsCluster {
-		p := drawBaseProfile(seed, name, name == GroupsCluster)
-		p.Groups = true
-		return p, true
-	}
+// DescribeProfiles returns an indented line of help for each profile, without a final newline.
+func DescribeProfiles() string {
+	lines := make([]string, len(profiles))
 	for i := range profiles {
-		if profiles[i].Name == name {
-			return profiles[i], true
-		}
+		lines[i] = fmt.Sprintf("  %-22s %s", profiles[i].Name, profiles[i].summary)
 	}
-	return Profile{}, false
+	return strings.Join(lines, "\n")
+}
+
+// ProfileOf resolves a profile name for a seed and reports whether the name is valid. "" means AnySingle. The earlier
+// name of a renamed profile is valid too.
+func ProfileOf(seed uint64, name string) (Profile, bool) {
+	if name == "" {
+		name = AnySingle
+	}
+	i := slices.IndexFunc(profiles, func(p Profile) bool { return p.Name == name || p.was == name })
+	if i < 0 {
+		return Profile{}, false
+	}
+	row := &profiles[i]
+	var p Profile
+	switch row.base {
+	case ownFaults:
+		return *row, true
+	case anyOfMix:
+		return ProfileOf(seed, drawFromMix(seed))
+	case singleBroker:
+		p = drawProfile(seed, false)
+	case anyCluster:
+		p = drawProfile(seed, true)
+	case replicatedCluster:
+		p = drawReplicatedProfile(seed)
+	}
+	if row.Features != (Features{}) {
+		p.Name = row.Name
+		p.Weight = 0
+		p.Features = row.Features
+	}
+	if row.vary != nil {
+		row.vary(&p, seed)
+	}
+	return p, true
+}
+
+func drawReplicatedProfile(seed uint64) Profile {
+	p := drawProfile(seed, true)
+	retries := NewRand(seed, StreamProfile, 35).Seq()
+	for !p.Replicated {
+		p = drawProfile(retries.Next(), true)
+	}
+	return p
 }
 
 func drawProfile(seed uint64, cluster bool) Profile {

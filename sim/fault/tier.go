@@ -6,13 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// These names select a profile by seed, like AnySingle and AnyCluster, and make the topics tiered. Some runs have
-// transactions, a share group or unclean elections.
-const (
-	Tier        = "tier"
-	TierCluster = "tier-clusters" // only the profiles with replicated topics
-)
-
 // TierLimits configures tiered storage and the object store of a run.
 type TierLimits struct {
 	IntervalMs int64      `json:"interval_ms"`
@@ -42,13 +35,15 @@ type TieredTopic struct {
 	Lagged     bool   `json:"lagged,omitempty"`  // segments are uploaded only when local retention needs it
 }
 
-func drawTierProfile(seed uint64, name string) Profile {
-	p, variant := drawBaseProfile(seed, name, name == TierCluster), NewRand(seed, StreamProfile, 130).Below(0, 8)
-	p.Tiered, p.Transactions, p.Share, p.Policies = true, variant < 2, variant == 2, variant == 3 || variant == 4
+// varyTier adds transactions, a share group, topic policies or unclean elections to some runs.
+func varyTier(p *Profile, seed uint64) {
+	variant := NewRand(seed, StreamProfile, 130).Below(0, 8)
+	p.Transactions = variant < 2
+	p.Share = variant == 2
+	p.Policies = variant == 3 || variant == 4
 	if variant == 5 && p.Cluster && !p.BadDisk {
 		p.Families = append(slices.Clone(p.Families), Chance{StaleLeader, 1, 1})
 	}
-	return p
 }
 
 // DrawTiering makes all topics that are not compacted tiered, with sizes that give many objects in a short run.

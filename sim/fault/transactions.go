@@ -7,13 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// These names select the faults by seed, like AnySingle and AnyCluster. Transactional clients replace the producers
-// and consumers.
-const (
-	Transactions        = "transactions"
-	TransactionsCluster = "transactions-clusters" // only the profiles with replicated topics
-)
-
 // Transactor is the role of a client that runs transactions and reads with read_committed.
 const Transactor = "transactor"
 

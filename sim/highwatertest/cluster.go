@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -20,13 +21,12 @@ var ErrNotFired = errors.New("never fired")
 
 // Violation reports a bug in Highwater: the brokers violated an invariant or did not recover from the faults.
 type Violation struct {
-	Invariant string // an ID from docs/internals/invariants.md, such as "O1", or a name such as "liveness"
+	Invariant property.Name // such as property.LostRecord or property.Liveness
 	Detail    string
 }
 
 func (v *Violation) Error() string {
-	return fmt.Sprintf("the brokers violated %s (%s), which is a bug in Highwater: %s",
-		world.DescribeChecker(v.Invariant).Name, v.Invariant, v.Detail)
+	return fmt.Sprintf("the brokers violated %s, which is a bug in Highwater: %s", v.Invariant, v.Detail)
 }
 
 // TB is the part of *testing.T, *testing.B and *rapid.T that New uses.
@@ -116,7 +116,7 @@ func (c *Cluster) boot() (err error) {
 		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Hooks: c.checkers.Hooks(),
 		DropResponse: c.faults.dropResponse,
 	})
-	if checker, text := c.world.Failure(); checker == world.InvalidPlan {
+	if checker, text := c.world.Failure(); checker == property.InvalidPlan {
 		return errors.New(text)
 	}
 	c.faults = injector{world: c.world, seed: c.cfg.Seed, emit: c.emit, next: event.Never}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
 
@@ -30,20 +31,24 @@ func TestMutants_FailClose(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		bug       mutant.ID
-		invariant string
+		invariant property.Name
 		minISR    string
 		brokers   int
 		run       func(*testing.T, *ht.Cluster)
 	}{
-		{mutant.AckBeforeFlush, "O9", "1", 1, send},
-		{mutant.AckAtHandover, "O9", "2", 3, deposed},
-		{mutant.AckAtHandover, "O1", "1", 3, deposed},
-		{mutant.AckAtHandover, "O5", "1", 3, func(t *testing.T, c *ht.Cluster) { deposed(t, c); send(t, c) }},
-		{mutant.ProducersUncopied, "O11", "2", 3, func(t *testing.T, c *ht.Cluster) {
+		{mutant.AckBeforeFlush, property.DurableBeforeAck, "1", 1, send},
+		{mutant.AckAtHandover, property.DurableBeforeAck, "2", 3, deposed},
+		{mutant.AckAtHandover, property.LostRecord, "1", 3, deposed},
+		{mutant.AckAtHandover, property.StableOffsets, "1", 3, func(t *testing.T, c *ht.Cluster) {
+			deposed(t,
+				c)
+			send(t, c)
+		}},
+		{mutant.ProducersUncopied, property.Idempotence, "2", 3, func(t *testing.T, c *ht.Cluster) {
 			c.Inject(ht.DropResponse(kmsg.Produce).For(time.Second), ht.Kill(leader).After(time.Second/2))
 			send(t, c)
 		}},
-		{mutant.ReadUncommitted, "O14", "2", 3, func(t *testing.T, c *ht.Cluster) {
+		{mutant.ReadUncommitted, property.CommittedReads, "2", 3, func(t *testing.T, c *ht.Cluster) {
 			client := newClient(t, c, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
 			produce(client, 1)
 			time.Sleep(time.Second)
@@ -53,7 +58,7 @@ func TestMutants_FailClose(t *testing.T) {
 			defer cancel()
 			newClient(t, c, kgo.ConsumeTopics("orders")).PollFetches(ctx)
 		}},
-		{mutant.TxnReadsUnstable, "O80", "2", 3, func(t *testing.T, c *ht.Cluster) {
+		{mutant.TxnReadsUnstable, property.AbortedRead, "2", 3, func(t *testing.T, c *ht.Cluster) {
 			send(t, c)
 			client := newClient(t, c, kgo.TransactionalID("t"))
 			must(0, client.BeginTransaction())
@@ -61,7 +66,7 @@ func TestMutants_FailClose(t *testing.T) {
 			newClient(t, c, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted())).PollFetches(
 				t.Context())
 		}},
-		{mutant.GroupCommitUnwritten, "O52", "2", 3, func(t *testing.T, c *ht.Cluster) {
+		{mutant.GroupCommitUnwritten, property.CommittedOffsets, "2", 3, func(t *testing.T, c *ht.Cluster) {
 			offsets := kadm.OffsetsList{{Topic: "orders", At: 7}}.Offsets()
 			must(kadm.NewClient(newClient(t, c)).CommitOffsets(t.Context(), "g", offsets))
 		}},

@@ -23,7 +23,8 @@ func createTopic(w *world.External, name string, partitions int) error {
 		return fmt.Errorf("create topic %q: the broker closed the connection", name)
 	}
 	if t := resp.Topics[0]; t.ErrorCode != 0 {
-		return fmt.Errorf("create topic %q: error %d: %s", name, t.ErrorCode, *cmp.Or(t.ErrorMessage, new("")))
+		return fmt.Errorf("create topic %q: error %s: %s", name, event.Code(t.ErrorCode),
+			*cmp.Or(t.ErrorMessage, new("")))
 	}
 	return nil
 }

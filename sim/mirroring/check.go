@@ -6,22 +6,16 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
-// gapChecker watches the target's appends for skipped offsets, which a later trim would hide from readers (O141).
-type gapChecker struct{ *run }
-
-// Stepped implements event.Observer.
-func (*gapChecker) Stepped(*event.Event, []event.Effect) {}
-
-// Trimming implements event.Observer.
-func (*gapChecker) Trimming(event.TP, int64) {}
-
-// Applying implements event.Observer.
-func (*gapChecker) Applying([]byte) {}
-
-// Saved implements event.Observer.
-func (*gapChecker) Saved(event.Machine, any) {}
+// gapChecker watches the target's appends for skipped offsets, which a later trim would hide from readers
+// (mirror-skips).
+type gapChecker struct {
+	world.NopObserver
+	*run
+}
 
 // Appending implements event.Observer.
 func (c *gapChecker) Appending(tp event.TP, batch []byte) {
@@ -30,7 +24,8 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 		return
 	}
 	if t := c.target.topic(logTopic); t != nil && t.ID == tp.Topic && !c.maySkip(tp.Partition, b.NextOffset()) {
-		c.fail("O141", "%s-%d: the copy skips offsets [%d, %d)", t.Name, tp.Partition, b.BaseOffset(), b.NextOffset())
+		c.fail(property.MirrorSkips, "%s-%d: the copy skips offsets [%d, %d)", t.Name, tp.Partition, b.BaseOffset(),
+			b.NextOffset())
 	}
 }
 
@@ -51,7 +46,8 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 	copied.end = min(got.end, limit)
 	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool { return e.offset >= copied.end })
 	if got.start > l.deleted {
-		a.fail("O141", "%s starts at offset %d, but the source has deleted only up to %d", at, got.start, l.deleted)
+		a.fail(property.MirrorSkips, "%s starts at offset %d, but the source has deleted only up to %d", at, got.start,
+			l.deleted)
 	}
 	if running && got.start == 0 { // a copy begins with a filler, which it trims a moment later
 		copied.start = min(got.end, l.deleted)
@@ -72,15 +68,16 @@ func (a *actor) checkCopy(at place, limit int64) *contents {
 
 // compare returns the violated checker and a description, unless got is a valid copy of a prefix of history. If
 // forced is set, a promotion has aborted the transactions that are open at the end of got.
-func compare(got *contents, history []entry, compacted, forced bool) (checker, text string) {
+func compare(got *contents, history []entry, compacted, forced bool) (checker property.Name, text string) {
 	if got.end > int64(len(history)) {
-		return "O140", fmt.Sprintf("ends at offset %d, but the source has committed only %d", got.end, len(history))
+		return property.MirrorPrefix, fmt.Sprintf("ends at offset %d, but the source has committed only %d", got.end,
+			len(history))
 	}
 	has := make([]bool, got.end)
 	for _, e := range got.records {
 		has[e.offset] = true
 		if e != history[e.offset] {
-			return "O140", fmt.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
+			return property.MirrorPrefix, fmt.Sprintf("has %+v, but the source has %+v", e, history[e.offset])
 		}
 	}
 	aborted, superseded := classify(history)
@@ -95,9 +92,10 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker, t
 		first, inTxn := open[e.producer]
 		switch {
 		case !has[at] && !compacted:
-			return "O141", fmt.Sprintf("lacks offset %d", at)
+			return property.MirrorSkips, fmt.Sprintf("lacks offset %d", at)
 		case e.marker && !has[at] && inTxn:
-			return "O142", fmt.Sprintf("has a transaction at offset %d, but not its marker at %d", first, at)
+			return property.MirrorTombstones, fmt.Sprintf("has a transaction at offset %d, but not its marker at %d",
+				first, at)
 		case e.marker:
 			delete(open, e.producer)
 			continue
@@ -108,9 +106,10 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker, t
 			delete(values, e.key)
 		case superseded[at]:
 		case !e.tombstone:
-			return "O141", fmt.Sprintf("lacks offset %d, the latest value of key %s", at, e.key)
+			return property.MirrorSkips, fmt.Sprintf("lacks offset %d, the latest value of key %s", at, e.key)
 		case holds:
-			return "O142", fmt.Sprintf("has key %s at offset %d, but not its tombstone at %d", e.key, value, at)
+			return property.MirrorTombstones, fmt.Sprintf("has key %s at offset %d, but not its tombstone at %d",
+				e.key, value, at)
 		}
 		if has[at] && e.producer >= 0 {
 			open[e.producer] = at
@@ -156,7 +155,7 @@ func (c *cluster) highWatermark(at place) (end int64, known bool) {
 	return end, known
 }
 
-// checkOffsets compares the target's offsets of the source's group with the ends of the copies (O144).
+// checkOffsets compares the target's offsets of the source's group with the ends of the copies (mirror-offsets).
 func (a *actor) checkOffsets() {
 	offsets := a.offsets(a.target, sourceGroup)
 	for _, at := range a.target.places(logTopic) {
@@ -169,7 +168,7 @@ func (a *actor) checkOffsets() {
 		end, _ := a.target.highWatermark(at) // a deposed leader's response may be lower
 		if found && latest != nil && latest.Partitions[0].Code == event.CodeNone &&
 			o.Offset > max(end, latest.Partitions[0].Offset) {
-			a.fail("O144", "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)
+			a.fail(property.MirrorOffsets, "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)
 		}
 	}
 }

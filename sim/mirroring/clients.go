@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 )
 
@@ -118,7 +119,7 @@ func (a *actor) transactOnce(id string, p *kmsg.InitProducerIDResponse, pick fun
 // abortHanging aborts the open transactions of a source partition, as an operator does once an unclean election has
 // lost their markers (KIP-664). The producers must have stopped.
 func (a *actor) abortHanging(at place) {
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		leader := a.source.leader(at.topic, at.partition)
 		resp := request[*kmsg.DescribeProducersResponse](a, a.source, leader, &kmsg.DescribeProducersRequest{
 			Topics: []kmsg.DescribeProducersRequestTopic{{Topic: at.topic, Partitions: []int32{at.partition}}},
@@ -230,7 +231,7 @@ func (a *actor) read(c *cluster, at place) *contents {
 // admin repeats a request at any broker until it succeeds. code extracts the result, and done lists the errors that
 // mean that an earlier attempt has succeeded.
 func admin[R kmsg.Response](a *actor, c *cluster, req kmsg.Request, code func(R) int16, done ...event.Code) {
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		got := noResponse
 		if resp, ok := a.exchange(c.Dial, a.rand.IntN(brokers), req).(R); ok {
 			got = event.Code(code(resp))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -16,19 +17,19 @@ func TestMutants_AreKilled(t *testing.T) {
 	for _, c := range []struct {
 		bug      mutant.ID
 		scenario mirroring.Scenario
-		checker  string
+		checker  property.Name
 	}{
-		{mutant.MirrorForgetsEpoch, mirroring.Truncated, "O140"},
-		{mutant.MirrorIgnoresDivergence, mirroring.Truncated, "O140"},
-		{mutant.MirrorSkipsDeleted, mirroring.RecordsLost, "O141"},
-		{mutant.MirrorMissesTombstones, mirroring.TombstoneLost, "O142"},
-		{mutant.MirrorSkipsMarkers, mirroring.RecordsLost, "O142"},
-		{mutant.MirrorWritable, mirroring.Promoted, "O143"},
-		{mutant.MirrorOffsetsUnclamped, mirroring.Promoted, "O144"},
-		{mutant.MirrorRewindsLocal, mirroring.Promoted, "O144"},
-		{mutant.MirrorPromotesEarly, mirroring.Promoted, "O145"},
-		{mutant.MirrorKeepsProducers, mirroring.Forced, "O146"},
-		{mutant.MirrorLeavesOpen, mirroring.Forced, "O146"},
+		{mutant.MirrorForgetsEpoch, mirroring.Truncated, property.MirrorPrefix},
+		{mutant.MirrorIgnoresDivergence, mirroring.Truncated, property.MirrorPrefix},
+		{mutant.MirrorSkipsDeleted, mirroring.RecordsLost, property.MirrorSkips},
+		{mutant.MirrorMissesTombstones, mirroring.TombstoneLost, property.MirrorTombstones},
+		{mutant.MirrorSkipsMarkers, mirroring.RecordsLost, property.MirrorTombstones},
+		{mutant.MirrorWritable, mirroring.Promoted, property.MirrorReadOnly},
+		{mutant.MirrorOffsetsUnclamped, mirroring.Promoted, property.MirrorOffsets},
+		{mutant.MirrorRewindsLocal, mirroring.Promoted, property.MirrorOffsets},
+		{mutant.MirrorPromotesEarly, mirroring.Promoted, property.PromotionComplete},
+		{mutant.MirrorKeepsProducers, mirroring.Forced, property.PromotionWritable},
+		{mutant.MirrorLeavesOpen, mirroring.Forced, property.PromotionWritable},
 	} {
 		t.Run(c.bug.String(), func(t *testing.T) {
 			for i := range uint64(budget) {

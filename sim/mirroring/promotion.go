@@ -8,10 +8,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 func (s *scenario) awaitPromoted(a *actor) {
-	a.retry("O147", func() string {
+	a.retry(property.MirrorProgress, func() string {
 		if s.isPromoted() {
 			return ""
 		}
@@ -28,7 +29,7 @@ func (s *scenario) promote(a *actor) {
 	s.write(a, last, a.rand.Int32N(20), a.fill)
 	s.write(a, place{logTopic, 2}, a.rand.Int32N(500), a.fill) // the group's offsets do not show this backlog
 	ends := s.sourceEnds()
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		if !a.commit(s.source, sourceGroup, last, ends[last]) {
 			return "the source rejects commits"
 		}
@@ -41,7 +42,7 @@ func (s *scenario) promote(a *actor) {
 	s.awaitPromoted(a)
 	s.checkComplete(a, s.sourceEnds())
 	var want, got map[place]event.PartitionOffset
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		want, got = a.offsets(s.source, sourceGroup), a.offsets(s.target, sourceGroup)
 		if want == nil || got == nil {
 			return "the group's offsets cannot be read"
@@ -50,7 +51,8 @@ func (s *scenario) promote(a *actor) {
 	})
 	for _, at := range s.places(s.source) {
 		if want[at] != got[at] {
-			s.fail("O145", "%s: the group's offset is %+v, but %+v in the source", at, got[at], want[at])
+			s.fail(property.PromotionComplete, "%s: the group's offset is %+v, but %+v in the source", at, got[at],
+				want[at])
 		}
 	}
 	s.checkWritable(a)
@@ -68,26 +70,28 @@ func (s *scenario) promoteLive(a *actor) {
 	s.checkWritable(a)
 }
 
-// checkComplete checks that the copies reach the given ends, and have the source's configs (O145).
+// checkComplete checks that the copies reach the given ends, and have the source's configs (promotion-complete).
 func (s *scenario) checkComplete(a *actor, ends map[place]int64) {
 	for _, at := range s.places(s.source) {
 		if s.target.leader(at.topic, at.partition) < 0 && !slices.Contains(s.places(s.target), at) {
-			s.fail("O145", "%s does not exist in the target", at)
+			s.fail(property.PromotionComplete, "%s does not exist in the target", at)
 		}
 		if got := s.mustCheckCopy(a, at, math.MaxInt64); got.end < ends[at] {
-			s.fail("O145", "%s ends at offset %d, but the source had reached %d", at, got.end, ends[at])
+			s.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end,
+				ends[at])
 		}
 		for _, c := range s.source.LatestImage().Configs(event.ResourceTopic, at.topic) {
 			local := c.Key == "min.insync.replicas" || c.Key == metadata.UncleanElection
 			if slices.Contains(s.target.LatestImage().Configs(event.ResourceTopic, at.topic), c) == local {
-				s.fail("O145", "topic %s: config %s=%s is copied: %t", at.topic, c.Key, c.Value, local)
+				s.fail(property.PromotionComplete, "topic %s: config %s=%s is copied: %t", at.topic, c.Key, c.Value,
+					local)
 			}
 		}
 	}
 }
 
 func (s *scenario) mustCheckCopy(a *actor, at place, limit int64) (got *contents) {
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		got = a.checkCopy(at, limit)
 		if got == nil {
 			return fmt.Sprintf("%s cannot be read", at)
@@ -104,7 +108,7 @@ func (s *scenario) force(a *actor) {
 	s.stopClients(a)
 	ends := map[place]int64{}
 	for _, at := range s.places(s.target) {
-		a.retry("O147", func() string {
+		a.retry(property.MirrorProgress, func() string {
 			c := a.checkpoint(at)
 			ends[at] = c.End
 			if !c.Paused || !c.Settled {
@@ -123,18 +127,20 @@ func (s *scenario) force(a *actor) {
 		if slices.ContainsFunc(got.records, func(e entry) bool {
 			return e.offset >= ends[at] && e.key != localKey && (!e.marker || e.commit)
 		}) {
-			s.fail("O146", "%s has records of the source after its reported end, offset %d", at, ends[at])
+			s.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at,
+				ends[at])
 		}
 	}
 }
 
 const localKey = "local"
 
-// checkWritable writes to each promoted partition, and waits until read_committed consumers can see that (O146).
+// checkWritable writes to each promoted partition, and waits until read_committed consumers can see that
+// (promotion-writable).
 func (s *scenario) checkWritable(a *actor) {
 	for _, at := range s.places(s.target) {
 		base := int64(-1)
-		a.retry("O146", func() string {
+		a.retry(property.PromotionWritable, func() string {
 			if base < 0 {
 				w := record.NewBuilder()
 				w.Add(startMs, []byte(localKey), []byte(localKey))

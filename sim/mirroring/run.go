@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/sim/check"
@@ -74,7 +75,7 @@ func Run(seed uint64, opt world.Options) *Result {
 		}
 		r.resumeActors()
 		if r.now > timeLimit {
-			r.fail("liveness", "the scenario has not ended")
+			r.fail(property.Liveness, "the scenario has not ended")
 		}
 	}
 	for _, a := range r.actors {
@@ -132,7 +133,7 @@ func (r *run) adoptFailure(c *cluster) {
 }
 
 // fail ends the run. Only the first failure is kept.
-func (r *run) fail(checker, format string, args ...any) {
+func (r *run) fail(checker property.Name, format string, args ...any) {
 	if r.Checker == "" {
 		r.Verdict, r.Checker = world.VerdictFail, checker
 		r.Text = fmt.Sprintf(format, args...) + fmt.Sprintf("; at %s in scenario %s", r.now, r.Scenario)
@@ -171,7 +172,7 @@ func (r *run) spawn(body func(*actor)) *actor {
 	a.resume, a.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			if p := recover(); p != nil && p != any(errEnded) {
-				r.fail("panic", "%v", p)
+				r.fail(property.Panic, "%v", p)
 			}
 		}()
 		a.yield = yield
@@ -205,7 +206,7 @@ func (a *actor) sleep(d event.Time) {
 }
 
 // retry calls try until it returns "". If that takes too long, the last result becomes a failure of the checker.
-func (a *actor) retry(checker string, try func() (obstacle string)) {
+func (a *actor) retry(checker property.Name, try func() (obstacle string)) {
 	for deadline := a.now + 60*event.Second; ; a.sleep(100 * ms) {
 		obstacle := try()
 		if obstacle == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -199,10 +200,10 @@ func (s *scenario) inspect(a *actor) {
 	if s.Scenario != PromotedLive && s.Scenario != Forced { // there, a promotion could overtake these requests
 		a.checkCopy(at, math.MaxInt64)
 		if _, code := a.produce(s.target, at, a.fill(record.NewBuilder()), nil); code == event.CodeNone {
-			s.fail("O143", "%s has accepted a client's batch", at)
+			s.fail(property.MirrorReadOnly, "%s has accepted a client's batch", at)
 		}
 		if a.deleteRecords(s.target, at, event.HighWatermark) == event.CodeNone {
-			s.fail("O143", "%s has accepted DeleteRecords", at)
+			s.fail(property.MirrorReadOnly, "%s has accepted DeleteRecords", at)
 		}
 	}
 	a.checkOffsets()
@@ -210,7 +211,7 @@ func (s *scenario) inspect(a *actor) {
 	if !s.moved {
 		s.moved = a.commit(s.target, movedGroup, first, movedOffset)
 	} else if o, ok := a.offsets(s.target, movedGroup)[first]; ok && o.Offset != movedOffset {
-		s.fail("O144", "%s: a local consumer committed offset %d, but its offset is now %d",
+		s.fail(property.MirrorOffsets, "%s: a local consumer committed offset %d, but its offset is now %d",
 			first, movedOffset, o.Offset)
 	}
 }
@@ -218,7 +219,7 @@ func (s *scenario) inspect(a *actor) {
 func (s *scenario) endChaos(a *actor) {
 	s.chaos = false
 	a.await(func() bool { return s.running() <= writers })
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		for _, c := range []*cluster{s.source, s.target} {
 			for _, at := range s.places(c) {
 				if p := c.topic(at.topic).Partition(at.partition); len(p.ISR) < len(p.Replicas) {
@@ -240,7 +241,7 @@ func (s *scenario) running() int {
 
 func (s *scenario) stopClients(a *actor) {
 	s.writing, s.chaos = false, false
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		if s.running() > 0 {
 			return "the source's clients cannot finish"
 		}
@@ -257,14 +258,14 @@ func (s *scenario) sourceEnds() map[place]int64 {
 	return ends
 }
 
-// awaitCaughtUp waits until the target reports everything that the source has now (O147).
+// awaitCaughtUp waits until the target reports everything that the source has now (mirror-progress).
 func (s *scenario) awaitCaughtUp(a *actor) {
 	ends := s.sourceEnds()
 	for _, at := range s.places(s.source) {
-		a.retry("O147", func() string {
+		a.retry(property.MirrorProgress, func() string {
 			c := a.checkpoint(at)
 			if c.State == mirror.Stopped {
-				s.fail("O147", "%s has stopped without cause: %s", at, c.Reason)
+				s.fail(property.MirrorProgress, "%s has stopped without cause: %s", at, c.Reason)
 			}
 			if c.State != mirror.Copying || c.End < ends[at] {
 				return fmt.Sprintf("%s has not reached offset %d: %+v", at, ends[at], c)
@@ -279,7 +280,7 @@ func (s *scenario) awaitStopped(a *actor, topic, reason string) {
 	at := place{topic, 0}
 	for round := range 2 {
 		since := startMs + int64(s.now/ms) + 100
-		a.retry("O147", func() string {
+		a.retry(property.MirrorProgress, func() string {
 			a.checkCopy(at, math.MaxInt64)
 			c := a.checkpoint(at)
 			if c.State != mirror.Stopped || !strings.Contains(c.Reason, reason) || c.WrittenMs < since {
@@ -307,7 +308,7 @@ func (s *scenario) restartLeader(a *actor, at place) {
 // write appends records to the source until the partition has n more.
 func (s *scenario) write(a *actor, at place, n int32, fill func(*record.Builder) record.Batch) {
 	for n > 0 {
-		a.retry("liveness", func() string {
+		a.retry(property.Liveness, func() string {
 			b := fill(record.NewBuilder())
 			if _, code := a.produce(s.source, at, b, nil); code != event.CodeNone {
 				return fmt.Sprintf("%s in the source rejects writes with %d", at, code)
@@ -325,7 +326,7 @@ func (s *scenario) breakSource(a *actor) (topic, reason string) {
 	case RecordsLost:
 		s.outageUntil = event.Never
 		s.write(a, place{logTopic, 0}, 10, a.fill)
-		a.retry("liveness", func() string {
+		a.retry(property.Liveness, func() string {
 			if code := a.deleteRecords(s.source, place{logTopic, 0}, event.HighWatermark); code != event.CodeNone {
 				return fmt.Sprintf("DeleteRecords fails with %d", code)
 			}
@@ -388,7 +389,7 @@ func (s *scenario) loseTombstone(a *actor) {
 	a.sleep(2 * event.Second) // for the config to be copied
 	s.outageUntil = event.Never
 	put(nil)
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		s.write(a, at, 10, a.fill)
 		if got := a.read(s.source, at); got == nil || slices.ContainsFunc(got.records, func(e entry) bool {
 			return e.key == "victim"

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // maySkip reports whether the copy of a partition of logTopic may skip the offsets before next.
@@ -14,13 +15,13 @@ func (r *run) maySkip(partition int32, next int64) bool {
 }
 
 // skipDeleted lets the first partition of logTopic continue after its deleted records. They include every marker that
-// the copy lacks, and yet no transaction may stay open (O142).
+// the copy lacks, and yet no transaction may stay open (mirror-tombstones).
 func (s *scenario) skipDeleted(a *actor) {
 	at := place{logTopic, 0}
 	s.stopClients(a)
 	s.write(a, at, 10, a.fill)
 	var end int64
-	a.retry("liveness", func() string {
+	a.retry(property.Liveness, func() string {
 		got := a.read(s.source, at)
 		if got == nil || got.stable < got.end {
 			return "the source has an open transaction"
@@ -34,14 +35,14 @@ func (s *scenario) skipDeleted(a *actor) {
 	a.configure(s.target, event.ResourceMirror, mirrorName, metadata.MirrorSkipDeleted, logTopic)
 	a.sleep(a.between(0, 300*ms))
 	s.injectFault(a, s.target)
-	a.retry("O147", func() string {
+	a.retry(property.MirrorProgress, func() string {
 		if got := a.read(s.target, at); got == nil || got.start < end {
 			return fmt.Sprintf("%s has not skipped to offset %d: %+v", at, end, a.checkpoint(at))
 		}
 		return ""
 	})
 	s.write(a, at, 10, a.fill)
-	a.retry("O142", func() string {
+	a.retry(property.MirrorTombstones, func() string {
 		if got := a.read(s.target, at); got == nil || got.stable <= end {
 			return fmt.Sprintf("%s has an open transaction from before offset %d", at, end)
 		}

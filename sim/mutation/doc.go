@@ -4,8 +4,8 @@
 //	sweep with the mutant --> first black-box failure --> rerun without it --passes--> mutant killed
 //	                                                                       \--fails---> real bug
 //
-// Only black-box checkers can kill a mutant: those that see what clients see, or check durability at the time of an
-// acknowledgement. Assertions in the core catch many mutants sooner and are reported separately.
+// Only black-box checkers can kill a mutant: those whose property has KillsMutants set. Assertions in the core catch
+// many mutants sooner and are reported separately.
 //
 // The budget is a number of seeds, taken in order, so the result is the same on every machine.
 //

@@ -7,38 +7,22 @@ import (
 	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/sweep"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// blackBox lists the checkers that can kill a mutant. "liveness" is visible as a client that waits forever or a
-// shutdown that hangs. O18 is visible in Metadata as a leaderless or permanently under-replicated partition.
-var blackBox = []string{
-	"O1", "O2", "O5", "O9", "O11", "O14", "O15", "O18", "O24", "O25", "O26", "O30", "O31", "O32", "O34", "O38", "halt",
-	"liveness", "protocol", "O55", "O56", "O57",
-	// The reference model is independent of the core's assertions, and stops a run before clients see the effect.
-	"O50", "O51", "O52", "O75", "O76", "O77",
-	"O60", "O61", "O62", "O63", "O64", "O65", "O66", "O67", "O68", "O69", "O90", "O91", "O92",
-	"O105", "O106",
-	"O80", "O81", "O82", "O83", "O84", "O85", "O86",
-	"O100", "O101",
-	"O120", "O121", "O122", "O123", "O124",
-	"O130", "O131", "O132", "O133", "O134", "O135", "O136",
-	"O140", "O141", "O142", "O143", "O144", "O145", "O146", "O147",
-	"O70", "O71", "O72", "O73", "O74",
-	"O41", "O42", // visible as the memory and disk reads of the process
-}
-
-// producerStateMutants are also killed by O43. A client sees wrong producer state only if that replica becomes leader
-// before the producer's next five batches, and producers that can expire do not retry.
+// producerStateMutants are also killed by property.ProducerState. A client sees wrong producer state only if that
+// replica becomes leader before the producer's next five batches, and producers that can expire do not retry.
 var producerStateMutants = []mutant.ID{
 	mutant.ActiveProducerExpires, mutant.SnapshotUntruncated, mutant.SnapshotNotReplayed,
 }
 
 // canKill reports whether a failure of the checker counts as a kill of mutant c.
-func canKill(checker string, c mutant.ID) bool {
-	return slices.Contains(blackBox, checker) || checker == "O43" && slices.Contains(producerStateMutants, c)
+func canKill(checker property.Name, c mutant.ID) bool {
+	return checker.Describe().KillsMutants ||
+		checker == property.ProducerState && slices.Contains(producerStateMutants, c)
 }
 
 // cannotTrigger reports whether plan p lacks the faults that mutant c needs. Some mutants need disk damage (one
@@ -64,63 +48,6 @@ func cannotTrigger(c mutant.ID, p *fault.Plan) bool {
 		})
 	}
 	return false
-}
-
-// profileOf returns the profile to test a mutant with, or "" for the default. Mutants that the default profile rarely
-// or never triggers get a more specific one.
-func profileOf(c mutant.ID) string {
-	between := func(first, last mutant.ID) bool { return c >= first && c <= last }
-	switch {
-	case c == mutant.TxnMarkerDropped, c == mutant.TxnMarkerUnfenced, c == mutant.TxnVerifiedOnce,
-		c == mutant.TxnMarkersEarly, c == mutant.TxnStableUnconfirmed:
-		return fault.TransactionsCluster
-	case between(mutant.TxnUnverified, mutant.TxnMarkerDropped):
-		return fault.Transactions
-	case between(mutant.ShareRespondsEarly, mutant.ShareLetterDropped):
-		return fault.Share
-	case between(mutant.TierSweepsUndecided, mutant.TierCommitUnfenced), c == mutant.TierDivergenceIgnored:
-		return fault.TierCluster
-	case between(mutant.TierTrimsUncommitted, mutant.TierCountsTwice):
-		return fault.Tier
-	case between(mutant.MirrorWritable, mutant.MirrorSkipsMarkers):
-		return fault.Mirror
-	case c == mutant.VoterAddressesOnly:
-		return "replicas"
-	case between(mutant.StaleController, mutant.ServeBehind),
-		between(mutant.RaftVoteEarly, mutant.RaftSnapshotOffByOne):
-		return "quorum"
-	case between(mutant.ProducersUncopied, mutant.EpochsSurviveTruncation),
-		between(mutant.ReplicaUnflushed, mutant.ControllerStaleProposal),
-		between(mutant.VariantLastLeads, mutant.VariantRestartUnseen):
-		return "replicas"
-	}
-	switch c {
-	case mutant.OfflineShardLeads, mutant.ReplacedShardTrusted:
-		return fault.Disks
-	case mutant.OfflineBeforeFinalization, mutant.FinalizeIgnoresBrokers, mutant.LevelUnsaved:
-		return fault.Upgrade
-	case mutant.CodecIgnored, mutant.OversizedUnprepared:
-		return fault.Policies
-	case mutant.LeaderUnthrottled, mutant.FollowerUnthrottled, mutant.UncleanUnrequested:
-		return fault.PoliciesCluster
-	case mutant.DirectRewrites, mutant.DedupWindow:
-		return "crash"
-	case mutant.SilentFollowerStays, mutant.TruncatedVotersKept, mutant.LastBatchUninherited:
-		return fault.AnyCluster
-	case mutant.CopyIgnored:
-		return "disk"
-	case mutant.CompactSkipsDirty, mutant.CompactDropsLast, mutant.CompactRemovesEarly:
-		return fault.Compaction
-	case mutant.CompactMissesTombstones:
-		return fault.CompactionCluster
-	case mutant.GroupSharesAssignment, mutant.GroupCommitUnfenced, mutant.GroupCommitUnwritten,
-		mutant.GroupSkipsRevocation, mutant.GroupIgnoresRelease, mutant.GroupStaticIDUnwritten,
-		mutant.GroupExpiresEarly:
-		return fault.Groups
-	case mutant.LostAtRoll:
-		return "full"
-	}
-	return ""
 }
 
 // clusterCostFactor is the approximate cost of a cluster seed relative to a single-broker seed. Variants always use
@@ -150,7 +77,7 @@ type Outcome struct {
 	Killer           *fault.Plan   // includes the verdict; nil if the mutant survived
 	Seeds            int           // seeds run with the mutant, including the one that killed it
 	Variations       int           // variations of the saved plan that were run; the first is the plan itself
-	Internal         string        // first core assertion or white-box checker to fail before the kill
+	Internal         property.Name // first core assertion or white-box checker to fail before the kill
 	BaselineFailures []*fault.Plan // plans that also fail without the mutant
 }
 
@@ -159,7 +86,7 @@ type Outcome struct {
 func Run(bug mutant.ID, c Config) (Outcome, error) {
 	out := Outcome{Mutant: bug}
 	if c.Profile == "" {
-		c.Profile = profileOf(bug)
+		c.Profile = bug.Describe().Profile
 		if c.Profile != "" && bug.IsVariant() {
 			c.Seeds /= clusterCostFactor
 		}
@@ -245,16 +172,16 @@ func (o *Outcome) String() string {
 		return fmt.Sprintf("%-26s FALSE ALARM from %s seed=%d: %s",
 			o.Mutant, o.Killer.Verdict.Checker, o.Killer.Header.Seed, o.Killer.Verdict.Text)
 	case o.Killer != nil && o.Seeds == 0:
-		return fmt.Sprintf("%-26s killed by %-4s saved plan, runs=%d", o.Mutant, o.Killer.Verdict.Checker, o.Variations)
+		return fmt.Sprintf("%-26s killed by %s saved plan, runs=%d", o.Mutant, o.Killer.Verdict.Checker, o.Variations)
 	case o.Killer != nil:
-		s = fmt.Sprintf("%-26s killed by %-4s seeds=%d seed=%d",
+		s = fmt.Sprintf("%-26s killed by %s seeds=%d seed=%d",
 			o.Mutant, o.Killer.Verdict.Checker, o.Seeds, o.Killer.Header.Seed)
 	}
 	if o.Variations > 0 {
 		s += " (saved plan is stale: run make regress-refresh)"
 	}
 	if o.Internal != "" {
-		s += " first detected internally by " + o.Internal
+		s += " first detected internally by " + string(o.Internal)
 	}
 	return s
 }

@@ -1,18 +1,23 @@
 package mutation
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
+// failures maps a seed to the property that it violates.
+type failures map[uint64]property.Name
+
 // fakeSim is a simulator that fails chosen seeds, either always or only with a mutant.
 type fakeSim struct {
 	enabled    mutant.ID
-	withMutant map[uint64]string // seed -> failing checker
-	always     map[uint64]string
+	withMutant failures
+	always     failures
 }
 
 func (r *fakeSim) run(p *fault.Plan) *world.Result {
@@ -46,8 +51,9 @@ func runMutant(t *testing.T, r *fakeSim, seeds int) Outcome {
 // The lowest seed with a black-box failure kills the mutant, for any number of jobs. Internal failures are reported
 // separately.
 func TestRun_KillsAtFirstBlackBoxFailure(t *testing.T) {
-	out := runMutant(t, &fakeSim{withMutant: map[uint64]string{3: "J-7", 5: "O22", 9: "O1", 10: "O9"}}, 100)
-	want := "ack-before-flush           killed by O1   seeds=9 seed=9 first detected internally by J-7"
+	out := runMutant(t, &fakeSim{withMutant: failures{3: "assertion-J-7", 5: property.RepeatableRecovery,
+		9: property.LostRecord, 10: property.DurableBeforeAck}}, 100)
+	want := "ack-before-flush           killed by lost-record seeds=9 seed=9 first detected internally by assertion-J-7"
 	if out.String() != want {
 		t.Errorf("got  %s\nwant %s", &out, want)
 	}
@@ -55,11 +61,12 @@ func TestRun_KillsAtFirstBlackBoxFailure(t *testing.T) {
 
 // A seed that also fails without the mutant is reported, and the test continues with the next seed.
 func TestRun_ReportsBaselineFailures(t *testing.T) {
-	out := runMutant(t, &fakeSim{always: map[uint64]string{4: "O5"}, withMutant: map[uint64]string{4: "O1", 7: "O1"}},
+	out := runMutant(t, &fakeSim{always: failures{4: property.StableOffsets},
+		withMutant: failures{4: property.LostRecord, 7: property.LostRecord}},
 		100)
 	if len(out.BaselineFailures) != 1 || out.BaselineFailures[0].Header.Seed != 4 ||
-		out.BaselineFailures[0].Verdict.Checker != "O5" {
-		t.Errorf("got baseline failures %+v, want only seed 4 with O5", out.BaselineFailures)
+		out.BaselineFailures[0].Verdict.Checker != property.StableOffsets {
+		t.Errorf("got baseline failures %+v, want only seed 4 with stable-offsets", out.BaselineFailures)
 	}
 	if out.Killer == nil || out.Killer.Header.Seed != 7 || out.Seeds != 7 {
 		t.Error(&out)
@@ -69,8 +76,9 @@ func TestRun_ReportsBaselineFailures(t *testing.T) {
 // A baseline failure does not reset the seed budget.
 func TestRun_StopsAtSeedBudget(t *testing.T) {
 	for _, r := range []*fakeSim{
-		{withMutant: map[uint64]string{21: "O1"}},
-		{withMutant: map[uint64]string{21: "O1"}, always: map[uint64]string{4: "O5", 20: "O5"}},
+		{withMutant: failures{21: property.LostRecord}},
+		{withMutant: failures{21: property.LostRecord}, always: failures{4: property.StableOffsets,
+			20: property.StableOffsets}},
 	} {
 		if out := runMutant(t, r, 20); out.Killer != nil || out.Seeds != 20 ||
 			len(out.BaselineFailures) != len(r.always) {
@@ -81,7 +89,7 @@ func TestRun_StopsAtSeedBudget(t *testing.T) {
 
 // A variant is correct, so any failure, even of a core assertion, is a false alarm.
 func TestRun_AnyVariantFailureCounts(t *testing.T) {
-	r := &fakeSim{withMutant: map[uint64]string{3: "J-7"}}
+	r := &fakeSim{withMutant: failures{3: "assertion-J-7"}}
 	out, err := Run(mutant.VariantSmallGroups, r.config(100))
 	if err != nil || out.Killer == nil || out.Seeds != 3 {
 		t.Error(&out, err)
@@ -113,16 +121,17 @@ func TestRun_TriesSavedPlanBeforeSeeds(t *testing.T) {
 	for saved.Nearby(n).Header.Seed == 500 {
 		n++
 	}
-	type failures = map[uint64]string
 	for _, tc := range []struct {
 		name                        string
 		sim                         fakeSim
 		variations, seeds, baseline int
 	}{
-		{"exact", fakeSim{withMutant: failures{500: "O1", 3: "O1"}}, 1, 0, 0},
-		{"variation", fakeSim{withMutant: failures{saved.Nearby(n).Header.Seed: "O1"}}, n + 1, 0, 0},
-		{"internal failure only", fakeSim{withMutant: failures{500: "J-7", 3: "O1"}}, savedVariations, 3, 0},
-		{"baseline failure", fakeSim{always: failures{500: "O1"}, withMutant: failures{3: "O1"}}, 1, 3, 1},
+		{"exact", fakeSim{withMutant: failures{500: property.LostRecord, 3: property.LostRecord}}, 1, 0, 0},
+		{"variation", fakeSim{withMutant: failures{saved.Nearby(n).Header.Seed: property.LostRecord}}, n + 1, 0, 0},
+		{"internal failure only", fakeSim{withMutant: failures{500: "assertion-J-7", 3: property.LostRecord}},
+			savedVariations, 3, 0},
+		{"baseline failure", fakeSim{always: failures{500: property.LostRecord},
+			withMutant: failures{3: property.LostRecord}}, 1, 3, 1},
 	} {
 		c := tc.sim.config(10)
 		c.Saved = saved
@@ -130,6 +139,14 @@ func TestRun_TriesSavedPlanBeforeSeeds(t *testing.T) {
 		if err != nil || out.Killer == nil || out.Variations != tc.variations || out.Seeds != tc.seeds ||
 			len(out.BaselineFailures) != tc.baseline {
 			t.Errorf("%s: got %+v, %v", tc.name, out, err)
+		}
+	}
+}
+
+func TestMutants_NameValidProfiles(t *testing.T) {
+	for _, m := range mutant.All() {
+		if m.Profile != "" && !slices.Contains(fault.Profiles(), m.Profile) {
+			t.Errorf("mutant %s has the profile %q, want one of %q", m.Name, m.Profile, fault.Profiles())
 		}
 	}
 }

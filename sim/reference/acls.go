@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // permits evaluates the ACLs on a topic for a client at 127.0.0.1, without package acl or the image's indexes.
@@ -65,8 +66,9 @@ func (m *Model) checkAuthorization(q *request, reply event.Body) {
 		}
 		return permits(im, q.restricted, op, at.name) == (code != event.CodeTopicAuthorizationFailed)
 	}) {
-		m.failf("O91", "%s on topic %s by %s got code %d, which contradicts the ACLs from metadata offset %d on",
-			op, at.name, q.restricted, code, m.images[from].Offset())
+		m.failf(property.Authorization,
+			"%s on topic %s by %s got code %s, which contradicts the ACLs from metadata offset %d on", op, at.name,
+			q.restricted, code, m.images[from].Offset())
 	}
 }
 
@@ -77,7 +79,7 @@ func (m *Model) checkACLChange(q *request, code event.Code, holds func(*metadata
 	}
 	at := slices.IndexFunc(m.images[q.latest:], holds)
 	if at < 0 {
-		m.failf("O92", "%T %+[1]v succeeded, but matches no metadata from offset %d on",
+		m.failf(property.ACLChanges, "%T %+[1]v succeeded, but matches no metadata from offset %d on",
 			q.body, m.images[q.latest].Offset())
 	}
 	m.node.aclFloor = max(m.node.aclFloor, q.latest+at)
@@ -108,7 +110,8 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 func (m *Model) checkSameAccess(got, want *metadata.Image) {
 	if !reflect.DeepEqual(slices.Collect(got.ACLs()), slices.Collect(want.ACLs())) ||
 		!reflect.DeepEqual(slices.Collect(got.Quotas()), slices.Collect(want.Quotas())) {
-		m.failf("O92", "its %d ACLs and %d quotas at metadata offset %d differ from the %d and %d committed",
-			got.ACLCount(), got.QuotaCount(), got.Offset(), want.ACLCount(), want.QuotaCount())
+		m.failf(property.ACLChanges,
+			"its %d ACLs and %d quotas at metadata offset %d differ from the %d and %d committed", got.ACLCount(),
+			got.QuotaCount(), got.Offset(), want.ACLCount(), want.QuotaCount())
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // noteCreations records the topics and configs that a request may create.
@@ -38,7 +39,7 @@ func (m *Model) noteCreations(body event.Body) {
 func (m *Model) checkAdmin(q *request, reply event.Body) {
 	expect := func(item, result any, holds func(*metadata.Image) bool) {
 		if !slices.ContainsFunc(m.images[q.latest:], holds) {
-			m.failf("O65", "%T of %+v got %+v, which matches no metadata from offset %d on",
+			m.failf(property.AdminResponse, "%T of %+v got %+v, which matches no metadata from offset %d on",
 				q.body, item, result, m.images[q.latest].Offset())
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // brokerKeys maps the topic configs that the model knows to their broker-level defaults.
@@ -91,13 +92,14 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 		want = event.CodeInvalidRequest
 	}
 	if got.Code != want || got.Type != req.Type || got.Name != req.Name {
-		m.failf("O65", "DescribeConfigs of %+v got error %d for %q, expected error %d", *req, got.Code, got.Name, want)
+		m.failf(property.AdminResponse, "DescribeConfigs of %+v got error %s for %q, expected error %s", *req, got.Code,
+			got.Name, want)
 	}
 	requested := func(key string) bool { return req.All || req.Keys == nil || slices.Contains(req.Keys, key) }
 	for _, set := range im.Configs(req.Type, req.Name) {
 		if want == event.CodeNone && requested(set.Key) &&
 			!slices.ContainsFunc(got.Configs, func(c event.Config) bool { return c.Key == set.Key }) {
-			m.failf("O65", "DescribeConfigs of %+v omits %s", *req, set.Key)
+			m.failf(property.AdminResponse, "DescribeConfigs of %+v omits %s", *req, set.Key)
 		}
 	}
 	for i := range got.Configs {
@@ -114,7 +116,7 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 			ok = c.Source >= event.SourceStaticBroker || req.Type == event.ResourceTopic && brokerKeys[c.Key] == ""
 		}
 		if !ok || !requested(c.Key) {
-			m.failf("O65",
+			m.failf(property.AdminResponse,
 				"DescribeConfigs of %+v got %s=%q from source %d with synonyms %v, expected %q from source %d",
 				*req, c.Key, c.Value, c.Source, c.Synonyms, value, source)
 		}

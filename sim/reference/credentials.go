@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkCredentialChanges checks that each result was true of an image committed while the request was in progress.
@@ -25,7 +26,7 @@ func (m *Model) checkCredentialChanges(q *request, req *event.AlterCredentials, 
 		}
 		if (got.Code == event.CodeNone || got.Code == event.CodeResourceNotFound) &&
 			!slices.ContainsFunc(m.images[q.latest:], holds) {
-			m.failf("O90", "credential changes %+v got %+v, which matches no metadata from offset %d on",
+			m.failf(property.Credentials, "credential changes %+v got %+v, which matches no metadata from offset %d on",
 				changes, got, m.images[q.latest].Offset())
 		}
 	}
@@ -58,7 +59,8 @@ func (m *Model) checkCredentials(req *event.DescribeCredentials, reply *event.De
 		got[u.User] = d
 	}
 	if len(reply.Users) != len(want) || !maps.Equal(got, want) {
-		m.failf("O90", "the credentials of %q were described as %+v, expected %+v", req.Users, reply.Users, want)
+		m.failf(property.Credentials, "the credentials of %q were described as %+v, expected %+v", req.Users,
+			reply.Users, want)
 	}
 }
 
@@ -66,6 +68,7 @@ func (m *Model) checkCredentials(req *event.DescribeCredentials, reply *event.De
 func (m *Model) checkSameCredentials(got, want *metadata.Image) {
 	a, b := slices.Collect(got.Credentials()), slices.Collect(want.Credentials())
 	if !slices.EqualFunc(a, b, func(x, y *metadata.CredentialRecord) bool { return *x == *y }) {
-		m.failf("O90", "its %d credentials at offset %d differ from the %d committed", len(a), got.Offset(), len(b))
+		m.failf(property.Credentials, "its %d credentials at offset %d differ from the %d committed", len(a),
+			got.Offset(), len(b))
 	}
 }

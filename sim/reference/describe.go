@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkDescription checks the responses that a router builds from its image.
@@ -46,7 +47,7 @@ func (m *Model) checkBrokers(
 		}
 	}
 	if !slices.Equal(got, want) || cluster != im.ClusterID() || controller != m.node.id {
-		m.failf("O65", "response has cluster %s, controller %d and brokers %v, expected %s, %d and %v",
+		m.failf(property.AdminResponse, "response has cluster %s, controller %d and brokers %v, expected %s, %d and %v",
 			cluster, controller, got, im.ClusterID(), m.node.id, want)
 	}
 }
@@ -69,7 +70,7 @@ func (m *Model) checkMetadata(im *metadata.Image, req *event.Metadata, reply *ev
 		}
 	}
 	if len(reply.Topics) != len(topics) {
-		m.failf("O65", "Metadata describes %d topics, expected %d", len(reply.Topics), len(topics))
+		m.failf(property.AdminResponse, "Metadata describes %d topics, expected %d", len(reply.Topics), len(topics))
 		return
 	}
 	for i, named := range topics {
@@ -84,7 +85,8 @@ func (m *Model) checkMetadata(im *metadata.Image, req *event.Metadata, reply *ev
 		}
 		creating := req.AllowAutoCreate && want == event.CodeUnknownTopicOrPartition && got.Code != event.CodeNone
 		if got.Code != want && !creating || got.Name != named.Name || len(got.Partitions) > 0 {
-			m.failf("O65", "Metadata for missing topic %+v is %+v, expected error %d", named, *got, want)
+			m.failf(property.AdminResponse, "Metadata for missing topic %+v is %+v, expected error %s", named, *got,
+				want)
 		}
 	}
 }
@@ -93,7 +95,8 @@ func (m *Model) checkMetadata(im *metadata.Image, req *event.Metadata, reply *ev
 func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32, got *event.MetadataTopicReply) {
 	if got.Code != event.CodeNone || got.Name != t.Name || got.ID != t.ID || len(got.Partitions) != int(to-from) ||
 		got.Internal != strings.HasPrefix(t.Name, "__") {
-		m.failf("O65", "topic is described as %+v, expected partitions [%d, %d) of %s", *got, from, to, t.Name)
+		m.failf(property.AdminResponse, "topic is described as %+v, expected partitions [%d, %d) of %s", *got, from, to,
+			t.Name)
 		return
 	}
 	for i := range got.Partitions {
@@ -108,7 +111,8 @@ func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32
 			g.Leader != (event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}) ||
 			!slices.Equal(g.Replicas, p.Replicas) || !slices.Equal(g.ISR, p.ISR) || !slices.Equal(g.ELR, p.ELR) ||
 			!slices.Equal(g.LastELR, p.LastELR) || !slices.Equal(g.Offline, offline) || g.Recovering != p.Recovering {
-			m.failf("O65", "partition of %s is described as %+v, expected %+v with %v offline", t.Name, *g, *p, offline)
+			m.failf(property.AdminResponse, "partition of %s is described as %+v, expected %+v with %v offline", t.Name,
+				*g, *p, offline)
 		}
 	}
 }
@@ -130,7 +134,8 @@ func (m *Model) checkPage(
 		}
 		t := im.TopicNamed(name)
 		if len(rest) == 0 || t == nil && rest[0].Code != missingTopicCode(name) {
-			m.failf("O65", "DescribeTopicPartitions of %+v omits topic %q or has the wrong error for it", *req, name)
+			m.failf(property.AdminResponse,
+				"DescribeTopicPartitions of %+v omits topic %q or has the wrong error for it", *req, name)
 			return
 		}
 		if t != nil {
@@ -148,8 +153,9 @@ func (m *Model) checkPage(
 		rest = rest[1:]
 	}
 	if len(rest) > 0 || !reflect.DeepEqual(next, reply.Next) {
-		m.failf("O65", "DescribeTopicPartitions of %+v has %d extra topics and cursor %v, expected cursor %v",
-			*req, len(rest), reply.Next, next)
+		m.failf(property.AdminResponse,
+			"DescribeTopicPartitions of %+v has %d extra topics and cursor %v, expected cursor %v", *req, len(rest),
+			reply.Next, next)
 	}
 }
 
@@ -168,6 +174,6 @@ func (m *Model) checkReassignments(
 		}
 	}
 	if !reflect.DeepEqual(reply.Partitions, want) { // simulated clients list partitions in order
-		m.failf("O65", "ListPartitionReassignments returned %+v, expected %+v", reply.Partitions, want)
+		m.failf(property.AdminResponse, "ListPartitionReassignments returned %+v, expected %+v", reply.Partitions, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // session is the latest fetch session of a connection (KIP-227). Simulated clients send one fetch at a time.
@@ -54,7 +55,7 @@ func (m *Model) advanceSession(q *request, req *event.Fetch, reply *event.FetchR
 		want = event.CodeFetchSessionTopicID
 	}
 	if reply.Code != want || req.Session.Step == event.SessionNone && reply.Session != 0 {
-		m.failf("O62", "Fetch with session %+v got error %d and session %d, expected error %d",
+		m.failf(property.FetchResponse, "Fetch with session %+v got error %s and session %d, expected error %s",
 			req.Session, reply.Code, reply.Session, want)
 	}
 	if want != event.CodeNone || reply.Code != event.CodeNone {
@@ -78,7 +79,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	for i := range reply.Partitions {
 		got := &reply.Partitions[i]
 		if !slices.Contains(q.parts, named[i]) {
-			m.failf("O62", "Fetch response covers %+v, expected only %+v", named[i], q.parts)
+			m.failf(property.FetchResponse, "Fetch response covers %+v, expected only %+v", named[i], q.parts)
 		}
 		m.checkHint(targetOf(&named[i]), got.Code, got.Leader, reply.Leaders)
 		m.checkFetched(&f, &named[i], got)
@@ -94,10 +95,12 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	switch {
 	case f.exceptional || len(q.parts) == 0:
 	case f.empty && f.hadData:
-		m.failf("O62", "Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
+		m.failf(property.FetchResponse,
+			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
 	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
-		m.failf("O62", "Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d",
-			q.parts, f.available, req.MinBytes)
+		m.failf(property.FetchResponse,
+			"Fetch of %+v returned before max_wait_ms with %d bytes available, expected min_bytes=%d", q.parts,
+			f.available, req.MinBytes)
 	}
 }
 
@@ -148,8 +151,9 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 	if !ok {
 		summary := *got
 		summary.Records = nil
-		m.failf("O62", "Fetch at offset %d got error %d, %d bytes and high watermark %d, but %s; request %+v, "+
-			"response %+v", p.Offset, got.Code, got.Bytes(), got.HighWatermark, states, *p, summary)
+		m.failf(property.FetchResponse,
+			"Fetch at offset %d got error %s, %d bytes and high watermark %d, but %s; request %+v, response %+v",
+			p.Offset, got.Code, got.Bytes(), got.HighWatermark, states, *p, summary)
 	}
 	f.empty, f.exceptional = f.empty && got.Bytes() == 0, f.exceptional || !ordinary
 }
@@ -225,7 +229,7 @@ func (m *Model) checkWakeUp(q *request) {
 		if !w.interrupted() && w.any(func(s *state) bool {
 			return s.since < m.now && !s.damaged && s.readable(p) > 0
 		}) && p.Offset >= w.last().start {
-			m.failf("O62", "%s: Fetch from offset %d kept waiting although records were available: %s",
+			m.failf(property.FetchResponse, "%s: Fetch from offset %d kept waiting although records were available: %s",
 				r, p.Offset, w.last())
 		}
 	}

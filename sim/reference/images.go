@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 func (m *Model) latestImage() *metadata.Image { return m.images[len(m.images)-1] }
@@ -49,9 +50,9 @@ func (m *Model) observeImage() {
 	if !known && len(m.w.Plan().Header.ShardCounts) > 0 {
 		m.images = slices.Insert(m.images, at, im) // a snapshot of what resharding committed unobserved
 	} else if !known {
-		m.failf("O67", "metadata image ends at offset %d, where no committed batch ends", im.Offset())
+		m.failf(property.ElectionRules, "metadata image ends at offset %d, where no committed batch ends", im.Offset())
 	} else if d := diffImages(m.images[at], im); d != "" {
-		m.failf("O67", "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
+		m.failf(property.ElectionRules, "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
 	} else {
 		m.checkSameCredentials(im, m.images[at])
 		m.checkSameAccess(im, m.images[at])
@@ -98,21 +99,22 @@ func samePartition(p, q *metadata.Partition) bool {
 
 func (m *Model) checkImageChange(before, im *metadata.Image) {
 	if im.NextProducerID() < before.NextProducerID() {
-		m.failf("O67", "next producer ID fell from %d to %d", before.NextProducerID(), im.NextProducerID())
+		m.failf(property.ElectionRules, "next producer ID fell from %d to %d", before.NextProducerID(),
+			im.NextProducerID())
 	}
 	m.checkFenced(before, im)
 	for t := range before.Topics() {
 		if im.TopicNamed(t.Name) == nil && len(im.Configs(event.ResourceTopic, t.Name)) > 0 {
-			m.failf("O67", "deleted topic %s still has configs", t.Name)
+			m.failf(property.ElectionRules, "deleted topic %s still has configs", t.Name)
 		}
 	}
 	for t := range im.Topics() {
 		if !m.creatable[t.Name] && !metadata.InternalTopic(t.Name) {
-			m.failf("O65", "topic %s exists, but no request could create it", t.Name)
+			m.failf(property.AdminResponse, "topic %s exists, but no request could create it", t.Name)
 		}
 		for _, c := range im.Configs(event.ResourceTopic, t.Name) {
 			if !m.settable[[2]string{t.Name, c.Key}] && !metadata.InternalTopic(t.Name) {
-				m.failf("O65", "topic %s has config %s, but no request could set it", t.Name, c.Key)
+				m.failf(property.AdminResponse, "topic %s has config %s, but no request could set it", t.Name, c.Key)
 			}
 		}
 		minISR := int(configNumber(im, m.node.id, t.Name, "min.insync.replicas", 1))
@@ -132,7 +134,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 				}
 			}
 			if rule != "" {
-				m.failf("O67", "%s at metadata offset %d: %s: it changed from %+v to %+v",
+				m.failf(property.ElectionRules, "%s at metadata offset %d: %s: it changed from %+v to %+v",
 					part, im.Offset(), rule, old, p)
 			}
 		}
@@ -217,9 +219,9 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 		_, p := im.Partition(r.tp)
 		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.epoch != p.LeaderEpoch ||
 			s.partitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
-			m.failf("O67", "%s: the shard has %s, but the metadata has %+v", r, s, p)
+			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %+v", r, s, p)
 		} else if want := m.limitsOf(im, r.name, p, s.limits); want != s.limits {
-			m.failf("O67", "%s: the shard enforces %+v, but the configs give %+v", r, s.limits, want)
+			m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, s.limits, want)
 		}
 	}
 }

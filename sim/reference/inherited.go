@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // voterSet is the state that a metadata log's voters records imply.
@@ -28,7 +29,8 @@ func (m *Model) checkVoters(l *metalog.Log) {
 		}
 	}
 	if !slices.Equal(used, got.voters) {
-		m.failf("O74", "Raft uses voters %v, but the metadata log up to offset %d has %v", used, l.End(), got.voters)
+		m.failf(property.InheritedState, "Raft uses voters %v, but the metadata log up to offset %d has %v", used,
+			l.End(), got.voters)
 	}
 	if local.Start() == local.End() || m.w.DiskDamaged(int(m.node.id)) {
 		return
@@ -37,7 +39,8 @@ func (m *Model) checkVoters(l *metalog.Log) {
 	if want, known := m.quorum.voters[at]; !known {
 		m.quorum.voters[at] = got
 	} else if !slices.Equal(got.voters, want.voters) || !slices.Equal(got.rejoining, want.rejoining) {
-		m.failf("O74", "metadata log ending at %+v gives %+v, but it gave %+v on its leader", at, got, want)
+		m.failf(property.InheritedState, "metadata log ending at %+v gives %+v, but it gave %+v on its leader", at, got,
+			want)
 	}
 }
 
@@ -53,7 +56,7 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 			continue
 		}
 		if v := table.Check(b.header); v.Kind != producer.Duplicate || v.Base != b.base {
-			m.failf("O74",
+			m.failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
 				r, v, b.base, b.next, s)
 		}

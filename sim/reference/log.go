@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // batch is a batch that a leader appended.
@@ -129,7 +130,7 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 	s, b := r.current(), record.Batch(data)
 	r.excluded = b.Transactional()
 	if r.excluded {
-		return // O80 to O87 check partitions with transactions
+		return // package check covers partitions with transactions
 	}
 	at := position{b.LeaderEpoch(), b.NextOffset()}
 	m.checkRoll(r, view.Log, b)
@@ -138,14 +139,16 @@ func (m *Model) Appending(tp event.TP, data []byte) {
 		m.noteCopied(tp, b)
 		compacted := b.BaseOffset() < s.rewritten
 		if known == nil || !compacted && !bytes.HasPrefix(b, known.header) || !known.path.hasPrefix(s.path) {
-			m.failf("O60", "%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s",
-				r, b.BaseOffset(), at.next, at.epoch, s)
+			m.failf(property.LogStructure,
+				"%s: follower appends batch [%d, %d) of epoch %d, which no leader appended to this log: %s", r,
+				b.BaseOffset(), at.next, at.epoch, s)
 		}
 		return
 	}
 	if known != nil || at.epoch != s.epoch || b.BaseOffset() != s.path.end() {
-		m.failf("O60", "%s: leader appends batch [%d, %d) of epoch %d, expected a new batch at its log end: %s",
-			r, b.BaseOffset(), at.next, at.epoch, s)
+		m.failf(property.LogStructure,
+			"%s: leader appends batch [%d, %d) of epoch %d, expected a new batch at its log end: %s", r, b.BaseOffset(),
+			at.next, at.epoch, s)
 	}
 	added := &batch{
 		header: slices.Clone(b[:record.HeaderSize]), base: b.BaseOffset(), next: at.next, epoch: at.epoch,
@@ -185,7 +188,7 @@ func (m *Model) checkRoll(r *replicaModel, l *log.Log, b record.Batch) {
 	rolled := s.clock == m.clock && len(segments) > 1 && before.log == l && before.activeBase < s.activeBase &&
 		r.trimming < s.end && !s.limits.Compacted // max.compaction.lag.ms also rolls
 	if g := l.Active(); g.Size > 0 && full(g) || g.Size == 0 && rolled && !full(&segments[len(segments)-2]) {
-		m.failf("O60", "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
+		m.failf(property.LogStructure, "%s: batch at offset %d (%d bytes) goes to segment %d (%d bytes), contrary to "+
 			"segment.bytes=%d and segment.ms=%d",
 			r, b.BaseOffset(), len(b), g.Base, g.Size, s.limits.SegmentBytes, s.limits.SegmentMs)
 	}
@@ -196,7 +199,8 @@ func (m *Model) checkDerived(r *replicaModel, s *state) {
 	for _, b := range s.path.from(s.start) {
 		if epochs := s.log.Epochs(); epochAt(epochs, max(b.base, s.start)) != b.epoch ||
 			epochAt(epochs, b.next-1) != b.epoch {
-			m.failf("O60", "%s: epoch cache is %v, but batch [%d, %d) has epoch %d", r, epochs, b.base, b.next, b.epoch)
+			m.failf(property.LogStructure, "%s: epoch cache is %v, but batch [%d, %d) has epoch %d", r, epochs, b.base,
+				b.next, b.epoch)
 		}
 	}
 	if m.w.DiskDamaged(int(m.node.id)) || m.w.WasCorrupted(int(m.node.id), r.tp) {
@@ -220,8 +224,9 @@ func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {
 	}
 	// After a truncation, the largest timestamp is only an upper bound.
 	if g.Size != size || g.First != first || g.MaxTimestamp < newest || len(m.nodes) == 1 && g.MaxTimestamp > newest {
-		m.failf("O60", "%s: segment [%d, %d) has %d bytes, first timestamp %d and largest %d, expected %d, %d and %d",
-			r, g.Base, g.End, g.Size, g.First, g.MaxTimestamp, size, first, newest)
+		m.failf(property.LogStructure,
+			"%s: segment [%d, %d) has %d bytes, first timestamp %d and largest %d, expected %d, %d and %d", r, g.Base,
+			g.End, g.Size, g.First, g.MaxTimestamp, size, first, newest)
 	}
 	pos := int64(0)
 	for _, e := range g.Index.Entries {
@@ -229,7 +234,7 @@ func (m *Model) checkSegment(r *replicaModel, s *state, g *log.Segment) {
 			pos += int64(held[0].header.Size())
 		}
 		if e.Pos != pos {
-			m.failf("O60", "%s: index puts offset %d at byte %d of segment %d, expected %d",
+			m.failf(property.LogStructure, "%s: index puts offset %d at byte %d of segment %d, expected %d",
 				r, e.Offset, e.Pos, g.Base, pos)
 		}
 	}
@@ -252,8 +257,9 @@ func (m *Model) checkProducerState(r *replicaModel, s *state) {
 				want = -1
 			}
 			if v := table.Check(b.header); m.remembers(s, b) && (v.Kind != producer.Duplicate || v.Base != want) {
-				m.failf("O60", "%s: producer state gives %+v for a retry of batch [%d, %d) by producer %d, expected "+
-					"a duplicate of offset %d: %s", r, v, b.base, b.next, id, want, s)
+				m.failf(property.LogStructure,
+					"%s: producer state gives %+v for a retry of batch [%d, %d) by producer %d, expected a duplicate "+
+						"of offset %d: %s", r, v, b.base, b.next, id, want, s)
 			}
 		}
 	}

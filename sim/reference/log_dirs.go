@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -13,7 +14,7 @@ func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
 	return isFenced(im, id) || im.Broker(id).IsOffline(tp)
 }
 
-// checkStoreChanges checks that a replica stops being electable when its shard is replaced (O106).
+// checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).
 func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
 	_, old := before.Partition(tp)
 	_, p := im.Partition(tp)
@@ -23,19 +24,21 @@ func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
 		if was != nil && is != nil && metadata.StoreOf(was.Directories, tp) != metadata.StoreOf(is.Directories, tp) {
-			m.failf("O106", "broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
+			m.failf(property.DiskIsolation, "broker %d stays electable for %s although its shard is new: %+v", id, tp,
+				p)
 		}
 	}
 }
 
-// checkLogDirs checks a DescribeLogDirs response against the assignments, if they were stable meanwhile (O106).
+// checkLogDirs checks a DescribeLogDirs response against the assignments, if they were stable meanwhile
+// (disk-isolation).
 func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *event.DescribeLogDirsReply) {
 	im, shards := m.node.workers[m.worker].images[q.image], len(m.node.workers)
 	if !m.w.Plan().Header.LogDirs || im == nil || im != m.broker().Image() {
 		return
 	}
 	if len(reply.Dirs) != shards {
-		m.failf("O106", "describes %d directories, expected %d", len(reply.Dirs), shards)
+		m.failf(property.DiskIsolation, "describes %d directories, expected %d", len(reply.Dirs), shards)
 		return
 	}
 	want := make([][]event.PartitionNamed, shards)
@@ -56,7 +59,8 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 		offline := slices.Contains(me.Offline, me.Directories[1+i])
 		if d.Code != event.CodeNone || offline || d.Path != world.LogDirPath(i) || len(d.Replicas) != len(want[i]) ||
 			slices.ContainsFunc(d.Replicas, stray) {
-			m.failf("O106", "describes directory %d as %+v, expected offline=%t and %v", i, d, offline, want[i])
+			m.failf(property.DiskIsolation, "describes directory %d as %+v, expected offline=%t and %v", i, d, offline,
+				want[i])
 		}
 	}
 }

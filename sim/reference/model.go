@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
@@ -133,8 +134,8 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 
 func (m *Model) broker() *broker.Broker { return m.w.Broker(int(m.node.id)) }
 
-func (m *Model) failf(invariant, format string, args ...any) {
-	m.w.Fail(invariant, fmt.Sprintf("broker %d: ", m.node.id)+fmt.Sprintf(format, args...))
+func (m *Model) failf(name property.Name, format string, args ...any) {
+	m.w.Fail(name, fmt.Sprintf("broker %d: ", m.node.id)+fmt.Sprintf(format, args...))
 }
 
 // mayHaveLost reports whether a fault may have destroyed records of tp on a node.

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // epochEnd returns the leader's largest epoch that is at most epoch, and its end offset (KIP-279). It uses the epoch
@@ -46,7 +47,7 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 					want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.hasRemote()
 			})
 		}); !ok {
-			m.failf("O63", "OffsetForLeaderEpoch of %+v got %+v, but %s", p, got, states)
+			m.failf(property.OffsetResponse, "OffsetForLeaderEpoch of %+v got %+v, but %s", p, got, states)
 		}
 	}
 }
@@ -105,7 +106,7 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 				return s.explainsLookup(w, p.Timestamp, code, got)
 			})
 		}); !ok {
-			m.failf("O63", "ListOffsets of %+v got error %d and %+v, but %s", p, code, got, states)
+			m.failf(property.OffsetResponse, "ListOffsets of %+v got error %s and %+v, but %s", p, code, got, states)
 		}
 	}
 }
@@ -197,7 +198,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 				})
 			})
 		}); !ok {
-			m.failf("O63", "DeleteRecords of %+v got %+v, but %s", p, got, states)
+			m.failf(property.OffsetResponse, "DeleteRecords of %+v got %+v, but %s", p, got, states)
 		}
 	}
 }

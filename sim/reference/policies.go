@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -15,7 +16,7 @@ func (m *Model) checkCodec(r *replicaModel, header record.Batch) {
 	got := [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}[header.Codec()]
 	if want != "" && want == m.w.Plan().Header.TopicNamed(r.name).Codec && got != want &&
 		m.latestImage().Topic(r.tp.Topic) != nil {
-		m.failf("O100", "%s: leader appends a batch with codec %s, expected %s", r, got, want)
+		m.failf(property.TopicCodec, "%s: leader appends a batch with codec %s, expected %s", r, got, want)
 	}
 }
 
@@ -80,8 +81,9 @@ func (m *Model) chargeCopy(key copyKey, offset int64, bytes int, rate int64) {
 
 func (m *Model) checkCopy(key copyKey, rate int64) {
 	if early := m.node.workers[m.worker].throttles.copies[key].until - m.now; early > throttleSlack {
-		m.failf("O101", "%s: copying to broker %d continues %d ms earlier than %d bytes per second allow",
-			m.localReplica(key.tp), key.follower, early/event.Millisecond, rate)
+		m.failf(property.ReplicationThrottle,
+			"%s: copying to broker %d continues %d ms earlier than %d bytes per second allow", m.localReplica(key.tp),
+			key.follower, early/event.Millisecond, rate)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // dedupWindow is how many batches per producer a partition remembers with their offsets.
@@ -34,7 +35,7 @@ func (p path) runOf(producerID int64) (run []*batch) {
 }
 
 // remembers reports whether a replica's producer state must include b. One that was rebuilt or copied after b was
-// deleted or compacted may lack it. Expiry is left to O43.
+// deleted or compacted may lack it. Package check covers expiry.
 func (m *Model) remembers(s *state, b *batch) bool {
 	return m.w.Plan().Header.ProducerExpiryMs == 0 &&
 		(b.base >= max(s.start, s.rewritten) || len(m.nodes) == 1 && !m.diskFaults)
@@ -96,17 +97,20 @@ func (m *Model) checkAppend(r *replicaModel, b *batch) {
 	s, h := r.current(), b.header
 	m.checkCodec(r, h)
 	if code := limitCode(&s.limits, h.Size(), b.timestamps, m.wall); code != event.CodeNone {
-		m.failf("O61", "%s: leader appends %d bytes with timestamps %v at time %d, expected error %d under %+v",
-			r, h.Size(), b.timestamps, m.wall, code, s.limits)
+		m.failf(property.ProduceResponse,
+			"%s: leader appends %d bytes with timestamps %v at time %d, expected error %s under %+v", r, h.Size(),
+			b.timestamps, m.wall, code, s.limits)
 	}
 	if h.LogAppendTime() != s.limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.wall ||
 		h.MaxTimestamp() != slices.Max(b.timestamps) {
-		m.failf("O61", "%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at "+
-			"time %d under %+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
+		m.failf(property.ProduceResponse,
+			"%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under "+
+				"%+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
 	}
 	if code, original, certain := m.sequenceVerdict(s, h); certain && (code != event.CodeNone || original != nil) {
-		m.failf("O61", "%s: leader appends sequence %d of producer %d epoch %d, expected error %d (duplicate: %t): %s",
-			r, h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
+		m.failf(property.ProduceResponse,
+			"%s: leader appends sequence %d of producer %d epoch %d, expected error %s (duplicate: %t): %s", r,
+			h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
 	}
 }
 
@@ -125,10 +129,10 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, w, s, p.Batch, got.Code) })
 		})
 		if b := record.Batch(p.Batch); !ok {
-			m.failf("O61", "Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got error %d, "+
-				"offset %d, log start %d and append time %d, but %s",
-				req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(),
-				got.Code, got.BaseOffset, got.LogStart, got.LogAppendTime, states)
+			m.failf(property.ProduceResponse,
+				"Produce with acks=%d of %d bytes (producer %d, epoch %d, sequence %d) got error %s, offset %d, log "+
+					"start %d and append time %d, but %s", req.Acks, len(b), b.ProducerID(), b.ProducerEpoch(),
+				b.BaseSequence(), got.Code, got.BaseOffset, got.LogStart, got.LogAppendTime, states)
 		}
 	}
 }
@@ -180,7 +184,8 @@ func (m *Model) checkProducerID(got *event.InitProducerIDReply) {
 	}
 	if limit := m.latestImage().NextProducerID(); got.ProducerID < 0 || got.ProducerID >= limit ||
 		got.ProducerEpoch != 0 || m.producerIDs[got.ProducerID] {
-		m.failf("O61", "InitProducerId returned %+v, expected epoch 0 and an unused ID below %d", *got, limit)
+		m.failf(property.ProduceResponse, "InitProducerId returned %+v, expected epoch 0 and an unused ID below %d",
+			*got, limit)
 	}
 	m.producerIDs[got.ProducerID] = true
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // ballot is one voter in one epoch.
@@ -52,7 +53,7 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	if !v.started {
 		*v = voterState{started: true, hw: l.HighWatermark(), end: -1, behind: map[ballot]bool{}}
 		if got, want := l.Leader().Epoch, m.quorum.epochs[self]; got < want && !m.w.DiskDamaged(int(m.node.id)) {
-			m.failf("O68", "restarted in quorum epoch %d after using epoch %d", got, want)
+			m.failf(property.QuorumRules, "restarted in quorum epoch %d after using epoch %d", got, want)
 		}
 	}
 	if p, ok := ev.Body.(*event.Packet); ok {
@@ -94,22 +95,24 @@ func (m *Model) checkPacket(self event.VoterID, hard *store.HardState, local *lo
 		// reports the flushed end from before the step.
 		beforeTruncation := msg.FetchOffset == m.node.voter.flushed && msg.FetchOffset > local.End()
 		if msg.FetchOffset > local.Flushed() && !beforeTruncation {
-			m.failf("O68", "acknowledges metadata offset %d, but has flushed only %d", msg.FetchOffset, local.Flushed())
+			m.failf(property.QuorumRules, "acknowledges metadata offset %d, but has flushed only %d", msg.FetchOffset,
+				local.Flushed())
 		}
 	}
 	m.quorum.epochs[self] = max(m.quorum.epochs[self], epoch)
 	if hard.Term < epoch || hard.Term == epoch && candidate != event.NoNode && hard.Vote != candidate {
-		m.failf("O68", "sends %T%+v, but its durable state is epoch %d and vote %d",
+		m.failf(property.QuorumRules, "sends %T%+v, but its durable state is epoch %d and vote %d",
 			p.Message, p.Message, hard.Term, hard.Vote)
 	}
 	if candidate == event.NoNode {
 		return
 	}
 	if earlier, voted := m.quorum.votes[ballot{self, epoch}]; voted && earlier != candidate {
-		m.failf("O68", "votes for broker %d in epoch %d after voting for broker %d", candidate, epoch, earlier)
+		m.failf(property.QuorumRules, "votes for broker %d in epoch %d after voting for broker %d", candidate, epoch,
+			earlier)
 	}
 	if m.node.voter.behind[ballot{event.VoterID{Node: candidate}, epoch}] {
-		m.failf("O68", "votes in epoch %d for broker %d, whose log is behind its own", epoch, candidate)
+		m.failf(property.QuorumRules, "votes in epoch %d for broker %d, whose log is behind its own", epoch, candidate)
 	}
 	m.quorum.votes[ballot{self, epoch}] = candidate
 }
@@ -130,7 +133,8 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 			candidate, voted := q.votes[ballot{id, epoch}]
 			return id.Node == m.node.id || voted && candidate == m.node.id
 		}) {
-			m.failf("O68", "leads quorum epoch %d without the votes of a majority of %v", epoch, l.Voters())
+			m.failf(property.QuorumRules, "leads quorum epoch %d without the votes of a majority of %v", epoch,
+				l.Voters())
 		}
 	}
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
@@ -139,8 +143,9 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 			!majority(func(id event.VoterID) bool {
 				return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw
 			}) {
-			m.failf("O68", "commits metadata offset %d of epoch %d in epoch %d, expected that epoch's leader and a "+
-				"majority of %v", hw, last, epoch, l.Voters())
+			m.failf(property.QuorumRules,
+				"commits metadata offset %d of epoch %d in epoch %d, expected that epoch's leader and a majority of %v",
+				hw, last, epoch, l.Voters())
 		}
 		q.committed = hw
 	}
@@ -159,7 +164,8 @@ func (m *Model) checkQuorumDescription(got *event.DescribeQuorumReply) {
 		ok = ok && (v.Node == got.Leader.Node || v.End <= m.quorum.fetched[ballot{v.VoterID, got.Leader.Epoch}])
 	}
 	if !ok || len(got.Voters) == 0 {
-		m.failf("O65", "DescribeQuorum returned %+v, expected leader %d, a high watermark of at most %d and only "+
-			"acknowledged offsets", *got, m.quorum.leaders[got.Leader.Epoch], m.quorum.committed)
+		m.failf(property.AdminResponse,
+			"DescribeQuorum returned %+v, expected leader %d, a high watermark of at most %d and only acknowledged "+
+				"offsets", *got, m.quorum.leaders[got.Leader.Epoch], m.quorum.committed)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // snapshot is the comparable part of a replica's state. The zero value means that the node has no replica.
@@ -164,7 +165,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 	s.path, ok = r.pathOf(s.log)
 	if !ok {
 		if !s.damaged {
-			m.failf("O60", "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s, s.epochs)
+			m.failf(property.LogStructure, "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s,
+				s.epochs)
 		}
 		return
 	}
@@ -172,7 +174,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		r.deletable = max(r.deletable, s.start) // retention also runs during resharding, which is not observed
 	}
 	if s.start > r.deletable {
-		m.failf("O64", "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start, r.deletable)
+		m.failf(property.Retention, "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start,
+			r.deletable)
 	}
 	if s.hw != prev.hw || s.generation != prev.generation {
 		m.checkHighWatermark(r, prev, s)

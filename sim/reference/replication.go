@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // checkHighWatermark checks a new high watermark and extends the committed log.
@@ -16,8 +17,9 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 	if !r.committed.hasPrefix(below) {
 		// A leader may commit and hand over in one step.
 		if s.role != replica.Leader && prev.role != replica.Leader || !below.hasPrefix(r.committed) {
-			m.failf("O66", "%s: high watermark covers records outside the committed log, which ends at %d: %s",
-				r, r.committed.end(), s)
+			m.failf(property.ReplicationRules,
+				"%s: high watermark covers records outside the committed log, which ends at %d: %s", r,
+				r.committed.end(), s)
 		}
 		r.committed = below
 		m.checkElectable(r.partition, s)
@@ -26,12 +28,13 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 		return
 	}
 	if len(s.isr) < s.minISR || s.hw > s.flushed {
-		m.failf("O66", "%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)
+		m.failf(property.ReplicationRules,
+			"%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)
 	}
 	for _, id := range s.isr {
 		if got := r.replicas[id].reported[s.epoch]; id != m.node.id && got < s.hw {
-			m.failf("O66", "%s: high watermark advanced, but broker %d reported only offset %d in this epoch: %s",
-				r, id, got, s)
+			m.failf(property.ReplicationRules,
+				"%s: high watermark advanced, but broker %d reported only offset %d in this epoch: %s", r, id, got, s)
 		}
 	}
 }
@@ -50,8 +53,9 @@ func (m *Model) checkElectable(p *partition, local *state) {
 				s = local
 			}
 			if (s == nil || !s.damaged && !s.path.below(s.flushed).hasPrefix(p.committed)) && !m.mayHaveLost(id, p.tp) {
-				m.failf("O66", "%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v",
-					p, id, meta.ISR, meta.ELR, p.committed.end(), s)
+				m.failf(property.ReplicationRules,
+					"%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v", p, id, meta.ISR,
+					meta.ELR, p.committed.end(), s)
 			}
 		}
 	}
@@ -65,10 +69,12 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 		return
 	}
 	if s.start < old.start || !s.path.hasPrefix(old.path.below(old.flushed)) {
-		m.failf("O66", "%s: recovered %s, expected the log start offset and flushed records of %s", r, s, old)
+		m.failf(property.ReplicationRules, "%s: recovered %s, expected the log start offset and flushed records of %s",
+			r, s, old)
 	}
 	if m.node.wasClean && !m.diskFaults && len(old.isr) > 1 && old.stopping && s.hw < r.savedHW {
-		m.failf("O66", "%s: recovered high watermark %d after a clean shutdown, expected %d", r, s.hw, r.savedHW)
+		m.failf(property.ReplicationRules, "%s: recovered high watermark %d after a clean shutdown, expected %d", r,
+			s.hw, r.savedHW)
 	}
 }
 
@@ -90,7 +96,7 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 		r.reported[got.LeaderEpoch] = max(r.reported[got.LeaderEpoch], got.Flushed)
 		if s := r.current(); got.Flushed > s.flushed || got.LeaderEpoch != s.epoch ||
 			!s.damaged && (got.LogStart > s.start || got.HighWatermark > s.hw) {
-			m.failf("O66", "%s: follower reports %+v, but its state is %s", r, got, s)
+			m.failf(property.ReplicationRules, "%s: follower reports %+v, but its state is %s", r, got, s)
 		}
 	}
 }
@@ -110,8 +116,9 @@ func (m *Model) checkDivergence(f *event.ReplicaFetched) {
 		epoch, end := s.epochEnd(got.LastEpoch)
 		if got.Diverging == s.path.hasPrefix(last.path) ||
 			got.Diverging && end > s.start && (got.DivergingEpoch != epoch || got.DivergingEnd != end) {
-			m.failf("O66", "%s: leader answers offset %d of epoch %d with diverging=%t (epoch %d, end %d), but its "+
-				"epochs are %v: %s", r, got.Offset, got.LastEpoch, got.Diverging, got.DivergingEpoch, got.DivergingEnd,
+			m.failf(property.ReplicationRules,
+				"%s: leader answers offset %d of epoch %d with diverging=%t (epoch %d, end %d), but its epochs are "+
+					"%v: %s", r, got.Offset, got.LastEpoch, got.Diverging, got.DivergingEpoch, got.DivergingEnd,
 				s.epochs, s)
 		}
 	}
@@ -132,8 +139,9 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		for _, member := range q.ISR {
 			if got := r.replicas[member.Node].reported[s.epoch]; !slices.Contains(s.isr, member.Node) &&
 				got < max(s.hw, s.epochStart) {
-				m.failf("O66", "%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s",
-					r, member.Node, got, s.epochStart, s)
+				m.failf(property.ReplicationRules,
+					"%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s", r, member.Node,
+					got, s.epochStart, s)
 			}
 		}
 		for _, id := range s.isr {
@@ -142,8 +150,9 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 				m.checkRemoval(r, s, id)
 			}
 			if !stays && id != m.node.id && m.now < s.epochSince+replicaLag {
-				m.failf("O66", "%s: leader removes broker %d from the ISR only %d ms into its epoch",
-					r, id, (m.now-s.epochSince)/event.Millisecond)
+				m.failf(property.ReplicationRules,
+					"%s: leader removes broker %d from the ISR only %d ms into its epoch", r, id,
+					(m.now-s.epochSince)/event.Millisecond)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // request is a client request that awaits its response.
@@ -195,7 +196,7 @@ func (m *Model) explain(
 		}
 	}
 	if tried == nil {
-		return fmt.Sprintf("expected error %d", routed), false
+		return fmt.Sprintf("expected error %s", routed), false
 	}
 	w := window(tried.statesSince(q.clock))
 	return fmt.Sprintf("%s went from %s to %s with epochs %v", tried, w.first(), w.last(), w.last().epochs), false
@@ -226,7 +227,7 @@ func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoin
 	}
 	listed := slices.ContainsFunc(endpoints, func(b event.Broker) bool { return b.Node == hint.Node })
 	if !listed && m.routerImage().Broker(hint.Node) != nil {
-		m.failf("O65", "leader hint %+v for %+v has no endpoint in %v", hint, at, endpoints)
+		m.failf(property.AdminResponse, "leader hint %+v for %+v has no endpoint in %v", hint, at, endpoints)
 	}
 	for _, im := range slices.Backward(m.images) {
 		if t, _ := findTopic(im, at.name, at.id); t != nil {
@@ -235,7 +236,7 @@ func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoin
 			}
 		}
 	}
-	m.failf("O65", "leader hint %+v for %+v matches no committed metadata", hint, at)
+	m.failf(property.AdminResponse, "leader hint %+v for %+v matches no committed metadata", hint, at)
 }
 
 // timedOut reports whether q has waited for the given number of milliseconds.

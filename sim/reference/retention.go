@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Trimming implements event.Observer. A leader needs a DeleteRecords request or a retention limit for every trim.
@@ -28,11 +29,12 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	}
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.hw, s.flushed) && slices.Contains(r.deletions, event.HighWatermark)
-	// O132 and O133 cover tiered logs. A request accepted while tiering was on may trim after it is off.
+	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
 	if !requested && !s.damaged && !s.tier.Active && start > m.retentionStart(s, m.mayBeExpired) {
-		m.failf("O64", "%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d "+
-			"and retention.ms=%d allow only %d: %s",
-			r, start, s.limits.RetentionBytes, s.limits.RetentionMs, m.retentionStart(s, m.mayBeExpired), s)
+		m.failf(property.Retention,
+			"%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d and "+
+				"retention.ms=%d allow only %d: %s", r, start, s.limits.RetentionBytes, s.limits.RetentionMs,
+			m.retentionStart(s, m.mayBeExpired), s)
 	}
 	r.deletable = max(r.deletable, start)
 }
@@ -100,8 +102,9 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 		case r.expired.start <= done || want < r.expired.start:
 			r.expired = expiry{want, m.now}
 		case m.now > r.expired.since+period+expirySlack:
-			m.failf("O64", "%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d "+
-				"ms, expected their deletion: %s", r, r.expired.start, s.limits.RetentionBytes, s.limits.RetentionMs,
+			m.failf(property.Retention,
+				"%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d ms, expected "+
+					"their deletion: %s", r, r.expired.start, s.limits.RetentionBytes, s.limits.RetentionMs,
 				(m.now-r.expired.since)/event.Millisecond, s)
 		}
 	}

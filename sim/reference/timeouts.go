@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // Timeouts of simulated brokers.
@@ -63,9 +64,10 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 		for _, id := range s.isr {
 			flushed, fetched := r.replicas[id].received[s.epoch]
 			if id != m.node.id && (!fetched || flushed < old.end && old.end > s.epochStart) {
-				m.failf("O73", "%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected "+
-					"a proposal to remove it from the ISR: %s",
-					r, id, fetched, flushed, old.end, (m.now-old.since)/event.Millisecond, s)
+				m.failf(property.FailureDetection,
+					"%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected a proposal "+
+						"to remove it from the ISR: %s", r, id, fetched, flushed, old.end,
+					(m.now-old.since)/event.Millisecond, s)
 			}
 		}
 		return
@@ -79,7 +81,8 @@ func (m *Model) checkRemoval(r *replicaModel, s *state, id event.NodeID) {
 		return old.epoch == s.epoch && old.end > s.hw && old.since <= m.now-replicaLag+isrCheckInterval
 	})
 	if !lagged && s.hw > s.epochStart && !m.mayHaveLost(id, r.tp) {
-		m.failf("O73", "%s: leader removes broker %d from the ISR before it has lagged for long enough: %s", r, id, s)
+		m.failf(property.FailureDetection,
+			"%s: leader removes broker %d from the ISR before it has lagged for long enough: %s", r, id, s)
 	}
 }
 
@@ -95,8 +98,9 @@ func (m *Model) checkQuorumContact(ev *event.Event, voters []event.Voter) {
 		}
 	}
 	if 2*silent >= len(voters) {
-		m.failf("O73", "still leads the quorum although %d of %d voters have been silent for three fetch timeouts",
-			silent, len(voters))
+		m.failf(property.FailureDetection,
+			"still leads the quorum although %d of %d voters have been silent for three fetch timeouts", silent,
+			len(voters))
 	}
 }
 
@@ -139,8 +143,9 @@ func (m *Model) checkFencing(ev *event.Event, effects []event.Effect) {
 		if b == nil || b.Fenced || b.Node == m.node.id || !f.active {
 			s.latest = m.now
 		} else if idle && m.now > s.latest+sessionTimeout {
-			m.failf("O73", "controller has had no heartbeat from broker %d for %d ms, expected it to be fenced",
-				id, (m.now-s.latest)/event.Millisecond)
+			m.failf(property.FailureDetection,
+				"controller has had no heartbeat from broker %d for %d ms, expected it to be fenced", id,
+				(m.now-s.latest)/event.Millisecond)
 		}
 	}
 	f.active = f.active || idle
@@ -175,7 +180,7 @@ func (m *Model) checkFenced(before, im *metadata.Image) {
 		old, b := before.Broker(event.NodeID(id)), im.Broker(event.NodeID(id))
 		if f.epoch == im.Epoch() && old != nil && b != nil && b.Fenced && !old.Fenced && b.Epoch == old.Epoch &&
 			!s.mayFence {
-			m.failf("O73", "controller fences broker %d, whose session was renewed %d ms ago",
+			m.failf(property.FailureDetection, "controller fences broker %d, whose session was renewed %d ms ago",
 				id, (m.now-s.earliest)/event.Millisecond)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // storeWrites tracks the control files of one store in one incarnation.
@@ -46,7 +47,8 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 			s := m.writesOf(ev.To)
 			s.checkpoint = e.File
 			if s.published != (event.File{}) && (!s.synced || e.File == s.published) {
-				m.failf("O69", "writes %s, which is the current checkpoint or covers unsynced data", e.File.Path())
+				m.failf(property.WriteOrder, "writes %s, which is the current checkpoint or covers unsynced data",
+					e.File.Path())
 			}
 		case e.File.Kind == event.FileHardState || e.File.Kind == event.FileSidecar:
 			m.checkSlotWrite(m.writesOf(ev.To), e)
@@ -57,7 +59,7 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 	for _, other := range s.slots {
 		if other == e.File {
-			m.failf("O69", "writes both slots of %s at once, so a crash could tear both", e.File.Path())
+			m.failf(property.WriteOrder, "writes both slots of %s at once, so a crash could tear both", e.File.Path())
 		}
 	}
 	s.slots[e.IO] = e.File
@@ -66,7 +68,7 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 	}
 	d := m.w.Disk(int(m.node.id))
 	if size, _ := d.Size(s.checkpoint); !m.diskFaults && !d.IsDurable(s.checkpoint, 0, size) {
-		m.failf("O69", "publishes %s before it is durable", s.checkpoint.Path())
+		m.failf(property.WriteOrder, "publishes %s before it is durable", s.checkpoint.Path())
 	}
 	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
 }
@@ -77,7 +79,7 @@ func (m *Model) Saved(owner event.Machine, state any) {
 	if old := &s.saved; want.Term < old.Term || want.Generation < old.Generation ||
 		want.Super.Incarnation < old.Super.Incarnation ||
 		want.Term == old.Term && !old.VoteDirectory.IsZero() && want.VoteDirectory != old.VoteDirectory {
-		m.failf("O69", "hard state of %s went back from %+v to %+v", owner, *old, want)
+		m.failf(property.WriteOrder, "hard state of %s went back from %+v to %+v", owner, *old, want)
 	}
 	s.saved = want
 	if m.diskFaults {
@@ -91,7 +93,7 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		got, err := store.DecodeHardState(data[min(len(data), slot*event.BlockSize):])
 		// Formatting treats nil and empty lists alike.
 		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
-			m.failf("O69", "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
+			m.failf(property.WriteOrder, "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
 				slot, owner, got, err, want)
 		}
 	}

@@ -25,7 +25,7 @@ const (
 // adds plans for mutants that take many seeds to kill.
 func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 	plans := readPlans(t, "mutants")
-	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
+	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
 		c := mutation.Config{
 			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable, Saved: plans[bug.String()],
 		}

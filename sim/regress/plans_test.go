@@ -134,7 +134,7 @@ func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
 
 func TestPlans_PassWithoutTheirMutant(t *testing.T) {
 	plans := readPlans(t, "mutants")
-	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
+	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
 		if p := plans[bug.String()]; p != nil {
 			if r := run(p); r.Verdict != world.VerdictOK {
 				t.Errorf("%s: %s: %s", bug, r.Line(), r.Text)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -19,7 +20,8 @@ func plan(ops, faults int) *fault.Plan {
 	return p
 }
 
-// failsOn returns a Run that, given fault id, fails O1 if the plan has both operations and O9 if it has one.
+// failsOn returns a Run that, given fault id, violates lost-record if the plan has both operations and
+// durable-before-ack if it has one.
 func failsOn(op1, op2, id int) Run {
 	return func(p *fault.Plan) fault.Verdict {
 		have := 0
@@ -34,9 +36,10 @@ func failsOn(op1, op2, id int) Run {
 		}
 		switch {
 		case have == 2 && crash:
-			return fault.Verdict{Verdict: "FAIL", Checker: "O1", Text: fmt.Sprintf("value %d is lost", len(p.Ops))}
+			return fault.Verdict{Verdict: "FAIL", Checker: property.LostRecord, Text: fmt.Sprintf("value %d is lost",
+				len(p.Ops))}
 		case have == 1 && crash:
-			return fault.Verdict{Verdict: "FAIL", Checker: "O9", Text: "another bug"}
+			return fault.Verdict{Verdict: "FAIL", Checker: property.DurableBeforeAck, Text: "another bug"}
 		}
 		return fault.Verdict{Verdict: "ok"}
 	}
@@ -55,8 +58,8 @@ func TestShrink_FindsMinimalPlan(t *testing.T) {
 		got.Header.Store.InFlight != 1 {
 		t.Errorf("plan was not simplified: operation %+v, header %+v", got.Ops[0], got.Header)
 	}
-	if got.Verdict == nil || got.Verdict.Checker != "O1" {
-		t.Errorf("got verdict %+v, want O1", got.Verdict)
+	if got.Verdict == nil || got.Verdict.Checker != property.LostRecord {
+		t.Errorf("got verdict %+v, want lost-record", got.Verdict)
 	}
 	if stats.Runs > 400 {
 		t.Errorf("got %d runs, want at most 400", stats.Runs)
@@ -72,7 +75,7 @@ func TestShrink_RejectsPassingOrUnstablePlan(t *testing.T) {
 	n := 0
 	unstable := func(*fault.Plan) fault.Verdict {
 		n++
-		return fault.Verdict{Verdict: "FAIL", Checker: "O1", Digest: fmt.Sprint(n)}
+		return fault.Verdict{Verdict: "FAIL", Checker: property.LostRecord, Digest: fmt.Sprint(n)}
 	}
 	if _, _, err := Shrink(plan(3, 1), Config{Run: unstable}); !errors.Is(err, ErrUnstable) {
 		t.Errorf("got %v, want ErrUnstable", err)

@@ -9,20 +9,28 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Timeline is the history of one partition in a finished run.
 type Timeline struct {
-	Profile    string         `json:"profile"`
-	Brokers    int            `json:"brokers"`
-	Operations int            `json:"operations"`        // in the plan
-	Faults     int            `json:"faults"`            // in the plan
-	NotFired   []int          `json:"faults_not_fired"`  // IDs
-	Checker    *world.Checker `json:"checker,omitempty"` // nil if the run passed
-	Verdict    string         `json:"verdict,omitempty"`
-	Partition  string         `json:"partition"`
-	Entries    []Entry        `json:"entries"`
+	Profile    string   `json:"profile"`
+	Brokers    int      `json:"brokers"`
+	Operations int      `json:"operations"`        // in the plan
+	Faults     int      `json:"faults"`            // in the plan
+	NotFired   []int    `json:"faults_not_fired"`  // IDs
+	Checker    *Checker `json:"checker,omitempty"` // nil if the run passed
+	Verdict    string   `json:"verdict,omitempty"`
+	Partition  string   `json:"partition"`
+	Entries    []Entry  `json:"entries"`
+}
+
+// Checker describes the property that a run violated.
+type Checker struct {
+	ID       string        `json:"id"` // see property.Name.ID
+	Name     property.Name `json:"name"`
+	Property string        `json:"property"` // what a correct run satisfies
 }
 
 // Timeline returns the timeline of a partition, such as "orders-0", in the run that gave result. An empty name
@@ -40,7 +48,9 @@ func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, 
 		Faults: len(plan.Faults), NotFired: result.Stale, Partition: partition,
 	}
 	if result.Verdict != world.VerdictOK {
-		t.Checker, t.Verdict = new(world.DescribeChecker(result.Checker)), result.Text
+		name := result.Checker
+		t.Checker = &Checker{ID: name.ID(), Name: name, Property: name.Describe().Statement}
+		t.Verdict = result.Text
 	}
 	known := r.partitions()
 	if partition == "" {
@@ -216,6 +226,6 @@ func (t *Timeline) Text(limit int) string {
 	if t.Checker == nil {
 		return b.String() + "\nThe run passed.\n"
 	}
-	fmt.Fprintf(&b, "\nFAIL %s (%s): %s\nRequired: %s.\n", t.Checker.Name, t.Checker.ID, t.Verdict, t.Checker.Property)
+	fmt.Fprintf(&b, "\nFAIL %s: %s\nRequired: %s\n", t.Checker.Name, t.Verdict, t.Checker.Property)
 	return b.String()
 }

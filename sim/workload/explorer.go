@@ -88,7 +88,7 @@ func (e *explorer) pump(c *Client, m Moment) {
 			event.CodeNotLeaderOrFollower:
 		default:
 			if x.want != nil && !slices.Contains(x.want, code) {
-				c.fail(fmt.Sprintf("%s got error code %d, expected one of %v: %+v", api.Name, code, x.want, x.req))
+				c.fail(fmt.Sprintf("%s got error %s, expected one of %v: %+v", api.Name, code, x.want, x.req))
 			}
 		}
 	})

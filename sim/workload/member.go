@@ -152,10 +152,11 @@ func (g *member) succeeded(c *Client, code int16) bool {
 		}
 	case event.CodeIllegalGeneration, event.CodeUnreleasedInstanceID, event.CodeFencedMemberEpoch:
 		g.reset(g.ID)
-	case event.CodeUnknownMemberID, event.CodeGroupIDNotFound, event.CodeFencedInstanceID: // see O76
+	case event.CodeUnknownMemberID, event.CodeGroupIDNotFound, event.CodeFencedInstanceID:
+		// The checker of static-fencing decides whether the member was fenced rightly.
 		g.reset("")
 	default:
-		c.fail(fmt.Sprintf("group %s returned unexpected error %d", c.spec.Group, code))
+		c.fail(fmt.Sprintf("group %s returned unexpected error %s", c.spec.Group, event.Code(code)))
 	}
 	g.Confirmed = 0
 	return false

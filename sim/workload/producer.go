@@ -323,7 +323,7 @@ func (p *producer) handleResponse(c *Client, m Moment, b *batch, resp *kmsg.Prod
 	}
 	v, expected := classifyError(code)
 	if !expected {
-		c.fail(fmt.Sprintf("Produce of a valid batch failed with unexpected error code %d", code))
+		c.fail(fmt.Sprintf("Produce of a valid batch failed with unexpected error %s", code))
 	}
 	// the leader may have been deposed after appending
 	b.inDoubt = b.inDoubt || mayHaveAppended(code) || code == event.CodeNotLeaderOrFollower && len(c.conns) > 1

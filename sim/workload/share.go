@@ -173,7 +173,7 @@ func callShare[R kmsg.Response](s *shareConsumer, broker int, req kmsg.Request, 
 // expect reports whether code is zero, and fails the run unless it is that or one of the allowed errors.
 func (s *shareConsumer) expect(code int16, allowed ...event.Code) bool {
 	if code != 0 && !slices.Contains(allowed, event.Code(code)) {
-		s.c.fail(fmt.Sprintf("a share group request returned error %d, expected one of %d", code, allowed))
+		s.c.fail(fmt.Sprintf("a share group request returned error %s, expected one of %v", event.Code(code), allowed))
 	}
 	return code == 0
 }

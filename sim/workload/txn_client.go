@@ -228,7 +228,7 @@ func (x *transactor) onResult(call *txnCall, code event.Code) {
 		}
 	default:
 		if class, ok := classifyError(code); !ok {
-			x.c.fail(fmt.Sprintf("%T returned unexpected error %d", call.req, code))
+			x.c.fail(fmt.Sprintf("%T returned unexpected error %s", call.req, code))
 		} else if class == retriable && x.retry(call) {
 			return
 		}

@@ -2,6 +2,7 @@ package world
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -71,7 +72,7 @@ func (w *World) driveClient(c *client) {
 		c.performActions(n)
 	}
 	if err := c.Err(); err != nil {
-		w.Fail("protocol", err.Error())
+		w.Fail(property.Protocol, err.Error())
 	}
 	if at := c.NextDeadline(); at < c.wakeAt {
 		c.wakeAt = max(at, w.now+event.Microsecond)

@@ -35,8 +35,11 @@
 // The disk keeps what would survive a kill or a power loss, and connections close or go silent. The node later
 // restarts from its disk alone.
 //
+// Optional parts of a run, such as consumer groups or tiered storage, implement the interface in feature.go. Each has
+// its own feature_*.go file and state.
+//
 // Checkers attach through Hooks and end the run with World.Fail. The world itself checks for panics and failed
-// assertions, protocol violations, liveness and unexpected halts. It also checks O9: when a produce response is sent,
+// assertions, protocol violations, liveness and unexpected halts. It also checks that, when a produce response is sent,
 // the acknowledged batch is durable on the leader and, for acks=all, on min.insync.replicas disks.
 //
 // Every random value is a hash of the plan's seed and the value's purpose. A run does not depend on the real clock,

@@ -2,18 +2,18 @@ package world
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 )
 
-// checkReply checks that every acknowledged batch is durable before the response is sent (O9): on the leader and, for
-// acks=all, on min.insync.replicas disks. A batch is stored either contiguously or, after a direct write, in its
-// segment with its unaligned ends in the journal.
+// checkReply checks that every acknowledged batch is durable before the response is sent (durable-before-ack): on the
+// leader and, for acks=all, on min.insync.replicas disks. A batch is stored either contiguously or, after a direct
+// write, in its segment with its unaligned ends in the journal.
 //
 // A batch below the response's log start offset is exempt, since it may have been deleted before a retry or during a
 // long wait. A multi-partition response also waits for its slowest partition, while the others may be trimmed or
@@ -40,9 +40,9 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 			continue
 		}
 		if !n.badDiskDamaged() && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
-			w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged before it was "+
-				"durable, so a power loss could lose it",
-				n.id, name, p.Partition, a.BaseOffset))
+			w.Failf(property.DurableBeforeAck,
+				"broker %d: the batch for %s-%d at offset %d was acknowledged before it was durable, so a power loss "+
+					"could lose it", n.id, name, p.Partition, a.BaseOffset)
 		}
 		if req.Acks == -1 && w.plan.Header.Replicated() {
 			w.checkDurableCopies(n, p, a.BaseOffset)
@@ -68,9 +68,9 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 	}
 	holds := func(other *node) bool { return other.holdsBatch(tp, offset, p.Batch) }
 	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
-		w.Fail("O9", fmt.Sprintf("broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while "+
-			"durable on %d replicas, expected at least %d",
-			n.id, topic.Name, p.Partition, offset, copies, minCopies))
+		w.Failf(property.DurableBeforeAck,
+			"broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while durable on %d replicas, "+
+				"expected at least %d", n.id, topic.Name, p.Partition, offset, copies, minCopies)
 	}
 }
 
@@ -110,7 +110,7 @@ func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*n
 }
 
 // isUploaded reports whether the upload of the batch at offset is committed. A retry of it can reach a new replica that
-// never had it on disk. O130 and O131 check the copy in the object store.
+// never had it on disk. Package check covers the copy in the object store.
 func (n *node) isUploaded(tp event.TP, offset int64) bool {
 	_, p := n.w.Image(n.id).Partition(tp)
 	return p != nil && p.Tier.Start <= offset && offset < p.Tier.End

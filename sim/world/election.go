@@ -1,16 +1,15 @@
 package world
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // electionDeadline is how long the quorum may lack a leader once all voters are up and connected. It allows one
 // second to detect a silent leader, plus a few split votes of a second or two each.
 const electionDeadline = 15 * event.Second
 
-// checkElection fails the run if a healthy quorum elects no leader in time (O40).
+// checkElection fails the run if a healthy quorum elects no leader in time (quorum-election).
 func (w *World) checkElection() {
 	if len(w.nodes) == 1 || w.leaderSeen {
 		return
@@ -28,10 +27,9 @@ func (w *World) checkElection() {
 		}
 	}
 	if w.now > w.healthySince+electionDeadline {
-		w.Fail("O40",
-			fmt.Sprintf(
-				"the metadata quorum has no leader, expected one within %d s of all voters being up and connected",
-				electionDeadline/event.Second))
+		w.Failf(property.QuorumElection,
+			"the metadata quorum has no leader, expected one within %d s of all voters being up and connected",
+			electionDeadline/event.Second)
 	}
 }
 

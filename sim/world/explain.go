@@ -9,9 +9,6 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// InvalidPlan is the Result.Checker of a plan that Validate rejects, or whose settings the broker rejects.
-const InvalidPlan = "invalid-plan"
-
 // Validate returns an error if p has a misspelled name or an out-of-range number.
 func Validate(p *fault.Plan) error { return p.Validate(workload.Operations()) }
 

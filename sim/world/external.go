@@ -2,7 +2,6 @@ package world
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -114,7 +114,9 @@ func (x *External) SetWall(ms int64) { x.plan.Header.WallMs += ms - x.trueWallMs
 
 // Failure returns the first failure, as passed to Fail, or empty strings. Unless it was a panic, the world keeps
 // running, so that clients can finish.
-func (x *External) Failure() (checker, text string) { return x.result.Checker, x.result.Text }
+func (x *External) Failure() (checker property.Name, text string) {
+	return x.result.Checker, x.result.Text
+}
 
 // AddTo ends the trace, and adds the world's digest, events, step costs and probes to r.
 func (x *External) AddTo(r *Result) {
@@ -164,7 +166,7 @@ func (x *External) RunUntil(goal string, done func() bool) bool {
 	defer x.stopOnPanic()
 	for limit := x.now + 3*settleTime; !x.failed && !done(); {
 		if x.now >= limit {
-			x.Fail("liveness", fmt.Sprintf("timed out waiting for %s: %s", goal, x.describePending()))
+			x.Failf(property.Liveness, "timed out waiting for %s: %s", goal, x.describePending())
 		}
 		x.AdvanceTo(min(x.Next(), limit) + event.Millisecond)
 	}

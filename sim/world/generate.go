@@ -2,7 +2,6 @@ package world
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -19,8 +18,7 @@ var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Mes
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
-		return nil, fmt.Errorf("unknown profile %q: valid profiles are %s",
-			profile, strings.Join(fault.Profiles(), ", "))
+		return nil, fmt.Errorf("unknown profile %q: use one of these:\n%s", profile, fault.DescribeProfiles())
 	}
 	if p.Name == fault.Mirror {
 		return fault.MirrorPlan(seed), nil
@@ -71,13 +69,4 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
-}
-
-// RunSeed generates the plan of a seed and runs it.
-func RunSeed(seed uint64, profile string, opt Options) (*Result, error) {
-	plan, err := Generate(seed, profile)
-	if err != nil {
-		return nil, err
-	}
-	return Run(plan, opt), nil
 }

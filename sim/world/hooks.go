@@ -1,8 +1,6 @@
 package world
 
 import (
-	"cmp"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -40,13 +38,10 @@ type Hooks struct {
 	OnEnd func(w *World, r *Result)
 }
 
-// Then returns hooks that call those of h and then those of next. If both have an Observer, it panics.
+// Then returns hooks that call those of h and then those of next.
 func (h Hooks) Then(next Hooks) Hooks {
-	if h.Observer != nil && next.Observer != nil {
-		panic("world: a run has at most one Observer")
-	}
 	return Hooks{
-		Observer:    cmp.Or(h.Observer, next.Observer),
+		Observer:    chainObservers(h.Observer, next.Observer),
 		OnEvent:     chain3(h.OnEvent, next.OnEvent),
 		OnEffect:    chain3(h.OnEffect, next.OnEffect),
 		OnStepped:   chain2(h.OnStepped, next.OnStepped),

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -182,7 +183,7 @@ func (l *link) reject(reason string) {
 		l.node.closeLink(l)
 		return
 	}
-	l.node.w.Fail("protocol", reason)
+	l.node.w.Fail(property.Protocol, reason)
 }
 
 // reply sends a response. It reports whether the process is still running.

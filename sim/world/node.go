@@ -6,7 +6,6 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/coretest/brokertest"
 	"github.com/highwater-log/highwater/core/event"
@@ -154,23 +153,6 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 			event.ConfigEntry{Key: "producer.id.expiration.ms", Value: strconv.FormatInt(ms, 10)},
 			event.ConfigEntry{Key: "producer.id.expiration.check.interval.ms", Value: strconv.FormatInt(ms/2+1, 10)})
 	}
-	configureCleaner(&c, n.w.plan.Header.Cleaner, background)
-	if h := &n.w.plan.Header; h.Groups {
-		c.Configs = append(c.Configs, groupConfigs(h, h.GroupExpiry && background)...)
-	}
-	if h := &n.w.plan.Header; h.Share != nil {
-		configureShare(&c, h, n.shards())
-	}
-	if t := n.w.plan.Header.Tier; t != nil {
-		configureTier(&c, t, n.shards(), background)
-	}
-	if n.w.plan.Header.ACLs {
-		c.Configs = append(c.Configs, event.ConfigEntry{Key: "authorizer.class.name", Value: acl.StandardAuthorizer},
-			event.ConfigEntry{Key: "super.users", Value: event.Anonymous})
-	}
-	if h := &n.w.plan.Header; h.Transactions != nil {
-		configureTransactions(&c, h)
-	}
 	c.LogDirs, c.MaxLevel = n.logDirs(), n.w.Release(n.id)
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
@@ -193,7 +175,10 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 		c.Shards[i].CacheBytes = k.CacheBytes
 	}
 	c.NewConverter = n.w.newConverter
-	configurePolicies(&c, &n.w.plan.Header)
+	setup := &brokerSetup{Config: &c, header: &n.w.plan.Header, background: background}
+	for _, f := range n.w.features {
+		f.configure(setup)
+	}
 	c.NewOffsetResolver = api.NewOffsetResolver
 	if background {
 		c.SetScrub(k.ScrubPeriod, scrubRate)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -31,7 +32,9 @@ func (w *World) Phase() string { return w.phase.String() }
 
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
 func (w *World) advancePhase() {
-	w.noteUncleanElections()
+	for _, f := range w.features {
+		f.afterEvent(w)
+	}
 	switch w.phase {
 	case phaseChaos:
 		mayEnd := w.now >= w.plan.Header.FaultsUntil || w.queue.len() == 0
@@ -42,8 +45,7 @@ func (w *World) advancePhase() {
 		}
 	case phaseHeal:
 		w.checkElection()
-		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.groupsConverged() &&
-			w.tierConverged() {
+		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.featuresConverged() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}
@@ -74,7 +76,7 @@ func (w *World) advancePhase() {
 	}
 	if w.phase != phaseChaos && w.phase != phaseEnd &&
 		(w.now > w.phaseAt+settleTime || w.event > w.phaseEv+settleEvents) {
-		w.Fail("liveness",
+		w.Fail(property.Liveness,
 			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
 }
@@ -137,33 +139,34 @@ func (w *World) powerCycle() {
 		n.boot()
 	}
 	if len(w.nodes) == 1 {
-		w.startFinalReader()
+		w.startFinalClients()
 	}
 }
 
 // enterReadPhase starts the final reads once the cluster has converged.
 func (w *World) enterReadPhase() {
 	w.enterPhase(phaseRead)
-	w.startFinalReader()
+	w.startFinalClients()
 }
 
-// startFinalReader adds the client that reads every log.
-func (w *World) startFinalReader() {
+// startFinalClients adds the client that reads every log, and those of the features.
+func (w *World) startFinalClients() {
 	if w.IsExternal() {
 		return
 	}
+	if h := &w.plan.Header; h.Transactions == nil {
+		w.startClient(workload.NewReader(len(w.clients), h))
+	}
+	for _, f := range w.features {
+		f.startFinalClients(w)
+	}
+}
+
+// startClient adds a client to the running world. The ID of c must be len(w.clients).
+func (w *World) startClient(c *workload.Client) {
 	id := len(w.clients)
-	h := w.plan.Header
-	if h.Transactions != nil {
-		w.addClient(workload.NewTxnReader(id, &h, w.MayHaveLostData()), id)
-	} else {
-		w.addClient(workload.NewReader(id, &h), id)
-	}
+	w.addClient(c, id)
 	w.tickClient(id)
-	w.startFinalShareConsumer()
-	if h.Groups {
-		w.startFinalMembers()
-	}
 }
 
 // describePending describes what the run is waiting for.
@@ -181,7 +184,7 @@ func (w *World) describePending() string {
 			out = append(out, fmt.Sprintf("client %d is unfinished after %d operations", id, len(c.History())))
 		}
 	}
-	out = append(out, w.describeTierLag())
+	out = append(out, w.featurePending)
 	if len(w.nodes) > 1 {
 		out = append(out, w.describeMetadataLag(), w.describeReplicaLag())
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -17,7 +18,7 @@ import (
 const catchUpDeadline = 20 * event.Second
 
 // checkConverged reports whether all nodes are serving, agree on the metadata and have caught up. It fails the run if
-// replication stalls (O18).
+// replication stalls (replica-convergence).
 func (w *World) checkConverged() bool {
 	if !w.allWritable() || !w.metadataConverged() {
 		w.quietSince = 0
@@ -37,10 +38,9 @@ func (w *World) checkConverged() bool {
 		}
 		w.quietSince, w.lastFlushed = w.now, w.totalFlushed()
 	} else if late {
-		w.Fail("O18",
-			fmt.Sprintf(
-				"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes",
-				lag, catchUpDeadline/event.Second))
+		w.Failf(property.ReplicaConvergence,
+			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes", lag,
+			catchUpDeadline/event.Second)
 	}
 	return false
 }

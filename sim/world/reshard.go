@@ -1,12 +1,11 @@
 package world
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -37,7 +36,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	if broker.NeedsReshard(hard, n.shards()) {
 		m, err := broker.NewReshard(n.config(seed, false), hard)
 		if err != nil {
-			n.w.Fail(InvalidPlan, "broker configuration: "+err.Error())
+			n.w.Fail(property.InvalidPlan, "broker configuration: "+err.Error())
 			return false
 		}
 		n.reshard, n.workers = m, []*worker{newWorker(n, 0, 1, m, randKey)}
@@ -46,7 +45,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	n.checkShardIncarnations(&hard)
 	b, err := broker.New(n.config(seed, true))
 	if err != nil {
-		n.w.Fail(InvalidPlan, "broker configuration: "+err.Error())
+		n.w.Fail(property.InvalidPlan, "broker configuration: "+err.Error())
 		return false
 	}
 	n.broker = b
@@ -56,7 +55,8 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	return true
 }
 
-// checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger (O33).
+// checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger
+// (no-false-staleness).
 func (n *node) checkShardIncarnations(hard *store.HardState) {
 	if n.restore != nil || n.dirs.replaced != 0 || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a fault may have replaced or destroyed a hard state
@@ -64,7 +64,7 @@ func (n *node) checkShardIncarnations(hard *store.HardState) {
 	for i := range n.shards() {
 		shard := store.Examine(readControlFiles(n.disk, event.Machine{Role: event.RoleShard, Index: uint8(i)}))
 		if reason := broker.CheckStaleShard(hard, &shard.Hard, i); reason != "" && shard.Refusal == nil {
-			n.w.Fail("O33", "a shard looks stale, but no fault replaced its files: "+reason)
+			n.w.Fail(property.NoFalseStaleness, "a shard looks stale, but no fault replaced its files: "+reason)
 		}
 	}
 }
@@ -74,11 +74,11 @@ func (n *node) onResharded() {
 	w := n.w
 	w.trace.Note(w.event, w.now, n.id, n.incarnation, "moved", uint64(n.shards()), 0, nil)
 	if leaked := n.leakedBuffers(); leaked != 0 {
-		w.Fail("O21", fmt.Sprintf("resharding leaked %d buffers, expected all to be released", leaked))
+		w.Failf(property.BufferLeak, "resharding leaked %d buffers, expected all to be released", leaked)
 		return
 	}
 	if left := n.disk.Pending(); left != 0 {
-		w.Fail("O21", fmt.Sprintf("resharding finished with %d disk operations in flight, expected none", left))
+		w.Failf(property.BufferLeak, "resharding finished with %d disk operations in flight, expected none", left)
 		return
 	}
 	if n.createWorkers(MetadataHardState(n.disk)) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/trace"
 )
@@ -26,7 +27,7 @@ type Result struct {
 	Simulated event.Time
 
 	Verdict string
-	Checker string // number of the violated invariant or name of the failed check; "" if none
+	Checker property.Name // the violated property or assertion; "" if none
 	Text    string
 	Event   uint64 // event number of the failure
 
@@ -80,7 +81,7 @@ func (r *Result) Line() string {
 	s := fmt.Sprintf("seed=%d digest=%016x events=%d simulated=%d.%03d verdict=%s", r.Seed, r.Digest, r.Events,
 		r.Simulated/event.Second, r.Simulated%event.Second/event.Millisecond, r.Verdict)
 	if r.Checker != "" {
-		s += " checker=" + DescribeChecker(r.Checker).Name
+		s += " checker=" + string(r.Checker)
 	}
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -99,8 +100,8 @@ func (n *node) storeDigest(d *staleRestore) uint64 {
 	return n.disk.DigestOf(event.File{Kind: event.DirStore, Store: d.machine})
 }
 
-// applyDamage calls inject and updates the digest of any stale restore, so that O27 does not blame the broker for the
-// injected change.
+// applyDamage calls inject and updates the digest of any stale restore, so that onRestoreRejected does not blame the
+// broker for the injected change.
 func (n *node) applyDamage(inject func(*fault.Fault) bool, f *fault.Fault) (applied bool) {
 	d := n.restore
 	unchanged := d != nil && n.storeDigest(d) == d.digest
@@ -154,8 +155,8 @@ func chunksOf(p *backup) (out []journal.ChunkImage) {
 	return out
 }
 
-// onRestoreRejected checks that a broker that rejected stale files left the store unmodified (O27). It then puts the
-// current files back and restarts the broker.
+// onRestoreRejected checks that a broker that rejected stale files left the store unmodified (refusal-changes-nothing).
+// It then puts the current files back and restarts the broker.
 func (n *node) onRestoreRejected(text string) {
 	d := n.restore
 	n.restore = nil
@@ -163,7 +164,7 @@ func (n *node) onRestoreRejected(text string) {
 	w.result.excuse(ExcuseStaleRestore)
 	w.hit("world/stale-restore-rejected")
 	if n.storeDigest(d) != d.digest {
-		w.Fail("O27",
+		w.Fail(property.RefusalChangesNothing,
 			"the broker refused to start but modified the store, expected it to be untouched; halt reason: "+text)
 		return
 	}
@@ -173,13 +174,14 @@ func (n *node) onRestoreRejected(text string) {
 	}
 }
 
-// checkRestoreAccepted fails the run if the broker became ready with stale files that it had to reject (O28).
+// checkRestoreAccepted fails the run if the broker became ready with stale files that it had to reject
+// (stale-files-refused).
 func (n *node) checkRestoreAccepted() {
 	if d := n.restore; d != nil {
 		n.restore = nil
 		n.w.hit("world/stale-restore-used")
 		if d.mustReject {
-			n.w.Fail("O28", "the broker started with a stale copy of its "+d.where+
+			n.w.Fail(property.StaleFilesRefused, "the broker started with a stale copy of its "+d.where+
 				" files that lacks data, expected it to refuse to start")
 		}
 	}

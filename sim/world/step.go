@@ -1,9 +1,8 @@
 package world
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/trace"
@@ -47,7 +46,9 @@ func (c *worker) apply(ev *event.Event) bool {
 		c.failEarlyTick(ev, &effects[0])
 	}
 	w.collectProbes()
-	n.noteRewritten()
+	for _, f := range w.features {
+		f.afterStep(n)
+	}
 	if w.hooks.OnStepped != nil {
 		w.hooks.OnStepped(w, n.id)
 	}
@@ -59,7 +60,8 @@ func (c *worker) apply(ev *event.Event) bool {
 		n.confirmDirs()
 		n.checkRestoreAccepted()
 		if n.swapped != nil {
-			w.Fail("O39", "the broker became ready on another broker's disk, expected it to refuse to start")
+			w.Fail(property.ForeignDisk,
+				"the broker became ready on another broker's disk, expected it to refuse to start")
 		}
 		if w.hooks.OnRecovered != nil {
 			w.hooks.OnRecovered(w, n.id)
@@ -176,12 +178,13 @@ func (n *node) halt(e *event.Effect) {
 	switch e.Halt {
 	case event.HaltClean:
 		if w.phase != phaseStop && !n.stopping {
-			w.Fail("halt", "the broker shut down without being asked to: "+e.Text)
+			w.Fail(property.UnexpectedHalt, "the broker shut down without being asked to: "+e.Text)
 		}
 		if w.phase != phaseStop {
 			n.onStopped() // no leak check: pending requests may still hold buffers
 		} else if leaked := n.leakedBuffers(); leaked != 0 {
-			w.Fail("O21", fmt.Sprintf("the broker leaked %d buffers at shutdown, expected all to be released", leaked))
+			w.Failf(property.BufferLeak, "the broker leaked %d buffers at shutdown, expected all to be released",
+				leaked)
 		}
 		return
 	case event.HaltDisk:
@@ -221,5 +224,5 @@ func (n *node) halt(e *event.Effect) {
 		w.enterPhase(phaseEnd)
 		return
 	}
-	w.Fail("halt", "the broker halted unexpectedly: "+e.Halt.String()+": "+e.Text)
+	w.Fail(property.UnexpectedHalt, "the broker halted unexpectedly: "+e.Halt.String()+": "+e.Text)
 }

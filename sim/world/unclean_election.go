@@ -43,7 +43,7 @@ func (w *World) startUncleanElections() bool {
 
 // UncleanElected reports whether the operator or the topic requested an unclean leader election for tp.
 func (w *World) UncleanElected(tp event.TP) bool {
-	return w.uncleanElected[tp] || slices.Contains(w.autoElected, tp)
+	return w.uncleanElected[tp] || slices.Contains(w.autoElected(), tp)
 }
 
 // pickUncleanLeader picks, depending on the seed, the replica with the most data (by last epoch, then log end offset)

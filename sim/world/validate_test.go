@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -46,7 +47,7 @@ func TestRun_RejectsMistakes(t *testing.T) {
 		p.Ops = []fault.Op{{Do: "produce", Acks: -1, Records: 1}}
 		p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent}})
 		edit(p)
-		if r := Run(p, Options{}); r.Checker != InvalidPlan || !strings.Contains(r.Text, want) {
+		if r := Run(p, Options{}); r.Checker != property.InvalidPlan || !strings.Contains(r.Text, want) {
 			t.Errorf("got %s %q, want %s", r.Checker, r.Text, want)
 		}
 	}

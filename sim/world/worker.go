@@ -1,12 +1,12 @@
 package world
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -109,7 +109,7 @@ func (c *worker) runTurn() {
 }
 
 // scheduleTick schedules a tick for the state machine's next deadline. Timers fire up to 1 ms late. An early tick
-// exposes work that is due but missing from the deadline (O72).
+// exposes work that is due but missing from the deadline (complete-deadline).
 func (c *worker) scheduleTick() {
 	d := c.machine.NextDeadline()
 	c.deadline = d
@@ -168,9 +168,9 @@ func (n *node) deliverMessage(from, to uint64) {
 
 // failEarlyTick reports work that only an unrelated event would have triggered.
 func (c *worker) failEarlyTick(ev *event.Event, e *event.Effect) {
-	c.n.w.Fail("O72",
-		fmt.Sprintf("broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected "+
-			"no effect", c.n.id, c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path()))
+	c.n.w.Failf(property.CompleteDeadline,
+		"broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected no effect", c.n.id,
+		c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path())
 }
 
 // rejectsTimestamp reports whether body rejects a batch for its timestamp. A batch that waits for journal space is

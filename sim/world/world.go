@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
@@ -63,21 +64,17 @@ type World struct {
 	quietSince   event.Time // start of the current catch-up period; 0 if none
 	lastFlushed  int64      // totalFlushed at quietSince
 
-	reserve        int64      // bytes that each store reserves for a full disk
-	pausesEnd      event.Time // end of the last pause that began in the chaos phase
-	deletesData    bool       // the plan may delete records or topics
-	damage         *Damage    // damage to data with no second copy on its disk; nil if none
-	converter      converter
-	autoElected    []event.TP        // see noteUncleanElections
+	reserve        int64             // bytes that each store reserves for a full disk
+	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
+	deletesData    bool              // the plan may delete records or topics
+	damage         *Damage           // damage to data with no second copy on its disk; nil if none
 	uncleanElected map[event.TP]bool // by the operator; never iterated
 	electionsDue   bool              // see startUncleanElections
 
-	rewritten map[event.TP]int64 // see Rewritten; never iterated
+	store objectStore
 
-	groupPartitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
-	store           objectStore
-	shareExcused    bool
-	groupsSince     event.Time // when the run began to wait for the groups to converge
+	features       []feature // in the order of allFeatures
+	featurePending string    // what a feature last reported as pending
 
 	buf        event.Buf
 	bytes      []byte           // scratch buffer for network reads
@@ -88,14 +85,14 @@ type World struct {
 	probesSeen map[string]bool // never iterated
 }
 
-// Run executes a plan until it completes or fails. A plan that Validate rejects fails with checker InvalidPlan.
+// Run executes a plan until it completes or fails. A plan that Validate rejects violates property.InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
 	err := Validate(plan)
 	if plan.IsMirror() {
 		err = errors.New("the plan has two clusters: run it with package mirroring")
 	}
 	if err != nil {
-		return &Result{Seed: plan.Header.Seed, Verdict: VerdictFail, Checker: InvalidPlan, Text: err.Error()}
+		return &Result{Seed: plan.Header.Seed, Verdict: VerdictFail, Checker: property.InvalidPlan, Text: err.Error()}
 	}
 	w := newWorld(plan, opt)
 	if opt.Pin {
@@ -124,8 +121,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
 	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
-	w.rewritten = map[event.TP]int64{}
-	w.groupPartitions = map[string]event.TP{}
+	w.features = newFeatures(h)
 	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {
@@ -167,15 +163,21 @@ func (w *World) HasStaleFiles(node int) bool { return w.nodes[node].restore != n
 // trueWallMs returns the correct wall time in Unix milliseconds.
 func (w *World) trueWallMs() int64 { return w.plan.Header.WallMs + int64(w.now/event.Millisecond) }
 
-// Fail ends the run. checker names the check or invariant, and text describes the violation. Only the first failure
-// is kept.
-func (w *World) Fail(checker, text string) {
+// Fail ends the run with a violation of the named property, which text describes. Only the first failure is kept.
+func (w *World) Fail(name property.Name, text string) {
 	if w.failed {
 		return
 	}
 	w.failed = true
-	w.result.Verdict, w.result.Checker, w.result.Text, w.result.Event = VerdictFail, checker, w.nameTopics(text),
-		w.event
+	w.result.Verdict = VerdictFail
+	w.result.Checker = name
+	w.result.Text = w.nameTopics(text)
+	w.result.Event = w.event
+}
+
+// Failf is Fail with a formatted description.
+func (w *World) Failf(name property.Name, format string, args ...any) {
+	w.Fail(name, fmt.Sprintf(format, args...))
 }
 
 // run executes all phases. A panic, whether a failed assertion or an ordinary bug, becomes a failed verdict.
@@ -194,8 +196,8 @@ func (w *World) run() {
 			if w.phase != before {
 				continue // the phase was complete
 			}
-			w.Fail("liveness", "deadlock: work is unfinished but no event is scheduled in phase "+w.phase.String()+": "+
-				w.describePending())
+			w.Failf(property.Liveness, "deadlock: work is unfinished but no event is scheduled in phase %s: %s",
+				w.phase, w.describePending())
 			return
 		}
 		w.dispatchNext()
@@ -208,10 +210,10 @@ func (w *World) failOnPanic(recovered any) {
 	switch r := recovered.(type) {
 	case nil:
 	case invariant.Violation:
-		id, _, _ := strings.Cut(r.Text, ":")
-		w.Fail(id, r.Text)
+		number, _, _ := strings.Cut(r.Text, ":")
+		w.Fail(property.Assertion(number), r.Text)
 	default:
-		w.Fail("panic", fmt.Sprint(r))
+		w.Fail(property.Panic, fmt.Sprint(r))
 	}
 }
 
@@ -293,7 +295,7 @@ func (w *World) finish() {
 		c.attributeResponses()
 		r.History = append(r.History, c.History()...)
 		if err := c.Err(); err != nil {
-			w.Fail("protocol", err.Error())
+			w.Fail(property.Protocol, err.Error())
 		}
 	}
 	for _, op := range r.History {

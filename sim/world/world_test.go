@@ -10,6 +10,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -36,7 +37,7 @@ func seedCount(n uint64) uint64 {
 func runWithoutUncleanHistory(p *fault.Plan) *Result {
 	elected := map[string][]int32{}
 	r := Run(p, Options{Hooks: Hooks{OnEnd: func(w *World, _ *Result) {
-		for _, tp := range w.autoElected {
+		for _, tp := range w.autoElected() {
 			if im := w.Image(0); im != nil && im.Topic(tp.Topic) != nil {
 				name := im.Topic(tp.Topic).Name
 				elected[name] = append(elected[name], tp.Partition)
@@ -180,7 +181,7 @@ func TestRun_PanicFailsRun(t *testing.T) {
 	r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {
 		m["x"] = 1
 	}}})
-	if r.Verdict != VerdictFail || r.Checker != "panic" {
+	if r.Verdict != VerdictFail || r.Checker != property.Panic {
 		t.Fatal(r.Line())
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/linearizability/property"
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
 
@@ -207,7 +208,7 @@ func (o *options) randomFault(rng *rand.Source) ht.Fault {
 func withExitCode(err error) error {
 	code := cli.ExitUsage
 	switch v, ok := errors.AsType[*ht.Violation](err); {
-	case ok && v.Invariant == "liveness":
+	case ok && v.Invariant == property.Liveness:
 		code = cli.ExitStuck
 	case ok:
 		code = cli.ExitIncorrect

@@ -40,7 +40,7 @@ type manifest struct {
 func writeBundle(dir string, f *failure, p *fault.Plan, config shrink.Config) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	p.Verdict = &fault.Verdict{
-		Verdict: world.VerdictFail, Checker: f.CheckerID, Text: f.Text, Event: f.Event, Digest: f.Digest,
+		Verdict: world.VerdictFail, Checker: f.Checker, Text: f.Text, Event: f.Event, Digest: f.Digest,
 	}
 	if err := writePlan(in(originalPlan), p); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/shrink"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -49,7 +50,7 @@ func TestMutant_LeavesBundle(t *testing.T) {
 		t.Errorf("--fail-fast gave %d failures, stopped=%q", r.Failed, r.Stopped)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim"), cli.ExitIncorrect, f.Digest)
-	runSim(t, "replay --strict "+f.Bundle, cli.ExitIncorrect, "checker="+f.Checker)
+	runSim(t, "replay --strict "+f.Bundle, cli.ExitIncorrect, "checker="+string(f.Checker))
 	if text := runSim(t, "report "+f.Bundle, 0, "leads epoch"); text != readText(t, f.Bundle+"/"+timelineText) {
 		t.Errorf("the report differs from the bundle's timeline:\n%s", text)
 	}
@@ -63,11 +64,11 @@ func TestMutant_LeavesBundle(t *testing.T) {
 func TestMutant_MirrorFailureNamesItsReplay(t *testing.T) {
 	t.Chdir(t.TempDir())
 	f := sweepMutant(t, "mirror-writable", "--profile mirror --seeds 7").Failures[0]
-	if f.CheckerID != "O143" || f.Bundle != "" {
-		t.Errorf("got %+v, want a violation of O143 and no bundle", f)
+	if f.Checker != property.MirrorReadOnly || f.CheckerID != f.Checker.ID() || f.Bundle != "" {
+		t.Errorf("got %+v, want a violation of mirror-read-only and no bundle", f)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim")+" --plan p --trace t", cli.ExitIncorrect, f.Digest)
-	runSim(t, "replay p --strict", cli.ExitIncorrect, "checker="+f.Checker)
+	runSim(t, "replay p --strict", cli.ExitIncorrect, "checker="+string(f.Checker))
 	if trace := readText(t, "t"); !strings.HasPrefix(trace, "source ") || !strings.Contains(trace, "\ntarget ") {
 		t.Errorf("the trace lacks a cluster: %.200s", trace)
 	}

@@ -51,7 +51,7 @@ Use --moved if leadership could change. It allows stale responses from a former 
 the final reads.
 
 Exit codes: 0 valid, 11 invariant violated, 14 search timed out.`,
-		Example: `  highwater sim run --seed 7 --profile drawn --history run.ndjson && highwater check run.ndjson
+		Example: `  highwater sim run --seed 7 --profile single-broker --history h.ndjson && highwater check h.ndjson
   highwater check run.ndjson --output json --windows 8
   highwater check run.ndjson --html run.html
   highwater check out/torture/history.ndjson --moved`,

@@ -32,7 +32,7 @@ func writeJUnit(w io.Writer, shards []*sweepReport) error {
 			}, f.details())
 			suite.AddTestcase(junit.Testcase{
 				Classname: class, Name: fmt.Sprintf("seed %d", f.Seed),
-				Failure: &junit.Result{Type: f.Checker, Message: f.Text, Data: details},
+				Failure: &junit.Result{Type: string(f.Checker), Message: f.Text, Data: details},
 			})
 		}
 		for index := range uint64(min(r.Seeds, maxPassingCases)) {

@@ -10,14 +10,12 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
 )
 
@@ -27,21 +25,20 @@ func mutantCommands() []*cobra.Command { return []*cobra.Command{newSimMutants()
 // AddMutantFlag adds --mutant to cmd, which enables a mutant in a broker process or in simulations.
 func AddMutantFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().Func("mutant", "enable the mutant (deliberate bug) `NAME`", func(name string) error {
-		for c := mutant.None + 1; c < mutant.VariantInline; c++ {
-			if c.String() == name {
-				mutant.Enable(c)
-				return nil
-			}
+		c, ok := mutant.Named(name)
+		if !ok {
+			return errors.New("unknown mutant; see package core/mutant for the list")
 		}
-		return fmt.Errorf("unknown mutant; see package core/mutant for the list")
+		mutant.Enable(c)
+		return nil
 	})
 }
 
 // mutantArgument returns the flag that a replay command needs to enable the current mutant, if any.
 func mutantArgument() string {
-	for c := mutant.None + 1; c < mutant.VariantInline; c++ {
-		if mutant.Enabled(c) {
-			return " --mutant " + c.String()
+	for _, m := range mutant.All() {
+		if mutant.Enabled(m.ID) {
+			return " --mutant " + m.Name
 		}
 	}
 	return ""
@@ -56,7 +53,6 @@ type mutationRun struct {
 	keep     string
 	shrink   bool
 
-	ran                                             bool
 	killed, survived, baselineFailures, falseAlarms int
 }
 
@@ -88,31 +84,27 @@ for new seeds.`,
 	cmd.Flags().IntVar(&h.Seeds, "seeds", 4000, "number of seeds after which an undetected mutant counts as survived")
 	cmd.Flags().IntVar(&h.variants, "variant-seeds", 500, "number of seeds that each variant must pass")
 	cmd.Flags().StringVar(&from, "from", "1", "first seed, or random")
-	cmd.Flags().StringVar(&h.Profile, "profile", "", "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	cmd.Flags().StringVar(&h.Profile, "profile", "", "use this profile for every mutant; sim run --help lists them")
 	cmd.Flags().StringVar(&h.plans, "plans", "", "try the mutant's saved plan in this directory before any seed")
 	cmd.Flags().StringVar(&h.keep, "keep", "", "write the plans that kill mutants to this directory")
 	cmd.Flags().BoolVar(&h.shrink, "shrink", false, "with --keep: shrink the plans first")
 	return cmd
 }
 
-// runAll tests every mutant and then every variant.
+// runAll tests every mutant that the simulator must detect and then every variant, or the one that --only names.
 func (m *mutationRun) runAll(cmd *cobra.Command) error {
-	for bug := mutant.None + 1; bug < mutant.VariantInline; bug++ {
-		if bug >= mutant.Count && m.only == "" {
-			break // the remaining mutants are covered by unit tests and run here only with --only
+	selected := append(mutant.DetectedBy(mutant.Simulator), mutant.DetectedBy(mutant.NoDetector)...)
+	if m.only != "" {
+		bug, ok := mutant.Named(m.only)
+		if !ok {
+			return cli.Usagef("sim mutants: unknown mutant or variant %q; see package core/mutant for the list", m.only)
 		}
+		selected = []mutant.ID{bug}
+	}
+	for _, bug := range selected {
 		if err := m.runOne(cmd, bug); err != nil {
 			return err
 		}
-	}
-	m.Seeds = m.variants
-	for variant := mutant.VariantInline; variant < mutant.VariantEnd; variant++ {
-		if err := m.runOne(cmd, variant); err != nil {
-			return err
-		}
-	}
-	if !m.ran {
-		return cli.Usagef("sim mutants: unknown mutant or variant %q; see package core/mutant for the list", m.only)
 	}
 	cli.Linef(cmd.OutOrStdout(), "mutants: killed=%d survived=%d baseline_failures=%d false_alarms=%d",
 		m.killed, m.survived, m.baselineFailures, m.falseAlarms)
@@ -129,12 +121,11 @@ func (m *mutationRun) runAll(cmd *cobra.Command) error {
 
 // runOne tests one mutant or variant, and prints and counts the outcome.
 func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
-	if name := bug.String(); m.only != "" && name != m.only || name == mutant.None.String() {
-		return nil
-	}
-	m.ran = true
 	cpu := cpuTime()
 	cfg := m.Config
+	if bug.IsVariant() {
+		cfg.Seeds = m.variants
+	}
 	if m.plans != "" {
 		saved, err := readPlan(filepath.Join(m.plans, bug.String()+".plan"))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

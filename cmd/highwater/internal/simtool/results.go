@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
@@ -62,27 +63,27 @@ type sweepReport struct {
 
 // failure is one failing seed.
 type failure struct {
-	Seed      uint64 `json:"seed"`
-	Checker   string `json:"checker"`
-	CheckerID string `json:"checker_id"`
-	Text      string `json:"text"`
-	Event     uint64 `json:"event"`
-	Digest    string `json:"digest"`
-	Signature string `json:"signature"`
-	Replay    string `json:"replay"` // a command line
-	Bundle    string `json:"bundle,omitempty"`
+	Seed      uint64        `json:"seed"`
+	Checker   property.Name `json:"checker"`
+	CheckerID string        `json:"checker_id"`
+	Text      string        `json:"text"`
+	Event     uint64        `json:"event"`
+	Digest    string        `json:"digest"`
+	Signature string        `json:"signature"`
+	Replay    string        `json:"replay"` // a command line
+	Bundle    string        `json:"bundle,omitempty"`
 }
 
 // failureGroup lists the seeds whose failures have one signature.
 type failureGroup struct {
-	Checker   string   `json:"checker"`
-	Signature string   `json:"signature"`
-	Seeds     []uint64 `json:"seeds"`
+	Checker   property.Name `json:"checker"`
+	Signature string        `json:"signature"`
+	Seeds     []uint64      `json:"seeds"`
 }
 
 func newFailure(r *world.Result, profile string) failure {
 	return failure{
-		Seed: r.Seed, Checker: world.DescribeChecker(r.Checker).Name, CheckerID: r.Checker, Text: r.Text,
+		Seed: r.Seed, Checker: r.Checker, CheckerID: r.Checker.ID(), Text: r.Text,
 		Event: r.Event, Digest: formatDigest(r),
 		Signature: (&fault.Verdict{Checker: r.Checker, Text: r.Text}).Signature(),
 		Replay:    replayCommand(r.Seed, profile),

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shrink"
 	"github.com/highwater-log/highwater/sim/sweep"
@@ -51,7 +52,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)
 			case err != nil:
 				return fmt.Errorf("%s: %w", args[0], err)
-			case small.Verdict.Checker == world.InvalidPlan:
+			case small.Verdict.Checker == property.InvalidPlan:
 				return cli.Usagef("%s: %s", args[0], small.Verdict.Text)
 			}
 			if err := writePlan(to, small); err != nil {
@@ -61,7 +62,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				cli.Linef(w, "%s: operations %d -> %d, faults %d -> %d in %d runs: %s: %s",
 					to, stats.OpsBefore, stats.OpsAfter,
 					stats.FaultsBefore, stats.FaultsAfter, stats.Runs,
-					world.DescribeChecker(small.Verdict.Checker).Name, small.Verdict.Text)
+					small.Verdict.Checker, small.Verdict.Text)
 			})
 			return errors.Join(err, interrupted(cmd))
 		},

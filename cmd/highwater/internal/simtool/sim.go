@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simserve"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mirroring"
@@ -101,7 +101,7 @@ func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wa
 	began := time.Now()
 	r = runChecked(p, opt)
 	wall = time.Since(began)
-	if r.Checker == world.InvalidPlan {
+	if r.Checker == property.InvalidPlan {
 		return nil, 0, cli.Usagef("invalid plan: %s", r.Text)
 	}
 	if w.history != "" {
@@ -130,8 +130,8 @@ func newSimRun() *cobra.Command {
 		Short: "Run the simulation generated from one seed",
 		Long:  "Run the simulation generated from one seed.\n\n" + profileHelp,
 		Example: `  highwater sim run --seed 7
-  highwater sim run --seed 7 --profile rot --trace - | less
-  highwater sim run --seed 7 --profile drawn --history h.ndjson && highwater check h.ndjson`,
+  highwater sim run --seed 7 --profile corruption --trace - | less
+  highwater sim run --seed 7 --profile single-broker --history h.ndjson && highwater check h.ndjson`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			p, err := world.Generate(seed, profile)
@@ -148,7 +148,7 @@ func newSimRun() *cobra.Command {
 	out.AddOutputFlag(cmd)
 	opts.addFlags(cmd)
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed that determines the workload and faults")
-	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "topology, workload and faults: one of the profiles above")
 	return cmd
 }
 
@@ -227,17 +227,14 @@ type runReport struct {
 
 // printRun prints one run and turns its verdict into an exit code.
 func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Duration) error {
-	w, checker := cmd.OutOrStdout(), ""
-	if r.Checker != "" {
-		checker = world.DescribeChecker(r.Checker).Name
-	}
+	w, checker := cmd.OutOrStdout(), string(r.Checker)
 	if out.JSON() {
 		report := runReport{
 			Seed: r.Seed, Digest: formatDigest(r), Events: r.Events, Simulated: simulatedSeconds(r),
 			Wall: wall.Seconds(), Acked: r.Acked,
 			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason,
 			Verdict: r.Verdict,
-			Checker: checker, CheckerID: r.Checker,
+			Checker: checker, CheckerID: r.Checker.ID(),
 			Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
 			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}
@@ -272,10 +269,10 @@ func resultError(r *world.Result) error {
 	switch {
 	case r.Verdict == world.VerdictOK:
 		return nil
-	case r.Checker == "liveness":
+	case r.Checker == property.Liveness:
 		return cli.WithCode(cli.ExitStuck, "seed %d failed the liveness check", r.Seed)
 	}
-	return cli.WithCode(cli.ExitIncorrect, "seed %d violates %s", r.Seed, world.DescribeChecker(r.Checker).Name)
+	return cli.WithCode(cli.ExitIncorrect, "seed %d violates %s", r.Seed, r.Checker)
 }
 
 func simulatedSeconds(r *world.Result) float64 { return float64(r.Simulated) / 1e9 }
@@ -332,38 +329,8 @@ func writeFile(name string, write func(*os.File) error) error {
 }
 
 // profileHelp describes the fault profiles in the help of run and sweep.
-const profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
-that shows whether two runs were identical. --profile selects the topology and the main faults:
+var profileHelp = `A seed generates a plan: the client operations and faults of one run. The run's digest is a hash
+that shows whether two runs were identical. --profile selects the topology, the workload and the
+main faults. A profile that names a workload draws its faults from the others by seed.
 
-  mixed              any topology and workload, chosen by the seed (default)
-  drawn              a single-broker profile chosen by the seed
-  clusters           a cluster profile chosen by the seed
-
-Single broker:
-  calm, all          no faults, or all kinds mixed
-  crash              process kills and power losses
-  starts             shutdowns, and crashes during startup
-  disk, full         I/O errors and slow disks, or a full disk
-  rot, older         corrupt files, or files restored from an older copy
-  network            client connection faults
-  clock, pauses      clock faults, or process pauses
-  boundaries         extreme configuration and request sizes
-
-Cluster (the suffix -calm disables faults; -all adds disk errors):
-  quorum             crashes, network partitions and wiped disks, with unreplicated topics
-  replicas           the same with replicated topics
-  replicas-rot       corruption on any disk
-  disks              several disks per broker, which fail, go missing or are replaced
-  upgrade            the same, with rolling upgrades, rollbacks and finalization
-  replicas-bad-disk  corruption on one disk, which must not lose data
-
-Workloads, with the faults of any profile above (add the suffix -clusters for a cluster):
-  compaction         compacted topics
-  policies           topic codecs, large batches, throttles and unclean elections
-  groups, share      consumer groups, or a share group
-  transactions       exactly-once processing
-  tier               tiered storage, with a faulty object store
-
-Two clusters:
-  mirror             mirroring and promotion. The plan holds only the seed, so a run can be repeated
-                     and traced, but not shrunk, and it has no history or timeline`
+` + fault.DescribeProfiles()

@@ -60,7 +60,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 	f := cmd.Flags()
 	f.StringVar(&s.seeds, "seeds", "1-1000", "seeds and inclusive ranges, or random[:COUNT][@KEY]")
 	f.TextVar(&s.Shard, "shard", sweep.Shard{Index: 1, Count: 1}, "run share `I/N` of the seeds; I starts at 1")
-	f.StringVar(&s.Profile, "profile", fault.Mixed, "fault profile: "+strings.Join(fault.Profiles(), ", "))
+	f.StringVar(&s.Profile, "profile", fault.Mixed, "topology, workload and faults: one of the profiles above")
 	f.IntVar(&s.Jobs, "jobs", runtime.GOMAXPROCS(0), "number of simulations to run in parallel")
 	f.DurationVar(&s.budget, "for", 0, "stop starting new seeds after this long")
 	f.BoolVar(&s.failFast, "fail-fast", false, "stop starting new seeds after the first failure")

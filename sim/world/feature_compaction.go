@@ -2,43 +2,41 @@ package world
 
 import (
 	"math"
-	"strconv"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// configureCleaner applies the plan's cleaner configs, if any. Without background, compaction is off.
-func configureCleaner(c *broker.Config, cleaner *fault.Cleaner, background bool) {
-	set := func(key string, value int64) {
-		c.Configs = append(c.Configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(value, 10)})
-	}
+// compactionFeature configures the cleaner, and tracks how far logs are compacted.
+type compactionFeature struct {
+	featureDefaults
+	rewritten map[event.TP]int64 // see World.Rewritten; never iterated
+}
+
+func (*compactionFeature) configure(c *brokerSetup) {
 	c.NewCodec = func() compact.Codec { return workload.Recompressor{Codec: kafka.NewCodec(kafka.Limits{})} }
-	switch {
-	case !background:
-		set("log.cleaner.backoff.ms", math.MaxInt64)
+	switch cleaner := c.header.Cleaner; {
+	case !c.background:
+		c.setInt("log.cleaner.backoff.ms", math.MaxInt64)
 	case cleaner != nil:
-		set("log.cleaner.backoff.ms", cleaner.BackoffMs)
-		set("log.cleaner.dedupe.buffer.size", cleaner.MapBytes)
-		set("log.cleaner.io.max.bytes.per.second", cleaner.Rate)
+		c.setInt("log.cleaner.backoff.ms", cleaner.BackoffMs)
+		c.setInt("log.cleaner.dedupe.buffer.size", cleaner.MapBytes)
+		c.setInt("log.cleaner.io.max.bytes.per.second", cleaner.Rate)
 	}
 }
 
-// noteRewritten records how far the logs of n are compacted.
-func (n *node) noteRewritten() {
+func (f *compactionFeature) afterStep(n *node) {
 	for held := range n.w.Replicas(n.id) {
 		if end := held.Log.Compaction().Rewritten; end > 0 {
-			n.w.rewritten[held.TP] = max(n.w.rewritten[held.TP], end)
+			f.rewritten[held.TP] = max(f.rewritten[held.TP], end)
 		}
 	}
 }
 
 // Rewritten returns the offset below which some replica has compacted tp, or 0.
-func (w *World) Rewritten(tp event.TP) int64 { return w.rewritten[tp] }
+func (w *World) Rewritten(tp event.TP) int64 { return featureOf[*compactionFeature](w).rewritten[tp] }
 
 // wasCompacted reports whether some replica has compacted the batch of p at offset. The batch was then committed, and
 // a retry may be acknowledged by replicas that never held its records.
@@ -47,5 +45,5 @@ func (w *World) wasCompacted(n *node, p *event.ProducePartition, offset int64) b
 	if t := n.broker.Image().TopicNamed(p.Name); p.ID.IsZero() && t != nil {
 		tp.Topic = t.ID
 	}
-	return offset < w.rewritten[tp]
+	return offset < w.Rewritten(tp)
 }

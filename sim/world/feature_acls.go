@@ -1,10 +1,19 @@
 package world
 
 import (
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/workload"
 )
+
+// aclFeature turns on authorization. All clients but the tenant are super users.
+type aclFeature struct{ featureDefaults }
+
+func (*aclFeature) configure(c *brokerSetup) {
+	c.set("authorizer.class.name", acl.StandardAuthorizer)
+	c.set("super.users", event.Anonymous)
+}
 
 // tenant is never modified.
 var tenant = &event.Identity{Listener: "PLAINTEXT", Principal: workload.Tenant, Host: "127.0.0.1"}

@@ -3,24 +3,28 @@ package world
 import (
 	"math"
 	"slices"
-	"strconv"
 
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// converter is shared by all brokers of a run. It remembers the compressions that they have used.
+// policyFeature supports the topic policies: codecs, oversized batches, throttles and unclean elections.
+type policyFeature struct {
+	featureDefaults
+	converter   converter
+	autoElected []event.TP // see afterEvent
+}
+
+// converter serves all brokers of a run. It remembers the compressions that they have used.
 type converter struct {
 	codec *kafka.Converter
 	used  map[uint32][]event.Compression // by checksum of the original batch; never iterated
 }
 
-func (w *World) newConverter() shard.Converter { return &w.converter }
+func (w *World) newConverter() shard.Converter { return &featureOf[*policyFeature](w).converter }
 
 // Convert implements shard.Converter.
 func (c *converter) Convert(b record.Batch, to event.Compression, limit int) (record.Batch, error) {
@@ -36,30 +40,30 @@ func (c *converter) Convert(b record.Batch, to event.Compression, limit int) (re
 // holdsBatch is isDurable for a producer's batch, which may be stored with another codec. It tries the converted
 // form first, because a failing search is very slow.
 func (n *node) holdsBatch(tp event.TP, offset int64, b record.Batch) bool {
-	c := &n.w.converter
+	c := &featureOf[*policyFeature](n.w).converter
 	return slices.ContainsFunc(c.used[record.Checksum(b[stampedBytes:])], func(to event.Compression) bool {
 		stored, err := c.Convert(b, to, math.MaxInt32)
 		return err == nil && n.isDurable(tp, offset, stored[stampedBytes:])
 	}) || n.isDurable(tp, offset, b[stampedBytes:])
 }
 
-// configurePolicies applies the choices of fault.DrawPolicies.
-func configurePolicies(c *broker.Config, h *fault.Header) {
+// configure applies the choices of fault.DrawPolicies.
+func (*policyFeature) configure(c *brokerSetup) {
+	h := c.header
 	for i := range c.Shards {
 		c.Shards[i].LargestBatch = h.Store.LargestBatch
 	}
-	throttle := func(key string, rate int64) {
-		if rate > 0 {
-			c.Configs = append(c.Configs, event.ConfigEntry{Key: key, Value: strconv.FormatInt(rate, 10)})
-		}
+	if h.LeaderRate > 0 {
+		c.setInt(metadata.LeaderThrottledRate, h.LeaderRate)
 	}
-	throttle(metadata.LeaderThrottledRate, h.LeaderRate)
-	throttle(metadata.FollowerThrottledRate, h.FollowerRate)
+	if h.FollowerRate > 0 {
+		c.setInt(metadata.FollowerThrottledRate, h.FollowerRate)
+	}
 }
 
-// noteUncleanElections records the partitions that are due for an automatic unclean election: their topic allows one,
+// afterEvent records the partitions that are due for an automatic unclean election: their topic allows one,
 // and they have an active replica but no leader. Until then, all guarantees apply to them.
-func (w *World) noteUncleanElections() {
+func (f *policyFeature) afterEvent(w *World) {
 	for i := range w.plan.Header.Topics {
 		topic := &w.plan.Header.Topics[i]
 		for node := 0; topic.Unclean && node < len(w.nodes); node++ {
@@ -74,9 +78,12 @@ func (w *World) noteUncleanElections() {
 			for p := range t.Partitions() {
 				tp := event.TP{Topic: t.ID, Partition: p.Number}
 				if p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, active) && !w.UncleanElected(tp) {
-					w.autoElected = append(w.autoElected, tp)
+					f.autoElected = append(f.autoElected, tp)
 				}
 			}
 		}
 	}
 }
+
+// autoElected returns the partitions that have been due for an automatic unclean election.
+func (w *World) autoElected() []event.TP { return featureOf[*policyFeature](w).autoElected }

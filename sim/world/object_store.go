@@ -1,18 +1,11 @@
 package world
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -25,8 +18,6 @@ type objectStore struct {
 	count    uint64
 	writes   int                   // puts and deletes that have yet to take effect
 	listed   map[string]event.Time // when each prefix was last listed; never iterated
-	idleAt   event.Time            // first check of convergence, which follows the clients' last write
-	checkAt  event.Time            // next check of convergence
 }
 
 type object struct {
@@ -42,16 +33,6 @@ type objectCall struct {
 	read                []byte
 	draw                *fault.Seq
 	steps               int
-}
-
-// configureTier applies the plan's limits. Copies of a broker that only recover a disk get no store.
-func configureTier(c *broker.Config, t *fault.TierLimits, shards int, background bool) {
-	c.TierBytes, c.TierBlockBytes, c.TierPageKeys = t.Memory*int64(shards), t.BlockBytes, t.PageKeys
-	c.TierManifestBytes = t.ManifestBytes
-	if background {
-		c.Configs = append(c.Configs, event.ConfigEntry{Key: metadata.RemoteURL, Value: "s3://simulated"},
-			event.ConfigEntry{Key: metadata.RemoteInterval, Value: strconv.FormatInt(t.IntervalMs, 10)})
-	}
 }
 
 // Object returns the content of an object, or nil. The caller must not modify it.
@@ -175,90 +156,4 @@ func (s *objectStore) apply(w *World, c *objectCall) {
 			}
 		}
 	}
-}
-
-// tierConverged reports whether tiered storage has nothing left to do. It fails the run if that takes longer than two
-// full sweeps (O135).
-func (w *World) tierConverged() bool {
-	t, s := w.plan.Header.Tier, &w.store
-	if t == nil {
-		return true
-	} else if w.now < s.checkAt {
-		return false
-	}
-	interval := event.Time(t.IntervalMs) * event.Millisecond
-	pending := w.describeTierLag()
-	s.idleAt, s.checkAt = cmp.Or(s.idleAt, w.now), w.now+interval
-	if pending != "" && w.now > max(w.healthySince, s.idleAt)+300*interval+5*event.Second {
-		w.Fail("O135", "tiered storage did not converge after faults ended: "+pending)
-	}
-	return pending == ""
-}
-
-// describeTierLag describes an upload, deletion or purge that is still due, or returns "".
-func (w *World) describeTierLag() string {
-	im, s := w.Image(0), &w.store
-	if w.plan.Header.Tier == nil || im == nil {
-		return ""
-	} else if s.writes > 0 {
-		return "requests to the object store are in flight"
-	}
-	for id := range im.Purges() {
-		if !w.Damaged() {
-			return fmt.Sprintf("deleted topic %s is not purged", id)
-		}
-	}
-	unclaimed := maps.Clone(s.objects)
-	for t := range im.Topics() {
-		for p := range t.Partitions() {
-			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			excused := p.Leader == metadata.NoLeader || w.Damage().Affects(tp)
-			if text := w.describeUploadLag(tp, p); text != "" && !excused {
-				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
-			}
-			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, p.Tier.Manifest.ID))) // nil if there is none
-			maps.DeleteFunc(unclaimed, func(key string, _ object) bool {
-				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
-					return false
-				}
-				id, _ := tier.ParseKey(tp, key)
-				return excused || m != nil && (id == p.Tier.Manifest.ID || m.HasSegment(id))
-			})
-		}
-	}
-	for _, key := range s.keys {
-		// Nothing can find what a broker writes to a deleted topic after its last purge.
-		topic, _, _ := strings.Cut(key, "/")
-		at, purged := s.listed[topic+"/"]
-		if o, found := unclaimed[key]; found && key != tier.OwnerKey && (!purged || o.written < at) && !w.Damaged() {
-			return "object " + key + " is an orphan"
-		}
-	}
-	return ""
-}
-
-func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
-	if p.Leader == metadata.NoLeader {
-		return ""
-	}
-	held, ok := w.Replica(p.Leader, tp)
-	if !ok {
-		return "has no replica on its leader"
-	}
-	limits, l := &held.Replica.Assignment().Limits.Tier, held.Log
-	stable := min(held.Producers().LastStable(held.Replica.HighWatermark()), l.Flushed())
-	sealed := min(l.Segments()[l.Find(stable)].Base, stable)
-	if limits.LagMs < 0 { // only what exceeds the local size limit is certainly due
-		sealed = min(sealed, l.FirstRetained(log.Retention{Bytes: limits.LocalBytes, Ms: -1}, stable, 0))
-	}
-	switch {
-	case p.Tier.Active != limits.Enabled:
-		return "has not applied remote.storage.enable"
-	case !p.Tier.Active || len(held.Damage) > 0:
-	case p.Tier.End < sealed:
-		return fmt.Sprintf("is uploaded up to offset %d, but sealed up to %d", p.Tier.End, sealed)
-	case limits.LocalBytes == 0 && l.Start() < sealed:
-		return fmt.Sprintf("keeps offset %d locally, although it is uploaded up to %d", l.Start(), p.Tier.End)
-	}
-	return ""
 }

@@ -1,26 +1,36 @@
 package world
 
 import (
-	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// configureTransactions gives the broker small internal topics, whose markers expire quickly, and the plan's limits.
-func configureTransactions(c *broker.Config, h *fault.Header) {
-	limits := h.Transactions
-	c.Configs = append(append(c.Configs, groupConfigs(h, false)...),
-		event.ConfigEntry{Key: "transaction.state.log.num.partitions", Value: "2"},
-		event.ConfigEntry{Key: "transaction.state.log.segment.bytes", Value: "4096"},
-		event.ConfigEntry{Key: "log.cleaner.delete.retention.ms", Value: "20"})
-	c.AbortedIndex, c.ProducerPageBytes, c.FirstProducerEpoch = limits.AbortedIndex, limits.PageBytes, limits.FirstEpoch
+// transactionFeature runs transactional clients.
+type transactionFeature struct{ featureDefaults }
+
+// configure gives the broker small internal topics, whose markers expire quickly, and the plan's limits.
+func (*transactionFeature) configure(c *brokerSetup) {
+	c.configureGroupCoordinator()
+	c.set("transaction.state.log.num.partitions", "2")
+	c.set("transaction.state.log.segment.bytes", "4096")
+	c.set("log.cleaner.delete.retention.ms", "20")
+	limits := c.header.Transactions
+	c.AbortedIndex = limits.AbortedIndex
+	c.ProducerPageBytes = limits.PageBytes
+	c.FirstProducerEpoch = limits.FirstEpoch
+}
+
+// startFinalClients adds a client that reads every log with read_committed, in place of the plain reader.
+func (*transactionFeature) startFinalClients(w *World) {
+	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, w.MayHaveLostData()))
 }
 
 // MayHaveLostData reports whether damage or an unclean election excuses the loss of committed records in any partition.
 func (w *World) MayHaveLostData() bool {
-	return w.Damaged() || len(w.uncleanElected)+len(w.autoElected) > 0
+	return w.Damaged() || len(w.uncleanElected)+len(w.autoElected()) > 0
 }
 
 // maybeDelayRelay delays the response to the verification that pc has just sent, so that a marker can overtake it. Or

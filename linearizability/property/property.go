@@ -1,0 +1,68 @@
+package property
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Name identifies a property in the table, or an assertion in the core. The empty Name stands for no violation.
+type Name string
+
+// Property is one thing that a correct run satisfies.
+type Property struct {
+	Name Name
+	// Was is the ID under which earlier releases reported the property. A new property has none.
+	Was string
+	// KillsMutants is set if a violation counts as the detection of a mutant. That requires a check which is
+	// independent of the core's assertions: of what clients see, of the disks and memory of the process, or against the
+	// reference model.
+	KillsMutants bool
+	// Statement says in full sentences what must hold.
+	Statement string
+}
+
+// All returns every property, grouped by subject.
+func All() []Property { return slices.Clone(table) }
+
+const assertionPrefix = "assertion-"
+
+var assertionNumber = regexp.MustCompile(`^[A-Z]{1,2}-[0-9]+$`)
+
+// Assertion returns the Name under which a failed assertion in the core is reported. number is that of its invariant,
+// such as J-4.
+func Assertion(number string) Name { return Name(assertionPrefix + number) }
+
+// Parse returns the Name for text, which is a Name or the result of Name.ID. Other text is returned unchanged, because
+// a caller's own hooks may fail a run under any name.
+func Parse(text string) Name {
+	if assertionNumber.MatchString(text) {
+		return Assertion(text)
+	}
+	if i := slices.IndexFunc(table, func(p Property) bool { return p.Was == text }); i >= 0 && text != "" {
+		return table[i].Name
+	}
+	return Name(text)
+}
+
+// Describe returns the row of n. For an assertion, it refers to the list of invariants. For any other name that is not
+// in the table, only Name is set.
+func (n Name) Describe() Property {
+	if i := slices.IndexFunc(table, func(p Property) bool { return p.Name == n }); i >= 0 {
+		return table[i]
+	}
+	if number, ok := strings.CutPrefix(string(n), assertionPrefix); ok {
+		return Property{
+			Name: n, Was: number, Statement: "Invariant " + number + " of docs/internals/invariants.md holds.",
+		}
+	}
+	return Property{Name: n}
+}
+
+// ID returns the value of checker_id in JSON output: the ID that earlier releases reported, or else n itself.
+func (n Name) ID() string {
+	if was := n.Describe().Was; was != "" {
+		return was
+	}
+	return string(n)
+}

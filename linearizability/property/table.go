@@ -1,0 +1,391 @@
+package property
+
+// The names of the properties. Each has a row in the table below. Plans and results store them, so they must not
+// change.
+const (
+	// Logs and their clients.
+	LostRecord       Name = "lost-record"
+	AppendOrder      Name = "append-order"
+	Linearizability  Name = "linearizability"
+	StableOffsets    Name = "stable-offsets"
+	DurableBeforeAck Name = "durable-before-ack"
+	NoResurrection   Name = "no-resurrection"
+	Idempotence      Name = "idempotence"
+	CommittedReads   Name = "committed-reads"
+	LogStart         Name = "log-start"
+	NoGaps           Name = "no-gaps"
+	FetchSize        Name = "fetch-size"
+	RequestTimeout   Name = "request-timeout"
+	ProducerState    Name = "producer-state"
+
+	// Replication.
+	HighWatermarkOrder    Name = "high-watermark-order"
+	ReplicaAgreement      Name = "replica-agreement"
+	SingleLeader          Name = "single-leader"
+	FinalReplicaAgreement Name = "final-replica-agreement"
+	ReplicaConvergence    Name = "replica-convergence"
+
+	// Recovery and disks.
+	RepeatableRecovery    Name = "repeatable-recovery"
+	RefusalChangesNothing Name = "refusal-changes-nothing"
+	StaleFilesRefused     Name = "stale-files-refused"
+	NoFalseStaleness      Name = "no-false-staleness"
+	ForeignDisk           Name = "foreign-disk"
+	StoreRecovery         Name = "store-recovery"
+	JournalReuse          Name = "journal-reuse"
+
+	// Resources.
+	BufferLeak       Name = "buffer-leak"
+	CacheMemory      Name = "cache-memory"
+	BytesRead        Name = "bytes-read"
+	CompleteDeadline Name = "complete-deadline"
+
+	// Metadata and the quorum.
+	TopicVisibility        Name = "topic-visibility"
+	PartitionCount         Name = "partition-count"
+	ConfigValue            Name = "config-value"
+	MessageSize            Name = "message-size"
+	SingleController       Name = "single-controller"
+	MetadataAgreement      Name = "metadata-agreement"
+	FinalMetadataAgreement Name = "final-metadata-agreement"
+	TopicLinearizability   Name = "topic-linearizability"
+	QuorumElection         Name = "quorum-election"
+
+	// Comparison with the reference model.
+	LogStructure        Name = "log-structure"
+	ProduceResponse     Name = "produce-response"
+	FetchResponse       Name = "fetch-response"
+	OffsetResponse      Name = "offset-response"
+	Retention           Name = "retention"
+	AdminResponse       Name = "admin-response"
+	ReplicationRules    Name = "replication-rules"
+	ElectionRules       Name = "election-rules"
+	QuorumRules         Name = "quorum-rules"
+	WriteOrder          Name = "write-order"
+	FailureDetection    Name = "failure-detection"
+	InheritedState      Name = "inherited-state"
+	Credentials         Name = "credentials"
+	Authorization       Name = "authorization"
+	ACLChanges          Name = "acl-changes"
+	TopicCodec          Name = "topic-codec"
+	ReplicationThrottle Name = "replication-throttle"
+	FeatureLevel        Name = "feature-level"
+	DiskIsolation       Name = "disk-isolation"
+
+	// Consumer groups.
+	SingleOwner       Name = "single-owner"
+	CommitFencing     Name = "commit-fencing"
+	CommittedOffsets  Name = "committed-offsets"
+	PartitionHandover Name = "partition-handover"
+	StaticFencing     Name = "static-fencing"
+	GroupConvergence  Name = "group-convergence"
+
+	// Compaction.
+	CompactionSubsequence Name = "compaction-subsequence"
+	LatestValue           Name = "latest-value"
+	CompactedReads        Name = "compacted-reads"
+
+	// Transactions.
+	AbortedRead          Name = "aborted-read"
+	PartialTransaction   Name = "partial-transaction"
+	LostTransaction      Name = "lost-transaction"
+	TransactionDuplicate Name = "transaction-duplicate"
+	ExactlyOnce          Name = "exactly-once"
+	HangingTransaction   Name = "hanging-transaction"
+	StableOffsetResponse Name = "stable-offset-response"
+	StableOffsetState    Name = "stable-offset-state"
+
+	// Share groups.
+	ShareRedelivery Name = "share-redelivery"
+	ShareLock       Name = "share-lock"
+	ShareResponse   Name = "share-response"
+	ShareOutcome    Name = "share-outcome"
+	DeadLetter      Name = "dead-letter"
+
+	// Tiered storage.
+	UploadedRecords   Name = "uploaded-records"
+	ReferencedObjects Name = "referenced-objects"
+	LocalRetention    Name = "local-retention"
+	TieredRetention   Name = "tiered-retention"
+	TieredReads       Name = "tiered-reads"
+	TierConvergence   Name = "tier-convergence"
+	TieredOffsets     Name = "tiered-offsets"
+
+	// Mirroring.
+	MirrorPrefix      Name = "mirror-prefix"
+	MirrorSkips       Name = "mirror-skips"
+	MirrorTombstones  Name = "mirror-tombstones"
+	MirrorReadOnly    Name = "mirror-read-only"
+	MirrorOffsets     Name = "mirror-offsets"
+	PromotionComplete Name = "promotion-complete"
+	PromotionWritable Name = "promotion-writable"
+	MirrorProgress    Name = "mirror-progress"
+
+	// The run as a whole.
+	Liveness       Name = "liveness"
+	UnexpectedHalt Name = "unexpected-halt"
+	Protocol       Name = "protocol"
+	Panic          Name = "panic"
+	InvalidPlan    Name = "invalid-plan"
+)
+
+var table = []Property{
+	{Name: LostRecord, Was: "O1", KillsMutants: true,
+		Statement: "Every acknowledged record is in the final log, at its offset. The final reader reaches the end " +
+			"of every log, and a log is reported as damaged only if a fault damaged it."},
+	{Name: AppendOrder, Was: "O2", KillsMutants: true,
+		Statement: "If append B was invoked after append A returned, B has the higher offset. A latest offset covers " +
+			"everything that was acknowledged before it was requested."},
+	{Name: Linearizability, Was: "O2-search",
+		Statement: "The client history is linearizable: some sequential order of the operations explains it."},
+	{Name: StableOffsets, Was: "O5", KillsMutants: true,
+		Statement: "The record at an offset never changes. A batch acknowledged with acks=1 is either at its " +
+			"acknowledged offset or absent."},
+	{Name: DurableBeforeAck, Was: "O9", KillsMutants: true,
+		Statement: "When a Produce response is sent, each acknowledged batch is durable on the leader and, for " +
+			"acks=all, on min.insync.replicas disks."},
+	{Name: NoResurrection, Was: "O10",
+		Statement: "A batch that a recovery did not find never reappears, unless a client sent it again."},
+	{Name: Idempotence, Was: "O11", KillsMutants: true,
+		Statement: "An idempotent producer's records are stored once and in order, and a definitively rejected " +
+			"record is never read. A retried batch is acknowledged at its original offset, and a producer's last " +
+			"five batches never get DUPLICATE_SEQUENCE_NUMBER."},
+	{Name: CommittedReads, Was: "O14", KillsMutants: true,
+		Statement: "A fetch returns contiguous records that start at the requested offset, are below the returned " +
+			"high watermark and were written by a client. The returned high watermark never decreases."},
+	{Name: LogStart, Was: "O15", KillsMutants: true,
+		Statement: "The log start offset never decreases or exceeds the high watermark, and no record below it is " +
+			"returned again. Only DeleteRecords and retention advance it."},
+	{Name: NoGaps, Was: "O24", KillsMutants: true,
+		Statement: "A recovered or final log has no gap below its high watermark."},
+	{Name: FetchSize, Was: "O25", KillsMutants: true,
+		Statement: "A fetch returns no more bytes than requested, summed over all shards, except that the first " +
+			"batch is returned whole."},
+	{Name: RequestTimeout, Was: "O34", KillsMutants: true,
+		Statement: "An empty fetch response or a produce timeout is sent only after the requested time has elapsed, " +
+			"regardless of the wall clock."},
+	{Name: ProducerState, Was: "O43",
+		Statement: "A replica's producer state equals a replay of its log, apart from producers that were idle for " +
+			"long enough to expire."},
+
+	{Name: HighWatermarkOrder, Was: "O3",
+		Statement: "Within one process, a partition's high watermark never decreases."},
+	{Name: ReplicaAgreement, Was: "O4",
+		Statement: "Any two replicas have identical batches at the offsets that both consider committed."},
+	{Name: SingleLeader, Was: "O7",
+		Statement: "At most one process leads a partition in each leader epoch, and no process returns to an older " +
+			"epoch."},
+	{Name: FinalReplicaAgreement, Was: "O17",
+		Statement: "After the final shutdown, in-sync replicas have byte-identical logs."},
+	{Name: ReplicaConvergence, Was: "O18", KillsMutants: true,
+		Statement: "Within 20 seconds without faults or writes, every partition has a leader, its whole log is " +
+			"committed, and every replica is in sync and caught up, unless replication is still making progress."},
+
+	{Name: RepeatableRecovery, Was: "O22",
+		Statement: "Recovery yields the same logs when it is repeated, killed midway, or followed by a kill or power " +
+			"loss (WAL9, WAL10). A power loss during recovery preserves at least what was durable before. Whatever " +
+			"one recovery found, the next finds too or reports as damaged. The log start offset never decreases."},
+	{Name: RefusalChangesNothing, Was: "O27",
+		Statement: "A broker that refuses to start because some of a store's files are stale leaves that store " +
+			"unmodified. Once the current files are restored, no data is missing."},
+	{Name: StaleFilesRefused, Was: "O28",
+		Statement: "A broker rejects a stale journal, identity file or hard state that lacks acknowledged data " +
+			"(WAL8)."},
+	{Name: NoFalseStaleness, Was: "O33",
+		Statement: "No crash makes a shard look like a stale copy of itself (K-8)."},
+	{Name: ForeignDisk, Was: "O39",
+		Statement: "A broker never serves from another broker's disk."},
+	{Name: StoreRecovery, Was: "O70", KillsMutants: true,
+		Statement: "A copy of a running store recovers the same logs. With one bad block in its journal or direct " +
+			"writes, it reports what that block held and loses nothing else."},
+	{Name: JournalReuse, Was: "O71", KillsMutants: true,
+		Statement: "A journal chunk is overwritten only when the checkpoint on disk covers all its frames."},
+
+	{Name: BufferLeak, Was: "O21",
+		Statement: "A broker releases all buffers before it exits."},
+	{Name: CacheMemory, Was: "O41", KillsMutants: true,
+		Statement: "The buffers that written batches keep alive, and the saved index entries that are not in use, " +
+			"fit in their caches."},
+	{Name: BytesRead, Was: "O42", KillsMutants: true,
+		Statement: "The shards read no more batches for a fetch than its limit allows. Each read of a segment " +
+			"exceeds its own limit by at most a few index intervals and batches."},
+	{Name: CompleteDeadline, Was: "O72", KillsMutants: true,
+		Statement: "A tick before a worker's deadline has no effect."},
+
+	{Name: TopicVisibility, Was: "O26", KillsMutants: true,
+		Statement: "Once a response shows that a topic exists, later requests find it: on every connection after " +
+			"CreateTopics, and on the connections of the same worker after Metadata."},
+	{Name: PartitionCount, Was: "O30", KillsMutants: true,
+		Statement: "A topic never has fewer partitions than were acknowledged, reported on the same connection, or " +
+			"reported before a restart, and never more than were requested."},
+	{Name: ConfigValue, Was: "O31", KillsMutants: true,
+		Statement: "A config has the value of the last acknowledged change, or of a concurrent or later one."},
+	{Name: MessageSize, Was: "O32", KillsMutants: true,
+		Statement: "Once a change of max.message.bytes is acknowledged, new batches are accepted or rejected by that " +
+			"limit."},
+	{Name: SingleController, Was: "O35",
+		Statement: "At most one process leads the metadata quorum in each epoch."},
+	{Name: MetadataAgreement, Was: "O36",
+		Statement: "All nodes that apply the metadata log up to an offset have the same records and the same image."},
+	{Name: FinalMetadataAgreement, Was: "O37",
+		Statement: "After a clean shutdown, all metadata logs have identical batches up to the offset that every " +
+			"node had applied."},
+	{Name: TopicLinearizability, Was: "O38", KillsMutants: true,
+		Statement: "Topic creations and deletions are linearizable across brokers."},
+	{Name: QuorumElection, Was: "O40",
+		Statement: "If all voters are up and connected, the quorum has a leader within 15 seconds."},
+
+	{Name: LogStructure, Was: "O60", KillsMutants: true,
+		Statement: "A replica's log is a path through the batches that leaders appended. Its epoch cache, segments, " +
+			"index and producer state are what those batches imply, also after truncation and recovery."},
+	{Name: ProduceResponse, Was: "O61", KillsMutants: true,
+		Statement: "A leader appends only what the topic's limits and the producer's sequence allow, and a Produce " +
+			"response describes what happened. No producer ID is issued twice."},
+	{Name: FetchResponse, Was: "O62", KillsMutants: true,
+		Statement: "A Fetch response has the right error, offsets, batches and session state, and is neither early " +
+			"nor late."},
+	{Name: OffsetResponse, Was: "O63", KillsMutants: true,
+		Statement: "ListOffsets, OffsetForLeaderEpoch and DeleteRecords return the right errors and offsets."},
+	{Name: Retention, Was: "O64", KillsMutants: true,
+		Statement: "Records are deleted only as requested or as retention allows, and expired segments are deleted " +
+			"within a check interval."},
+	{Name: AdminResponse, Was: "O65", KillsMutants: true,
+		Statement: "Responses that describe the cluster match the metadata, and admin responses match their effects."},
+	{Name: ReplicationRules, Was: "O66", KillsMutants: true,
+		Statement: "Followers report only flushed offsets, the high watermark waits for the ISR, every ISR and ELR " +
+			"member has all committed records, and a restart keeps what was flushed."},
+	{Name: ElectionRules, Was: "O67", KillsMutants: true,
+		Statement: "Metadata changes follow the leader, ISR and ELR rules, reach the shards unchanged, and are the " +
+			"same after a restart."},
+	{Name: QuorumRules, Was: "O68", KillsMutants: true,
+		Statement: "A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a " +
+			"majority. A restart keeps the epoch."},
+	{Name: WriteOrder, Was: "O69", KillsMutants: true,
+		Statement: "Control files are written in the stated order, and a saved hard state reads back equal."},
+	{Name: FailureDetection, Was: "O73", KillsMutants: true,
+		Statement: "ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns."},
+	{Name: InheritedState, Was: "O74", KillsMutants: true,
+		Statement: "The voter set and the producers of deleted batches survive truncation, reset and restart."},
+	{Name: Credentials, Was: "O90", KillsMutants: true,
+		Statement: "An acknowledged credential change is committed, is described correctly, and survives failover, " +
+			"snapshots and restarts."},
+	{Name: Authorization, Was: "O91", KillsMutants: true,
+		Statement: "A request is allowed or denied as the committed ACLs say, and a revoked permission stays revoked."},
+	{Name: ACLChanges, Was: "O92", KillsMutants: true,
+		Statement: "An acknowledged ACL or quota change is committed, and survives failover, snapshots and restarts."},
+	{Name: TopicCodec, Was: "O100", KillsMutants: true,
+		Statement: "A leader stores batches with the topic's compression.type."},
+	{Name: ReplicationThrottle, Was: "O101", KillsMutants: true,
+		Statement: "Throttled replicas outside the ISR are copied no faster than the rate."},
+	{Name: FeatureLevel, Was: "O105", KillsMutants: true,
+		Statement: "A feature level is used only once all brokers support it and the user has stored it."},
+	{Name: DiskIsolation, Was: "O106", KillsMutants: true,
+		Statement: "Replicas on a replaced disk are not electable, and directories are described correctly."},
+
+	{Name: SingleOwner, Was: "O50", KillsMutants: true,
+		Statement: "A partition has one owner per group generation or member epoch."},
+	{Name: CommitFencing, Was: "O51", KillsMutants: true,
+		Statement: "A commit is rejected once another member owns the partition in a later generation."},
+	{Name: CommittedOffsets, Was: "O52", KillsMutants: true,
+		Statement: "The committed offset of each group and partition is a linearizable register, which only deletion " +
+			"and the end of the retention time reset. A replaced coordinator may return an earlier value, but not " +
+			"with RequireStable."},
+	{Name: PartitionHandover, Was: "O75", KillsMutants: true,
+		Statement: "A commit is rejected once the partition has moved to another member, also if the group is " +
+			"deleted or changes type."},
+	{Name: StaticFencing, Was: "O76", KillsMutants: true,
+		Statement: "A static member is fenced only after another process has joined with its instance ID."},
+	{Name: GroupConvergence, Was: "O77", KillsMutants: true,
+		Statement: "After faults end, a group's members reach one generation, with one owner for each partition."},
+
+	{Name: CompactionSubsequence, Was: "O55", KillsMutants: true,
+		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +
+			"appended."},
+	{Name: LatestValue, Was: "O56", KillsMutants: true,
+		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
+			"value as the uncompacted history, and has the last record."},
+	{Name: CompactedReads, Was: "O57", KillsMutants: true,
+		Statement: "A fetch skips only tombstones and records whose key was written again, and has no empty batch."},
+
+	{Name: AbortedRead, Was: "O80", KillsMutants: true,
+		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},
+	{Name: PartialTransaction, Was: "O81", KillsMutants: true,
+		Statement: "If one effect of a transaction is visible, all are."},
+	{Name: LostTransaction, Was: "O82", KillsMutants: true,
+		Statement: "A record of a committed transaction is returned by every read_committed fetch that covers its " +
+			"offset, and by the final one."},
+	{Name: TransactionDuplicate, Was: "O83", KillsMutants: true,
+		Statement: "A transaction's record has one offset, and an offset has one record."},
+	{Name: ExactlyOnce, Was: "O84", KillsMutants: true,
+		Statement: "Committed transactions consume each input offset once, without gaps."},
+	{Name: HangingTransaction, Was: "O85", KillsMutants: true,
+		Statement: "After faults end, every transaction ends within its timeout."},
+	{Name: StableOffsetResponse, Was: "O86", KillsMutants: true,
+		Statement: "A read_committed response passes no transaction with an uncommitted marker, and stops at no " +
+			"other."},
+	{Name: StableOffsetState, Was: "O87",
+		Statement: "After every step, a replica's last stable offset passes no transaction with an uncommitted " +
+			"marker, and stops at no other."},
+
+	{Name: ShareRedelivery, Was: "O120", KillsMutants: true,
+		Statement: "A share group does not receive a record after its acceptance or rejection was confirmed."},
+	{Name: ShareLock, Was: "O121", KillsMutants: true,
+		Statement: "A leader does not deliver a record that is locked."},
+	{Name: ShareResponse, Was: "O122", KillsMutants: true,
+		Statement: "Acquired records are in the response, committed, and within the record and delivery limits."},
+	{Name: ShareOutcome, Was: "O123", KillsMutants: true,
+		Statement: "When a share group reports no lag, every record was accepted or has a dead letter."},
+	{Name: DeadLetter, Was: "O124", KillsMutants: true,
+		Statement: "A dead letter's record was rejected or reached the delivery limit, and a copy has its content."},
+
+	{Name: UploadedRecords, Was: "O130", KillsMutants: true,
+		Statement: "Every committed manifest names objects that exist and hold, without gaps, the batches that " +
+			"leaders appended below the last stable offset."},
+	{Name: ReferencedObjects, Was: "O131", KillsMutants: true,
+		Statement: "No object is overwritten, or deleted while the committed manifest names it."},
+	{Name: LocalRetention, Was: "O132", KillsMutants: true,
+		Statement: "A leader deletes local records only below the committed end of remote storage."},
+	{Name: TieredRetention, Was: "O133", KillsMutants: true,
+		Statement: "The start of a tiered log advances only as total retention or DeleteRecords allows."},
+	{Name: TieredReads, Was: "O134", KillsMutants: true,
+		Statement: "A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded " +
+			"ones."},
+	{Name: TierConvergence, Was: "O135", KillsMutants: true,
+		Statement: "After faults end, all sealed segments are uploaded, local retention is applied, and no orphan or " +
+			"object of a deleted topic remains."},
+	{Name: TieredOffsets, Was: "O136", KillsMutants: true,
+		Statement: "A leader appends only at or above the committed end of remote storage, also after an unclean " +
+			"election."},
+
+	{Name: MirrorPrefix, Was: "O140", KillsMutants: true,
+		Statement: "Every record of a copy is in the source's committed history, at the same offset. If an unclean " +
+			"election has forked that history, the copy follows one branch."},
+	{Name: MirrorSkips, Was: "O141", KillsMutants: true,
+		Statement: "A copy lacks only records that the source's compaction or deletion has made obsolete before the " +
+			"copy began."},
+	{Name: MirrorTombstones, Was: "O142", KillsMutants: true,
+		Statement: "A copy has the tombstone of each deleted value that it holds, and the marker of each transaction."},
+	{Name: MirrorReadOnly, Was: "O143", KillsMutants: true,
+		Statement: "A mirrored topic rejects clients' writes."},
+	{Name: MirrorOffsets, Was: "O144", KillsMutants: true,
+		Statement: "A copied group offset is not beyond the copy, and does not move a local consumer back."},
+	{Name: PromotionComplete, Was: "O145", KillsMutants: true,
+		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
+			"configs."},
+	{Name: PromotionWritable, Was: "O146", KillsMutants: true,
+		Statement: "After any promotion, the topics take writes and have no open transaction."},
+	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
+		Statement: "After faults end, every partition catches up, or has stopped for the reason that the scenario " +
+			"gave it."},
+
+	{Name: Liveness, KillsMutants: true,
+		Statement: "Clients and shutdowns finish once faults end."},
+	{Name: UnexpectedHalt, Was: "halt", KillsMutants: true,
+		Statement: "A broker exits only on request or for a reason that a fault explains."},
+	{Name: Protocol, KillsMutants: true,
+		Statement: "Responses are valid Kafka responses."},
+	{Name: Panic,
+		Statement: "The broker and the simulator do not panic."},
+	{Name: InvalidPlan,
+		Statement: "A plan uses only known names and values in range."},
+}

@@ -1,0 +1,249 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// This file connects hooks to the checkers whose methods take only the values they need, and so can be tested without
+// a world. The other checkers have their attach function in their own file.
+
+func attachResources(r *run) world.Hooks {
+	c := &resourceChecker{}
+	return world.Hooks{
+		Observer: internalWrites{onBatch: func(batch []byte) {
+			c.largestBatch = max(c.largestBatch, int64(len(batch)))
+		}},
+		OnEvent: func(w *world.World, node int, ev *event.Event) {
+			report(w, c.onEvent(w, &r.plan.Header.Store, node, ev))
+		},
+		OnEffect: func(_ *world.World, node int, e *event.Effect) { c.onEffect(node, e) },
+	}
+}
+
+// internalWrites is an Observer of the batches that coordinators and the relay send to shards.
+type internalWrites struct {
+	world.NopObserver
+	onBatch func(batch []byte)
+}
+
+// Stepped implements event.Observer.
+func (o internalWrites) Stepped(ev *event.Event, _ []event.Effect) {
+	m, ok := ev.Body.(*event.ShardProduce)
+	if !ok {
+		return
+	}
+	for i := range m.Items {
+		if item := &m.Items[i]; item.Internal || ev.From.Role == event.RoleRelay {
+			o.onBatch(item.Batch)
+		}
+	}
+}
+
+func attachTimeouts(r *run) world.Hooks {
+	nodes := make([]timeoutChecker, r.plan.Header.NodeCount())
+	return world.Hooks{
+		OnEvent: func(_ *world.World, node int, ev *event.Event) { nodes[node].onEvent(ev) },
+		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
+			report(w, nodes[node].onReply(id, req, reply))
+		},
+	}
+}
+
+func attachGroups(*run) world.Hooks {
+	c := newGroupChecker()
+	return world.Hooks{
+		OnEvent: c.onEvent,
+		OnReply: func(w *world.World, node int, _ event.RequestID, req, reply event.Body) {
+			report(w, c.onReply(w, node, req, reply))
+		},
+		OnEnd: func(w *world.World, _ *world.Result) { report(w, c.onEnd(w)) },
+	}
+}
+
+// attachConfigs uses one checker per node, because metadata reaches nodes at different times.
+func attachConfigs(r *run) world.Hooks {
+	nodes := make([]configChecker, r.plan.Header.NodeCount())
+	return world.Hooks{
+		OnBoot: func(_ *world.World, node int) { nodes[node].onBoot() },
+		OnEvent: func(_ *world.World, node int, ev *event.Event) {
+			switch ev.Kind {
+			case event.KindConnClosed:
+				nodes[node].onConnClosed(ev.RequestID.Conn)
+			case event.KindRequest:
+				for at := range nodes {
+					if at == node {
+						nodes[at].onRequest(ev.RequestID, ev.Body)
+					} else {
+						nodes[at].onRemoteRequest(request{node, ev.RequestID}, ev.Body)
+					}
+				}
+			}
+		},
+		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
+			report(w, nodes[node].onReply(id, req, reply))
+			if altered, ok := reply.(*event.AlterConfigsReply); ok {
+				for at := range nodes {
+					nodes[at].onRemoteReply(request{node, id}, altered)
+				}
+			}
+		},
+	}
+}
+
+// attachTopics uses one checker per node, because metadata reaches nodes at different times.
+func attachTopics(r *run) world.Hooks {
+	nodes := make([]topicChecker, r.plan.Header.NodeCount())
+	return world.Hooks{
+		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Shards(node)) },
+		OnEvent: func(w *world.World, node int, ev *event.Event) {
+			if ev.Kind == event.KindRequest {
+				nodes[node].onRequest(w.Event(), ev.RequestID)
+			}
+		},
+		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
+			report(w, nodes[node].onReply(&r.plan.Header, w.Event(), id, req, reply))
+		},
+	}
+}
+
+func attachIdempotence(*run) world.Hooks {
+	c := &idempotenceChecker{}
+	return world.Hooks{
+		OnEvent: func(_ *world.World, _ int, ev *event.Event) {
+			switch req := ev.Body.(type) {
+			case *event.Produce:
+				if ev.Kind == event.KindRequest {
+					c.onProduce(req)
+				}
+			case *event.DeleteTopics:
+				c.onDeleteTopics(req)
+			}
+		},
+		OnReply: onReplyTo(func(w *world.World, node int, req *event.Produce, reply *event.ProduceReply) violation {
+			return c.onReply(req, reply, func(p *event.ProducePartition) bool {
+				t := topicOn(w, node, p.Name, p.ID)
+				return t != nil && w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Partition})
+			})
+		}),
+	}
+}
+
+// onReplyTo returns an OnReply hook that applies check to the requests and responses of its types.
+func onReplyTo[Request, Reply event.Body](
+	check func(w *world.World, node int, req Request, reply Reply) violation,
+) func(*world.World, int, event.RequestID, event.Body, event.Body) {
+	return func(w *world.World, node int, _ event.RequestID, anyRequest, anyReply event.Body) {
+		req, isRequest := anyRequest.(Request)
+		reply, isReply := anyReply.(Reply)
+		if isRequest && isReply {
+			report(w, check(w, node, req, reply))
+		}
+	}
+}
+
+func attachQuorum(r *run) world.Hooks {
+	return world.Hooks{
+		OnStepped: func(w *world.World, node int) { report(w, r.quorum.onStepped(w, node)) },
+		OnStopped: func(w *world.World) { report(w, r.quorum.onStopped(w)) },
+	}
+}
+
+func attachReplicas(r *run) world.Hooks {
+	c := &r.replicas
+	return world.Hooks{
+		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
+		OnReply: onReplyTo(func(w *world.World, node int, _ *event.Produce, _ *event.ProduceReply) violation {
+			return c.checkNode(w, node)
+		}),
+		OnHealed:  c.convergence.onHealed,
+		OnStopped: func(w *world.World) { report(w, c.convergence.onStopped(w)) },
+	}
+}
+
+func attachFetchSize(*run) world.Hooks {
+	return world.Hooks{
+		OnReply: onReplyTo(func(_ *world.World, _ int, req *event.Fetch, reply *event.FetchReply) violation {
+			return checkFetchSize(req, reply)
+		}),
+	}
+}
+
+func attachProducerState(*run) world.Hooks {
+	c := &producerStateChecker{}
+	return world.Hooks{OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) }}
+}
+
+func attachCompaction(r *run) world.Hooks {
+	c := r.compaction
+	return world.Hooks{
+		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
+		OnReply:   onReplyTo(c.onFetch),
+		OnStopped: func(w *world.World) { report(w, c.onStopped(w)) },
+	}
+}
+
+// attachRecovery recovers copies of the disk at every boot, and compares what successive boots find.
+func attachRecovery(r *run) world.Hooks {
+	if !r.opt.Recovery {
+		return world.Hooks{}
+	}
+	recovery, restarts := &recoveryChecker{}, &restartChecker{}
+	return world.Hooks{
+		Observer: internalWrites{onBatch: func(batch []byte) {
+			if restarts.current != nil {
+				restarts.onBatch(restarts.current.bootEvent, batch) // only the incarnation matters
+			}
+		}},
+		OnEvent: func(w *world.World, _ int, ev *event.Event) {
+			if req, ok := ev.Body.(*event.Produce); ok && ev.Kind == event.KindRequest {
+				restarts.onProduce(w.Event(), req)
+			}
+		},
+		OnBoot: func(w *world.World, node int) {
+			if w.HasStaleFiles(node) {
+				return
+			}
+			found, failure := recovery.check(w, node)
+			if failure == (violation{}) {
+				failure = restarts.onBoot(&r.plan.Header, w.Event(), found)
+			}
+			report(w, failure)
+		},
+		OnRecovered: func(*world.World, int) { restarts.onRecovered() },
+	}
+}
+
+func attachHistory(r *run) world.Hooks {
+	return world.Hooks{OnEnd: func(w *world.World, result *world.Result) { report(w, r.checkClients(w, result)) }}
+}
+
+// checkClients checks the history of the plain producers, consumers and admins, without the operations that lost disks
+// or leader changes excuse.
+func (r *run) checkClients(w *world.World, result *world.Result) violation {
+	r.compaction.fillGaps(result.History)
+	outcomes := partitionOutcomes{
+		leaderChanged: r.replicas.convergence.leaderChanges(r.plan), compacted: r.compaction.byID,
+	}
+	checked, failure := result, violation{}
+	healed := r.plan.Header.NodeCount() > 1 && result.HaltReason == ""
+	if healed {
+		outcomes.lost, failure = r.quorum.lostPartitions(w)
+		checked = excludeLost(result, outcomes.lost)
+	}
+	if failure == (violation{}) {
+		checked, failure = relaxLeaderAcks(checked, outcomes.leaderChanged)
+	}
+	if failure != (violation{}) {
+		return failure
+	}
+	failure = checkHistory(r.plan, checked, outcomes)
+	if failure == (violation{}) && healed {
+		failure = r.quorum.checkTopicOps(w, checked)
+	}
+	if failure == (violation{}) && r.opt.SearchWindows {
+		failure = checkLinearizable(checked, outcomes)
+	}
+	result.Text, result.Excused = checked.Text, checked.Excused
+	return failure
+}

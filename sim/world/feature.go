@@ -1,0 +1,100 @@
+package world
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// feature is an optional part of a run, which keeps its own state. Its methods are called in the order of allFeatures.
+type feature interface {
+	// configure adds the feature's settings to the configuration of a broker that is about to start.
+	configure(c *brokerSetup)
+	// afterStep is called after a worker of n has applied an event, before the checkers see the result.
+	afterStep(n *node)
+	// afterEvent is called after each event of the world, before the world decides whether the phase is complete.
+	afterEvent(w *World)
+	// pending returns what the heal phase still waits for, or "". It is called only once the brokers have converged
+	// and no earlier feature is pending. It may fail the run if the wait is too long.
+	pending(w *World) string
+	// startFinalClients adds the clients of the read phase.
+	startFinalClients(w *World)
+}
+
+// allFeatures lists the features. The order is part of every digest, because it decides the IDs of the final clients.
+var allFeatures = []struct {
+	applies func(h *fault.Header) bool
+	create  func() feature
+}{
+	// Clients can turn on compaction and the topic policies in any run.
+	{always, func() feature { return &compactionFeature{rewritten: map[event.TP]int64{}} }},
+	{always, func() feature { return &policyFeature{} }},
+	{func(h *fault.Header) bool { return h.Transactions != nil }, func() feature { return &transactionFeature{} }},
+	{func(h *fault.Header) bool { return h.Share != nil }, func() feature { return &shareFeature{} }},
+	{func(h *fault.Header) bool { return h.Groups }, newGroupFeature},
+	{func(h *fault.Header) bool { return h.Tier != nil }, func() feature { return &tierFeature{} }},
+	{func(h *fault.Header) bool { return h.ACLs }, func() feature { return &aclFeature{} }},
+}
+
+func always(*fault.Header) bool { return true }
+
+// newFeatures returns the features of a run.
+func newFeatures(h *fault.Header) []feature {
+	var features []feature
+	for _, f := range allFeatures {
+		if f.applies(h) {
+			features = append(features, f.create())
+		}
+	}
+	return features
+}
+
+// featureOf returns the run's feature of type F. The run must have one.
+func featureOf[F feature](w *World) F {
+	for _, f := range w.features {
+		if found, ok := f.(F); ok {
+			return found
+		}
+	}
+	panic("world: the plan does not enable the requested feature")
+}
+
+// featuresConverged reports whether no feature is pending.
+func (w *World) featuresConverged() bool {
+	for _, f := range w.features {
+		w.featurePending = f.pending(w)
+		if w.featurePending != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// featureDefaults has the methods that most features leave empty.
+type featureDefaults struct{}
+
+func (featureDefaults) afterStep(*node)          {}
+func (featureDefaults) afterEvent(*World)        {}
+func (featureDefaults) pending(*World) string    { return "" }
+func (featureDefaults) startFinalClients(*World) {}
+
+// brokerSetup is the configuration of one broker while features add to it.
+type brokerSetup struct {
+	*broker.Config
+	header *fault.Header
+	// background is false for a broker that only recovers or reshards a disk, and so must do no periodic work.
+	background bool
+}
+
+// set sets a broker config. Several features may set a key to the same value. If their values differ, the broker
+// rejects the configuration and names the key.
+func (c *brokerSetup) set(key, value string) {
+	if entry := (event.ConfigEntry{Key: key, Value: value}); !slices.Contains(c.Configs, entry) {
+		c.Configs = append(c.Configs, entry)
+	}
+}
+
+func (c *brokerSetup) setInt(key string, value int64) { c.set(key, strconv.FormatInt(value, 10)) }
