@@ -4,9 +4,17 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
+
+type stepCounter struct {
+	world.NopObserver
+	steps int
+}
+
+func (c *stepCounter) Stepped(*event.Event, []event.Effect) { c.steps++ }
 
 // Reflection makes the test cover hooks that are added later.
 func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
@@ -21,12 +29,15 @@ func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
 			}))
 		}
 	}
+	observer := &stepCounter{}
+	hooks.Observer = observer
 	p := fault.Cluster(3)
 	fault.DrawTiering(&p.Header) // for OnObject
 	p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent, Nth: 5}})
 	if r := Run(p, world.Options{Hooks: hooks}, Options{}); r.Verdict != world.VerdictOK {
 		t.Fatal(r.Text)
 	}
+	calls["Observer"] = observer.steps
 	for name, n := range calls {
 		if n == 0 {
 			t.Errorf("%s was never called", name)

@@ -247,3 +247,28 @@ func TestRand_IsKeyed(t *testing.T) {
 		t.Fatalf("got counts %v per order of magnitude, want at least 200 each", counts)
 	}
 }
+
+func TestRead_AcceptsTheFormerIDOfAProperty(t *testing.T) {
+	for _, want := range []property.Name{property.LostRecord, property.UnexpectedHalt, property.Assertion("J-4")} {
+		p, err := Read(strings.NewReader(`{"line":"header","format":1,"profile":"rot"}
+{"line":"verdict","verdict":"FAIL","oracle":"` + want.ID() + `"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Verdict.Checker != want {
+			t.Errorf("ID %s: got property %s, want %s", want.ID(), p.Verdict.Checker, want)
+		}
+	}
+}
+
+func TestProfileOf_AcceptsFormerNames(t *testing.T) {
+	for former, name := range map[string]string{
+		"rot": "corruption", "older": "stale-restore", "drawn": AnySingle, "starts": "restarts", "full": "disk-full",
+		"replicas-rot": "replicas-corruption", "disk": "disk-errors", "disks": Disks, "all": "all-faults",
+	} {
+		got, ok := ProfileOf(7, former)
+		if want, _ := ProfileOf(7, name); !ok || got.Name != want.Name {
+			t.Errorf("%s: got profile %q, want %q", former, got.Name, want.Name)
+		}
+	}
+}
