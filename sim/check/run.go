@@ -1,6 +1,7 @@
 package check
 
 import (
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -17,8 +18,18 @@ func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	return world.Run(p, opt)
 }
 
-// Sampled is Run for sweeps. It collects probes and enables the expensive checkers for a fixed fraction of seeds.
+// Sampled is Run for sweeps. It collects probes, and enables Recovery for one seed in 4 and SearchWindows for one in
+// 16. A hash chooses the seeds, so that every shard of a sweep gets its share of them.
 func Sampled(p *fault.Plan) *world.Result {
-	seed := p.Header.Seed
-	return Run(p, world.Options{Probes: true}, Options{SearchWindows: seed%16 == 0, Recovery: seed%4 == 0})
+	return Run(p, world.Options{Probes: true}, sampledOptions(p.Header.Seed))
+}
+
+func sampledOptions(seed uint64) Options {
+	n := rand.Mix2(seed, rand.Label("expensive checkers"))
+	return Options{SearchWindows: n%16 == 0, Recovery: n%4 == 0}
+}
+
+// Replay is Sampled with all or none of the expensive checkers, whatever the seed.
+func Replay(p *fault.Plan, expensive bool) *world.Result {
+	return Run(p, world.Options{Probes: true}, Options{SearchWindows: expensive, Recovery: expensive})
 }

@@ -45,3 +45,24 @@ func TestHooks_ViolationFailsRun(t *testing.T) {
 		t.Fatalf("%s: %s", r.Line(), r.Text)
 	}
 }
+
+// The shards of a sweep take the seeds in turn.
+func TestSampled_SpreadsExpensiveCheckersOverShards(t *testing.T) {
+	const shards, seedsPerShard = 16, 1600
+	for shard := range uint64(shards) {
+		recoveries, searches := 0, 0
+		for i := range uint64(seedsPerShard) {
+			opt := sampledOptions(shard + i*shards)
+			if opt.Recovery {
+				recoveries++
+			}
+			if opt.SearchWindows {
+				searches++
+			}
+		}
+		if recoveries < 300 || recoveries > 500 || searches < 60 || searches > 140 {
+			t.Errorf("shard %d: got %d recovery checks and %d searches, want about 400 and 100",
+				shard, recoveries, searches)
+		}
+	}
+}

@@ -83,10 +83,6 @@ func NewHeader(seed uint64, p Profile) Header {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
-	if p.Groups {
-		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
-		fitGroupSession(&h)
-	}
 	if p.Transactions {
 		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())
 	}
@@ -98,6 +94,10 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
+	}
+	if p.Groups { // last, because other features change partition counts
+		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
+		fitGroupSession(&h)
 	}
 	return h
 }

@@ -159,7 +159,7 @@ func (t *Topic) RetainsAll() bool {
 
 // Client configures one simulated client.
 type Client struct {
-	Group       string `json:"group,omitempty"`       // of a Member
+	Group       string `json:"group,omitempty"`       // of a Member or Processor
 	Static      bool   `json:"static,omitempty"`      // the member has an instance ID
 	Cooperative bool   `json:"cooperative,omitempty"` // it keeps its partitions during a classic rebalance
 
@@ -175,7 +175,8 @@ type Client struct {
 	Rack       string     `json:"rack,omitempty"`             // client.rack, to fetch from followers (KIP-392)
 	Bootstrap  []int      `json:"known,omitempty"`            // bootstrap brokers; empty means broker 0
 
-	// TxnVersion is the protocol of a Transactor: 1 (KIP-98) or 2 (KIP-890). Group is also its transactional ID.
+	// TxnVersion is the protocol of a Transactor or Processor: 1 (KIP-98) or 2 (KIP-890). The Group of a Transactor is
+	// also its transactional ID.
 	TxnVersion int `json:"txn_version,omitempty"`
 
 	AnyVersion    bool  `json:"any_version,omitempty"`    // vary the versions of requests

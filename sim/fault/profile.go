@@ -72,6 +72,8 @@ const (
 	ShareCluster        = "share-clusters"
 	Tier                = "tier"
 	TierCluster         = "tier-clusters"
+	GroupsTransactions  = "groups-transactions"
+	GroupsShare         = "groups-share"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -266,6 +268,14 @@ var profiles = []Profile{
 		Name: TierCluster, summary: "a cluster, tiered storage with a faulty object store",
 		base: replicatedCluster, Features: Features{Tiered: true}, vary: varyTier,
 	},
+	{
+		Name: GroupsTransactions, summary: "a cluster, consumer groups, and transactions with and without a group",
+		base: replicatedCluster, Features: Features{Groups: true, Transactions: true},
+	},
+	{
+		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
+		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
+	},
 	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
 }
 
@@ -278,13 +288,19 @@ var mix = []string{
 	Share, ShareCluster, Tier, TierCluster,
 }
 
-// mirrorOneIn is the share of seeds for which Mixed selects Mirror, whose runs are several times as long as others.
-const mirrorOneIn = 64
+// The shares of seeds for which Mixed selects a profile whose runs are several times as long as others.
+const (
+	mirrorOneIn   = 64
+	combinedOneIn = 24 // GroupsTransactions or GroupsShare
+)
 
 func drawFromMix(seed uint64) string {
 	r := NewRand(seed, StreamProfile, 26)
 	if r.Below(1, mirrorOneIn) == 0 {
 		return Mirror
+	}
+	if r.Below(2, combinedOneIn) == 0 {
+		return []string{GroupsTransactions, GroupsShare}[r.Below(3, 2)]
 	}
 	return mix[r.Below(0, len(mix))]
 }

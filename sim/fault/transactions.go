@@ -10,6 +10,9 @@ import (
 // Transactor is the role of a client that runs transactions and reads with read_committed.
 const Transactor = "transactor"
 
+// Processor is the role of a group member that commits its offsets in transactions (KIP-447).
+const Processor = "processor"
+
 // TxnLimits provokes what a short run would rarely reach. Zero keeps a default.
 type TxnLimits struct {
 	AbortedIndex int   `json:"aborted_index,omitempty"` // entries per partition
@@ -56,7 +59,7 @@ func drawTransactions(h *Header, s *Seq) {
 func (p *Plan) AimAtTransactions() {
 	var producers []int
 	for id, c := range p.Header.Clients {
-		if c.Group != "" {
+		if c.Role == Transactor && c.Group != "" {
 			producers = append(producers, id)
 		}
 	}

@@ -67,6 +67,8 @@ type Config struct {
 	Enable  func(mutant.ID)
 	// Saved, if not nil, is a plan that once killed the mutant. It and its variations are tried before any seed.
 	Saved *fault.Plan
+	// Replay runs Saved and its variations, with or without the expensive checkers. It is required with Saved.
+	Replay func(p *fault.Plan, expensive bool) *world.Result
 	// Continue, if not nil, is called before each seed. Returning false stops the test.
 	Continue func() bool
 }
@@ -101,7 +103,7 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 		if err != nil || found == nil {
 			return out, err
 		}
-		if out.confirm(&c, found) {
+		if out.confirm(c.Run, found) {
 			return out, nil
 		}
 		next = found.Header.Seed + 1
@@ -110,8 +112,8 @@ func Run(bug mutant.ID, c Config) (Outcome, error) {
 }
 
 // confirm reruns a failing plan without the mutant, and reports whether the mutant caused the failure.
-func (o *Outcome) confirm(c *Config, p *fault.Plan) bool {
-	if r := c.Run(p); r.Verdict != world.VerdictOK {
+func (o *Outcome) confirm(run sweep.Run, p *fault.Plan) bool {
+	if r := run(p); r.Verdict != world.VerdictOK {
 		o.BaselineFailures = append(o.BaselineFailures, r.PlanWithVerdict(p))
 		return false
 	}
@@ -119,16 +121,20 @@ func (o *Outcome) confirm(c *Config, p *fault.Plan) bool {
 	return true
 }
 
-// trySaved reports whether the saved plan or one of its variations kills the mutant.
+// trySaved reports whether the saved plan or one of its variations kills the mutant. The expensive checkers can be
+// needed for a kill, or can end the run before it, so each plan is tried both without and with them.
 func (o *Outcome) trySaved(c *Config) bool {
 	for o.Variations < savedVariations && (c.Continue == nil || c.Continue()) {
 		p := c.Saved.Nearby(o.Variations)
 		o.Variations++
-		c.Enable(o.Mutant)
-		r := c.Run(p)
-		c.Enable(mutant.None)
-		if canKill(r.Checker, o.Mutant) {
-			return o.confirm(c, r.PlanWithVerdict(p))
+		for _, expensive := range []bool{false, true} {
+			run := func(p *fault.Plan) *world.Result { return c.Replay(p, expensive) }
+			c.Enable(o.Mutant)
+			r := run(p)
+			c.Enable(mutant.None)
+			if canKill(r.Checker, o.Mutant) {
+				return o.confirm(run, r.PlanWithVerdict(p))
+			}
 		}
 	}
 	return false

@@ -135,10 +135,28 @@ func TestRun_TriesSavedPlanBeforeSeeds(t *testing.T) {
 	} {
 		c := tc.sim.config(10)
 		c.Saved = saved
+		c.Replay = func(p *fault.Plan, _ bool) *world.Result { return tc.sim.run(p) }
 		out, err := Run(mutant.AckBeforeFlush, c)
 		if err != nil || out.Killer == nil || out.Variations != tc.variations || out.Seeds != tc.seeds ||
 			len(out.BaselineFailures) != tc.baseline {
 			t.Errorf("%s: got %+v, %v", tc.name, out, err)
+		}
+	}
+}
+
+func TestRun_SavedPlanKillsWithOrWithoutExpensiveCheckers(t *testing.T) {
+	for _, needed := range []bool{false, true} {
+		kills := &fakeSim{withMutant: failures{500: property.LostRecord}}
+		c := kills.config(0)
+		c.Saved = &fault.Plan{Header: fault.Header{Seed: 500}}
+		c.Replay = func(p *fault.Plan, expensive bool) *world.Result {
+			if expensive != needed {
+				return &world.Result{Verdict: world.VerdictFail, Checker: property.RepeatableRecovery}
+			}
+			return kills.run(p)
+		}
+		if out, err := Run(mutant.AckBeforeFlush, c); err != nil || out.Killer == nil || out.Variations != 1 {
+			t.Errorf("the kill needs expensive=%t: got %+v, %v", needed, out, err)
 		}
 	}
 }

@@ -27,7 +27,8 @@ func TestMutants_AreKilledByTheirPlans(t *testing.T) {
 	plans := readPlans(t, "mutants")
 	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
 		c := mutation.Config{
-			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable, Saved: plans[bug.String()],
+			From: 1, Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable,
+			Saved: plans[bug.String()], Replay: check.Replay,
 		}
 		if *refresh {
 			c.Seeds = refreshSeeds

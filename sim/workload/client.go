@@ -87,6 +87,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newMember(c)
 	case fault.Transactor:
 		c.role = newTransactor(c, h)
+	case fault.Processor:
+		c.role = newProcessor(c, h)
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:

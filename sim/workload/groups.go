@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -87,7 +88,14 @@ func (c *Client) StopHeartbeats() {
 func AddMembers(p *fault.Plan) (ids []int) {
 	h := &p.Header
 	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
-	h.Cleaner, h.GroupExpiry = &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10}, s.OneIn(3)
+	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
+	h.GroupExpiry = s.OneIn(3)
+	// A clock that is wrong by more than the default retention expires current offsets. Transactional clients would
+	// then be right to process their input again.
+	const dayMs = 86_400_000
+	if h.Transactions != nil && slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) {
+		h.GroupExpiry = false
+	}
 	for _, group := range Groups() {
 		spec, size := memberSpec(h, group), s.Between(2, 3)
 		if group == StandaloneGroup {

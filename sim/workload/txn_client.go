@@ -18,7 +18,7 @@ const (
 	DoAbandonTxn = "abandon-txn" // left to its timeout, or to the next InitProducerId
 	DoLateWrite  = "late-write"  // aborted, with a batch that arrives at about that time
 	DoReplay     = "replay"      // delivers an earlier request again, as a delayed network would
-	doFinalTxn   = "final-txn"   // reads the offset of the group Op.Key, and initializes that transactional ID
+	doFinalTxn   = "final-txn"   // reads an offset of the group Op.Key, and initializes that transactional ID
 )
 
 func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
@@ -62,9 +62,19 @@ func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 			c.ops = append(c.ops, fault.Op{Do: DoFetch, Topic: i, Partition: p})
 		}
 	}
-	for _, spec := range h.Clients {
-		if spec.Group != "" {
+	processors := ""
+	for client, spec := range h.Clients {
+		switch {
+		case spec.Role == fault.Processor:
+			processors = spec.Group
+			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: processorID(client)})
+		case spec.Role != fault.Member && spec.Group != "":
 			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: spec.Group})
+		}
+	}
+	if processors != "" {
+		for _, p := range allPartitions() {
+			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: processors, Partition: p})
 		}
 	}
 	return c
@@ -78,7 +88,9 @@ type transactor struct {
 	h           *fault.Header
 	now         Moment
 	final       bool
-	maxAttempts int // per request
+	maxAttempts int          // per request
+	ownID       string       // the transactional ID of operations without a Key
+	member      *MemberState // nil unless the client is a processor
 
 	pending      *txnCall
 	busy         bool
@@ -120,7 +132,7 @@ type txnCall struct {
 func newTransactor(c *Client, h *fault.Header) *transactor {
 	return &transactor{
 		c: c, h: h, maxAttempts: 10, coordinators: map[destination]int{}, positions: map[destination]int64{},
-		former: map[string]int{},
+		former: map[string]int{}, ownID: c.spec.Group,
 	}
 }
 
@@ -227,6 +239,9 @@ func (x *transactor) onResult(call *txnCall, code event.Code) {
 			return
 		}
 	default:
+		if _, isCommit := call.req.(*kmsg.TxnOffsetCommitRequest); isCommit && x.member != nil && isMemberFenced(code) {
+			break
+		}
 		if class, ok := classifyError(code); !ok {
 			x.c.fail(fmt.Sprintf("%T returned unexpected error %s", call.req, code))
 		} else if class == retriable && x.retry(call) {

@@ -110,19 +110,20 @@ func deliverCommitted(op *history.Op, got *kmsg.FetchResponseTopicPartition) err
 	return nil
 }
 
-// fetchOffset reads a group's stable offset of the first partition, and makes it the start of the input of x.txn.
-func (x *transactor) fetchOffset(group string, then func(event.Code)) {
+// fetchOffset reads a group's stable offset of a partition of the first topic, and makes it the start of the input of
+// x.txn.
+func (x *transactor) fetchOffset(group string, partition int32, then func(event.Code)) {
 	name := x.c.topics[0].Name
 	request(x, destination{key: group}, &kmsg.OffsetFetchRequest{
 		Version: 7, Group: group, RequireStable: true,
-		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: name, Partitions: []int32{0}}},
+		Topics: []kmsg.OffsetFetchRequestTopic{{Topic: name, Partitions: []int32{partition}}},
 	}, func(r *kmsg.OffsetFetchResponse) int16 {
 		if r.ErrorCode != 0 {
 			return r.ErrorCode
 		}
 		p := &r.Topics[0].Partitions[0]
 		if from := max(p.Offset, 0); p.ErrorCode == 0 {
-			x.txn.Consumed = []history.Consumed{{Group: group, Topic: name, From: from, To: from}}
+			x.txn.Consumed = []history.Consumed{{Group: group, Topic: name, Partition: partition, From: from, To: from}}
 		}
 		return p.ErrorCode
 	}, then)
@@ -131,10 +132,11 @@ func (x *transactor) fetchOffset(group string, then func(event.Code)) {
 	}
 }
 
-// consume reads the input of the transaction, from its group's committed offset.
-func (x *transactor) consume(next func()) {
-	x.fetchOffset(x.id, x.orAbort(func() {
-		x.read(destination{topic: &x.c.topics[0]}, x.txn.Consumed[0].From, func(op *history.Op) {
+// consume reads the input of the transaction, from the group's committed offset.
+func (x *transactor) consume(group string, partition int32, next func()) {
+	x.fetchOffset(group, partition, x.orAbort(func() {
+		input := destination{topic: &x.c.topics[0], partition: partition}
+		x.read(input, x.txn.Consumed[0].From, func(op *history.Op) {
 			x.txn.Consumed[0].To = op.End
 			next()
 		})
@@ -145,7 +147,7 @@ func (x *transactor) consume(next func()) {
 func (x *transactor) finalTxn() {
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
 	x.txn.Key, x.txn.Final, x.txn.Outcome, x.id = x.op.Key, true, history.Fail, ""
-	x.fetchOffset(x.op.Key, func(code event.Code) {
+	x.fetchOffset(x.op.Key, x.op.Partition, func(code event.Code) {
 		x.txn.Code = int16(code)
 		if code == event.CodeNone {
 			x.txn.Outcome, x.txn.Return = history.OK, x.now.Event

@@ -62,7 +62,7 @@ func (x *transactor) setProducer(id int64, epoch int16) {
 }
 
 func (x *transactor) beginTxn() {
-	if id := cmp.Or(x.op.Key, x.c.spec.Group); x.id != id || x.uncertain {
+	if id := cmp.Or(x.op.Key, x.ownID); x.id != id || x.uncertain {
 		x.initProducer(id, func(code event.Code) {
 			if code == event.CodeNone {
 				x.beginTxn()
@@ -73,9 +73,12 @@ func (x *transactor) beginTxn() {
 	x.txn = x.c.beginOp(x.now, history.Transaction, &topic{}, 0)
 	x.txn.Outcome, x.txn.PID, x.txn.Epoch = history.Fail, x.producer.ID, x.producer.Epoch
 	write := func() { x.write(x.op.Extra + 1) }
-	if x.op.Key == "" && x.rand.OneIn(2) {
-		x.consume(write)
-	} else {
+	switch {
+	case x.member != nil:
+		x.consumeAssigned(write)
+	case x.op.Key == "" && x.rand.OneIn(2):
+		x.consume(x.id, 0, write)
+	default:
 		write()
 	}
 }
@@ -191,13 +194,20 @@ func (x *transactor) commitOffsets(next func()) {
 	}
 	input := x.txn.Consumed[0]
 	commit := func() {
-		request(x, destination{key: input.Group}, &kmsg.TxnOffsetCommitRequest{
+		req := &kmsg.TxnOffsetCommitRequest{
 			Version: x.version(3, 5), TransactionalID: x.id, Group: input.Group, ProducerID: x.producer.ID,
 			ProducerEpoch: x.producer.Epoch, Generation: -1,
 			Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-				Topic: input.Topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: input.To}},
+				Topic:      input.Topic,
+				Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: input.Partition, Offset: input.To}},
 			}},
-		}, func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, x.orAbort(next))
+		}
+		if x.member != nil {
+			req.MemberID = x.member.ID
+			req.Generation = x.member.Generation
+		}
+		request(x, destination{key: input.Group}, req,
+			func(r *kmsg.TxnOffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, x.orAbort(next))
 		x.keepForReplay()
 	}
 	if !x.isLegacy() {

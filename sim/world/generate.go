@@ -53,20 +53,34 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
-	if p.Transactions && !p.Share {
-		plan.AimAtTransactions()
-	} else if !p.Transactions {
+	if !p.Transactions {
 		workload.AddVariety(plan)
 	}
 	if p.LogDirs {
 		workload.AddOperator(plan)
 	}
-	if p.Share {
-		plan.AimAtGroups(workload.AddShareConsumers(plan))
-	}
-	if p.Groups {
-		plan.AimAtGroups(workload.AddMembers(plan))
-	}
+	addCoordinatedClients(plan, p.Features)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
+}
+
+// addCoordinatedClients adds the members of groups to plan, and aims its faults at the coordinators of one kind of
+// client.
+func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
+	var targets []func()
+	aimAt := func(members []int) { targets = append(targets, func() { plan.AimAtGroups(members) }) }
+	if f.Share {
+		aimAt(workload.AddShareConsumers(plan))
+	} else if f.Transactions {
+		targets = append(targets, plan.AimAtTransactions)
+	}
+	if f.Groups {
+		aimAt(workload.AddMembers(plan))
+	}
+	if f.Groups && f.Transactions {
+		aimAt(workload.AddProcessors(plan))
+	}
+	if len(targets) > 0 {
+		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()
+	}
 }

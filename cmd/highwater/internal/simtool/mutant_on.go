@@ -16,7 +16,9 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/mutation"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // mutantCommands returns the commands that require the mutants build tag.
@@ -132,6 +134,7 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 			return err
 		}
 		cfg.Saved = saved
+		cfg.Replay = replaySaved
 	}
 	out, err := mutation.Run(bug, cfg)
 	if err != nil {
@@ -159,6 +162,14 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 		return nil
 	}
 	return saveKillingPlan(cmd, m.keep, &out, m.shrink)
+}
+
+// replaySaved runs the saved plan of a mutant.
+func replaySaved(p *fault.Plan, expensive bool) *world.Result {
+	if p.IsMirror() {
+		return runSampled(p) // a mirror run always has all of its checkers
+	}
+	return check.Replay(p, expensive)
 }
 
 // parseFirstSeed parses --from, which is a seed or "random".
