@@ -114,8 +114,8 @@ func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
 }
 
 func TestViolationFromPanic(t *testing.T) {
-	if f := violationFromPanic(invariant.Violation{Text: "J-4: two writes"}); f != (violation{"J-4",
-		"J-4: two writes"}) {
+	want := violation{property.Assertion("J-4"), "J-4: two writes"}
+	if f := violationFromPanic(invariant.Violation{Text: "J-4: two writes"}); f != want {
 		t.Error(f)
 	}
 	if f := violationFromPanic("index out of range"); f.invariant != property.Panic {
