@@ -127,29 +127,6 @@ func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.C
 	g.rt.Reply(call, reply)
 }
 
-// awaitsRevocation reports whether m owned a partition that is now assigned to no member. In a cooperative rebalance,
-// it stays so until m has released it and joined again (KIP-429).
-func (g *classicGroup) awaitsRevocation(m *classicMember) bool {
-	sub, err := g.parseSubscription(m.protocols.metadata(g.protocol))
-	if err != nil || g.protocolType != consumerProtocolType {
-		return false
-	}
-	assigned := func(x *classicMember) partitions {
-		d := newDecoder(x.assignment)
-		d.Int16() // version
-		return g.readClassicPartitions(d)
-	}
-	lost := sub.owned.without(assigned(m).has)
-	if len(lost) == 0 {
-		return false
-	}
-	var all []event.TP
-	for _, x := range g.members {
-		all = append(all, assigned(x)...)
-	}
-	return len(lost.without(newPartitions(all).has)) > 0
-}
-
 // awaitJoin holds call until the join phase ends.
 func (g *classicGroup) awaitJoin(m *classicMember, call *coordinator.Call) {
 	g.failCalls(m, event.CodeRebalanceInProgress)

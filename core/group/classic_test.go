@@ -152,8 +152,8 @@ func TestClassic_SessionsSurviveFailedWrites(t *testing.T) {
 }
 
 func TestClassic_StaticRestartBetweenCooperativeRounds(t *testing.T) {
-	// The leader gives partition 0 of "t" to itself, and that of "u" to no member.
-	for owned, want := range map[string]string{"t": stateStable, "u": statePreparing} {
+	// The leader gives partition 0 of "t" to itself, and the others to no member. The broker does not know "new" yet.
+	for owned, want := range map[string]string{"t": stateStable, "u": statePreparing, "new": statePreparing} {
 		h := newHarness(t)
 		m := h.stable("", "i")
 		m[1].Protocols = protocols{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{
