@@ -168,32 +168,6 @@ func (g *classicGroup) replaceStatic(m, next *classicMember, call *coordinator.C
 	g.runtime.Reply(call, reply)
 }
 
-// awaitsRevocation reports whether m owned a partition that is now assigned to no member. In a cooperative rebalance,
-// it stays so until m has released it and joined again (KIP-429).
-func (g *classicGroup) awaitsRevocation(m *classicMember) bool {
-	image := g.runtime.Image()
-	sub, err := parseSubscription(image, m.protocols.metadata(g.protocol))
-	if err != nil || g.protocolType != consumerProtocolType {
-		return false
-	}
-	assignedTo := func(member *classicMember) partitions {
-		d := newDecoder(member.assignment)
-		d.Int16() // version
-		return readClassicPartitions(image, d)
-	}
-
-	lost := sub.owned.without(assignedTo(m).has)
-	if len(lost) == 0 {
-		return false
-	}
-	var assigned []event.TP
-	for _, member := range g.members {
-		assigned = append(assigned, assignedTo(member)...)
-	}
-	unassigned := lost.without(newPartitions(assigned).has)
-	return len(unassigned) > 0
-}
-
 // awaitJoin holds call until the join phase ends.
 func (g *classicGroup) awaitJoin(m *classicMember, call *coordinator.Call) {
 	g.failCalls(m, event.CodeRebalanceInProgress)

@@ -2,7 +2,6 @@ package world
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -19,8 +18,7 @@ var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Mes
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
-		return nil, fmt.Errorf("unknown profile %q: valid profiles are %s",
-			profile, strings.Join(fault.Profiles(), ", "))
+		return nil, fmt.Errorf("unknown profile %q: use one of these:\n%s", profile, fault.DescribeProfiles())
 	}
 	if p.Name == fault.Mirror {
 		return fault.MirrorPlan(seed), nil
@@ -55,29 +53,34 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
-	if p.Transactions && !p.Share {
-		plan.AimAtTransactions()
-	} else if !p.Transactions {
+	if !p.Transactions {
 		workload.AddVariety(plan)
 	}
 	if p.LogDirs {
 		workload.AddOperator(plan)
 	}
-	if p.Share {
-		plan.AimAtGroups(workload.AddShareConsumers(plan))
-	}
-	if p.Groups {
-		plan.AimAtGroups(workload.AddMembers(plan))
-	}
+	addCoordinatedClients(plan, p.Features)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }
 
-// RunSeed generates the plan of a seed and runs it.
-func RunSeed(seed uint64, profile string, opt Options) (*Result, error) {
-	plan, err := Generate(seed, profile)
-	if err != nil {
-		return nil, err
+// addCoordinatedClients adds the members of groups to plan, and aims its faults at the coordinators of one kind of
+// client.
+func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
+	var targets []func()
+	aimAt := func(members []int) { targets = append(targets, func() { plan.AimAtGroups(members) }) }
+	if f.Share {
+		aimAt(workload.AddShareConsumers(plan))
+	} else if f.Transactions {
+		targets = append(targets, plan.AimAtTransactions)
 	}
-	return Run(plan, opt), nil
+	if f.Groups {
+		aimAt(workload.AddMembers(plan))
+	}
+	if f.Groups && f.Transactions {
+		aimAt(workload.AddProcessors(plan))
+	}
+	if len(targets) > 0 {
+		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()
+	}
 }
