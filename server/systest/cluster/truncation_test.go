@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -12,17 +14,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
+var partitionMiB = flag.Int("partition-mib", 10<<10, "size of the large partition in the test of truncation")
+
 // A former leader that must drop one batch reads about as much to rejoin a large partition as a small one.
-// HIGHWATER_PARTITION_MIB sets the large size; the test needs twice that on disk.
+// The flag -partition-mib sets the large size; the test needs twice that on disk.
 func TestNightly_TruncationCostIsIndependentOfLogSize(t *testing.T) {
-	if os.Getenv("HIGHWATER_NIGHTLY") != "1" {
-		t.Skip("set HIGHWATER_NIGHTLY=1")
-	}
+	testsize.Require(t, testsize.Nightly, "writes a partition of 10 GiB")
 	var read []int64
-	for _, mib := range []int{100, envCount(t, "HIGHWATER_PARTITION_MIB", 10<<10)} {
+	for _, mib := range []int{100, *partitionMiB} {
 		t.Run(fmt.Sprintf("%dMiB", mib), func(t *testing.T) {
 			n := readsToRejoin(t, mib)
 			t.Logf("restarting, truncating and leading again read %.1f MiB", float64(n)/(1<<20))
@@ -111,17 +115,15 @@ func produceZeros(t *testing.T, cl *kgo.Client, n, size int) int64 {
 func awaitPreferredLeader(t *testing.T, b *process.Broker, leader int32, inSync int) {
 	t.Helper()
 	a := admin(t, b)
-	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	target.Eventually(t, timeout, func() error {
 		list, err := a.ListTopics(t.Context(), truncatedTopic)
 		p := list[truncatedTopic].Partitions[0]
 		if p.Leader == leader && len(p.ISR) == inSync {
-			return
+			return nil
 		}
 		if err == nil {
 			_, err = a.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{truncatedTopic: {0: {}}})
 		}
-		if time.Since(begun) > timeout {
-			t.Fatalf("got %+v, %v; want leader %d with %d in sync", p, err, leader, inSync)
-		}
-	}
+		return errors.Join(fmt.Errorf("got %+v, want leader %d with %d in sync", p, leader, inSync), err)
+	})
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -41,7 +43,7 @@ func group(e *env, d driver, properties ...string) {
 		e.awaitCommits()
 	}
 	settle()
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		second := e.start(d(e, "consume", properties...))
 		outputs = append(outputs, second.stdout)
 		e.awaitMembers(2)
@@ -98,13 +100,13 @@ func compacted(e *env, d driver) {
 func (e *env) countRecords() (n int) {
 	ends := e.endOffsets()[e.topic]
 	client, err := kgo.NewClient(append(slices.Clip(e.client.Opts()), kgo.ConsumeTopics(e.topic))...)
-	e.must(err)
+	target.Must(e, err)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(e.Context(), timeout)
 	defer cancel()
 	for len(ends) > 0 {
 		fetches := client.PollFetches(ctx)
-		e.must(fetches.Err())
+		target.Must(e, fetches.Err())
 		for r := range fetches.RecordsAll() {
 			n++
 			if r.Offset+1 == ends[r.Partition].Offset {

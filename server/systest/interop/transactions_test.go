@@ -2,10 +2,12 @@ package interop
 
 import (
 	"fmt"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -23,7 +25,7 @@ func init() {
 // openTransaction leaves a transaction open on every partition, under the scenario's transactional ID.
 func (e *env) openTransaction() *kgo.Client {
 	producer := newEnv(e.T, e.cluster, e.topic, kgo.TransactionalID(e.topic), kgo.TransactionTimeout(4*timeout))
-	e.must(producer.client.BeginTransaction())
+	target.Must(e, producer.client.BeginTransaction())
 	producer.produce(records(60, "open"))
 	return producer.client
 }
@@ -75,7 +77,7 @@ func transactionsTool(e *env) {
 	e.match(run("describe", "--transactional-id", e.topic), partitions, e.topic+`-\d`)
 	run("abort", "--topic", e.topic, "--partition", "0", "--start-offset", "0")
 	awaitStable(0)
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return
 	}
 	e.match(run("list"), 1, "^"+e.topic+`\s+\d\s+\d+\s+Ongoing`)

@@ -13,15 +13,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 // highwater is the path of the binary under test.
 var highwater string
 
 // isolated is set in the environment once the tests have their own network namespace.
-const isolated = "HIGHWATER_OPERATIONS_ISOLATED"
+const isolated = "TEST_NETWORK_ISOLATED"
 
 // skipReason says why the tests cannot run, or is empty.
 var skipReason string
@@ -37,8 +39,8 @@ func TestMain(m *testing.M) {
 // isolate gives this thread a network namespace, which the processes of device.Main inherit. It returns why it cannot.
 func isolate() string {
 	switch {
-	case os.Getenv("HIGHWATER_OPERATIONS") == "":
-		return "HIGHWATER_OPERATIONS is not set; run make operations"
+	case !testsize.AtLeast(testsize.CI):
+		return "needs TEST_SIZE=ci: runs five hosts in network namespaces"
 	case os.Geteuid() != 0:
 		return "network namespaces and mounts require root"
 	case os.Getenv(isolated) != "":
@@ -73,7 +75,7 @@ type site struct {
 func newSite(t *testing.T) *site {
 	s := &site{T: t, dir: t.TempDir(), guide: map[string][]string{}}
 	text, err := os.ReadFile("../../../docs/operating/guide.md")
-	s.must(err)
+	target.Must(s, err)
 	block := regexp.MustCompile("(?s)```sh\n(.*?)```")
 	for _, section := range strings.Split(string(text), "\n## ") {
 		heading, _, _ := strings.Cut(section, "\n")
@@ -94,7 +96,7 @@ func newSite(t *testing.T) *site {
 func (s *site) addHost(n int, binary string, disks ...string) {
 	holder := exec.Command("sleep", "infinity")
 	holder.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
-	s.must(holder.Start())
+	target.Must(s, holder.Start())
 	s.Cleanup(func() {
 		s.sh(fmt.Sprintf("ssh b%d systemctl kill --signal KILL highwater", n))
 		_ = holder.Process.Kill() // it only sleeps
@@ -127,13 +129,6 @@ func (s *site) mount(n, disk int, dir string) {
 	s.sh(fmt.Sprintf("ssh b%d 'mkdir -p /mnt/nvme%d; chmod 755 %s; mount --bind %[3]s /mnt/nvme%[2]d'", n, disk, dir))
 }
 
-func (s *site) must(err error) {
-	s.Helper()
-	if err != nil {
-		s.Fatal(err)
-	}
-}
-
 func (s *site) deadline() context.Context {
 	ctx, cancel := context.WithTimeout(s.Context(), timeout)
 	s.Cleanup(cancel)
@@ -144,7 +139,7 @@ func (s *site) deadline() context.Context {
 func (s *site) sh(script string) string {
 	s.Helper()
 	standIns, err := filepath.Abs("testdata")
-	s.must(err)
+	target.Must(s, err)
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", s.setup+script)
 	cmd.Dir, cmd.WaitDelay, cmd.Env = s.dir, time.Second, []string{
 		"HOSTS=" + s.dir, "PATH=" + standIns + ":" + filepath.Dir(highwater) + ":/usr/sbin:/usr/bin:/sbin:/bin",
