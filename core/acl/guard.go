@@ -2,6 +2,7 @@ package acl
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -59,6 +60,12 @@ func (d Decision) Finish(reply event.Body) {
 	for _, edit := range d.edits {
 		edit(reply)
 	}
+}
+
+// Within returns the decision for the original request, given that d was made about outer.Request.
+func (d Decision) Within(outer Decision) Decision {
+	d.edits = slices.Concat(d.edits, outer.edits)
+	return d
 }
 
 // Screen decides which part of req the client may have served. It does not modify req. The partitions of a Fetch need
@@ -233,9 +240,9 @@ func merge[R any](served []R, codes []event.Code, denied func(i int) R) []R {
 	return all
 }
 
-// perItem serves the items of req that pass check. items and results locate the parallel lists of the request Q and
+// PerItem serves the items of req that pass check. items and results locate the parallel lists of the request Q and
 // its response P, and denied builds the result of any other item.
-func perItem[Q, P, I, R any](
+func PerItem[Q, P, I, R any](
 	req *Q, items func(*Q) *[]I, results func(*P) *[]R, check func(*I) event.Code, denied func(*I, event.Code) R,
 ) Decision {
 	all := *items(req)

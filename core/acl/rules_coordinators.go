@@ -8,7 +8,7 @@ import (
 )
 
 func (a access) findCoordinator(req *event.FindCoordinator) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.FindCoordinator) *[]string { return &q.Keys },
 		func(p *event.FindCoordinatorReply) *[]event.CoordinatorReply { return &p.Coordinators },
 		func(item *string) event.Code {

@@ -13,7 +13,7 @@ func (a access) produce(req *event.Produce) Decision {
 			return whole(req, code)
 		}
 	}
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.Produce) *[]event.ProducePartition { return &q.Partitions },
 		func(p *event.ProduceReply) *[]event.ProducePartitionReply { return &p.Partitions },
 		func(item *event.ProducePartition) event.Code { return a.topicOrID(event.ACLWrite, item.Name, item.ID) },
@@ -23,7 +23,7 @@ func (a access) produce(req *event.Produce) Decision {
 }
 
 func (a access) listOffsets(req *event.ListOffsets) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.ListOffsets) *[]event.ListOffsetsPartition { return &q.Partitions },
 		func(p *event.ListOffsetsReply) *[]event.ListOffsetsPartitionReply { return &p.Partitions },
 		func(item *event.ListOffsetsPartition) event.Code {
@@ -38,7 +38,7 @@ func (a access) epochEnds(req *event.OffsetForLeaderEpoch) Decision {
 	if a.mayOnCluster(event.ACLClusterAction) {
 		return serve(req)
 	}
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.OffsetForLeaderEpoch) *[]event.EpochPartition { return &q.Partitions },
 		func(p *event.OffsetForLeaderEpochReply) *[]event.EpochEnd { return &p.Partitions },
 		func(item *event.EpochPartition) event.Code { return a.topic(event.ACLDescribe, item.Name) },
@@ -48,7 +48,7 @@ func (a access) epochEnds(req *event.OffsetForLeaderEpoch) Decision {
 }
 
 func (a access) deleteRecords(req *event.DeleteRecords) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.DeleteRecords) *[]event.DeleteRecordsPartition { return &q.Partitions },
 		func(p *event.DeleteRecordsReply) *[]event.DeleteRecordsPartitionReply { return &p.Partitions },
 		func(item *event.DeleteRecordsPartition) event.Code { return a.topic(event.ACLDelete, item.Name) },
@@ -58,7 +58,7 @@ func (a access) deleteRecords(req *event.DeleteRecords) Decision {
 }
 
 func (a access) describeProducers(req *event.DescribeProducers) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.DescribeProducers) *[]event.ProducersPartition { return &q.Partitions },
 		func(p *event.DescribeProducersReply) *[]event.PartitionProducers { return &p.Partitions },
 		func(item *event.ProducersPartition) event.Code { return a.topic(event.ACLRead, item.Name) },
@@ -69,7 +69,7 @@ func (a access) describeProducers(req *event.DescribeProducers) Decision {
 
 func (a access) metadata(req *event.Metadata) Decision {
 	creates := req.AllowAutoCreate && a.guard.policy.autoCreate
-	d := perItem(req,
+	d := PerItem(req,
 		func(q *event.Metadata) *[]event.MetadataTopic { return &q.Topics },
 		func(p *event.MetadataReply) *[]event.MetadataTopicReply { return &p.Topics },
 		func(item *event.MetadataTopic) event.Code {
@@ -131,7 +131,7 @@ func (a access) create(name string) event.Code {
 }
 
 func (a access) createTopics(req *event.CreateTopics) Decision {
-	d := perItem(req,
+	d := PerItem(req,
 		func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
 		func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
 		func(item *event.CreateTopic) event.Code {
@@ -153,7 +153,7 @@ func (a access) createTopics(req *event.CreateTopics) Decision {
 }
 
 func (a access) autoCreate(req *event.AutoCreate) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.AutoCreate) *[]string { return &q.Names },
 		func(p *event.AutoCreated) *[]event.Code { return &p.Codes },
 		func(item *string) event.Code { return a.create(*item) },
@@ -166,7 +166,7 @@ func (a access) deleteTopics(req *event.DeleteTopics) Decision {
 	if a.mayOnCluster(event.ACLDelete) {
 		return serve(req)
 	}
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.DeleteTopics) *[]event.MetadataTopic { return &q.Topics },
 		func(p *event.DeleteTopicsReply) *[]event.DeleteTopicReply { return &p.Topics },
 		func(item *event.MetadataTopic) event.Code {
@@ -188,7 +188,7 @@ func (a access) deleteTopics(req *event.DeleteTopics) Decision {
 }
 
 func (a access) createPartitions(req *event.CreatePartitions) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.CreatePartitions) *[]event.CreatePartitionsTopic { return &q.Topics },
 		func(p *event.CreatePartitionsReply) *[]event.CreatePartitionsResult { return &p.Topics },
 		func(item *event.CreatePartitionsTopic) event.Code { return a.topic(event.ACLAlter, item.Name) },
@@ -208,7 +208,7 @@ func (a access) config(op event.ACLOperation, kind int8, name string) event.Code
 }
 
 func (a access) describeConfigs(req *event.DescribeConfigs) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.DescribeConfigs) *[]event.ConfigResource { return &q.Resources },
 		func(p *event.DescribeConfigsReply) *[]event.ConfigResourceReply { return &p.Resources },
 		func(item *event.ConfigResource) event.Code {
@@ -220,7 +220,7 @@ func (a access) describeConfigs(req *event.DescribeConfigs) Decision {
 }
 
 func (a access) alterConfigs(req *event.AlterConfigs) Decision {
-	return perItem(req,
+	return PerItem(req,
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
 		func(item *event.ConfigAlteration) event.Code {

@@ -1,9 +1,6 @@
 package router
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // deleteRecordsWait is a DeleteRecords request waiting for its shards, which enforce the timeout.
 type deleteRecordsWait struct {
@@ -18,8 +15,8 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 	parts := make([]*event.ShardDeleteRecords, rt.cfg.Shards)
 	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
-		if metadata.InternalTopic(p.Name) {
-			reply.Partitions[i].Code = event.CodeInvalidTopic
+		if f := checkWriter(rt.image, rt.identity(t), p.Name); f.Code != event.CodeNone {
+			reply.Partitions[i].Code = f.Code
 			continue
 		}
 		at := rt.locate(p.Name, event.UUID{}, p.Partition)

@@ -53,8 +53,9 @@ func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce,
 	}
 	reply := event.NewProduceReply(len(req.Partitions), event.CodeNone)
 	parts := make([][]event.ShardProduceItem, rt.cfg.Shards)
+	client := rt.identity(t)
 	for i := range req.Partitions {
-		if item, shard, ok := rt.routeBatch(req, i, &reply.Partitions[i]); ok {
+		if item, shard, ok := rt.routeBatch(client, req, i, &reply.Partitions[i]); ok {
 			parts[shard] = append(parts[shard], item)
 		}
 	}
@@ -79,7 +80,7 @@ func (rt *Router) produceOne(t event.RequestID, req *event.Produce, message even
 	l := rt.newSingle(len(req.Partitions[0].Batch))
 	l.result[0] = event.ProduceResult(event.CodeNone)
 	l.reply.Partitions = l.result[:]
-	item, shard, ok := rt.routeBatch(req, 0, &l.result[0])
+	item, shard, ok := rt.routeBatch(rt.identity(t), req, 0, &l.result[0])
 	if !ok {
 		out.Reply(t, rt.withLeaderEndpoints(t, &l.reply))
 		return
@@ -95,7 +96,7 @@ func (rt *Router) produceOne(t event.RequestID, req *event.Produce, message even
 
 // routeBatch returns the shard for batch i. If the batch is rejected, it sets the error in r and returns false.
 func (rt *Router) routeBatch(
-	req *event.Produce, i int, r *event.ProducePartitionReply,
+	client *event.Identity, req *event.Produce, i int, r *event.ProducePartitionReply,
 ) (item event.ShardProduceItem, shard int, ok bool) {
 	p := &req.Partitions[i]
 	if req.Acks < -1 || req.Acks > 1 {
@@ -107,8 +108,8 @@ func (rt *Router) routeBatch(
 		return item, 0, false
 	}
 	at := rt.locate(p.Name, p.ID, p.Partition)
-	if id := at.tp.Topic; (id == rt.offsetsTopic || id == rt.txnTopic) && !id.IsZero() {
-		r.Code, r.Reason = event.CodeInvalidTopic, "only a coordinator can write to "+rt.image.Topic(id).Name
+	if f := checkWriter(rt.image, client, at.topic); f.Code != event.CodeNone {
+		r.Code, r.Reason = f.Code, f.Reason
 		return item, 0, false
 	}
 	if at.code != event.CodeNone {

@@ -37,6 +37,7 @@ func (rt *Router) topic(name string, id event.UUID) (*metadata.Topic, event.Code
 
 // location is a resolved partition and its shard, or the error to return for it.
 type location struct {
+	topic  string // the name, even if the request has only an ID; empty if the partition does not exist
 	tp     event.TP
 	shard  int
 	code   event.Code
@@ -87,7 +88,7 @@ func (rt *Router) locateReplica(name string, id event.UUID, partition int32) loc
 	if _, p := rt.image.Partition(at.tp); !slices.Contains(p.Replicas, rt.cfg.Node) {
 		return at
 	}
-	return location{tp: at.tp, shard: int(metadata.ShardOf(at.tp, rt.cfg.Shards)), leader: at.leader}
+	return location{topic: at.topic, tp: at.tp, shard: int(metadata.ShardOf(at.tp, rt.cfg.Shards)), leader: at.leader}
 }
 
 // locate resolves a partition that this broker leads.
@@ -102,8 +103,9 @@ func (rt *Router) locate(name string, id event.UUID, partition int32) location {
 	}
 	tp := event.TP{Topic: t.ID, Partition: partition}
 	if p.Leader != rt.cfg.Node {
-		return location{tp: tp, code: event.CodeNotLeaderOrFollower,
+		return location{topic: t.Name, tp: tp, code: event.CodeNotLeaderOrFollower,
 			leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}}
 	}
-	return location{tp: tp, shard: int(metadata.ShardOf(tp, rt.cfg.Shards)), leader: event.UnknownLeader()}
+	shard := int(metadata.ShardOf(tp, rt.cfg.Shards))
+	return location{topic: t.Name, tp: tp, shard: shard, leader: event.UnknownLeader()}
 }

@@ -43,8 +43,6 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
-	offsetsTopic, txnTopic event.UUID // IDs of the coordinators' topics; zero until they exist
-
 	identities map[event.ConnID]*event.Identity // of the open connections
 	guard      *acl.Guard                       // nil if ACLs are not enforced
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
@@ -150,14 +148,14 @@ func (rt *Router) serve(now event.Time, t event.RequestID, req event.Request, ou
 	case event.RouteShards:
 		rt.serveFromShards(now, t, req, out)
 	case event.RouteGroups:
-		if !rt.rejectReserved(t, req, out) {
-			rt.sendToCoordinators(metadata.OffsetsTopic, t, req, out)
+		if allowed := rt.rejectReserved(t, req, out); allowed != nil {
+			rt.sendToCoordinators(metadata.OffsetsTopic, t, allowed, out)
 		}
 	case event.RouteTransactions:
 		rt.sendToCoordinators(metadata.TransactionsTopic, t, req, out)
 	case event.RouteController:
-		if !rt.rejectReserved(t, req, out) {
-			rt.sendToController(now, t, req, out)
+		if allowed := rt.rejectReserved(t, req, out); allowed != nil {
+			rt.sendToController(now, t, allowed, out)
 		}
 	default:
 		invariant.Violated("F-0: %T declares no route", req)
@@ -281,12 +279,6 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 		invariant.Violated("F-4: image offset decreased from %d to %d", rt.image.Offset(), im.Offset())
 	}
 	rt.image = im
-	if t := im.TopicNamed(metadata.OffsetsTopic); t != nil {
-		rt.offsetsTopic = t.ID
-	}
-	if t := im.TopicNamed(metadata.TransactionsTopic); t != nil {
-		rt.txnTopic = t.ID
-	}
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)
 }

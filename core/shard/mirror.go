@@ -12,6 +12,8 @@ import (
 
 // checkMirroring returns the error for a batch that must not be appended because of where it comes from: a mirrored log
 // takes only its mirror's batches, each at the offset that it has in the source, and no other log takes any (H-14).
+// The router has already rejected clients. This check covers the broker's own writers, and a batch that was routed
+// before the role of the topic changed.
 func checkMirroring(p *partition, item *event.ShardProduceItem) (event.Code, string) {
 	mirrored := p.replica.Assignment().Mirror == event.Mirrored
 	if mutant.Enabled(mutant.MirrorWritable) {
@@ -19,8 +21,7 @@ func checkMirroring(p *partition, item *event.ShardProduceItem) (event.Code, str
 	}
 	switch base, end := record.Batch(item.Batch).BaseOffset(), p.log.Log().End(); {
 	case mirrored && !item.Mirrored:
-		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror: write to its source, or "+
-			"run highwater mirror promote", p.name)
+		return event.CodePolicyViolation, fmt.Sprintf("topic %s is a read-only mirror", p.name)
 	case !item.Mirrored:
 	case !mirrored:
 		return event.CodePolicyViolation, "the mirror has been promoted"

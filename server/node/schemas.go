@@ -105,8 +105,6 @@ func (s *schemaScreen) lookup(im *metadata.Image, p *event.ProducePartition) scr
 		}
 	}
 	switch v, policy := im.SchemaValidation(t.Name), s.server.policy; {
-	case t.Name == metadata.SchemasTopic && s.identity.Principal != event.BrokerPrincipal:
-		return fail(event.CodeInvalidTopic, "only the schema registry can write to "+t.Name)
 	case t.Name == metadata.SchemasTopic, v == metadata.SchemaValidation{}:
 		return screenedTopic{topic: t}
 	case policy != nil && !policy.Operations(im, s.identity, event.ACLTopic, t.Name).Has(event.ACLWrite):

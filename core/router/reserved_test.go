@@ -1,0 +1,117 @@
+package router
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// withReservedTopics returns a ready fixture that also has the internal topics, and "copy", which a mirror writes.
+func withReservedTopics(t *testing.T) *fixture {
+	t.Helper()
+	s := newFixture(t)
+	im := image(t, "copy", metadata.OffsetsTopic, metadata.TransactionsTopic, metadata.SchemasTopic)
+	origin := metadata.Origin{Mirror: "m", MirrorID: 1, Topic: event.UUID{1}}
+	edit := im.Edit()
+	for i, r := range []metadata.Record{
+		&metadata.ConfigRecord{Type: event.ResourceMirror, Name: "m", Key: metadata.MirrorID, Value: "1"},
+		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "copy", Key: metadata.OriginConfig, Value: origin.String()},
+	} {
+		if err := edit.Apply(im.Offset()+1+int64(i), 1, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.im = edit.Image()
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: s.im})
+	return s
+}
+
+func TestReserved_ProduceAndDeleteRecords(t *testing.T) {
+	user := &event.Identity{Principal: "User:admin"}
+	broker := &event.Identity{Principal: event.BrokerPrincipal}
+	for _, c := range []struct {
+		topic  string
+		client *event.Identity
+		want   event.Code
+	}{
+		{"a", user, event.CodeNone},
+		{"copy", user, event.CodePolicyViolation},
+		{"copy", broker, event.CodePolicyViolation},
+		{metadata.OffsetsTopic, user, event.CodeInvalidTopic},
+		{metadata.TransactionsTopic, broker, event.CodeInvalidTopic},
+		{metadata.SchemasTopic, user, event.CodeInvalidTopic},
+		{metadata.SchemasTopic, nil, event.CodeInvalidTopic},
+		{metadata.SchemasTopic, broker, event.CodeNone},
+	} {
+		s := withReservedTopics(t)
+		for _, req := range []event.Body{
+			&event.Produce{Acks: 1, Partitions: []event.ProducePartition{{Name: c.topic}}},
+			&event.Produce{Acks: 1, Partitions: []event.ProducePartition{{ID: s.im.TopicNamed(c.topic).ID}}},
+			&event.DeleteRecords{Partitions: []event.DeleteRecordsPartition{{Name: c.topic}}},
+		} {
+			id := event.RequestID{Conn: 3, Seq: s.seq}
+			s.seq++
+			s.sent = nil
+			s.step(event.Event{Kind: event.KindRequest, RequestID: id, Client: c.client, Body: req})
+			got := event.CodeNone
+			switch reply := s.reply[id].(type) {
+			case *event.ProduceReply:
+				got = reply.Partitions[0].Code
+			case *event.DeleteRecordsReply:
+				got = reply.Partitions[0].Code
+			}
+			if routed := len(s.sent) > 0; got != c.want || routed != (c.want == event.CodeNone) {
+				t.Errorf("%T for %s by %+v: got %s and routed=%t, want %s", req, c.topic, c.client, got, routed, c.want)
+			}
+		}
+	}
+}
+
+func TestReserved_CreatePartitionsFailsOnlyTheMirroredTopic(t *testing.T) {
+	s := withReservedTopics(t)
+	id := s.request(&event.CreatePartitions{TimeoutMs: 1000, Topics: []event.CreatePartitionsTopic{
+		{Name: "a", Count: 9}, {Name: "copy", Count: 2}, {Name: "elsewhere", Count: 3},
+	}})
+	forwarded, _ := take[*event.CreatePartitions](s)
+	response := &event.CreatePartitionsReply{}
+	for _, topic := range forwarded.Topics {
+		response.Topics = append(response.Topics, event.CreatePartitionsResult{Name: topic.Name})
+	}
+	s.from(event.MetadataManager, id, response)
+
+	var got []string
+	for _, topic := range s.reply[id].(*event.CreatePartitionsReply).Topics {
+		got = append(got, topic.Name+" "+topic.Code.String())
+	}
+	if want := []string{"a NONE", "copy POLICY_VIOLATION", "elsewhere NONE"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestReserved_CreateTopicsFailsOnlyTheTopicWithAnOrigin(t *testing.T) {
+	forged := event.CreateTopic{Name: "forged", Configs: []event.ConfigEntry{{Key: metadata.OriginConfig}}}
+	results := func(reply event.Body) (got []string) {
+		for _, topic := range reply.(*event.CreateTopicsReply).Topics {
+			got = append(got, topic.Name+" "+topic.Code.String())
+		}
+		return got
+	}
+	s := withReservedTopics(t)
+	id := s.request(&event.CreateTopics{TimeoutMs: 1000, Topics: []event.CreateTopic{forged}})
+	s.expectNoMessages()
+	if got, want := results(s.reply[id]), []string{"forged INVALID_CONFIG"}; !slices.Equal(got, want) {
+		t.Errorf("alone: got %q, want %q", got, want)
+	}
+
+	id = s.request(&event.CreateTopics{TimeoutMs: 1000, Topics: []event.CreateTopic{forged, {Name: "new"}}})
+	if forwarded, _ := take[*event.CreateTopics](s); len(forwarded.Topics) != 1 || forwarded.Topics[0].Name != "new" {
+		t.Errorf("the controller got %+v, want only the topic new", forwarded.Topics)
+	}
+	s.advance(event.Second)
+	want := []string{"forged INVALID_CONFIG", "new REQUEST_TIMED_OUT"}
+	if got := results(s.reply[id]); !slices.Equal(got, want) {
+		t.Errorf("with another topic: got %q, want %q", got, want)
+	}
+}
