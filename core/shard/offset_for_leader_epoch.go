@@ -56,8 +56,13 @@ func endOfEpoch(p *partition, epoch int32) (known int32, end int64, exact bool) 
 // checkDivergence records in st where a consumer's position diverges from the log of p, if it does. last is the
 // leader epoch of the record before offset.
 func checkDivergence(p *partition, last int32, offset int64, st *event.ShardFetchState) {
-	known, end, _ := endOfEpoch(p, last) // a remote read checks again once it has the manifest
+	known, end, exact := endOfEpoch(p, last)
 	switch {
+	case !exact && p.isRemote(offset):
+		// The remote read waits for the manifest, and then checks again.
+	case !exact:
+		// The epoch ends among the remote records, but only the manifest says where. The consumer retries.
+		st.Code = event.CodeOffsetNotAvailable
 	case known < 0:
 		st.Code = event.CodeOffsetOutOfRange
 	case known < last || end < offset:

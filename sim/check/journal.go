@@ -18,6 +18,8 @@ type journalChecker struct {
 	seed   uint64
 	stores []map[event.Machine]*journalWrites // by node; never iterated
 	trials map[journal.EntryKind]int          // by the kind of entry that prompted them; never iterated
+
+	appends producerAppends
 }
 
 // journalWrites is the state of one journal in one process.
@@ -102,7 +104,7 @@ func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 		return
 	}
 	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
-		if text := newStoreTrial(w, node, m).run(live); text != "" {
+		if text := newStoreTrial(w, node, m, &c.appends).run(live); text != "" {
 			w.Fail("O70", fmt.Sprintf("broker %d, copy of %s: %s", node, m, text))
 		}
 	}

@@ -16,8 +16,10 @@ type Options struct {
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	checkOpt.Recovery = checkOpt.Recovery && p.Header.Tier == nil // a copy of a disk has no object store
 	c := New(p, checkOpt)
-	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
+	journal := newJournalChecker(p)
+	opt.Hooks = c.Hooks().Then(journal.hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
 	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts, &c.resources}
+	opt.Hooks.Observer = appendRecorder{opt.Hooks.Observer, &journal.appends}
 	if p.Header.Share != nil {
 		opt.Hooks = attachShareChecker(opt.Hooks)
 	}

@@ -23,17 +23,19 @@ type storeTrial struct {
 	disk    *disk.Disk // cloned, never modified
 	cfg     store.Config
 	expires bool // producers expire, which is not journaled
+	appends *producerAppends
+	hit     func(probe string)
 	intact  *trialStore
 	from    uint64 // first frame to replay; the checkpoint may cover part of it
 }
 
 const damagedCopies = 2
 
-func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
+func newStoreTrial(w *world.World, node int, m event.Machine, appends *producerAppends) *storeTrial {
 	h := &w.Plan().Header
 	t := &storeTrial{
 		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, w.Event()).Seq(), disk: w.Disk(node).Clone(),
-		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0,
+		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, appends: appends, hit: w.Hit,
 	}
 	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
 	t.disk.SetCapacity(0)
@@ -114,20 +116,23 @@ func (t *storeTrial) run(live *store.Store) string {
 
 // diffLive describes how the recovered partition got differs from the running one, or returns "".
 func (t *storeTrial) diffLive(got, live *store.Partition) string {
-	start := live.Log().Start()
-	x, y := producerBatches(got), producerBatches(live)
-	displaced := live.Log().Generation() > 0 && slices.Equal(x, withoutDisplaced(y, x, start))
-	return diffPartitions(got, live, !t.expires && !displaced)
-}
-
-// withoutDisplaced returns want without the batches below the log start that precede their producer's window in got.
-// Truncated batches may have pushed them out of the window, and only a snapshot that checkpoints omit can bring them
-// back (ADR 0029). Their producer has sent a full window since, so it does not retry them.
-func withoutDisplaced(want, got []producer.Batch, start int64) []producer.Batch {
-	return slices.DeleteFunc(slices.Clone(want), func(b producer.Batch) bool {
-		oldest := slices.IndexFunc(got, func(x producer.Batch) bool { return x.Producer == b.Producer })
-		return oldest >= 0 && b.End <= min(start, got[oldest].Base)
-	})
+	if text := diffPartitions(got, live, false); text != "" || t.expires {
+		return text
+	}
+	recovered, running := producerBatches(got), producerBatches(live)
+	if slices.Equal(recovered, running) {
+		return ""
+	}
+	if truncated := live.Log().Generation() > 0; truncated {
+		required := func(batches []producer.Batch) []producer.Batch {
+			return t.appends.required(live.TP(), live.Log().Start(), batches)
+		}
+		if slices.Equal(required(recovered), required(running)) {
+			t.hit("check/displaced-batch-forgotten")
+			return ""
+		}
+	}
+	return fmt.Sprintf("recovered producer state %+v, expected %+v", recovered, running)
 }
 
 // neededFrames returns the consecutive frames that recovery replays, and the bound below which they are known to have

@@ -8,6 +8,9 @@ var Exempt = map[string]string{
 	"world/pause-outlasts-catch-up":          "rare; the witness of a plan in sim/regress",
 	"world/bad-disk-replaced-late":           "rare; the witness of a plan in sim/regress",
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
+	"check/displaced-batch-forgotten":        "rare; the witness of a plan in sim/regress",
+	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
+	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
 	"world/slow-catch-up":                    "rare; the witness of a plan in sim/regress",
 
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +

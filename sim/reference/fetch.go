@@ -121,6 +121,9 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		if !w.any(func(s *state) bool { return s.explainsFetch(p, got, at.anyReplica) }) {
 			return false
 		}
+		if got.Code == event.CodeOffsetNotAvailable && w.last().needsManifest(p.LastFetchedEpoch) {
+			m.w.Hit("check/divergence-awaits-manifest")
+		}
 		if got.Code != event.CodeNone || got.Diverging {
 			return got.Bytes() == 0
 		}
@@ -180,9 +183,11 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 	}
 	epoch, end := s.epochEnd(p.LastFetchedEpoch)
 	switch {
-	case s.hasRemote() && p.Offset >= s.visible && p.LastFetchedEpoch < s.epoch && got.Code == event.CodeNone &&
-		!got.Diverging && p.Offset <= s.start && (got.Bytes() == 0 || p.Offset == s.start):
-		return true // the manifest, with the earlier epochs, may not be loaded
+	case s.needsManifest(p.LastFetchedEpoch) && s.isRemote(p.Offset) && got.Code == event.CodeNone && !got.Diverging &&
+		got.Bytes() == 0:
+		return true // The fetch ended while it waited for the manifest.
+	case s.needsManifest(p.LastFetchedEpoch) && p.Offset >= s.start && got.Code == event.CodeOffsetNotAvailable:
+		return true
 	case p.Offset < s.visible || p.LastFetchedEpoch > s.epoch:
 	case p.LastFetchedEpoch >= 0 && (epoch < p.LastFetchedEpoch || end < p.Offset):
 		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end

@@ -42,14 +42,20 @@ func (m *Model) checkVoters(l *metalog.Log) {
 }
 
 // checkDeletedProducers checks that a replica recognizes a retry of each producer's newest batch even if that batch
-// is deleted, and perhaps was never in this log.
+// is deleted, and perhaps was never in this log. A reset follower inherits this state in pages, in order of producer
+// ID, so the check covers the pages that have arrived and runs again after each.
 func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 	if m.w.Plan().Header.ProducerExpiryMs > 0 || m.diskFaults {
 		return
 	}
 	table := m.storeOf(r.tp).Get(r.tp).Derived().(*producer.Table)
 	for _, b := range s.path.below(s.start) {
-		if id := b.header.ProducerID(); id < 0 || r.newest[id] != b || b.header.Control() {
+		id := b.header.ProducerID()
+		if id < 0 || r.newest[id] != b || b.header.Control() {
+			continue
+		}
+		if firstAwaited := s.pageCursor - 1; s.pageCursor > 0 && id >= firstAwaited {
+			m.w.Hit("check/producer-page-awaited")
 			continue
 		}
 		if v := table.Check(b.header); v.Kind != producer.Duplicate || v.Base != b.base {

@@ -22,6 +22,7 @@ type snapshot struct {
 	tier                    event.TierState
 	generation, activeBase  int64
 	rewritten               int64 // batches below this offset may be compacted
+	pageCursor              int64 // the next page of producer state to inherit; 0 if none is missing
 	limits                  event.TopicLimits
 	damaged, rebuilding     bool
 	stopping                bool // the store accepts no more writes
@@ -137,6 +138,7 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 		visible: view.LogStart(), tier: view.Tier,
 		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits, rewritten: l.Compaction().Rewritten,
 		damaged: len(view.Damage) > 0, rebuilding: view.Rebuilding, stopping: stopping,
+		pageCursor: view.Producers().Missing(),
 	}
 	if now == prev.snapshot {
 		return
@@ -184,7 +186,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		m.checkElectable(r.partition, s)
 	}
 	reshaped := s.log != prev.log || s.generation != prev.generation || s.start != prev.start ||
-		s.epoch != prev.epoch || prev.rebuilding || prev.damaged || s.stopping != prev.stopping
+		s.epoch != prev.epoch || prev.rebuilding || prev.damaged || s.stopping != prev.stopping ||
+		s.pageCursor != prev.pageCursor
 	if reshaped && !s.damaged && !s.rebuilding {
 		m.checkDerived(r, s)
 	}
@@ -194,3 +197,9 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 func (s *state) isRemote(offset int64) bool { return s.visible <= offset && offset < s.start }
 
 func (s *state) hasRemote() bool { return s.visible < s.start }
+
+// needsManifest reports whether epoch precedes the local log, so that only the manifest of the remote records says
+// where it ends. A new leader may not have loaded the manifest yet.
+func (s *state) needsManifest(epoch int32) bool {
+	return s.hasRemote() && 0 <= epoch && epoch < s.epoch && (len(s.epochs) == 0 || epoch < s.epochs[0].Epoch)
+}

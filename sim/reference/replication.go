@@ -88,9 +88,16 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 			continue
 		}
 		r.reported[got.LeaderEpoch] = max(r.reported[got.LeaderEpoch], got.Flushed)
-		if s := r.current(); got.Flushed > s.flushed || got.LeaderEpoch != s.epoch ||
+		s := r.current()
+		if got.Flushed > s.flushed || got.LeaderEpoch != s.epoch ||
 			!s.damaged && (got.LogStart > s.start || got.HighWatermark > s.hw) {
 			m.failf("O66", "%s: follower reports %+v, but its state is %s", r, got, s)
+		}
+		// A request for a page counts as no progress, which keeps the follower out of the ISR. A follower whose disk
+		// is full cannot store a page, and needs the leader's log start offset to free space.
+		if got.ProducersCursor != s.pageCursor && !s.damaged && !m.storeOf(r.tp).Full() {
+			m.failf("O74", "%s: follower asks for producer state from cursor %d, but lacks it from cursor %d: %s",
+				r, got.ProducersCursor, s.pageCursor, s)
 		}
 	}
 }

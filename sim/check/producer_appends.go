@@ -1,0 +1,79 @@
+package check
+
+import (
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// producerAppends records the batches that any replica has appended for each producer, including those that were
+// truncated later. It decides which batches a replica must still recognize.
+//
+// A producer's window has only its latest batches. If those are truncated, the replica restores the earlier ones from
+// a snapshot or from the log. It cannot if retention has deleted them and no snapshot is recent enough (ADR 0029).
+// That is safe, because a producer does not retry a batch after it has sent a full window more or changed its epoch.
+type producerAppends struct {
+	batches map[partitionProducer][]producer.Batch // without repetitions; never iterated
+}
+
+type partitionProducer struct {
+	tp event.TP
+	id int64
+}
+
+func (a *producerAppends) add(tp event.TP, b producer.Batch) {
+	if a.batches == nil {
+		a.batches = map[partitionProducer][]producer.Batch{}
+	}
+	key := partitionProducer{tp, b.Producer}
+	if !slices.Contains(a.batches[key], b) {
+		a.batches[key] = append(a.batches[key], b)
+	}
+}
+
+// required returns the batches that a replica whose log starts at start must not forget.
+func (a *producerAppends) required(tp event.TP, start int64, batches []producer.Batch) []producer.Batch {
+	return slices.DeleteFunc(slices.Clone(batches), func(b producer.Batch) bool {
+		return b.End <= start && a.wasDisplaced(tp, b)
+	})
+}
+
+// wasDisplaced reports whether later batches of the same producer have pushed b out of a window.
+func (a *producerAppends) wasDisplaced(tp event.TP, b producer.Batch) bool {
+	sequences := map[int32]bool{}
+	continuations := map[int32]bool{nextSequence(b): true}
+	for _, later := range a.batches[partitionProducer{tp, b.Producer}] {
+		if later.Base < b.End {
+			continue
+		}
+		if later.Epoch != b.Epoch || !continuations[later.Sequence] {
+			return true // The batch starts a new window.
+		}
+		continuations[nextSequence(later)] = true
+		sequences[later.Sequence] = true
+	}
+	return len(sequences) >= dedupWindow
+}
+
+// nextSequence returns the sequence number of the batch that follows b.
+func nextSequence(b producer.Batch) int32 { return (b.Sequence + int32(b.End-b.Base)) & math.MaxInt32 }
+
+// appendRecorder is an Observer that also records appends.
+type appendRecorder struct {
+	event.Observer
+	appends *producerAppends
+}
+
+// Appending implements event.Observer.
+func (o appendRecorder) Appending(tp event.TP, batch []byte) {
+	if b := record.Batch(batch); b.ProducerID() >= 0 && b.BaseSequence() >= 0 {
+		o.appends.add(tp, producer.Batch{
+			Producer: b.ProducerID(), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence(),
+			Base: b.BaseOffset(), End: b.NextOffset(),
+		})
+	}
+	o.Observer.Appending(tp, batch)
+}
