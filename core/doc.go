@@ -14,7 +14,7 @@
 //	controller  lifecycle         cluster decisions, broker registration
 //	coordinator  group            state machines on internal topics, consumer groups
 //	txn  relay                    the transaction coordinator and the routing of its messages
-//	mirror                        copies of topics from other clusters
+//	share  mirror                 record locks of share groups, copies of topics from other clusters
 //	router                        fans client requests out to shards
 //	broker                        composes all of the above
 //

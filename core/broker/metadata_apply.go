@@ -62,7 +62,7 @@ func (mm *metadataManager) forEachBatch(done *store.ReadDone, apply func(record.
 		mm.fault = MetadataDamaged
 		mm.halt(event.HaltLost,
 			fmt.Sprintf(
-				"cannot read the metadata log at offset %d (error %d). Restore the data directory from a backup",
+				"cannot read the metadata log at offset %d (%s). Restore the data directory from a backup",
 				done.From, done.Code), out)
 		return false
 	}

@@ -75,7 +75,7 @@ func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event
 		r.next = mm.now + registrationRetry
 	case a.Code != event.CodeNone:
 		mm.halt(event.HaltRefused, fmt.Sprintf(
-			"the active controller rejected this broker's registration (error %d): %s", a.Code, a.Reason), out)
+			"the active controller rejected this broker's registration (%s): %s", a.Code, a.Reason), out)
 	default:
 		r.committed, r.upTo = true, a.Offset
 	}

@@ -7,6 +7,9 @@
 //	RouteGroups      split by group and sent to the group coordinators: JoinGroup, OffsetCommit, ...
 //	RouteTransactions  the same for the transaction coordinators: EndTxn, AddPartitionsToTxn, ...
 //
+// Before that, authorize.go removes the parts of a request that the ACLs deny, and reserved.go those that would change
+// an internal or mirrored topic.
+//
 // A fetch has two phases. First the router watches the partitions, and their shards report the readable bytes. When
 // min_bytes is reached, a partition fails or max_wait expires, the router divides the byte budget in request order,
 // the shards read, and the router assembles the response. Messages about requests that were cancelled or have timed

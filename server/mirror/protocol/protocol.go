@@ -113,7 +113,7 @@ func Decode(sent event.Body, resp kmsg.Response) *event.MirrorResult {
 	switch r := resp.(type) {
 	case *kmsg.MetadataResponse:
 		if r.ErrorCode != 0 {
-			return &event.MirrorResult{Error: fmt.Sprintf("Metadata failed with Kafka error %d", r.ErrorCode)}
+			return &event.MirrorResult{Error: "Metadata failed with " + event.Code(r.ErrorCode).String()}
 		}
 		reply = decodeMetadata(r)
 	case *kmsg.DescribeConfigsResponse:
