@@ -181,14 +181,17 @@ func (s *scenario) interrupt(a *actor) {
 	a.setState(metadata.MirrorRunning)
 }
 
-func (r *run) isPromoted() bool {
+// mirrorState returns the configured state of the mirror in the target's newest metadata, or "".
+func (r *run) mirrorState() string {
 	im := r.target.LatestImage()
 	if im == nil {
-		return false
+		return ""
 	}
 	m, _ := im.Mirror(mirrorName)
-	return m.State == metadata.MirrorPromoted
+	return m.State
 }
+
+func (r *run) isPromoted() bool { return r.mirrorState() == metadata.MirrorPromoted }
 
 // inspect uses the target as its clients would before a promotion.
 func (s *scenario) inspect(a *actor) {
@@ -262,6 +265,10 @@ func (s *scenario) awaitCaughtUp(a *actor) {
 	ends := s.sourceEnds()
 	for _, at := range s.places(s.source) {
 		a.retry("O147", func() string {
+			if s.mirrorState() == metadata.MirrorPaused {
+				// A request to pause that timed out may take effect after its retry, and after the request to resume.
+				a.setState(metadata.MirrorRunning)
+			}
 			c := a.checkpoint(at)
 			if c.State == mirror.Stopped {
 				s.fail("O147", "%s has stopped without cause: %s", at, c.Reason)
