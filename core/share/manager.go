@@ -31,7 +31,6 @@ type Config struct {
 
 // Configs that the package reads, sets or names in a message, besides those of core/metadata.
 const (
-	fetchMaxBytesConfig = "fetch.max.bytes"
 	maxSessionsConfig   = "group.share.max.share.sessions"
 	memoryMaxConfig     = "memory.max.bytes"
 	cleanupPolicyConfig = "cleanup.policy"
@@ -78,7 +77,7 @@ type Manager struct {
 func New(cfg Config) *Manager {
 	return &Manager{
 		cfg:           cfg,
-		maxFetchBytes: cfg.Settings.Int64(fetchMaxBytesConfig),
+		maxFetchBytes: cfg.Settings.Int64(metadata.FetchMaxBytes),
 		maxSessions:   int(cfg.Settings.Int32(maxSessionsConfig)),
 		guard:         acl.NewGuard(cfg.Settings),
 		groups:        map[string]*group{},
