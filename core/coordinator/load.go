@@ -6,13 +6,21 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/timer"
 )
 
 // load creates the State of a partition and starts replaying its log.
 func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 	p := &Partition{
-		rt: r, id: r.nextID(), tp: tp, epoch: epoch, calls: map[uint64]*Call{}, callbacks: map[uint64]func(){},
-		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress}, writer: writer{open: record.NewBuilder()},
+		rt:        r,
+		id:        r.requests.NextNumber(),
+		tp:        tp,
+		epoch:     epoch,
+		calls:     map[uint64]*Call{},
+		callbacks: map[uint64]func(){},
+		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress},
+		writer:    writer{open: record.NewBuilder()},
+		backoff:   timer.Backoff{Min: minBackoff, Max: maxBackoff},
 	}
 	p.state = r.cfg.NewState(p)
 	r.byID[p.id] = p
@@ -23,10 +31,11 @@ func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 // findLogEnd requests the latest offset. The shard refuses until the high watermark reaches the start of the leader
 // epoch (KIP-207), and only this Partition appends in that epoch, so the result is the end of the log (CO-2).
 func (p *Partition) findLogEnd() {
-	p.sendToShard(&event.ShardListOffsets{
+	req := &event.ShardListOffsets{
 		Index: []int{0}, TP: []event.TP{p.tp},
 		Items: []event.ListOffsetsPartition{{CurrentEpoch: p.epoch, Timestamp: event.TimestampLatest}},
-	})
+	}
+	send(p, p.shard(), req, func(reply *event.ShardListedOffsets) { p.onLogEnd(&reply.Results[0]) })
 }
 
 func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
@@ -41,14 +50,16 @@ func (p *Partition) onLogEnd(r *event.ListOffsetsPartitionReply) {
 // readPage requests the next page, or finishes loading.
 func (p *Partition) readPage() {
 	if p.loadNext >= p.loadEnd {
-		p.notLoaded, p.backoff = event.Failure{}, 0
+		p.notLoaded = event.Failure{}
+		p.backoff.Reset()
 		p.state.Loaded()
 		return
 	}
 	item := event.ShardFetchItem{
 		TP: p.tp, CurrentEpoch: p.epoch, LastFetchedEpoch: -1, Offset: p.loadNext, MaxBytes: int32(p.batchTarget()),
 	}
-	p.sendToShard(&event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}})
+	req := &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}}
+	send(p, p.shard(), req, func(data *event.ShardData) { p.onPage(&data.Results[0], data.Purged) })
 }
 
 // onPage replays a page. Loading starts again if compaction has meanwhile removed tombstones that were still to be
@@ -58,11 +69,10 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 	missedTombstones := p.loadNext > 0 && purged > max(p.purged, p.loadNext)
 	p.purged = max(p.purged, purged)
 	if missedTombstones {
-		p.rt.bytes, p.bytes = p.rt.bytes-p.bytes, 0
-		p.state, p.loadNext = p.rt.cfg.NewState(p), 0
-		p.retryLater(p.readPage)
+		p.restartLoading()
 		return
 	}
+
 	before := p.loadNext
 	if r.Code == event.CodeOffsetOutOfRange {
 		p.loadNext = max(p.loadNext, r.LogStart)
@@ -78,37 +88,55 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 		p.retryLater(p.readPage)
 		return
 	}
-	p.Schedule(&p.retry, 0, p.readPage) // a cached log would otherwise be replayed in a single step
+	p.Schedule(&p.retry, 0, p.readPage) // A cached log would otherwise be replayed in a single step.
+}
+
+// restartLoading discards the State, and replays the log into a new one.
+func (p *Partition) restartLoading() {
+	p.rt.bytes -= p.bytes
+	p.bytes = 0
+	p.state = p.rt.cfg.NewState(p)
+	p.loadNext = 0
+	p.retryLater(p.readPage)
 }
 
 var errCompressed = errors.New("the batch is compressed, so no coordinator wrote it")
 
 // replay applies whole batches. Compaction may have removed any of their records, or the batches between them.
 func (p *Partition) replay(batches []byte) error {
-	txns, _ := p.state.(TxnState)
 	for len(batches) > 0 {
-		b, rest, err := record.Parse(batches)
-		switch {
-		case err != nil || b.Count() == 0:
-		case b.Control():
-			if m, ok := b.Marker(); ok && txns != nil {
-				txns.ReplayMarker(m)
-			}
-		case b.Codec() != 0:
-			err = errCompressed
-		case b.Transactional() && txns != nil:
-			producer := event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
-			err = b.WalkStored(b.Records(), func(r *record.Record) error {
-				return txns.ReplayTxn(producer, r.Key, r.Value)
-			})
-		default:
-			err = b.WalkStored(b.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
-		}
+		batch, rest, err := record.Parse(batches)
 		if err != nil {
 			return err
 		}
+		if err := p.replayBatch(batch); err != nil {
+			return err
+		}
 		p.rt.out.Touch(1)
-		p.loadNext, batches = b.NextOffset(), rest
+		p.loadNext = batch.NextOffset()
+		batches = rest
 	}
 	return nil
+}
+
+func (p *Partition) replayBatch(batch record.Batch) error {
+	txns, hasTxns := p.state.(TxnState)
+	switch {
+	case batch.Count() == 0:
+		return nil
+	case batch.Control():
+		if marker, ok := batch.Marker(); ok && hasTxns {
+			txns.ReplayMarker(marker)
+		}
+		return nil
+	case batch.Codec() != record.CodecNone:
+		return errCompressed
+	case batch.Transactional() && hasTxns:
+		producer := event.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}
+		return batch.WalkStored(batch.Records(), func(r *record.Record) error {
+			return txns.ReplayTxn(producer, r.Key, r.Value)
+		})
+	default:
+		return batch.WalkStored(batch.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
+	}
 }
