@@ -3,6 +3,7 @@ package cluster
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,11 +15,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
+
+var clientNames = flag.String("clients", "kgo,librdkafka,java", "clients for TestFailover_DefaultClients")
 
 // client tracks the acknowledgements of a producer that uses default settings and sends a record every 10 ms.
 type client struct {
@@ -54,11 +59,8 @@ func (c *client) awaitAcks(t *testing.T, n int) {
 		defer c.mu.Unlock()
 		return c.acks
 	}
-	for begun, want := time.Now(), count()+n; count() < want; time.Sleep(time.Millisecond) {
-		if time.Since(begun) > 3*time.Minute {
-			t.Fatalf("%s: timed out waiting for acknowledgements", c.name)
-		}
-	}
+	want := count() + n
+	target.Until(t, 3*time.Minute, "acknowledgements of "+c.name, func() bool { return count() >= want })
 }
 
 // startGoProducer produces with franz-go.
@@ -106,13 +108,10 @@ func startExternalProducer(t *testing.T, c *client, name string, args ...string)
 }
 
 // TestFailover_DefaultClients measures how long clients with default settings go without an acknowledgement when a
-// broker fails. HIGHWATER_CLIENTS selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
-// a JDK and Maven). Each fault is injected HIGHWATER_FAILOVER_ROUNDS times.
+// broker fails. The flag -clients selects them: kgo, librdkafka (needs python3 with confluent_kafka) or java (needs
+// a JDK and Maven). A round takes minutes, so this test runs a tenth of -rounds.
 func TestFailover_DefaultClients(t *testing.T) {
-	names := os.Getenv("HIGHWATER_CLIENTS")
-	if names == "" {
-		t.Skip("HIGHWATER_CLIENTS is not set; run make failover CLIENTS=kgo,librdkafka,java")
-	}
+	testsize.Require(t, testsize.Nightly, "waits for the default timeouts of clients")
 	const topic = "steady"
 	data, faults := process.DataDirs(t, members), []fault{
 		{"leader killed", true, func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }},
@@ -123,33 +122,21 @@ func TestFailover_DefaultClients(t *testing.T) {
 		disks, hang, resume := newHangableDisks(t)
 		data, faults = disks, append(faults, fault{"leader's disk hangs", true, hang, resume})
 	}
-	brokers := process.Cluster(t, highwater, data, process.Direct)
-	var addresses []string
-	for _, b := range brokers {
-		addresses = append(addresses, b.Address)
-	}
-	servers := strings.Join(addresses, ",")
-	must := func(do func(context.Context) error) {
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), timeout)
-		defer cancel()
-		if err := do(ctx); err != nil {
-			t.Fatal(err)
-		}
-	}
+	cluster := target.Start(t, highwater, target.Options{Data: data})
+	brokers, addresses, servers := cluster.Brokers, cluster.Addresses(), cluster.Bootstrap()
 	led, err := ledger.New(ledger.Config{Address: servers, Topic: topic, Partitions: 1, Clients: 1, Window: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer led.Close()
-	must(led.CreateTopic)
+	target.Within(t, timeout, led.CreateTopic)
 	settle := func() {
 		t.Helper()
-		must(func(ctx context.Context) error { return ledger.AwaitReplicas(ctx, topic, addresses...) })
+		target.Must(t, ledger.AwaitReplicas(target.Deadline(t, timeout), topic, addresses...))
 	}
 	settle()
 	var clients []*client
-	for name := range strings.SplitSeq(names, ",") {
+	for name := range strings.SplitSeq(*clientNames, ",") {
 		c := &client{name: name, last: time.Now()}
 		clients = append(clients, c)
 		switch name {
@@ -166,7 +153,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 	leads := func(of *process.Broker) int {
 		t.Helper()
 		at := -1
-		must(func(ctx context.Context) error {
+		target.Within(t, timeout, func(ctx context.Context) error {
 			partitions, err := ledger.Replicas(ctx, topic, of.Address)
 			if err == nil {
 				at = int(partitions[0].Leader) - 1
@@ -176,7 +163,7 @@ func TestFailover_DefaultClients(t *testing.T) {
 		return at
 	}
 	took := map[string][]time.Duration{}
-	for range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for range max(1, *faultRounds/10) {
 		for _, fault := range faults {
 			leader := leads(brokers[0])
 			victim := brokers[leader]

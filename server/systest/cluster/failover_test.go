@@ -2,11 +2,10 @@ package cluster
 
 import (
 	"context"
+	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -14,24 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// envCount returns the positive integer in an environment variable, or the given default.
-func envCount(t *testing.T, variable string, unset int) int {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return unset
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 {
-		t.Fatalf("%s=%q is not a positive integer", variable, text)
-	}
-	return n
-}
+var (
+	controllerKills = flag.Int("kills", testsize.Pick(3, 3, 50), "number of kills of the active controller")
+	faultRounds     = flag.Int("rounds", testsize.Pick(1, 1, 10), "repetitions of each replica fault")
+)
 
 // formatPercentiles sorts took and formats its p50, p99 and maximum.
 func formatPercentiles(took []time.Duration) string {
@@ -40,14 +32,14 @@ func formatPercentiles(took []time.Duration) string {
 	return fmt.Sprintf("p50=%s p99=%s max=%s", at(50), at(99), at(100))
 }
 
-// TestFailover kills the active controller HIGHWATER_FAILOVER_KILLS times and reports how long it takes until a topic
+// TestFailover kills the active controller -kills times and reports how long it takes until a topic
 // can be created. It sets no latency threshold.
 func TestFailover(t *testing.T) {
 	brokers := start(t)
 	var took []time.Duration
 	var names []string
 	leader, _ := awaitFullQuorum(t, brokers[0])
-	for i := range envCount(t, "HIGHWATER_FAILOVER_KILLS", 3) {
+	for i := range *controllerKills {
 		victim, other := brokers[leader], brokers[(leader+1+i%2)%members]
 		names = append(names, fmt.Sprintf("kill-%d", i))
 		begun := time.Now()
@@ -70,10 +62,8 @@ type fault struct {
 
 // TestFailover_ProcessFaults measures produce downtime when a broker is killed, paused or restarted.
 func TestFailover_ProcessFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("restarts real brokers many times; run make test FULL=1")
-	}
-	t.Parallel() // runs alone under make failover
+	testsize.Require(t, testsize.CI, "restarts real brokers many times")
+	t.Parallel() // runs alone with RUN=TestFailover
 	kill, start := func(b *process.Broker) { b.Kill(t) }, func(b *process.Broker) { b.Start(t) }
 	freeze, thaw := func(b *process.Broker) { b.Freeze(t) }, func(b *process.Broker) { b.Thaw(t) }
 	startLoadedCluster(t, process.DataDirs(t, members), steadyProducerConfig()).measure(t, []fault{
@@ -120,12 +110,12 @@ func steadyProducerConfig() ledger.Config {
 	}
 }
 
-// measure injects each fault HIGHWATER_FAILOVER_ROUNDS times, and reports the longest gap in acknowledgements between
+// measure injects each fault -rounds times, and reports the longest gap in acknowledgements between
 // the fault and full ISR recovery.
 func (r *loadedCluster) measure(t *testing.T, faults []fault) {
 	t.Helper()
 	took := make([][]time.Duration, len(faults))
-	for round := range envCount(t, "HIGHWATER_FAILOVER_ROUNDS", 1) {
+	for round := range *faultRounds {
 		for i, fault := range faults {
 			r.electPreferredLeader(t)
 			victim, other := r.leader(t, 0)
@@ -154,13 +144,13 @@ func (r *loadedCluster) measure(t *testing.T, faults []fault) {
 // fault, and the test would measure two leader changes.
 func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error {
+	target.Within(t, timeout, func(ctx context.Context) error {
 		topic := kadm.TopicsSet{}
 		topic.Add(r.ledger.Topic, 0)
-		_, err := admin(t, r.brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
+		_, err := admin(t, r.Brokers[0]).ElectLeaders(ctx, kadm.ElectPreferredReplica, topic)
 		for err == nil {
 			var partitions []kmsg.MetadataResponseTopicPartition
-			partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.addresses[0])
+			partitions, err = ledger.Replicas(ctx, r.ledger.Topic, r.Addresses()[0])
 			if err == nil &&
 				partitions[0].Leader == partitions[0].Replicas[0] {
 				break
@@ -175,5 +165,5 @@ func (r *loadedCluster) electPreferredLeader(t *testing.T) {
 // awaitSteadyAcks waits for half a second's worth of acknowledgements, which is more than were in flight.
 func (r *loadedCluster) awaitSteadyAcks(t *testing.T) {
 	t.Helper()
-	r.must(t, func(ctx context.Context) error { return r.ledger.AwaitAck(ctx, 50) })
+	target.Must(t, r.ledger.AwaitAck(target.Deadline(t, timeout), 50))
 }

@@ -7,12 +7,13 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/kafka"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
 func init() {
@@ -39,7 +40,7 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 	member := e.cluster.Client(e, append(opts, kgo.ConsumerGroup(e.topic), kgo.ConsumeTopics(e.topic))...)
 	e.awaitMembers(1)
 	e.match(run("--describe"), partitions, e.topic+` +\d +\d+ +\d+ +0 +\S+ +/127.0.0.1 +kgo`)
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--describe", "--members", "--verbose"), 1, e.topic+`:0,1,2,3,4,5.*$`)
 		e.match(run("--describe", "--state"), 1, `(cooperative-sticky|uniform) +Stable +1`)
 		e.match(command("--list", "--state", "--type"), 1, "^"+e.topic+` +(Classic|Consumer) +Stable`)
@@ -48,13 +49,13 @@ func consumerGroupsTool(e *env, opts ...kgo.Opt) {
 	e.awaitMembers(0)
 	run("--reset-offsets", "--to-offset", "2", "--all-topics", "--execute")
 	committed, err := e.admin.FetchOffsets(e.Context(), e.topic)
-	e.must(err)
+	target.Must(e, err)
 	for p := range int32(partitions) {
 		if at := committed[e.topic][p].At; at != 2 {
 			e.Errorf("partition %d is committed at %d after a reset to 2", p, at)
 		}
 	}
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		e.match(run("--delete-offsets", "--topic", e.topic+":0,1"), 2, `\d +Successful`)
 		e.match(run("--delete"), 1, "was successful")
 	}
@@ -93,12 +94,12 @@ func connect(e *env) {
 	e.awaitLines(want, worker.stdout)
 	e.awaitHTTP("GET", rest+"/connectors/sink/status", "", "RUNNING")
 	e.awaitHTTP("GET", rest+"/connectors/source/offsets", "", `"line":100`)
-	if testing.Short() {
+	if !testsize.AtLeast(testsize.Nightly) {
 		return
 	}
 	e.stop(worker)
 	want = append(want, records(100, "second")...)
-	e.must(os.Rename(e.write(want...), source))
+	target.Must(e, os.Rename(e.write(want...), source))
 	e.awaitLines(want, worker.stdout, startWorker().stdout)
 }
 
@@ -107,7 +108,7 @@ func (e *env) awaitHTTP(method, url, body, want string) {
 	e.Helper()
 	e.await(func() error {
 		request, err := http.NewRequest(method, url, strings.NewReader(body))
-		e.must(err)
+		target.Must(e, err)
 		request.Header.Set("Content-Type", "application/json")
 		response, err := (&http.Client{Timeout: timeout}).Do(request)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/systest/harness/cache"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -25,12 +26,9 @@ const schemathesis, playwright = "schemathesis==4.32.5", "playwright-core@1.66.1
 // outputDir returns the directory for screenshots, or skips the test. Tests that call it run in parallel, so that their
 // downloads overlap.
 func outputDir(t *testing.T) string {
-	dir := os.Getenv("HIGHWATER_WEB")
-	if dir == "" {
-		t.Skip("needs external tools: run make web")
-	}
+	testsize.Require(t, testsize.CI, "runs external tools")
 	t.Parallel()
-	return dir
+	return process.OutputDir(t, "web")
 }
 
 func run(t *testing.T, cmd *exec.Cmd) string {
@@ -48,7 +46,7 @@ func TestTools_ReadmeWithKcat(t *testing.T) {
 	callers[0].createTopic("orders", 3)
 	addresses := strings.NewReplacer("127.0.0.1:9092", cluster.Bootstrap(), "localhost:9644", callers[0].url)
 	shell := func(line string) string { return run(t, exec.Command("sh", "-c", addresses.Replace(line))) }
-	readme, timestamp := string(must(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
+	readme, timestamp := string(target.Value(os.ReadFile("../../../README.md"))), regexp.MustCompile(`\d{13}`)
 	for _, example := range regexp.MustCompile(`(?m)^\$ ((?:curl|kcat) .*)\n(.*\n)`).FindAllStringSubmatch(readme, -1) {
 		if got := shell(example[1]); timestamp.ReplaceAllString(got, "") != timestamp.ReplaceAllString(example[2], "") {
 			t.Errorf("%s printed %q, want %q", example[1], got, example[2])
@@ -67,7 +65,7 @@ func TestTools_Schemathesis(t *testing.T) {
 	})
 	_, callers := start(t, 1, "")
 	c, phases := callers[0], "examples,coverage"
-	if !testing.Short() {
+	if testsize.AtLeast(testsize.Nightly) {
 		phases += ",fuzzing"
 	}
 	c.createTopic("orders", 3)
@@ -131,7 +129,7 @@ func TestTools_Console(t *testing.T) {
 	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
 	process.Run(t, time.Minute, highwater, "mirror", "create", "east", "--source", cluster.Bootstrap(),
 		"--topics", "orders|payments", "-b", copied.Bootstrap())
-	cmd := exec.Command("node", "testdata/console.cjs", must(exec.LookPath("chromium")), out, callers[0].url,
+	cmd := exec.Command("node", "testdata/console.cjs", target.Value(exec.LookPath("chromium")), out, callers[0].url,
 		secure.url, strconv.Itoa(cluster.Nodes[2].PID()), mirrorCallers[0].url)
 	cmd.Env = append(os.Environ(), "NODE_PATH="+dir+"/node_modules")
 	t.Log(run(t, cmd))
