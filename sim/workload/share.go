@@ -91,6 +91,7 @@ type shareConsumer struct {
 
 	// The final consumer repeats its operations until the group has drained.
 	final, drained bool
+	lag            int64 // of the group, when it was last described; math.MaxInt64 before that
 	letterBroker   int
 	letterOffset   int64
 }
@@ -103,7 +104,7 @@ type shareSession struct {
 func newShareConsumer(c *Client, h *fault.Header) *shareConsumer {
 	return &shareConsumer{
 		c: c, h: h, coordinator: noLeader, member: c.name, sessions: make([]shareSession, len(c.conns)),
-		configured: map[int]bool{},
+		configured: map[int]bool{}, lag: math.MaxInt64,
 	}
 }
 
@@ -247,10 +248,29 @@ func (s *shareConsumer) describe() {
 		{GroupID: ShareGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{t}},
 	}}
 	callShare(s, s.coordinator, req, func(r *kmsg.DescribeShareGroupOffsetsResponse) bool {
-		s.drained = s.created && r.Groups[0].ErrorCode == 0 && !slices.ContainsFunc(r.Groups[0].Topics[0].Partitions,
-			func(p kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) bool { return p.Lag != 0 })
+		if r.Groups[0].ErrorCode != 0 {
+			return false
+		}
+		lag := int64(0)
+		for _, p := range r.Groups[0].Topics[0].Partitions {
+			if p.Lag < 0 { // unknown
+				return false
+			}
+			lag += p.Lag
+		}
+		s.lag = lag
+		s.drained = s.created && lag == 0
 		return s.drained
 	})
+}
+
+// ShareLag returns the number of unfinished records that the share group last reported to its final consumer. It
+// returns math.MaxInt64 before the first report, and for any other client.
+func (c *Client) ShareLag() int64 {
+	if s, ok := c.role.(*shareConsumer); ok {
+		return s.lag
+	}
+	return math.MaxInt64
 }
 
 // readDeadLetters shows the dead letters to the checker. It tries each broker in turn, and asks for the end offset

@@ -9,7 +9,9 @@ import (
 // shareFeature runs the members of a share group.
 type shareFeature struct {
 	featureDefaults
-	excused bool // a partition that the group depends on may have lost data
+	excused   bool             // a partition that the group depends on may have lost data
+	final     *workload.Client // nil before the read phase
+	lowestLag int64            // that final has seen
 }
 
 func (*shareFeature) configure(c *brokerSetup) {
@@ -23,9 +25,22 @@ func (*shareFeature) configure(c *brokerSetup) {
 }
 
 // startFinalClients adds a consumer that drains the group and reads its dead letters.
-func (*shareFeature) startFinalClients(w *World) {
-	if !w.ShareExcused() {
-		w.startClient(workload.NewFinalShareConsumer(len(w.clients), &w.plan.Header))
+func (f *shareFeature) startFinalClients(w *World) {
+	if w.ShareExcused() {
+		return
+	}
+	f.final = workload.NewFinalShareConsumer(len(w.clients), &w.plan.Header)
+	f.lowestLag = f.final.ShareLag()
+	w.startClient(f.final)
+}
+
+// afterEvent restarts the limits of the read phase whenever the group's lag reaches a new low. Records that are close
+// to their delivery limit are delivered one at a time, each with two replicated writes, so the time to drain the group
+// grows with the number of records and the network's latency. A group that is stuck still exceeds the limits.
+func (f *shareFeature) afterEvent(w *World) {
+	if f.final != nil && f.final.ShareLag() < f.lowestLag {
+		f.lowestLag = f.final.ShareLag()
+		w.restartPhaseLimits()
 	}
 }
 

@@ -72,13 +72,19 @@ func (w *World) advancePhase() {
 		}
 	}
 	if w.now < w.pausesEnd { // the limits count from the end of the last pause
-		w.phaseAt, w.phaseEv = w.now, w.event
+		w.restartPhaseLimits()
 	}
 	if w.phase != phaseChaos && w.phase != phaseEnd &&
 		(w.now > w.phaseAt+settleTime || w.event > w.phaseEv+settleEvents) {
 		w.Fail(property.Liveness,
 			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
+}
+
+// restartPhaseLimits makes the time and event limits of the current phase count from now.
+func (w *World) restartPhaseLimits() {
+	w.phaseAt = w.now
+	w.phaseEv = w.event
 }
 
 func (w *World) enterPhase(p phase) {
