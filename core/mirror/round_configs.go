@@ -11,7 +11,6 @@ import (
 // Topic configs that a mirror treats specially, besides those that core/metadata names.
 const (
 	maxMessageBytesConfig     = "max.message.bytes"
-	minISRConfig              = "min.insync.replicas"
 	localRetentionBytesConfig = "local.retention.bytes"
 	localRetentionMsConfig    = "local.retention.ms"
 	remoteConfigPrefix        = "remote."
@@ -52,7 +51,8 @@ func (c *configSync) override(key string) (value string, isSet bool) {
 // describesCluster reports whether a topic config describes the cluster rather than the records.
 func describesCluster(key string) bool {
 	switch key {
-	case minISRConfig, metadata.UncleanElection, metadata.LeaderThrottledReplicas, metadata.FollowerThrottledReplicas,
+	case metadata.MinInsyncReplicas, metadata.UncleanElection, metadata.LeaderThrottledReplicas,
+		metadata.FollowerThrottledReplicas,
 		metadata.OriginConfig:
 		return true
 	}

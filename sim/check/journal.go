@@ -17,6 +17,8 @@ type journalChecker struct {
 	seed   uint64
 	stores []map[event.Machine]*journalWrites // by node; never iterated
 	trials map[journal.EntryKind]int          // by the kind of entry that prompted them; never iterated
+
+	appends producerAppends
 }
 
 // journalWrites is the state of one journal in one process.
@@ -45,6 +47,7 @@ func attachJournal(r *run) world.Hooks {
 		trials: map[journal.EntryKind]int{},
 	}
 	return world.Hooks{
+		Observer: &c.appends,
 		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[event.Machine]*journalWrites{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
 	}
@@ -100,7 +103,7 @@ func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 		return
 	}
 	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
-		if text := newStoreTrial(w, node, m).run(live); text != "" {
+		if text := newStoreTrial(w, node, m, &c.appends).run(live); text != "" {
 			w.Failf(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text)
 		}
 	}
