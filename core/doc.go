@@ -3,9 +3,9 @@
 //
 //	event  invariant  mutant      events and effects, invariant checks, mutation testing
 //	rand  wire                    deterministic random numbers, Kafka's primitive encodings
-//	record  quorum  timer         record batches, majority arithmetic, deadlines
+//	record  quorum  timer         record batches, majority arithmetic, deadlines and backoff
 //	log  journal                  per-partition log state, the write-ahead log
-//	producer  wait                idempotent producer state, request purgatory
+//	producer  wait                idempotent producer state, requests in progress
 //	compact  tier                 log compaction decisions, tiered storage
 //	store                         journal, segments, checkpoints and hard state on disk
 //	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
@@ -14,7 +14,7 @@
 //	controller  lifecycle         cluster decisions, broker registration
 //	coordinator  group            state machines on internal topics, consumer groups
 //	txn  relay                    the transaction coordinator and the routing of its messages
-//	mirror                        copies of topics from other clusters
+//	share  mirror                 record locks of share groups, copies of topics from other clusters
 //	router                        fans client requests out to shards
 //	broker                        composes all of the above
 //

@@ -1,34 +1,35 @@
 package check
 
 import (
+	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/reference"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Options enables the checkers that cost more than the run itself. All others always run.
 type Options struct {
-	SearchWindows bool // search windows of the history for a linearization (O2-search)
-	Recovery      bool // recover disk copies at every boot and compare restarts (O10, O22)
+	SearchWindows bool // search windows of the history for a linearization
+	Recovery      bool // recover disk copies at every boot and compare restarts (no-resurrection, repeatable-recovery)
 }
 
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers.
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
-	checkOpt.Recovery = checkOpt.Recovery && p.Header.Tier == nil // a copy of a disk has no object store
-	c := New(p, checkOpt)
-	opt.Hooks = c.Hooks().Then(newJournalChecker(p).hooks()).Then(reference.New(p).Hooks()).Then(opt.Hooks)
-	opt.Hooks.Observer = internalWrites{opt.Hooks.Observer, &c.restarts, &c.resources}
-	if p.Header.Share != nil {
-		opt.Hooks = attachShareChecker(opt.Hooks)
-	}
-	if p.Header.Tier != nil {
-		opt.Hooks = attachTierChecker(opt.Hooks)
-	}
+	opt.Hooks = attachCheckers(p, checkOpt).Then(opt.Hooks)
 	return world.Run(p, opt)
 }
 
-// Sampled is Run for sweeps. It collects probes and enables the expensive checkers for a fixed fraction of seeds.
+// Sampled is Run for sweeps. It collects probes, and enables Recovery for one seed in 4 and SearchWindows for one in
+// 16. A hash chooses the seeds, so that every shard of a sweep gets its share of them.
 func Sampled(p *fault.Plan) *world.Result {
-	seed := p.Header.Seed
-	return Run(p, world.Options{Probes: true}, Options{SearchWindows: seed%16 == 0, Recovery: seed%4 == 0})
+	return Run(p, world.Options{Probes: true}, sampledOptions(p.Header.Seed))
+}
+
+func sampledOptions(seed uint64) Options {
+	n := rand.Mix2(seed, rand.Label("expensive checkers"))
+	return Options{SearchWindows: n%16 == 0, Recovery: n%4 == 0}
+}
+
+// Replay is Sampled with all or none of the expensive checkers, whatever the seed.
+func Replay(p *fault.Plan, expensive bool) *world.Result {
+	return Run(p, world.Options{Probes: true}, Options{SearchWindows: expensive, Recovery: expensive})
 }

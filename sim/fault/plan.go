@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 )
 
@@ -158,7 +159,7 @@ func (t *Topic) RetainsAll() bool {
 
 // Client configures one simulated client.
 type Client struct {
-	Group       string `json:"group,omitempty"`       // of a Member
+	Group       string `json:"group,omitempty"`       // of a Member or Processor
 	Static      bool   `json:"static,omitempty"`      // the member has an instance ID
 	Cooperative bool   `json:"cooperative,omitempty"` // it keeps its partitions during a classic rebalance
 
@@ -174,7 +175,8 @@ type Client struct {
 	Rack       string     `json:"rack,omitempty"`             // client.rack, to fetch from followers (KIP-392)
 	Bootstrap  []int      `json:"known,omitempty"`            // bootstrap brokers; empty means broker 0
 
-	// TxnVersion is the protocol of a Transactor: 1 (KIP-98) or 2 (KIP-890). Group is also its transactional ID.
+	// TxnVersion is the protocol of a Transactor or Processor: 1 (KIP-98) or 2 (KIP-890). The Group of a Transactor is
+	// also its transactional ID.
 	TxnVersion int `json:"txn_version,omitempty"`
 
 	AnyVersion    bool  `json:"any_version,omitempty"`    // vary the versions of requests
@@ -334,12 +336,12 @@ const (
 
 // Verdict is the recorded result of a run.
 type Verdict struct {
-	Verdict string `json:"verdict"` // ok or FAIL
-	Checker string `json:"oracle,omitempty"`
-	Text    string `json:"text,omitempty"`
-	Event   uint64 `json:"event,omitempty"`
-	Digest  string `json:"digest,omitempty"`
-	Stale   []int  `json:"stale,omitempty"` // faults that never fired
+	Verdict string        `json:"verdict"` // ok or FAIL
+	Checker property.Name `json:"oracle,omitempty"`
+	Text    string        `json:"text,omitempty"`
+	Event   uint64        `json:"event,omitempty"`
+	Digest  string        `json:"digest,omitempty"`
+	Stale   []int         `json:"stale,omitempty"` // faults that never fired
 }
 
 // DeletesData reports whether the plan can delete records, through retention, DeleteRecords or DeleteTopics.

@@ -7,15 +7,11 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// These names select the faults by seed, like AnySingle and AnyCluster. Transactional clients replace the producers
-// and consumers.
-const (
-	Transactions        = "transactions"
-	TransactionsCluster = "transactions-clusters" // only the profiles with replicated topics
-)
-
 // Transactor is the role of a client that runs transactions and reads with read_committed.
 const Transactor = "transactor"
+
+// Processor is the role of a group member that commits its offsets in transactions (KIP-447).
+const Processor = "processor"
 
 // TxnLimits provokes what a short run would rarely reach. Zero keeps a default.
 type TxnLimits struct {
@@ -63,7 +59,7 @@ func drawTransactions(h *Header, s *Seq) {
 func (p *Plan) AimAtTransactions() {
 	var producers []int
 	for id, c := range p.Header.Clients {
-		if c.Group != "" {
+		if c.Role == Transactor && c.Group != "" {
 			producers = append(producers, id)
 		}
 	}

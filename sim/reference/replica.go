@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 )
 
 // snapshot is the comparable part of a replica's state. The zero value means that the node has no replica.
@@ -22,6 +23,7 @@ type snapshot struct {
 	tier                    event.TierState
 	generation, activeBase  int64
 	rewritten               int64 // batches below this offset may be compacted
+	pageCursor              int64 // the next page of producer state to inherit; 0 if none is missing
 	limits                  event.TopicLimits
 	damaged, rebuilding     bool
 	stopping                bool // the store accepts no more writes
@@ -137,6 +139,7 @@ func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool)
 		visible: view.LogStart(), tier: view.Tier,
 		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits, rewritten: l.Compaction().Rewritten,
 		damaged: len(view.Damage) > 0, rebuilding: view.Rebuilding, stopping: stopping,
+		pageCursor: view.Producers().Missing(),
 	}
 	if now == prev.snapshot {
 		return
@@ -164,7 +167,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 	s.path, ok = r.pathOf(s.log)
 	if !ok {
 		if !s.damaged {
-			m.failf("O60", "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s, s.epochs)
+			m.failf(property.LogStructure, "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s,
+				s.epochs)
 		}
 		return
 	}
@@ -172,7 +176,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		r.deletable = max(r.deletable, s.start) // retention also runs during resharding, which is not observed
 	}
 	if s.start > r.deletable {
-		m.failf("O64", "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start, r.deletable)
+		m.failf(property.Retention, "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start,
+			r.deletable)
 	}
 	if s.hw != prev.hw || s.generation != prev.generation {
 		m.checkHighWatermark(r, prev, s)
@@ -184,7 +189,8 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 		m.checkElectable(r.partition, s)
 	}
 	reshaped := s.log != prev.log || s.generation != prev.generation || s.start != prev.start ||
-		s.epoch != prev.epoch || prev.rebuilding || prev.damaged || s.stopping != prev.stopping
+		s.epoch != prev.epoch || prev.rebuilding || prev.damaged || s.stopping != prev.stopping ||
+		s.pageCursor != prev.pageCursor
 	if reshaped && !s.damaged && !s.rebuilding {
 		m.checkDerived(r, s)
 	}
@@ -194,3 +200,9 @@ func (m *Model) checkState(r *replicaModel, prev, s *state) {
 func (s *state) isRemote(offset int64) bool { return s.visible <= offset && offset < s.start }
 
 func (s *state) hasRemote() bool { return s.visible < s.start }
+
+// needsManifest reports whether epoch precedes the local log, so that only the manifest of the remote records says
+// where it ends. A new leader may not have loaded the manifest yet.
+func (s *state) needsManifest(epoch int32) bool {
+	return s.hasRemote() && 0 <= epoch && epoch < s.epoch && (len(s.epochs) == 0 || epoch < s.epochs[0].Epoch)
+}

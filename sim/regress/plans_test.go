@@ -136,7 +136,7 @@ func TestPlans_IdleRunsMissTheWitness(t *testing.T) {
 // At the short size, this test checks only the names of the plans.
 func TestPlans_PassWithoutTheirMutant(t *testing.T) {
 	plans := readPlans(t, "mutants")
-	for bug := mutant.None + 1; bug < mutant.Count; bug++ {
+	for _, bug := range mutant.DetectedBy(mutant.Simulator) {
 		if p := plans[bug.String()]; p != nil && testsize.AtLeast(testsize.CI) {
 			t.Run(bug.String(), func(t *testing.T) {
 				t.Parallel()

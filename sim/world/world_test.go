@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -125,7 +126,7 @@ func TestRun_PanicFailsRun(t *testing.T) {
 	r := Run(plan(t, 1, "calm"), Options{Hooks: Hooks{OnEvent: func(*World, int, *event.Event) {
 		m["x"] = 1
 	}}})
-	if r.Verdict != VerdictFail || r.Checker != "panic" {
+	if r.Verdict != VerdictFail || r.Checker != property.Panic {
 		t.Fatal(r.Line())
 	}
 }
