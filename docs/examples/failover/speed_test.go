@@ -22,7 +22,7 @@ var binary = flag.String("highwater", "", "path of the highwater binary, for Tes
 // and on three processes, including their startup and cleanup.
 func TestSpeed(t *testing.T) {
 	if *binary == "" {
-		t.Skip("run make bench-failover")
+		t.Skip("a benchmark: pass -highwater with the path of the binary")
 	}
 	const killAt = 5 * time.Second
 	mean := func(name string, runs int, test func(t *testing.T, run int)) time.Duration {
