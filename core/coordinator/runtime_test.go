@@ -67,9 +67,9 @@ func (h harness) expect(t *testing.T, want string, results ...*coordinatortest.R
 	for _, r := range results {
 		switch r := r.Reply.(type) {
 		case *event.GroupReply:
-			got += fmt.Sprint(r.Code, " ")
+			got += fmt.Sprintf("%d ", r.Code)
 		case *event.DescribeGroupReply:
-			got += fmt.Sprint(r.Code, r.State, " ")
+			got += fmt.Sprintf("%d%s ", r.Code, r.State)
 		default:
 			got += "waiting "
 		}

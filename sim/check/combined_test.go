@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -54,6 +55,7 @@ func (a activity) onEnd(w *world.World, r *world.Result) {
 
 // The checkers pass trivially if one kind of client achieves nothing.
 func TestCombinedProfiles_RunBothKindsOfClient(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates up to 40 runs")
 	for profile, want := range map[string][]string{
 		fault.GroupsShare: {"member commit", "share delivery"},
 		fault.GroupsTransactions: {
