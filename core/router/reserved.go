@@ -34,10 +34,8 @@ func checkNotMirrored(im *metadata.Image, topic string) event.Failure {
 	if !mirrored {
 		return event.Failure{}
 	}
-	return event.Failure{
-		Code:   event.CodePolicyViolation,
-		Reason: fmt.Sprintf("topic %s is a read-only mirror: change its source, or run highwater mirror promote", topic),
-	}
+	reason := fmt.Sprintf("topic %s is a read-only mirror: change its source, or run highwater mirror promote", topic)
+	return event.Failure{Code: event.CodePolicyViolation, Reason: reason}
 }
 
 // checkNoOrigin returns the error for a new topic that claims to be written by a mirror, or the zero Failure.

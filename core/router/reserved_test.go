@@ -13,11 +13,11 @@ func withReservedTopics(t *testing.T) *fixture {
 	t.Helper()
 	s := newFixture(t)
 	im := image(t, "copy", metadata.OffsetsTopic, metadata.TransactionsTopic, metadata.SchemasTopic)
-	origin := metadata.Origin{Mirror: "m", MirrorID: 1, Topic: event.UUID{1}}
+	origin := metadata.Origin{Mirror: "m", MirrorID: 1, Topic: event.UUID{1}}.String()
 	edit := im.Edit()
 	for i, r := range []metadata.Record{
 		&metadata.ConfigRecord{Type: event.ResourceMirror, Name: "m", Key: metadata.MirrorID, Value: "1"},
-		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "copy", Key: metadata.OriginConfig, Value: origin.String()},
+		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "copy", Key: metadata.OriginConfig, Value: origin},
 	} {
 		if err := edit.Apply(im.Offset()+1+int64(i), 1, r); err != nil {
 			t.Fatal(err)

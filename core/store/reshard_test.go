@@ -329,12 +329,12 @@ func (f *reshardFixture) runUntilRefused(to int) Refusal {
 	f.t.Helper()
 	m, out := f.begin(to)
 	for range 1 << 16 {
-		if r := m.Refusal(); r != nil || m.Done() {
-			if r == nil {
-				f.t.Fatalf("seed %d: reshard to %d succeeded, want a refusal", f.seed, to)
-			}
+		if r := m.Refusal(); r != nil {
 			f.disk.inFlight = nil
 			return *r
+		}
+		if m.Done() {
+			f.t.Fatalf("seed %d: reshard to %d succeeded, want a refusal", f.seed, to)
 		}
 		f.now += event.Microsecond
 		if len(f.disk.inFlight) > 0 {

@@ -36,7 +36,8 @@ func TestProducerAppends_OnlyDeletedAndDisplacedBatchesMayBeForgotten(t *testing
 		for _, b := range c.later {
 			appends.add(event.TP{}, b)
 		}
-		if required := len(appends.required(event.TP{}, c.start, []producer.Batch{first})) == 1; required != c.required {
+		required := len(appends.required(event.TP{}, c.start, []producer.Batch{first})) == 1
+		if required != c.required {
 			t.Errorf("%s: required is %t, want %t", c.name, required, c.required)
 		}
 	}

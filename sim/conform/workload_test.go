@@ -171,11 +171,12 @@ func (g *generator) conflict(a, b *event.Effect) bool {
 		return false
 	}
 	if a.Op == event.OpSyncDir || b.Op == event.OpSyncDir {
+		other := b
 		if b.Op == event.OpSyncDir {
-			a, b = b, a
+			other = a
 		}
-		return b.Op == event.OpRenameFile && b.File.IsDir() || b.Op == event.OpRemoveFile && b.File.IsDir() ||
-			b.Op == event.OpSyncDir
+		removesDir := (other.Op == event.OpRenameFile || other.Op == event.OpRemoveFile) && other.File.IsDir()
+		return removesDir || other.Op == event.OpSyncDir
 	}
 	if a.File == b.File {
 		switch {

@@ -167,11 +167,15 @@ func (c *Cluster) forward(socket net.Conn, addr string) {
 		_ = socket.Close() // the port stays bound while its broker is down
 		return
 	}
-	ended := make(chan error, 2)
-	c.goroutines.Go(func() { _, err := io.Copy(k, socket); ended <- err })
-	c.goroutines.Go(func() { _, err := io.Copy(socket, k); ended <- err })
+	ended := make(chan struct{}, 2)
+	forward := func(to io.Writer, from io.Reader) {
+		_, _ = io.Copy(to, from) // any end of either copy closes the connection
+		ended <- struct{}{}
+	}
+	c.goroutines.Go(func() { forward(k, socket) })
+	c.goroutines.Go(func() { forward(socket, k) })
 	select {
-	case <-ended: //nolint:errcheck // any end of either copy closes the connection
+	case <-ended:
 	case <-c.done:
 	}
 	_ = errors.Join(k.Close(), socket.Close()) // the client sees only that the connection has ended

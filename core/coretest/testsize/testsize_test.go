@@ -27,7 +27,7 @@ func TestSizes(t *testing.T) {
 }
 
 func TestCurrent_RejectsUnknownSize(t *testing.T) {
-	t.Setenv("TEST_SIZE", "nigthly")
+	t.Setenv("TEST_SIZE", "huge")
 	defer func() {
 		if recover() == nil {
 			t.Error("the size was accepted")

@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -33,7 +34,7 @@ func (c *cluster) awaitHalfOffline(topic string) {
 			}
 		}
 		if offline != 3 || inSync != 3 {
-			return fmt.Errorf("want broker 1 in 3 ISRs and offline for the rest, got %+v, %v", parts, err)
+			return errors.Join(err, fmt.Errorf("want broker 1 in 3 ISRs and offline for the rest, got %+v", parts))
 		}
 		return nil
 	})

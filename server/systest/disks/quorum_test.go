@@ -2,6 +2,7 @@ package disks
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"testing"
@@ -59,7 +60,7 @@ func TestLostMajority(t *testing.T) {
 			Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}},
 		}}}).RequestWith(target.Deadline(c, timeout), cl)
 		if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].CurrentVoters) != 5 {
-			return fmt.Errorf("got %+v and error %v, want five voters", resp, err)
+			return errors.Join(err, fmt.Errorf("got %+v, want five voters", resp))
 		}
 		return nil
 	})
