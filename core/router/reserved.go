@@ -12,6 +12,7 @@ import (
 
 // Some topics and groups are reserved for one component of the broker, whatever the ACLs allow. This file has every
 // rule that keeps clients from changing them. A rule about a topic fails only that topic's part of a request.
+// The exception is a transaction's markers: its coordinator decides which partitions they may go to, in checkAddable.
 
 // checkWriter returns why client must not append or delete records in topic, or the zero Failure. The coordinators and
 // the mirror manager write their topics without passing through a router.

@@ -132,6 +132,10 @@ func (c *Coordinator) checkAddable(p partition) event.Code {
 	if _, current := c.lookup(p); current == nil {
 		return event.CodeUnknownTopicOrPartition
 	}
+	// A client cannot write these topics, so it must not have markers appended to them either.
+	if metadata.InternalTopic(p.topic) && p.topic != metadata.OffsetsTopic {
+		return event.CodeInvalidTopic
+	}
 	// A mirror keeps the offsets of its source, and a marker would take one of them.
 	if c.runtime.Image().IsMirrored(p.topic) {
 		return event.CodePolicyViolation

@@ -232,6 +232,20 @@ func TestBadInput_ChangesNothing(t *testing.T) {
 	}
 }
 
+func TestAddPartitions_RejectsInternalTopicsExceptOffsets(t *testing.T) {
+	for topic, want := range map[string]event.Code{
+		metadata.SchemasTopic:      event.CodeInvalidTopic,
+		metadata.TransactionsTopic: event.CodeInvalidTopic,
+		metadata.OffsetsTopic:      event.CodeNone,
+	} {
+		h := newHarness(t)
+		if topic != metadata.OffsetsTopic { // The harness has created it.
+			h.CreateTopic(topic, 1)
+		}
+		h.is(topic, h.do(add(0, topic, 0)), &event.GroupReply{Items: []event.Code{want}})
+	}
+}
+
 // TX-6. The successor has granted epoch 1, and the writes of the deposed coordinator time out.
 func TestDeposedCoordinator_ReturnsOnlyRetriableErrors(t *testing.T) {
 	for _, req := range []event.Rejectable{
