@@ -48,16 +48,32 @@ func (a *producerAppends) wasDisplaced(tp event.TP, b producer.Batch) bool {
 	sequences := map[int32]bool{}
 	continuations := map[int32]bool{nextSequence(b): true}
 	for _, later := range a.batches[partitionProducer{tp, b.Producer}] {
-		if later.Base < b.End {
+		if !sentAfter(later, b) {
 			continue
 		}
-		if later.Epoch != b.Epoch || !continuations[later.Sequence] {
+		continues := later.Epoch == b.Epoch && continuations[later.Sequence]
+		if continues {
+			continuations[nextSequence(later)] = true
+		}
+		if later.Base < b.End {
+			continue // It was appended to a log that lacks b.
+		}
+		if !continues {
 			return true // The batch starts a new window.
 		}
-		continuations[nextSequence(later)] = true
 		sequences[later.Sequence] = true
 	}
 	return len(sequences) >= dedupWindow
+}
+
+// sentAfter reports whether x follows b in their producer's order. Offsets do not show that: a deposed leader may have
+// appended an earlier batch, or b itself, at a higher offset.
+func sentAfter(x, b producer.Batch) bool {
+	if x.Epoch != b.Epoch {
+		return x.Epoch > b.Epoch
+	}
+	distance := (x.Sequence - nextSequence(b)) & math.MaxInt32 // Sequence numbers wrap.
+	return distance <= math.MaxInt32/2
 }
 
 // nextSequence returns the sequence number of the batch that follows b.

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"math"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -29,6 +30,9 @@ func TestProducerAppends_OnlyDeletedAndDisplacedBatchesMayBeForgotten(t *testing
 		{"displaced, but still in the log", following(dedupWindow), 0, true},
 		{"a new epoch", []producer.Batch{{Producer: 7, Epoch: 1, Base: 1, End: 2}}, 1, false},
 		{"a sequence gap", following(2)[1:], 1, false},
+		{"its own copy on a deposed leader", []producer.Batch{{Producer: 7, Base: 5, End: 6}}, 1, true},
+		{"an earlier epoch on a deposed leader", []producer.Batch{{Producer: 7, Epoch: -1, Base: 5, End: 6}}, 1, true},
+		{"an earlier batch there", []producer.Batch{{Producer: 7, Sequence: math.MaxInt32, Base: 5, End: 6}}, 1, true},
 		{"another producer's epoch", []producer.Batch{{Producer: 8, Epoch: 1, Base: 1, End: 2}}, 1, true},
 	} {
 		var appends producerAppends
