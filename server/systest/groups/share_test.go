@@ -20,7 +20,7 @@ import (
 func TestNightly_ShareGroupUnderKills(t *testing.T) {
 	c := start(t, partitions, "offsets.topic.segment.bytes=65536", "log.cleaner.backoff.ms=1000",
 		"group.share.session.timeout.ms=6000", "group.share.heartbeat.interval.ms=1000",
-		"group.share.record.lock.*duration.ms=5000", "errors.deadletterqueue.auto.create.topics.enable=true")
+		"group.share.record.lock.duration.ms=5000", "errors.deadletterqueue.auto.create.topics.enable=true")
 	for _, b := range c.Brokers { // so that each has the configs
 		if r := process.Run(t, timeout, highwater, "group", "config", "share", "-b", b.Address,
 			"share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq.events",
