@@ -88,12 +88,29 @@ const previousCommit = "2a368bf9"
 func BuildPrevious(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
-	const script = `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2" &&
-		go build -C "$2" -buildvcs=false -o highwater ./cmd/highwater`
-	if _, err := output("sh", "-c", script, "sh", previousCommit, dir); err != nil {
-		t.Fatalf("build commit %s, which needs a clone with the full history: %v", previousCommit, err)
+	if err := runInPrevious(dir, "go build -buildvcs=false -o highwater ./cmd/highwater"); err != nil {
+		t.Fatal(err)
 	}
 	return filepath.Join(dir, "highwater")
+}
+
+// DownloadPrevious downloads the modules that BuildPrevious needs, for a test that will have no network.
+func DownloadPrevious() error {
+	dir, err := os.MkdirTemp("", "highwater-previous-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // best effort
+	return runInPrevious(dir, "go mod download")
+}
+
+// runInPrevious extracts previousCommit into dir, and runs a shell command there.
+func runInPrevious(dir, command string) error {
+	const extract = `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2" && cd "$2" && `
+	if _, err := output("sh", "-c", extract+command, "sh", previousCommit, dir); err != nil {
+		return fmt.Errorf("commit %s, which needs a clone with the full history: %w", previousCommit, err)
+	}
+	return nil
 }
 
 // output runs a program with the test's environment, and returns its standard output.
