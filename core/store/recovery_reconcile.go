@@ -140,7 +140,9 @@ func (r *recovery) reconcileFiles(p *Partition, files []event.FileInfo, out *eve
 			f.exists, f.dirSynced, f.length = true, true, info.Size // recovery syncs before it writes
 			if mutant.Enabled(mutant.LengthTrusted) {
 				if !f.unresolved {
-					f.written = max(f.written, min(f.length, f.size))
+					trusted := max(f.written, min(f.length, f.size))
+					r.parts.unwritten -= trusted - f.written
+					f.written = trusted
 					f.submitted = max(f.submitted, min(f.length, f.size))
 					f.head, f.hasHeadCRC, f.headSuspect = nil, false, false
 				}
