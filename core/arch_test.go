@@ -37,7 +37,7 @@ var policy = []row{
 		"the harness replaces the router and the shard"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
-	{"core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
+	{"core/fair core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
 	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
 		"these data structures are independent of each other"},
 	{"core/compact", "core/event core/record core/log core/producer", "", "compaction decisions need no storage"},

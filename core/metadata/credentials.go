@@ -93,6 +93,18 @@ func (im *Image) Credential(user string, m event.ScramMechanism) *CredentialReco
 // Credentials yields all credentials, by user and then by mechanism.
 func (im *Image) Credentials() iter.Seq[*CredentialRecord] { return im.credentials.all() }
 
+// HasSeveralUsers reports whether more than one user has credentials.
+func (im *Image) HasSeveralUsers() bool {
+	first := ""
+	for c := range im.Credentials() {
+		first = cmp.Or(first, c.User)
+		if c.User != first {
+			return true
+		}
+	}
+	return false
+}
+
 // DecoyKey returns the cluster's CredentialRecord.DecoyKey, or "" if there are no credentials.
 func (im *Image) DecoyKey() event.Secret {
 	for c := range im.Credentials() {

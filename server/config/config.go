@@ -31,7 +31,8 @@ type Config struct {
 	IndexCacheBytes int64 // memory for segment indexes per shard
 	DiskLoop        string
 
-	Memory MemoryBudget
+	Memory         MemoryBudget
+	principalShare int // see PoolPolicy
 
 	ScrubPeriod time.Duration // time between full scrubs; 0 disables scrubbing
 	ScrubRate   int64         // maximum scrub bytes per second, per broker

@@ -187,7 +187,7 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) error { return parseMillis(&c.FirstRequest, v) }},
 		{Name: QueuedBytes, Type: "bytes", Default: "1073741824", Kafka: QueuedBytes,
 			Doc: "Total memory for requests being received, in bytes. At the limit, the broker pauses connections " +
-				"with a partial request, and closes them after ten seconds. Requests below 64 KiB are exempt.",
+				"with a partial request, and closes those that send slowly. Requests below 64 KiB are exempt.",
 			set: func(c *Config, v string) error { return parseBytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
 			Doc: "Total memory for records being sent to clients, in bytes. At the limit, each fetch returns one " +
@@ -213,7 +213,8 @@ func serverKeys() []Key {
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
-	return slices.Concat(keys, []Key{memoryKey()}, securityKeys(), quotaKeys(), httpKeys(), topologyKeyTable())
+	return slices.Concat(keys, []Key{memoryKey(), poolKey()}, securityKeys(), quotaKeys(), httpKeys(),
+		topologyKeyTable())
 }
 
 // EnvName is the environment variable that sets key: node.id is HIGHWATER_NODE_ID.

@@ -48,6 +48,8 @@ type connection struct {
 	closed   bool
 	reason   string
 
+	upload upload
+
 	writeStart atomic.Int64 // monotonic start time of the current write, or 0
 	writeSize  atomic.Int64 // bytes in the current write, or 0
 
@@ -62,7 +64,7 @@ type connection struct {
 	screen        schemaScreen
 	localReplies  []reply   // scratch: replies from the protocol layer alone
 	readDeadline  time.Time // currently set on the socket
-	charged       int64     // bytes reserved in the server's receive budget
+	charged       int64     // bytes reserved in the server's receive budget, or waited for
 	firstDeadline time.Time // zero once the first request has arrived
 
 	// Guarded by writeMu.

@@ -180,31 +180,12 @@ func TestTrace_DoesNotAllocate(t *testing.T) {
 	}
 }
 
-// acquireMore times out on an exhausted budget, unless the caller is the only holder.
-func TestBudget_AcquireMoreTimesOut(t *testing.T) {
-	b := newBudget(10)
-	if !b.acquireMore(0, 8, 0) || !b.acquireMore(8, 8, 0) {
-		t.Fatal("the only holder was rejected")
-	}
-	begun := time.Now()
-	if b.acquireMore(0, 1, 30*time.Millisecond) {
-		t.Error("acquireMore succeeded on an exhausted budget")
-	}
-	if took := time.Since(begun); took < 30*time.Millisecond {
-		t.Errorf("timed out after %s, want at least 30ms", took)
-	}
-	time.AfterFunc(20*time.Millisecond, func() { b.release(12) })
-	if !b.acquireMore(0, 5, 20*time.Second) || b.inUse() != 9 {
-		t.Errorf("after release: got %d bytes in use, want 9", b.inUse())
-	}
-}
-
 func TestBudget_AdmitsOneOversizedRequest(t *testing.T) {
-	b := newBudget(10)
-	b.acquire(25)
+	b := newBudget(10, wholePool)
+	b.acquire("a", 25)
 	entered := make(chan struct{})
 	go func() {
-		b.acquire(1)
+		b.acquire("a", 1)
 		close(entered)
 	}()
 	select {
@@ -212,6 +193,6 @@ func TestBudget_AdmitsOneOversizedRequest(t *testing.T) {
 		t.Fatal("acquire did not block on an exhausted budget")
 	case <-time.After(20 * time.Millisecond):
 	}
-	b.release(25)
+	b.release("a", 25)
 	<-entered
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,25 +8,10 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-func TestBudget_PartialRequestsDoNotDeadlock(t *testing.T) {
-	b := newBudget(10)
-	b.acquire(10)
-	var all sync.WaitGroup
-	for range 5 {
-		all.Go(func() {
-			if !b.acquireMore(2, 20, time.Minute) || b.inUse() > 30 {
-				t.Errorf("timed out, or more than one request exceeds the limit: %d bytes are held", b.inUse())
-			}
-			b.release(22)
-		})
-	}
-	all.Wait()
-}
-
 func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
-	b := newBudget(100)
-	b.acquire(1)
-	b.acquire(200)
+	b := newBudget(100, wholePool)
+	b.acquire("a", 1)
+	b.acquire("a", 200)
 	if b.inUse() != 201 {
 		t.Errorf("%d bytes are held, want 201", b.inUse())
 	}
@@ -35,17 +19,17 @@ func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
 
 func TestBudget_SmallRequestsDoNotStarveLargeOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBudget(100)
-		b.acquire(50)
+		b := newBudget(100, wholePool)
+		b.acquire("a", 50)
 		for _, n := range []int64{95, 10} {
-			go b.acquire(n)
+			go b.acquire("a", n)
 			time.Sleep(time.Second)
 		}
-		if b.inUse() != 50 || b.longestWait() != 2*time.Second {
-			t.Errorf("%d bytes are held after a wait of %v, want 50 and 2s", b.inUse(), b.longestWait())
+		if b.inUse() != 50 || !b.starved() {
+			t.Errorf("%d bytes are held, want 50 and a starved caller", b.inUse())
 		}
 		for _, step := range [][2]int64{{50, 95}, {95, 10}} {
-			b.release(step[0])
+			b.release("a", step[0])
 			if b.inUse() != step[1] {
 				t.Errorf("%d bytes are held, want %d", b.inUse(), step[1])
 			}

@@ -13,11 +13,11 @@ func (s *Server) Counts() *metrics.Broker { return s.counters }
 func (s *Server) Gauges() metrics.Gauges {
 	pool := s.buffers.Stats()
 	f := metrics.Gauges{
-		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: s.requestBudget.limit, BuffersUsed: pool.Used,
+		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: s.requestBudget.pool.Limit,
 		MemoryBudget: int64(s.config.Memory), MemoryExceeded: s.pressure.exceeded.Load(),
-		BuffersFree: pool.Free,
-		Ready:       s.isServing(),
-		GroupLag:    s.groupLag.Load(),
+		BuffersUsed: pool.Used, BuffersFree: pool.Free,
+		Ready:    s.isServing(),
+		GroupLag: s.groupLag.Load(),
 	}
 	for _, c := range s.clients.all() {
 		c.mu.Lock()

@@ -18,9 +18,7 @@ var (
 	errFirstRequestTimeout = &closeError{metrics.NoRequest,
 		"timed out waiting for the first request (connections.first.request.ms)"}
 	errPartialRequestTimeout = &closeError{metrics.SlowSender, "read timeout in the middle of a large request"}
-	errReceiveBudget         = &closeError{metrics.RequestMemoryFull,
-		"memory for incoming large requests is exhausted (queued.max.request.bytes)"}
-	errNoResponse = &closeError{metrics.NoResponse,
+	errNoResponse            = &closeError{metrics.NoResponse,
 		"request failed and no response can be sent, as with acks=0"}
 	errClientClosed = &closeError{metrics.ByClient, "closed by the client"}
 )
@@ -90,7 +88,7 @@ func (c *connection) fill() error {
 	if size := c.frames.Receiving(); size > unchargedBytes || c.charged > 0 {
 		c.mu.Unlock()
 		if !c.chargeReceiveBudget(size) {
-			return errReceiveBudget
+			return errServerClosed
 		}
 		c.mu.Lock()
 	}
@@ -103,6 +101,9 @@ func (c *connection) fill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counters.Received(n)
+	if c.charged > 0 {
+		c.upload.received.Add(int64(n))
+	}
 	if err := c.frames.Filled(n); err != nil {
 		c.frameErr = &closeError{metrics.BadFrame, err.Error()}
 	}
@@ -163,6 +164,7 @@ func (c *connection) dispatch(taken []request) error {
 	if !c.reserveRequestBudget(taken) {
 		return errServerClosed
 	}
+	c.chargeReceiveBudget(0) // otherwise a client that pipelines large requests would never give up its turn
 	c.firstDeadline = time.Time{}
 	expected, decodeErr := c.decode(taken)
 	c.mu.Lock()

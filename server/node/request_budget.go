@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,8 +14,7 @@ const (
 	// unreservedBytes is how many bytes of requests a connection may have in flight without using the request budget,
 	// so that heartbeats and an operator's requests never wait for other clients.
 	unreservedBytes = 8 << 10
-	// longWait is how long a request may hold budget that others have needed for starvedAfter. It is less than
-	// chargeTimeout, because the requests that wait hold the receive budget.
+	// longWait is how long a request may hold budget that others have needed for starvedAfter.
 	longWait     = 5 * event.Second
 	starvedAfter = time.Second
 )
@@ -51,7 +51,9 @@ func (c *connection) reserveRequestBudget(taken []request) bool {
 	defer c.mu.Unlock()
 	if more := min(bytes, c.admitted+bytes-unreservedBytes); more > 0 && !c.closed {
 		c.mu.Unlock()
-		c.server.requestBudget.acquire(more)
+		c.upload.delayed.Store(true)
+		c.server.requestBudget.acquire(c.principalName(), more)
+		c.upload.delayed.Store(false)
 		c.mu.Lock()
 		c.held += more
 	}
@@ -67,26 +69,32 @@ func (c *connection) releaseRequestBudget() {
 		needed = 0
 	}
 	if c.held > needed {
-		c.server.requestBudget.release(c.held - needed)
+		c.server.requestBudget.release(c.principalName(), c.held-needed)
 		c.held = needed
 	}
 }
 
 // closeLongWaiters closes connections whose requests starve other clients of the request budget. A client decides how
-// long a Fetch or JoinGroup waits, and a JoinGroup may wait for one that cannot be admitted.
+// long a Fetch or JoinGroup waits, and a JoinGroup may wait for one that cannot be admitted. If some principals hold much
+// in this way, only their connections are closed.
 func (s *Server) closeLongWaiters() {
-	if s.requestBudget.longestWait() < starvedAfter {
+	if !s.requestBudget.starved() {
 		return
 	}
 	now, _ := s.clock.read()
-	total, holders := int64(0), []*connection(nil)
+	total, holders, byPrincipal := int64(0), []*connection(nil), map[string]int64{}
 	for _, c := range s.clients.all() {
 		if bytes := c.heldSince(now - longWait); bytes > 0 {
 			total, holders = total+bytes, append(holders, c)
+			byPrincipal[c.principalName()] += bytes
 		}
 	}
 	if total <= s.requestBudget.nearlyUnused() {
 		return
+	}
+	holdsMuch := func(c *connection) bool { return byPrincipal[c.principalName()] > s.requestBudget.nearlyUnused() }
+	if slices.ContainsFunc(holders, holdsMuch) {
+		holders = slices.DeleteFunc(holders, func(c *connection) bool { return !holdsMuch(c) })
 	}
 	for _, c := range holders {
 		c.close(metrics.RequestMemoryFull, "its waiting requests hold memory that other clients need: shorten "+

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -65,9 +66,10 @@ type Server struct {
 	loops         []*loop               // indexed by worker
 	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
 	state         *runState
-	apiConfig     api.Config // of the client listeners
-	requestBudget *budget    // in-flight requests
-	receiveBudget *budget    // partially received large requests
+	apiConfig     api.Config     // of the client listeners
+	requestBudget *budget        // in-flight requests
+	receiveBudget *receiveBudget // partially received large requests
+	poolPolicy    fair.Policy
 	buffers       *memory.Pool
 	pressure      memoryPressure
 	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
@@ -146,10 +148,12 @@ func Start(c config.Config, o Options) (*Server, error) {
 func newServer(c config.Config, o Options) *Server {
 	s := &Server{
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
-		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
+		poolPolicy: c.PoolPolicy(), done: make(chan struct{}),
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
+	s.requestBudget = newBudget(requestBytes, s.PrincipalShare)
+	s.receiveBudget = newReceiveBudget(c.QueuedBytes, s.PrincipalShare)
 	s.apiConfig.Host = s
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize

@@ -360,7 +360,7 @@ func TestServer_BackPressuresSlowReader(t *testing.T) {
 	}
 	s.requestBudget.mu.Lock()
 	defer s.requestBudget.mu.Unlock()
-	if held := s.requestBudget.held; held != 0 {
+	if held := s.requestBudget.pool.Used(); held != 0 {
 		t.Errorf("%d bytes of the budget are still held", held)
 	}
 }

@@ -60,6 +60,7 @@ func (s *Server) logStatusChanges() {
 			}
 			s.closeSlowReaders()
 			s.closeLongWaiters()
+			s.closeSlowUploads()
 		}
 	}
 }
