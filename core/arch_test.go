@@ -148,8 +148,8 @@ var policy = []row{
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
-	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics " +
-		"server/schema",
+	{"server/http/*", "core/event core/fair core/record net/kafka server/admin server/admin/* server/http/* " +
+		"server/metrics server/schema",
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics", "core/event core/store core/shard core/tier core/broker core/mirror net/kafka",

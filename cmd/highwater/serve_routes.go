@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/http"
 	"github.com/highwater-log/highwater/server/http/console"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/http/rest"
@@ -17,6 +18,7 @@ func newGateway(c *config.Config, s *node.Server, schemas *registry.Registry) *g
 	g := gateway.New(s, gateway.Options{
 		Seed: node.InternalSeed, Hosts: c.HTTPHosts(), Sockets: int64(dialed), Bytes: c.Memory.Of(config.MemoryHTTP),
 		Requests: int64(accepted / 2), // so that health checks still connect
+		Share:    s.PrincipalShare, Protect: http.Protect,
 	})
 	rest.Mount(g)
 	schemas.Mount(g)

@@ -13,6 +13,7 @@
 //
 //	HT-1  Except through the gateway, an HTTP client cannot change state or hold significant resources:
 //	      header size, connection count and the duration of each step are limited.
+//	HT-2  At the connection limit, a new connection replaces one that is not protected, so probes are answered.
 //
 // The only authentication for metrics is mutual TLS. There is no pprof or other debugging endpoint.
 package http

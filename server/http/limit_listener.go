@@ -1,96 +1,180 @@
 package http
 
 import (
+	"container/list"
+	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
-	"slices"
+	"net/netip"
 	"sync"
+	"time"
 )
 
-// limitListener limits the number of connections being served. At the limit, a new client replaces the connection that
-// has been idle longest, so that the connection pools of applications cannot lock out health checks. If none is idle,
-// the client waits.
+// A connection is not evicted for acceptInterval times the connection limit. That leaves a new one the time to be
+// served, and still empties the kernel's accept queue in less than a second.
+const acceptInterval = 100 * time.Microsecond
+
+// limitListener limits the number of connections being served. At the limit, a new connection replaces the oldest of
+// the largest class, where a class is a source address and a state. So a flood displaces itself and not a health check,
+// whether its connections are silent, idle, or stalled within a request. Only Protect exempts a connection.
 type limitListener struct {
 	net.Listener
-	slots      chan struct{} // semaphore with one entry per connection
-	becameIdle chan struct{}
-	closed     chan struct{}
-	once       sync.Once
+	limit int
 
-	mu   sync.Mutex
-	idle []net.Conn // between two requests, oldest first
+	mu      sync.Mutex
+	open    int
+	classes map[connClass]*list.List // of the unprotected *limitConn, longest in the class first
+	closed  bool
 }
 
-func newLimitListener(l net.Listener, limit int) *limitListener {
-	return &limitListener{
-		Listener: l, slots: make(chan struct{}, limit), becameIdle: make(chan struct{}, 1), closed: make(chan struct{}),
-	}
-}
-
-// Accept implements net.Listener.
-func (l *limitListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	for {
-		if len(l.slots) == cap(l.slots) {
-			l.closeOldestIdle()
-		}
-		select {
-		case l.slots <- struct{}{}:
-			return &limitConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
-		case <-l.becameIdle:
-		case <-l.closed:
-			_ = c.Close() // never used
-			return nil, net.ErrClosed
-		}
-	}
-}
-
-func (l *limitListener) closeOldestIdle() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.idle) > 0 {
-		_ = l.idle[0].Close() // releases the slot even if it fails
-		l.idle = slices.Delete(l.idle, 0, 1)
-	}
-}
-
-// trackState is for http.Server.ConnState.
-func (l *limitListener) trackState(c net.Conn, state http.ConnState) {
-	if secured, ok := c.(*tls.Conn); ok { // whose Close can block
-		c = secured.NetConn()
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if i := slices.Index(l.idle, c); i >= 0 {
-		l.idle = slices.Delete(l.idle, i, i+1)
-	}
-	if state == http.StateIdle {
-		l.idle = append(l.idle, c)
-		select {
-		case l.becameIdle <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// Close implements net.Listener.
-func (l *limitListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
+type connClass struct {
+	source netip.Addr
+	state  http.ConnState
 }
 
 // limitConn releases its slot when closed.
 type limitConn struct {
 	net.Conn
-	release func()
+	listener *limitListener
+
+	// Guarded by listener.mu.
+	class      connClass
+	entry      *list.Element // nil while the connection is protected or closed
+	since      time.Time     // when it entered the class
+	protectors int
+	closed     bool
+}
+
+func newLimitListener(l net.Listener, limit int) *limitListener {
+	return &limitListener{Listener: l, limit: limit, classes: map[connClass]*list.List{}}
+}
+
+// Accept implements net.Listener.
+func (l *limitListener) Accept() (net.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	c := &limitConn{Conn: socket, listener: l}
+	if at, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
+		c.class.source = at.AddrPort().Addr()
+	}
+	for {
+		victim, admitted, err := l.admit(c)
+		switch {
+		case err != nil:
+			_ = socket.Close() // never used
+			return nil, err
+		case admitted:
+			return c, nil
+		case victim != nil:
+			_ = victim.Close() // releases the slot even if it fails
+		default:
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// admit gives c a free slot, or else returns the connection to close first, if one is old enough.
+func (l *limitListener) admit(c *limitConn) (victim *limitConn, admitted bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return nil, false, net.ErrClosed
+	}
+	if l.open < l.limit {
+		l.open++
+		c.setState(http.StateNew)
+		return nil, true, nil
+	}
+	size := 0
+	for _, members := range l.classes {
+		oldest := members.Front().Value.(*limitConn)
+		if members.Len() > size || members.Len() == size && oldest.since.Before(victim.since) {
+			victim, size = oldest, members.Len()
+		}
+	}
+	if victim == nil || time.Since(victim.since) < time.Duration(l.limit)*acceptInterval {
+		return nil, false, nil
+	}
+	return victim, false, nil
+}
+
+// setState moves c to the end of its class, or out of all classes if it may not be evicted. The caller holds
+// listener.mu.
+func (c *limitConn) setState(state http.ConnState) {
+	classes := c.listener.classes
+	if c.entry != nil {
+		classes[c.class].Remove(c.entry)
+		c.entry = nil
+		if classes[c.class].Len() == 0 {
+			delete(classes, c.class)
+		}
+	}
+	c.class.state, c.since = state, time.Now()
+	if c.closed || c.protectors > 0 {
+		return
+	}
+	if classes[c.class] == nil {
+		classes[c.class] = list.New()
+	}
+	c.entry = classes[c.class].PushBack(c)
+}
+
+// limitConnOf returns the connection below TLS, whose Close can block.
+func limitConnOf(c net.Conn) *limitConn {
+	if secured, ok := c.(*tls.Conn); ok {
+		c = secured.NetConn()
+	}
+	return c.(*limitConn)
+}
+
+// trackState is for http.Server.ConnState.
+func (l *limitListener) trackState(c net.Conn, state http.ConnState) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	limitConnOf(c).setState(state)
+}
+
+type connKey struct{}
+
+// withConn is for http.Server.ConnContext.
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, limitConnOf(c))
+}
+
+// Protect keeps new connections from displacing that of a request, until release is called. ctx is the context of a
+// request that a Server has received. The caller must protect fewer connections than the server's limit.
+func Protect(ctx context.Context) (release func()) {
+	c := ctx.Value(connKey{}).(*limitConn)
+	c.addProtectors(1)
+	return func() { c.addProtectors(-1) }
+}
+
+func (c *limitConn) addProtectors(n int) {
+	c.listener.mu.Lock()
+	defer c.listener.mu.Unlock()
+	c.protectors += n
+	c.setState(c.class.state)
+}
+
+// Close implements net.Listener.
+func (l *limitListener) Close() error {
+	l.mu.Lock()
+	l.closed = true
+	l.mu.Unlock()
+	return l.Listener.Close()
 }
 
 // Close implements net.Conn.
 func (c *limitConn) Close() error {
-	c.release()
+	c.listener.mu.Lock()
+	if !c.closed {
+		c.closed = true
+		c.listener.open--
+		c.setState(http.StateClosed)
+	}
+	c.listener.mu.Unlock()
 	return c.Conn.Close()
 }

@@ -69,8 +69,8 @@ func (s *Server) Serve(p Endpoints, log *slog.Logger) {
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		Handler:     mux, MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout,
 		ReadTimeout: headerTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		ConnState: s.limiter.trackState,
-		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+		ConnState: s.limiter.trackState, ConnContext: withConn,
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
 		defer cancel() // ends streams

@@ -66,7 +66,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// HT-1: connection count and header size are limited, and idle connections are closed.
+// HT-1: header size is limited, and idle connections are closed.
 func TestServer_BoundsItsClients(t *testing.T) {
 	testsize.Require(t, testsize.CI, "waits for the timeouts of the server")
 	s := serve(t)
@@ -87,10 +87,6 @@ func TestServer_BoundsItsClients(t *testing.T) {
 	var idle []net.Conn
 	for range maxConnections {
 		idle = append(idle, dial())
-	}
-	late := dial()
-	if responds(late, 200*time.Millisecond) {
-		t.Error("a connection above the limit was served")
 	}
 	start := time.Now()
 	_ = idle[0].SetReadDeadline(time.Now().Add(2 * headerTimeout))
@@ -134,4 +130,55 @@ func TestLogPanics(t *testing.T) {
 	}()
 	logPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("bug") }),
 		slog.New(slog.NewTextHandler(&logged, nil))).ServeHTTP(nil, httptest.NewRequest("GET", "/", nil))
+}
+
+// HT-2. The server has no timeouts here, so only eviction can free a slot.
+func TestLimitListener_FloodDisplacesItself(t *testing.T) {
+	for _, flood := range []string{"", "GET /li", "GET /stall HTTP/1.1\r\nHost: h\r\n\r\n"} {
+		s, err := Listen("127.0.0.1:0", maxConnections)
+		if err != nil {
+			t.Fatal(err)
+		}
+		protected, finish := make(chan struct{}), make(chan struct{})
+		s.server = http.Server{ConnState: s.limiter.trackState, ConnContext: withConn}
+		s.server.Handler = http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/protected" {
+				defer Protect(r.Context())()
+				close(protected)
+			}
+			if r.URL.Path != "/livez" {
+				<-finish
+			}
+		})
+		go func() { _ = s.server.Serve(s.listener) }()
+		t.Cleanup(func() { _ = s.server.Close() })
+		send := func(text string) *bufio.Reader {
+			c, err := net.Dial("tcp", s.Address())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			_ = c.SetDeadline(time.Now().Add(time.Minute))
+			_, _ = fmt.Fprint(c, text)
+			return bufio.NewReader(c)
+		}
+		expectOK := func(name string, r *bufio.Reader) {
+			if status, err := r.ReadString('\n'); !strings.Contains(status, "200 OK") {
+				t.Errorf("%s under a flood of %q: %q, %v", name, flood, status, err)
+			}
+		}
+		kept := send("GET /protected HTTP/1.0\r\n\r\n")
+		<-protected
+		for range 2 * maxConnections {
+			send(flood)
+		}
+		expectOK("probe", send("GET /livez HTTP/1.0\r\n\r\n"))
+		s.limiter.mu.Lock()
+		if s.limiter.open > maxConnections {
+			t.Errorf("%d connections are open", s.limiter.open)
+		}
+		s.limiter.mu.Unlock()
+		close(finish)
+		expectOK("protected request", kept)
+	}
 }

@@ -8,11 +8,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 )
 
 // Limits on requests.
@@ -33,6 +33,11 @@ type Options struct {
 	Requests int64
 	Sockets  int64 // limit on connections to other brokers
 	Bytes    int64 // limit on buffered request bodies and records
+	// Share returns the part of each limit that one principal may hold. Shortage is told of each refusal. Protect keeps
+	// the listener from evicting the connection of an admitted request. Each may be nil.
+	Share    func() fair.Share
+	Shortage func(pool string, s fair.Shortage)
+	Protect  func(context.Context) (release func())
 }
 
 // Caller is an authenticated client.
@@ -64,20 +69,22 @@ type Gateway struct {
 	mux       http.ServeMux
 	pool      pool
 	throttles throttles
+	uploads   uploads
+	protect   func(context.Context) (release func())
 
-	requests, longRequests, bufferedBytes gauge
+	requests, longRequests, bufferedBytes *gauge
 }
 
 // New returns a Gateway without routes.
 func New(b Broker, o Options) *Gateway {
 	return &Gateway{
-		broker: b, hosts: append([]string{"localhost"}, o.Hosts...),
+		broker: b, hosts: append([]string{"localhost"}, o.Hosts...), protect: o.Protect,
 		pool: pool{
-			broker: b, seed: o.Seed, sockets: gauge{limit: o.Sockets, unit: "connections to other brokers"},
+			broker: b, seed: o.Seed, sockets: newGauge(&o, o.Sockets, "connections to other brokers"),
 		},
-		requests:      gauge{limit: o.Requests, unit: "requests"},
-		longRequests:  gauge{limit: o.Requests * 3 / 4, unit: "long polls and streams"},
-		bufferedBytes: gauge{limit: o.Bytes, unit: "buffered bytes"},
+		requests:      newGauge(&o, o.Requests, "requests"),
+		longRequests:  newGauge(&o, o.Requests*3/4, "long polls and streams"),
+		bufferedBytes: newGauge(&o, o.Bytes, "buffered bytes"),
 	}
 }
 
@@ -101,10 +108,10 @@ func (g *Gateway) HandleJSON(pattern string, f func(*Request) (any, error)) {
 // HandleLong is Handle for long polls and streams, whose context ends after limit.
 func (g *Gateway) HandleLong(pattern string, limit time.Duration, h Handler) {
 	g.handle(pattern, limit, func(w http.ResponseWriter, r *Request) error {
-		if err := g.longRequests.acquire(1); err != nil {
+		if err := g.longRequests.acquire(r.Caller.Principal, 0, 1); err != nil {
 			return err
 		}
-		defer g.longRequests.Add(-1)
+		defer g.longRequests.release(r.Caller.Principal, 1)
 		return h(w, r)
 	})
 }
@@ -172,17 +179,22 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, limit time.Durat
 	if err != nil {
 		return err
 	}
-	if err := g.requests.acquire(1); err != nil {
+	req := &Request{Caller: caller, gateway: g, writer: w, done: make(chan struct{})}
+	if err := req.acquire(g.requests, 0, 1); err != nil {
 		return err
 	}
-	defer g.requests.Add(-1)
+	defer close(req.done)
+	defer g.requests.release(caller.Principal, 1)
+	if g.protect != nil {
+		defer g.protect(r.Context())()
+	}
 	if !expires.IsZero() {
 		limit = min(limit, time.Until(expires))
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + Timeout)) // a write reports any failure
-	req := &Request{Request: r.WithContext(ctx), Caller: caller, gateway: g, writer: w}
+	req.Request = r.WithContext(ctx)
 	defer req.release()
 	if err := req.CheckQuota(); err != nil {
 		return err
@@ -209,26 +221,6 @@ func (g *Gateway) authenticate(w http.ResponseWriter, r *http.Request) (c Caller
 		w.Header().Add("WWW-Authenticate", `Bearer realm="highwater"`)
 	}
 	return c, expires, err
-}
-
-// gauge counts the use of a limited resource.
-type gauge struct {
-	atomic.Int64
-	limit int64
-	unit  string
-}
-
-func (g *gauge) acquire(n int64) error { return g.acquireMore(0, n) }
-
-// acquireMore is for a user that already holds some. A sole user may exceed the limit, so that no record or body is
-// too large to be served.
-func (g *gauge) acquireMore(held, n int64) error {
-	if used := g.Add(n); n > 0 && used > max(g.limit, held+n) {
-		g.Add(-n)
-		return Errorf(http.StatusServiceUnavailable, "SERVER_BUSY",
-			"the HTTP listener is at its limit of %d %s: retry, or use another broker", g.limit, g.unit)
-	}
-	return nil
 }
 
 // noRouteWriter replaces the text of http.ServeMux's errors with JSON.

@@ -81,7 +81,7 @@ func TestReadBody_ReservesMemoryAsDataArrives(t *testing.T) {
 			}
 			r.ContentLength = declared
 			body, err := r.ReadBody()
-			reserved := int(g.bufferedBytes.Load())
+			reserved := int(g.bufferedBytes.used())
 			if (err != nil) != (size > MaxBodyBytes) || err == nil && string(body) != sent ||
 				reserved < size || reserved > max(32<<10, 8*size) {
 				t.Errorf("%d of %d bytes: read %d, reserved %d, error %v", size, declared, len(body), reserved, err)

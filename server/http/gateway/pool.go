@@ -50,7 +50,7 @@ func (c *client) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool)
 type pool struct {
 	broker  Broker
 	seed    string
-	sockets gauge
+	sockets *gauge
 
 	mu     sync.Mutex
 	idle   []*client // least recently used first
@@ -83,10 +83,10 @@ func (p *pool) take(caller Caller) *client {
 func (p *pool) dialer(caller Caller) func(context.Context, string, string) (net.Conn, error) {
 	dial := p.broker.DialAs(caller.Principal, caller.Host)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if err := p.sockets.acquire(1); err != nil {
+		if err := p.sockets.acquire(caller.Principal, 0, 1); err != nil {
 			return nil, err
 		}
-		release := sync.OnceFunc(func() { p.sockets.Add(-1) })
+		release := sync.OnceFunc(func() { p.sockets.release(caller.Principal, 1) })
 		conn, err := dial(ctx, network, address)
 		if err != nil || conn.LocalAddr().Network() == "pipe" {
 			release()

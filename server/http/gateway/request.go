@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
@@ -27,6 +28,7 @@ type Request struct {
 	writer   http.ResponseWriter
 	client   *client
 	buffered int64
+	done     chan struct{} // closed once the request has released its slot and its memory
 }
 
 // Kafka returns a client with the caller's identity, which no other request uses meanwhile. The handler must not close
@@ -49,19 +51,19 @@ func (r *Request) MaxBatchBytes(topic string) int { return r.gateway.broker.MaxB
 
 // Reserve charges n bytes to the gateway's memory until release is called or the handler returns.
 func (r *Request) Reserve(n int64) (release func(), err error) {
-	if err := r.gateway.bufferedBytes.acquireMore(r.buffered, n); err != nil {
+	if err := r.acquire(r.gateway.bufferedBytes, r.buffered, n); err != nil {
 		return func() {}, err
 	}
 	r.buffered += n
 	return func() {
-		r.gateway.bufferedBytes.Add(-n)
+		r.gateway.bufferedBytes.release(r.Caller.Principal, n)
 		r.buffered, n = r.buffered-n, 0
 	}, nil
 }
 
 // ReadShare returns how many bytes a long request should fetch at once, so that all of them fit in memory.
 func (r *Request) ReadShare() int {
-	return int(r.gateway.bufferedBytes.limit / 2 / max(1, r.gateway.longRequests.Load()))
+	return int(r.gateway.bufferedBytes.pool.Limit / 2 / max(1, r.gateway.longRequests.used()))
 }
 
 // Detach lets the handler continue for up to Timeout even if the caller disconnects. It must then call done.
@@ -76,7 +78,7 @@ func (r *Request) Detach() (done func()) {
 }
 
 func (r *Request) release() {
-	r.gateway.bufferedBytes.Add(-r.buffered)
+	r.gateway.bufferedBytes.release(r.Caller.Principal, r.buffered)
 	r.returnClient()
 }
 
@@ -104,6 +106,8 @@ func (r *Request) ReadBody() ([]byte, error) {
 		size = MaxBodyBytes
 	}
 	_ = http.NewResponseController(r.writer).SetReadDeadline(time.Now().Add(Timeout)) // the read reports any failure
+	r.gateway.uploads.add(r)
+	defer r.gateway.uploads.remove(r)
 	const firstBuffer, growth = 32 << 10, 8
 	var body []byte
 	for release := func() {}; ; {
@@ -124,6 +128,9 @@ func (r *Request) ReadBody() ([]byte, error) {
 			return nil, errBodyTooLarge
 		case errors.Is(err, io.EOF):
 			return body, nil
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			return nil, Errorf(http.StatusRequestTimeout, "BODY_TOO_SLOW", "the request body must arrive within %s, or "+
+				"within %s while the listener is busy: send less in each request", Timeout, slowBody)
 		case err != nil:
 			return nil, Invalidf("cannot read the request body: %v", err)
 		}

@@ -53,6 +53,10 @@ type placement struct {
 var errUnacknowledged = errors.New("the leader has not acknowledged the batch")
 
 func publish(w http.ResponseWriter, r *gateway.Request) error {
+	if topic := r.PathValue("topic"); !r.Allowed(event.ACLTopic, topic, event.ACLWrite) { // before the body is read
+		return fmt.Errorf("%s needs an ACL that allows WRITE on topic %.300q: %w", r.Caller.Principal, topic,
+			kerr.TopicAuthorizationFailed)
+	}
 	p := &publication{Acks: "all", batches: map[int32]*batch{}}
 	if err := p.prepare(r); err != nil {
 		return err
@@ -82,7 +86,7 @@ func (p *publication) expectsRejection(r *gateway.Request) bool {
 			return true
 		}
 	}
-	return p.topic.Internal || !r.Allowed(event.ACLTopic, p.topic.Name, event.ACLWrite)
+	return p.topic.Internal
 }
 
 func (p *publication) prepare(r *gateway.Request) (err error) {
