@@ -90,7 +90,7 @@ var policy = []row{
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
-	{"server/api", "core/event core/record core/invariant core/wire net/*",
+	{"server/api", "core/event core/record core/invariant core/wire net/* server/condition",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},
@@ -146,6 +146,7 @@ var policy = []row{
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
+	{"server/condition", "", "", "conditions are independent of their reporters"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/record net/kafka server/admin server/admin/* server/http/* server/metrics " +

@@ -37,6 +37,8 @@ type Broker struct {
 	Replicas int    `json:"replicas"`         // number of replicas it hosts
 	Offline  int    `json:"offline_replicas"` // all if it is fenced, and otherwise those on an offline disk
 	Error    string `json:"error,omitempty"`  // why a request to Address failed
+
+	Conditions []Condition `json:"conditions,omitempty"`
 }
 
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
@@ -87,6 +89,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	}
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
+	c.checkConditions()
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
 	return c, topics, nil

@@ -29,6 +29,10 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Top
 			continue
 		}
 		probes.Go(func() {
+			if err := b.readConditions(ctx, cl); err != nil {
+				b.Error = err.Error()
+				return
+			}
 			resp, err := probeRequest(b.Node, topics, event.TimestampWritable).RequestWith(ctx, cl.Broker(int(b.Node)))
 			if err != nil {
 				b.Error = err.Error()

@@ -45,7 +45,7 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	return nil, resp
 }
 
-func encodeDescribeCluster(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
 	r := as[*event.DescribeClusterReply](p, reply)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
@@ -60,6 +60,9 @@ func encodeDescribeCluster(_ *API, p *Pending, reply event.Body) (bufs [][]byte,
 		to := kmsg.NewDescribeClusterResponseBroker()
 		to.NodeID, to.Host, to.Port, to.Rack, to.IsFenced = int32(b.Node), b.Host, b.Port, text(b.Rack), b.Fenced
 		resp.Brokers = append(resp.Brokers, to)
+	}
+	if _, asked := tagged(&req.UnknownTags, tagConditions, 0); asked && r.Denied&(1<<event.ACLDescribe) == 0 {
+		setConditions(&resp.UnknownTags, a.conditions.List())
 	}
 	return p.reply(resp, len(r.Brokers))
 }

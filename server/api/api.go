@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/condition"
 )
 
 // Config configures an API. The zero value is valid.
@@ -20,6 +21,8 @@ type Config struct {
 	Codecs *CodecPool
 	// Host is nil if the API does not belong to a broker process.
 	Host Host
+	// Conditions holds the local problems of the broker. It may be nil.
+	Conditions *condition.Table
 }
 
 // Host provides the parts of responses that do not pass through the core.
@@ -35,13 +38,14 @@ type API struct {
 	// Screen may be nil, and may change between calls of Decode.
 	Screen BatchScreen
 
-	host      Host
-	codec     *kafka.Codec
-	lease     codecLease
-	limits    kafka.Limits
-	table     kafka.Table
-	handlers  handlerTable
-	forwarded *API // inter-broker listener only: decodes the requests inside envelopes
+	host       Host
+	conditions *condition.Table
+	codec      *kafka.Codec
+	lease      codecLease
+	limits     kafka.Limits
+	table      kafka.Table
+	handlers   handlerTable
+	forwarded  *API // inter-broker listener only: decodes the requests inside envelopes
 
 	names   kafka.Interner
 	calls   []produceCall // unused part of the current slab
@@ -157,7 +161,7 @@ var brokerHandlers = handlerTable{
 func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
-		host: config.Host, lease: codecLease{pool: config.Codecs},
+		host: config.Host, conditions: config.Conditions, lease: codecLease{pool: config.Codecs},
 	}
 }
 

@@ -26,6 +26,7 @@ const (
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
+	tagConditions    = 10_050 // DescribeCluster: see conditions.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 )
 

@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
@@ -60,6 +61,7 @@ type Server struct {
 	counters      *metrics.Broker
 	groupLag      atomic.Pointer[metrics.GroupLag]
 	warnings      *rateLimitedLog
+	conditions    *condition.Table // local problems, for `cluster status`
 	stopping      atomic.Bool
 	closing       sync.RWMutex          // keeps DirSpace from racing with dirs.Close
 	loops         []*loop               // indexed by worker
@@ -150,7 +152,8 @@ func newServer(c config.Config, o Options) *Server {
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
-	s.apiConfig.Host = s
+	s.conditions = &condition.Table{}
+	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -1,0 +1,55 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// Condition is a local problem that a broker reports about itself; see package condition.
+type Condition struct {
+	Kind    string    `json:"kind"` // the ID of the finding
+	Subject string    `json:"subject"`
+	Detail  string    `json:"detail"`
+	Since   time.Time `json:"since"` // by the broker's clock
+	Remedy  string    `json:"-"`
+}
+
+// readConditions asks the broker for its conditions.
+func (b *Broker) readConditions(ctx context.Context, cl *kgo.Client) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	api.RequestConditions(req)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(b.Node)))
+	if err != nil {
+		return err
+	}
+	for _, c := range api.Conditions(resp) {
+		b.Conditions = append(b.Conditions, Condition{c.Kind.ID, c.Subject, c.Detail, c.Since.UTC(), c.Kind.Remedy})
+	}
+	return nil
+}
+
+// checkConditions adds one finding for each kind of condition that the brokers report.
+func (c *Cluster) checkConditions() {
+	var kinds []Condition
+	reasons := map[string][]string{}
+	for _, b := range c.Brokers {
+		for _, one := range b.Conditions {
+			if !slices.ContainsFunc(kinds, func(k Condition) bool { return k.Kind == one.Kind }) {
+				kinds = append(kinds, one)
+			}
+			reasons[one.Kind] = append(reasons[one.Kind], fmt.Sprintf("broker %d, %s: %s (since %s)",
+				b.Node, one.Subject, one.Detail, one.Since.Format(time.RFC3339)))
+		}
+	}
+	for _, k := range kinds {
+		c.Findings = append(c.Findings,
+			Finding{k.Kind, len(reasons[k.Kind]), summarize(reasons[k.Kind]) + ". " + k.Remedy})
+	}
+}
