@@ -33,7 +33,7 @@ var policy = []row{
 		"generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
 	{"core/coretest/brokertest", "core/*", "", "a small broker configuration for tests and the simulator"},
-	{"core/coretest/coordinatortest", "core/event core/record core/metadata core/coordinator", "",
+	{"core/coretest/coordinatortest", "core/event core/fair core/record core/metadata core/coordinator", "",
 		"the harness replaces the router and the shard"},
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
@@ -59,9 +59,10 @@ var policy = []row{
 		"core/event core/invariant core/record core/timer core/log core/rand core/raft core/store core/wire", "",
 		"metalog stores the metadata log without interpreting it"},
 	{"core/acl", "core/event core/metadata", "", "authorization depends only on a request and the metadata image"},
-	{"core/coordinator", "core/event core/invariant core/record core/timer core/wait core/metadata", "",
+	{"core/coordinator", "core/event core/fair core/invariant core/record core/timer core/wait core/metadata", "",
 		"the coordinator runtime communicates with its shard only by messages, and does not interpret records"},
-	{"core/share", "core/event core/invariant core/record core/timer core/wait core/wire core/metadata core/acl", "",
+	{"core/share",
+		"core/event core/fair core/invariant core/record core/timer core/wait core/wire core/metadata core/acl", "",
 		"a share manager reaches logs and coordinators only by messages"},
 	{"core/mirror", "core/event core/invariant core/record core/timer core/wait core/metadata core/coordinator", "",
 		"a mirror manager reaches logs and clusters only by messages"},
@@ -74,7 +75,7 @@ var policy = []row{
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata core/acl core/coordinator", "",
 		"these packages work on the metadata image; core/broker combines them"},
-	{"core/router", "core/event core/record core/invariant core/timer core/wait core/metadata core/acl", "",
+	{"core/router", "core/event core/fair core/record core/invariant core/timer core/wait core/metadata core/acl", "",
 		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
@@ -133,7 +134,7 @@ var policy = []row{
 		"google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
-		"server/admin", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
+		"server/admin core/fair", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
 	{"server/objectstore", "core/event", "github.com/minio/minio-go",
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",

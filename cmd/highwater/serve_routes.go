@@ -18,7 +18,7 @@ func newGateway(c *config.Config, s *node.Server, schemas *registry.Registry) *g
 	g := gateway.New(s, gateway.Options{
 		Seed: node.InternalSeed, Hosts: c.HTTPHosts(), Sockets: int64(dialed), Bytes: c.Memory.Of(config.MemoryHTTP),
 		Requests: int64(accepted / 2), // so that health checks still connect
-		Share:    s.PrincipalShare, Protect: http.Protect,
+		Share:    s.PrincipalShare, Shortage: s.ReportShortage, Protect: http.Protect,
 	})
 	rest.Mount(g)
 	schemas.Mount(g)

@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
@@ -76,6 +77,8 @@ type Config struct {
 	MirrorBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
 	GroupBytes, TransactionBytes int64
+	// Pools divides the memory of coordinators and the sessions among principals.
+	Pools fair.Policy
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver
 	// MaxPartitions and MaxTopics limit the size of one CreateTopics request.
@@ -354,7 +357,7 @@ func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {
 		Settings: s, LogDirs: c.logDirs(),
 		StartWait: c.StartWait, MaxParked: c.MaxParked, CreateWait: c.CreateWait, IDWait: c.IDWait,
 		MaxSessions: max(1, c.MaxSessions/len(c.Shards)), MaxSessionPartitions: c.MaxSessionPartitions,
-		SessionIdle: c.SessionIdle,
+		SessionIdle: c.SessionIdle, Pools: c.Pools,
 		Rand: rand.New(rand.Mix3(binary.LittleEndian.Uint64(c.Incarnation[:8]),
 			binary.LittleEndian.Uint64(c.Incarnation[8:]), uint64(i))),
 	}

@@ -2,16 +2,18 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// Stats is a snapshot of a worker's statistics. All fields but Shard are set only in worker 0.
+// Stats is a snapshot of a worker's statistics. All fields but Shard and Shortages are set only in worker 0.
 type Stats struct {
-	Shard    shard.Stats
-	Metadata store.Stats
+	Shard     shard.Stats
+	Shortages [poolCount]fair.Shortage // indexed by Pool
+	Metadata  store.Stats
 	// MetadataRepairs counts the times that a snapshot repaired metadata log corruption. MetadataReadOnly is set if
 	// the log accepts no more appends.
 	MetadataRepairs  uint64
@@ -32,7 +34,7 @@ type Stats struct {
 
 // Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
 func (w *Worker) Stats() Stats {
-	s := Stats{Shard: w.shard.Stats()}
+	s := Stats{Shard: w.shard.Stats(), Shortages: w.shortages()}
 	if w.mirrors != nil {
 		s.Mirrors = w.mirrors.Stats()
 	}

@@ -20,6 +20,7 @@ func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime,
 		Node: c.Node, Role: event.RoleTransactions, Shard: uint8(i), Shards: len(c.Shards),
 		Topic:    metadata.TransactionsTopic,
 		MaxBatch: int(maxBatch(&c.Shards[i])), MaxBytes: c.TransactionBytes, WriteTimeout: txnWriteTimeout,
+		Pools:    c.Pools,
 		NewState: func(p *coordinator.Partition) coordinator.State { return txn.New(cfg, p) },
 	})
 	return runtime, relay.New(relay.Config{

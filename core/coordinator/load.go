@@ -16,6 +16,7 @@ func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 		id:        r.requests.NextNumber(),
 		tp:        tp,
 		epoch:     epoch,
+		charges:   charges{bytes: map[string]int64{}},
 		calls:     map[uint64]*Call{},
 		callbacks: map[uint64]func(){},
 		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress},
@@ -93,8 +94,7 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 
 // restartLoading discards the State, and replays the log into a new one.
 func (p *Partition) restartLoading() {
-	p.rt.bytes -= p.bytes
-	p.bytes = 0
+	p.releaseCharges()
 	p.state = p.rt.cfg.NewState(p)
 	p.loadNext = 0
 	p.retryLater(p.readPage)

@@ -13,12 +13,12 @@ import (
 // Partition is one partition of the internal topic during one leader epoch. It is a State's only access to clocks,
 // metadata, timers, the log and clients.
 type Partition struct {
-	rt    *Runtime
-	id    uint64
-	tp    event.TP
-	epoch int32
-	state State
-	bytes int64 // charged by state
+	rt      *Runtime
+	id      uint64
+	tp      event.TP
+	epoch   int32
+	state   State
+	charges charges // of state
 
 	calls     map[uint64]*Call // not yet responded to
 	deadlines timer.Heap
@@ -39,6 +39,7 @@ type Call struct {
 	Request event.Rejectable
 
 	id        uint64
+	principal string
 	from      event.Machine
 	requestID event.RequestID
 	index     int
@@ -149,7 +150,7 @@ func (p *Partition) unload() {
 		p.ReplyNow(c, c.Request.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
 	}
 	p.writer = writer{}
-	p.rt.bytes -= p.bytes
+	p.releaseCharges()
 	p.rt.deadlines.Cancel(p.id)
 	delete(p.rt.byID, p.id)
 }

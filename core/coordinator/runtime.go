@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/timer"
 	"github.com/highwater-log/highwater/core/wait"
@@ -33,10 +34,11 @@ type Config struct {
 	Role         event.Role // of the runtime itself; it makes the IDs of its requests unique in the broker
 	Shard        uint8      // index of this worker's shard
 	Shards       int
-	Topic        string     // name of the internal topic
-	MaxBatch     int        // largest batch that the shard accepts, in bytes
-	MaxBytes     int64      // memory for all States; 0 for no limit
-	WriteTimeout event.Time // how long a batch may take to commit before its responses fail
+	Topic        string      // name of the internal topic
+	MaxBatch     int         // largest batch that the shard accepts, in bytes
+	MaxBytes     int64       // memory for all States; 0 for no limit
+	Pools        fair.Policy // divides MaxBytes, and the keys of each partition, among principals
+	WriteTimeout event.Time  // how long a batch may take to commit before its responses fail
 	NewState     func(*Partition) State
 }
 
@@ -47,9 +49,12 @@ type Runtime struct {
 	partitions []*Partition          // by partition number; nil if not led here
 	byID       map[uint64]*Partition // lookups only
 	requests   *wait.Calls           // to other state machines; also numbers partitions, calls and timers
-	bytes      int64                 // charged by all States
 	deadlines  timer.Heap            // by Partition.id
 	unflushed  []*Partition          // may have a batch to send
+
+	share       fair.Share    // as of image
+	memory      fair.Pool     // bytes charged by all States
+	keyShortage fair.Shortage // of any partition
 
 	// The current step.
 	now  event.Time
@@ -60,7 +65,9 @@ type Runtime struct {
 // New returns a runtime, which starts loading partitions at its first ImageUpdate.
 func New(cfg Config) *Runtime {
 	self := event.Machine{Role: cfg.Role, Index: cfg.Shard}
-	return &Runtime{cfg: cfg, byID: map[uint64]*Partition{}, requests: wait.NewCalls(self)}
+	return &Runtime{
+		cfg: cfg, byID: map[uint64]*Partition{}, requests: wait.NewCalls(self), memory: fair.Pool{Limit: cfg.MaxBytes},
+	}
 }
 
 // Step applies a message or a tick. The last event of a turn sends the records written in that turn.
@@ -109,7 +116,9 @@ func (r *Runtime) onMessage(ev *event.Event) {
 	case *event.ImageUpdate:
 		r.onImage(m.Image.(*metadata.Image))
 	case *event.CoordinatorCall:
-		r.onCall(m.Partition, &Call{Request: m.Request, from: ev.From, requestID: ev.RequestID, index: m.Index})
+		r.onCall(m.Partition, &Call{
+			Request: m.Request, principal: m.Principal, from: ev.From, requestID: ev.RequestID, index: m.Index,
+		})
 	case *event.ShardData:
 		r.requests.Complete(ev.RequestID, m)
 		if len(m.Held) > 0 { // The buffers are returned even if the partition has been unloaded.
@@ -123,6 +132,7 @@ func (r *Runtime) onMessage(ev *event.Event) {
 // onImage unloads the partitions whose leader epoch has ended, and starts loading those newly led by this shard.
 func (r *Runtime) onImage(image *metadata.Image) {
 	r.image = image
+	r.share = r.cfg.Pools.At(image)
 	for number, p := range r.partitions {
 		if p != nil && p.epochEnded() {
 			p.unload()

@@ -21,6 +21,7 @@ type CoordinatorCall struct {
 	Index     int
 	Partition int32
 	Request   Rejectable
+	Principal string // of the client; empty for a request of a broker
 }
 
 // CoordinatorResult is the response to CoordinatorCall.

@@ -15,10 +15,13 @@ type Share int64
 // Whole lets one principal fill a pool.
 const Whole Share = 100
 
+// IsWhole reports whether s limits no principal.
+func (s Share) IsWhole() bool { return s <= 0 || s >= Whole }
+
 // Limits reports whether s keeps principal from filling a pool. It never limits the broker itself, or the empty
 // principal, which stands for an unknown one.
 func (s Share) Limits(principal string) bool {
-	return s > 0 && s < Whole && principal != "" && principal != event.BrokerPrincipal
+	return !s.IsWhole() && principal != "" && principal != event.BrokerPrincipal
 }
 
 // Room returns how much more principal may take of limit, if it holds held of the total used. The result is negative if
@@ -54,6 +57,7 @@ type Shortage struct {
 	Count             uint64
 	Principal         string
 	Held, Used, Limit int64 // by the principal, by all, and at most; in the pool's unit
+	Lasts             bool  // see Pool.LastingShortage
 }
 
 // Record counts a shortage.
@@ -102,6 +106,14 @@ func (p *Pool) Admit(s Share, principal string, n int64) bool {
 // RecordShortage notes that principal was refused, or has waited for long.
 func (p *Pool) RecordShortage(principal string) {
 	p.Shortage.Record(principal, p.Limit, p.Used(), p.Held(principal))
+}
+
+// LastingShortage returns the latest shortage of a pool of stored state, which stays full without further requests. It
+// sets Lasts until an eighth of what was in use has been freed. A refusal by a nearly empty pool does not last.
+func (p *Pool) LastingShortage() Shortage {
+	s := p.Shortage
+	s.Lasts = s.Count > 0 && p.Used() >= max(s.Used-s.Used/8, p.Limit/8)
+	return s
 }
 
 // Add changes what principal holds by n, whatever the limit.

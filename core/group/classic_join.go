@@ -33,7 +33,7 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	if len(g.group.id)+len(req.ProtocolType)+g.size+growth > g.runtime.MaxRecord() {
 		return event.CodeUnknownServer // Kafka's code for a group that is too large to store
 	}
-	if !g.runtime.CanGrow(growth) {
+	if !g.group.canGrow(growth) {
 		return event.CodeGroupMaxSizeReached
 	}
 

@@ -66,7 +66,7 @@ func (g *classicGroup) assign(assignments []event.MemberAssignment) {
 
 	g.setState(stateStable)
 	stored := false
-	if g.runtime.CanGrow(g.footprint() - oldFootprint) {
+	if g.group.canGrow(g.footprint() - oldFootprint) {
 		stored = g.store()
 	}
 	if !stored {

@@ -234,7 +234,7 @@ func (g *consumerGroup) checkRoom(m *consumerMember, next *memberMetadata) event
 		return tooManyMembers(g.group.id, len(g.members), metadata.ConsumerMaxSize, g.cfg.maxConsumerSize)
 	case g.size+growth > groupLimit:
 		return groupTooLarge(g.group.id, g.size+growth, groupLimit)
-	case !g.runtime.CanGrow(growth):
+	case !g.group.canGrow(growth):
 		return outOfMemory(event.CodeGroupMaxSizeReached, g.group.id)
 	}
 	return event.Failure{}

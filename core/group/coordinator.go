@@ -32,7 +32,7 @@ type group struct {
 	offsets    offsetTable
 	staged     stagedOffsets
 	membership membership
-	charged    int // bytes; see recharge
+	charged    coordinator.Account // see recharge
 }
 
 // membership is the part of a group that depends on its rebalance protocol. The methods that take a call either
@@ -96,6 +96,12 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 		return
 	}
 
+	switch call.Request.(type) {
+	case *event.OffsetFetch, *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeShareGroup:
+		// A monitoring tool does not take over the groups that it reads.
+	default:
+		c.runtime.ActFor(call)
+	}
 	c.dispatch(call)
 	if req, ok := call.Request.(event.KeyedRequest); ok {
 		if g := c.groups[req.CoordinatorKey()]; g != nil {
@@ -183,7 +189,7 @@ func (c *Coordinator) findOrCreate(id event.GroupID) (*group, event.Code) {
 	if len(id) > c.maxGroupID() {
 		return nil, event.CodeInvalidGroupID
 	}
-	if len(c.groups) >= c.cfg.maxGroups || !c.runtime.CanAddKey() {
+	if !c.runtime.CanAddKey(c.cfg.maxGroups) {
 		return nil, event.CodePolicyViolation
 	}
 	return c.addGroup(string(id)), event.CodeNone

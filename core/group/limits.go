@@ -20,8 +20,8 @@ func (c *Coordinator) creationFailure(id event.GroupID, code event.Code) event.F
 }
 
 func outOfMemory(code event.Code, groupID string) event.Failure {
-	return failure(code, "The coordinator of group %s has used up its share of memory.max.bytes: delete unused "+
-		"groups, or raise memory.max.bytes.", groupID)
+	return failure(code, "The coordinator of group %s is full, or the principal has used up its share of it: delete "+
+		"unused groups, or raise memory.max.bytes. `highwater cluster status` names the limit.", groupID)
 }
 
 // tooManyMembers is the error for a new member of a group that has reached the limit in the named config.

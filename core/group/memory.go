@@ -21,8 +21,11 @@ func (g *group) recharge() {
 			bytes += topicBytes + len(g.offsets[i].name) + g.offsets[i].bytes
 		}
 	}
-	g.runtime.Charge(&g.charged, bytes)
+	g.runtime.ChargeKey(&g.charged, bytes)
 }
+
+// canGrow reports whether the group may take the given further bytes of memory.
+func (g *group) canGrow(bytes int) bool { return g.runtime.CanGrow(&g.charged, bytes) }
 
 func (g *classicGroup) footprint() int {
 	bytes := g.size + len(g.protocolType) + len(g.members)*memberBytes + len(g.pending)*pendingBytes
@@ -49,14 +52,14 @@ func (a *offsetAttrs) footprint() int {
 func (g *group) reserveOffset(topic string, partition int32, attrs *offsetAttrs, staged bool) bool {
 	growth := attrs.footprint()
 	if staged {
-		return g.runtime.CanGrow(stagedBytes + growth) // putOffset charges the producer
+		return g.canGrow(stagedBytes + growth) // putOffset charges the producer
 	}
 	if old := g.offsets.get(topic, partition); old != nil {
 		growth -= old.attrs.footprint()
 	}
-	if !g.runtime.CanGrow(growth) {
+	if !g.canGrow(growth) {
 		return false
 	}
-	g.runtime.Charge(&g.charged, g.charged+growth)
+	g.runtime.Charge(&g.charged, g.charged.Bytes()+growth)
 	return true
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -45,5 +46,46 @@ func TestMemoryLimit_RefusesGrowthAndRecovers(t *testing.T) {
 	for i := range groups {
 		h.Call(&event.DeleteGroup{GroupID: event.GroupID(strconv.Itoa(i))})
 	}
-	h.is("all memory is free", h.c.runtime.CanGrow(coordinatortest.MaxBytes), true)
+	h.is("all memory is free", h.c.runtime.CanGrow(new(coordinator.Account), coordinatortest.MaxBytes), true)
+}
+
+func TestMemoryLimit_PrincipalLeavesRoomAcrossFailovers(t *testing.T) {
+	h, groups := newHarness(t, "offset.metadata.max.bytes", "20000"), 0
+	h.AddUsers()
+	commitTo := func(principal string, group int, partition int32, size int) bool {
+		h.Principal = principal
+		return h.Call(&event.OffsetCommit{
+			GroupID: event.GroupID(strconv.Itoa(group)), Generation: -1, RetentionMs: -1,
+			Topics: []event.TopicOffsets{{
+				MetadataTopic: event.MetadataTopic{Name: "t"},
+				Partitions:    []event.PartitionOffset{{Partition: partition, Metadata: strings.Repeat("x", size)}},
+			}},
+		}).Reply.(*event.GroupReply).Items[0] == event.CodeNone
+	}
+	for round := range 4 {
+		first := groups
+		for commitTo("hostile", groups, 0, 20_000) {
+			groups++
+		}
+		h.Principal = "monitor"
+		for i := first; i < groups; i++ {
+			h.Call(&event.OffsetFetch{GroupID: event.GroupID(strconv.Itoa(i)), All: true})
+		}
+		for i := first; i < groups; i++ {
+			commitTo("hostile", i, 1, 20_000)
+		}
+		s, _ := h.Runtime.Shortages()
+		percent := 100 * s.Used / s.Limit
+		if !s.Lasts || s.Principal != "hostile" || percent < 74 || percent > 90 || round == 0 && percent > 75 {
+			t.Fatalf("after %d failovers: %+v", round, s)
+		}
+		h.is("another principal's new group", commitTo("tenant", -1-round, 0, 20_000), true)
+		h.Reload()
+		h.Advance(event.Second)
+	}
+	for i := range groups {
+		h.Call(&event.DeleteGroup{GroupID: event.GroupID(strconv.Itoa(i))})
+	}
+	s, _ := h.Runtime.Shortages()
+	h.is("the shortage lasts after the deletion", s.Lasts, false)
 }

@@ -131,7 +131,7 @@ func (g *shareGroup) update(m *shareMember, req *event.ShareHeartbeat) event.Fai
 		return tooManyMembers(g.group.id, len(g.members), metadata.ShareMaxSize, g.cfg.maxShareSize)
 	case g.memberSize+growth > maxGroupRecords*limit:
 		return groupTooLarge(g.group.id, g.memberSize+growth, maxGroupRecords*limit)
-	case !g.runtime.CanGrow(growth):
+	case !g.group.canGrow(growth):
 		return outOfMemory(event.CodeGroupMaxSizeReached, g.group.id)
 	}
 

@@ -43,7 +43,7 @@ func (g *shareGroup) loadState(op *event.ShareOp) event.Body {
 	state, found := g.states[op.TP]
 	if !found {
 		g.assign()
-		if !g.assigns(op.TP) || !g.runtime.CanGrow(shareStateBytes) {
+		if !g.assigns(op.TP) || !g.group.canGrow(shareStateBytes) {
 			return fencedShareOp(op)
 		}
 		state.Start = -1 // the leader chooses the start offset
@@ -198,7 +198,7 @@ func (g *shareGroup) alterStart(tp event.TP, start int64) event.Code {
 		return event.CodeInvalidRequest
 	case unwritable.Code != event.CodeNone:
 		return unwritable.Code
-	case !g.runtime.CanGrow(shareStateBytes - g.sizeOfState(tp)):
+	case !g.group.canGrow(shareStateBytes - g.sizeOfState(tp)):
 		return event.CodePolicyViolation
 	}
 

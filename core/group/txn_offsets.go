@@ -52,12 +52,12 @@ func supersede(list []stagedOffset) {
 // stale offsets and markers, because a record cannot fail once it is written.
 type txnProducer struct {
 	event.Producer
-	coordinatorEpoch int32       // of the last marker
-	staged           []stagedKey // non-empty while a transaction is open
-	charged          int         // bytes of the staged offsets
-	markers          uint64      // markers applied so far
-	verifying        int         // VerifyTxn requests in progress
-	lastUse          uint64      // value of producerTable.uses
+	coordinatorEpoch int32               // of the last marker
+	staged           []stagedKey         // non-empty while a transaction is open
+	charged          coordinator.Account // of the staged offsets
+	markers          uint64              // markers applied so far
+	verifying        int                 // VerifyTxn requests in progress
+	lastUse          uint64              // value of producerTable.uses
 }
 
 // stagedKey locates one of a producer's staged offsets. The offset, and even its group, may since have been deleted.
@@ -142,6 +142,7 @@ func (c *Coordinator) verify(call *coordinator.Call, req *event.TxnOffsetCommit,
 		p.verifying--
 		c.producers.verifying--
 
+		c.runtime.ActFor(call)
 		fromDeposedCoordinator := result.CoordinatorEpoch < p.coordinatorEpoch
 		switch {
 		case result.Code != event.CodeNone:
@@ -152,6 +153,9 @@ func (c *Coordinator) verify(call *coordinator.Call, req *event.TxnOffsetCommit,
 			c.commitTxnOffsets(call, req)
 		default:
 			c.runtime.Reply(call, c.commitOffsets(&req.OffsetCommit, &req.Producer))
+			if g := c.groups[string(req.GroupID)]; g != nil {
+				g.recharge() // now, because the marker has no principal to charge
+			}
 			c.scheduleExpiry()
 		}
 	})
@@ -183,7 +187,7 @@ func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.
 	}
 	list = append(list, stagedOffset{producerID: p.ID, offset: o})
 	g.staged.set(topic, o.partition, list)
-	g.runtime.Charge(&p.charged, p.charged+growth)
+	g.runtime.Charge(&p.charged, p.charged.Bytes()+growth)
 }
 
 // indexIn returns the index of p's offset in list, or -1.

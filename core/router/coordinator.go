@@ -142,8 +142,9 @@ func (w *coordinatorWait) call(
 	if topic.Name == metadata.TransactionsTopic {
 		role = event.RoleTransactions
 	}
-	out.SendMachine(event.Machine{Role: role, Index: shard}, w.requestID,
-		&event.CoordinatorCall{Index: len(w.results), Partition: p.Number, Request: req})
+	out.SendMachine(event.Machine{Role: role, Index: shard}, w.requestID, &event.CoordinatorCall{
+		Index: len(w.results), Partition: p.Number, Request: req, Principal: rt.principal(w.requestID.Conn),
+	})
 	w.results = append(w.results, nil)
 	w.remaining++
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 )
 
 // Rand generates fetch session IDs. They are random so that an ID from before a restart does not match a new session.
@@ -15,6 +16,7 @@ type session struct {
 	id    int32
 	epoch int32 // expected in the next request
 	conn  event.ConnID
+	owner string // principal
 	byID  bool
 	used  event.Time
 	parts []*sessionPart // in budget order; partitions that returned data move to the end
@@ -48,7 +50,8 @@ type sessions struct {
 	byID   map[int32]*session
 	oldest *session // LRU list
 	newest *session
-	parts  int // total partitions in all sessions
+	count  fair.Pool // sessions
+	parts  fair.Pool // partitions in sessions
 }
 
 // openFetch applies req's session operation and returns the session, if any, and the partitions to fetch. If ok is
@@ -79,7 +82,7 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 		code = event.CodeInvalidFetchSessionEpoch
 	case s.byID != req.ByID:
 		code = event.CodeFetchSessionTopicID
-	case !rt.sessions.fits(req, rt.cfg.MaxSessionPartitions):
+	case !rt.fitsSession(s.owner, req):
 		rt.sessions.end(s) // the client falls back to a full fetch
 		code = event.CodeFetchSessionIDNotFound
 	}
@@ -104,7 +107,7 @@ func (rt *Router) openFetch(now event.Time, t event.RequestID, req *event.Fetch,
 func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, out *event.Buf) *session {
 	ss := &rt.sessions
 	for len(ss.byID) > 0 &&
-		(len(ss.byID) >= rt.cfg.MaxSessions || ss.parts+len(req.Partitions) > rt.cfg.MaxSessionPartitions) {
+		(len(ss.byID) >= rt.cfg.MaxSessions || int(ss.parts.Used())+len(req.Partitions) > rt.cfg.MaxSessionPartitions) {
 		if now < ss.oldest.used+rt.cfg.SessionIdle {
 			out.Hit("router/session-cache-full")
 			return nil
@@ -112,17 +115,20 @@ func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, o
 		out.Hit("router/session-evicted")
 		ss.end(ss.oldest)
 	}
-	if len(req.Partitions) == 0 || !ss.fits(req, rt.cfg.MaxSessionPartitions) {
+	owner := rt.principal(c)
+	overShare := rt.sessionRoom(&ss.count, rt.cfg.MaxSessions, owner) < 1
+	if len(req.Partitions) == 0 || overShare || !rt.fitsSession(owner, req) {
 		return nil
 	}
 	if ss.byID == nil {
 		ss.byID = map[int32]*session{}
 	}
-	s := &session{conn: c, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
+	s := &session{conn: c, owner: owner, byID: req.ByID, epoch: 1, used: now, byKey: map[partKey]*sessionPart{}}
 	for s.id == 0 || ss.byID[s.id] != nil {
 		s.id = int32(rt.cfg.Rand.Uint64() & (1<<31 - 1))
 	}
 	ss.byID[s.id] = s
+	ss.count.Add(owner, 1)
 	ss.link(s)
 	ss.update(s, req)
 	return s
@@ -131,9 +137,14 @@ func (rt *Router) newSession(now event.Time, c event.ConnID, req *event.Fetch, o
 // maxTopicName is the length of the longest valid topic name. Sessions do not cache longer names.
 const maxTopicName = 249
 
-// fits reports whether req's partitions can be added to the cache.
-func (ss *sessions) fits(req *event.Fetch, limit int) bool {
-	return ss.parts+len(req.Partitions) <= limit &&
+// sessionRoom returns how much more of a pool of the cache a principal may take.
+func (rt *Router) sessionRoom(pool *fair.Pool, limit int, principal string) int {
+	return int(rt.cfg.Pools.At(rt.image).Room(principal, int64(limit), pool.Used(), pool.Held(principal)))
+}
+
+// fitsSession reports whether a principal may add req's partitions to the cache.
+func (rt *Router) fitsSession(principal string, req *event.Fetch) bool {
+	return len(req.Partitions) <= max(rt.sessionRoom(&rt.sessions.parts, rt.cfg.MaxSessionPartitions, principal), 0) &&
 		!slices.ContainsFunc(req.Partitions, func(p event.FetchPartition) bool { return len(p.Name) > maxTopicName })
 }
 
@@ -148,7 +159,7 @@ func (ss *sessions) update(s *session, req *event.Fetch) {
 		p := &sessionPart{want: *want}
 		s.byKey[keyOf(want)] = p
 		s.parts = append(s.parts, p)
-		ss.parts++
+		ss.parts.Add(s.owner, 1)
 	}
 	if len(req.Forgotten) == 0 {
 		return
@@ -159,7 +170,7 @@ func (ss *sessions) update(s *session, req *event.Fetch) {
 			if p := s.byKey[key]; p != nil {
 				p.gone = true
 				delete(s.byKey, key)
-				ss.parts--
+				ss.parts.Add(s.owner, -1)
 			}
 		}
 	}
@@ -207,7 +218,8 @@ func (ss *sessions) end(s *session) {
 	}
 	s.ended = true
 	ss.unlink(s)
-	ss.parts -= len(s.parts)
+	ss.count.Add(s.owner, -1)
+	ss.parts.Add(s.owner, -int64(len(s.parts)))
 	delete(ss.byID, s.id)
 }
 

@@ -16,7 +16,8 @@ func (c *counter) Uint64() uint64 { *c++; return uint64(*c) }
 // sessionFixture is a ready fixture with one fake shard that serves fetches from logs.
 type sessionFixture struct {
 	*fixture
-	logs map[int32]*struct{ hw, bytes int64 }
+	logs    map[int32]*struct{ hw, bytes int64 }
+	clients map[event.ConnID]*event.Identity
 }
 
 func newSessionFixture(t *testing.T, limit, parts int) *sessionFixture {
@@ -49,7 +50,7 @@ func (s *sessionFixture) fetch(
 	}
 	s.seq++
 	requestID := event.RequestID{Conn: conn, Seq: s.seq}
-	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: req})
+	s.step(event.Event{Kind: event.KindRequest, RequestID: requestID, Body: req, Client: s.clients[conn]})
 	for len(s.sent) > 0 {
 		e := s.sent[0]
 		s.sent = s.sent[1:]
@@ -168,7 +169,7 @@ func TestSession_RejectsUnknownIDOrEpoch(t *testing.T) {
 	expect(t, s.fetch(3, fresh, want(0)), "4 0:0/0")
 	expect(t, s.fetch(3, next(4, 1), nil, 0), "0") // an empty session is closed
 	expect(t, s.fetch(3, next(4, 2), want(0)), "0 code 70")
-	if s.router.sessions.parts != 0 || len(s.router.sessions.byID) != 0 || s.router.sessions.oldest != nil {
+	if s.router.sessions.parts.Used() != 0 || len(s.router.sessions.byID) != 0 || s.router.sessions.oldest != nil {
 		t.Errorf("got %+v, want an empty session cache", s.router.sessions)
 	}
 }
@@ -204,4 +205,16 @@ func TestSession_NamesOrIDs(t *testing.T) {
 	if r := s.reply[requestID].(*event.FetchReply); r.Code != event.CodeFetchSessionTopicID {
 		t.Errorf("%+v", r)
 	}
+}
+
+func TestSession_PrincipalLeavesRoom(t *testing.T) {
+	s := newSessionFixture(t, 4, 12)
+	s.router.cfg.Pools.Share = 50
+	a, b := &event.Identity{Principal: "a"}, &event.Identity{Principal: "b"}
+	s.clients = map[event.ConnID]*event.Identity{1: a, 2: a, 3: a, 4: b}
+	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")
+	expect(t, s.fetch(2, fresh, want(0)), "2 0:0/0")
+	expect(t, s.fetch(3, fresh, want(0)), "0 0:0/0") // served without a session
+	expect(t, s.fetch(4, fresh, want(0)), "3 0:0/0")
+	expect(t, s.fetch(1, next(1, 1), want(1, 2, 3, 4, 5)), "0 code 70") // the cache has room, but not the share
 }

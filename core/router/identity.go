@@ -11,6 +11,14 @@ import (
 // identity returns the client of request t, or nil if the request did not arrive on a connection.
 func (rt *Router) identity(t event.RequestID) *event.Identity { return rt.identities[t.Conn] }
 
+// principal returns the principal of a connection, or "" if it has none.
+func (rt *Router) principal(c event.ConnID) string {
+	if client := rt.identities[c]; client != nil {
+		return client.Principal
+	}
+	return ""
+}
+
 // forward passes a request to the metadata manager on behalf of the client of request t.
 func (rt *Router) forward(t event.RequestID, req event.Body, out *event.Buf) {
 	if client := rt.identity(t); client != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -31,6 +32,8 @@ type Config struct {
 	Rand                              Rand
 	// SessionIdle is how long a session must be idle before it can be evicted.
 	SessionIdle event.Time
+	// Pools divides the fetch session cache among principals.
+	Pools fair.Policy
 }
 
 // Router is the state machine that handles the client requests of one worker.

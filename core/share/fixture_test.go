@@ -22,7 +22,8 @@ type fixture struct {
 	now    event.Time
 	seq    uint64
 	tp     event.TP
-	level  event.Level // 0 for the latest
+	client *event.Identity // the sender of the next requests
+	level  event.Level     // 0 for the latest
 }
 
 func newFixture(t *testing.T, configs ...string) *fixture {
@@ -40,7 +41,7 @@ func (f *fixture) restart() {
 	cfg := brokertest.Tiny(rand.New(1))
 	cfg.Node, cfg.Endpoints = 1, []event.Endpoint{{Host: "localhost", Port: 9092}}
 	cfg.Incarnation[0], cfg.Rand, cfg.ShareBytes = byte(f.seq), rand.New(f.seq), 1<<20
-	cfg.MaxLevel = f.level
+	cfg.MaxLevel, cfg.Pools.Share = f.level, 50
 	cfg.Configs = []event.ConfigEntry{
 		{Key: "offsets.topic.num.partitions", Value: "1"}, {Key: "group.share.max.size", Value: "3"},
 		{Key: "group.share.max.share.sessions", Value: "3"},
@@ -85,7 +86,7 @@ func (f *fixture) wall() int64 { return 1e12 + int64(f.now/event.Millisecond) }
 func (f *fixture) call(conn event.ConnID, req event.Body) event.Body {
 	f.seq++
 	id := event.RequestID{Conn: conn, Seq: f.seq}
-	f.queue = append(f.queue, event.Event{Kind: event.KindRequest, RequestID: id, Body: req})
+	f.queue = append(f.queue, event.Event{Kind: event.KindRequest, RequestID: id, Body: req, Client: f.client})
 	return f.sleep(10 * event.Second)
 }
 

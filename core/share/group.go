@@ -18,6 +18,7 @@ const maxDeliveries = 100
 type group struct {
 	manager    *Manager
 	name       string
+	principal  string // that opened the latest session; the memory of the partitions counts against it
 	config     groupConfig
 	sessions   map[string]*session // by member ID
 	partitions map[event.TP]*partition
@@ -79,9 +80,9 @@ func (g *group) dropIfUnused() {
 	}
 	delete(m.groups, g.name)
 
-	if len(m.groups) == 0 && (m.sessions != 0 || m.memory != 0 || len(m.byConn) != 0) {
+	if len(m.groups) == 0 && (m.sessions.Used() != 0 || m.memory.Used() != 0 || len(m.byConn) != 0) {
 		invariant.Violated("SG-10: no share group is left, but %d sessions, %d bytes and %d connections are counted",
-			m.sessions, m.memory, len(m.byConn))
+			m.sessions.Used(), m.memory.Used(), len(m.byConn))
 	}
 }
 

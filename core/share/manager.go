@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
@@ -23,6 +24,8 @@ type Config struct {
 	// Memory is the size of the state, in bytes, at which sessions stop growing and each partition is limited to one
 	// acquisition at a time; 0 means no limit.
 	Memory int64
+	// Pools divides Memory and the sessions among principals.
+	Pools fair.Policy
 	// ResolveOffset finds a record by time within a batch. If it is nil, a group starts with the whole batch.
 	ResolveOffset func(event.ListOffsetsPartitionReply, int64) event.ListOffsetsPartitionReply
 	// Inflate returns the uncompressed records of a batch. If it is nil, compressed records are not copied.
@@ -50,17 +53,16 @@ const (
 type Manager struct {
 	cfg           Config
 	maxFetchBytes int64
-	maxSessions   int
 
 	image  *metadata.Image // nil until the broker is ready
 	guard  *acl.Guard
 	groups map[string]*group
 	byConn map[event.ConnID][]*session
 
-	sessions     int
-	memory       int64 // bytes counted against cfg.Memory
-	writing      int   // partitions with an attempt to write dead letters in progress
-	sendingBytes int   // size of the batches of dead letters in flight
+	sessions     fair.Pool
+	memory       fair.Pool // bytes counted against cfg.Memory
+	writing      int       // partitions with an attempt to write dead letters in progress
+	sendingBytes int       // size of the batches of dead letters in flight
 
 	calls     *wait.Calls
 	tasks     map[uint64]*task // by ID, until they stop
@@ -78,7 +80,8 @@ func New(cfg Config) *Manager {
 	return &Manager{
 		cfg:           cfg,
 		maxFetchBytes: cfg.Settings.Int64(metadata.FetchMaxBytes),
-		maxSessions:   int(cfg.Settings.Int32(maxSessionsConfig)),
+		sessions:      fair.Pool{Limit: cfg.Settings.Int64(maxSessionsConfig)},
+		memory:        fair.Pool{Limit: cfg.Memory},
 		guard:         acl.NewGuard(cfg.Settings),
 		groups:        map[string]*group{},
 		byConn:        map[event.ConnID][]*session{},
@@ -164,12 +167,26 @@ func (m *Manager) resume(op *event.ShareOp) {
 	g.openPartition(op.TP).load()
 }
 
-func (m *Manager) memoryFull() bool { return m.cfg.Memory > 0 && m.memory >= m.cfg.Memory }
+func (m *Manager) memoryFull() bool { return m.cfg.Memory > 0 && m.memory.Used() >= m.cfg.Memory }
 
-// charge sets the memory that is counted for one object. account holds the object's current charge.
-func (m *Manager) charge(account *int64, bytes int) {
-	m.memory += int64(bytes) - *account
-	*account = int64(bytes)
+// account is the memory that is counted for one object, and the principal that it counts against.
+type account struct {
+	principal string
+	bytes     int64
+}
+
+// charge sets the memory that is counted for one object.
+func (m *Manager) charge(a *account, principal string, bytes int) {
+	if next := (account{principal, int64(bytes)}); next != *a {
+		m.memory.Add(next.principal, next.bytes)
+		m.memory.Add(a.principal, -a.bytes)
+		*a = next
+	}
+}
+
+// Shortages returns the latest refusals for lack of memory, and for the number of sessions.
+func (m *Manager) Shortages() (memory, sessions fair.Shortage) {
+	return m.memory.Shortage, m.sessions.Shortage
 }
 
 // maxWindow limits the acquired offsets even within one batch, so that a snapshot always fits in a record.

@@ -18,7 +18,7 @@ type partition struct {
 	task        task
 	tp          event.TP
 	leaderEpoch int32
-	charged     int64 // bytes counted in Manager.memory
+	charged     account // counted in Manager.memory
 
 	window   window     // has no spans until the state is loaded
 	requests []*request // those in progress that have an item for this partition
@@ -99,7 +99,7 @@ func (p *partition) drop() {
 	p.dropped = true
 	p.unwatch()
 	m.stopTask(&p.task)
-	m.charge(&p.charged, 0)
+	m.charge(&p.charged, "", 0)
 	delete(g.partitions, p.tp)
 	g.dropIfUnused()
 }
@@ -116,7 +116,8 @@ func (p *partition) maintain() event.Time {
 	} else if len(p.requests) > 0 {
 		p.load()
 	}
-	m.charge(&p.charged, partitionSize+len(p.group.name)+spanSize*(len(p.window.spans)+len(p.letters.queue)))
+	m.charge(&p.charged, p.group.principal,
+		partitionSize+len(p.group.name)+spanSize*(len(p.window.spans)+len(p.letters.queue)))
 
 	if !p.retry.due(m.now) {
 		next = min(next, p.retry.notBefore)

@@ -25,6 +25,7 @@ func TestSession_CloseReturnsTheBuffersOfItsRequests(t *testing.T) {
 	g.sessions = map[string]*session{s.member: s}
 	g.partitions = map[event.TP]*partition{p.tp: p}
 	p.requests = []*request{r}
+	m.sessions.Add(s.principal, 1)
 
 	s.close()
 	returned := slices.ContainsFunc(m.out.Effects(), func(e event.Effect) bool {

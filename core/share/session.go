@@ -11,16 +11,17 @@ import (
 
 // session is a member's share session with this broker. It ends with the connection of its last ShareFetch.
 type session struct {
-	manager *Manager
-	group   *group
-	member  string
-	conn    event.ConnID
+	manager   *Manager
+	group     *group
+	member    string
+	principal string // that opened it
+	conn      event.ConnID
 
 	nextEpoch  int32             // what the member's next request must have
 	partitions map[event.TP]bool // those that the member fetches from
 	rotation   int               // counts fetches, so that each starts with another partition
 	fetch      *request          // the latest fetch while it is in progress; no other request may acquire records
-	charged    int64             // bytes counted in Manager.memory
+	charged    account           // counted in Manager.memory
 	closed     bool
 }
 
@@ -54,19 +55,30 @@ func (m *Manager) checkSession(s *session, req *event.ShareFetch) event.Failure 
 
 // checkLimits returns why req may not extend s, or create it if it is nil, or else the zero Failure.
 func (m *Manager) checkLimits(s *session, req *event.ShareFetch) event.Failure {
-	if s == nil && m.sessions >= m.maxSessions {
+	share, principal := m.cfg.Pools.At(m.image), principalOf(req)
+	if s != nil {
+		principal = s.principal
+	}
+	if s == nil && !m.sessions.Admit(share, principal, 1) {
 		return failure(event.CodeShareSessionLimitReached,
-			"Shard %d of broker %d has %d share sessions: close some consumers, or raise %s.",
-			m.cfg.Worker, m.cfg.Node, m.sessions, maxSessionsConfig)
+			"Shard %d of broker %d has %d share sessions, %d of this principal: close some consumers, or raise %s.",
+			m.cfg.Worker, m.cfg.Node, m.sessions.Used(), m.sessions.Held(principal), maxSessionsConfig)
 	}
 	added := int64(addedBytes(s, req))
-	if added > 0 && m.cfg.Memory > 0 && m.memory+added > m.cfg.Memory {
+	if m.cfg.Memory > 0 && !m.memory.Admit(share, principal, added) {
 		return failure(event.CodeShareSessionLimitReached,
-			"Shard %d of broker %d uses %d of its %d bytes for share groups, and the request needs %d more: "+
-				"close some consumers, or raise %s.",
-			m.cfg.Worker, m.cfg.Node, m.memory, m.cfg.Memory, added, memoryMaxConfig)
+			"Shard %d of broker %d uses %d of its %d bytes for share groups, %d for this principal, and the request "+
+				"needs %d more: close some consumers, or raise %s.",
+			m.cfg.Worker, m.cfg.Node, m.memory.Used(), m.cfg.Memory, m.memory.Held(principal), added, memoryMaxConfig)
 	}
 	return event.Failure{}
+}
+
+func principalOf(req *event.ShareFetch) string {
+	if req.Identity == nil {
+		return ""
+	}
+	return req.Identity.Principal
 }
 
 // addedBytes estimates the memory that req adds by extending s, or by creating it if it is nil.
@@ -88,9 +100,10 @@ func addedBytes(s *session, req *event.ShareFetch) int {
 
 func (m *Manager) newSession(req *event.ShareFetch) *session {
 	g := m.openGroup(req.Group)
-	s := &session{manager: m, group: g, member: req.Member}
+	s := &session{manager: m, group: g, member: req.Member, principal: principalOf(req)}
+	g.principal = s.principal
 	g.sessions[s.member] = s
-	m.sessions++
+	m.sessions.Add(s.principal, 1)
 	return s
 }
 
@@ -125,7 +138,7 @@ func (s *session) unbind() {
 
 // recharge updates the memory that is counted for the session.
 func (s *session) recharge() {
-	s.manager.charge(&s.charged, sessionSize+len(s.group.name)+len(s.member)+itemSize*len(s.partitions))
+	s.manager.charge(&s.charged, s.principal, sessionSize+len(s.group.name)+len(s.member)+itemSize*len(s.partitions))
 }
 
 // setFetch makes r, which may be nil, the only request that may acquire records. It wakes the previous one, so that
@@ -155,8 +168,8 @@ func (s *session) close() {
 	s.closed = true
 	s.setFetch(nil)
 	s.unbind()
-	m.charge(&s.charged, 0)
-	m.sessions--
+	m.charge(&s.charged, "", 0)
+	m.sessions.Add(s.principal, -1)
 	delete(g.sessions, s.member)
 	g.dropIfUnused()
 }

@@ -115,6 +115,25 @@ func TestSessions(t *testing.T) {
 	}
 }
 
+func TestSessions_PrincipalLeavesRoom(t *testing.T) {
+	f := newFixture(t)
+	for i, c := range []struct {
+		principal  string
+		partitions int
+		want       event.Code
+	}{
+		{"a", 600, event.CodeShareSessionLimitReached}, // 60% of the memory
+		{"a", 1, event.CodeNone}, {"a", 1, event.CodeNone}, {"a", 1, event.CodeShareSessionLimitReached},
+		{"b", 1, event.CodeNone},
+	} {
+		f.client = &event.Identity{Principal: c.principal}
+		req := &event.ShareFetch{
+			Group: "g", Member: fmt.Sprint(i), Partitions: make([]event.ShareFetchPartition, c.partitions),
+		}
+		f.want(f.call(event.ConnID(100+i), req).(*event.ShareFetchReply).Code, c.want)
+	}
+}
+
 // A partition keeps its group's ID in memory after the session has closed.
 func TestSessions_GroupIDsCountAsMemory(t *testing.T) {
 	f, opened := newFixture(t), 0

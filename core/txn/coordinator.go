@@ -88,6 +88,7 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 
 // handleProducer serves a request that may change a transactional ID.
 func (c *Coordinator) handleProducer(call *coordinator.Call, id event.TransactionalID) {
+	c.runtime.ActFor(call)
 	t := c.txns[id]
 	if t != nil && t.prepared() { // the ID must not change until its markers are written (TX-3)
 		t.awaitMarkers(call)

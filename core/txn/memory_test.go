@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -26,5 +27,26 @@ func TestMemoryLimit_RefusesNewIDsUntilOthersExpire(t *testing.T) {
 	}
 	h.is("an existing ID", h.do(initAs(noProducer())), "&{NONE 100 1}")
 	h.Advance(120 * event.Second)
-	h.is("all memory is free", h.c.runtime.CanGrow(coordinatortest.MaxBytes), true)
+	h.is("all memory is free", h.c.runtime.CanGrow(new(coordinator.Account), coordinatortest.MaxBytes), true)
+}
+
+func TestKeyLimit_PrincipalLeavesRoom(t *testing.T) {
+	h := newHarness(t)
+	h.AddUsers()
+	before := len(h.c.txns)
+	h.c.cfg.maxIDs = before + 64
+	for _, c := range []struct {
+		principal string
+		total     int
+	}{{"hostile", 48}, {"tenant", 60}, {event.BrokerPrincipal, 64}} {
+		h.Principal = c.principal
+		for i := range 50 {
+			req := initAs(noProducer())
+			req.TransactionalID = fmt.Sprint(c.principal, i)
+			h.do(req)
+		}
+		_, keys := h.Runtime.Shortages()
+		h.is("IDs after those of "+c.principal, len(h.c.txns)-before, c.total)
+		h.is("refused principal", keys.Principal, c.principal)
+	}
 }

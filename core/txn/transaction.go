@@ -34,7 +34,7 @@ type transaction struct {
 	preparedAt      event.Time          // when the prepare record was written or loaded
 	unsent          []partition         // markers to send again
 	backoff         timer.Backoff
-	charged         int // bytes; see recharge
+	charged         coordinator.Account // see recharge
 }
 
 func (c *Coordinator) newTransaction(id event.TransactionalID) *transaction {
@@ -46,7 +46,7 @@ const transactionBytes = 512
 
 // recharge updates the transaction's charge against the memory limit.
 func (t *transaction) recharge() {
-	t.runtime.Charge(&t.charged, transactionBytes+len(t.id)+t.partitions.footprint())
+	t.runtime.ChargeKey(&t.charged, transactionBytes+len(t.id)+t.partitions.footprint())
 }
 
 // lastEpoch is the highest epoch that a producer gets (TX-4).
@@ -147,7 +147,7 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 
 // initFirstProducer is initProducer for a transactional ID that does not exist yet.
 func (c *Coordinator) initFirstProducer(call *coordinator.Call, req *event.InitProducerID) {
-	if len(c.txns) >= c.cfg.maxIDs || !c.runtime.CanAddKey() {
+	if !c.runtime.CanAddKey(c.cfg.maxIDs) {
 		c.fail(call, event.CodePolicyViolation)
 		return
 	}

@@ -193,6 +193,7 @@ func (s *Server) reject(socket net.Conn, reason metrics.RejectReason, broker boo
 			"Check that only brokers can reach it", "client", client,
 			"limit", maxBrokerConns)
 	case reason == metrics.TooMany:
+		s.reportConnectionsFull()
 		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
 			"limit", s.clients.limit)
 	case reason == metrics.TooManyPerIP:

@@ -70,6 +70,7 @@ func limitDecompression(c *api.Config, budget config.MemoryBudget) {
 // limitMemory gives the core its shares of the budget. The read caches start empty, and governMemory sizes them.
 func limitMemory(c *broker.Config, from *config.Config) {
 	shards := int64(len(c.Shards))
+	c.Pools = from.PoolPolicy()
 	c.GroupBytes = from.Memory.Of(config.MemoryGroups) / shards
 	c.TransactionBytes = from.Memory.Of(config.MemoryTransactions) / shards
 	for i := range c.Shards {

@@ -36,6 +36,11 @@ func (c *connection) readLoop() error {
 			return err
 		}
 	}
+	leave, err := c.joinConnectionPool()
+	if err != nil {
+		return err
+	}
+	defer leave()
 	c.startMetering()
 	for {
 		taken, err := c.nextRequests()

@@ -44,40 +44,41 @@ type Server struct {
 	ctx    context.Context // done once the event loops have stopped
 	cancel context.CancelFunc
 
-	dirs          *logdirs.Set
-	broker        *broker.Broker // only for use after the loops have stopped
-	disk          diskloop.Loop
-	listeners     []*listener  // for clients
-	peerListener  *listener    // inter-broker listener; nil for a standalone broker
-	peers         *peers.Peers // outgoing connections to other brokers
-	objects       *objectstore.Executor
-	handshakes    handshakeSet
-	clients       *clients
-	ipLimits      *ipLimiter
-	converters    *converters
-	quotas        *quota.Limiter
-	policy        *acl.Policy // nil if ACLs are not enforced
-	schemas       SchemaValidator
-	clock         clock
-	counters      *metrics.Broker
-	groupLag      atomic.Pointer[metrics.GroupLag]
-	warnings      *rateLimitedLog
-	conditions    *condition.Table // local problems, for `cluster status`
-	stopping      atomic.Bool
-	closing       sync.RWMutex          // keeps DirSpace from racing with dirs.Close
-	loops         []*loop               // indexed by worker
-	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
-	state         *runState
-	apiConfig     api.Config     // of the client listeners
-	requestBudget *budget        // in-flight requests
-	receiveBudget *receiveBudget // partially received large requests
-	poolPolicy    fair.Policy
-	buffers       *memory.Pool
-	pressure      memoryPressure
-	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
-	peerAPIs      sync.Pool     // like apis, for the inter-broker listener
-	done          chan struct{} // closed after shutdown, once err is set
-	err           error
+	dirs             *logdirs.Set
+	broker           *broker.Broker // only for use after the loops have stopped
+	disk             diskloop.Loop
+	listeners        []*listener  // for clients
+	peerListener     *listener    // inter-broker listener; nil for a standalone broker
+	peers            *peers.Peers // outgoing connections to other brokers
+	objects          *objectstore.Executor
+	handshakes       handshakeSet
+	clients          *clients
+	connectionShares connectionShares
+	ipLimits         *ipLimiter
+	converters       *converters
+	quotas           *quota.Limiter
+	policy           *acl.Policy // nil if ACLs are not enforced
+	schemas          SchemaValidator
+	clock            clock
+	counters         *metrics.Broker
+	groupLag         atomic.Pointer[metrics.GroupLag]
+	warnings         *rateLimitedLog
+	conditions       *condition.Table // local problems, for `cluster status`
+	stopping         atomic.Bool
+	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
+	loops            []*loop               // indexed by worker
+	reshardQueue     atomic.Pointer[queue] // non-nil only while resharding
+	state            *runState
+	apiConfig        api.Config     // of the client listeners
+	requestBudget    *budget        // in-flight requests
+	receiveBudget    *receiveBudget // partially received large requests
+	poolPolicy       fair.Policy
+	buffers          *memory.Pool
+	pressure         memoryPressure
+	apis             sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
+	peerAPIs         sync.Pool     // like apis, for the inter-broker listener
+	done             chan struct{} // closed after shutdown, once err is set
+	err              error
 
 	accepting, served sync.WaitGroup
 }
@@ -224,6 +225,7 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 func (s *Server) createLoops(b *broker.Broker) {
 	workers := b.Workers()
 	s.clients, s.state = newClients(s.maxConnections(), len(workers), s.returnBuffers), newRunState(len(workers))
+	s.connectionShares.pool.Limit = int64(s.clients.limit)
 	s.clock = newClock() // shared, because workers exchange deadlines
 	s.counters = metrics.New(len(workers))
 	out := s.newOutbound()

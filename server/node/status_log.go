@@ -33,6 +33,7 @@ const maxNamePolls = 5
 func (s *Server) logStatusChanges() {
 	w := statusLogger{server: s, workers: make([]workerStatus, len(s.counters.Workers))}
 	var mirrors mirrorLogger
+	shortages := shortagePoller{}
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	began, ready, halted := time.Now(), s.Ready(), s.state.halt
@@ -61,6 +62,7 @@ func (s *Server) logStatusChanges() {
 			s.closeSlowReaders()
 			s.closeLongWaiters()
 			s.closeSlowUploads()
+			shortages.poll(s)
 		}
 	}
 }

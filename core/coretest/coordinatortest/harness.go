@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -17,6 +18,9 @@ const MaxBatch = 32 << 10
 
 // MaxBytes is the harness's memory limit.
 const MaxBytes = 16 << 20
+
+// Share is the part of each limit that a principal may hold, once AddUsers has been called.
+const Share = 75
 
 // Harness plays the router and the shard. Tests may change its exported fields between calls.
 type Harness struct {
@@ -28,6 +32,8 @@ type Harness struct {
 	Paused  bool           // shard requests wait for a later Advance
 	Failure event.Code     // the shard's response to every request; a write that times out is still appended
 	Sent    []event.Effect // requests to the relay and the metadata manager, until Respond
+
+	Principal string // the sender of the next calls
 
 	purged  int64
 	results []*Result
@@ -41,7 +47,8 @@ type Result struct{ Reply event.Body }
 func New(newState func(*coordinator.Partition) coordinator.State) *Harness {
 	h := &Harness{Image: metadata.New(event.UUID{1}), Runtime: coordinator.New(coordinator.Config{
 		Node: 1, Role: event.RoleGroups, Shards: 1, Topic: metadata.OffsetsTopic,
-		MaxBatch: MaxBatch, MaxBytes: MaxBytes, NewState: newState,
+		MaxBatch: MaxBatch, MaxBytes: MaxBytes, Pools: fair.Policy{Share: Share, StoredUsersOnly: true},
+		NewState: newState,
 	})}
 	h.Apply(&metadata.RegisterBrokerRecord{Broker: 1})
 	h.CreateTopic(metadata.OffsetsTopic, 1)
@@ -73,6 +80,13 @@ func (h *Harness) CreateTopic(name string, partitions int32) event.UUID {
 	return id
 }
 
+// AddUsers gives the cluster several users, so that Share applies.
+func (h *Harness) AddUsers() {
+	for _, user := range []string{"a", "b"} {
+		h.Apply(&metadata.CredentialRecord{User: user, Mechanism: event.ScramSHA256})
+	}
+}
+
 // Reload starts a new leader epoch and gives the runtime a millisecond to load the log.
 func (h *Harness) Reload() {
 	id := h.Image.TopicNamed(metadata.OffsetsTopic).ID
@@ -84,7 +98,9 @@ func (h *Harness) Reload() {
 func (h *Harness) Call(req event.Rejectable) *Result {
 	r := &Result{}
 	h.results = append(h.results, r)
-	h.step(event.KindMessage, event.RequestID{}, &event.CoordinatorCall{Index: len(h.results) - 1, Request: req})
+	h.step(event.KindMessage, event.RequestID{}, &event.CoordinatorCall{
+		Index: len(h.results) - 1, Request: req, Principal: h.Principal,
+	})
 	return r
 }
 

@@ -154,13 +154,11 @@ func limited(h handler) handler {
 // updating commits the changes that h makes. It calls h again after a conflict.
 func updating(h handler) handler {
 	return func(c *call) (any, error) {
-		result, err := c.registry.store.update(c.Context(), func(st *state) (any, []change, error) {
+		result, err := c.registry.store.update(c.Context(), c.Caller.Principal, func(st *state) (any, []change, error) {
 			c.st, c.changes = st, nil
 			result, err := h(c)
-			if limit := c.registry.config.MemoryBytes / 2; err == nil && len(c.changes) > 0 && st.bytes >= limit &&
-				c.Method != http.MethodDelete {
-				err = errorf(codeNotPermitted, "The registry has reached its limit of %d bytes: delete subjects "+
-					"permanently, or raise memory.max.bytes.", limit)
+			if err == nil && len(c.changes) > 0 && c.Method != http.MethodDelete {
+				err = c.checkCapacity()
 			}
 			return result, c.changes, err
 		})

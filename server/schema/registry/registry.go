@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/schema"
@@ -35,7 +36,11 @@ type Config struct {
 	Voters int
 	// MemoryBytes is divided equally between stored and compiled schemas.
 	MemoryBytes int64
-	Log         *slog.Logger
+	// Share returns the part of the stored schemas that one principal may hold, and Shortage is told of each refusal.
+	// Both may be nil.
+	Share    func() fair.Share
+	Shortage func(pool string, s fair.Shortage)
+	Log      *slog.Logger
 }
 
 // Registry is safe for concurrent use.

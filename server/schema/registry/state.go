@@ -66,9 +66,9 @@ type use struct {
 	version
 }
 
-// location is a record's key, offset and size in bytes.
+// location is a record's key, offset and size in bytes, and the digest of its writer.
 type location struct {
-	key          string
+	key, writer  string
 	offset, size int64
 }
 
@@ -83,9 +83,10 @@ type state struct {
 	live     map[entry]location
 	garbage  map[string]int64 // offsets by key, of the records that need a tombstone
 
-	ids   map[schema.GUID]int32
-	uses  map[int32][]use
-	bytes int64
+	ids     map[schema.GUID]int32
+	uses    map[int32][]use
+	bytes   int64
+	bytesBy map[string]int64 // by the digest of the last writer
 }
 
 func newState() *state {
@@ -112,7 +113,9 @@ func (s *state) index() *state {
 			s.uses[v.ID] = append(s.uses[v.ID], use{name, v})
 		}
 	}
+	s.bytesBy = map[string]int64{}
 	for _, at := range s.live {
+		s.bytesBy[at.writer] += at.size
 		s.bytes += at.size
 	}
 	return s
@@ -145,7 +148,7 @@ func (s *state) apply(offset int64, key, value []byte) (write string, err error)
 		if err := s.set(k.entry, value); err != nil {
 			return "", err
 		}
-		s.live[k.entry] = location{string(key), offset, int64(len(key) + len(value))}
+		s.live[k.entry] = location{string(key), writerOf(k.Write), offset, int64(len(key) + len(value))}
 	}
 	if exists {
 		s.garbage[old.key] = old.offset

@@ -196,7 +196,10 @@ func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int
 }
 
 // update calls decide with the latest state, and appends its changes. If another write comes first, it starts again.
-func (s *store) update(ctx context.Context, decide func(*state) (result any, _ []change, _ error)) (any, error) {
+// The changed entries count against principal.
+func (s *store) update(
+	ctx context.Context, principal string, decide func(*state) (result any, _ []change, _ error),
+) (any, error) {
 	if err := s.writing.acquire(ctx); err != nil {
 		return nil, unavailable(err)
 	}
@@ -218,7 +221,7 @@ func (s *store) update(ctx context.Context, decide func(*state) (result any, _ [
 			return nil, errorf(codeNotPermitted, "The registry is a read-only mirror: change the schema at its source.")
 		}
 		s.attempts++
-		write := fmt.Sprint(s.process, "-", s.attempts)
+		write := fmt.Sprint(s.process, "-", s.attempts, writerSeparator, writerDigest(principal))
 		results[write] = result
 		err = s.append(ctx, st, changes, write)
 		if _, final := errors.AsType[*apiError](err); final {

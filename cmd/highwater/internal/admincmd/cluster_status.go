@@ -40,6 +40,7 @@ scripts:
   partitions-under-min-isr      too few replicas are in sync: acks=all is rejected and consumers see no new records
   partitions-recovering         not all replicas have caught up since an unclean leader election
   partitions-under-replicated   partitions have replicas that are out of sync
+  pool-full                     a client is refused, because a pool of memory, connections or groups is full
   dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
   remote-storage-failing       tiered storage cannot upload, delete or read objects
   voter-lagging                 a voter has not caught up with the metadata log for 5s

@@ -1,0 +1,100 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
+	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/metrics"
+)
+
+var poolFull = condition.Kind{ID: "pool-full", Remedy: "Stop the client that holds the pool, or delete its unused " +
+	"groups or subjects. If the load is intended, raise " + config.MemoryMax + ", " + fair.ShareConfig + " or the " +
+	"pool's own limit: see docs/operating/quotas.md."}
+
+// PrincipalShare returns the part of a pool that one principal may hold.
+func (s *Server) PrincipalShare() fair.Share {
+	if image := s.Image(); image != nil {
+		return s.poolPolicy.At(image)
+	}
+	return s.poolPolicy.Share
+}
+
+// ReportShortage makes `cluster status` report that the named pool has no room for a principal.
+func (s *Server) ReportShortage(pool string, shortage fair.Shortage) {
+	s.conditions.Report(poolFull, pool, fmt.Sprintf("no room for %.100s, which holds %d; %d of %d are in use",
+		cmp.Or(shortage.Principal, "a client"), shortage.Held, shortage.Used, shortage.Limit))
+}
+
+// shortagePoller reports the shortages of the pools that do not report their own. It holds the last count of each.
+type shortagePoller map[polledPool]uint64
+
+type polledPool struct {
+	name   string
+	worker int
+}
+
+func (seen shortagePoller) poll(s *Server) {
+	check := func(pool polledPool, shortage fair.Shortage) {
+		if shortage.Lasts || shortage.Count != seen[pool] {
+			seen[pool] = shortage.Count
+			s.ReportShortage(pool.name, shortage)
+		}
+	}
+	check(polledPool{name: "bytes of requests being received"}, s.receiveBudget.shortage())
+	check(polledPool{name: "bytes of requests being processed"}, s.requestBudget.shortage())
+	for worker, counters := range s.counters.Workers {
+		for pool, shortage := range counters.Read().Shortages {
+			check(polledPool{broker.Pool(pool).String(), worker}, shortage)
+		}
+	}
+}
+
+// principalName returns the principal that the connection's use of a pool counts against, or "" for a broker.
+func (c *connection) principalName() string {
+	if c.identity == nil {
+		return ""
+	}
+	return c.identity.Principal
+}
+
+// connectionShares counts the identified client connections of each principal.
+type connectionShares struct {
+	mu   sync.Mutex
+	pool fair.Pool
+}
+
+const connectionPool = "connections"
+
+// joinConnectionPool counts an identified connection against its principal's share of max.connections. Unless it fails,
+// the caller must call leave when the connection ends.
+func (c *connection) joinConnectionPool() (leave func(), err error) {
+	s, principal := c.server, c.principalName()
+	if principal == "" || principal == event.BrokerPrincipal {
+		return func() {}, nil
+	}
+	shares := &s.connectionShares
+	shares.mu.Lock()
+	defer shares.mu.Unlock()
+	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
+		s.ReportShortage(connectionPool, shares.pool.Shortage)
+		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf("%s has %d connections, which is its share of %s "+
+			"(%s)", principal, shares.pool.Held(principal), config.MaxConns, fair.ShareConfig)}
+	}
+	shares.pool.Add(principal, 1)
+	return func() {
+		shares.mu.Lock()
+		defer shares.mu.Unlock()
+		shares.pool.Add(principal, -1)
+	}, nil
+}
+
+// reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.
+func (s *Server) reportConnectionsFull() {
+	s.conditions.Report(poolFull, connectionPool, fmt.Sprintf("all %d are in use (%s)", s.clients.limit, config.MaxConns))
+}
