@@ -53,6 +53,9 @@ const (
 	connectionMemory = 128 << 10
 )
 
+// MinMemory returns the smallest budget of a broker with the given number of shards, in bytes.
+func MinMemory(shards int) int64 { return baseMemory + int64(shards)*shardMemory }
+
 // MaxShards returns how many shards fit in the budget.
 func (b MemoryBudget) MaxShards() int { return int(max(b-baseMemory, 0) / shardMemory) }
 
@@ -60,7 +63,7 @@ func (b MemoryBudget) MaxShards() int { return int(max(b-baseMemory, 0) / shardM
 // too small for the shards, or for the limits that were set.
 func (c *Config) FitMemory(shards int) error {
 	n, cleanerBuffer := int64(shards), c.Int64(metadata.CleanerBuffer)
-	needed, causes := baseMemory+n*shardMemory, []string{fmt.Sprintf("%s (%d)", Shards, shards)}
+	needed, causes := MinMemory(shards), []string{fmt.Sprintf("%s (%d)", Shards, shards)}
 	for _, limit := range []struct {
 		key          string
 		value        *int64

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/platform"
 )
 
@@ -48,6 +49,9 @@ the broker ID. Flags after -- are passed to every broker.
 
 Brokers serve clients on consecutive ports starting at --port. Inter-broker ports are 100 higher,
 and ports for metrics and health checks are 200 higher. All listeners bind to 127.0.0.1.
+
+The brokers share a memory budget of 1.5 GiB, or a quarter of the host's memory if that is less, but
+each gets at least 256 MiB. HIGHWATER_MEMORY_MAX_BYTES sets the budget of each broker instead.
 
 Ctrl-C shuts all brokers down cleanly; a second Ctrl-C exits immediately. Data is kept for the next
 run. A broker that exits stays down, so that you can observe failover, unless --restart is set.`,
@@ -96,12 +100,13 @@ func (c *cluster) run(cmd *cobra.Command) error {
 		}
 	}
 	out := &lineWriter{w: cmd.ErrOrStderr()}
+	env := c.brokerEnv(os.Environ(), config.AvailableMemory())
 	nodes := make([]*brokerProcess, c.nodes)
 	var running sync.WaitGroup
 	for i := range nodes {
 		nodes[i] = &brokerProcess{
 			id: i + 1, binary: binary, args: c.brokerArgs(i + 1), http: c.address(httpPortOffset, i+1), out: out,
-			exited: make(chan struct{}),
+			env: env, exited: make(chan struct{}),
 		}
 		running.Go(func() { nodes[i].run(cmd.Context(), c.restart) })
 	}

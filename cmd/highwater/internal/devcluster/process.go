@@ -24,6 +24,7 @@ type brokerProcess struct {
 	id     int
 	binary string
 	args   []string
+	env    []string
 	http   string // address of its health endpoints
 	out    *lineWriter
 	exited chan struct{} // closed when run returns
@@ -67,6 +68,7 @@ func (n *brokerProcess) runOnce(ctx context.Context) error {
 	log := &prefixWriter{to: n.out, prefix: fmt.Appendf(nil, "%d | ", n.id)}
 	defer log.flush()
 	cmd := exec.CommandContext(ctx, n.binary, n.args...)
+	cmd.Env = n.env
 	cmd.Stderr = log // stdout carries only the single-broker banner and is discarded
 	cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGTERM)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
