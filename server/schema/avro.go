@@ -25,8 +25,12 @@ type avroType struct {
 	name     string
 	size     int64       // bytes of a fixed, or symbols of an enum
 	children []*avroType // fields, branches, or the element type
-	fields   []string
+	fields   []string    // names of the fields, or the symbols of an enum
+	digits   int         // that a decimal can have beyond those in its bytes
 }
+
+// maxDecimalScale is the largest scale that the library accepts in the payload of a big-decimal.
+const maxDecimalScale = 1 << 16
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
@@ -86,6 +90,7 @@ func (named avroNames) declare(n *avro.SchemaNode) {
 		named[name] = &avroType{kind: n.Type, name: name, size: int64(n.Size)}
 		if n.Type == "enum" {
 			named[name].size = int64(len(n.Symbols))
+			named[name].fields = n.Symbols
 		}
 	}
 	for _, child := range avroChildren(n) {
@@ -101,6 +106,12 @@ func (named avroNames) link(n *avro.SchemaNode, namespace string) *avroType {
 	} else if len(children) == 0 && !slices.Contains(avroPrimitives, n.Type) {
 		name, _ := avroName(n.Type, namespace)
 		return cmp.Or(named[name], named[n.Type], t)
+	}
+	switch n.LogicalType {
+	case "decimal":
+		t.digits = max(n.Scale, 0)
+	case "big-decimal":
+		t.digits = maxDecimalScale
 	}
 	for _, f := range n.Fields {
 		t.fields = append(t.fields, f.Name)
@@ -204,13 +215,14 @@ func (s *avroSchema) reads(writer format) error {
 
 func (s *avroSchema) recordName(Payload) string { return s.root.name }
 
-func (s *avroSchema) validate(p Payload) error { return s.scan(p.Data, 10_000+16*len(p.Data)) }
+func (s *avroSchema) validate(p Payload) error { return s.scan(p.Data, 10_000+16*len(p.Data), nil) }
 
-func (s *avroSchema) scan(data []byte, maxValues int) error {
+func (s *avroSchema) scan(data []byte, maxValues int, memory *allowance) error {
 	if s.root.kind == "bytes" { // serializers write these without a length
+		chargeString(memory, data)
 		return nil
 	}
-	r := avroScanner{data: data, steps: steps(maxValues)}
+	r := avroScanner{data: data, steps: steps(maxValues), memory: memory}
 	r.value(s.root, 0)
 	if r.err == nil && len(r.data) > 0 {
 		return fmt.Errorf("%d bytes follow the value", len(r.data))
@@ -218,12 +230,13 @@ func (s *avroSchema) scan(data []byte, maxValues int) error {
 	return r.err
 }
 
-func (s *avroSchema) decode(p Payload) ([]byte, error) {
+func (s *avroSchema) decode(p Payload, memory *allowance) ([]byte, error) {
+	memory.charge(int64(len(p.Data)))
+	if err := s.scan(p.Data, maxDecodedValues, memory); err != nil {
+		return nil, err
+	}
 	if s.root.kind == "bytes" {
 		return s.parsed.EncodeJSON(p.Data)
-	}
-	if err := s.scan(p.Data, maxDecodedValues); err != nil {
-		return nil, err
 	}
 	var v any
 	if _, err := s.parsed.Decode(p.Data, &v, avro.TaggedUnions()); err != nil {
@@ -234,9 +247,10 @@ func (s *avroSchema) decode(p Payload) ([]byte, error) {
 
 // avroScanner checks Avro's binary encoding. After the first error, all reads return zero.
 type avroScanner struct {
-	data  []byte
-	steps steps
-	err   error
+	data   []byte
+	steps  steps
+	memory *allowance // charged for decoding the values; nil during validation
+	err    error
 }
 
 func (r *avroScanner) fail(format string, args ...any) {
@@ -271,7 +285,9 @@ func (r *avroScanner) take(n int64) (b []byte) {
 func (r *avroScanner) bytes() []byte { return r.take(r.long("length", 0, math.MaxInt32)) }
 
 func (r *avroScanner) text() {
-	if !utf8.Valid(r.bytes()) {
+	text := r.bytes()
+	chargeString(r.memory, text)
+	if !utf8.Valid(text) {
 		r.fail("string is not UTF-8")
 	}
 }
@@ -281,6 +297,8 @@ func (r *avroScanner) value(t *avroType, depth int) {
 	if depth > MaxDepth {
 		panic(errTooDeep)
 	}
+	r.memory.charge(valueBytes)
+	r.memory.chargeText(t.digits)
 	switch t.kind {
 	case "null":
 	case "boolean":
@@ -296,17 +314,24 @@ func (r *avroScanner) value(t *avroType, depth int) {
 	case "double":
 		r.take(8)
 	case "fixed":
-		r.take(t.size)
+		chargeString(r.memory, r.take(t.size))
 	case "bytes":
-		r.bytes()
+		chargeString(r.memory, r.bytes())
 	case "string":
 		r.text()
 	case "enum":
-		r.long("enum index", 0, t.size-1)
-	case "array", "map":
+		if i := r.long("enum index", 0, t.size-1); r.err == nil {
+			chargeString(r.memory, t.fields[i])
+		}
+	case "array":
+		r.blocks(t, depth+1)
+	case "map":
+		r.memory.charge(objectBytes)
 		r.blocks(t, depth+1)
 	case "record", "error":
+		r.memory.charge(objectBytes)
 		for i := 0; i < len(t.children) && r.err == nil; i++ {
+			chargeString(r.memory, t.fields[i])
 			r.value(t.children[i], depth+1)
 			if r.err != nil {
 				r.err = fmt.Errorf("field %.100s: %w", t.fields[i], r.err)
@@ -314,6 +339,10 @@ func (r *avroScanner) value(t *avroType, depth int) {
 		}
 	default:
 		if i := r.long("union index", 0, int64(len(t.children)-1)); r.err == nil {
+			if t.children[i].kind != "null" { // other branches are decoded as a map from their name
+				r.memory.charge(objectBytes)
+				chargeString(r.memory, t.children[i].name)
+			}
 			r.value(t.children[i], depth)
 		}
 	}

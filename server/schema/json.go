@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -175,40 +176,91 @@ func (s *jsonSchema) compilePattern(text string) (jsonschema.Regexp, error) {
 		return nil, fmt.Errorf("pattern exceeds %d bytes", maxPatternBytes)
 	}
 	if tree, err := syntax.Parse(text, syntax.Perl); err == nil {
-		program, err := syntax.Compile(tree.Simplify())
-		if err != nil {
-			return nil, err
+		size, ranges := measurePattern(tree)
+		s.steps.spend(size + ranges/4) // a step stands for 32 bytes, and a range takes 8
+		source := text
+		if size*ranges > maxCopiedRanges {
+			source = "()" + text
 		}
-		s.steps.spend(len(program.Inst))
-		re, err := regexp.Compile(text)
-		return &linearPattern{Regexp: re, size: len(program.Inst), steps: &s.steps}, err
+		re, err := regexp.Compile(source)
+		return &linearPattern{Regexp: re, text: text, size: size, steps: &s.steps}, err
 	}
+	s.steps.spend(len(text))
 	re, err := regexp2.Compile(text, regexp2.ECMAScript)
 	if err != nil {
 		return nil, err
 	}
 	re.MatchTimeout = time.Second
-	return &backtrackingPattern{Regexp: re, steps: &s.steps}, nil
+	return &backtrackingPattern{Regexp: re, repeats: requiredRepeats(text), steps: &s.steps}, nil
+}
+
+var minimumCount = regexp.MustCompile(`(\)?)\{(\d+)`)
+
+// requiredRepeats bounds the iterations that a pattern can require without consuming text, up to maxSteps. The minimum
+// counts of groups multiply, because the groups may be nested.
+func requiredRepeats(pattern string) int {
+	groups, largest := 1, 1
+	for _, match := range minimumCount.FindAllStringSubmatch(pattern, -1) {
+		count, _ := strconv.Atoi(match[2]) // the result saturates
+		count = min(max(count, 1), maxSteps)
+		if match[1] == "" {
+			largest = max(largest, count)
+		} else {
+			groups = min(groups*count, maxSteps)
+		}
+	}
+	return min(groups*largest, maxSteps)
+}
+
+// maxCopiedRanges limits the size of a pattern times its character ranges. For a pattern that starts with ^, package
+// regexp builds a faster matcher with a copy of the ranges in each instruction. A leading empty group prevents that.
+const maxCopiedRanges = 1024
+
+// measurePattern estimates the instructions of a pattern without expanding its repetitions, and counts the ranges of
+// its character classes. The parser has already rejected sizes that could overflow.
+func measurePattern(re *syntax.Regexp) (size, ranges int) {
+	for _, sub := range re.Sub {
+		subSize, subRanges := measurePattern(sub)
+		size += subSize
+		ranges += subRanges
+	}
+	switch re.Op {
+	case syntax.OpLiteral:
+		return len(re.Rune), 0
+	case syntax.OpCharClass:
+		return 1, len(re.Rune) / 2
+	case syntax.OpConcat:
+		return size, ranges
+	case syntax.OpRepeat:
+		return size*max(re.Min, re.Max, 1) + max(re.Max-re.Min, 0), ranges
+	}
+	return size + max(len(re.Sub), 1), ranges
 }
 
 // linearPattern pays for its worst case in advance, because a match cannot be interrupted.
 type linearPattern struct {
 	*regexp.Regexp
-	size  int // instructions
+	text  string // as written in the schema
+	size  int    // instructions
 	steps *steps
 }
+
+func (p *linearPattern) String() string { return p.text }
 
 func (p *linearPattern) MatchString(text string) bool {
 	p.steps.spend(p.size * len(text) / 2048)
 	return p.Regexp.MatchString(text)
 }
 
+// backtrackingPattern pays in advance for its stack, which grows with each iteration, and afterwards for its time.
 type backtrackingPattern struct {
 	*regexp2.Regexp
-	steps *steps
+	repeats int // see requiredRepeats
+	steps   *steps
 }
 
 func (p *backtrackingPattern) MatchString(text string) bool {
+	p.steps.spend(len(p.String()) * (len(text) + p.repeats) / 16)
 	began := time.Now()
 	matched, err := p.Regexp.MatchString(text)
 	if err != nil {
@@ -221,14 +273,34 @@ func (p *backtrackingPattern) MatchString(text string) bool {
 func (s *jsonSchema) canonical() any            { return s.document }
 func (s *jsonSchema) recordName(Payload) string { return s.root.Title }
 
-func (s *jsonSchema) decode(p Payload) ([]byte, error) { return p.Data, nil }
+func (s *jsonSchema) decode(p Payload, memory *allowance) ([]byte, error) {
+	memory.charge(int64(len(p.Data)))
+	return p.Data, nil
+}
 
 func (s *jsonSchema) validate(p Payload) error {
 	v, err := parseJSON(p.Data)
 	if err != nil {
 		return err
 	}
-	return s.validateValue(s.root, v, new(steps(min(50_000+50*len(p.Data), maxSteps))))
+	err = s.validateWithin(v, cheapSteps)
+	if !errors.Is(err, errTooComplex) {
+		return err
+	}
+	expensiveValidations <- struct{}{}
+	defer func() { <-expensiveValidations }()
+	return s.validateWithin(v, steps(min(50_000+50*len(p.Data), maxSteps)))
+}
+
+// cheapSteps is the work that any number of validations may do at once. The library keeps an error for each step that
+// fails, so memory grows with the work. A validation that needs more starts again when it is its turn.
+const cheapSteps = 10_000
+
+var expensiveValidations = make(chan struct{}, 1)
+
+func (s *jsonSchema) validateWithin(v any, work steps) (err error) {
+	defer recoverError(&err)
+	return s.validateValue(s.root, v, &work)
 }
 
 // validateValue returns the first reason why v is not valid for sub, a subschema of s.

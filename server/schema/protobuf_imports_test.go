@@ -50,7 +50,7 @@ func TestGoogleTypes_Decode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := s.Decode(payload)
+	text, err := s.Decode(payload, MaxDecodeBytes)
 	const want = `{"at":{"month":7,"utc_offset":"60s"},"took":"5s"}`
 	if got := strings.ReplaceAll(string(text), " ", ""); err != nil || got != want {
 		t.Errorf("got %s (%v), want %s", got, err, want)

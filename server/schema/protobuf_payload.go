@@ -8,7 +8,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
@@ -62,45 +61,43 @@ func (s *protobufSchema) validate(p Payload) error {
 	if err != nil {
 		return err
 	}
-	return scanMessage(m, data, 0, new(steps(2*len(data))))
+	return scanMessage(m, data, 0, &protobufScan{steps: new(steps(2 * len(data)))})
 }
 
-func (s *protobufSchema) decode(p Payload) ([]byte, error) {
+func (s *protobufSchema) decode(p Payload, memory *allowance) ([]byte, error) {
 	m, data, err := s.message(p)
 	if err != nil {
 		return nil, err
 	}
-	if err := scanMessage(m, data, 0, new(steps(maxDecodedValues))); err != nil {
+	d := &protobufDecoder{Types: dynamicpb.NewTypes(&s.files), memory: memory, values: maxDecodedValues}
+	v, err := d.unmarshal(m, data, 0)
+	if err != nil {
 		return nil, err
 	}
-	v := dynamicpb.NewMessage(m)
-	if err := proto.Unmarshal(data, v); err != nil {
-		return nil, err
-	}
-	return protojson.MarshalOptions{UseProtoNames: true, Resolver: &anyTypes{dynamicpb.NewTypes(&s.files), MaxDepth}}.
-		Marshal(v)
+	return protojson.MarshalOptions{UseProtoNames: true, Resolver: d}.Marshal(v)
 }
 
-// anyTypes limits the number of Any values that are expanded, because scanMessage does not see their nesting.
-type anyTypes struct {
-	*dynamicpb.Types
-	steps steps
+// protobufScan holds the limits of one scan.
+type protobufScan struct {
+	steps  *steps
+	memory *allowance // charged for building the message; nil during validation
 }
 
-func (t *anyTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	t.steps.spend(1)
-	return t.Types.FindMessageByURL(url)
+// visit accounts for one value.
+func (s *protobufScan) visit() {
+	s.steps.spend(1)
+	s.memory.charge(valueBytes)
 }
 
 // scanMessage validates without building the message. Unlike proto.Unmarshal, it rejects a known field with the wrong
 // wire type.
-func scanMessage(m protoreflect.MessageDescriptor, data []byte, depth int, work *steps) error {
+func scanMessage(m protoreflect.MessageDescriptor, data []byte, depth int, work *protobufScan) error {
 	if depth > MaxDepth {
 		panic(errTooDeep)
 	}
 	present := map[protowire.Number]bool{}
 	for len(data) > 0 {
-		work.spend(1)
+		work.visit()
 		number, wire, n := protowire.ConsumeField(data)
 		if n < 0 || number > protowire.MaxValidNumber {
 			return fmt.Errorf("message %s is truncated or malformed", m.FullName())
@@ -124,7 +121,7 @@ func scanMessage(m protoreflect.MessageDescriptor, data []byte, depth int, work 
 	return nil
 }
 
-func scanField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte, depth int, work *steps) error {
+func scanField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte, depth int, work *protobufScan) error {
 	switch wire {
 	case protowire.BytesType:
 		data, _ = protowire.ConsumeBytes(data)
@@ -134,7 +131,7 @@ func scanField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte,
 	switch want, _ := encodingOf(f); {
 	case wire == protowire.BytesType && f.IsList() && packable(f):
 		for len(data) > 0 {
-			work.spend(1)
+			work.visit()
 			n := protowire.ConsumeFieldValue(f.Number(), want, data)
 			if n < 0 {
 				return protowire.ParseError(n)
@@ -144,6 +141,7 @@ func scanField(f protoreflect.FieldDescriptor, wire protowire.Type, data []byte,
 	case wire != want:
 		return fmt.Errorf("wire type %d is not valid for %s", wire, f.Kind())
 	case f.Message() != nil:
+		work.memory.charge(objectBytes)
 		return scanMessage(f.Message(), data, depth+1, work)
 	case f.Kind() == protoreflect.StringKind && f.Syntax() != protoreflect.Proto2 && !utf8.Valid(data):
 		return errors.New("string is not UTF-8")

@@ -76,7 +76,7 @@ type format interface {
 	reads(writer format) error
 	recordName(Payload) string
 	validate(Payload) error
-	decode(Payload) ([]byte, error)
+	decode(Payload, *allowance) ([]byte, error)
 }
 
 // source is a schema's text and the name under which it is referenced.
@@ -202,10 +202,11 @@ func (s *Schema) Validate(p Payload) (err error) {
 	return s.format.validate(p)
 }
 
-// Decode returns p as one line of JSON.
-func (s *Schema) Decode(p Payload) (_ []byte, err error) {
+// Decode returns p as one line of JSON. It fails, before it allocates them, if the values and their JSON would take
+// more than about limit bytes of memory.
+func (s *Schema) Decode(p Payload, limit int64) (_ []byte, err error) {
 	defer recoverError(&err)
-	text, err := s.format.decode(p)
+	text, err := s.format.decode(p, &allowance{limit})
 	if err != nil {
 		return nil, err
 	}
@@ -219,6 +220,9 @@ func (s *Schema) Decode(p Payload) (_ []byte, err error) {
 func recoverError(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("%v", p)
+		if cause, ok := p.(error); ok {
+			*err = cause
+		}
 	}
 }
 

@@ -212,7 +212,7 @@ func TestPayloads(t *testing.T) {
 	for _, c := range payloads {
 		s, p := mustCompile(t, c[0], c[1]), Payload{Data: []byte(c[2])}
 		expect(t, fmt.Sprintf("%q", c), s.Validate(p), c[4])
-		if got, err := s.Decode(p); c[3] != "" && string(got) != c[3] {
+		if got, err := s.Decode(p, MaxDecodeBytes); c[3] != "" && string(got) != c[3] {
 			t.Errorf("%q: decoded %s, %v", c, got, err)
 		}
 	}
@@ -227,7 +227,7 @@ func FuzzSchema(f *testing.F) {
 		s, err := compileWith(kind, text)
 		report := fmt.Sprint(err)
 		if err == nil {
-			_, err = s.Decode(Payload{Data: data})
+			_, err = s.Decode(Payload{Data: data}, MaxDecodeBytes)
 			report = fmt.Sprint(err, s.Validate(Payload{Data: data}), s.Reads(s))
 		}
 		if strings.Contains(report, "runtime error: ") {

@@ -102,7 +102,7 @@ func (c *Cursor) walk(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 		if b.Control() {
 			p.AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions, contains)
 		} else if b.Count() > 0 && !slices.ContainsFunc(p.AbortedTransactions, contains) {
-			if err := c.walkBatch(b, visit); err != nil {
+			if err := c.walkBatch(ctx, b, visit); err != nil {
 				return err
 			}
 		}
@@ -118,10 +118,14 @@ var (
 	codecs    = sync.Pool{New: func() any { return kafka.NewRecompressor() }}
 )
 
-func (c *Cursor) walkBatch(b record.Batch, visit func(Record) bool) (err error) {
+func (c *Cursor) walkBatch(ctx context.Context, b record.Batch, visit func(Record) bool) (err error) {
 	records := b.Records()
 	if b.Codec() != record.CodecNone {
-		inflating <- struct{}{}
+		select {
+		case inflating <- struct{}{}:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 		defer func() { <-inflating }()
 		codec := codecs.Get().(*kafka.Recompressor)
 		defer codecs.Put(codec)

@@ -190,10 +190,10 @@ func (b *browser) readFirst(ctx context.Context, s span, n int) (found []message
 		if len(found) == n || b.page.Scanned == limit {
 			return false
 		}
-		found = b.appendMatch(found, s.partition, r)
-		return true
+		found = b.appendMatch(ctx, found, s.partition, r)
+		return ctx.Err() == nil
 	})
-	return found, span{s.partition, s.low, c.Offset}, err
+	return found, span{s.partition, s.low, c.Offset}, cmp.Or(err, ctx.Err())
 }
 
 // readLast is readFirst for the end of s.
@@ -207,13 +207,13 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 		first := max(s.low, s.high-width)
 		c, low := logs.Cursor{Topic: b.topic, Partition: s.partition, Offset: first}, first
 		err = c.Scan(ctx, b.request.Kafka(), s.high, maxBytes, func(r logs.Record) bool {
-			found = b.appendMatch(found, s.partition, r)
+			found = b.appendMatch(ctx, found, s.partition, r)
 			if len(found) > n {
 				low, found = found[0].Offset+1, found[1:]
 			}
-			return true
+			return ctx.Err() == nil
 		})
-		switch {
+		switch err = cmp.Or(err, ctx.Err()); {
 		case err != nil:
 			return nil, s, err
 		case c.Offset < s.high && c.End < s.high: // an open transaction
@@ -228,10 +228,11 @@ func (b *browser) readLast(ctx context.Context, s span, n int) (found []message,
 	}
 }
 
-func (b *browser) appendMatch(found []message, partition int32, r logs.Record) []message {
+func (b *browser) appendMatch(ctx context.Context, found []message, partition int32, r logs.Record) []message {
 	b.page.Scanned++
 	m := message{Partition: partition, Offset: r.Offset, Timestamp: r.Timestamp}
-	key, value := b.decode(&m.Key, r, r.Key, schema.KeyHeader), b.decode(&m.Value, r, r.Value, schema.ValueHeader)
+	key := b.decode(ctx, &m.Key, r, r.Key, schema.KeyHeader)
+	value := b.decode(ctx, &m.Value, r, r.Value, schema.ValueHeader)
 	matches := func(data []byte) bool { return len(b.filter) == 0 || bytes.Contains(bytes.ToLower(data), b.filter) }
 	matched := matches(key) || matches(value)
 	for name, data := range r.Headers() {
@@ -249,7 +250,7 @@ func (b *browser) appendMatch(found []message, partition int32, r logs.Record) [
 }
 
 // decode describes data in f, and returns the form to search and show.
-func (b *browser) decode(f *field, r logs.Record, data []byte, schemaHeader string) []byte {
+func (b *browser) decode(ctx context.Context, f *field, r logs.Record, data []byte, schemaHeader string) []byte {
 	f.Bytes = len(data)
 	if b.console.Decode == nil {
 		return data
@@ -260,7 +261,7 @@ func (b *browser) decode(f *field, r logs.Record, data []byte, schemaHeader stri
 			header = value
 		}
 	}
-	if decoded, id, ok := b.console.Decode(b.request, data, header); ok {
+	if decoded, id, ok := b.console.Decode(ctx, b.request, data, header); ok {
 		data, f.Schema = decoded, &id
 	}
 	return data

@@ -35,7 +35,7 @@ type Options struct {
 	LagInterval time.Duration
 	// Decode, if not nil, converts a key or value that has a registered schema to JSON. header is the value of the
 	// record header that names the schema, or nil.
-	Decode func(r *gateway.Request, data, header []byte) (json []byte, schemaID int32, ok bool)
+	Decode func(ctx context.Context, r *gateway.Request, data, header []byte) (json []byte, schemaID int32, ok bool)
 }
 
 type console struct {

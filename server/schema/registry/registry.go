@@ -7,6 +7,8 @@ package registry
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -33,7 +35,7 @@ type Config struct {
 	Done <-chan struct{}
 	// Voters is the configured size of the metadata quorum.
 	Voters int
-	// MemoryBytes is divided equally between stored and compiled schemas.
+	// MemoryBytes is divided equally between stored and compiled schemas. It also limits the decoding of a record.
 	MemoryBytes int64
 	Log         *slog.Logger
 }
@@ -111,4 +113,35 @@ func (g *Registry) compile(st *state, stored *storedSchema) (*schema.Schema, err
 	}
 	g.compiled.Store(stored, s)
 	return s, nil
+}
+
+// memoryPerSchemaByte is how much of Config.MemoryBytes a byte of a new schema requires. Compiling briefly takes
+// far more memory than the text or the result.
+const memoryPerSchemaByte = 32
+
+var errCompileMemory = errors.New("the schema and its references are too large for memory.max.bytes")
+
+// compileWithin compiles a schema that a client has sent, unless it is too large for a registry with the given memory.
+func compileWithin(d schema.Definition, resolve schema.Resolver, memory int64) (*schema.Schema, error) {
+	limit, size := memory/memoryPerSchemaByte, int64(0)
+	charge := func(d schema.Definition) error {
+		size += int64(len(d.Text))
+		switch {
+		case size > schema.MaxBytes:
+			return schema.ErrTooLarge
+		case size > limit:
+			return fmt.Errorf("%w, which allows %d bytes: raise it", errCompileMemory, limit)
+		}
+		return nil
+	}
+	if err := charge(d); err != nil {
+		return nil, err
+	}
+	return schema.Compile(d, func(r schema.Reference) (schema.Definition, error) {
+		target, err := resolve(r)
+		if err != nil {
+			return target, err
+		}
+		return target, charge(target)
+	})
 }

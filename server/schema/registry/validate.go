@@ -150,19 +150,22 @@ func (b *batchCheck) accept(st *state, p *partCheck, id schema.ID, payload schem
 }
 
 // Decode returns a key or value as JSON, with the ID of its schema. header is the record's schema.KeyHeader or
-// schema.ValueHeader, or nil. ok is false if the data has no schema that the caller may read, or does not match it.
-func (g *Registry) Decode(r *gateway.Request, data, header []byte) (json []byte, id int32, ok bool) {
+// schema.ValueHeader, or nil. ok is false if the data has no schema that the caller may read, does not match it,
+// or would take more than Config.MemoryBytes to decode, and once ctx is done.
+func (g *Registry) Decode(
+	ctx context.Context, r *gateway.Request, data, header []byte,
+) (json []byte, id int32, ok bool) {
 	ref, payload, err := schema.Split(data, header)
 	st := g.store.current.Load()
 	stored, id := st.find(ref)
-	if err != nil || data == nil || !(&call{Request: r, st: st}).seesSchema(id) ||
-		g.working.acquire(r.Context()) != nil {
+	if err != nil || data == nil || ctx.Err() != nil || !(&call{Request: r, st: st}).seesSchema(id) ||
+		g.working.acquire(ctx) != nil {
 		return nil, 0, false
 	}
 	defer g.working.release()
 	s, err := g.compile(st, stored)
 	if err == nil {
-		json, err = s.Decode(payload)
+		json, err = s.Decode(payload, g.config.MemoryBytes)
 	}
 	return json, id, err == nil
 }

@@ -63,9 +63,9 @@ func (c *call) proposal() (_ *proposal, err error) {
 		}
 		p.References[i].Version = v.Number
 	}
-	p.compiled, err = schema.Compile(p.Definition, c.st.resolve)
+	p.compiled, err = compileWithin(p.Definition, c.st.resolve, c.registry.config.MemoryBytes)
 	switch {
-	case errors.Is(err, schema.ErrTooLarge):
+	case errors.Is(err, schema.ErrTooLarge), errors.Is(err, errCompileMemory):
 		return nil, errorf(codeTooLarge, "Invalid schema: %v.", err)
 	case err != nil:
 		return nil, errorf(codeInvalidSchema, "Invalid schema: %v", err)

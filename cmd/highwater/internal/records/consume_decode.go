@@ -62,7 +62,7 @@ func (d *decoder) decode(ctx context.Context, r *kgo.Record, data *[]byte, heade
 	if s == nil {
 		return nil
 	}
-	if text, err := s.Decode(payload); err != nil {
+	if text, err := s.Decode(payload, schema.MaxDecodeBytes); err != nil {
 		d.warn(fmt.Errorf("partition %d, offset %d does not match schema %s: %w", r.Partition, r.Offset, id, err))
 	} else {
 		*data = text
