@@ -58,7 +58,9 @@ func (p *Partition) readPage() {
 	item := event.ShardFetchItem{
 		TP: p.tp, CurrentEpoch: p.epoch, LastFetchedEpoch: -1, Offset: p.loadNext, MaxBytes: int32(p.batchTarget()),
 	}
-	req := &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}}
+	req := &event.ShardRead{
+		Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}, Internal: true,
+	}
 	send(p, p.shard(), req, func(data *event.ShardData) { p.onPage(&data.Results[0], data.Purged) })
 }
 

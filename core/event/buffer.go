@@ -12,11 +12,12 @@ package event
 // Only the owner may change the reference count. A nil *Buffer stands for garbage-collected memory; retaining or
 // dropping it does nothing.
 type Buffer struct {
-	Bytes     []byte  // not zeroed on allocation
-	Owner     Machine // the state machine that maintains the reference count
-	Responses int     // number of in-flight client responses that point into Bytes
-	Cached    int     // number of batches in the owner's tail cache that point into Bytes
-	users     int
+	Bytes             []byte  // not zeroed on allocation
+	Owner             Machine // the state machine that maintains the reference count
+	Responses         int     // number of in-flight client responses that point into Bytes
+	FollowerResponses int     // number of in-flight responses to followers that point into Bytes
+	Cached            int     // number of batches in the owner's tail cache that point into Bytes
+	users             int
 }
 
 // NewBuffer wraps bytes in a Buffer with one reference, held by owner.

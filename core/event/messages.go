@@ -118,10 +118,12 @@ type ShardFetchState struct {
 // ShardRead ends a watch and reads some or all of the watched partitions.
 type ShardRead struct {
 	Items []ShardGrant
+	// Internal is set if the records go to no client, so that the read need not wait for response memory.
+	Internal bool
 }
 
 // ShardGrant is the byte budget of one partition. If Whole is set, the first batch is returned even if it exceeds
-// Bytes (KIP-74).
+// Bytes (KIP-74), unless the shard has no response memory for a second.
 type ShardGrant struct {
 	Item  ShardFetchItem
 	Bytes int64
@@ -135,6 +137,8 @@ type ShardData struct {
 	Results []FetchPartitionReply
 	Held    []*Buffer
 	Purged  int64 // highest Compaction.Purged among the logs that were read
+	// MemoryExhausted is set if other reads must wait until buffers are returned.
+	MemoryExhausted bool
 }
 
 // ReturnBuffers returns buffers to their owner after the response that used them was sent or discarded. A router or

@@ -34,6 +34,7 @@ const (
 	TrimEarly                 // a new log start offset takes effect before it is durable (WAL8)
 	ReplyByArrival            // a fetch response lists partitions in completion order, not request order
 	BudgetPerShard            // each shard gets the whole byte limit of a fetch
+	ReadIgnoresMemory         // a first batch is read although response memory is exhausted
 	BudgetByLowerBound        // a fetch is charged the least that each read may return
 	CacheChargesBatches       // the tail cache counts the bytes of batches, not of their buffers
 	IndexNeverEvicted         // segment indexes stay in memory

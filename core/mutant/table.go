@@ -208,6 +208,7 @@ func All() []Info {
 		{CheckpointCapturedLate, "image-of-later", StoreTests, ""},
 		{PatchUnproven, "patch-unproven", StoreTests, ""},
 		{ResetReportedEarly, "copy-unmade", ShardTests, ""},
+		{ReadIgnoresMemory, "read-ignores-memory", ShardTests, ""},
 		{RaftVoteEarly, "raft-vote-early", RaftTests, "quorum"},
 		{RaftEpochInMemory, "raft-epoch-in-memory", RaftTests, "quorum"},
 		{RaftLongerLogWins, "raft-longer-log-wins", RaftTests, "quorum"},

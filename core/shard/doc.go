@@ -42,8 +42,8 @@
 //	     once it is durable.
 //	H-9  A batch is validated against the topic configuration in force in the step that appends it, and is
 //	     never validated again. (checked in simulation)
-//	H-10  Memory held by in-flight responses is counted once per buffer and is bounded, except for the first
-//	     batch of each fetch.
+//	H-10  Memory held by in-flight responses is counted once per buffer and is bounded: no read for a client
+//	     starts while the limit is reached, and only a first batch may exceed what remains.
 //	H-11  A follower's position is applied once, on arrival, under the epoch in which it was reported. The
 //	     cached copy is never applied again. (by construction)
 //	H-12  A partition is deleted locally once its reassignment to other brokers is committed, and starts empty

@@ -16,4 +16,8 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 	} else {
 		t.Logf("%v: %v", mutant.ResetReportedEarly, err)
 	}
+	mutant.Enable(mutant.ReadIgnoresMemory)
+	if answeredAboveLimit(t) == 1 {
+		t.Errorf("mutant %v survived", mutant.ReadIgnoresMemory)
+	}
 }

@@ -64,6 +64,7 @@ type pendingRead struct {
 	grants    []event.ShardGrant
 	contexts  []readContext
 	remaining int
+	internal  bool // see event.ShardRead
 	data      event.ShardData
 }
 
@@ -82,7 +83,8 @@ func (s *Shard) onRead(ev *event.Event, m *event.ShardRead, out *event.Buf) {
 	n := len(m.Items)
 	w := &pendingRead{
 		from: ev.From, requestID: ev.RequestID, grants: m.Items, contexts: make([]readContext, n), remaining: n + 1,
-		data: event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
+		data:     event.ShardData{Index: make([]int, n), Results: make([]event.FetchPartitionReply, n)},
+		internal: m.Internal,
 	}
 	for i := range m.Items {
 		s.beginRead(w, i, s.now+remoteReadWait, out)
@@ -101,11 +103,25 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
 		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
 	}
-	if st.Code == event.CodeNone && !st.Diverging && p.replica.Role() == replica.Leader && p.isRemote(g.Item.Offset) {
+	remote := st.Code == event.CodeNone && !st.Diverging && p.replica.Role() == replica.Leader &&
+		p.isRemote(g.Item.Offset)
+	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
+	memory := &s.responseMemory
+	waits := readable && g.Whole && !w.internal && memory.exhausted()
+	if mutant.Enabled(mutant.ReadIgnoresMemory) {
+		waits = false
+	}
+	if waits {
+		out.Hit("shard/read-waits-for-memory")
+		memory.waiting = append(memory.waiting,
+			waitingRead{read: w, i: i, bytes: st.Bytes + st.Slack, deadline: s.now + memoryWait})
+		return
+	}
+	if remote {
 		s.readRemote(w, i, p, deadline, out)
 		return
 	}
-	if st.Code != event.CodeNone || st.Bytes == 0 || g.Bytes <= 0 && !g.Whole {
+	if !readable || g.Bytes <= 0 && !g.Whole {
 		w.finish(s, out)
 		return
 	}
@@ -117,7 +133,11 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		w.finish(s, out)
 		return
 	}
-	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(bytes, st.Bytes+st.Slack)}
+	reserved := bytes
+	if g.Whole {
+		reserved = s.responseMemory.reservation(bytes, int64(p.replica.Assignment().Limits.MaxMessageBytes))
+	}
+	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch(), bytes: min(reserved, st.Bytes+st.Slack)}
 	if p.replica.Role() == replica.Follower {
 		out.Hit("shard/follower-read")
 	}
@@ -203,6 +223,7 @@ func (w *pendingRead) finish(s *Shard, out *event.Buf) {
 			}
 		}
 	}
+	w.data.MemoryExhausted = s.responseMemory.exhausted()
 	out.SendMachine(w.from, w.requestID, &w.data)
 }
 

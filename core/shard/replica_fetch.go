@@ -153,6 +153,6 @@ func (x *pendingReplicaFetch) finish(s *Shard, out *event.Buf) {
 		}
 	}
 	s.throttles.onSent(s.now, x)
-	s.responseMemory.pin(x.reply.Held)
+	pinForFollower(x.reply.Held)
 	out.SendMachine(x.from, x.requestID, &x.reply)
 }

@@ -142,7 +142,9 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		for _, memory := range back.Held {
 			out.Drop(memory)
 		}
-		return
+		if len(s.responseMemory.waiting) == 0 {
+			return
+		}
 	}
 	if s.terminated {
 		return
@@ -171,6 +173,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	s.pollStore(out)
 	s.cleaner.step(ev, out)
 	if !s.terminated {
+		s.resumeReads(out)
 		s.tier.Run(ev.Kind == event.KindTick)
 	}
 	for !ev.More && !s.terminated {
@@ -209,6 +212,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		s.store.SetCacheBytes(m.Bytes, out)
 	case *event.ShardRead:
 		s.onRead(ev, m, out)
+	case *event.ReturnBuffers: // Step has released them, and resumes the reads that wait for their memory.
 	case *event.ShardListOffsets:
 		s.onListOffsets(ev, m, out)
 	case *event.ShardFindEpochEnds:
@@ -239,7 +243,7 @@ func (s *Shard) NextDeadline() event.Time {
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
-		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline())
+		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now))
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It

@@ -20,7 +20,8 @@ type Stats struct {
 	Tier           tier.Stats
 	Cleaner        CleanerStats
 	Blocked        int   // produce requests waiting for journal space
-	ResponseMemory int64 // bytes held by in-flight responses
+	ResponseMemory int64 // bytes held by in-flight responses to clients
+	WaitingReads   int   // fetches waiting for response memory
 	// Totals since startup: produce requests that were blocked, and data appended as leader.
 	TotalBlocked    uint64
 	Batches         uint64
@@ -49,6 +50,7 @@ func (s *Shard) Stats() Stats {
 		Cleaner:            s.cleaner.stats,
 		Blocked:            len(s.blocked),
 		ResponseMemory:     s.responseMemory.pinned,
+		WaitingReads:       len(s.responseMemory.waiting),
 		TotalBlocked:       s.count.blocked,
 		Batches:            s.count.batches,
 		Records:            s.count.records,

@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"slices"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
@@ -212,7 +210,7 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 		return
 	case bytes < grant.Bytes && len(found.Batches) > 0:
 		// Response memory is short, so the batches are copied. The buffers that hold them may be far larger.
-		result.Records = [][]byte{slices.Concat(found.Batches...)}
+		result.Records = [][]byte{s.copyForResponse(w, found.Batches)}
 		for _, memory := range found.Held {
 			out.Drop(memory)
 		}
@@ -228,6 +226,22 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 	}
 	w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
 	w.finish(s, out)
+}
+
+// copyForResponse joins batches in a new buffer, which the response to w holds.
+func (s *Shard) copyForResponse(w *pendingRead, batches [][]byte) []byte {
+	size := 0
+	for _, piece := range batches {
+		size += len(piece)
+	}
+	memory := s.cfg.Store.Alloc((size + event.BlockSize - 1) / event.BlockSize * event.BlockSize)
+	data := memory.Bytes[:0:size]
+	for _, piece := range batches {
+		data = append(data, piece...)
+	}
+	w.data.Held = append(w.data.Held, memory)
+	s.responseMemory.pin([]*event.Buffer{memory})
+	return data
 }
 
 // findRemote extends a search by timestamp to the records before the local log, and completes item i. The local

@@ -88,6 +88,9 @@ func (r *request) onRead(it *item, asked *event.ShardFetchItem, data *event.Shar
 		// Waiting for MinBytes must not withhold records from other members for longer than a lock would.
 		r.deadline = min(r.deadline, r.manager.now+r.group.config.lockDuration())
 	}
+	if data.MemoryExhausted && r.records > 0 { // Nor may it hold the memory for which other fetches wait.
+		r.deadline = min(r.deadline, r.manager.now)
+	}
 	p.wakeAll()
 }
 

@@ -36,7 +36,8 @@ func (b *letterBatch) readRecords() {
 	p, offset := b.partition, b.remaining[0].offset
 	grant := event.ShardGrant{Item: p.fetchItem(offset), Bytes: letterBytes, Whole: true}
 	grant.Item.ReadCommitted = false // The records may have been delivered under another isolation level.
-	call(p.manager, p.shard(), &event.ShardRead{Items: []event.ShardGrant{grant}}, func(data *event.ShardData) {
+	read := &event.ShardRead{Items: []event.ShardGrant{grant}, Internal: true}
+	call(p.manager, p.shard(), read, func(data *event.ShardData) {
 		b.onRead(offset, &data.Results[0])
 		p.returnBuffers(data.Held)
 	})

@@ -94,12 +94,31 @@ func (c *Codec) Inflate(b record.Batch, dst []byte) ([]byte, error) {
 		return nil, err
 	}
 	out := bytes.NewBuffer(dst[:0])
-	n, err := out.ReadFrom(io.LimitReader(source, int64(limit)+1))
-	if err == nil && n > int64(limit) {
-		err = errInflated
+	direct := int64(min(limit, max(cap(dst)-bytes.MinRead-1, maxGrownBytes)))
+	n, err := out.ReadFrom(io.LimitReader(source, direct+1))
+	if err != nil || n <= direct {
+		return out.Bytes(), err
 	}
-	return out.Bytes(), err
+
+	// A growing buffer takes several times the final size, so a large batch is measured first.
+	rest, err := io.Copy(io.Discard, io.LimitReader(source, int64(limit)+1-n))
+	if err != nil {
+		return nil, err
+	}
+	if n+rest > int64(limit) {
+		return nil, errInflated
+	}
+	source, err = c.open(b.Codec(), b.Records(), limit)
+	if err != nil {
+		return nil, err
+	}
+	records := make([]byte, n+rest, n+rest+bytes.MinRead+1) // ReadFrom needs the excess when the result is reused
+	_, err = io.ReadFull(source, records)
+	return records, err
 }
+
+// maxGrownBytes is the size up to which Inflate decompresses a batch only once.
+const maxGrownBytes = 2 << 20
 
 // open returns a reader that decompresses src. Only snappy, which decodes whole blocks, applies limit itself.
 func (c *Codec) open(codec int8, src []byte, limit int) (io.Reader, error) {

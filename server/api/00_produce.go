@@ -138,8 +138,13 @@ func (a *API) validateBatch(acks, version int16, batch []byte, check kafka.Recor
 	compressed := len(batch) >= record.HeaderSize && record.Batch(batch).Codec() != record.CodecNone
 	if check != nil {
 		a.lease.release() // the check may wait for a schema
-	} else if compressed && a.lease.pool != nil {
+	}
+	switch {
+	case compressed && check == nil && a.lease.pool != nil:
 		return a.lease.validate(batch, version)
+	case compressed && check != nil && a.checkedLease.pool != nil:
+		defer a.checkedLease.release()
+		return a.checkedLease.acquire().ValidateWith(batch, version, check)
 	}
 	return a.codec.ValidateWith(batch, version, check)
 }

@@ -130,6 +130,14 @@ func NewOffsetResolver() func(event.ListOffsetsPartitionReply, int64) event.List
 	}
 }
 
+// MayDecompress reports whether encoding reply can decompress a batch, and so wait for Config.Codecs.
+func MayDecompress(reply event.Body) bool {
+	r, ok := reply.(*event.ListOffsetsReply)
+	return ok && slices.ContainsFunc(r.Partitions, func(p event.ListOffsetsPartitionReply) bool {
+		return p.Batch != nil
+	})
+}
+
 // resolveOffset searches r.Batch, and also r.Next if the log start offset may have hidden the best match in r.Batch.
 func (a *API) resolveOffset(r event.ListOffsetsPartitionReply, timestamp int64) event.ListOffsetsPartitionReply {
 	first := a.pickRecord(r, timestamp)
@@ -153,10 +161,15 @@ func (a *API) pickRecord(r event.ListOffsetsPartitionReply, timestamp int64) eve
 	}
 	var ok bool
 	var err error
-	if b := record.Batch(r.Batch); timestamp == event.TimestampMax {
-		r.Offset, r.Timestamp, ok, err = a.codec.FindMax(b, r.Offset)
+	b, codec := record.Batch(r.Batch), a.codec
+	if b.Codec() != record.CodecNone && a.lease.pool != nil {
+		codec = a.lease.acquire()
+		defer a.lease.release()
+	}
+	if timestamp == event.TimestampMax {
+		r.Offset, r.Timestamp, ok, err = codec.FindMax(b, r.Offset)
 	} else {
-		r.Offset, r.Timestamp, ok, err = a.codec.FindTimestamp(b, r.Offset, timestamp)
+		r.Offset, r.Timestamp, ok, err = codec.FindTimestamp(b, r.Offset, timestamp)
 	}
 	switch {
 	case err != nil:

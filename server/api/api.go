@@ -16,8 +16,10 @@ import (
 type Config struct {
 	// Codec bounds the decompression of batches.
 	Codec kafka.Limits
-	// Codecs validates compressed batches, unless it is nil. It must have the same limits.
+	// Codecs validates and searches compressed batches, unless it is nil. It must have the same limits.
 	Codecs *CodecPool
+	// CheckedCodecs replaces Codecs for batches whose records are checked, because a check may wait for a schema.
+	CheckedCodecs *CodecPool
 	// Host is nil if the API does not belong to a broker process.
 	Host Host
 }
@@ -35,13 +37,14 @@ type API struct {
 	// Screen may be nil, and may change between calls of Decode.
 	Screen BatchScreen
 
-	host      Host
-	codec     *kafka.Codec
-	lease     codecLease
-	limits    kafka.Limits
-	table     kafka.Table
-	handlers  handlerTable
-	forwarded *API // inter-broker listener only: decodes the requests inside envelopes
+	host         Host
+	codec        *kafka.Codec
+	lease        codecLease
+	checkedLease codecLease
+	limits       kafka.Limits
+	table        kafka.Table
+	handlers     handlerTable
+	forwarded    *API // inter-broker listener only: decodes the requests inside envelopes
 
 	names   kafka.Interner
 	calls   []produceCall // unused part of the current slab
@@ -157,7 +160,7 @@ var brokerHandlers = handlerTable{
 func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
-		host: config.Host, lease: codecLease{pool: config.Codecs},
+		host: config.Host, lease: codecLease{pool: config.Codecs}, checkedLease: codecLease{pool: config.CheckedCodecs},
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// CodecPool limits how many APIs decompress produced batches at once. A request of a few kilobytes can need a decoder
+// CodecPool limits how many APIs decompress batches at once. A request of a few kilobytes can need a decoder
 // of about CodecBytes, for longer than a time slice. A CodecPool is safe for concurrent use.
 type CodecPool struct {
 	slots chan struct{}
@@ -33,12 +33,17 @@ type codecLease struct {
 	inflated int
 }
 
-func (l *codecLease) validate(batch []byte, version int16) kafka.ValidationResult {
+// acquire returns the lease's codec, and first waits for a slot if it has none.
+func (l *codecLease) acquire() *kafka.Codec {
 	if l.codec == nil {
 		l.pool.slots <- struct{}{}
 		l.codec, l.inflated = l.pool.idle.Get().(*kafka.Codec), 0
 	}
-	v := l.codec.Validate(batch, version)
+	return l.codec
+}
+
+func (l *codecLease) validate(batch []byte, version int16) kafka.ValidationResult {
+	v := l.acquire().Validate(batch, version)
 	l.inflated += v.Inflated
 	if l.inflated >= leaseBytes {
 		l.release()

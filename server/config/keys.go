@@ -190,9 +190,9 @@ func serverKeys() []Key {
 				"with a partial request, and closes them after ten seconds. Requests below 64 KiB are exempt.",
 			set: func(c *Config, v string) error { return parseBytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
-			Doc: "Total memory for records being sent to clients, in bytes. At the limit, each fetch returns one " +
-				"batch. Above half the limit, a connection that does not read its response within ten seconds is " +
-				"closed.",
+			Doc: "Total memory for records being sent to clients, in bytes. At the limit, a fetch waits up to " +
+				"a second and then returns no records, and connections that have stopped reading for a second are " +
+				"closed. Above half the limit, so are those that do not read a response within ten seconds.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "[https://]HOST:PORT or off", Default: "127.0.0.1:9644",
 			Doc: "Address for /metrics, /livez and /readyz. They are unauthenticated unless the address starts " +

@@ -48,8 +48,9 @@ type connection struct {
 	closed   bool
 	reason   string
 
-	writeStart atomic.Int64 // monotonic start time of the current write, or 0
-	writeSize  atomic.Int64 // bytes in the current write, or 0
+	writeStart    atomic.Int64 // monotonic start time of the current write, or 0
+	writeProgress atomic.Int64 // when the socket last accepted progressBytes of the current write, or 0
+	writeSize     atomic.Int64 // bytes in the current write, or 0
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
 	done chan struct{} // closed when the connection closes

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -30,8 +29,8 @@ type topicLimits struct {
 // maxGrowth limits a converted batch to a multiple of the bytes that the request budget was charged for it.
 const maxGrowth = 2
 
-func newConverters(settings *metadata.Settings, node event.NodeID) *converters {
-	c := &converters{settings: settings, node: node, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
+func newConverters(settings *metadata.Settings, node event.NodeID, slots int) *converters {
+	c := &converters{settings: settings, node: node, slots: make(chan struct{}, slots)}
 	c.pool.New = func() any { return kafka.NewConverter() }
 	return c
 }

@@ -20,7 +20,7 @@ func (c *connection) writeInline() {
 		c.wakeWriter() // the lock holder may already have checked for replies
 		return
 	}
-	err := c.encode()
+	err := c.encode(false)
 	done := err == nil && c.trySend()
 	c.writeMu.Unlock()
 	switch {

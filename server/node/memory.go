@@ -64,7 +64,13 @@ func (s *Server) fitMemory(shards int) error {
 func limitDecompression(c *api.Config, budget config.MemoryBudget) {
 	share := budget.Of(config.MemoryDecompression)
 	c.Codec = kafka.Limits{Inflated: int(min(share, kafka.MaxInflated)), Request: kafka.MaxInflated}
-	c.Codecs = api.NewCodecPool(min(max(int(share/api.CodecBytes), 2), runtime.GOMAXPROCS(0)), c.Codec)
+	c.Codecs = api.NewCodecPool(concurrentCodecs(budget), c.Codec)
+	c.CheckedCodecs = api.NewCodecPool(concurrentCodecs(budget), c.Codec)
+}
+
+// concurrentCodecs returns how many decoders each of their uses may run at once.
+func concurrentCodecs(budget config.MemoryBudget) int {
+	return min(max(int(budget.Of(config.MemoryDecompression)/api.CodecBytes), 2), runtime.GOMAXPROCS(0))
 }
 
 // limitMemory gives the core its shares of the budget. The read caches start empty, and governMemory sizes them.

@@ -123,7 +123,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
-	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID))
+	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
 	if o.Schemas != nil {
@@ -134,6 +134,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go newClusterLog(s.log).run(views, s.done)
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
+	go s.watchReaders()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	s.acceptAll()

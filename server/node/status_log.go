@@ -58,7 +58,6 @@ func (s *Server) logStatusChanges() {
 				nextReport = now.Add(startupReportInterval)
 				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))
 			}
-			s.closeSlowReaders()
 			s.closeLongWaiters()
 		}
 	}

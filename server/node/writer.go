@@ -2,6 +2,7 @@ package node
 
 import (
 	"net"
+	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -36,7 +37,7 @@ func (c *connection) writeAll() error {
 	c.writeMu.Lock()
 	defer c.writeMu.Unlock()
 	for {
-		if err := c.encode(); err != nil {
+		if err := c.encode(true); err != nil {
 			return err
 		}
 		if sent, err := c.send(); sent == 0 || err != nil {
@@ -45,9 +46,10 @@ func (c *connection) writeAll() error {
 	}
 }
 
-// encode encodes the queued replies. An error means that the connection must close.
-func (c *connection) encode() error {
-	replies, matched := c.takeReplies()
+// encode encodes the queued replies. An error means that the connection must close. Unless mayBlock is set, it
+// leaves the replies to the writer goroutine if one of them could wait for a decoder.
+func (c *connection) encode(mayBlock bool) error {
+	replies, matched := c.takeReplies(mayBlock)
 	defer func() {
 		clear(replies)
 		c.encoding = replies[:0]
@@ -76,10 +78,14 @@ func (c *connection) encode() error {
 
 // takeReplies removes and returns the queued replies and their requests, or nothing if the connection has closed.
 // Both slices are valid until the next call.
-func (c *connection) takeReplies() ([]reply, []request) {
+func (c *connection) takeReplies(mayBlock bool) ([]reply, []request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
+		return nil, nil
+	}
+	if !mayBlock && slices.ContainsFunc(c.replies, func(r reply) bool { return api.MayDecompress(r.body) }) {
+		c.wakeLocked()
 		return nil, nil
 	}
 	replies := c.replies
@@ -168,22 +174,50 @@ func (c *connection) send() (int64, error) {
 	defer c.writeStart.Store(0)
 	c.writeSize.Store(int64(l.size))
 	defer c.writeSize.Store(0)
-	if secure, ok := c.socket.(*certs.Conn); ok {
-		if err := secure.WriteBuffers(l.bufs); err != nil {
-			return 0, err
+	defer c.writeProgress.Store(0)
+	sent := int64(0)
+	for {
+		c.writeProgress.Store(int64(now))
+		part, size := l.front(progressBytes)
+		if err := c.write(part); err != nil {
+			return sent, err
 		}
-		c.counters.Sent(int64(l.size))
-		return int64(l.size), nil
+		c.counters.Sent(int64(size))
+		sent += int64(size)
+		if size == l.size {
+			return sent, nil
+		}
+		l.advance(size)
+		now, _ = c.server.clock.read()
 	}
-	if len(l.bufs) == 1 {
-		n, err := c.socket.Write(l.bufs[0])
-		c.counters.Sent(int64(n))
-		return int64(n), err
+}
+
+// front returns the first bytes of the output, up to limit, and their size. The caller may change the outer slice.
+// Unless that is the whole output, it is a copy.
+func (l *output) front(limit int) (bufs [][]byte, size int) {
+	if l.size <= limit {
+		return l.bufs, l.size
 	}
-	out := net.Buffers(l.bufs)
-	n, err := out.WriteTo(c.socket)
-	c.counters.Sent(n)
-	return n, err
+	for i := 0; size < limit; i++ {
+		n := min(len(l.bufs[i]), limit-size)
+		bufs = append(bufs, l.bufs[i][:n])
+		size += n
+	}
+	return bufs, size
+}
+
+// write blocks until the socket has accepted all of bufs.
+func (c *connection) write(bufs [][]byte) error {
+	if secure, ok := c.socket.(*certs.Conn); ok {
+		return secure.WriteBuffers(bufs)
+	}
+	if len(bufs) == 1 {
+		_, err := c.socket.Write(bufs[0])
+		return err
+	}
+	out := net.Buffers(bufs)
+	_, err := out.WriteTo(c.socket)
+	return err
 }
 
 // setWriteTimeout keeps the write deadline between 1 and 1.25 times timeout from now. The slack avoids most deadline

@@ -115,6 +115,7 @@ var Names = []string{
 	"shard/read-only",
 	"shard/read-overtaken",
 	"shard/read-stale-epoch",
+	"shard/read-waits-for-memory",
 	"shard/remote-lookup",
 	"shard/remote-lookup-restarted",
 	"shard/remote-read",
