@@ -59,7 +59,6 @@ func (s *Server) logStatusChanges() {
 				nextReport = now.Add(startupReportInterval)
 				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))
 			}
-			s.closeSlowReaders()
 			s.closeLongWaiters()
 			s.closeSlowUploads()
 			shortages.poll(s)
