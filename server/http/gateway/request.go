@@ -129,8 +129,8 @@ func (r *Request) ReadBody() ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return body, nil
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return nil, Errorf(http.StatusRequestTimeout, "BODY_TOO_SLOW", "the request body must arrive within %s, or "+
-				"within %s while the listener is busy: send less in each request", Timeout, slowBody)
+			return nil, Invalidf("the request body must arrive within %s, or within %s while the listener is busy: "+
+				"send less in each request", Timeout, slowBody)
 		case err != nil:
 			return nil, Invalidf("cannot read the request body: %v", err)
 		}
