@@ -227,9 +227,11 @@ func silentConnectionsLoad(ctx context.Context, _ testing.TB, address string, co
 }
 
 // repeatLoad calls add with ascending numbers, and pauses after each refusal.
-func repeatLoad(ctx context.Context, add func(i int) error) {
+func repeatLoad(ctx context.Context, t testing.TB, add func(i int) error) {
+	var first sync.Once
 	for i := 0; ctx.Err() == nil; i++ {
-		if add(i) != nil {
+		if err := add(i); err != nil {
+			first.Do(func() { t.Logf("first refusal, at number %d: %v", i, err) })
 			poolSleep(ctx, 500*time.Millisecond)
 		}
 	}
@@ -242,7 +244,7 @@ func groupsLoad(ctx context.Context, t testing.TB, c *target.Cluster, user strin
 	for p := range int32(100) {
 		offsets.Add(kadm.Offset{Topic: user, Partition: p, LeaderEpoch: -1, Metadata: strings.Repeat("m", 4000)})
 	}
-	repeatLoad(ctx, func(i int) error { return admin.CommitAllOffsets(ctx, fmt.Sprint(user, i), offsets) })
+	repeatLoad(ctx, t, func(i int) error { return admin.CommitAllOffsets(ctx, fmt.Sprint(user, i), offsets) })
 }
 
 func initTransactionalID(ctx context.Context, client *kgo.Client, id string) error {
@@ -258,16 +260,17 @@ func initTransactionalID(ctx context.Context, client *kgo.Client, id string) err
 // transactionalIDsLoad creates transactional IDs of 30 kB.
 func transactionalIDsLoad(ctx context.Context, t testing.TB, c *target.Cluster, user string) {
 	client := c.Client(t, asUser(user))
-	repeatLoad(ctx, func(i int) error { return initTransactionalID(ctx, client, fmt.Sprintf("%s%30000d", user, i)) })
+	repeatLoad(ctx, t, func(i int) error { return initTransactionalID(ctx, client, fmt.Sprintf("%s%30000d", user, i)) })
 }
 
 // registerSchema registers a schema of about size bytes under a new subject.
 func registerSchema(ctx context.Context, address, user string, number, size int) error {
 	return callHTTP(ctx, address, user, "POST", fmt.Sprintf("/subjects/%s%d-value/versions", user, number),
-		fmt.Sprintf(`{"schema":"{\"type\":\"fixed\",\"size\":1,\"name\":\"%s%0*d\"}"}`, user, size, number))
+		fmt.Sprintf(`{"schema":"{\"type\":\"fixed\",\"size\":1,\"name\":\"%s%d\",\"doc\":\"%s\"}"}`,
+			user, number, strings.Repeat("d", size)))
 }
 
-// schemasLoad registers schemas of 100 kB.
-func schemasLoad(ctx context.Context, _ testing.TB, address, user string) {
-	repeatLoad(ctx, func(i int) error { return registerSchema(ctx, address, user, i, 100_000) })
+// schemasLoad registers schemas of 30 kB.
+func schemasLoad(ctx context.Context, t testing.TB, address, user string) {
+	repeatLoad(ctx, t, func(i int) error { return registerSchema(ctx, address, user, i, 30_000) })
 }

@@ -44,8 +44,9 @@ func memoryCgroup(t *testing.T, limit int64) (dir string) {
 		}
 		// In version 2, a cgroup with processes cannot give its children a controller, so a sibling is tried too.
 		for _, parent := range []string{fields[2], filepath.Dir(fields[2])} {
-			dir = filepath.Join("/sys/fs/cgroup", fields[1], parent, fmt.Sprint("highwater-test-", os.Getpid()))
-			if os.Mkdir(dir, 0o755) != nil {
+			var err error
+			dir, err = os.MkdirTemp(filepath.Join("/sys/fs/cgroup", fields[1], parent), "highwater-test-")
+			if err != nil {
 				continue
 			}
 			if write("memory.limit_in_bytes", limit) != nil && write("memory.max", limit) != nil {

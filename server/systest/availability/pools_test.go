@@ -60,7 +60,7 @@ func (u *tenant) round(ctx context.Context) error {
 	step("new transactional ID", func(ctx context.Context) error { return initTransactionalID(ctx, u.client, name) })
 	step("new schema", func(ctx context.Context) error { return registerSchema(ctx, address, user, u.rounds, 1) })
 	step("HTTP publish", func(ctx context.Context) error {
-		return callHTTP(ctx, address, user, "POST", "/topics/"+user+"/messages", `{"messages":[{"value":"v"}]}`)
+		return callHTTP(ctx, address, user, "POST", "/topics/"+user+"/messages", `{"messages":[{"value":"dg=="}]}`)
 	})
 	for _, path := range []string{"/livez", "/readyz"} {
 		step(path, func(ctx context.Context) error { return callHTTP(ctx, address, "", "GET", path, "") })

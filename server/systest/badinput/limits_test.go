@@ -303,7 +303,7 @@ func flood(t *testing.T, w *rawConn, p []byte, limit int) (sent int) {
 	return sent
 }
 
-// Many unfinished large requests share a bounded amount of memory. Connections that cannot get memory are closed, and
+// Many unfinished large requests share a bounded amount of memory. Slow holders and the backlog are closed, and
 // small requests are still served.
 func TestPartialRequests_BoundedMemory(t *testing.T) {
 	t.Parallel()
