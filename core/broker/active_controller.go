@@ -29,6 +29,7 @@ type activeController struct {
 	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
 	rebalancer     rebalancer
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
+	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }
 
 func (ac *activeController) nextDeadline() event.Time {
@@ -135,6 +136,12 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	if len(r.waiting) == 0 && mm.startVoterChange(out) {
 		return true
+	}
+	if len(r.waiting) == 0 && d.growthChecked != mm.image {
+		d.growthChecked = mm.image
+		if records := d.controller.ReplicateInternalTopics(draft); len(records) > 0 {
+			stage(records)
+		}
 	}
 	n := min(len(d.queue), roundSize)
 	if i := slices.IndexFunc(d.queue[:n], func(q request) bool { return changesVoters(q.body) }); i >= 0 {

@@ -75,6 +75,12 @@ func TestMembership_StandaloneBrokerGrows(t *testing.T) {
 	first := c.launch(2)
 	c.run(c.ready)
 	c.create(first, "before", 1)
+	r := call[*event.CreateTopicsReply](first, &event.CreateTopics{TimeoutMs: 20_000, Topics: []event.CreateTopic{
+		{Name: metadata.SchemasTopic, Partitions: 1, Replicas: 1},
+	}}).Topics[0]
+	if r.Code != event.CodeNone {
+		t.Fatalf("%+v", r)
+	}
 	for n := range event.NodeID(3) {
 		c.launch(n+1, 1, 2, 3)
 	}
@@ -84,6 +90,7 @@ func TestMembership_StandaloneBrokerGrows(t *testing.T) {
 	}
 	c.addVoter(1)
 	c.addVoter(3)
+	c.run(func() bool { return len(first.broker.Image().TopicNamed(metadata.SchemasTopic).Partition(0).ISR) == 3 })
 	c.kill(first, false)
 	c.create(c.at(1), "after", 1)
 	if c.at(1).broker.Image().TopicNamed("before") == nil {

@@ -31,6 +31,8 @@
 //	C-12  A reassignment removes an ISR or ELR member only when all target replicas are in sync or, if it is
 //	      canceled or redirected, when min.insync.replicas others are.
 //	C-13  Automatic rebalancing elects a preferred leader only after it has been stable for some time.
+//	C-14  Automatic replication of an internal topic only adds replicas, and never changes or undoes an operator's
+//	      reassignment. (by construction)
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -43,5 +44,84 @@ func TestSchemasTopic_DoesNotCountControllers(t *testing.T) {
 	}
 	if got := Draft(metadata.New(event.UUID{1}), records).SchemasTopicDefinition(3).Replicas; got != 1 {
 		t.Errorf("got %d replicas for one broker", got)
+	}
+}
+
+// grownCluster returns a controller and a cluster whose offsets topic was created while it had only broker 1. Each
+// rack has one broker, numbered from 1.
+func grownCluster(t *testing.T, configs []event.ConfigEntry, racks ...string) (*Controller, *metadata.Image) {
+	t.Helper()
+	settings, err := metadata.NewSettings(configs, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := New(Config{Settings: settings, Rand: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 50, MaxTopics: 1})
+	im := Draft(metadata.New(event.UUID{1}), []metadata.Record{metadata.LevelRecord(event.Level2)})
+	for i, rack := range racks {
+		im = Draft(im, []metadata.Record{&metadata.RegisterBrokerRecord{Broker: event.NodeID(i + 1), Rack: rack}})
+		if i == 0 {
+			records, _ := c.AutoCreate(im, []string{metadata.OffsetsTopic})
+			im = Draft(im, records)
+		}
+	}
+	return c, im
+}
+
+// C-14.
+func TestReplicateInternalTopics_AddsReplicasInOtherRacks(t *testing.T) {
+	c, im := grownCluster(t, nil, "a", "a", "b", "b", "c")
+	records := c.ReplicateInternalTopics(im)
+	im = Draft(im, records)
+	if more := c.ReplicateInternalTopics(im); len(records) != maxInternalMoves || len(more) > 0 {
+		t.Fatalf("started %d moves and then %d, want %d and none", len(records), len(more), maxInternalMoves)
+	}
+	for n := range int32(maxInternalMoves) {
+		p := im.TopicNamed(metadata.OffsetsTopic).Partition(n)
+		racks := map[string]bool{}
+		for _, node := range p.Replicas {
+			racks[im.Broker(node).Rack] = true
+		}
+		if len(racks) != 3 || len(p.Adding) != 2 || len(p.Removing) > 0 || p.Leader != 1 {
+			t.Errorf("got %+v, want two added replicas in other racks", p)
+		}
+	}
+}
+
+func TestReplicateInternalTopics_RespectsTheOperator(t *testing.T) {
+	c, im := grownCluster(t, []event.ConfigEntry{{Key: "offsets.topic.replication.factor", Value: "1"}}, "", "", "")
+	if records := c.ReplicateInternalTopics(im); len(records) > 0 {
+		t.Errorf("got %d records although the factor is configured", len(records))
+	}
+
+	first := event.PartitionNamed{Name: metadata.OffsetsTopic}
+	for _, test := range []struct {
+		request event.Reassignment
+		resumes bool
+	}{
+		{event.Reassignment{PartitionNamed: first, Cancel: true}, false},
+		{event.Reassignment{PartitionNamed: first, Replicas: []event.NodeID{1}}, false},
+		{event.Reassignment{PartitionNamed: first, Replicas: []event.NodeID{1, 3, 4}}, true},
+	} {
+		c, im = grownCluster(t, nil, "", "", "", "")
+		im = Draft(im, c.ReplicateInternalTopics(im))
+		records, reply := c.AlterPartitionReassignments(im, &event.AlterPartitionReassignments{
+			Partitions: []event.Reassignment{test.request},
+		})
+		im = Draft(im, records)
+		name := fmt.Sprintf("%+v, answered with %+v", test.request, reply)
+		if got := im.ReplicatesAutomatically(metadata.OffsetsTopic); got != test.resumes {
+			t.Errorf("%s: automatic replication is %v", name, got)
+		}
+		if more := c.ReplicateInternalTopics(im); len(more) > 0 {
+			t.Errorf("%s: got %d further records", name, len(more))
+		}
+	}
+}
+
+func TestReplicateInternalTopics_WaitsForEnoughActiveBrokers(t *testing.T) {
+	c, im := grownCluster(t, nil, "", "")
+	im = Draft(im, []metadata.Record{&metadata.RegisterBrokerRecord{Broker: 3, Fenced: true}})
+	if records := c.ReplicateInternalTopics(im); len(records) > 0 {
+		t.Errorf("got %d records while broker 3 is fenced", len(records))
 	}
 }

@@ -21,7 +21,12 @@ func (c *Controller) AlterPartitionReassignments(
 	minISR := im.MinISR()
 	records, results := c.decideEachPartition(im, names,
 		func(i int, t *metadata.Topic, p *metadata.Partition) ([]metadata.Record, *rejection) {
-			return reassign(im, newPartitionChange(minISR, t, p), minISR, &req.Partitions[i], req.KeepFactor)
+			r := &req.Partitions[i]
+			changes, rej := reassign(im, newPartitionChange(minISR, t, p), minISR, r, req.KeepFactor)
+			if len(changes) == 0 {
+				return nil, rej
+			}
+			return append(c.keepFewerReplicas(im, t, p, r), changes...), nil
 		})
 	return records, &event.AlterPartitionReassignmentsReply{Partitions: results}
 }

@@ -47,6 +47,18 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	}, true
 }
 
+// AutoReplication is the topic config that allows the controller to add replicas to an internal topic.
+const AutoReplication = "auto.replication.enable"
+
+// ReplicatesAutomatically reports whether the controller may add replicas to the named topic (ADR 0066).
+func (im *Image) ReplicatesAutomatically(topic string) bool {
+	if !IsCoordinatorTopic(topic) && topic != SchemasTopic || im.Level() < event.Level2 {
+		return false
+	}
+	enabled, _ := valueOf(im.Configs(event.ResourceTopic, topic), AutoReplication)
+	return enabled != "false"
+}
+
 // InternalReplicas returns the default replication factor of an internal topic, given the size of the metadata quorum.
 // Voters that have not registered yet count, so that a starting cluster does not get too few replicas.
 func (im *Image) InternalReplicas(voters int) int {

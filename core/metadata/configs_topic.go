@@ -13,6 +13,11 @@ const (
 // bounds.
 var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
+		Name: AutoReplication, Type: event.ConfigTypeBoolean, Default: "true",
+		Doc: "Whether the controller adds replicas to an internal topic when the cluster grows. A reassignment to " +
+			"fewer replicas than that sets it to false. It has no effect on other topics.",
+	},
+	{
 		Name: "cleanup.policy", Type: event.ConfigTypeList, Default: "delete", Broker: "log.cleanup.policy",
 		Rule: oneOf("compact", "delete"),
 		Doc:  "Whether old segments are deleted by retention or compacted by key; empty for unlimited retention.",

@@ -25,6 +25,8 @@ type Cluster struct {
 	Recovering      []string  `json:"recovering_partitions"`    // after an unclean leader election
 	Unwritable      []string  `json:"unwritable_partitions"`    // each followed by the leader's error
 	Findings        []Finding `json:"findings"`
+	// Warnings are risks that may be deliberate. They do not make the cluster unhealthy.
+	Warnings []Finding `json:"warnings"`
 }
 
 // Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
@@ -58,7 +60,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	}
 	c := &Cluster{
 		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
-		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{},
+		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{}, Warnings: []Finding{},
 	}
 	for _, b := range cluster.Brokers {
 		one := Broker{Node: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Fenced: b.IsFenced}
@@ -89,6 +91,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.checkHealth()
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
+	c.checkRedundancy(ctx, cl, topics)
 	return c, topics, nil
 }
 

@@ -12,10 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ListTopics returns the metadata of all topics except internal ones, without offsets or configuration.
-func ListTopics(ctx context.Context, cl *kgo.Client) ([]Topic, error) {
+// ListTopics returns the metadata of all topics, without offsets or configuration. It omits internal topics unless
+// internal is set.
+func ListTopics(ctx context.Context, cl *kgo.Client, internal bool) ([]Topic, error) {
 	topics, err := readTopics(ctx, cl)
-	return slices.DeleteFunc(topics, func(t Topic) bool { return t.Internal }), err
+	return slices.DeleteFunc(topics, func(t Topic) bool { return t.Internal && !internal }), err
 }
 
 // CreateTopic creates a topic. A partition or replica count of -1 selects the broker default. If the broker rejects

@@ -99,8 +99,11 @@ var remedies = map[string]string{
 	admin.FindingRecovering:      "Keep all replicas running until they have caught up.",
 	admin.FindingUnderReplicated: "Start any stopped broker. If all are running, check the followers' disks.",
 	admin.FindingUnderMinISR:     "Start the missing replicas. Writes resume when they have caught up.",
-	admin.FindingVoterLagging:    "Check that the voter is running, and can reach the active controller.",
-	admin.FindingVoterReplaced:   "Let it catch up, and follow its progress with `highwater cluster quorum`.",
+	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas. Below feature level 2, " +
+		"use `highwater cluster reassign`.",
+	admin.WarningFewReplicas:   "Add replicas with `highwater cluster reassign`, unless this is deliberate.",
+	admin.FindingVoterLagging:  "Check that the voter is running, and can reach the active controller.",
+	admin.FindingVoterReplaced: "Let it catch up, and follow its progress with `highwater cluster quorum`.",
 	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +
 		"`highwater cluster add-voter NODE`.",
 }

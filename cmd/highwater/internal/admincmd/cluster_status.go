@@ -45,6 +45,10 @@ scripts:
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority
+  internal-topics-few-replicas  offsets, transactions or schemas have fewer replicas than the cluster should give them
+
+The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
+change the exit code.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
@@ -138,9 +142,12 @@ func printClusterStatus(w io.Writer, f *admin.Cluster) {
 		f.ID, brokers, len(f.Quorum.Voters()), f.Topics, f.Partitions)
 	if len(f.Findings) == 0 {
 		cli.Linef(w, "healthy: broker %d is the active controller", f.Quorum.Leader)
-		return
+	} else {
+		printFindings(w, f.Findings)
 	}
-	printFindings(w, f.Findings)
+	for _, warning := range f.Warnings {
+		cli.Linef(w, "warning (%s): %s", warning.ID, warning.Reason)
+	}
 }
 
 func printFindings(w io.Writer, findings []admin.Finding) {

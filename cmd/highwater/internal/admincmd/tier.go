@@ -74,7 +74,7 @@ func (o *tierOptions) describe(
 ) ([]admin.Topic, *admin.Tiering, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	topics, err := admin.ListTopics(ctx, cl)
+	topics, err := admin.ListTopics(ctx, cl, false)
 	if err != nil {
 		return nil, nil, err
 	}

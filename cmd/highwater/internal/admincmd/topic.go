@@ -68,13 +68,14 @@ func parseConfigs(pairs []string) (map[string]*string, error) {
 func newTopicList() *cobra.Command {
 	var c cli.Client
 	var out cli.Output
+	var internal bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the topics",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				topics, err := admin.ListTopics(ctx, cl)
+				topics, err := admin.ListTopics(ctx, cl, internal)
 				if err != nil {
 					return err
 				}
@@ -82,6 +83,7 @@ func newTopicList() *cobra.Command {
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&internal, "internal", false, "also list internal topics, such as __consumer_offsets")
 	c.AddClientFlags(cmd)
 	out.AddOutputFlag(cmd)
 	return cmd

@@ -10,11 +10,13 @@ export const icon = 'M2 12h4l3-8 6 16 3-8h4';
 const outages = ['no-controller', 'partitions-offline', 'partitions-under-min-isr', 'partitions-unwritable'];
 
 function findings(cluster) {
-  if (!cluster.findings.length) {
-    return notice('good', 'The cluster is healthy', 'Every partition has a leader, and all replicas are in sync.');
-  }
-  return cluster.findings.map(f => notice(outages.includes(f.id) ? 'bad' : 'warn', f.reason,
+  const notices = [...cluster.findings, ...cluster.warnings].map(f => notice(outages.includes(f.id) ? 'bad' : 'warn', f.reason,
     cluster.remedies[f.id]?.split('`').map((text, i) => i % 2 ? h('code', text) : text)));
+  if (!cluster.findings.length) {
+    notices.unshift(
+      notice('good', 'The cluster is healthy', 'Every partition has a leader, and all replicas are in sync.'));
+  }
+  return notices;
 }
 
 export function render(view) {

@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// Values of Finding.ID for missing redundancy.
+const (
+	FindingInternalReplicas = "internal-topics-few-replicas"
+	WarningFewReplicas      = "topics-few-replicas"
+)
+
+// redundantBrokers is the size from which a cluster is expected to survive the loss of a broker, and the default
+// replication factor of its internal topics.
+const redundantBrokers = 3
+
+// redundancy holds the configs that say how many replicas topics should have.
+type redundancy struct {
+	factors map[string]int  // broker configs by name; 0 if unset or unreadable
+	manual  map[string]bool // internal topics whose automatic replication is off
+}
+
+// checkRedundancy reports topics that have fewer replicas than the cluster could give them.
+func (c *Cluster) checkRedundancy(ctx context.Context, cl *kgo.Client, topics []Topic) {
+	reachable := slices.IndexFunc(c.Brokers, func(b Broker) bool { return !b.Fenced && b.Error == "" })
+	if len(c.Brokers) >= redundantBrokers && reachable >= 0 {
+		c.addRedundancy(topics, readRedundancy(ctx, cl, c.Brokers[reachable].Node, topics))
+	}
+}
+
+// readRedundancy asks one broker. Configs that the caller cannot read are taken to have their defaults.
+func readRedundancy(ctx context.Context, cl *kgo.Client, node int32, topics []Topic) redundancy {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)),
+		ConfigNames: []string{
+			metadata.DefaultReplicas, factorConfig(metadata.OffsetsTopic), factorConfig(metadata.TransactionsTopic),
+		},
+	}}
+	for _, t := range topics {
+		if t.Internal {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name,
+				ConfigNames: []string{metadata.AutoReplication},
+			})
+		}
+	}
+	r := redundancy{factors: map[string]int{}, manual: map[string]bool{}}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(node)))
+	if err != nil {
+		return r
+	}
+	for _, resource := range resp.Resources {
+		for _, config := range resource.Configs {
+			switch {
+			case config.Value == nil:
+			case config.Name == metadata.AutoReplication:
+				r.manual[resource.ResourceName] = *config.Value == "false"
+			default:
+				r.factors[config.Name], _ = strconv.Atoi(*config.Value) // the broker has validated it
+			}
+		}
+	}
+	return r
+}
+
+// factorConfig returns the broker config that sets the replication factor of an internal topic, or "" if it has none.
+func factorConfig(topic string) string {
+	if !metadata.IsCoordinatorTopic(topic) {
+		return ""
+	}
+	return metadata.TopicConfigPrefix(topic) + metadata.SuffixReplicationFactor
+}
+
+// addRedundancy adds a finding for internal topics that lack replicas which no operator has declined, and a warning
+// for other topics with few replicas.
+func (c *Cluster) addRedundancy(topics []Topic, r redundancy) {
+	expected := min(max(r.factors[metadata.DefaultReplicas], 2), len(c.Brokers))
+	var internal, others []string
+	for _, t := range topics {
+		fewest := len(c.Brokers)
+		for _, p := range t.Partitions {
+			fewest = min(fewest, len(p.Replicas))
+		}
+		name := fmt.Sprintf("%s (%d)", t.Name, fewest)
+		intended := min(cmp.Or(r.factors[factorConfig(t.Name)], redundantBrokers), len(c.Brokers))
+		switch {
+		case t.Internal && !r.manual[t.Name] && fewest < intended:
+			internal = append(internal, name)
+		case fewest < expected:
+			others = append(others, name)
+		}
+	}
+	if len(internal) > 0 {
+		c.Findings = append(c.Findings, Finding{FindingInternalReplicas, len(internal), fmt.Sprintf(
+			"internal topics have too few replicas: %s. The controller adds more while enough brokers are up; "+
+				"below feature level 2, run 'cluster reassign'", summarize(internal))})
+	}
+	if len(others) > 0 {
+		c.Warnings = append(c.Warnings, Finding{WarningFewReplicas, len(others), fmt.Sprintf(
+			"%d topic(s) have fewer than %d replicas: %s. Add replicas with 'cluster reassign', unless this is "+
+				"deliberate", len(others), expected, summarize(others))})
+	}
+}
