@@ -22,7 +22,7 @@ type responseMemory struct {
 	reserved int64 // bytes granted to reads in flight
 
 	waiting []waitingRead // in order of arrival; at most one for each request
-	turn    int           // index in waitOrders
+	turn    int           // the order that chooses the next read
 }
 
 // waitingRead is item i of a read, for which no response memory was left.
@@ -33,14 +33,25 @@ type waitingRead struct {
 	deadline event.Time
 }
 
-// waitOrders take turns in choosing the next read. Arrival alone would put a consumer behind every stalled reader.
-var waitOrders = [...]func(a, b waitingRead) int{
-	// Small reads hardly delay the others.
-	func(a, b waitingRead) int { return cmp.Compare(a.bytes, b.bytes) },
-	// Stalled readers are disconnected, so the oldest connection is the most likely to read its response.
-	func(a, b waitingRead) int { return cmp.Compare(a.read.requestID.Conn, b.read.requestID.Conn) },
-	// Large reads on new connections must not starve.
-	func(a, b waitingRead) int { return cmp.Compare(a.deadline, b.deadline) },
+// The orders that take turns in choosing the next read. Arrival alone would put a consumer behind every stalled reader.
+const (
+	smallestRead     = iota // it hardly delays the others
+	oldestConnection        // stalled readers are disconnected, so it is the most likely to read its response
+	longestWait             // large reads on new connections must not starve
+	waitOrders
+)
+
+// compare sorts waiting reads in the order whose turn it is.
+func (m *responseMemory) compare(a, b waitingRead) int {
+	switch m.turn {
+	case smallestRead:
+		return cmp.Compare(a.bytes, b.bytes)
+	case oldestConnection:
+		return cmp.Compare(a.read.requestID.Conn, b.read.requestID.Conn)
+	case longestWait:
+		return cmp.Compare(a.deadline, b.deadline)
+	}
+	return 0
 }
 
 // available returns how many of the requested bytes fit in the budget.
@@ -73,8 +84,8 @@ func (m *responseMemory) deadline(now event.Time) event.Time {
 
 // takeNext removes and returns the waiting read whose turn it is.
 func (m *responseMemory) takeNext() waitingRead {
-	next := slices.MinFunc(m.waiting, waitOrders[m.turn])
-	m.turn = (m.turn + 1) % len(waitOrders)
+	next := slices.MinFunc(m.waiting, m.compare)
+	m.turn = (m.turn + 1) % waitOrders
 	at := slices.Index(m.waiting, next)
 	m.waiting = slices.Delete(m.waiting, at, at+1)
 	return next

@@ -91,6 +91,7 @@ func (t *trial) readLog(topic *event.MetadataTopicReply, partition int32) logCon
 	return l
 }
 
+// fetch returns records that are valid until the next round trip.
 func (t *trial) fetch(tp event.TP, at int64) ([][]byte, event.Code) {
 	reply, _ := t.roundTrip(&event.Fetch{ReplicaID: -1, MaxBytes: 1 << 20, Partitions: []event.FetchPartition{{
 		ID: tp.Topic, Partition: tp.Partition, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: at, MaxBytes: 1 << 20,
@@ -98,6 +99,8 @@ func (t *trial) fetch(tp event.TP, at int64) ([][]byte, event.Code) {
 	if reply == nil || len(reply.Partitions) != 1 {
 		return nil, event.CodeUnknownServer
 	}
+	// A reader that kept its buffers would exhaust response memory. The messages are delivered in the next round trip.
+	event.Return(reply.Held, func(back event.Event) { t.messages = append(t.messages, back) })
 	return reply.Partitions[0].Records, cmp.Or(reply.Code, reply.Partitions[0].Code)
 }
 
