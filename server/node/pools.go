@@ -83,8 +83,9 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 	defer shares.mu.Unlock()
 	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
 		s.ReportShortage(connectionPool, shares.pool.Shortage)
-		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf("%s has %d connections, which is its share of %s "+
-			"(%s)", principal, shares.pool.Held(principal), config.MaxConns, fair.ShareConfig)}
+		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf(
+			"%s has %d connections, which is its share of %s (%s)",
+			principal, shares.pool.Held(principal), config.MaxConns, fair.ShareConfig)}
 	}
 	shares.pool.Add(principal, 1)
 	return func() {

@@ -75,8 +75,8 @@ func (c *connection) releaseRequestBudget() {
 }
 
 // closeLongWaiters closes connections whose requests starve other clients of the request budget. A client decides how
-// long a Fetch or JoinGroup waits, and a JoinGroup may wait for one that cannot be admitted. If some principals hold much
-// in this way, only their connections are closed.
+// long a Fetch or JoinGroup waits, and a JoinGroup may wait for one that cannot be admitted. If some principals hold
+// much in this way, only their connections are closed.
 func (s *Server) closeLongWaiters() {
 	if !s.requestBudget.starved() {
 		return

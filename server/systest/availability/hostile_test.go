@@ -87,7 +87,9 @@ func TestHostileLoads(t *testing.T) {
 	browser := memoryHTTPUser{URL: "http://" + c.http, Name: "browser", Password: poolPassword}
 	startLoads(t, append(loads,
 		func(ctx context.Context) { stalledReadersLoad(ctx, t, c.Cluster, "reader", 60, asUser("reader")) },
-		func(ctx context.Context) { expandingRecordLoad(ctx, t, c.Cluster, "browser", browser, asUser("browser")) },
+		func(ctx context.Context) {
+			expandingRecordLoad(ctx, t, c.Cluster, "browser", browser, asUser("browser"))
+		},
 	)...)
 
 	for end := time.Now().Add(*hostileDuration); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
