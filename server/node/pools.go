@@ -97,5 +97,6 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 
 // reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.
 func (s *Server) reportConnectionsFull() {
-	s.conditions.Report(poolFull, connectionPool, fmt.Sprintf("all %d are in use (%s)", s.clients.limit, config.MaxConns))
+	detail := fmt.Sprintf("all %d are in use (%s)", s.clients.limit, config.MaxConns)
+	s.conditions.Report(poolFull, connectionPool, detail)
 }

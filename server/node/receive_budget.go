@@ -18,11 +18,11 @@ const (
 	// partialRequestTimeout is how long a client may pause in the middle of a large request.
 	partialRequestTimeout = 30 * time.Second
 	// An upload is slow if it fills less than one part in slowFraction of its memory within slowWindow.
-	slowWindow   = 5 * time.Second
-	slowFraction = 4
+	slowWindow   = 3 * time.Second
+	slowFraction = 8
 	// backlogTimeout is how long an upload may wait while others of its principal wait too. It is long enough to find
 	// and close a slow holder first.
-	backlogTimeout = 3 * slowWindow
+	backlogTimeout = 10 * time.Second
 )
 
 // receiveBudget limits the memory of large requests that are being received. One upload at a time is oversized: it did

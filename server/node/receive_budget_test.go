@@ -60,8 +60,8 @@ func TestReceiveBudget_PrincipalLeavesRoomAndTurns(t *testing.T) {
 
 func TestReceiveBudget_EvictsSlowHolderOnlyForWaiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newReceiveBudget(100, halfPool)
-		modest, _ := startUpload(b, "modest", 4)
+		b := newReceiveBudget(110, halfPool)
+		modest, _ := startUpload(b, "modest", 8)
 		slow, _ := startUpload(b, "a", 16)
 		fast, _ := startUpload(b, "a", 16)
 		delayed, _ := startUpload(b, "a", 16)
@@ -72,8 +72,8 @@ func TestReceiveBudget_EvictsSlowHolderOnlyForWaiter(t *testing.T) {
 			t.Fatalf("%d uploads are evicted, although none waits", len(got))
 		}
 		waiter, _ := startUpload(b, "a", 16)
-		fast.upload.received.Add(4)
-		slow.upload.received.Add(3)
+		fast.upload.received.Add(2)
+		slow.upload.received.Add(1)
 		time.Sleep(slowWindow)
 		got := b.slowHolders()
 		for i, c := range []*connection{slow, oversized, modest, fast, delayed, waiter} {
