@@ -81,6 +81,7 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 	shares := &s.connectionShares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
+	shares.pool.Limit = int64(s.clients.limit)
 	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
 		s.ReportShortage(connectionPool, shares.pool.Shortage)
 		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf(

@@ -226,7 +226,6 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 func (s *Server) createLoops(b *broker.Broker) {
 	workers := b.Workers()
 	s.clients, s.state = newClients(s.maxConnections(), len(workers), s.returnBuffers), newRunState(len(workers))
-	s.connectionShares.pool.Limit = int64(s.clients.limit)
 	s.clock = newClock() // shared, because workers exchange deadlines
 	s.counters = metrics.New(len(workers))
 	out := s.newOutbound()
