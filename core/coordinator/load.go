@@ -16,6 +16,7 @@ func (r *Runtime) load(tp event.TP, epoch int32) *Partition {
 		id:        r.requests.NextNumber(),
 		tp:        tp,
 		epoch:     epoch,
+		charges:   charges{bytes: map[string]int64{}},
 		calls:     map[uint64]*Call{},
 		callbacks: map[uint64]func(){},
 		notLoaded: event.Failure{Code: event.CodeCoordinatorLoadInProgress},
@@ -58,7 +59,9 @@ func (p *Partition) readPage() {
 	item := event.ShardFetchItem{
 		TP: p.tp, CurrentEpoch: p.epoch, LastFetchedEpoch: -1, Offset: p.loadNext, MaxBytes: int32(p.batchTarget()),
 	}
-	req := &event.ShardRead{Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}}
+	req := &event.ShardRead{
+		Items: []event.ShardGrant{{Item: item, Bytes: int64(item.MaxBytes), Whole: true}}, Internal: true,
+	}
 	send(p, p.shard(), req, func(data *event.ShardData) { p.onPage(&data.Results[0], data.Purged) })
 }
 
@@ -93,8 +96,7 @@ func (p *Partition) onPage(r *event.FetchPartitionReply, purged int64) {
 
 // restartLoading discards the State, and replays the log into a new one.
 func (p *Partition) restartLoading() {
-	p.rt.bytes -= p.bytes
-	p.bytes = 0
+	p.releaseCharges()
 	p.state = p.rt.cfg.NewState(p)
 	p.loadNext = 0
 	p.retryLater(p.readPage)

@@ -25,6 +25,8 @@ type Cluster struct {
 	Recovering      []string  `json:"recovering_partitions"`    // after an unclean leader election
 	Unwritable      []string  `json:"unwritable_partitions"`    // each followed by the leader's error
 	Findings        []Finding `json:"findings"`
+	// Warnings are risks that may be deliberate. They do not make the cluster unhealthy.
+	Warnings []Finding `json:"warnings"`
 }
 
 // Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
@@ -37,6 +39,8 @@ type Broker struct {
 	Replicas int    `json:"replicas"`         // number of replicas it hosts
 	Offline  int    `json:"offline_replicas"` // all if it is fenced, and otherwise those on an offline disk
 	Error    string `json:"error,omitempty"`  // why a request to Address failed
+
+	Conditions []Condition `json:"conditions,omitempty"`
 }
 
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
@@ -58,7 +62,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	}
 	c := &Cluster{
 		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
-		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{},
+		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{}, Warnings: []Finding{},
 	}
 	for _, b := range cluster.Brokers {
 		one := Broker{Node: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), Fenced: b.IsFenced}
@@ -87,8 +91,10 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	}
 	c.probeBrokers(ctx, cl, topics)
 	c.checkHealth()
+	c.checkConditions()
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
+	c.checkRedundancy(ctx, cl, topics)
 	return c, topics, nil
 }
 

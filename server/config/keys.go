@@ -187,12 +187,12 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) error { return parseMillis(&c.FirstRequest, v) }},
 		{Name: QueuedBytes, Type: "bytes", Default: "1073741824", Kafka: QueuedBytes,
 			Doc: "Total memory for requests being received, in bytes. At the limit, the broker pauses connections " +
-				"with a partial request, and closes them after ten seconds. Requests below 64 KiB are exempt.",
+				"with a partial request, and closes those that send slowly. Requests below 64 KiB are exempt.",
 			set: func(c *Config, v string) error { return parseBytes(&c.QueuedBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: ResponseBytes, Type: "bytes", Default: "536870912",
-			Doc: "Total memory for records being sent to clients, in bytes. At the limit, each fetch returns one " +
-				"batch. Above half the limit, a connection that does not read its response within ten seconds is " +
-				"closed.",
+			Doc: "Total memory for records being sent to clients, in bytes. At the limit, a fetch waits up to " +
+				"a second and then returns no records, and connections that have stopped reading for a second are " +
+				"closed. Above half the limit, so are those that do not read a response within ten seconds.",
 			set: func(c *Config, v string) error { return parseBytes(&c.ResponseBytes, v, 1<<20, math.MaxInt64) }},
 		{Name: HTTPListener, Type: "[https://]HOST:PORT or off", Default: "127.0.0.1:9644",
 			Doc: "Address for /metrics, /livez and /readyz. They are unauthenticated unless the address starts " +
@@ -213,7 +213,8 @@ func serverKeys() []Key {
 			Doc: "Log line format: key=value pairs (text) or one JSON object (json).",
 			set: func(c *Config, v string) error { return parseEnum(&c.LoggingFormat, v, "text", "json") }},
 	}
-	return slices.Concat(keys, []Key{memoryKey()}, securityKeys(), quotaKeys(), httpKeys(), topologyKeyTable())
+	return slices.Concat(keys, []Key{memoryKey(), poolKey()}, securityKeys(), quotaKeys(), httpKeys(),
+		topologyKeyTable())
 }
 
 // EnvName is the environment variable that sets key: node.id is HIGHWATER_NODE_ID.

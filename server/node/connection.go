@@ -48,8 +48,11 @@ type connection struct {
 	closed   bool
 	reason   string
 
-	writeStart atomic.Int64 // monotonic start time of the current write, or 0
-	writeSize  atomic.Int64 // bytes in the current write, or 0
+	upload upload
+
+	writeStart    atomic.Int64 // monotonic start time of the current write, or 0
+	writeProgress atomic.Int64 // when the socket last accepted progressBytes of the current write, or 0
+	writeSize     atomic.Int64 // bytes in the current write, or 0
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
 	done chan struct{} // closed when the connection closes
@@ -62,7 +65,7 @@ type connection struct {
 	screen        schemaScreen
 	localReplies  []reply   // scratch: replies from the protocol layer alone
 	readDeadline  time.Time // currently set on the socket
-	charged       int64     // bytes reserved in the server's receive budget
+	charged       int64     // bytes reserved in the server's receive budget, or waited for
 	firstDeadline time.Time // zero once the first request has arrived
 
 	// Guarded by writeMu.

@@ -53,8 +53,8 @@ func (s *Server) fitMemory(shards int) error {
 		s.config.Memory = config.MemoryBudget(available / 10 * 9)
 		return s.fitMemory(shards)
 	}
-	s.receiveBudget.limit = s.config.QueuedBytes
-	s.requestBudget.limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	s.receiveBudget.pool.Limit = s.config.QueuedBytes
+	s.requestBudget.pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
 	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
 }
@@ -64,12 +64,19 @@ func (s *Server) fitMemory(shards int) error {
 func limitDecompression(c *api.Config, budget config.MemoryBudget) {
 	share := budget.Of(config.MemoryDecompression)
 	c.Codec = kafka.Limits{Inflated: int(min(share, kafka.MaxInflated)), Request: kafka.MaxInflated}
-	c.Codecs = api.NewCodecPool(min(max(int(share/api.CodecBytes), 2), runtime.GOMAXPROCS(0)), c.Codec)
+	c.Codecs = api.NewCodecPool(concurrentCodecs(budget), c.Codec)
+	c.CheckedCodecs = api.NewCodecPool(concurrentCodecs(budget), c.Codec)
+}
+
+// concurrentCodecs returns how many decoders each of their uses may run at once.
+func concurrentCodecs(budget config.MemoryBudget) int {
+	return min(max(int(budget.Of(config.MemoryDecompression)/api.CodecBytes), 2), runtime.GOMAXPROCS(0))
 }
 
 // limitMemory gives the core its shares of the budget. The read caches start empty, and governMemory sizes them.
 func limitMemory(c *broker.Config, from *config.Config) {
 	shards := int64(len(c.Shards))
+	c.Pools = from.PoolPolicy()
 	c.GroupBytes = from.Memory.Of(config.MemoryGroups) / shards
 	c.TransactionBytes = from.Memory.Of(config.MemoryTransactions) / shards
 	for i := range c.Shards {

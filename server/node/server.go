@@ -12,10 +12,12 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
@@ -42,38 +44,41 @@ type Server struct {
 	ctx    context.Context // done once the event loops have stopped
 	cancel context.CancelFunc
 
-	dirs          *logdirs.Set
-	broker        *broker.Broker // only for use after the loops have stopped
-	disk          diskloop.Loop
-	listeners     []*listener  // for clients
-	peerListener  *listener    // inter-broker listener; nil for a standalone broker
-	peers         *peers.Peers // outgoing connections to other brokers
-	objects       *objectstore.Executor
-	handshakes    handshakeSet
-	clients       *clients
-	ipLimits      *ipLimiter
-	converters    *converters
-	quotas        *quota.Limiter
-	policy        *acl.Policy // nil if ACLs are not enforced
-	schemas       SchemaValidator
-	clock         clock
-	counters      *metrics.Broker
-	groupLag      atomic.Pointer[metrics.GroupLag]
-	warnings      *rateLimitedLog
-	stopping      atomic.Bool
-	closing       sync.RWMutex          // keeps DirSpace from racing with dirs.Close
-	loops         []*loop               // indexed by worker
-	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
-	state         *runState
-	apiConfig     api.Config // of the client listeners
-	requestBudget *budget    // in-flight requests
-	receiveBudget *budget    // partially received large requests
-	buffers       *memory.Pool
-	pressure      memoryPressure
-	apis          sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
-	peerAPIs      sync.Pool     // like apis, for the inter-broker listener
-	done          chan struct{} // closed after shutdown, once err is set
-	err           error
+	dirs             *logdirs.Set
+	broker           *broker.Broker // only for use after the loops have stopped
+	disk             diskloop.Loop
+	listeners        []*listener  // for clients
+	peerListener     *listener    // inter-broker listener; nil for a standalone broker
+	peers            *peers.Peers // outgoing connections to other brokers
+	objects          *objectstore.Executor
+	handshakes       handshakeSet
+	clients          *clients
+	connectionShares connectionShares
+	ipLimits         *ipLimiter
+	converters       *converters
+	quotas           *quota.Limiter
+	policy           *acl.Policy // nil if ACLs are not enforced
+	schemas          SchemaValidator
+	clock            clock
+	counters         *metrics.Broker
+	groupLag         atomic.Pointer[metrics.GroupLag]
+	warnings         *rateLimitedLog
+	conditions       *condition.Table // local problems, for `cluster status`
+	stopping         atomic.Bool
+	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
+	loops            []*loop               // indexed by worker
+	reshardQueue     atomic.Pointer[queue] // non-nil only while resharding
+	state            *runState
+	apiConfig        api.Config     // of the client listeners
+	requestBudget    *budget        // in-flight requests
+	receiveBudget    *receiveBudget // partially received large requests
+	poolPolicy       fair.Policy
+	buffers          *memory.Pool
+	pressure         memoryPressure
+	apis             sync.Pool     // of *api.API, which caches decompressors and is not goroutine-safe
+	peerAPIs         sync.Pool     // like apis, for the inter-broker listener
+	done             chan struct{} // closed after shutdown, once err is set
+	err              error
 
 	accepting, served sync.WaitGroup
 }
@@ -123,7 +128,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 		return nil, errors.Join(err, s.closeListeners(), s.dirs.Close())
 	}
 	s.peers, s.policy = s.newPeers(), b.Policy()
-	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID))
+	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
 	if o.Schemas != nil {
@@ -134,6 +139,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go newClusterLog(s.log).run(views, s.done)
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
+	go s.watchReaders()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	s.acceptAll()
@@ -146,11 +152,14 @@ func Start(c config.Config, o Options) (*Server, error) {
 func newServer(c config.Config, o Options) *Server {
 	s := &Server{
 		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
-		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
+		poolPolicy: c.PoolPolicy(), done: make(chan struct{}),
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
-	s.apiConfig.Host = s
+	s.requestBudget = newBudget(requestBytes, s.PrincipalShare)
+	s.receiveBudget = newReceiveBudget(c.QueuedBytes, s.PrincipalShare)
+	s.conditions = &condition.Table{}
+	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())
