@@ -235,6 +235,7 @@ func (s *Shard) copyForResponse(w *pendingRead, batches [][]byte) []byte {
 		size += len(piece)
 	}
 	memory := s.cfg.Store.Alloc((size + event.BlockSize - 1) / event.BlockSize * event.BlockSize)
+	memory.Owner = s.cfg.Store.Machine
 	data := memory.Bytes[:0:size]
 	for _, piece := range batches {
 		data = append(data, piece...)
