@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
@@ -102,7 +103,12 @@ func (h *harness) checkHealthy(t *testing.T) {
 			h.controlEnd, p.ErrorCode, p.BaseOffset)
 	}
 	h.controlEnd++
-	if read := fetch(h.control, target, 0); read.ErrorCode != 0 ||
+	// A fetch returns no records while stalled readers hold the response memory, until they are disconnected.
+	read := fetch(h.control, target, 0)
+	for begun := time.Now(); read.ErrorCode == 0 && len(read.RecordBatches) == 0 && time.Since(begun) < 4*timeout; {
+		read = fetch(h.control, target, 0)
+	}
+	if read.ErrorCode != 0 ||
 		len(read.RecordBatches) != len(goodBatch(targetEnd)) ||
 		!bytes.Equal(read.RecordBatches[21:], goodBatch(targetEnd)[21:]) {
 		t.Errorf("fetch of the target: error %d, %d bytes", read.ErrorCode, len(read.RecordBatches))
