@@ -2,14 +2,14 @@
 // passes all other effects to a portable loop. It has the same contract as server/posix, including IO-1 to IO-5.
 //
 //	                    file open, memory aligned
-//	Effect --Submit--> operation --> slot --> [ring] --Flush: one system call--> kernel
+//	Effect --Submit--> operation --> slot --> [ring] --Flush--> submitter -----> kernel
 //	   |                  ^ |                                                      |
 //	   | otherwise        | +-- queued while all slots are in use               eventfd
 //	   v                  |                                                        v
 //	portable loop         +---- resubmit: short, interrupted or needs a sync --- reaper --> Done(Event)
 //
 // For a durable write, Submit looks up the cached descriptor, takes a slot, pins the data and pushes a submission
-// queue entry (SQE) with RWF_DSYNC. At the end of the turn, Flush submits all SQEs at once. The completion is
+// queue entry (SQE) with RWF_DSYNC. At the end of the turn, Flush wakes the submitter thread. The completion is
 // collected by a later Flush or by the reaper goroutine, which waits in the netpoller. A short write resumes after
 // its last whole block. The final completion releases the slot and the descriptor and calls Done. Without RWF_DSYNC
 // support, an fdatasync follows the write in the same slot.
@@ -25,8 +25,10 @@
 //	UL-3  An operation's memory and descriptor stay valid until its last completion, even during Close.
 //	      (by construction)
 //	UL-4  If the kernel stops accepting SQEs, the portable loop runs the affected operations from the start.
-//	UL-5  A hung disk does not block callers: while nothing completes, SQEs are marked IOSQE_ASYNC. Otherwise
-//	      Flush would start a write inline and block on the file system's journal to update mtime.
+//	UL-5  While nothing completes, SQEs are marked IOSQE_ASYNC. Otherwise the submitter would start a write
+//	      inline and block on the file system's journal to update mtime, which would also hold up reads.
+//	UL-6  Only the submitter thread submits. So a hung disk does not block callers, and a caller that goes on to
+//	      sleep in the kernel delays no completion.
 //
 // The package makes no decisions and retries only EINTR, EAGAIN and ECANCELED (not started).
 //

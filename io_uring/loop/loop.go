@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/io_uring/ring"
 	"github.com/highwater-log/highwater/io_uring/sys"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -20,8 +19,6 @@ const (
 	reservedSlots = 8
 	// stallThreshold is how long the disk may complete nothing before it counts as hung.
 	stallThreshold = 50 * time.Millisecond
-	// resubmitDelay is the delay before resubmitting when the kernel is short of resources.
-	resubmitDelay = time.Millisecond
 )
 
 // Handle is an open file.
@@ -67,8 +64,9 @@ type Config struct {
 
 // Loop executes disk effects.
 type Loop struct {
-	c    Config
-	ring *ring.Ring // mu guards submission
+	c         Config
+	ring      *ring.Ring // mu guards submission
+	submitter *ring.Submitter
 
 	mu         sync.Mutex
 	idle       sync.Cond // signaled when live reaches 0
@@ -89,11 +87,16 @@ type Loop struct {
 // New creates the ring and starts the reaper. If io_uring is unavailable it returns the cause and leaves Fallback
 // open.
 func New(c Config) (*Loop, error) {
-	r, err := ring.New(numSlots, requiredOps...)
+	// The kernel frees the SQEs of a batch only at its end, when their slots may already be in use again.
+	r, err := ring.New(2*numSlots, requiredOps...)
 	if err != nil {
 		return nil, err
 	}
-	l := &Loop{c: c, ring: r, slots: make([]operation, numSlots), free: make([]uint32, numSlots)}
+	submitter, err := ring.NewSubmitter(r)
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	l := &Loop{c: c, ring: r, submitter: submitter, slots: make([]operation, numSlots), free: make([]uint32, numSlots)}
 	l.idle.L = &l.mu
 	for i := range l.free {
 		l.free[i] = uint32(len(l.free) - 1 - i) // lowest slots are used first
@@ -126,7 +129,7 @@ func (l *Loop) Submit(e *event.Effect) {
 	l.admit()
 }
 
-// Flush submits all pending SQEs in one system call. Call it at the end of each turn. It also reports available
+// Flush passes all pending SQEs to the submitter. Call it at the end of each turn. It also reports available
 // completions, because the reaper runs only when a processor is idle.
 func (l *Loop) Flush() {
 	l.mu.Lock()
@@ -166,7 +169,7 @@ func (l *Loop) Close() {
 	l.mu.Unlock()
 	err := l.ring.Wake()
 	l.reaper.Wait()
-	if err := errors.Join(err, l.ring.Close()); err != nil {
+	if err := errors.Join(err, l.submitter.Close(), l.ring.Close()); err != nil {
 		l.c.Log.Warn("cannot close the io_uring loop", "error", err)
 	}
 	l.c.Fallback.Close()
@@ -231,20 +234,14 @@ func (l *Loop) stalled() bool {
 
 // flush submits the pending SQEs. The caller holds mu.
 func (l *Loop) flush() {
-	for !l.broken && l.ring.Pending() > 0 {
-		taken, err := l.ring.Submit()
-		switch {
-		case errors.Is(err, unix.EINTR):
-		case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EBUSY), err == nil && taken == 0:
-			time.AfterFunc(resubmitDelay, l.Flush)
-			return
-		case err != nil:
-			l.c.Log.Error("io_uring submission failed: falling back to plain system calls until restart", "error", err)
-			l.broken = true
-			l.ring.Withdraw(func(userData uint64) { l.fallBackSlot(uint32(userData)) })
-			l.fallBackQueued()
-			return
-		}
+	if l.broken {
+		return
+	}
+	if err := l.submitter.Submit(); err != nil {
+		l.c.Log.Error("io_uring submission failed: falling back to plain system calls until restart", "error", err)
+		l.broken = true
+		l.ring.Withdraw(func(userData uint64) { l.fallBackSlot(uint32(userData)) })
+		l.fallBackQueued()
 	}
 }
 

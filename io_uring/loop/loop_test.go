@@ -368,7 +368,7 @@ func TestLoop_CloseCompletesEverything(t *testing.T) {
 	}
 }
 
-// When a thread exits, the kernel cancels its unstarted submissions. The loop must resubmit them.
+// When a thread exits, the kernel cancels its unstarted submissions. The loop must not depend on its callers'.
 func TestLoop_OutlivesTheThreadThatSubmitted(t *testing.T) {
 	for _, m := range []Mode{{Direct: true, DSync: true}, {}} {
 		r := newFixture(t, m)
@@ -451,6 +451,11 @@ func TestLoop_FallsBackWhenSubmitFails(t *testing.T) {
 		}))
 	}
 	r.loop.Flush()
+	for pending := 1; pending > 0; time.Sleep(time.Millisecond) {
+		r.loop.mu.Lock()
+		pending = r.loop.ring.Pending()
+		r.loop.mu.Unlock()
+	}
 	breakRing(t)
 	for i := range 2 * numSlots {
 		after = append(after, r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, int64(i)*block, block) }))

@@ -65,7 +65,7 @@ func (o *operation) prepare(e *sys.SQE, m Mode) {
 		}
 	}
 	if !m.Direct {
-		e.Flags = sys.Async // copy on a kernel thread, not inside Flush
+		e.Flags = sys.Async // copy on a kernel thread, not on the submitter
 	}
 	left := o.data[o.transferred:]
 	e.Addr = uint64(uintptr(unsafe.Pointer(unsafe.SliceData(left))))

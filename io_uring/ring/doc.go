@@ -20,9 +20,11 @@
 //	UR-2  Wait occupies neither a thread nor a Go processor. (by construction)
 //	UR-3  One goroutine at a time may submit (Push, Submit, Withdraw) while another reaps (Wait, Reap). The two
 //	      sides share no mutable field. (by construction)
+//	UR-4  The thread of a Submitter runs no other goroutine until it is closed. (by construction)
 //
-// If a thread exits, the kernel cancels its unstarted submissions with ECANCELED. A Go thread exits only when a
-// goroutine returns while locked to it.
+// The kernel posts a completion from the thread that submitted the operation, and cancels unstarted operations if that
+// thread exits. Go may reuse a thread for any goroutine, and while that sleeps uninterruptibly, as on a hung file
+// system, the thread's completions wait. A program that makes such calls must submit through a Submitter.
 //
 // The package does not interpret operations, keep buffers alive or retry. Nothing may be in flight when a ring is
 // closed.

@@ -28,7 +28,7 @@ func (r *Ring) Submit() (taken int, err error) {
 }
 
 // Withdraw removes the pending SQEs and calls each for them, oldest first. This is safe because the kernel reads SQEs
-// only during Submit.
+// only during a submission.
 func (r *Ring) Withdraw(each func(userData uint64)) {
 	head := atomic.LoadUint32(r.sqHead)
 	for at := head; at != r.pushed; at++ {

@@ -17,3 +17,6 @@ func Setup(uint32, *Params) (int, error)                 { return -1, unix.ENOSY
 func Enter(int, uint32, uint32, uint32) (int, error)     { return 0, unix.ENOSYS }
 func Register(int, uint32, unsafe.Pointer, uint32) error { return unix.ENOSYS }
 func Eventfd() (int, error)                              { return -1, unix.ENOSYS }
+func Doorbell() (int, error)                             { return -1, unix.ENOSYS }
+func Notify(int, uint64) error                           { return unix.ENOSYS }
+func SubmitLoop(int, int, *uint32, *uint32) error        { return unix.ENOSYS }

@@ -48,3 +48,6 @@ const (
 	OffRings = 0
 	OffSQEs  = 0x10000000
 )
+
+// StopSubmitting is the notification that ends SubmitLoop. The others never add up to it.
+const StopSubmitting = 1 << 62
