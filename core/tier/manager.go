@@ -37,7 +37,7 @@ const (
 	commitRetry = 500 * event.Millisecond
 	// maxRetry is the longest wait after a failed request.
 	maxRetry = 5 * event.Second
-	// hungCheck is how long the check of the owner may take before it is reported. A file system has no timeouts.
+	// hungCheck is how long the check of the owner may take before it is reported. Not every wait can be canceled.
 	hungCheck = 30 * event.Second
 )
 

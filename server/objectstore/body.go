@@ -3,6 +3,7 @@ package objectstore
 import (
 	"bytes"
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -43,4 +44,28 @@ func (r *bodyReader) revoke() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.reader.Reset(nil)
+}
+
+var errRevoked = errors.New("the caller has stopped waiting")
+
+// bodyWriter fills a caller's buffer, until it is revoked.
+type bodyWriter struct {
+	mu   sync.Mutex
+	rest []byte
+}
+
+func (w *bodyWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(p) > len(w.rest) {
+		return 0, errRevoked
+	}
+	w.rest = w.rest[copy(w.rest, p):]
+	return len(p), nil
+}
+
+func (w *bodyWriter) revoke() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.rest = nil
 }

@@ -9,12 +9,19 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
 
 // directory is a Store with one file per object. It never creates its root, which may be a missing mount.
-type directory struct{ root string }
+type directory struct {
+	root      string
+	deadlines deadlines
+}
+
+// copyPiece is the size of the buffer between a file and a caller, whose own buffer a hung call must not hold.
+const copyPiece = 128 << 10
 
 func (d *directory) path(key string) string { return filepath.Join(d.root, filepath.FromSlash(key)) }
 
@@ -33,29 +40,45 @@ func (d *directory) explain(op, key string, err error) error {
 	return nil
 }
 
-func (d *directory) Get(_ context.Context, key string, offset int64, dst []byte) (int, error) {
-	f, err := os.Open(d.path(key))
-	if err != nil {
-		return 0, d.explain("get", key, err)
-	}
-	defer func() { _ = f.Close() }() // only read
-	n, err := f.ReadAt(dst, offset)
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n, d.explain("get", key, err)
+func (d *directory) Get(ctx context.Context, key string, offset int64, dst []byte) (int, error) {
+	body := &bodyWriter{rest: dst}
+	defer body.revoke()
+	return withDeadline(ctx, d, event.ObjectGet, key, len(dst), func() (int, error) {
+		f, err := os.Open(d.path(key))
+		if err != nil {
+			return 0, d.explain("get", key, err)
+		}
+		defer func() { _ = f.Close() }() // only read
+		n, err := copyPieces(body, io.NewSectionReader(f, offset, int64(len(dst))), len(dst))
+		return n, d.explain("get", key, err)
+	})
 }
 
-func (d *directory) Put(_ context.Context, key string, data []byte, o PutOptions) error {
-	err := d.put(key, data, o.IfAbsent)
-	if errors.Is(d.explain("put", key, err), ErrNotFound) { // Delete has just removed the empty directory
-		err = d.put(key, data, o.IfAbsent)
+// copyPieces copies r, which has at most size bytes, to w.
+func copyPieces(w io.Writer, r io.Reader, size int) (int, error) {
+	// The struct hides ReadFrom, which would use a smaller buffer.
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, r, make([]byte, min(size+1, copyPiece)))
+	return int(n), err
+}
+
+func (d *directory) Put(ctx context.Context, key string, data []byte, o PutOptions) error {
+	attempt := func() error {
+		body := newBodyReader(ctx, data, 0)
+		defer body.revoke()
+		_, err := withDeadline(ctx, d, event.ObjectPut, key, len(data), func() (any, error) {
+			return nil, d.explain("put", key, d.put(key, body, len(data), o.IfAbsent))
+		})
+		return err
 	}
-	return d.explain("put", key, err)
+	err := attempt()
+	if errors.Is(err, ErrNotFound) { // Delete has just removed the empty directory
+		err = attempt()
+	}
+	return err
 }
 
 // put writes a temporary file whose name extends key, so that a sweep collects it after a crash.
-func (d *directory) put(key string, data []byte, ifAbsent bool) error {
+func (d *directory) put(key string, body io.Reader, size int, ifAbsent bool) error {
 	root, err := os.OpenRoot(d.root)
 	if err != nil {
 		return err
@@ -68,7 +91,10 @@ func (d *directory) put(key string, data []byte, ifAbsent bool) error {
 		return err
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // gone after a rename
-	_, err = f.Write(data)
+	n, err := copyPieces(f, body, size)
+	if err == nil && n < size {
+		err = errRevoked
+	}
 	if err := errors.Join(err, f.Chmod(0o640), f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -103,7 +129,13 @@ func (d *directory) readDir(prefix string) ([]os.DirEntry, error) {
 	return entries, err
 }
 
-func (d *directory) List(ctx context.Context, prefix, after string, limit int) (list []event.ObjectInfo, err error) {
+func (d *directory) List(ctx context.Context, prefix, after string, limit int) ([]event.ObjectInfo, error) {
+	return withDeadline(ctx, d, event.ObjectList, prefix, listSize(limit), func() ([]event.ObjectInfo, error) {
+		return d.list(prefix, after, limit)
+	})
+}
+
+func (d *directory) list(prefix, after string, limit int) (list []event.ObjectInfo, err error) {
 	entries, err := d.readDir(prefix)
 	for _, e := range entries {
 		switch key := prefix + e.Name(); {
@@ -111,7 +143,7 @@ func (d *directory) List(ctx context.Context, prefix, after string, limit int) (
 			return list, err
 		case e.IsDir():
 			var inner []event.ObjectInfo
-			inner, err = d.List(ctx, key+"/", after, max(limit-len(list), 0))
+			inner, err = d.list(key+"/", after, max(limit-len(list), 0))
 			list = append(list, inner...)
 		case key > after:
 			var info fs.FileInfo
@@ -126,8 +158,10 @@ func (d *directory) List(ctx context.Context, prefix, after string, limit int) (
 	return list, err
 }
 
-func (d *directory) Directories(_ context.Context, prefix string) (names []string, err error) {
-	entries, err := d.readDir(prefix)
+func (d *directory) Directories(ctx context.Context, prefix string) (names []string, err error) {
+	entries, err := withDeadline(ctx, d, event.ObjectList, prefix, listSize(0), func() ([]os.DirEntry, error) {
+		return d.readDir(prefix)
+	})
 	for _, e := range entries {
 		if e.IsDir() {
 			names = append(names, e.Name())
@@ -136,7 +170,15 @@ func (d *directory) Directories(_ context.Context, prefix string) (names []strin
 	return names, err
 }
 
-func (d *directory) Delete(_ context.Context, keys []string) error {
+func (d *directory) Delete(ctx context.Context, keys []string) error {
+	keys = slices.Clone(keys)
+	_, err := withDeadline(ctx, d, event.ObjectDelete, "", deleteSize(len(keys)), func() (any, error) {
+		return nil, d.delete(keys)
+	})
+	return err
+}
+
+func (d *directory) delete(keys []string) error {
 	for i, key := range keys {
 		if err := d.explain("delete", key, os.Remove(d.path(key))); err != nil && !errors.Is(err, ErrNotFound) {
 			return err

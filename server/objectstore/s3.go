@@ -80,7 +80,7 @@ func openS3(c Config, name, prefix string) (Store, error) {
 // do runs an operation that transfers size bytes, and repeats it after errors that may be transient.
 func (b *bucket) do(ctx context.Context, op, key string, size int, attempt func(context.Context) error) error {
 	for n := 1; ; n++ {
-		limited, cancel := context.WithTimeout(ctx, attemptTimeout+time.Duration(size/slowestRate)*time.Second)
+		limited, cancel := context.WithTimeout(ctx, attemptTimeout+transferTime(size))
 		err := attempt(limited)
 		timedOut := limited.Err() != nil
 		cancel()
@@ -176,12 +176,8 @@ func (b *bucket) contentMD5(body io.Reader) string {
 
 func (b *bucket) list(ctx context.Context, prefix string, o minio.ListObjectsOptions) ([]event.ObjectInfo, error) {
 	var list []event.ObjectInfo
-	size := 0
 	o.Prefix = b.prefix + prefix
-	if o.MaxKeys == 0 {
-		size = 3600 * slowestRate // a listing without a limit may have thousands of pages
-	}
-	err := b.do(ctx, "list", prefix, size, func(ctx context.Context) error {
+	err := b.do(ctx, "list", prefix, listSize(o.MaxKeys), func(ctx context.Context) error {
 		list = nil
 		for object := range b.client.ListObjectsIter(ctx, b.name, o) {
 			if object.Err != nil {
@@ -221,7 +217,7 @@ func (b *bucket) Directories(ctx context.Context, prefix string) (names []string
 }
 
 func (b *bucket) Delete(ctx context.Context, keys []string) error {
-	return b.do(ctx, "delete", keys[0], len(keys)*slowestRate/20, func(ctx context.Context) (failure error) {
+	return b.do(ctx, "delete", keys[0], deleteSize(len(keys)), func(ctx context.Context) (failure error) {
 		objects := make(chan minio.ObjectInfo, len(keys))
 		for _, key := range keys {
 			objects <- minio.ObjectInfo{Key: b.prefix + key}

@@ -57,7 +57,7 @@ func Open(c Config) (Store, error) {
 	switch {
 	case err != nil || u.User != nil || u.RawQuery != "" || u.Fragment != "":
 	case u.Scheme == "file" && u.Host == "" && filepath.IsAbs(u.Path):
-		return &directory{root: filepath.Clean(u.Path)}, nil
+		return &directory{root: filepath.Clean(u.Path), deadlines: deadlines{timeout: attemptTimeout}}, nil
 	case u.Scheme == "s3" && u.Host != "" && !strings.Contains(u.Host, ":"):
 		return openS3(c, u.Host, strings.Trim(u.Path, "/"))
 	}
