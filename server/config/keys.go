@@ -182,8 +182,8 @@ func serverKeys() []Key {
 				"addresses are exempt.",
 			set: func(c *Config, v string) error { return parseInt(&c.MaxConnectionRate, v, 0, 1_000_000) }},
 		{Name: FirstRequest, Type: "milliseconds", Default: "30000",
-			Doc: "Milliseconds that a new connection has to authenticate or send its first request. After that, " +
-				"connections.max.idle.ms applies.",
+			Doc: "Milliseconds from a client's first byte until it has authenticated or completed its first " +
+				"request. Before and after that, connections.max.idle.ms applies.",
 			set: func(c *Config, v string) error { return parseMillis(&c.FirstRequest, v) }},
 		{Name: QueuedBytes, Type: "bytes", Default: "1073741824", Kafka: QueuedBytes,
 			Doc: "Total memory for requests being received, in bytes. At the limit, the broker pauses connections " +

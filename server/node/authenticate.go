@@ -17,6 +17,11 @@ import (
 // authenticate establishes the identity of a connection on a client listener. It runs before the read loop, so an
 // unauthenticated client reaches neither the core nor the shared buffers. All steps share one deadline.
 func (c *connection) authenticate() error {
+	if c.listener.tls != nil || c.listener.sasl != nil {
+		if err := c.awaitFirstByte(); err != nil {
+			return err
+		}
+	}
 	principal, err := c.principal()
 	switch {
 	case errors.Is(err, io.EOF):
@@ -26,6 +31,7 @@ func (c *connection) authenticate() error {
 	case err != nil:
 		return &closeError{metrics.AuthenticationFailed, err.Error()}
 	}
+	c.firstDeadline = time.Time{} // the client may idle before its first request
 	c.identity = &event.Identity{Listener: c.listener.name, Principal: principal, Host: c.host()}
 	return c.socket.SetDeadline(time.Time{})
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"container/list"
 	"sync"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -16,6 +17,8 @@ type clients struct {
 	open    int // open client connections
 	limit   int
 	brokers int // open inter-broker connections
+	// silent holds the connections on client listeners that have sent no request, oldest first.
+	silent list.List
 	// stopped rejects all new connections.
 	stopped bool
 }
@@ -62,7 +65,7 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	switch {
 	case cs.stopped:
 		return metrics.Stopping, false
-	case c.broker && cs.brokers >= maxBrokerConns, !c.broker && cs.open >= cs.limit:
+	case c.broker && cs.brokers >= maxBrokerConns, !c.broker && cs.open >= cs.limit && !cs.evictSilent():
 		return metrics.TooMany, false
 	}
 	cs.next++
@@ -73,6 +76,9 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 		}
 	} else {
 		cs.open++
+	}
+	if c.listener != nil {
+		c.silent = cs.silent.PushBack(c)
 	}
 	c.id = cs.next
 	setup()
@@ -91,6 +97,7 @@ func (cs *clients) remove(c *connection) {
 	} else {
 		cs.open--
 	}
+	cs.forgetSilent(c)
 	g := cs.groups[cs.workerOf(c.id)]
 	g.mu.Lock()
 	delete(g.open, c.id)

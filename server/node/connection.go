@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"container/list"
 	"net"
 	"net/netip"
 	"sync"
@@ -36,6 +37,7 @@ type connection struct {
 	shard     int             // the shard that a broker fetches from; 0 for its other connections
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
+	silent    *list.Element // in clients.silent, whose mutex guards it
 
 	mu       sync.Mutex
 	canRead  sync.Cond // the reader waits here under back-pressure
@@ -63,7 +65,8 @@ type connection struct {
 	localReplies  []reply   // scratch: replies from the protocol layer alone
 	readDeadline  time.Time // currently set on the socket
 	charged       int64     // bytes reserved in the server's receive budget
-	firstDeadline time.Time // zero once the first request has arrived
+	firstDeadline time.Time // set at the first byte; zero once the first request has arrived
+	spoken        bool      // the first request has arrived
 
 	// Guarded by writeMu.
 	writeMu       sync.Mutex
@@ -93,7 +96,6 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	if s, ok := socket.(syscall.Conn); ok {
 		c.raw, _ = s.SyscallConn() // nil disables inline writes
 	}
-	c.firstDeadline = time.Now().Add(s.config.FirstRequest)
 	return c
 }
 

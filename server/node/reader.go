@@ -103,6 +103,9 @@ func (c *connection) fill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counters.Received(n)
+	if n > 0 && !c.spoken && c.firstDeadline.IsZero() {
+		c.firstDeadline = time.Now().Add(c.server.config.FirstRequest)
+	}
 	if err := c.frames.Filled(n); err != nil {
 		c.frameErr = &closeError{metrics.BadFrame, err.Error()}
 	}
@@ -163,7 +166,7 @@ func (c *connection) dispatch(taken []request) error {
 	if !c.reserveRequestBudget(taken) {
 		return errServerClosed
 	}
-	c.firstDeadline = time.Time{}
+	c.markSpoken()
 	expected, decodeErr := c.decode(taken)
 	c.mu.Lock()
 	c.pending.add(taken[:expected]...)

@@ -34,7 +34,7 @@ func (c *connection) login() (string, error) {
 			return "", err
 		}
 	}
-	c.firstDeadline = time.Time{}
+	c.markSpoken()
 	return event.UserPrefix + c.session.User(), nil
 }
 

@@ -365,11 +365,9 @@ func TestServer_BackPressuresSlowReader(t *testing.T) {
 	}
 }
 
-func TestServer_BoundsConnectionsAndIdleness(t *testing.T) {
-	s := startServer(t, t.TempDir(), "max.connections=2", "connections.max.idle.ms=300")
+func TestServer_ClosesIdleConnections(t *testing.T) {
+	s := startServer(t, t.TempDir(), "connections.max.idle.ms=300")
 	first, second := dialRaw(t, s), dialRaw(t, s)
-	time.Sleep(50 * time.Millisecond)
-	waitClosed(t, dialRaw(t, s), "a third connection")
 	begun := time.Now()
 	waitClosed(t, first, "idle")
 	waitClosed(t, second, "idle")

@@ -32,7 +32,6 @@ func (c *connection) awaitConnectionQuota() error {
 		return errConnectionQuota
 	}
 	time.Sleep(delay)
-	c.firstDeadline = c.firstDeadline.Add(delay)
 	return nil
 }
 

@@ -44,8 +44,8 @@ func (w *rawConn) waitClosed(within time.Duration) time.Duration {
 	return time.Since(begun)
 }
 
-// A connection is closed if it does not complete its first request in time, even if it trickles bytes. After the
-// first request it may idle.
+// A connection is closed if it does not complete its first request in time, even if it trickles bytes. Before its
+// first byte and after the first request it may idle.
 func TestFirstRequest_Timeout(t *testing.T) {
 	const limit = 700 * time.Millisecond
 	r := newHarnessWithConfig(t, "connections.first.request.ms=700")
@@ -63,13 +63,11 @@ func TestFirstRequest_Timeout(t *testing.T) {
 			}
 		}
 	}()
-	if took := silent.waitClosed(timeout); took > limit+timeout/2 {
-		t.Errorf("silent connection stayed open for %s", took)
-	}
 	if took := slow.waitClosed(timeout); took > limit+timeout/2 {
-		t.Errorf("slow connection stayed open for another %s", took)
+		t.Errorf("slow connection stayed open for %s", took)
 	}
 	time.Sleep(limit)
+	roundTrip[*kmsg.MetadataResponse](silent, metadataRequest(target))
 	roundTrip[*kmsg.MetadataResponse](good, metadataRequest(target))
 	r.checkHealthy(t)
 }

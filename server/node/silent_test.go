@@ -1,0 +1,50 @@
+package node
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+	"time"
+)
+
+func TestSilentConnection_MaySpeakLater(t *testing.T) {
+	t.Parallel()
+	const limit = time.Second
+	ca := newCA()
+	s := startServer(t, t.TempDir(), ca.settings(t, 1, "connections.first.request.ms=1000",
+		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0")...)
+	at, config := s.Addresses(), ca.client(nil)
+	config.ServerName = "127.0.0.1"
+	sockets := map[string]net.Conn{
+		"plaintext":            dialRaw(t, s),
+		"before the handshake": tls.Client(must(net.Dial("tcp", at[1])), config),
+		"after the handshake":  must(tls.Dial("tcp", at[1], config)),
+		"before the login":     must(net.Dial("tcp", at[2])),
+	}
+	time.Sleep(limit + limit/4)
+	for name, socket := range sockets {
+		if !responds(t, socket, apiVersions(1)) {
+			t.Errorf("%s: the connection was closed", name)
+		}
+		_ = socket.Close()
+	}
+}
+
+func TestSilentConnection_OldestGivesWayAtTheLimit(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), "max.connections=3")
+	active := dialRaw(t, s)
+	if !responds(t, active, apiVersions(1)) {
+		t.Fatal("the first connection was closed")
+	}
+	oldest, younger, newest := dialRaw(t, s), dialRaw(t, s), dialRaw(t, s)
+	waitClosed(t, oldest, "the oldest silent connection")
+	for i, socket := range []net.Conn{active, younger, newest} {
+		if !responds(t, socket, apiVersions(2)) {
+			t.Errorf("connection %d was closed", i)
+		}
+	}
+	if responds(t, dialRaw(t, s), apiVersions(1)) {
+		t.Error("a connection was admitted above the limit")
+	}
+}
