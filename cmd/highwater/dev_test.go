@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"context"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -55,7 +57,7 @@ func TestDev_StartsAndStopsAll(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	out := &watchWriter{want: "consume greetings -b 127.0.0.1:" + strconv.Itoa(port), seen: make(chan struct{})}
-	log := &watchWriter{want: "\n2 | ", seen: make(chan struct{})}
+	log := &watchWriter{want: "reloaded TLS files", seen: make(chan struct{})}
 	root := newRoot()
 	root.SetArgs([]string{"dev", "--nodes", "2", "--data", data, "--port", strconv.Itoa(port), "--", "--log-format",
 		"json"})
@@ -79,6 +81,14 @@ func TestDev_StartsAndStopsAll(t *testing.T) {
 		t.Errorf("second cluster on the same ports: exit %d, %q", code, stderr)
 	}
 	testClusterCommands(t, "127.0.0.1:"+strconv.Itoa(port))
+	if err := syscall.Kill(os.Getpid(), syscall.SIGHUP); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-log.seen:
+	case <-time.After(time.Minute):
+		t.Fatal("no broker reloaded its certificates after SIGHUP")
+	}
 	stop()
 	select {
 	case err := <-ended:

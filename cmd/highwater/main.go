@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -17,9 +18,17 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/storagetool"
+	"github.com/highwater-log/highwater/server/blocking"
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+// The kernel gives a signal to the main thread even if that is asleep on a hung file system, and the signal then waits
+// with it. So the main thread runs nothing else.
+func init() { runtime.LockOSThread() }
+
+func main() {
+	go func() { os.Exit(run(os.Args[1:])) }()
+	select {}
+}
 
 // run runs one command line and returns its exit code.
 func run(args []string) int {
@@ -28,7 +37,12 @@ func run(args []string) int {
 	context.AfterFunc(ctx, stop) // restore default handling, so that a second signal kills the process
 	root := newRoot()
 	root.SetArgs(args)
-	return cli.ReportError(root.ErrOrStderr(), root.ExecuteContext(ctx))
+	err := root.ExecuteContext(ctx)
+	code := cli.ReportError(root.ErrOrStderr(), err)
+	if stderr, ok := root.ErrOrStderr().(*blocking.Writer); ok {
+		stderr.Flush(outputTimeout)
+	}
+	return code
 }
 
 func newRoot() *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
@@ -20,12 +21,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
 	"github.com/highwater-log/highwater/server/platform"
 )
 
-// serveOptions holds the flags of `serve`.
+// serveOptions holds the flags of `serve`, and what its brokers share across restarts.
 type serveOptions struct {
 	file              string
 	data              string
@@ -40,6 +42,9 @@ type serveOptions struct {
 	shards            string
 	replicationFactor string
 	minISR            string
+
+	stderr        *blocking.Writer
+	hangup, trace chan os.Signal
 }
 
 func newServe() *cobra.Command {
@@ -58,8 +63,8 @@ If --shards differs from the data directory's shard count, the broker reshards t
 serving. Resharding is safe to interrupt and resumes at the next start.
 
 SIGTERM or SIGINT starts a clean shutdown; a second signal exits immediately. Acknowledged records
-survive both, as well as power loss. SIGUSR1 prints a trace of the broker's recent events and
-effects to standard error.`,
+survive both, as well as power loss. SIGHUP reloads the TLS certificates. SIGUSR1 prints a trace of
+the broker's recent events and effects to standard error.`,
 		Example: `  highwater serve
   highwater serve --data /var/lib/highwater --listen 0.0.0.0:9092
   highwater serve --config server.properties
@@ -94,17 +99,25 @@ func (s *serveOptions) run(cmd *cobra.Command) error {
 	if err := platform.CheckBroker(); err != nil {
 		return err
 	}
+	// A signal that arrives during startup waits in its channel, instead of ending the process.
+	s.hangup, s.trace = make(chan os.Signal, 1), make(chan os.Signal, 1)
+	signal.Notify(s.hangup, syscall.SIGHUP)
+	signal.Notify(s.trace, syscall.SIGUSR1)
+	signal.Ignore(syscall.SIGPIPE) // the broker outlives the reader of its log
 	c, err := config.Load(s.file, os.Environ(), s.settings(cmd))
 	if err != nil {
 		return cli.Usagef("%w", err)
 	}
-	err = serve(cmd, c)
+	s.stderr = blocking.NewWriter(cmd.ErrOrStderr(), droppedLinesNotice(&c))
+	cmd.Root().SetErr(s.stderr)
+	cmd.SetOut(blocking.NewWriter(cmd.OutOrStdout(), droppedLinesNotice(&c)))
+	err = s.serve(cmd, c)
 	for range maxRestarts {
 		if h, ok := errors.AsType[*node.Halted](err); !ok || !h.Restart || cmd.Context().Err() != nil {
 			break
 		}
 		slog.Warn("restarting to fetch the metadata log from the quorum", "error", err)
-		err = serve(cmd, c)
+		err = s.serve(cmd, c)
 	}
 	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
 		(h.Code == event.HaltLost || h.Code == event.HaltRefused) {
@@ -126,10 +139,10 @@ const clusterRecoveryAdvice = "This broker is part of a cluster: do not restore 
 	"only the affected one: see docs/operating/disks.md"
 
 // serve runs a broker until it stops.
-func serve(cmd *cobra.Command, c config.Config) error {
+func (s *serveOptions) serve(cmd *cobra.Command, c config.Config) error {
 	tuneGC()
 	level := new(slog.LevelVar)
-	log := newLogger(cmd.ErrOrStderr(), &c, level)
+	log := newLogger(s.stderr, &c, level)
 	slog.SetDefault(log) // for code that is not given a logger
 	for _, w := range c.Warnings {
 		log.Warn("configuration: " + w.String())
@@ -149,7 +162,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	logStartup(log, &c, o.address())
 	server, err := node.Start(c, node.Options{
 		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
-		Schemas: o.openSchemas, Level: level,
+		Schemas: o.openSchemas, Level: level, LogOutput: s.stderr, HTTPCertificates: o.certificates,
 	})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)
@@ -161,7 +174,7 @@ func serve(cmd *cobra.Command, c config.Config) error {
 	if err := o.attach(server); err != nil {
 		return err
 	}
-	dumpOnSignal(cmd.ErrOrStderr(), server)
+	go handleSignals(s.hangup, s.trace, s.stderr, log, server)
 	select {
 	case <-server.Ready():
 		notifySystemd(daemon.SdNotifyReady + "\nSTATUS=ready")
@@ -182,23 +195,6 @@ func serve(cmd *cobra.Command, c config.Config) error {
 		log.Info("stopped")
 	}
 	return err
-}
-
-// dumpOnSignal writes the broker's recent events and effects on every SIGUSR1.
-func dumpOnSignal(w io.Writer, s *node.Server) {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGUSR1)
-	go func() {
-		for {
-			select {
-			case <-signals:
-				s.DumpTrace(w)
-			case <-s.Done():
-				signal.Stop(signals)
-				return
-			}
-		}
-	}()
 }
 
 // settings returns the configuration settings for flags that were set.
@@ -246,16 +242,21 @@ func formatShards(n int) string {
 
 // fatal exits the process after a panic. Invariant violations have their own exit code.
 func fatal(panicked any, dump func(io.Writer)) {
-	dump(os.Stderr)
 	var violation invariant.Violation
+	code := cli.ExitError
 	if err, ok := panicked.(error); ok && errors.As(err, &violation) {
+		code = cli.ExitIncorrect
+	}
+	time.AfterFunc(outputTimeout, func() { os.Exit(code) }) // standard error may be blocked
+	dump(os.Stderr)
+	if code == cli.ExitIncorrect {
 		fmt.Fprintf(os.Stderr,
 			"highwater: %s\nThe broker has stopped. Please report this bug and include the output above.\n",
 			violation.Error())
-		os.Exit(cli.ExitIncorrect)
+	} else {
+		fmt.Fprintf(os.Stderr, "highwater: panic: %v\n%s", panicked, debug.Stack())
 	}
-	fmt.Fprintf(os.Stderr, "highwater: panic: %v\n%s", panicked, debug.Stack())
-	os.Exit(cli.ExitError)
+	os.Exit(code)
 }
 
 // tuneGC lets the heap grow to five times its live size, unless GOGC is set. Payloads are off-heap, so the live heap

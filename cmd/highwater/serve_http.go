@@ -31,6 +31,8 @@ type monitoring struct {
 	gateway  atomic.Pointer[gateway.Gateway] // nil during startup, and if disabled
 	config   *config.Config
 	schemas  *registry.Registry
+
+	certificates *certs.Store // nil without TLS
 }
 
 // startMonitoring starts the HTTP listener, if enabled. Failure to bind is an error for an explicitly configured
@@ -56,12 +58,12 @@ func startMonitoring(c *config.Config, log *slog.Logger) (*monitoring, error) {
 	}
 	security := c.SecurityOf(config.HTTPName)
 	if security.Protocol.TLS() {
-		store, err := certs.Open(security, event.NoNode, log.With("listener", config.HTTPName))
+		o.certificates, err = certs.Open(security, event.NoNode, log.With("listener", config.HTTPName))
 		if err != nil {
 			l.Close()
 			return nil, fmt.Errorf("%s: %w", config.HTTPListener, err)
 		}
-		l.UseTLS(store.ServerConfig())
+		l.UseTLS(o.certificates.ServerConfig())
 	}
 	if at, err := netip.ParseAddrPort(l.Address()); err == nil && !at.Addr().IsLoopback() && !security.Authenticates() {
 		log.Warn("metrics are readable from the network without authentication: see docs/operating/security.md",

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -17,6 +19,20 @@ func newLogger(w io.Writer, c *config.Config, level *slog.LevelVar) *slog.Logger
 		return slog.New(slog.NewJSONHandler(w, options))
 	}
 	return slog.New(slog.NewTextHandler(w, options))
+}
+
+// outputTimeout is how long an exiting broker waits for its standard error.
+const outputTimeout = 3 * time.Second
+
+// droppedLinesNotice returns a function that formats the log line that replaces dropped ones.
+func droppedLinesNotice(c *config.Config) func(dropped int) []byte {
+	var line bytes.Buffer
+	log := newLogger(&line, c, new(slog.LevelVar))
+	return func(dropped int) []byte {
+		line.Reset()
+		log.Error("log lines were dropped, because the output was blocked", "lines", dropped)
+		return line.Bytes()
+	}
 }
 
 // logStartup logs the build, the broker's identity and the keys that were set explicitly.

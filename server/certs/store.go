@@ -13,30 +13,34 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
 )
 
-// reloadInterval is the minimum time between two reads of the files.
-const reloadInterval = 250 * time.Millisecond
+const (
+	// reloadInterval is the minimum time between two reads of the files for handshakes.
+	reloadInterval = 250 * time.Millisecond
+	// handshakeWait is how long handshakes wait for a read, before they use the previous contents.
+	handshakeWait = 500 * time.Millisecond
+	// readTimeout is how long a read may take before it counts as failed.
+	readTimeout = 5 * time.Second
+)
 
 // Store holds the certificate and the trusted authorities of one listener. A handshake first checks the files for
-// changes. If they are unusable, as in the middle of a rotation, the previous contents stay in use. Established
-// connections are never affected. A Store is safe for concurrent use.
+// changes. If they are unusable, as in the middle of a rotation, or do not respond, the previous contents stay in use.
+// Established connections are never affected. A Store is safe for concurrent use.
 type Store struct {
 	settings *config.Security
 	node     event.NodeID
 	log      *slog.Logger
 	current  atomic.Pointer[tls.Config]
 
-	mu      sync.Mutex
-	checked time.Time
-	loaded  [][]byte // file contents behind current
-	failure string   // the last error that was logged
+	reloads blocking.Call[error]
+	loaded  [][]byte // file contents behind current; only load uses them
 }
 
 // Open loads a listener's files. Unless node is event.NoNode, the certificate must be that broker's.
@@ -101,20 +105,45 @@ func (s *Store) validate(leaf *x509.Certificate) error {
 
 // config returns the current configuration, which the caller must not modify.
 func (s *Store) config() *tls.Config {
-	if !s.mu.TryLock() { // a slow file system delays only one handshake
-		return s.current.Load()
-	}
-	defer s.mu.Unlock()
-	if time.Since(s.checked) >= reloadInterval {
-		s.checked = time.Now()
-		if err := s.load(); err == nil {
-			s.failure = ""
-		} else if err.Error() != s.failure {
-			s.failure = err.Error()
-			s.log.Warn("cannot reload TLS files; the previous ones stay in use", "error", err)
-		}
+	if state := s.reloads.State(); state.Running || state.Age >= reloadInterval {
+		_, _ = s.reloads.Do(context.Background(), handshakeWait, s.reload) // Problem reports a failure
 	}
 	return s.current.Load()
+}
+
+// reload is load with a warning for each new error.
+func (s *Store) reload() error {
+	err := s.load()
+	if last := s.reloads.State().Last; err != nil && (last == nil || last.Error() != err.Error()) {
+		s.log.Warn("cannot reload TLS files; the previous ones stay in use", "error", err)
+	}
+	return err
+}
+
+// Reload reads the files now. After an error, the previous contents stay in use.
+func (s *Store) Reload() error {
+	err, finished := s.reloads.Do(context.Background(), readTimeout, s.reload)
+	if !finished {
+		return s.noResponse()
+	}
+	return err
+}
+
+func (s *Store) noResponse() error {
+	return fmt.Errorf("%s, its key or its truststore: no response from the file system", s.settings.Keystore)
+}
+
+// Problem returns why the latest read of the files has failed or hangs, or "". After a failure it starts another read,
+// so that a repair is noticed without a handshake. It does not wait.
+func (s *Store) Problem() string {
+	switch state := s.reloads.State(); {
+	case state.Running && state.Age >= readTimeout:
+		return s.noResponse().Error()
+	case state.Last != nil:
+		_, _ = s.reloads.Do(context.Background(), 0, s.reload) // the next call sees the result
+		return state.Last.Error()
+	}
+	return ""
 }
 
 // ServerConfig returns a server configuration that follows the files.

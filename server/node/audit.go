@@ -16,7 +16,7 @@ const (
 	maxDenialLinesEach = 20
 )
 
-// auditLog writes one worker's audit entries. It never drops a change.
+// auditLog writes one worker's audit entries. It never suppresses a change.
 type auditLog struct {
 	log   *slog.Logger
 	usage *metrics.Principals

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
 	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/logdirs"
@@ -20,7 +22,16 @@ func (s *Server) openDirs() (*logdirs.Set, error) {
 }
 
 func (s *Server) openDiskLoop(dir *files.Dir) (diskloop.Loop, error) {
-	return diskloop.Open(s.config.DiskLoop, dir, s.log, s.deliverCompletion)
+	watch := &diskloop.Watch{}
+	l, err := diskloop.Open(s.config.DiskLoop, dir, s.log, func(ev event.Event) {
+		watch.Complete(ev.IO)
+		s.deliverCompletion(ev)
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.disks = append(s.disks, watchedDisk{dir.Root(), watch})
+	return watch.Wrap(l), nil
 }
 
 func (s *Server) hasOtherVoters() bool {
@@ -38,17 +49,17 @@ func (s *Server) confirmDirs() {
 	}
 }
 
-// prepareRestart sets h.Restart if the broker can continue with a new metadata store.
-func (s *Server) prepareRestart(h *Halted) (err error) {
+// prepareRestart reports whether the broker can continue with a new metadata store.
+func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 	switch fault := s.broker.MetadataFault(); {
 	case !s.hasOtherVoters() || s.dirs.RecoveryEpoch() != 0:
 	case fault == broker.MetadataDamaged:
 		err = s.dirs.DiscardMetadata(h.Text)
-		h.Restart = err == nil
+		restart = err == nil
 	case fault == broker.MetadataUnwritable:
-		h.Restart = s.dirs.Several()
+		restart = s.dirs.Several()
 	}
-	return err
+	return restart, err
 }
 
 // DataDir returns the absolute paths of the data directories, separated by commas.
@@ -73,14 +84,20 @@ func (s *Server) hasWorkingDir() bool {
 
 // DirSpace implements api.Host.
 func (s *Server) DirSpace(path string) (free, size int64) {
-	s.closing.RLock()
-	defer s.closing.RUnlock()
-	select {
-	case <-s.done:
+	call, _ := s.spaceCalls.LoadOrStore(path, &blocking.Call[[2]int64]{})
+	space, finished := call.(*blocking.Call[[2]int64]).Do(context.Background(), spaceTimeout, func() [2]int64 {
+		s.closing.RLock()
+		defer s.closing.RUnlock()
+		if s.dirsClosed {
+			return [2]int64{-1, -1}
+		}
+		free, size := s.dirs.Space(path)
+		return [2]int64{free, size}
+	})
+	if !finished {
 		return -1, -1
-	default:
 	}
-	return s.dirs.Space(path)
+	return space[0], space[1]
 }
 
 // diskSpace returns the free and total bytes of the fullest file system. ok is false after shutdown or if statfs fails.

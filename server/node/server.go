@@ -16,6 +16,8 @@ import (
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diskloop"
@@ -46,6 +48,9 @@ type Server struct {
 	dirs          *logdirs.Set
 	broker        *broker.Broker // only for use after the loops have stopped
 	disk          diskloop.Loop
+	disks         []watchedDisk
+	spaceCalls    sync.Map     // a *blocking.Call of statfs for each data directory
+	httpTLS       *certs.Store // may be nil
 	listeners     []*listener  // for clients
 	peerListener  *listener    // inter-broker listener; nil for a standalone broker
 	peers         *peers.Peers // outgoing connections to other brokers
@@ -64,6 +69,7 @@ type Server struct {
 	conditions    *condition.Table // local problems, for `cluster status`
 	stopping      atomic.Bool
 	closing       sync.RWMutex          // keeps DirSpace from racing with dirs.Close
+	dirsClosed    bool                  // guarded by closing
 	loops         []*loop               // indexed by worker
 	reshardQueue  atomic.Pointer[queue] // non-nil only while resharding
 	state         *runState
@@ -96,6 +102,10 @@ type Options struct {
 	Schemas func(*Server) SchemaValidator
 	// OwnsRuntime lets the server set the Go runtime's memory limit, which applies to the whole process.
 	OwnsRuntime bool
+	// LogOutput, if not nil, is the output of Log. The server reports when it is blocked.
+	LogOutput *blocking.Writer
+	// HTTPCertificates, if not nil, are reloaded and watched together with those of the other listeners.
+	HTTPCertificates *certs.Store
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -138,6 +148,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.governMemory(o.OwnsRuntime)
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.watchDependencies(o.LogOutput)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
 	go s.watchConfigs(b.Settings(), o.Level)
@@ -147,7 +158,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 // newServer returns a server that has not opened any files or sockets.
 func newServer(c config.Config, o Options) *Server {
 	s := &Server{
-		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits,
+		config: c, log: o.Log, fatal: o.Fatal, limits: o.Limits, httpTLS: o.HTTPCertificates,
 		requestBudget: newBudget(requestBytes), receiveBudget: newBudget(c.QueuedBytes), done: make(chan struct{}),
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
@@ -257,7 +268,8 @@ func (s *Server) run() {
 			l.run()
 		})
 	}
-	s.confirmDirs()
+	var confirming sync.WaitGroup
+	confirming.Go(s.confirmDirs)
 	loops.Wait()
 	s.cancel()
 	halted := s.state.reason()
@@ -267,12 +279,22 @@ func (s *Server) run() {
 	s.handshakes.trim(0)
 	s.clients.closeAll(metrics.BrokerStopped, "the broker stopped")
 	s.served.Wait()
-	s.disk.Close()
-	s.objects.Wait()
-	s.buffers.Close()
-	s.closing.Lock()
-	defer s.closing.Unlock()
-	errs = append(errs, s.prepareRestart(halted), s.dirs.Close())
+	restart := false // valid only if the release has finished
+	err := s.awaitRelease(func() (err error) {
+		confirming.Wait()
+		s.disk.Close()
+		s.objects.Wait()
+		s.buffers.Close()
+		s.closing.Lock()
+		defer s.closing.Unlock()
+		s.dirsClosed = true
+		restart, err = s.prepareRestart(halted)
+		return errors.Join(err, s.dirs.Close())
+	})
+	if !errors.Is(err, errNotReleased) {
+		halted.Restart = restart
+	}
+	errs = append(errs, err)
 	if halted.Code != event.HaltClean {
 		errs = append([]error{halted}, errs...)
 	}
@@ -312,7 +334,9 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Stop starts a clean shutdown. Call Wait to block until it finishes.
 func (s *Server) Stop() {
-	s.stopping.Store(true)
+	if !s.stopping.Swap(true) {
+		go s.limitShutdown()
+	}
 	for _, l := range s.loops {
 		l.queue.push(event.Event{Kind: event.KindStop})
 	}

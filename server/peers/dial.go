@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"syscall"
@@ -21,11 +22,35 @@ const tcpUserTimeout = 2 * time.Second
 func (p *Peers) Dial(ctx context.Context, node event.NodeID, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(dialTimeout))
 	defer cancel()
-	socket, err := dialer().DialContext(ctx, "tcp", address)
+	socket, err := p.connect(ctx, address)
 	if err != nil || p.config.TLS == nil {
 		return socket, err
 	}
 	return p.config.TLS.Client(ctx, socket, node, address)
+}
+
+// connect tries the addresses of a host in order, each for an equal share of the time that is left. It returns the
+// first error if all fail. ctx must have a deadline.
+func (p *Peers) connect(ctx context.Context, address string) (_ net.Conn, failure error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	ips, err := p.resolver.resolve(ctx, cmp.Or(host, "0.0.0.0"))
+	if err != nil {
+		return nil, err
+	}
+	deadline, _ := ctx.Deadline()
+	for i, ip := range ips {
+		d := dialer()
+		d.Timeout = time.Until(deadline) / time.Duration(len(ips)-i)
+		socket, err := d.DialContext(ctx, "tcp", net.JoinHostPort(ip.Unmap().String(), port))
+		if err == nil {
+			return socket, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return nil, failure
 }
 
 func dialer() *net.Dialer {

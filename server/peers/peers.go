@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"log/slog"
+	"net"
 	"sync"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -29,10 +30,11 @@ type Config struct {
 
 // Peers holds a broker's outgoing connections to other brokers. It is safe for concurrent use.
 type Peers struct {
-	config  Config
-	ctx     context.Context // canceled by Close
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	config   Config
+	ctx      context.Context // canceled by Close
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	resolver resolver
 
 	mu     sync.Mutex
 	conns  map[connKey]*connection
@@ -50,7 +52,7 @@ func New(c Config) *Peers {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Peers{
 		config: c, ctx: ctx, cancel: cancel, conns: make(map[connKey]*connection),
-		warned: make(map[event.NodeID]string),
+		warned: make(map[event.NodeID]string), resolver: resolver{lookup: net.DefaultResolver.LookupNetIP},
 	}
 }
 

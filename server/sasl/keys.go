@@ -8,13 +8,14 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -23,6 +24,10 @@ const (
 	maxKeySetBytes = 1 << 20
 	fetchTimeout   = 5 * time.Second
 	fetchInterval  = time.Second
+	// staleKeyWait is how long a token with a known key waits for a refresh.
+	staleKeyWait = time.Second
+	// retryInterval is the time between fetches after a failure, if no client causes one.
+	retryInterval = 10 * time.Second
 )
 
 // keyCache caches a JSON Web Key Set (RFC 7517). While the source fails, the last keys stay in use.
@@ -31,9 +36,8 @@ type keyCache struct {
 	log      *slog.Logger
 	current  atomic.Pointer[keySet]
 
-	mu        sync.Mutex // held while fetching
-	attempted time.Time
-	err       error // of the last attempt
+	fetches   blocking.Call[error]
+	attempted atomic.Pointer[time.Time] // end of the last fetch
 }
 
 type keySet struct {
@@ -54,26 +58,61 @@ func (s *keySet) withID(id string) []jose.JSONWebKey {
 
 // find returns the candidate keys for a token, after a refresh if they are unknown or stale.
 func (c *keyCache) find(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
-	set := c.current.Load()
-	if keys := set.withID(id); len(keys) == 0 {
-		c.mu.Lock()
-	} else if time.Since(set.fetched) < c.settings.JWKSRefresh || !c.mu.TryLock() {
-		return keys, nil
-	}
-	defer c.mu.Unlock()
-	if time.Since(c.attempted) >= fetchInterval {
-		// A client that is about to time out must not be able to fail the refresh for the others.
-		c.err = c.load(context.WithoutCancel(ctx))
-		if c.err != nil {
-			c.log.Warn("cannot refresh the keys that sign tokens", "error", c.err)
+	set, wait := c.current.Load(), fetchTimeout
+	if keys := set.withID(id); len(keys) > 0 {
+		if time.Since(set.fetched) < c.settings.JWKSRefresh {
+			return keys, nil
 		}
-		c.attempted = time.Now()
+		wait = staleKeyWait
 	}
+	err := c.refresh(ctx, fetchInterval, wait)
 	keys := c.current.Load().withID(id)
-	if len(keys) == 0 && c.err != nil {
-		return nil, fmt.Errorf("%w: %w", errUnavailable, c.err)
+	if len(keys) == 0 && err != nil {
+		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
 	}
 	return keys, nil
+}
+
+var errNoResponse = errors.New(config.JWKSURL + ": no response")
+
+// refresh fetches the keys unless a fetch has ended within interval, and returns the error of the latest fetch. It
+// waits until the fetch has run for wait.
+func (c *keyCache) refresh(ctx context.Context, interval, wait time.Duration) error {
+	if at := c.attempted.Load(); at != nil && time.Since(*at) < interval {
+		return c.fetches.State().Last
+	}
+	err, finished := c.fetches.Do(ctx, wait, func() error {
+		// A client that is about to time out must not be able to fail the refresh for the others.
+		err := c.load(context.WithoutCancel(ctx))
+		if err != nil {
+			c.log.Warn("cannot refresh the keys that sign tokens", "error", err)
+		}
+		c.attempted.Store(new(time.Now()))
+		return err
+	})
+	if !finished {
+		return errNoResponse
+	}
+	return err
+}
+
+// Problem returns why the latest fetch of the keys that sign tokens has failed or hangs, or "". After a failure it
+// starts other fetches, so that a recovery is noticed without a client. It does not wait.
+func (a *Authenticator) Problem() string {
+	if a.keys == nil {
+		return ""
+	}
+	switch state := a.keys.fetches.State(); {
+	case state.Running && state.Age >= fetchTimeout:
+		return errNoResponse.Error()
+	case state.Last != nil:
+		_ = a.keys.refresh(context.Background(), retryInterval, 0) // a later call sees the result
+		if request, ok := errors.AsType[*url.Error](state.Last); ok {
+			return fmt.Sprintf("%s: %v", config.JWKSURL, request.Err) // the URL may hold a secret
+		}
+		return state.Last.Error()
+	}
+	return ""
 }
 
 func (c *keyCache) load(ctx context.Context) error {

@@ -326,7 +326,7 @@ func TestKeyCache_FollowsRotationAndSurvivesOutages(t *testing.T) {
 	a, next := newAuthenticator(t), newKey("next")
 	a.settings.JWKS, a.settings.JWKSRefresh = must(url.Parse(provider.URL)), 0
 	try := func(key jose.JSONWebKey, lastFetch time.Duration) error {
-		a.keys.attempted = time.Now().Add(lastFetch)
+		a.keys.attempted.Store(new(time.Now().Add(lastFetch)))
 		_, err := login(t, a.NewSession(), bearer(token(key, nil)))
 		return err
 	}

@@ -41,7 +41,12 @@ scripts:
   partitions-recovering         not all replicas have caught up since an unclean leader election
   partitions-under-replicated   partitions have replicas that are out of sync
   dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
-  remote-storage-failing       tiered storage cannot upload, delete or read objects
+  remote-storage-failing        tiered storage cannot upload, delete or read objects
+  disk-stalled                  a disk has not completed a read or write for 10s
+  log-output-blocked            a broker cannot write to its standard error
+  certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones
+  signing-keys-failing          a broker cannot fetch the keys that sign OAuth tokens
+  dns-failing                   a broker's name servers do not resolve the names of other brokers
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority

@@ -7,10 +7,12 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -50,7 +52,8 @@ Brokers serve clients on consecutive ports starting at --port. Inter-broker port
 and ports for metrics and health checks are 200 higher. All listeners bind to 127.0.0.1.
 
 Ctrl-C shuts all brokers down cleanly; a second Ctrl-C exits immediately. Data is kept for the next
-run. A broker that exits stays down, so that you can observe failover, unless --restart is set.`,
+run. A broker that exits stays down, so that you can observe failover, unless --restart is set.
+SIGHUP makes every broker reload its TLS certificates.`,
 		Example: `  highwater dev
   highwater dev --secure
   highwater dev --nodes 5 --data /tmp/five
@@ -95,6 +98,11 @@ func (c *cluster) run(cmd *cobra.Command) error {
 			return fmt.Errorf("dev --secure: %w", err)
 		}
 	}
+	followsTerminal := hasTerminal() && !signal.Ignored(syscall.SIGHUP)
+	hangups := make(chan os.Signal, 1)
+	defer close(hangups)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	out := &lineWriter{w: cmd.ErrOrStderr()}
 	nodes := make([]*brokerProcess, c.nodes)
 	var running sync.WaitGroup
@@ -108,6 +116,7 @@ func (c *cluster) run(cmd *cobra.Command) error {
 	if ready := awaitReady(cmd.Context(), nodes); ready > 0 {
 		c.printBanner(cmd.OutOrStdout(), ready)
 	}
+	go forwardHangups(hangups, nodes, followsTerminal)
 	running.Wait()
 	var errs []error
 	for _, n := range nodes {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -28,6 +30,8 @@ type brokerProcess struct {
 	out    *lineWriter
 	exited chan struct{} // closed when run returns
 	err    error         // exit reason; valid once exited is closed
+
+	process atomic.Pointer[os.Process] // the latest one
 }
 
 // run runs the broker until ctx is done or, unless restart is set, until it exits.
@@ -70,11 +74,37 @@ func (n *brokerProcess) runOnce(ctx context.Context) error {
 	cmd.Stderr = log // stdout carries only the single-broker banner and is discarded
 	cmd.SysProcAttr = platform.ChildAttributes(syscall.SIGTERM)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	err := cmd.Run()
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	n.process.Store(cmd.Process)
+	err := cmd.Wait()
 	if cmd.ProcessState != nil && cmd.ProcessState.Success() {
 		return nil // err can only report that ctx is done
 	}
 	return err
+}
+
+// forwardHangups passes each signal to the running brokers, until hangups is closed. If the signal means that the
+// terminal has closed, it stops the cluster instead, unless the user has asked otherwise with nohup.
+func forwardHangups(hangups <-chan os.Signal, nodes []*brokerProcess, followsTerminal bool) {
+	for hangup := range hangups {
+		if followsTerminal && !hasTerminal() {
+			followsTerminal = false                        // a second SIGTERM would skip the clean shutdown
+			_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // a process may always signal itself
+		}
+		for _, n := range nodes {
+			if p := n.process.Load(); p != nil {
+				_ = p.Signal(hangup) // fails if the broker has exited
+			}
+		}
+	}
+}
+
+// hasTerminal reports whether the process has a controlling terminal.
+func hasTerminal() bool {
+	terminal, err := os.Open("/dev/tty")
+	return err == nil && terminal.Close() == nil
 }
 
 // awaitReady polls /readyz until the broker is ready. It returns false if the broker exits or ctx is done first.

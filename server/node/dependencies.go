@@ -1,0 +1,107 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// The conditions of the things outside the cluster that a broker waits for.
+var (
+	diskStalled = condition.Kind{ID: "disk-stalled", Remedy: "Check the device and the kernel log. Partitions move " +
+		"to other in-sync replicas when they are written; the others wait for the disk."}
+	logBlocked = condition.Kind{ID: "log-output-blocked",
+		Remedy: "Check the process or the file system that receives the broker's standard error."}
+	certificatesFailing = condition.Kind{ID: "certificate-reload-failing",
+		Remedy: "Repair the files before the certificate in use expires."}
+	signingKeysFailing = condition.Kind{ID: "signing-keys-failing",
+		Remedy: "Check the identity provider. Only tokens that are signed with a known key are accepted meanwhile."}
+	dnsFailing = condition.Kind{ID: "dns-failing",
+		Remedy: "Check the name servers. The last known addresses stay in use meanwhile."}
+)
+
+// logBlockedAfter is how long a write to the log may take before it is reported.
+const logBlockedAfter = 5 * time.Second
+
+// watchDependencies reports each dependency that hangs or fails as a condition, until the broker has stopped.
+func (s *Server) watchDependencies(logOutput *blocking.Writer) {
+	defer s.recoverFatal()
+	stalled := make([]bool, len(s.disks))
+	for {
+		select {
+		case <-s.done:
+			return
+		case <-time.After(pollInterval):
+		}
+		for i, d := range s.disks {
+			problem := d.problem()
+			s.setCondition(diskStalled, d.path, problem)
+			if problem != "" && !stalled[i] {
+				s.log.Error("disk does not respond: check the device", "data", d.path, "reason", problem)
+			} else if problem == "" && stalled[i] {
+				s.log.Info("disk responds again", "data", d.path)
+			}
+			stalled[i] = problem != ""
+		}
+		for name, store := range s.certificates() {
+			s.setCondition(certificatesFailing, "listener "+name, store.Problem())
+		}
+		for _, l := range s.listeners {
+			if l.sasl != nil {
+				s.setCondition(signingKeysFailing, "listener "+l.name, l.sasl.Problem())
+			}
+		}
+		if logOutput != nil {
+			problem := ""
+			if blocked, dropped := logOutput.Blocked(); blocked >= logBlockedAfter {
+				problem = fmt.Sprintf("blocked for %s, %d lines dropped", blocked.Round(time.Second), dropped)
+			}
+			s.setCondition(logBlocked, "standard error", problem)
+		}
+		s.setCondition(dnsFailing, "inter-broker addresses", s.peers.DNSProblem())
+	}
+}
+
+// setCondition reports a problem, or clears the condition if problem is "".
+func (s *Server) setCondition(kind condition.Kind, subject, problem string) {
+	if problem == "" {
+		s.conditions.Clear(kind, subject)
+	} else {
+		s.conditions.Report(kind, subject, problem)
+	}
+}
+
+// certificates returns the TLS files of each listener that has some, by the listener's name.
+func (s *Server) certificates() map[string]*certs.Store {
+	stores := map[string]*certs.Store{}
+	for _, l := range s.listeners {
+		if l.tls != nil {
+			stores[l.name] = l.tls
+		}
+	}
+	if s.peerListener != nil && s.peerListener.tls != nil {
+		stores[event.PeerListener] = s.peerListener.tls
+	}
+	if s.httpTLS != nil {
+		stores[config.HTTPName] = s.httpTLS
+	}
+	return stores
+}
+
+// ReloadCertificates reads the TLS files of every listener, and logs the outcome. A listener whose files are unusable
+// keeps the previous ones.
+func (s *Server) ReloadCertificates() {
+	stores, failed := s.certificates(), 0
+	for name, store := range stores {
+		if err := store.Reload(); err != nil {
+			failed++
+			s.log.Warn("listener keeps its previous TLS files", "listener", name, "error", err)
+		}
+	}
+	s.log.Info("reloaded TLS files", "listeners", len(stores)-failed, "failed", failed)
+}
