@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"net"
 	"os"
 	"syscall"
 	"time"
@@ -71,6 +72,9 @@ func (cs *clients) evictSilent() bool {
 	}
 	c := oldest.Value.(*connection)
 	cs.forgetSilent(c)
-	go c.fail(errEvicted) // closing a TLS connection writes to it
+	if secure, ok := c.socket.(*certs.Conn); ok {
+		_ = secure.Socket().(*net.TCPConn).CloseWrite() // otherwise closing could block on the final TLS alert
+	}
+	c.fail(errEvicted) // not in the background, because max.connections also bounds descriptors
 	return true
 }

@@ -265,7 +265,7 @@ func TestDescriptors_ReservedForFiles(t *testing.T) {
 	for range 400 {
 		open = append(open, dial(t, r.Address))
 	}
-	open[len(open)-1].expectClosed()
+	open[len(open)-100].expectClosed() // only the newest silent connections stay open
 	r.checkHealthy(t)
 	r.control.t = t
 	for i := range 20 { // each topic needs new files
