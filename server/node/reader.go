@@ -109,6 +109,9 @@ func (c *connection) fill() error {
 	if c.charged > 0 {
 		c.upload.received.Add(int64(n))
 	}
+	if n > 0 && !c.spoken && c.firstDeadline.IsZero() {
+		c.firstDeadline = time.Now().Add(c.server.config.FirstRequest)
+	}
 	if err := c.frames.Filled(n); err != nil {
 		c.frameErr = &closeError{metrics.BadFrame, err.Error()}
 	}
@@ -170,7 +173,7 @@ func (c *connection) dispatch(taken []request) error {
 		return errServerClosed
 	}
 	c.chargeReceiveBudget(0) // otherwise a client that pipelines large requests would never give up its turn
-	c.firstDeadline = time.Time{}
+	c.markSpoken()
 	expected, decodeErr := c.decode(taken)
 	c.mu.Lock()
 	c.pending.add(taken[:expected]...)

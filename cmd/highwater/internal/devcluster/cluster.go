@@ -7,10 +7,12 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -54,7 +56,8 @@ The brokers share a memory budget of 1.5 GiB, or a quarter of the host's memory 
 each gets at least 256 MiB. HIGHWATER_MEMORY_MAX_BYTES sets the budget of each broker instead.
 
 Ctrl-C shuts all brokers down cleanly; a second Ctrl-C exits immediately. Data is kept for the next
-run. A broker that exits stays down, so that you can observe failover, unless --restart is set.`,
+run. A broker that exits stays down, so that you can observe failover, unless --restart is set.
+SIGHUP makes every broker reload its TLS certificates.`,
 		Example: `  highwater dev
   highwater dev --secure
   highwater dev --nodes 5 --data /tmp/five
@@ -99,6 +102,11 @@ func (c *cluster) run(cmd *cobra.Command) error {
 			return fmt.Errorf("dev --secure: %w", err)
 		}
 	}
+	followsTerminal := hasTerminal() && !signal.Ignored(syscall.SIGHUP)
+	hangups := make(chan os.Signal, 1)
+	defer close(hangups)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	out := &lineWriter{w: cmd.ErrOrStderr()}
 	env := c.brokerEnv(os.Environ(), config.AvailableMemory())
 	nodes := make([]*brokerProcess, c.nodes)
@@ -113,6 +121,7 @@ func (c *cluster) run(cmd *cobra.Command) error {
 	if ready := awaitReady(cmd.Context(), nodes); ready > 0 {
 		c.printBanner(cmd.OutOrStdout(), ready)
 	}
+	go forwardHangups(hangups, nodes, followsTerminal)
 	running.Wait()
 	var errs []error
 	for _, n := range nodes {
