@@ -64,6 +64,9 @@ type EndQuorumEpoch struct {
 type QuorumEpochReply struct {
 	ErrorCode    Code
 	RequestEpoch int32 // the request's LeaderEpoch
+	// Fetching is set in a response to BeginQuorumEpoch if the follower is waiting for the response to a fetch, as
+	// opposed to its own disk.
+	Fetching bool
 	Leader
 }
 

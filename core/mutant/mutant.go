@@ -255,6 +255,12 @@ const (
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
+	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
+	AnnouncementIsContact // BeginQuorumEpoch and its response always count as contact
+	BrokenLinksIgnored    // a broker that others cannot reach keeps its leaderships
+	RebalanceIgnoresLinks // preferred leaders are restored although others cannot reach them
+	CutOffLeaderWaits     // a leader without followers and controller holds requests until they time out
+
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes
 	VariantSmallGroups     // flush groups hold only a few entries

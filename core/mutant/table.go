@@ -5,13 +5,14 @@ type Detector uint8
 
 // Detectors.
 const (
-	Simulator    Detector = iota // `highwater sim mutants` and sim/regress
-	StoreTests                   // core/store
-	ShardTests                   // core/shard
-	RaftTests                    // core/raft
-	ReplicaTests                 // core/replica
-	MirrorTests                  // sim/mirroring
-	NoDetector                   // a variant, which every test must accept
+	Simulator     Detector = iota // `highwater sim mutants` and sim/regress
+	StoreTests                    // core/store
+	ShardTests                    // core/shard
+	RaftTests                     // core/raft
+	ReplicaTests                  // core/replica
+	MirrorTests                   // sim/mirroring
+	ProgressTests                 // sim/world
+	NoDetector                    // a variant, which every test must accept
 )
 
 // Info describes a mutant or a variant.
@@ -262,6 +263,10 @@ func All() []Info {
 		{MirrorPromotesEarly, "mirror-promotes-early", MirrorTests, "mirror"},
 		{MirrorLeavesOpen, "mirror-leaves-open", MirrorTests, "mirror"},
 		{MirrorSkipsMarkers, "mirror-skips-markers", MirrorTests, "mirror"},
+		{AnnouncementIsContact, "announcement-is-contact", ProgressTests, "replicas"},
+		{BrokenLinksIgnored, "broken-links-ignored", ProgressTests, "replicas"},
+		{RebalanceIgnoresLinks, "rebalance-ignores-links", ProgressTests, "replicas"},
+		{CutOffLeaderWaits, "cut-off-leader-waits", ProgressTests, "replicas"},
 		{VariantInline, "inline-only", NoDetector, ""},
 		{VariantSmallGroups, "small-groups", NoDetector, ""},
 		{VariantCheckpointOften, "checkpoint-often", NoDetector, ""},

@@ -97,14 +97,23 @@ func (r *Raft) followLeader(p *event.Packet) {
 	r.confirmLeader(p)
 }
 
-// confirmLeader handles BeginQuorumEpoch when the leader is already known.
+// confirmLeader handles BeginQuorumEpoch when the leader is already known. The request arrives on a connection that
+// the leader opened, so it does not show that this node can fetch. It counts as contact, on both sides, only while the
+// local disk keeps this node from fetching.
 func (r *Raft) confirmLeader(p *event.Packet) {
 	if p.From.Node != r.leader {
 		r.reject(p, event.CodeInvalidRequest, "the epoch has another leader")
 		return
 	}
-	r.resetFetchTimeout()
-	r.sendEpochReply(p, event.CodeNone)
+	storingPiece := r.download.next > r.download.stored
+	fetching := r.fetchInFlight && !storingPiece
+	if mutant.Enabled(mutant.AnnouncementIsContact) {
+		fetching = false
+	}
+	if !fetching {
+		r.resetFetchTimeout()
+	}
+	r.reply(p, event.QuorumEpochReply{RequestEpoch: r.hard.Epoch, Fetching: fetching, Leader: r.leaderHint()})
 }
 
 // resetFetchTimeout records contact with the leader.

@@ -81,9 +81,22 @@ func (r *Raft) newFetchReply(f event.QuorumFetch) event.QuorumFetchReply {
 	}
 }
 
+// handleEpochResponse counts a response to BeginQuorumEpoch as contact if the follower is waiting for its disk, because
+// it does not fetch until it has flushed. A follower that is waiting for a fetch response may be unable to reach the
+// leader, so only the fetch itself counts.
+func (r *Raft) handleEpochResponse(p *event.Packet) {
+	v := r.voterByID(p.From)
+	switch a := p.Message.(event.QuorumEpochReply); {
+	case a.ErrorCode != event.CodeNone:
+	case a.Fetching:
+		v.lastWaiting = r.now
+	default:
+		r.recordContact(v)
+	}
+}
+
 // recordContact implements check-quorum: the leader's fetch timeout restarts each time a majority, including itself,
-// has been in contact. A partitioned leader must resign so that its clients look for the new one. BeginQuorumEpoch
-// responses count as contact too, because followers with slow disks do not fetch until they have flushed.
+// has been in contact. A partitioned leader must resign so that its clients look for the new one.
 func (r *Raft) recordContact(v *peer) {
 	v.contacted, v.lastContact = true, r.now
 	counted := 0
@@ -177,7 +190,13 @@ func (r *Raft) resign() {
 	for _, v := range others {
 		end.PreferredSuccessors = append(end.PreferredSuccessors, v.id.Node)
 	}
+	cannotFetch := func(v peer) bool { return v.lastWaiting > v.lastContact }
+	unreachable := slices.ContainsFunc(others, cannotFetch)
 	r.transitionTo(Resigned, event.NoNode)
+	if unreachable {
+		// This node could win again, because it sends the vote requests. The other voters must time out first.
+		r.timers.Set(electionTimer, r.timers.At(electionTimer)+r.cfg.ElectionTimeout)
+	}
 	for _, v := range others {
 		r.send(v.id, end)
 	}

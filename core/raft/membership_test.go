@@ -218,6 +218,9 @@ func TestKIP853_VotesAcrossVoterSets(t *testing.T) {
 		}
 		r, _ = newTestRaft(3, HardState{Epoch: 4})
 		receiveFrom(r, 2, event.BeginQuorumEpoch{LeaderEpoch: 4})
+		receiveFrom(r, 2, event.QuorumFetchReply{
+			RequestEpoch: 4, LastFetchedEpoch: r.lastEpoch(), Leader: event.Leader{Node: 2, Epoch: 4},
+		})
 		if got := sent(receiveFrom(r, 4, req)); r.hard.Epoch != 4 || r.role != Follower ||
 			got[0].(event.VoteReply).VoteGranted {
 			t.Errorf("pre-vote %t from a removed node: got %v in epoch %d, want Follower in epoch 4 and a rejection",

@@ -151,9 +151,7 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 	case countVote:
 		r.handleVoteResponse(p)
 	case recordContact:
-		if p.Message.(event.QuorumEpochReply).ErrorCode == event.CodeNone {
-			r.recordContact(r.voterByID(p.From))
-		}
+		r.handleEpochResponse(p)
 	case serveSnapshot:
 		r.handleFetchSnapshot(p)
 	case storePiece:

@@ -84,7 +84,8 @@ func (a action) describe() (word, sentence string) {
 		rejectOwnEpoch:  {"no: own epoch", "rejects: it was elected in this epoch"},
 		rejectFetch:     {"no: not leader", "rejects, and names the leader if known"},
 		follow:          {"follow", "follows the sender"},
-		confirmLeader:   {"confirm leader", "resets the fetch timeout if the sender is its leader; otherwise rejects"},
+		confirmLeader: {"confirm leader", "rejects unless the sender is its leader; resets the fetch timeout if it " +
+			"is waiting for its own disk"},
 		endEpoch: {"end epoch", "drops the leader; the first preferred successor starts a pre-vote " +
 			"immediately, the others after a timeout"},
 		dropLeader:    {"drop leader", "drops the leader and asks random peers for the new one"},
@@ -92,7 +93,8 @@ func (a action) describe() (word, sentence string) {
 		serveSnapshot: {"serve snapshot", "responds with a piece of the snapshot"},
 		countVote:     {"count", "counts the vote; with a majority, becomes Candidate or Leader"},
 		recordContact: {"record contact",
-			"records the contact; resets the fetch timeout once a majority has been in contact"},
+			"records the contact if the follower is waiting for its disk; resets the fetch timeout once a majority " +
+				"has been in contact"},
 		applyFetch:      {"apply", "appends the records, truncates a diverged log, or starts a snapshot download"},
 		storePiece:      {"store", "stores the piece and requests the next; installs the snapshot after the last"},
 		startPreVote:    {"start pre-vote", "becomes Prospective and requests pre-votes"},

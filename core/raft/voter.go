@@ -31,6 +31,7 @@ type peer struct {
 	end              int64 // end of its flushed, matching log; initially quorum.Unknown
 	leaderEndAtFetch int64 // the leader's log end at lastFetch
 	lastContact      event.Time
+	lastWaiting      event.Time // when it last reported that it was waiting for a fetch response
 	lastFetch        event.Time
 	lastCaughtUp     event.Time // latest time whose leader log end the peer has reached
 	fetched          bool       // since the last sendBeginQuorumEpoch
@@ -41,7 +42,9 @@ type peer struct {
 const never event.Time = -1
 
 func newPeer(id event.VoterID) peer {
-	return peer{id: id, end: quorum.Unknown, lastContact: never, lastFetch: never, lastCaughtUp: never}
+	return peer{
+		id: id, end: quorum.Unknown, lastContact: never, lastWaiting: never, lastFetch: never, lastCaughtUp: never,
+	}
 }
 
 // isRecent reports whether at is within the last fetch timeout.

@@ -67,6 +67,9 @@ func encodeBeginQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 	resp := response(p, kmsg.NewPtrBeginQuorumEpochResponse)
 	resp.Topics = append(resp.Topics, topic)
 	setSenderTags(&resp.UnknownTags, packet)
+	if m.Fetching {
+		resp.UnknownTags.Set(tagFetching, nil)
+	}
 	return p.reply(resp, 1)
 }
 
@@ -80,7 +83,9 @@ func parseBeginQuorumEpochResponse(sent event.Body, result kmsg.Response) event.
 	if !one {
 		return nil
 	}
+	_, fetching := tagged(&resp.UnknownTags, tagFetching, 0)
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
+		Fetching:     fetching,
 		ErrorCode:    event.Code(part.ErrorCode),
 		RequestEpoch: sent.(*event.Packet).Message.(event.BeginQuorumEpoch).LeaderEpoch,
 		Leader:       event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},

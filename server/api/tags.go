@@ -27,6 +27,10 @@ const (
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
+
+	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
+	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
+	tagBrokenLinks = 10_062 // pairs of int32 without a count: a broker, and one that it cannot reach
 )
 
 // tagged returns the field with the given number if it has exactly n bytes.
@@ -86,6 +90,22 @@ func taggedInt64(tags *kmsg.Tags, number uint32) (n int64, ok bool) {
 		n = int64(binary.BigEndian.Uint64(field))
 	}
 	return n, ok
+}
+
+// setNodes sets a field to a list of node IDs unless it is empty.
+func setNodes(tags *kmsg.Tags, number uint32, nodes []event.NodeID) {
+	var field []byte
+	for _, n := range nodes {
+		field = binary.BigEndian.AppendUint32(field, uint32(n))
+	}
+	setString(tags, number, string(field))
+}
+
+func taggedNodes(tags *kmsg.Tags, number uint32) (nodes []event.NodeID) {
+	for field := []byte(taggedString(tags, number)); len(field) >= 4; field = field[4:] {
+		nodes = append(nodes, event.NodeID(binary.BigEndian.Uint32(field)))
+	}
+	return nodes
 }
 
 // formatClusterID returns id in Kafka's format, 22 characters of URL-safe base64, or "" if it is zero.
