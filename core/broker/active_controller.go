@@ -28,6 +28,7 @@ type activeController struct {
 	previous       event.NodeID    // the previous active controller, if known
 	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
 	rebalancer     rebalancer
+	links          linkState
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 }
 
@@ -119,6 +120,9 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		mm.recoveryEpoch = 0
 		stage(d.controller.SkipProducerIDs(draft))
 	}
+	if records := mm.avoidBrokenLinks(draft, out); len(records) > 0 {
+		stage(records)
+	}
 	if records := mm.rebalanceLeaders(draft, out); len(records) > 0 {
 		stage(records)
 	}
@@ -176,7 +180,7 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 		mm.rejectNotController(&q, out)
 	}
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
-	d.shutdowns, d.rebalancer = nil, rebalancer{}
+	d.shutdowns, d.rebalancer, d.links = nil, rebalancer{}, linkState{}
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}
@@ -221,6 +225,7 @@ func (mm *metadataManager) decideOne(
 		switch s := mm.active.session(req.Broker, mm.now); {
 		case reply.Code == event.CodeNone:
 			s.lastSeen, s.contacted, s.gone = mm.now, true, false
+			s.unreachable, s.linksCountFrom = nil, mm.now+mm.times.linkGrace
 		case reply.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}

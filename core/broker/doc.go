@@ -38,8 +38,9 @@
 // (metadata_publish.go). Only then does the client get its response, so the topic is usable on any connection to this
 // broker.
 //
-// The active controller also fences silent brokers (fencing.go), restores preferred leaders (leader_rebalance.go) and
-// changes the voter set (voters.go). Changing the shard count is an offline step before startup (reshard.go).
+// The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
+// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Changing the
+// shard count is an offline step before startup (reshard.go).
 //
 // Invariants:
 //

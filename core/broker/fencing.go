@@ -30,6 +30,10 @@ type brokerSession struct {
 
 	diskFailure *event.BrokerHeartbeat // reports offline shards that the next round must record
 
+	unreachable    []event.NodeID // from its last heartbeat
+	linksCountFrom event.Time     // reports by and about the broker are ignored until then
+	demotedUntil   event.Time     // it gets no leaderships back until then
+
 	duplicate      event.UUID // another incarnation that is trying to register with this ID
 	duplicateSince event.Time // its first attempt
 }
@@ -45,6 +49,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 		return
 	}
 	p.next = mm.now + mm.times.heartbeat
+	mm.probeSuspects(out)
 	_, leads := mm.log.Leads()
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
 		mm.active.previous = leader
@@ -56,6 +61,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 func (mm *metadataManager) newHeartbeat() *event.BrokerHeartbeat {
 	return &event.BrokerHeartbeat{
 		Broker: mm.node, Epoch: mm.image.Broker(mm.node).Epoch, Offset: mm.image.Offset(), Offline: mm.offlineStores(),
+		Unreachable: mm.suspects.unreachable(),
 	}
 }
 
@@ -70,6 +76,7 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	}
 	s := mm.active.session(b.Broker, mm.now)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
+	s.unreachable = b.Unreachable
 	if len(b.Offline) > len(known.Offline) {
 		s.diskFailure = new(*b)
 	}
@@ -174,6 +181,7 @@ func (mm *metadataManager) checkSessions(out *event.Buf) (changes []fencingChang
 		switch {
 		case missing && !b.Fenced || !missing && b.Fenced && s.contacted:
 			changes = append(changes, fencingChange{node: b.Node, fence: missing})
+			s.linksCountFrom = mm.now + mm.times.linkGrace
 		case !missing:
 			d.nextExpiry = min(d.nextExpiry, end)
 		}

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // rebalancer is the state of the active controller's periodic leader rebalance.
@@ -32,7 +33,11 @@ func (mm *metadataManager) rebalanceLeaders(im *metadata.Image, out *event.Buf) 
 	if before == nil || !mm.settings.At(im, mm.node).Bool(metadata.AutoLeaderRebalance) {
 		return records
 	}
-	returned := c.Rebalance(controller.Draft(im, records), before, maxRebalancePartitions)
+	links := controller.Links{Broken: mm.active.links.Broken, Demoted: mm.recentlyDemoted()}
+	if mutant.Enabled(mutant.RebalanceIgnoresLinks) {
+		links = controller.Links{}
+	}
+	returned := c.Rebalance(controller.Draft(im, records), before, links, maxRebalancePartitions)
 	if len(returned) > 0 {
 		out.Hit("broker/leaders-returned")
 	}

@@ -165,7 +165,8 @@ func (mm *metadataManager) onPeerResponse(ev *event.Event, out *event.Buf) {
 	if mm.shutdownDeadline > 0 {
 		mm.trackReachability(ev)
 	}
-	if _, introduced := ev.Body.(*event.Introduced); (introduced || ev.Body == nil) && mm.onPingResponse(ev, out) {
+	_, introduced := ev.Body.(*event.Introduced)
+	if (introduced || ev.Body == nil) && (mm.onPingResponse(ev, out) || mm.onProbeResponse(ev)) {
 		return
 	}
 	if ev.Body == nil {

@@ -75,6 +75,7 @@ type metadataManager struct {
 	stopped          []bool              // by shard
 	registration     registration
 	heartbeats       heartbeatTimer
+	suspects         suspects
 	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
 	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
 	pending          []localRequest     // local requests waiting for a controller
@@ -159,6 +160,8 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.ready[ev.From.Index] = m
 	case *event.ShardFailed:
 		mm.onShardFailed(int(ev.From.Index))
+	case *event.PeerFailed:
+		mm.onPeerFailed(m.Peer)
 	case *event.ShardStopped:
 		mm.stopped[ev.From.Index] = true
 	case *event.ShardAssigned, *event.ImageAdopted:

@@ -23,6 +23,6 @@ func (c *Config) txnMachines(i int, s *metadata.Settings) (*coordinator.Runtime,
 		NewState: func(p *coordinator.Partition) coordinator.State { return txn.New(cfg, p) },
 	})
 	return runtime, relay.New(relay.Config{
-		Node: c.Node, Worker: uint8(i), Shards: len(c.Shards), WriteTimeout: txnWriteTimeout,
+		Node: c.Node, Worker: uint8(i), Shards: len(c.Shards), WriteTimeout: txnWriteTimeout, Configured: c.Quorum,
 	})
 }

@@ -163,7 +163,9 @@ func (mm *metadataManager) awaitsVote() bool {
 
 // describeQuorum returns this broker's view of the quorum, which is complete only on the leader.
 func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
-	r := &event.DescribeQuorumReply{Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark()}
+	r := &event.DescribeQuorumReply{
+		Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark(), BrokenLinks: mm.active.links.Broken,
+	}
 	for _, m := range mm.log.Replicas() {
 		b := mm.image.Broker(m.ID.Node)
 		if !m.IsVoter && m.LastFetch < max(mm.now-mm.times.fetch, 0) && (b == nil || !hasDirectory(b, m.ID)) {

@@ -80,7 +80,7 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 			w.dispatch(event.MetadataManager, ev, out)
 		}
 	case event.KindResponse:
-		w.dispatch(ev.RequestID.Sender(), ev, out)
+		w.onResponse(ev, out)
 	case event.KindMessage:
 		w.dispatch(ev.To, ev, out)
 	default:
@@ -114,6 +114,18 @@ func (w *Worker) onRequest(ev *event.Event, out *event.Buf) {
 		w.dispatch(event.MetadataManager, ev, out)
 	default:
 		w.dispatch(w.routerAddr(), ev, out)
+	}
+}
+
+// onResponse passes a response to the sender of the request. It tells the metadata manager about failed replica
+// fetches and relayed requests, which may mean that a link is broken.
+func (w *Worker) onResponse(ev *event.Event, out *event.Buf) {
+	sender := ev.RequestID.Sender()
+	w.dispatch(sender, ev, out)
+	if ev.Body == nil && !w.halting && (sender.Role == event.RoleShard || sender.Role == event.RoleRelay) {
+		from := out.Len()
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.PeerFailed{Peer: ev.Peer})
+		w.queue = out.TakeMessages(from, sender, w.local, w.queue)
 	}
 }
 

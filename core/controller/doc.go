@@ -31,12 +31,14 @@
 //	C-12  A reassignment removes an ISR or ELR member only when all target replicas are in sync or, if it is
 //	      canceled or redirected, when min.insync.replicas others are.
 //	C-13  Automatic rebalancing elects a preferred leader only after it has been stable for some time.
+//	C-14  A broken link moves a leadership only to an ISR or ELR member, and never leaves a partition leaderless.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it
 // is fenced (fence.go) or stops (controlled_shutdown.go), and takes over leaderless partitions when it returns
 // (register.go). partition_change.go derives the leader, ISR and ELR in all these cases. reassign.go and
-// elect_leaders.go handle reassignments and preferred and unclean elections.
+// elect_leaders.go handle reassignments and preferred and unclean elections. links.go moves
+// leaderships away from brokers that others cannot reach.
 //
 // The package does no I/O, has no clock, and does not balance by load.
 //

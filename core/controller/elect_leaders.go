@@ -116,8 +116,9 @@ func electPreferred(minISR metadata.MinISR, t *metadata.Topic, p *metadata.Parti
 }
 
 // Rebalance elects the preferred leaders of at most limit partitions. To avoid flapping brokers, a preferred leader
-// must also have been electable in the earlier image before, and must not have restarted since.
-func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records []metadata.Record) {
+// must also have been electable in the earlier image before, and must not have restarted since. It skips those that
+// links do not allow to lead.
+func (c *Controller) Rebalance(im, before *metadata.Image, links Links, limit int) (records []metadata.Record) {
 	minISR := im.MinISR()
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
@@ -128,6 +129,9 @@ func (c *Controller) Rebalance(im, before *metadata.Image, limit int) (records [
 				continue
 			}
 			n := preferredLeader(p)
+			if !links.canLead(im, newPartitionChange(minISR, t, p), n) {
+				continue
+			}
 			_, old := before.Partition(event.TP{Topic: t.ID, Partition: p.Number})
 			if old != nil && preferredLeader(old) == n && canElectPreferred(before, t, old) &&
 				before.Broker(n).Epoch == im.Broker(n).Epoch {

@@ -125,7 +125,7 @@ func TestRebalance_RequiresStablePreferredLeader(t *testing.T) {
 		"reassigning":       {back, move(t, back, to(1, 2, 4)), 9, 0},
 		"was leader before": {replicatedCluster(t, "2"), back, 9, 0},
 	} {
-		records := c.Rebalance(x.now, x.before, x.most)
+		records := c.Rebalance(x.now, x.before, Links{}, x.most)
 		if len(records) != x.want || x.want > 0 && formatLeadership(Draft(x.now, records)) != "1 [1 2 3] []" {
 			t.Errorf("%s: %d records", name, len(records))
 		}

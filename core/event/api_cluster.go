@@ -31,6 +31,7 @@ type DescribeQuorumReply struct {
 	HighWatermark int64
 	Voters        []QuorumMember
 	Observers     []QuorumMember
+	BrokenLinks   []Link // between unfenced brokers
 }
 
 // CountCodes implements Response.

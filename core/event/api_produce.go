@@ -72,6 +72,7 @@ func NewProduceReply(n int, code Code) *ProduceReply {
 // ProducePartitionReply is the outcome for one partition.
 type ProducePartitionReply struct {
 	Code          Code
+	CutOff        bool  // the leader reaches neither a follower nor the controller, so its metadata may be stale
 	BaseOffset    int64 // -1 unless Code is CodeNone
 	LogAppendTime int64 // milliseconds; -1 unless the topic uses LogAppendTime
 	LogStart      int64 // -1 if unknown

@@ -84,10 +84,17 @@ func (r *RegisterBrokerReply) Fail(f Failure) {
 type BrokerHeartbeat struct {
 	Broker       NodeID
 	Epoch        int64
-	Offset       int64  // last applied metadata offset
-	WantShutdown bool   // requests controlled shutdown
-	Offline      []UUID // as in RegisterBroker
+	Offset       int64    // last applied metadata offset
+	WantShutdown bool     // requests controlled shutdown
+	Offline      []UUID   // as in RegisterBroker
+	Unreachable  []NodeID // brokers that do not respond to this broker's requests
 }
+
+// Link is the direction between two brokers in which From opens connections and sends requests, and To responds.
+type Link struct{ From, To NodeID }
+
+// PeerFailed tells the metadata manager that a request of a shard or a relay to another broker got no response.
+type PeerFailed struct{ Peer NodeID }
 
 // BrokerHeartbeatReply is the response to BrokerHeartbeat.
 type BrokerHeartbeatReply struct {
@@ -110,6 +117,7 @@ type Forwarded struct {
 	Reply  Body
 }
 
+func (*PeerFailed) body()           {}
 func (*Introduce) body()            {}
 func (*Introduced) body()           {}
 func (*RegisterBroker) body()       {}

@@ -15,7 +15,8 @@ type Config struct {
 	Node         event.NodeID
 	Worker       uint8
 	Shards       int
-	WriteTimeout event.Time // how long a marker may take to commit
+	WriteTimeout event.Time    // how long a marker may take to commit
+	Configured   []event.Voter // their addresses override the registered ones
 }
 
 // Relay is the state machine that routes the coordinators' messages of one worker. It has no timers: the receivers and

@@ -106,7 +106,17 @@ func (r *Relay) send(l *link, batch []request) {
 	} else {
 		body = r.newRelayTxn(self, id, batch)
 	}
-	r.out.SendRequest(l.key.node, peer.PeerAddress(), uint64(id), body)
+	r.out.SendRequest(l.key.node, r.address(peer), uint64(id), body)
+}
+
+// address returns the address that fetches and probes use for peer too.
+func (r *Relay) address(peer *metadata.Broker) string {
+	for _, v := range r.cfg.Configured {
+		if v.Node == peer.Node && v.Address != "" {
+			return v.Address
+		}
+	}
+	return peer.PeerAddress()
 }
 
 // newRelayTxn returns the request for a batch. The numbers of request IDs increase, so they also order markers (RL-2).

@@ -203,6 +203,13 @@ func (r *Replica) NextDeadline() event.Time {
 	return at
 }
 
+// HasLaggingMember reports whether this replica leads, and a follower in the ISR has lagged for Config.Lag.
+func (r *Replica) HasLaggingMember(now event.Time) bool {
+	return r.role == Leader && slices.ContainsFunc(r.peers, func(p peer) bool {
+		return slices.Contains(r.assignment.ISR, p.node) && now >= r.shrinkISRDeadline(&p)
+	})
+}
+
 // shrinkISRDeadline returns when p falls out of sync unless it makes progress, or Never if it is caught up.
 func (r *Replica) shrinkISRDeadline(p *peer) event.Time {
 	if !p.matched {

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 )
@@ -129,8 +131,14 @@ func (w *produceWait) onProduced(rt *Router, ev *event.Event, m *event.ShardProd
 		w.reply.Partitions[item.Index] = m.Results[i]
 	}
 	w.pending.remove(int(ev.From.Index))
-	if w.pending.empty() {
-		rt.finish(w.requestID, rt.withLeaderEndpoints(w.requestID, w.reply), out)
+	if !w.pending.empty() {
+		return
+	}
+	cutOff := slices.ContainsFunc(w.reply.Partitions, func(r event.ProducePartitionReply) bool { return r.CutOff })
+	rt.finish(w.requestID, rt.withLeaderEndpoints(w.requestID, w.reply), out)
+	if cutOff {
+		// Many clients refresh their metadata over a connection that they already have, and would be sent back here.
+		out.CloseConn(w.requestID.Conn, "this broker is cut off from its followers and the active controller")
 	}
 }
 

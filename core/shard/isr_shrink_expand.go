@@ -1,9 +1,12 @@
 package shard
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -14,6 +17,8 @@ type isrState struct {
 	led       []*partition // led partitions that have other replicas, in order; nil if stale
 	nextCheck event.Time   // time of the next check
 	inFlight  []event.ISRProposal
+	// giveUpAt is when stalled writes next fail unless the controller decides a proposal first; 0 if none is due.
+	giveUpAt event.Time
 }
 
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
@@ -31,10 +36,14 @@ func (s *Shard) isrCheckDeadline() event.Time {
 			}
 		}
 	}
-	if len(s.isr.led) == 0 && len(s.damage.parts) == 0 || s.isr.inFlight != nil {
+	if len(s.isr.led) == 0 && len(s.damage.parts) == 0 {
 		return event.Never
 	}
-	return s.isr.nextCheck
+	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
+	if s.isr.inFlight != nil {
+		return giveUp
+	}
+	return min(s.isr.nextCheck, giveUp)
 }
 
 // shrinkOrExpandISRs runs the ISR check, if it is due, and proposes the resulting changes to the controller.
@@ -42,9 +51,17 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if s.now < s.isrCheckDeadline() {
 		return
 	}
-	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
-	s.isr.nextCheck = s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
+	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
 	out.Touch(len(s.isr.led))
+	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
+		s.isr.giveUpAt = next
+		s.failStalledWrites(out)
+	}
+	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
+		return
+	}
+	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
+	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
 	for _, p := range s.isr.led {
 		if p.replica.FullyReplicated() {
@@ -59,12 +76,38 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 			proposals = append(proposals, x)
 		}
 	}
-	if len(proposals) > 0 {
-		out.Hit("shard/isr-proposed")
-		s.isr.inFlight = proposals
-		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{
-			Partitions: slices.Clone(proposals),
-		})
+	if len(proposals) == 0 {
+		s.isr.giveUpAt = 0
+		return
+	}
+	out.Hit("shard/isr-proposed")
+	s.isr.inFlight = proposals
+	if s.isr.giveUpAt == 0 {
+		s.isr.giveUpAt = s.now + s.cfg.Lag
+	}
+	out.SendMachine(event.MetadataManager, event.RequestID{}, &event.AlterPartition{
+		Partitions: slices.Clone(proposals),
+	})
+}
+
+// failStalledWrites fails the acks=all writes that wait for a follower which this leader cannot remove from the ISR,
+// because the controller does not respond. The leader has probably been replaced without learning of it. The error
+// makes clients look for the new one, instead of waiting for their request timeout. The records may still commit.
+func (s *Shard) failStalledWrites(out *event.Buf) {
+	if mutant.Enabled(mutant.CutOffLeaderWaits) {
+		return
+	}
+	reply := notLeaderReply(event.UnknownLeader())
+	reply.CutOff = true
+	for _, p := range s.isr.led {
+		for p.replica.HasLaggingMember(s.now) {
+			x, ok := p.commitAcks.pop(math.MaxInt64)
+			if !ok {
+				break
+			}
+			out.Hit("shard/cut-off-leader")
+			s.completeProduceItem(x.w, x.i, reply, out)
+		}
 	}
 }
 
@@ -73,6 +116,9 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.Buf) {
 	proposals := s.isr.inFlight
 	s.isr.inFlight = nil
+	if m.Code == event.CodeNone {
+		s.isr.giveUpAt = 0
+	}
 	for i, code := range m.Codes {
 		x := &proposals[i]
 		p := s.partitions[x.TP]

@@ -69,7 +69,20 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, part)
 	resp.Topics = append(resp.Topics, t)
+	var ends []event.NodeID
+	for _, l := range r.BrokenLinks {
+		ends = append(ends, l.From, l.To)
+	}
+	setNodes(&resp.UnknownTags, tagBrokenLinks, ends)
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
+}
+
+// BrokenLinks returns the links that the active controller reports as broken in a custom tagged field.
+func BrokenLinks(resp *kmsg.DescribeQuorumResponse) (links []event.Link) {
+	for ends := taggedNodes(&resp.UnknownTags, tagBrokenLinks); len(ends) >= 2; ends = ends[2:] {
+		links = append(links, event.Link{From: ends[0], To: ends[1]})
+	}
+	return links
 }
 
 func describeQuorumRequest(event.Body) kmsg.Request {
@@ -107,5 +120,6 @@ func parseDescribeQuorumResponse(_ event.Body, result kmsg.Response) event.Body 
 		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage),
 		Leader:        event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
+		BrokenLinks: BrokenLinks(resp),
 	}
 }

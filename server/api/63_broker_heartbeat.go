@@ -30,6 +30,7 @@ func brokerHeartbeatRequest(sent event.Body) kmsg.Request {
 	for _, id := range b.Offline {
 		req.OfflineLogDirs = append(req.OfflineLogDirs, id)
 	}
+	setNodes(&req.UnknownTags, tagUnreachable, b.Unreachable)
 	return req
 }
 
@@ -37,7 +38,7 @@ func decodeBrokerHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BrokerHeartbeatRequest)
 	b := &event.BrokerHeartbeat{
 		Broker: event.NodeID(req.BrokerID), Epoch: req.BrokerEpoch, Offset: req.CurrentMetadataOffset,
-		WantShutdown: req.WantShutdown,
+		WantShutdown: req.WantShutdown, Unreachable: taggedNodes(&req.UnknownTags, tagUnreachable),
 	}
 	for _, id := range req.OfflineLogDirs {
 		b.Offline = append(b.Offline, id)

@@ -63,6 +63,26 @@ func (g *generator) addPartitions() {
 	}
 }
 
+// addBrokenLinks blocks connections by the direction in which they are opened, mostly for long enough that the
+// controller moves leaderships. Half of the faults are placed relative to the quorum leader.
+func (g *generator) addBrokenLinks() {
+	if g.nodes == 1 {
+		return
+	}
+	for range g.drawCount(3) {
+		f := Fault{
+			Do: DoBlock, For: event.Time(g.LogBetween(1500, 15_000)) * event.Millisecond, OneWay: !g.OneIn(3),
+			Refuse: g.OneIn(2), Relative: g.OneIn(2),
+		}
+		g.drawSides(&f)
+		if g.OneIn(2) {
+			f.Side, f.Other = f.Other, f.Side
+		}
+		f.On = Trigger{Leads: f.Relative, Point: AtEvent, Nth: g.within(g.want.Events/2/g.nodes, 0, 1)}
+		g.add(f)
+	}
+}
+
 // addPeerNetFaults resets, silences and delays inter-broker connections.
 func (g *generator) addPeerNetFaults() {
 	if g.nodes == 1 {

@@ -16,6 +16,7 @@ var actions = map[string]string{
 	DoSilence:     "responses dropped",
 	DoClog:        "requests delayed",
 	DoPartition:   "network partitioned",
+	DoBlock:       "connections blocked",
 	DoSlow:        "disk slowed down",
 	DoFull:        "disk full",
 	DoDeadDisk:    "disk rejects all writes",
@@ -61,6 +62,9 @@ func (f *Fault) Describe() string {
 		text += " (" + f.Where + ")"
 	case f.StepMs != 0:
 		text += fmt.Sprintf(" by %d ms", f.StepMs)
+	}
+	if f.Relative {
+		text += ", counting from this broker"
 	}
 	if f.OneWay {
 		text += " (one way)"

@@ -40,6 +40,7 @@ const (
 	DiskLoss        Family = "disk-loss" // one of several disks fails, is missing or is replaced
 	Rolling         Family = "rolling"   // clean restarts of all nodes in turn
 	StaleLeader     Family = "unclean"   // crashes that lead to the unclean election of a replica that is far behind
+	BrokenLink      Family = "link"      // connections blocked in one direction, or between one pair of nodes
 )
 
 // familySpec describes how to generate a family.
@@ -87,6 +88,7 @@ var families = []familySpec{
 	{DiskLoss, StreamDiskLoss, 10_500, (*generator).addDiskLosses},
 	{Rolling, StreamRolling, 10_600, (*generator).addRollingRestarts},
 	{StaleLeader, StreamStaleLeader, 13_600, (*generator).addStaleLeader},
+	{BrokenLink, StreamBrokenLink, 13_700, (*generator).addBrokenLinks},
 }
 
 func specOf(f Family) *familySpec {

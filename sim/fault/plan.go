@@ -275,13 +275,16 @@ type Fault struct {
 	Times     int        `json:"times,omitempty"`   // read-error: failure count; negative means until overwritten
 	StepMs    int64      `json:"step_ms,omitempty"` // wall: how far the wall clock jumps
 	PPM       int64      `json:"ppm,omitempty"`     // drift: rate change in parts per million; -1000000 stops time
-	Side      []int      `json:"side,omitempty"`    // part, reset, silence, clog: nodes on one side; overrides Client
+	Side      []int      `json:"side,omitempty"`    // network faults: nodes on one side; overrides Client
 	Other     []int      `json:"other,omitempty"`   // same actions: nodes on the other side
-	OneWay    bool       `json:"one_way,omitempty"` // part: Other still reaches Side
+	OneWay    bool       `json:"one_way,omitempty"` // part, block: Other still reaches Side
 	Isolate   bool       `json:"alone,omitempty"`   // part: separate the triggering node from all others
 	// KeepController exempts the active controller from Isolate, so that the node is not fenced.
 	KeepController bool `json:"keep_controller,omitempty"`
-	All            bool `json:"all,omitempty"` // kill, cut: crash all running nodes at once
+	All            bool `json:"all,omitempty"`    // kill, cut: crash all running nodes at once
+	Refuse         bool `json:"refuse,omitempty"` // block: connections are reset and refused instead of timing out
+	// Relative makes block count Side and Other from the node on which it fires, which is 0.
+	Relative bool `json:"relative,omitempty"`
 }
 
 // Between reports whether from is in f.Side and to is in f.Other.
@@ -315,6 +318,7 @@ const (
 	DoClockFreeze = "freeze"      // the wall clock stops for a while, then resumes from that reading
 	DoDrift       = "drift"       // the monotonic clock runs slow or fast for a while
 	DoPartition   = "part"        // the network is partitioned for a while
+	DoBlock       = "block"       // a firewall drops the connections that some nodes open to others
 	DoWipe        = "wipe"        // a node boots with an empty disk; limited to a minority
 	DoSwap        = "swap"        // two nodes exchange disks
 	DoPause       = "pause"       // the process or a worker is suspended; disk, clock and network continue

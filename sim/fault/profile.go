@@ -157,7 +157,7 @@ var profiles = []Profile{
 		Weight: 6, Cluster: true, Families: []Chance{
 			{Crash, 7, 8}, {Partition, 3, 4}, {PeerNet, 1, 2}, {Net, 1, 8}, {Clock, 1, 4}, {Pause, 1, 4},
 			{SlowDisk, 1, 4}, {Stop, 1, 4}, {Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 2}, {VoteCrash, 1, 3},
-			{RarePath, 1, 2},
+			{RarePath, 1, 2}, {BrokenLink, 1, 4},
 		},
 	},
 	{
@@ -166,7 +166,7 @@ var profiles = []Profile{
 			{Crash, 7, 8}, {Partition, 1, 2}, {PeerNet, 1, 2}, {Net, 1, 4}, {Clock, 1, 4}, {Pause, 1, 4},
 			{SlowDisk, 1, 4}, {Stop, 1, 4}, {Wipe, 1, 4}, {Swap, 1, 8}, {Leader, 1, 4}, {VoteCrash, 1, 4},
 			{BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4}, {RedundantDamage, 1, 4},
-			{NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2},
+			{NoSpace, 1, 6}, {Boundary, 1, 8}, {RarePath, 1, 2}, {BrokenLink, 1, 4},
 		},
 	},
 	{
@@ -178,7 +178,7 @@ var profiles = []Profile{
 		Weight: 10, Cluster: true, Replicated: true, Families: []Chance{
 			{Crash, 3, 4}, {Replica, 3, 4}, {Partition, 1, 2}, {Blackout, 1, 2}, {Wipe, 1, 3}, {PeerNet, 1, 3},
 			{Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 8}, {Clock, 1, 8}, {Swap, 1, 8},
-			{Churn, 1, 2}, {RarePath, 1, 2}, {ReplicaCut, 1, 3},
+			{Churn, 1, 2}, {RarePath, 1, 2}, {ReplicaCut, 1, 3}, {BrokenLink, 1, 4},
 		},
 	},
 	{
@@ -188,7 +188,7 @@ var profiles = []Profile{
 			{Pause, 1, 4}, {SlowDisk, 1, 4}, {Stop, 1, 4}, {Leader, 1, 4}, {Net, 1, 4}, {Clock, 1, 4}, {Swap, 1, 8},
 			{VoteCrash, 1, 4}, {BootCrash, 1, 4}, {ReadError, 1, 4}, {WriteError, 1, 4}, {SyncError, 1, 4},
 			{RedundantDamage, 1, 4}, {NoSpace, 1, 6}, {Boundary, 1, 8}, {ReplicaDamage, 1, 4}, {Churn, 1, 6},
-			{RarePath, 1, 2}, {ReplicaCut, 1, 3},
+			{RarePath, 1, 2}, {ReplicaCut, 1, 3}, {BrokenLink, 1, 4},
 		},
 	},
 	{

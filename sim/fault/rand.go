@@ -66,6 +66,7 @@ const (
 	StreamDiskLoss
 	StreamRolling
 	StreamStaleLeader
+	StreamBrokenLink
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

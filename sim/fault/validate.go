@@ -172,6 +172,9 @@ func (f *Fault) checkAction() error {
 	if f.Do == DoPartition && !f.Isolate && (len(f.Side) == 0 || len(f.Other) == 0) {
 		return fmt.Errorf("action %q separates no brokers: set alone, or both side and other", f.Do)
 	}
+	if f.Do == DoBlock && (len(f.Side) == 0 || len(f.Other) == 0) {
+		return fmt.Errorf("action %q separates no brokers: set both side and other", f.Do)
+	}
 	return nil
 }
 

@@ -50,6 +50,8 @@ type node struct {
 	stopped  bool // this incarnation has shut down cleanly
 	wasClean bool // the previous one did
 	aclFloor int  // index of the oldest image that may authorize a new request
+	// withoutController is the last step of a shard whose proposals had been undecided for the replica lag time.
+	withoutController uint64
 }
 
 // worker is what the model knows of one router and its shard.
@@ -59,6 +61,8 @@ type worker struct {
 	nextISRCheck event.Time
 	throttles    throttleModel
 	proposing    bool // an AlterPartition request is in flight
+	// undecidedSince is when the shard first proposed an ISR change after the controller's last decision, or 0.
+	undecidedSince event.Time
 }
 
 // New returns the model for one run of p.

@@ -160,7 +160,8 @@ func (m *Model) mayReject(q *request, w window, s *state, b record.Batch, code e
 	req := q.body.(*event.Produce)
 	switch code {
 	case event.CodeNotLeaderOrFollower:
-		return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch
+		cutOff := req.Acks == -1 && s.hw < s.end && len(s.isr) > 1 && m.node.withoutController > q.clock
+		return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch || cutOff
 	case event.CodeRequestTimedOut:
 		return m.timedOut(q, req.TimeoutMs)
 	case event.CodeNotEnoughReplicas, event.CodeNotEnoughReplicasAfter:

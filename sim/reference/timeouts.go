@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -20,15 +21,22 @@ const (
 // checkISRShrink checks that a leader proposes to remove a lagging follower within one check interval.
 func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	w := &m.node.workers[m.worker]
+	if w.undecidedSince != 0 && m.now >= w.undecidedSince+replicaLag {
+		m.node.withoutController = m.clock
+	}
 	switch body := ev.Body.(type) {
 	case *event.AlterPartitionReply:
 		w.proposing = false
+		if body.Code == event.CodeNone {
+			w.undecidedSince = 0
+		}
 	case *event.ReplicaFetch:
 		m.noteFetch(body)
 	}
 	for i := range effects {
 		if _, ok := effects[i].Body.(*event.AlterPartition); ok {
 			w.proposing = true
+			w.undecidedSince = cmp.Or(w.undecidedSince, m.now)
 		}
 	}
 	if ev.Kind != event.KindTick || w.proposing || m.now < w.nextISRCheck {

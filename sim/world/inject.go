@@ -68,6 +68,8 @@ func (n *node) applyFault(f *fault.Fault, io event.IOID) (applied bool) {
 		return n.swapDisks(f)
 	case fault.DoPartition:
 		w.partitionNetwork(n.resolveSides(f))
+	case fault.DoBlock:
+		n.blockLinks(f)
 	case fault.DoReset, fault.DoSilence, fault.DoClog:
 		if f.Side != nil {
 			return w.disruptPeers(f)

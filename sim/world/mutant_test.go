@@ -36,3 +36,22 @@ func failoverFailure(seed int) (reason any) {
 	}).Example(seed)
 	return reason
 }
+
+// Each liveness mutant must make a client stall, or leaderships oscillate, during a cut.
+func TestMutants_AreFoundByCuts(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	cuts := map[mutant.ID]cut{
+		mutant.AnnouncementIsContact: {"A>C", "B>C"},
+		mutant.BrokenLinksIgnored:    {"A>B", "B>A"},
+		mutant.RebalanceIgnoresLinks: {"A>B"},
+		mutant.CutOffLeaderWaits:     {"A>C"},
+	}
+	for _, m := range mutant.DetectedBy(mutant.ProgressTests) {
+		mutant.Enable(m)
+		err := runCut(t, cuts[m], false)
+		if err == nil {
+			t.Errorf("%v survived the cut %v", m, cuts[m])
+		}
+		t.Logf("%v: %v", m, err)
+	}
+}

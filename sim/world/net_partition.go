@@ -1,6 +1,7 @@
 package world
 
 import (
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
 )
@@ -47,6 +48,50 @@ func (w *World) partitionNetwork(f *fault.Fault) {
 	})
 }
 
+// linkBlock is a firewall rule for the connections that one node opens to another. Unlike a one-way partition, it
+// leaves the connections in the other direction working.
+type linkBlock struct {
+	until  event.Time
+	refuse bool
+}
+
+// blocked reports whether the connections that one node opens to another are blocked.
+func (w *World) blocked(from, to *node) bool { return w.now < from.blocks[to.id].until }
+
+// blockLinks applies a DoBlock fault that fired on n.
+func (n *node) blockLinks(f *fault.Fault) {
+	w := n.w
+	number := func(m *node) int {
+		if f.Relative {
+			return (m.id - n.id + len(w.nodes)) % len(w.nodes)
+		}
+		return m.id
+	}
+	for _, from := range w.nodes {
+		for _, to := range w.nodes {
+			if f.Between(number(from), number(to)) || !f.OneWay && f.Between(number(to), number(from)) {
+				from.blockLink(to, f)
+			}
+		}
+	}
+}
+
+func (n *node) blockLink(to *node, f *fault.Fault) {
+	until := max(n.blocks[to.id].until, n.w.now+f.For)
+	n.blocks[to.id] = linkBlock{until: until, refuse: f.Refuse}
+	for _, pc := range n.peerConns {
+		switch {
+		case pc.link == nil || pc.link.node != to:
+		case f.Refuse:
+			n.w.disruptLink(&fault.Fault{Do: fault.DoReset}, pc.link)
+		default:
+			pc.link.wire.Clog(netsim.ToNode, until)
+			pc.link.wire.Clog(netsim.ToClient, until)
+			pc.scheduleTCPTimeout()
+		}
+	}
+}
+
 // disruptPeers resets, silences or delays the connections between the two sides of f.
 func (w *World) disruptPeers(f *fault.Fault) (applied bool) {
 	w.forEachPeerConn(f, func(l *peerConn) {
@@ -71,6 +116,7 @@ func (w *World) forEachPeerConn(f *fault.Fault, do func(*peerConn)) {
 func (w *World) healNetwork() {
 	for _, n := range w.nodes {
 		clear(n.partitionedUntil)
+		clear(n.blocks)
 		for _, l := range n.peerConns {
 			if l.link != nil {
 				l.link.wire.Unclog()

@@ -39,6 +39,7 @@ type node struct {
 	links            []*link
 	peerConns        []*peerConn  // outgoing connections to other brokers
 	partitionedUntil []event.Time // by destination node
+	blocks           []linkBlock  // likewise
 	pausedUntil      event.Time   // end of a whole-process pause
 	wiped            bool         // the disk was replaced with an empty one at some point
 	swapped          *node        // the node whose disk this one has; nil normally
@@ -69,6 +70,7 @@ func newNode(w *World, id int) *node {
 	n := &node{
 		w: w, id: id, disk: disk.New(), backups: map[int]backup{},
 		partitionedUntil: make([]event.Time, w.plan.Header.NodeCount()),
+		blocks:           make([]linkBlock, w.plan.Header.NodeCount()),
 	}
 	if skews := w.plan.Header.Skews; id < len(skews) {
 		n.clock.skewMs = skews[id]

@@ -166,8 +166,12 @@ func (pc *peerConn) onDialArrived() {
 	if to != nil && (world.partitioned(pc.n, to) || world.partitioned(to, pc.n)) {
 		return
 	}
+	blocked := to != nil && world.blocked(pc.n, to)
+	if blocked && !pc.n.blocks[to.id].refuse {
+		return
+	}
 	var l *link
-	if to != nil && to.listening() {
+	if to != nil && !blocked && to.listening() {
 		l = to.acceptBroker(pc)
 	}
 	pc.schedule(duePeerDialDone, world.now+pc.dialTime(), l)
@@ -231,7 +235,8 @@ func (pc *peerConn) terminate(draw uint64, powerLoss bool) {
 // unresponsive reports whether the connection gets no TCP acknowledgements.
 func (pc *peerConn) unresponsive() bool {
 	l := pc.link
-	return !l.open || pc.n.w.partitioned(pc.n, l.node) || pc.n.w.partitioned(l.node, pc.n)
+	w := pc.n.w
+	return !l.open || w.partitioned(pc.n, l.node) || w.partitioned(l.node, pc.n) || w.blocked(pc.n, l.node)
 }
 
 // scheduleTCPTimeout arranges to drop the connection later if it is still unresponsive.
