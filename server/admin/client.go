@@ -62,8 +62,12 @@ func HasLeft(broker kgo.BrokerMetadata) bool { return broker.NodeID == -1 }
 // and similar requests to a failed coordinator until it leaves that list; see findings/franz-go-stale-coordinator.sh.
 type failoverHook struct{ client *kgo.Client }
 
-// OnNewClient implements kgo.HookNewClient.
-func (h *failoverHook) OnNewClient(cl *kgo.Client) { h.client = cl }
+// OnNewClient implements kgo.HookNewClient. It ignores the clients that are built from the first one's options.
+func (h *failoverHook) OnNewClient(cl *kgo.Client) {
+	if h.client == nil {
+		h.client = cl
+	}
+}
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (h *failoverHook) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -47,15 +46,11 @@ func DescribeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, error) {
 }
 
 func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	cluster, err := req.RequestWith(ctx, cl)
-	if err == nil {
-		err = kerr.ErrorForCode(cluster.ErrorCode)
-	}
+	view, err := readView(ctx, cl)
 	if err != nil {
-		return nil, nil, fmt.Errorf("list brokers: %w", err)
+		return nil, nil, err
 	}
+	cluster, topics := view.cluster, view.topics
 	c := &Cluster{
 		ID: cluster.ClusterID, Offline: []string{}, UnderReplicated: []string{}, UnderMinISR: []string{},
 		Recovering: []string{}, Unwritable: []string{}, Findings: []Finding{},
@@ -67,12 +62,8 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 		}
 		c.Brokers = append(c.Brokers, one)
 	}
-	topics, err := readTopics(ctx, cl)
-	if err != nil {
-		return nil, nil, fmt.Errorf("list topics: %w", err)
-	}
 	c.Topics = len(topics)
-	minISR, err := readMinISR(ctx, cl, topics, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) })
+	minISR, err := readMinISR(ctx, view.source, topics, func(p Partition) bool { return len(p.ISR) < len(p.Replicas) })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,11 +72,9 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 			c.addPartition(t.Name, &t.Partitions[i], minISR[t.Name])
 		}
 	}
-	c.Quorum, err = DescribeQuorum(ctx, cl)
-	if err != nil {
-		return nil, nil, err
-	}
+	c.Quorum = view.quorum
 	c.probeBrokers(ctx, cl, topics)
+	c.checkLinks(ctx, cl)
 	c.checkHealth()
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
@@ -124,7 +113,7 @@ func (c *Cluster) addPartition(topic string, p *Partition, minISR int) {
 
 // readMinISR returns min.insync.replicas by topic. It queries only topics with a partition that matches.
 func readMinISR(
-	ctx context.Context, cl *kgo.Client, topics []Topic, match func(Partition) bool,
+	ctx context.Context, cl kmsg.Requestor, topics []Topic, match func(Partition) bool,
 ) (map[string]int, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, t := range topics {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 )
 
@@ -23,6 +25,9 @@ type Quorum struct {
 	HighWatermark int64          `json:"high_watermark"`
 	Members       []QuorumMember `json:"members"`
 	Error         string         `json:"error,omitempty"`
+
+	brokenLinks []event.Link // between unfenced brokers
+	timedOut    bool         // the broker that was asked got no response from the leader
 }
 
 // QuorumMember describes a voter or observer. SinceFetchMs and SinceCaughtUpMs are the milliseconds since it last
@@ -49,7 +54,7 @@ func (q *Quorum) replaced(voter int32) bool {
 }
 
 // DescribeQuorum returns the state of the metadata quorum (KIP-595). A missing leader is not an error: see Quorum.
-func DescribeQuorum(ctx context.Context, cl *kgo.Client) (Quorum, error) {
+func DescribeQuorum(ctx context.Context, cl kmsg.Requestor) (Quorum, error) {
 	req, t := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
 	t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, t)
@@ -63,6 +68,8 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (Quorum, error) {
 	}
 	p := &resp.Topics[0].Partitions[0]
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Members: []QuorumMember{}}
+	q.brokenLinks = api.BrokenLinks(resp)
+	q.timedOut = resp.ErrorCode == kerr.RequestTimedOut.Code
 	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		q.Leader, q.Error = -1, err.Error()
 	}

@@ -90,7 +90,7 @@ func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, err
 }
 
 // readTopics pages through the metadata of the named topics, or of all topics if none is named.
-func readTopics(ctx context.Context, cl *kgo.Client, names ...string) (topics []Topic, err error) {
+func readTopics(ctx context.Context, cl kmsg.Requestor, names ...string) (topics []Topic, err error) {
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	for _, name := range names {
 		t := kmsg.NewDescribeTopicPartitionsRequestTopic()

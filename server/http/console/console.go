@@ -93,6 +93,7 @@ var remedies = map[string]string{
 	admin.FindingBrokerFenced: "Start the broker, or read its log. If it will not return, move its replicas with " +
 		"`highwater cluster drain NODE`.",
 	admin.FindingUnreachable: "Check the process, and the network between the brokers.",
+	admin.FindingLinkBroken:  "Repair the network or the firewall rule. Leaderships return by themselves.",
 	admin.FindingUnwritable:  "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
 	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
 		"replica can lead.",

@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// FindingLinkBroken is the Finding.ID for running brokers that cannot reach each other.
+const FindingLinkBroken = "link-broken"
+
+// fencedProbeTimeout is how long a fenced broker has to respond and to reach the active controller.
+const fencedProbeTimeout = 1500 * time.Millisecond
+
+// checkLinks reports the broken links that the active controller knows of, and those that lead to the controller
+// itself. The controller cannot tell the latter from a broker that is down.
+func (c *Cluster) checkLinks(ctx context.Context, cl *kgo.Client) {
+	if c.Quorum.Leader < 0 {
+		return
+	}
+	cutOff := make([]bool, len(c.Brokers))
+	var probes sync.WaitGroup
+	for i := range c.Brokers {
+		if b := &c.Brokers[i]; b.Fenced && b.Node != c.Quorum.Leader {
+			probes.Go(func() { cutOff[i] = c.lacksController(ctx, cl, b.Address) })
+		}
+	}
+	probes.Wait()
+	var links []string
+	for i := range c.Brokers {
+		if cutOff[i] {
+			links = append(links, fmt.Sprintf("broker %d cannot reach broker %d (the active controller)",
+				c.Brokers[i].Node, c.Quorum.Leader))
+		}
+	}
+	for _, l := range c.Quorum.brokenLinks {
+		links = append(links, fmt.Sprintf("broker %d cannot reach broker %d", l.From, l.To))
+	}
+	if len(links) > 0 {
+		c.Findings = append(c.Findings, Finding{FindingLinkBroken, len(links),
+			summarize(links) + ": check the network and the firewall rules for the inter-broker listener"})
+	}
+}
+
+// lacksController reports whether the broker at address serves clients, but gets no response from the active
+// controller. It needs a client of its own, because cl knows only unfenced brokers.
+func (c *Cluster) lacksController(ctx context.Context, cl *kgo.Client, address string) bool {
+	probe, cancel := context.WithTimeout(ctx, fencedProbeTimeout)
+	defer cancel()
+	direct, err := kgo.NewClient(append(slices.Clone(cl.Opts()), kgo.WithContext(probe), kgo.SeedBrokers(address))...)
+	if err != nil {
+		return false
+	}
+	defer direct.Close()
+	broker := direct.SeedBrokers()[0]
+	if own, err := listBrokers(probe, broker); err != nil || own.ClusterID != c.ID {
+		return false
+	}
+	q, err := DescribeQuorum(probe, broker)
+	return q.timedOut || err != nil && probe.Err() != nil && ctx.Err() == nil
+}

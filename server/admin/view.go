@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// view is the cluster's metadata as one broker knows it. A broker that is cut off from the active controller keeps
+// serving old metadata, so a mix of several brokers' responses can describe a state that never existed.
+type view struct {
+	source  kmsg.Requestor // the broker
+	quorum  Quorum
+	cluster *kmsg.DescribeClusterResponse
+	topics  []Topic
+}
+
+// viewAttempts limits how often a view is read while brokers are being fenced or fail.
+const viewAttempts = 3
+
+// readView reads the view of a broker that is in contact with the active controller or, if none is, of any broker.
+func readView(ctx context.Context, cl *kgo.Client) (*view, error) {
+	for attempt := 1; ; attempt++ {
+		known, err := listBrokers(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		v, err := findSource(ctx, cl, known)
+		if err != nil {
+			return nil, err
+		}
+		stable, err := v.read(ctx)
+		if stable || attempt == viewAttempts || ctx.Err() != nil {
+			return v, err
+		}
+	}
+}
+
+// read reads the brokers and topics. It reports whether the same brokers were fenced throughout.
+func (v *view) read(ctx context.Context) (stable bool, err error) {
+	before, err := listBrokers(ctx, v.source)
+	if err != nil {
+		return false, err
+	}
+	v.topics, err = readTopics(ctx, v.source)
+	if err != nil {
+		return false, fmt.Errorf("list topics: %w", err)
+	}
+	v.cluster, err = listBrokers(ctx, v.source)
+	if err != nil {
+		return false, err
+	}
+	return slices.EqualFunc(before.Brokers, v.cluster.Brokers, func(a, b kmsg.DescribeClusterResponseBroker) bool {
+		return a.NodeID == b.NodeID && a.IsFenced == b.IsFenced
+	}), nil
+}
+
+func listBrokers(ctx context.Context, from kmsg.Requestor) (*kmsg.DescribeClusterResponse, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(ctx, from)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list brokers: %w", err)
+	}
+	return resp, nil
+}
+
+// askOthersAfter is how long one broker has to describe the quorum before all are asked.
+const askOthersAfter = 500 * time.Millisecond
+
+// findSource returns a view with only its source and quorum. The source is the first broker that gets a response from
+// the active controller or, failing that, the one that the client chose.
+func findSource(ctx context.Context, cl *kgo.Client, known *kmsg.DescribeClusterResponse) (*view, error) {
+	type result struct {
+		view *view
+		err  error
+	}
+	results := make(chan result, 1+len(known.Brokers))
+	ask := func(v *view) {
+		var err error
+		v.quorum, err = DescribeQuorum(ctx, v.source)
+		results <- result{v, err}
+	}
+	chosen := result{view: &view{source: &oneBroker{client: cl}}}
+	go ask(chosen.view)
+	askOthers, giveUp := time.After(askOthersAfter), (<-chan time.Time)(nil)
+	for pending := 1; pending > 0 || askOthers != nil; {
+		select {
+		case r := <-results:
+			pending--
+			switch {
+			case r.err == nil && r.view.quorum.Leader >= 0:
+				return r.view, nil
+			case r.view == chosen.view && r.err != nil && askOthers != nil:
+				return nil, r.err
+			case r.view == chosen.view:
+				chosen.err = r.err
+				giveUp = time.After(2 * askOthersAfter) // a broker that is down must not delay the report
+			}
+		case <-askOthers:
+			askOthers = nil
+			for _, b := range known.Brokers {
+				pending++
+				go ask(&view{source: &oneBroker{broker: cl.Broker(int(b.NodeID))}})
+			}
+		case <-giveUp:
+			return chosen.view, chosen.err
+		}
+	}
+	return chosen.view, chosen.err
+}
+
+// oneBroker is a kmsg.Requestor that sends all requests to the same broker. If broker is nil, the client chooses it for
+// the first request. It is not safe for concurrent use.
+type oneBroker struct {
+	client *kgo.Client
+	broker *kgo.Broker
+}
+
+// Request implements kmsg.Requestor.
+func (o *oneBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if o.broker != nil {
+		return o.broker.RetriableRequest(ctx, req)
+	}
+	first := o.client.RequestSharded(ctx, req)[0]
+	o.broker = o.client.Broker(int(first.Meta.NodeID))
+	return first.Resp, first.Err
+}
