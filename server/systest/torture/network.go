@@ -37,6 +37,7 @@ func (n *Network) Route(from, to int, address string) string {
 		n.t.Fatal(err)
 	}
 	l := &link{listener: listener, to: address, forward: n.pipe(from, to), reverse: n.pipe(to, from)}
+	l.firewall = &pipe{changed: make(chan struct{})}
 	l.restore()
 	n.links[[2]int{from, to}] = l
 	n.running.Go(func() { l.serve(&n.running) })
@@ -56,6 +57,10 @@ func (n *Network) pipe(from, to int) *pipe {
 // it would through TCP retransmission.
 func (n *Network) Hold(from, to int) { n.pipe(from, to).set(true, 0) }
 
+// Block stalls the connections that one broker opens to another, in both directions, like a firewall rule that drops
+// packets. The connections that the other broker opens keep working.
+func (n *Network) Block(from, to int) { n.links[[2]int{from, to}].firewall.set(true, 0) }
+
 // Delay adds latency to all data from one broker to another.
 func (n *Network) Delay(from, to int, latency time.Duration) { n.pipe(from, to).set(false, latency) }
 
@@ -69,6 +74,7 @@ func (n *Network) Cut(a, b int) {
 func (n *Network) Restore() {
 	for _, l := range n.links {
 		l.restore()
+		l.firewall.set(false, 0)
 	}
 	for _, r := range n.pipes {
 		r.set(false, 0)
@@ -80,6 +86,7 @@ type link struct {
 	listener         net.Listener
 	to               string
 	forward, reverse *pipe
+	firewall         *pipe // applies to both directions of this link alone
 
 	mu  sync.Mutex
 	up  context.Context // cancelled when the link is severed, which closes its connections
@@ -132,7 +139,7 @@ func (l *link) connect(near net.Conn) {
 		_ = far.Close()
 	})
 	var both sync.WaitGroup
-	both.Go(func() { l.forward.forward(open, end, near, far) })
-	both.Go(func() { l.reverse.forward(open, end, far, near) })
+	both.Go(func() { l.forward.forward(open, end, near, far, l.firewall) })
+	both.Go(func() { l.reverse.forward(open, end, far, near, l.firewall) })
 	both.Wait()
 }

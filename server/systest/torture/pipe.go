@@ -59,8 +59,9 @@ type packet struct {
 // maxPacketsInFlight acts as the TCP window: beyond it, the sender blocks.
 const maxPacketsInFlight = 256
 
-// forward copies data between two sockets, applying the pipe's faults. It calls end when either socket closes.
-func (pp *pipe) forward(open context.Context, end context.CancelFunc, from, to net.Conn) {
+// forward copies data between two sockets, applying the faults of the pipe and of firewall. It calls end when either
+// socket closes.
+func (pp *pipe) forward(open context.Context, end context.CancelFunc, from, to net.Conn, firewall *pipe) {
 	packets := make(chan packet, maxPacketsInFlight)
 	var reading sync.WaitGroup
 	defer reading.Wait()
@@ -83,7 +84,7 @@ func (pp *pipe) forward(open context.Context, end context.CancelFunc, from, to n
 	for {
 		select {
 		case p := <-packets:
-			if !pp.await(open, p.sent) || len(p.bytes) == 0 {
+			if !pp.await(open, p.sent) || !firewall.await(open, p.sent) || len(p.bytes) == 0 {
 				return
 			}
 			if _, err := to.Write(p.bytes); err != nil {
