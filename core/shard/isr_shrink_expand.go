@@ -19,6 +19,7 @@ type isrState struct {
 	inFlight  []event.ISRProposal
 	// giveUpAt is when stalled writes next fail unless the controller decides a proposal first; 0 if none is due.
 	giveUpAt event.Time
+	cutOff   bool // giveUpAt has passed at least once
 }
 
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
@@ -54,7 +55,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
 	out.Touch(len(s.isr.led))
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
-		s.isr.giveUpAt = next
+		s.isr.giveUpAt, s.isr.cutOff = next, true
 		s.failStalledWrites(out)
 	}
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
@@ -77,7 +78,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		}
 	}
 	if len(proposals) == 0 {
-		s.isr.giveUpAt = 0
+		s.isr.giveUpAt, s.isr.cutOff = 0, false
 		return
 	}
 	out.Hit("shard/isr-proposed")
@@ -117,7 +118,7 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 	proposals := s.isr.inFlight
 	s.isr.inFlight = nil
 	if m.Code == event.CodeNone {
-		s.isr.giveUpAt = 0
+		s.isr.giveUpAt, s.isr.cutOff = 0, false
 	}
 	for i, code := range m.Codes {
 		x := &proposals[i]

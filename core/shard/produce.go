@@ -260,6 +260,9 @@ const codeNotHosted = event.CodeNotLeaderOrFollower
 
 // completeProduceItem sets the result of item i, and sends the response once every item has one.
 func (s *Shard) completeProduceItem(w *pendingProduce, i int, r event.ProducePartitionReply, out *event.Buf) {
+	if r.Code == event.CodeNotEnoughReplicas && s.isr.cutOff { // for example, no coordinator verifies the batch
+		r.CutOff = true
+	}
 	if w.closed || w.response.Results[i].Code != codePending {
 		return // the client disconnected, or the item timed out
 	}
