@@ -42,6 +42,7 @@ func runBench(t *testing.T, args string) (code int, report load.Report, stderr s
 const shortRun = " --duration 300ms --warmup 50ms"
 
 func TestBench_EachModeRunsAndVerifies(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs every benchmark")
 	t.Parallel()
 	modes := []string{
 		"produce --verify --limits-for 20ms",
@@ -104,6 +105,7 @@ func TestBench_EachModeRunsAndVerifies(t *testing.T) {
 }
 
 func TestBench_OneInFlightReportsLatencyFloor(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs a benchmark")
 	t.Parallel()
 	code, f, stderr := runBench(t,
 		"produce --connections 1 --in-flight 1 --record-size 1024 --batch-size 1KiB --limits-for 20ms"+shortRun)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/node"
@@ -175,6 +176,7 @@ func TestLogVerify_WholeDirectory(t *testing.T) {
 // A broker refuses to start if its stores are individually valid but do not belong together. `log verify` reports the
 // same reason.
 func TestLogVerify_MismatchedStores(t *testing.T) {
+	testsize.Require(t, testsize.CI, "starts several brokers")
 	t.Parallel()
 	data, older, newer := t.TempDir(), t.TempDir(), t.TempDir()
 	put := func(from, to, store string) {

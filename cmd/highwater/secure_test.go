@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -29,6 +30,7 @@ func TestEveryClientCommand_TakesSecuritySettings(t *testing.T) {
 }
 
 func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
+	testsize.Require(t, testsize.CI, "starts a second development cluster")
 	port, data := strconv.Itoa(freePorts(t, 1)), t.TempDir()
 	ctx, stop := context.WithCancel(t.Context())
 	out, root := &watchWriter{want: "consume greetings", seen: make(chan struct{})}, newRoot()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
@@ -99,6 +100,7 @@ func (w *world) reshardFully(shards int) {
 
 // Every partition stays readable and writable through a series of reshards, each interrupted by many crashes.
 func TestReshard_PreservesPartitionsAcrossCrashes(t *testing.T) {
+	testsize.Require(t, testsize.CI, "crashes at many steps")
 	const partitions = 8
 	w := newWorld(t)
 	w.change = func(c *Config) { c.SetShards(1, c.Rand) }

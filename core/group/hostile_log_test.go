@@ -5,12 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
 // A log that this coordinator would never write must not violate an invariant, during the load or afterwards.
 func TestReplay_InconsistentLogViolatesNothing(t *testing.T) {
+	testsize.Require(t, testsize.CI, "replays many random logs")
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &randomWalk{rng: rand.New(seed), consumerShare: seed % 4, harness: newHarness(t)}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
@@ -51,7 +52,7 @@ func (h *harness) dump() (string, bool) {
 // G-2: after random requests, timeouts and write failures, a reload changes nothing. Once the clients stop, every call
 // has a response, and no record, group or timer is left.
 func TestReplay_ReproducesState(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range testsize.Pick[uint64](16, 100, 100) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &randomWalk{rng: rand.New(seed), consumerShare: seed % 4, harness: newHarness(t,
 				"offsets.retention.minutes", "1", "offsets.retention.check.interval.ms", "7000")}

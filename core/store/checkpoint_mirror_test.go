@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
@@ -34,6 +35,7 @@ func zeros(p []byte) []byte { return make([]byte, len(p)) }
 // Losing one half of the newest checkpoint is tolerated, even when the journal no longer continues the older
 // checkpoint.
 func TestOpen_OneHalfOfTheNewestCheckpointIsEnough(t *testing.T) {
+	testsize.Require(t, testsize.CI, "recovers many damaged copies")
 	older := map[event.File][]byte{}
 	for _, c := range []struct {
 		name   string

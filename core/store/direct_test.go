@@ -503,6 +503,7 @@ func crashDuringRemoval(t testing.TB, removal func(w *world), steps int, recover
 
 // A crash while direct blocks are being removed must not make later acknowledged entries look like a torn tail.
 func TestDirect_EntriesAfterRemovedBlocksSurvive(t *testing.T) {
+	testsize.Require(t, testsize.CI, "recovers many damaged copies")
 	for name, removal := range removalScenarios() {
 		t.Run(name, func(t *testing.T) {
 			for steps := 0; steps < 60; steps += testsize.Pick(7, 1, 1) {

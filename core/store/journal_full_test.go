@@ -9,6 +9,7 @@ import (
 // Control entries must never use the journal space that a checkpoint needs to finish. The test combines a four-block
 // reserve, slow segment I/O, and constant creation and deletion of partitions.
 func TestStore_ControlEntriesNeverFillTheRing(t *testing.T) {
+	testsize.Require(t, testsize.CI, "fills the journal many times")
 	seeds := testsize.Pick[int64](20, 40, 40)
 	throttled := 0
 	for seed := range seeds {

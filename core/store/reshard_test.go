@@ -283,6 +283,7 @@ func TestReshard_SurvivesCrashAtEveryStep(t *testing.T) {
 
 // One of the two staged images may be corrupted at any point.
 func TestReshard_OneStagedCopyIsEnough(t *testing.T) {
+	testsize.Require(t, testsize.CI, "recovers many damaged copies")
 	f, corrupted := newReshardFixture(t, 1, 1), 0
 	f.open(0, 60)
 	for k := 1; ; k += 3 {

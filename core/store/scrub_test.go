@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -227,6 +228,7 @@ func TestScrub_KeepsToItsRate(t *testing.T) {
 // Truncations, trims, deletions, stops and crashes during a scrub must cause no data loss, false damage or
 // overlapping I/O.
 func TestScrub_ConcurrentWithOtherOperations(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs many random schedules")
 	probes := map[string]int{}
 	for seed := range int64(24) {
 		w := newWorld(t, seed)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -34,6 +35,7 @@ func (w *world) countFilesBelow(to int64) (n int) {
 // After a crash at any step of a trim, the log start offset is the old or the new one, and the new one if it was
 // visible. No record above it is lost, and the files below it are eventually removed.
 func TestTrim_CrashAtEveryStep(t *testing.T) {
+	testsize.Require(t, testsize.CI, "crashes at every step")
 	moved, kept := 0, 0
 	for round := range int64(6) {
 		power := round%2 == 1

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -166,6 +167,7 @@ func TestProduceInvalidLengths(t *testing.T) {
 
 // The Produce decoder enforces the same memory and element limits as Check.
 func TestProduceBudgets(t *testing.T) {
+	testsize.Require(t, testsize.CI, "decodes requests of the largest size")
 	var names Interner
 	eachProduce(func(h Header) {
 		many := func(topics, partitions, tags int) []byte {

@@ -93,6 +93,7 @@ func TestMutatedRequests(t *testing.T) {
 
 // Extreme counts and lengths at any position of any request do not cause large allocations.
 func TestForgedCounts(t *testing.T) {
+	testsize.Require(t, testsize.CI, "forges every count of every request")
 	a := New(Config{})
 	serve(t, a, frameOf(example(kafka.KeyProduce, 9)))
 	forgeries := [][]byte{
@@ -185,6 +186,7 @@ func fillArray(v reflect.Value, path string, n int) {
 
 // The memory budget admits large requests with realistic names.
 func TestLargeValidRequests(t *testing.T) {
+	testsize.Require(t, testsize.CI, "decodes requests of the largest size")
 	a := New(Config{})
 	eachVersion(func(row kafka.API, v int16) {
 		for path := range arraysOf(reflect.TypeOf(example(row.Key, v)).Elem()) {

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/config"
@@ -115,6 +116,7 @@ func TestSASL_RefusesAndLogsWithoutSecrets(t *testing.T) {
 // The authority and every certificate are replaced in place, while one producer keeps its connections and another
 // makes new ones for each record. Neither may retry.
 func TestTLS_CertificatesRotateUnderLoad(t *testing.T) {
+	testsize.Require(t, testsize.CI, "rotates certificates for seconds")
 	t.Parallel()
 	ctx, old, next, voter := testContext(t), newCA(), newCA(), freeAddress(t)
 	var servers []*Server

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/config"
@@ -136,7 +137,7 @@ func consumeAll(ctx context.Context, t *testing.T, s *Server, topic string, n in
 
 func TestServer_ServesAndSurvivesRestarts(t *testing.T) {
 	t.Parallel()
-	for _, shards := range []string{"1", "2", "4"} {
+	for _, shards := range []string{"2", "1", "4"}[:testsize.Pick(1, 3, 3)] {
 		t.Run(shards+" shards", func(t *testing.T) { testRestarts(t, "num.shards="+shards) })
 	}
 }
@@ -313,6 +314,7 @@ func TestServer_AnswersPipelinedRequestsInOrder(t *testing.T) {
 
 // SH-4: the server stops reading from a client that does not read its responses, and delivers them all once it does.
 func TestServer_BackPressuresSlowReader(t *testing.T) {
+	testsize.Require(t, testsize.CI, "fills the socket buffers")
 	t.Parallel()
 	s := startServerWithLimits(t, t.TempDir(), conn.Limits{Held: 256 << 10})
 	c := dialRaw(t, s)

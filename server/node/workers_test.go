@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -75,6 +76,7 @@ func TestServer_ManyConnectionsOnFourWorkers(t *testing.T) {
 // A data directory keeps its shard count unless num.shards changes it. If the broker is stopped while resharding, the
 // next start resumes.
 func TestStart_ChangesTheNumberOfShards(t *testing.T) {
+	testsize.Require(t, testsize.CI, "reshards a real directory several times")
 	t.Parallel()
 	data := t.TempDir()
 	s := startServer(t, data, "num.shards=3")

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // compileWith compiles text with references, given as pairs of a name and a text.
@@ -237,6 +239,7 @@ func FuzzSchema(f *testing.F) {
 }
 
 func TestJSON_WorkGrowsWithValueSize(t *testing.T) {
+	testsize.Require(t, testsize.CI, "validates large values")
 	p := Payload{Data: []byte(`"` + strings.Repeat("a", 1<<19) + `"`)}
 	for _, c := range [][2]string{
 		{`{"pattern":"^[a-z]*$","minLength":1}`, ""},

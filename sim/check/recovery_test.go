@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
@@ -75,6 +76,7 @@ func TestRecovery_DetectsDifference(t *testing.T) {
 }
 
 func TestRecovery_SurvivesInterruption(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates many runs")
 	atLastBoot(t, func(_ *world.World, b *recoveryHarness) {
 		for seed := range uint64(20) {
 			b.seed, b.trials = seed, 0

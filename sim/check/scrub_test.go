@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
@@ -23,6 +24,7 @@ func writeOnlyPlan(t *testing.T, seed uint64, period event.Time) *fault.Plan {
 
 // The scrubber reports corruption that no client reads, and the checkers accept its report.
 func TestScrub_FindsUnreadCorruption(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates many runs")
 	for seed := range uint64(60) { // about one seed in four corrupts a fully written part of a segment
 		r := Run(writeOnlyPlan(t, seed, 50*event.Millisecond), world.Options{Probes: true}, Options{})
 		if r.Verdict != world.VerdictOK {

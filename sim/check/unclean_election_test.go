@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -13,6 +14,7 @@ import (
 // The only in-sync replica loses its disk while a follower is down. If the operator elects the empty replica, the
 // follower must discard committed records.
 func TestUncleanElection_FollowerDiscardsCommittedRecords(t *testing.T) {
+	testsize.Require(t, testsize.CI, "searches the seeds of a cluster profile")
 	unclean := 0
 	for seed := range 18 { // the initial leader and the elected replica depend on the seed
 		p := fault.Cluster(3)

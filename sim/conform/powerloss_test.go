@@ -119,6 +119,7 @@ func readSimTree(d *disk.Disk) *tree {
 
 // After a power loss, a real file system is in a state that the checker allows.
 func TestPowerLoss_RealFileSystems(t *testing.T) {
+	testsize.Require(t, testsize.CI, "mounts real file systems")
 	for _, kind := range []string{"ext4", "xfs"} {
 		t.Run(kind, func(t *testing.T) {
 			d := device.New(t, kind)

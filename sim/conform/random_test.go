@@ -5,10 +5,13 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // Every real disk loop returns the same results as the simulated disk for random scripts.
 func TestRandomScriptsGiveSameResults(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs many scripts on real disks")
 	const histories, length = 25, 60
 	for _, l := range loops[1:] {
 		t.Run(l.name, func(t *testing.T) {

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
 func TestValidate_AcceptsGeneratedPlans(t *testing.T) {
+	testsize.Require(t, testsize.CI, "generates plans of every profile")
 	for _, profile := range fault.Profiles() {
 		for seed := range seedCount(100) {
 			p, _ := Generate(seed, profile)
@@ -54,6 +56,7 @@ func TestRun_RejectsMistakes(t *testing.T) {
 }
 
 func TestPinned_RepeatsTheRun(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates each run twice")
 	for seed := range uint64(6) {
 		p, _ := Generate(seed, fault.Mixed)
 		if p.IsMirror() {

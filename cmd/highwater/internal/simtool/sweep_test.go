@@ -70,6 +70,7 @@ func TestShards_AreEqualAndCoverTheList(t *testing.T) {
 }
 
 func TestMerge_NeedsEveryShardOnce(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs several sweeps")
 	t.Chdir(t.TempDir())
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 1/2 --results 1", 0, "seeds=2 failed=0")
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 2/2 --results 2", 0, "seeds=1 failed=0")
