@@ -6,7 +6,7 @@
 //	|   others   |     75%: this principal may hold     |  25%  |
 //
 // The owner of a resource keeps a Pool. It asks Admit before a principal takes more, and calls Add for every change.
-// The rule needs no list of principals, and whoever comes next finds a part of the pool free.
+// The rule needs no list of principals, and the next principal finds a part of the pool free.
 //
 // Invariants:
 //

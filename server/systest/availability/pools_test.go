@@ -79,14 +79,14 @@ func startLoads(t testing.TB, loads ...func(context.Context)) {
 
 // poolLoads creates the users of all loads that fill a pool. It returns the loads, and the pools that they fill.
 func poolLoads(t testing.TB, c *securedCluster, connections int) (loads []func(context.Context), pools []string) {
-	c.addUser(t, "nobody")
+	c.addUser(t, "stranger")
 	c.addUser(t, "idler")
 	c.addTenant(t, "staller", 1)
 	c.addTenant(t, "hoarder", 100)
 	loads = []func(context.Context){
-		func(ctx context.Context) { slowUploadLoad(ctx, t, c.Cluster, "nobody", 4) },
+		func(ctx context.Context) { slowUploadLoad(ctx, t, c.Cluster, "stranger", 4) },
 		func(ctx context.Context) { idleConnectionsLoad(ctx, t, c.Cluster, "idler", connections) },
-		func(ctx context.Context) { stalledBodiesLoad(ctx, t, c.http, "nobody", "tenant") },
+		func(ctx context.Context) { stalledBodiesLoad(ctx, t, c.http, "stranger", "tenant") },
 		func(ctx context.Context) { stalledBodiesLoad(ctx, t, c.http, "staller", "staller") },
 		func(ctx context.Context) { silentConnectionsLoad(ctx, t, c.http, 1500) },
 		func(ctx context.Context) { groupsLoad(ctx, t, c.Cluster, "hoarder") },
