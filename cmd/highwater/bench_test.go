@@ -62,9 +62,7 @@ func TestBench_EachModeRunsAndVerifies(t *testing.T) {
 		"consume --from memory --fill 2MiB --client kgo --consumers 2",
 		"e2e --verify --rate 1MB --client kgo --partitions 2 --consumers 2",
 	}
-	if testsize.AtLeast(testsize.CI) {
-		modes = append(modes, variations...)
-	}
+	modes = append(modes, variations...)
 	for _, args := range modes {
 		t.Run(args, func(t *testing.T) {
 			limits := strings.Contains(args, "--limits-for")

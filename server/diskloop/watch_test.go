@@ -24,9 +24,9 @@ func TestWatch_ReportsOverdueOperations(t *testing.T) {
 		}
 		l.Submit(&event.Effect{IO: 1, Op: event.OpWriteFile})
 		l.Submit(&event.Effect{IO: 2, Op: event.OpSyncFs})
-		time.Sleep(transferLimit - 1)
+		time.Sleep(transferLimit - time.Nanosecond)
 		expect(0)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		expect(transferLimit)
 		w.Complete(1)
 		expect(0)

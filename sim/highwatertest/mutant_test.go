@@ -22,11 +22,11 @@ import (
 // Each scenario uses only franz-go. It must pass without its mutant, and violate the given invariant with it.
 func TestMutants_FailClose(t *testing.T) {
 	send := func(t *testing.T, c *ht.Cluster) { produce(newClient(t, c), 100) }
-	// deposed sends a record to a leader that is being replaced.
+	// deposed sends a record to a leader that is being replaced. The leader learns of that before it gives up the write.
 	deposed := func(t *testing.T, c *ht.Cluster) {
 		client := newClient(t, c)
 		produce(client, 1)
-		c.Inject(ht.Partition(leader).For(6 * time.Second))
+		c.Inject(ht.Partition(leader).For(3 * time.Second))
 		produce(client, 2)
 	}
 	for _, tc := range []struct {
@@ -40,8 +40,7 @@ func TestMutants_FailClose(t *testing.T) {
 		{mutant.AckAtHandover, property.DurableBeforeAck, "2", 3, deposed},
 		{mutant.AckAtHandover, property.LostRecord, "1", 3, deposed},
 		{mutant.AckAtHandover, property.StableOffsets, "1", 3, func(t *testing.T, c *ht.Cluster) {
-			deposed(t,
-				c)
+			deposed(t, c)
 			send(t, c)
 		}},
 		{mutant.ProducersUncopied, property.Idempotence, "2", 3, func(t *testing.T, c *ht.Cluster) {

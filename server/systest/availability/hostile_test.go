@@ -45,6 +45,7 @@ func memoryCgroup(t *testing.T, limit int64) (dir string) {
 		// In version 2, a cgroup with processes cannot give its children a controller, so a sibling is tried too.
 		for _, parent := range []string{fields[2], filepath.Dir(fields[2])} {
 			var err error
+			//nolint:usetesting // A directory in this file system is a cgroup.
 			dir, err = os.MkdirTemp(filepath.Join("/sys/fs/cgroup", fields[1], parent), "highwater-test-")
 			if err != nil {
 				continue
