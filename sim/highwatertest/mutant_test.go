@@ -22,7 +22,7 @@ import (
 // Each scenario uses only franz-go. It must pass without its mutant, and violate the given invariant with it.
 func TestMutants_FailClose(t *testing.T) {
 	send := func(t *testing.T, c *ht.Cluster) { produce(newClient(t, c), 100) }
-	// deposed sends a record to a leader that is being replaced. The leader learns of that before it gives up the write.
+	// deposed sends a record to a leader that is being replaced, and learns of that before it gives up the write.
 	deposed := func(t *testing.T, c *ht.Cluster) {
 		client := newClient(t, c)
 		produce(client, 1)
