@@ -57,6 +57,9 @@ NOT_RACED = /(core|sim|linearizability|docs)(/|$$)|/systest/[a-z]+$$$(if $(is_ni
 race: build ## run the concurrent packages with the race detector
 	CGO_ENABLED=1 TEST_SIZE=ci $(GOTEST) -race -short ./sim/sweep $$($(GO) list ./... | grep -Ev '$(NOT_RACED)')
 
+# The linter's cache holds absolute paths under keys that -trimpath makes equal in all checkouts. With a shared cache it
+# would look for nolint comments in another checkout, which may be gone.
+lint: export GOLANGCI_LINT_CACHE = $(shell $(GO) env GOCACHE)-lint/$(subst /,_,$(CURDIR))
 lint: ## check formatting and run golangci-lint (includes go vet)
 	@test -z "$$(gofmt -l .)" || { echo "gofmt would change:"; gofmt -l .; exit 1; }
 	golangci-lint run
