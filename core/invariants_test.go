@@ -375,8 +375,8 @@ func (b *catalog) page() string {
 	}
 	w.WriteString(checkerHead)
 	for _, p := range property.All() {
-		fmt.Fprintf(&w, "| `%s` | %s | %s | %s |\n",
-			p.Name, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]), p.Was)
+		fmt.Fprintf(&w, "| `%s` | %s | %s | %s | %s |\n",
+			p.Name, p.Class, tableCell(p.Statement), formatFiles("", b.reporters[propertyKey(string(p.Name))]), p.Was)
 	}
 	return w.String()
 }
@@ -427,6 +427,9 @@ const checkerHead = `
 Checkers share no code with the system they check. A failed run names the property that it violated, or an invariant
 above as ` + "`assertion-J-4`" + `. The former ID appears in old plans, and as ` + "`checker_id`" + ` in JSON output.
 
-| property | statement | checked in | former ID |
-|---|---|---|---|
+A violated promise or invariant fails the run. A prediction describes the current implementation, and its violation is
+[a warning](../testing/sweeps.md#failures-and-warnings) unless the run is strict.
+
+| property | class | statement | checked in | former ID |
+|---|---|---|---|---|
 `

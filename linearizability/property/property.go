@@ -9,9 +9,26 @@ import (
 // Name identifies a property in the table, or an assertion in the core. The empty Name stands for no violation.
 type Name string
 
+// Class says what a violation of a property means, and so whether it fails a run.
+type Class uint8
+
+const (
+	// Promise is a guarantee that clients or operators rely on. A violation always fails the run.
+	Promise Class = iota
+	// Invariant is an internal rule from which the promises follow. A violation always fails the run.
+	Invariant
+	// Prediction is a description of how the current implementation behaves. A correct broker could violate it, so a
+	// violation is a warning unless the run is strict. No promise may depend on a prediction for its check.
+	Prediction
+)
+
+// String returns the name of the class in lower case.
+func (c Class) String() string { return [...]string{"promise", "invariant", "prediction"}[c] }
+
 // Property is one thing that a correct run satisfies.
 type Property struct {
-	Name Name
+	Name  Name
+	Class Class
 	// Was is the ID under which earlier releases reported the property. A new property has none.
 	Was string
 	// KillsMutants is set if a violation counts as the detection of a mutant. That requires a check which is
@@ -53,7 +70,8 @@ func (n Name) Describe() Property {
 	}
 	if number, ok := strings.CutPrefix(string(n), assertionPrefix); ok {
 		return Property{
-			Name: n, Was: number, Statement: "Invariant " + number + " of docs/internals/invariants.md holds.",
+			Name: n, Class: Invariant, Was: number,
+			Statement: "Invariant " + number + " of docs/internals/invariants.md holds.",
 		}
 	}
 	return Property{Name: n}

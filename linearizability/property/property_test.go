@@ -1,6 +1,7 @@
 package property
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -30,6 +31,24 @@ func TestParse_InvertsID(t *testing.T) {
 	} {
 		if got := Parse(id); got != want || got.ID() != id {
 			t.Errorf("Parse(%q) = %q with ID %q, want %q", id, got, got.ID(), want)
+		}
+	}
+}
+
+// Adding a name here stops its violations from failing users' sweeps, so the list changes only on purpose.
+func TestTable_FewPropertiesArePredictions(t *testing.T) {
+	var got []Name
+	for _, p := range All() {
+		if p.Class == Prediction {
+			got = append(got, p.Name)
+		}
+	}
+	if want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement}; !slices.Equal(got, want) {
+		t.Errorf("the predictions are %v, want %v", got, want)
+	}
+	for _, name := range []Name{Assertion("J-4"), "custom"} {
+		if name.Describe().Class == Prediction {
+			t.Errorf("%s is a prediction, want it to fail every run", name)
 		}
 	}
 }

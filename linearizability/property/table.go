@@ -32,6 +32,7 @@ const (
 	NoFalseStaleness      Name = "no-false-staleness"
 	ForeignDisk           Name = "foreign-disk"
 	StoreRecovery         Name = "store-recovery"
+	RecoveryDecision      Name = "recovery-decision"
 	JournalReuse          Name = "journal-reuse"
 
 	// Resources.
@@ -164,18 +165,18 @@ var table = []Property{
 	{Name: RequestTimeout, Was: "O34", KillsMutants: true,
 		Statement: "An empty fetch response or a produce timeout is sent only after the requested time has elapsed, " +
 			"regardless of the wall clock."},
-	{Name: ProducerState, Was: "O43",
+	{Name: ProducerState, Class: Invariant, Was: "O43",
 		Statement: "A replica's producer state equals a replay of its log, apart from producers that were idle for " +
 			"long enough to expire."},
 
-	{Name: HighWatermarkOrder, Was: "O3",
+	{Name: HighWatermarkOrder, Class: Invariant, Was: "O3",
 		Statement: "Within one process, a partition's high watermark never decreases."},
-	{Name: ReplicaAgreement, Was: "O4",
+	{Name: ReplicaAgreement, Class: Invariant, Was: "O4",
 		Statement: "Any two replicas have identical batches at the offsets that both consider committed."},
-	{Name: SingleLeader, Was: "O7",
+	{Name: SingleLeader, Class: Invariant, Was: "O7",
 		Statement: "At most one process leads a partition in each leader epoch, and no process returns to an older " +
 			"epoch."},
-	{Name: FinalReplicaAgreement, Was: "O17",
+	{Name: FinalReplicaAgreement, Class: Invariant, Was: "O17",
 		Statement: "After the final shutdown, in-sync replicas have byte-identical logs."},
 	{Name: ReplicaConvergence, Was: "O18", KillsMutants: true,
 		Statement: "Within 20 seconds without faults or writes, every partition has a leader, its whole log is " +
@@ -198,18 +199,21 @@ var table = []Property{
 	{Name: StoreRecovery, Was: "O70", KillsMutants: true,
 		Statement: "A copy of a running store recovers the same logs. With one bad block in its journal or direct " +
 			"writes, it reports what that block held and loses nothing else."},
-	{Name: JournalReuse, Was: "O71", KillsMutants: true,
+	{Name: RecoveryDecision, Class: Prediction, KillsMutants: true,
+		Statement: "With a bad block in a frame's header, a copy of a store refuses to start exactly if the frame is " +
+			"the last one or the first of its chunk. It keeps no part of a write that may be torn."},
+	{Name: JournalReuse, Class: Invariant, Was: "O71", KillsMutants: true,
 		Statement: "A journal chunk is overwritten only when the checkpoint on disk covers all its frames."},
 
-	{Name: BufferLeak, Was: "O21",
+	{Name: BufferLeak, Class: Invariant, Was: "O21",
 		Statement: "A broker releases all buffers before it exits."},
 	{Name: CacheMemory, Was: "O41", KillsMutants: true,
 		Statement: "The buffers that written batches keep alive, and the saved index entries that are not in use, " +
 			"fit in their caches."},
-	{Name: BytesRead, Was: "O42", KillsMutants: true,
+	{Name: BytesRead, Class: Prediction, Was: "O42", KillsMutants: true,
 		Statement: "The shards read no more batches for a fetch than its limit allows. Each read of a segment " +
 			"exceeds its own limit by at most a few index intervals and batches."},
-	{Name: CompleteDeadline, Was: "O72", KillsMutants: true,
+	{Name: CompleteDeadline, Class: Invariant, Was: "O72", KillsMutants: true,
 		Statement: "A tick before a worker's deadline has no effect."},
 
 	{Name: TopicVisibility, Was: "O26", KillsMutants: true,
@@ -223,11 +227,11 @@ var table = []Property{
 	{Name: MessageSize, Was: "O32", KillsMutants: true,
 		Statement: "Once a change of max.message.bytes is acknowledged, new batches are accepted or rejected by that " +
 			"limit."},
-	{Name: SingleController, Was: "O35",
+	{Name: SingleController, Class: Invariant, Was: "O35",
 		Statement: "At most one process leads the metadata quorum in each epoch."},
-	{Name: MetadataAgreement, Was: "O36",
+	{Name: MetadataAgreement, Class: Invariant, Was: "O36",
 		Statement: "All nodes that apply the metadata log up to an offset have the same records and the same image."},
-	{Name: FinalMetadataAgreement, Was: "O37",
+	{Name: FinalMetadataAgreement, Class: Prediction, Was: "O37",
 		Statement: "After a clean shutdown, all metadata logs have identical batches up to the offset that every " +
 			"node had applied."},
 	{Name: TopicLinearizability, Was: "O38", KillsMutants: true,
@@ -235,7 +239,7 @@ var table = []Property{
 	{Name: QuorumElection, Was: "O40",
 		Statement: "If all voters are up and connected, the quorum has a leader within 15 seconds."},
 
-	{Name: LogStructure, Was: "O60", KillsMutants: true,
+	{Name: LogStructure, Class: Invariant, Was: "O60", KillsMutants: true,
 		Statement: "A replica's log is a path through the batches that leaders appended. Its epoch cache, segments, " +
 			"index and producer state are what those batches imply, also after truncation and recovery."},
 	{Name: ProduceResponse, Was: "O61", KillsMutants: true,
@@ -251,20 +255,20 @@ var table = []Property{
 			"within a check interval."},
 	{Name: AdminResponse, Was: "O65", KillsMutants: true,
 		Statement: "Responses that describe the cluster match the metadata, and admin responses match their effects."},
-	{Name: ReplicationRules, Was: "O66", KillsMutants: true,
+	{Name: ReplicationRules, Class: Invariant, Was: "O66", KillsMutants: true,
 		Statement: "Followers report only flushed offsets, the high watermark waits for the ISR, every ISR and ELR " +
 			"member has all committed records, and a restart keeps what was flushed."},
-	{Name: ElectionRules, Was: "O67", KillsMutants: true,
+	{Name: ElectionRules, Class: Invariant, Was: "O67", KillsMutants: true,
 		Statement: "Metadata changes follow the leader, ISR and ELR rules, reach the shards unchanged, and are the " +
 			"same after a restart."},
-	{Name: QuorumRules, Was: "O68", KillsMutants: true,
+	{Name: QuorumRules, Class: Invariant, Was: "O68", KillsMutants: true,
 		Statement: "A voter votes once per epoch, durably, for an up-to-date log. Elections and commits need a " +
 			"majority. A restart keeps the epoch."},
-	{Name: WriteOrder, Was: "O69", KillsMutants: true,
+	{Name: WriteOrder, Class: Invariant, Was: "O69", KillsMutants: true,
 		Statement: "Control files are written in the stated order, and a saved hard state reads back equal."},
 	{Name: FailureDetection, Was: "O73", KillsMutants: true,
 		Statement: "ISR shrink and fencing are neither early nor late, and an isolated quorum leader resigns."},
-	{Name: InheritedState, Was: "O74", KillsMutants: true,
+	{Name: InheritedState, Class: Invariant, Was: "O74", KillsMutants: true,
 		Statement: "The voter set and the producers of deleted batches survive truncation, reset and restart."},
 	{Name: Credentials, Was: "O90", KillsMutants: true,
 		Statement: "An acknowledged credential change is committed, is described correctly, and survives failover, " +
@@ -323,7 +327,7 @@ var table = []Property{
 	{Name: StableOffsetResponse, Was: "O86", KillsMutants: true,
 		Statement: "A read_committed response passes no transaction with an uncommitted marker, and stops at no " +
 			"other."},
-	{Name: StableOffsetState, Was: "O87",
+	{Name: StableOffsetState, Class: Invariant, Was: "O87",
 		Statement: "After every step, a replica's last stable offset passes no transaction with an uncommitted " +
 			"marker, and stops at no other."},
 

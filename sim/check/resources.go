@@ -1,8 +1,6 @@
 package check
 
 import (
-	"fmt"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
@@ -35,7 +33,7 @@ func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *
 	if c.events%usageInterval == 0 {
 		for shard, u := range w.Usage(node) {
 			if v := c.checkUsage(k, u); v != (violation{}) {
-				return violation{v.invariant, fmt.Sprintf("shard %d of node %d: %s", shard, node, v.text)}
+				w.Failf(v.invariant, "shard %d of node %d: %s", shard, node, v.text)
 			}
 		}
 	}

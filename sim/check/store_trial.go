@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
@@ -20,13 +21,14 @@ import (
 // it seldom hits a frame that recovery needs.
 type storeTrial struct {
 	*fault.Seq
-	disk    *disk.Disk // cloned, never modified
-	cfg     store.Config
-	expires bool // producers expire, which is not journaled
-	appends *producerAppends
-	hit     func(probe string)
-	intact  *trialStore
-	from    uint64 // first frame to replay; the checkpoint may cover part of it
+	disk         *disk.Disk // cloned, never modified
+	cfg          store.Config
+	expires      bool // producers expire, which is not journaled
+	appends      *producerAppends
+	hit          func(probe string)
+	mispredicted func(text string) // reports a violation of recovery-decision
+	intact       *trialStore
+	from         uint64 // first frame to replay; the checkpoint may cover part of it
 }
 
 const damagedCopies = 2
@@ -36,6 +38,9 @@ func newStoreTrial(w *world.World, node int, m event.Machine, appends *producerA
 	t := &storeTrial{
 		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, w.Event()).Seq(), disk: w.Disk(node).Clone(),
 		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, appends: appends, hit: w.Hit,
+	}
+	t.mispredicted = func(text string) {
+		w.Failf(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text)
 	}
 	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
 	t.disk.SetCapacity(0)
@@ -162,6 +167,7 @@ type badBlock struct {
 	text    string
 	entries []journal.Entry // whose payload is lost
 	torn    bool            // they may never have been durable, so recovery drops them silently
+	header  bool            // the block is part of a frame's header
 	refuse  bool            // the last frame may start in the block, so any log may have lost its end
 }
 
@@ -171,6 +177,7 @@ func (t *storeTrial) damage(d *disk.Disk, frames []journal.ScannedFrame, durable
 	file := event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: f.Chunk}
 	at, from := f.Offset+int64(t.Below(f.Size()/event.BlockSize))*event.BlockSize, f.Offset+int64(f.HeaderLen)
 	header := at < from
+	bad.header = header
 	bad.refuse = header && len(frames) == 1
 	for _, e := range f.Entries {
 		if segment, pos, ok := t.directBlock(&e); ok && f.Seq > t.from && t.OneIn(2) {
@@ -235,10 +242,17 @@ func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
 // checkDamaged recovers d and compares the result with that of the intact copy.
 func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 	s := t.open(d)
-	if refused := s.State() != store.Ready; refused != bad.refuse {
-		return fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",
+	refused := s.State() != store.Ready
+	if refused != bad.refuse {
+		text := fmt.Sprintf("recovery ended in state %s (%s), expected a refusal: %t",
 			s.State(), s.Refusal().Text, bad.refuse)
-	} else if refused {
+		if !bad.header {
+			return text
+		}
+		// A refusal loses nothing, and a recovery that was not refused is compared below.
+		t.mispredicted(fmt.Sprintf("with %s: %s", bad.text, text))
+	}
+	if refused {
 		return ""
 	}
 	for _, want := range t.intact.Partitions() {
@@ -249,8 +263,11 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 			text = "it is missing"
 		case hit >= 0 && bad.torn:
 			text = t.checkSegments(d, got)
-			if got.Log().End() != bad.entries[hit].Base {
-				text = fmt.Sprintf("log ends at %d, expected it to end before the torn write", got.Log().End())
+			if end, base := got.Log().End(), bad.entries[hit].Base; end < base {
+				text = fmt.Sprintf("log ends at %d, expected it to reach the torn write at %d", end, base)
+			} else if end > base {
+				t.mispredicted(fmt.Sprintf("with %s: partition %v ends at %d, expected it to end before the torn write",
+					bad.text, want.TP(), end))
 			}
 		case hit >= 0 && len(got.Damaged()) > 0:
 			from := min(bad.entries[hit].Base, want.Log().End()) // an earlier write may be torn in both copies

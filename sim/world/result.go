@@ -31,6 +31,8 @@ type Result struct {
 	Text    string
 	Event   uint64 // event number of the failure
 
+	Warnings []Warning // at most one per property; see Options.Lenient
+
 	History    []*history.Op  // ordered by client, then by operation number
 	Acked      int            // produce operations acknowledged with acks other than 0, and commits
 	Crashes    int            // injected kills and power losses

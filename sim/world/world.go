@@ -32,6 +32,9 @@ type Options struct {
 	Trace  io.Writer // receives one line per step; may be nil
 	Probes bool      // collect coverage probes
 	Pin    bool      // compute Result.Pinned
+	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
+	// such a violation is the same either way.
+	Lenient bool
 }
 
 // World is the state of a running simulation.
@@ -82,6 +85,7 @@ type World struct {
 	free       map[int][][]byte // free lists shared by all heaps
 	result     Result
 	failed     bool
+	lenient    bool
 	probesSeen map[string]bool // never iterated
 }
 
@@ -117,6 +121,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.faults.HasRole = w.hasRole
 	w.reserve = diskReserveOf(plan)
 	w.trace.Out = opt.Trace
+	w.lenient = opt.Lenient
 	w.buf.Probing = opt.Probes || w.faults.NeedsProbes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
@@ -164,8 +169,13 @@ func (w *World) HasStaleFiles(node int) bool { return w.nodes[node].restore != n
 func (w *World) trueWallMs() int64 { return w.plan.Header.WallMs + int64(w.now/event.Millisecond) }
 
 // Fail ends the run with a violation of the named property, which text describes. Only the first failure is kept.
+// In a lenient run, a violated prediction is a warning instead, so its checker must be able to continue.
 func (w *World) Fail(name property.Name, text string) {
 	if w.failed {
+		return
+	}
+	if w.lenient && name.Describe().Class == property.Prediction {
+		w.warn(name, text)
 		return
 	}
 	w.failed = true
