@@ -124,6 +124,7 @@ const (
 
 	// The run as a whole.
 	Liveness       Name = "liveness"
+	BoundedStall   Name = "bounded-stall"
 	UnexpectedHalt Name = "unexpected-halt"
 	Protocol       Name = "protocol"
 	Panic          Name = "panic"
@@ -384,6 +385,9 @@ var table = []Property{
 
 	{Name: Liveness, KillsMutants: true,
 		Statement: "Clients and shutdowns finish once faults end."},
+	{Name: BoundedStall, KillsMutants: true,
+		Statement: "While a minority of the brokers stays broken, a produce, an offset commit, a transaction and a " +
+			"rebalance each finish within 10 s, if their partitions keep min.insync.replicas working replicas."},
 	{Name: UnexpectedHalt, Was: "halt", KillsMutants: true,
 		Statement: "A broker exits only on request or for a reason that a fault explains."},
 	{Name: Protocol, KillsMutants: true,

@@ -81,6 +81,8 @@ type Header struct {
 	// LeaderRate and FollowerRate are the brokers' replication throttles in bytes per second; 0 for none.
 	LeaderRate   int64 `json:"leader_rate,omitempty"`
 	FollowerRate int64 `json:"follower_rate,omitempty"`
+	// Outage is set if the run has a liveness phase.
+	Outage *Outage `json:"outage,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 

@@ -114,6 +114,9 @@ func (c *Conn) Reset(now event.Time) {
 // Blackhole permanently stops delivery in direction d without notifying either side.
 func (c *Conn) Blackhole(d Direction) { c.pipes[d].blackholed = true }
 
+// Blackholed reports whether Blackhole was called for direction d.
+func (c *Conn) Blackholed(d Direction) bool { return c.pipes[d].blackholed }
+
 // Clog pauses delivery in direction d until the given time.
 func (c *Conn) Clog(d Direction, until event.Time) {
 	q := &c.pipes[d]

@@ -204,7 +204,8 @@ func (m *Model) explain(
 
 // storeMayFail reports whether a replica in state s may be unable to read its remote records.
 func (m *Model) storeMayFail(s *state) bool {
-	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || s.stopping)
+	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || m.w.Phase() == "liveness" ||
+		s.stopping)
 }
 
 // leaderCode returns the error for a request that needs the leader of epoch current, or of any epoch if it is -1.

@@ -117,9 +117,10 @@ func (r *Recorder) onBoot(w *world.World, node int) {
 }
 
 var phaseTexts = map[string]string{
-	"heal": "all faults end",
-	"stop": "final shutdown and restart of all brokers",
-	"read": "final read of every log",
+	"liveness": "a minority of the brokers breaks, and clients must still progress",
+	"heal":     "all faults end",
+	"stop":     "final shutdown and restart of all brokers",
+	"read":     "final read of every log",
 }
 
 // sample records what has changed on a node since the last call.

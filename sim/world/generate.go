@@ -60,6 +60,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.AddOperator(plan)
 	}
 	addCoordinatedClients(plan, p.Features)
+	fault.DrawOutage(&plan.Header)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }

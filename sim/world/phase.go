@@ -20,14 +20,15 @@ const (
 	phaseStop
 	phaseRead
 	phaseEnd
-	phaseRejoin // clusters only, between stop and read: the restarted nodes converge
+	phaseRejoin   // clusters only, between stop and read: the restarted nodes converge
+	phaseLiveness // interrupts the heal phase; see outageFeature
 )
 
 func (p phase) String() string {
-	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin"}[p]
+	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin", "liveness"}[p]
 }
 
-// Phase returns the name of the current phase: chaos, heal, stop, rejoin, read or end.
+// Phase returns the name of the current phase: chaos, heal, liveness, stop, rejoin, read or end.
 func (w *World) Phase() string { return w.phase.String() }
 
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.

@@ -1,0 +1,338 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quorum"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/workload"
+)
+
+const (
+	// promisedStall is how long docs/operating/fault-model.md lets an operation take on a fast network. The brokers of
+	// a run have the default timeouts for fencing, elections and the ISR.
+	promisedStall = 10 * event.Second
+	// stallRoundTrips is the number of round trips between brokers that is added to it: those of an election, a
+	// fencing and an ISR change, of new connections, and of the replicated writes of two transactions.
+	stallRoundTrips = 40
+	// pauseStep is the time by which the pause of an outage is extended, because a pause cannot be shortened.
+	pauseStep = 2 * event.Second
+)
+
+// outageFeature runs the liveness phase (ADR 0072). It starts from a converged cluster, so that the metadata alone
+// decides which partitions must stay available.
+type outageFeature struct {
+	featureDefaults
+	stage                    outageStage
+	maxTopics, maxPartitions int // of the brokers
+	canaries                 []canary
+	rand                     *fault.Seq
+	broken                   []int      // for fault.OutageLink, the two ends
+	begins                   event.Time // when the fault is due or was injected
+}
+
+type outageStage uint8
+
+const (
+	outageNotStarted outageStage = iota
+	outageSetup                  // the topics are being created
+	outageWarmUp                 // each canary runs once
+	outageDue                    // the canaries run, and the fault is about to be injected
+	outageActive
+	outageEnding // the canaries finish their last operations, and a pause runs out
+	outageOver
+)
+
+// canary is a client of the liveness phase, and the partition that it depends on.
+type canary struct {
+	*workload.Canary
+	client    int
+	topic     string
+	partition int32
+}
+
+func (f *outageFeature) configure(c *brokerSetup) {
+	c.configureGroupCoordinator()
+	c.set("transaction.state.log.num.partitions", "2")
+	f.maxTopics, f.maxPartitions = c.MaxTopics, c.MaxPartitions
+}
+
+// pending moves to the next stage each time the clients have finished and the cluster has converged.
+func (f *outageFeature) pending(w *World) string {
+	switch {
+	case f.stage == outageOver:
+		return ""
+	case !w.allNodes((*node).healthy) || w.now < w.pausesEnd:
+		return "a pause or a clock drift must end before the liveness phase"
+	case !f.isPossible(w):
+		w.hit("world/outage-skipped")
+		f.stage = outageOver
+		return ""
+	case f.stage == outageNotStarted:
+		f.stage = outageSetup
+		w.restartPhaseLimits()
+		w.resetSilentPeers()
+		w.startClient(workload.NewCanary(len(w.clients), &w.plan.Header, &workload.Canary{Op: workload.CanarySetup}))
+	case f.stage == outageSetup:
+		f.stage = outageWarmUp
+		f.addCanaries(w)
+	default:
+		f.stage = outageDue
+		f.startCanaries(w)
+	}
+	return "the liveness phase has not ended"
+}
+
+// isPossible reports whether the canaries' topics fit, and the cluster can spare a broker. A damaged disk is a fault
+// that has not stopped: its broker may halt whenever it finds the damage.
+func (f *outageFeature) isPossible(w *World) bool {
+	topics, partitions := 3, len(w.nodes)+4
+	for t := range w.Image(0).Topics() {
+		topics++
+		for range t.Partitions() {
+			partitions++
+		}
+	}
+	fits := f.stage != outageNotStarted || topics <= f.maxTopics && partitions <= f.maxPartitions
+	return fits && w.allNodes(func(n *node) bool { return !n.damaged }) && len(f.chooseBroken(w, 0)) > 0
+}
+
+// resetSilentPeers ends the last faults of the chaos phase: an idle connection stays silent until it is used.
+func (w *World) resetSilentPeers() {
+	for _, n := range w.nodes {
+		for _, pc := range n.peerConns {
+			if pc.link != nil && pc.link.wire.Blackholed(netsim.ToClient) {
+				pc.client.Close(n.now())
+				pc.tick()
+			}
+		}
+	}
+}
+
+// addCanaries adds a client for each partition of the canary topic and of the coordinators.
+func (f *outageFeature) addCanaries(w *World) {
+	for _, kind := range []struct {
+		op    workload.CanaryOp
+		topic string
+	}{
+		{workload.CanaryProduce, workload.CanaryTopic},
+		{workload.CanaryCommit, metadata.OffsetsTopic},
+		{workload.CanaryRebalance, metadata.OffsetsTopic},
+		{workload.CanaryTransaction, metadata.TransactionsTopic},
+	} {
+		t := w.Image(0).TopicNamed(kind.topic)
+		for p := range t.Partitions() {
+			k := &workload.Canary{Op: kind.op}
+			if kind.op == workload.CanaryProduce {
+				k.Partitions = []int32{p.Number}
+			} else {
+				k.Key = keyOf(t, p, len(w.clients))
+			}
+			f.canaries = append(f.canaries, canary{k, len(w.clients), t.Name, p.Number})
+			w.startClient(workload.NewCanary(len(w.clients), &w.plan.Header, k))
+		}
+	}
+}
+
+// keyOf returns a client's own group or transactional ID, whose coordinator leads p.
+func keyOf(t *metadata.Topic, p *metadata.Partition, client int) string {
+	for i := 0; ; i++ {
+		if key := fmt.Sprintf("canary-%d-%d", client, i); t.PartitionFor(key).Number == p.Number {
+			return key
+		}
+	}
+}
+
+// startCanaries chooses the broken brokers, and starts the canaries that must progress without them. The fault follows
+// while their first requests are in flight. Half of them look for leaders and coordinators on a broken broker.
+func (f *outageFeature) startCanaries(w *World) {
+	h, im := &w.plan.Header, w.Image(0)
+	f.rand = fault.NewRand(h.Seed, fault.StreamKnobs, 73).Seq()
+	f.broken = f.chooseBroken(w, f.preferredVictim(w))
+	f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool {
+		t := im.TopicNamed(k.topic)
+		p := t.Partition(k.partition)
+		if f.survives(w, p.ISR, im.MinISR().Of(t, p)) {
+			return false
+		}
+		w.hit("world/outage-takes-partition")
+		return true
+	})
+	var available []int32
+	for _, k := range f.canaries {
+		if k.Op == workload.CanaryProduce {
+			available = append(available, k.partition)
+		}
+	}
+	if len(available) == 0 {
+		f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool { return k.Op == workload.CanaryTransaction })
+	}
+	w.enterPhase(phaseLiveness)
+	f.begins = w.now + event.Time(f.rand.LogBetween(1, 50))*w.peerRoundTrip()/10
+	for _, k := range f.canaries {
+		if k.Op == workload.CanaryTransaction {
+			first := f.rand.Below(len(available))
+			k.Partitions = slices.Concat(available[first:], available[:first])
+		}
+		k.Repeat(w.now, fault.Pick(f.rand, f.broken[0], f.rand.Below(len(w.nodes))))
+		w.tickClient(k.client)
+	}
+}
+
+// survives reports whether enough of the members work during the outage. A broken link costs only one of its ends,
+// but the controller chooses which.
+func (f *outageFeature) survives(w *World, members []event.NodeID, needed int) bool {
+	lost := 0
+	for _, n := range members {
+		if slices.Contains(f.broken, int(n)) {
+			lost++
+		}
+	}
+	if w.plan.Header.Outage.Kind == fault.OutageLink {
+		lost = min(lost, 1)
+	}
+	return len(members)-lost >= needed
+}
+
+// activeController returns the leader of the metadata quorum. The cluster must have converged.
+func (w *World) activeController() int {
+	return slices.IndexFunc(w.nodes, func(n *node) bool {
+		_, leads := w.Leads(n.id)
+		return leads
+	})
+}
+
+func (f *outageFeature) preferredVictim(w *World) int {
+	topic := metadata.OffsetsTopic
+	switch w.plan.Header.Outage.Victim {
+	case fault.VictimController:
+		return w.activeController()
+	case fault.VictimAny:
+		return f.rand.Below(len(w.nodes))
+	case fault.VictimTxnCoordinator:
+		topic = metadata.TransactionsTopic
+	}
+	return max(0, int(w.Image(0).TopicNamed(topic).Partition(0).Leader))
+}
+
+// chooseBroken returns the brokers to break, from first on. It passes over those that the metadata quorum needs, and
+// returns nil if that leaves too few.
+func (f *outageFeature) chooseBroken(w *World, first int) []int {
+	log, _ := w.nodes[w.activeController()].broker.Quorum()
+	var voters []event.NodeID
+	for _, v := range log.Voters() {
+		if !slices.Contains(log.RejoiningVoters(), v.Node) {
+			voters = append(voters, v.Node)
+		}
+	}
+	o := w.plan.Header.Outage
+	least, most := 1, min(o.Brokers, (len(w.nodes)-1)/2)
+	if o.Kind == fault.OutageLink {
+		least, most = 2, 2
+	}
+	trial := outageFeature{}
+	for i := 0; i < len(w.nodes) && len(trial.broken) < most; i++ {
+		trial.broken = append(trial.broken, (first+i)%len(w.nodes))
+		if !trial.survives(w, voters, quorum.Majority(len(log.Voters()))) {
+			trial.broken = trial.broken[:len(trial.broken)-1]
+		}
+	}
+	if len(trial.broken) < least {
+		return nil
+	}
+	return trial.broken
+}
+
+// peerRoundTrip returns the longest round trip between two brokers, with a flush.
+func (w *World) peerRoundTrip() event.Time {
+	h := &w.plan.Header
+	return 2*(h.PeerNet.Min+h.PeerNet.Tail+h.MessageDelay) + h.Disk.Flush
+}
+
+func (f *outageFeature) afterEvent(w *World) {
+	switch f.stage {
+	case outageDue:
+		if w.now >= f.begins {
+			f.stage, f.begins = outageActive, w.now
+			f.inject(w)
+		}
+	case outageActive:
+		f.extendPause(w)
+		f.checkProgress(w)
+		// The first success may have been on its way before the fault.
+		recovered := !slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 })
+		if recovered && w.now >= f.begins+w.plan.Header.Outage.For {
+			f.stage = outageEnding
+			for _, k := range f.canaries {
+				k.Stop()
+			}
+		}
+	case outageEnding:
+		f.checkProgress(w)
+		if w.clientsDone() && w.allNodes(func(n *node) bool { return w.now >= n.pausedUntil }) {
+			f.stage = outageOver
+			w.enterPhase(phaseHeal)
+			w.heal()
+		}
+	}
+}
+
+func (f *outageFeature) inject(w *World) {
+	o := w.plan.Header.Outage
+	var all []int
+	for id := range w.nodes {
+		all = append(all, id)
+	}
+	for _, id := range f.broken {
+		self, others := []int{id}, slices.Delete(slices.Clone(all), id, id+1)
+		x := &fault.Fault{Do: fault.DoBlock, For: settleTime, OneWay: true, Refuse: o.Refuse, Seed: f.rand.Next()}
+		switch o.Kind {
+		case fault.OutageDown:
+			x.Do = fault.Pick(f.rand, fault.DoKill, fault.DoPowerLoss)
+		case fault.OutagePaused:
+			x.Do, x.For = fault.DoPause, pauseStep
+		case fault.OutageIsolated:
+			x.Side, x.Other, x.OneWay = self, others, false
+		case fault.OutageInbound:
+			x.Side, x.Other = others, self
+		case fault.OutageOutbound:
+			x.Side, x.Other = self, others
+		case fault.OutageHungDisk:
+			x.Do, x.Factor = fault.DoSlow, 100_000_000
+		case fault.OutageLink:
+			if id != f.broken[0] && f.rand.OneIn(2) {
+				continue
+			}
+			x.Side, x.Other = self, []int{f.broken[0] + f.broken[1] - id}
+		}
+		w.nodes[id].inject(x, fault.Occurrence{Point: fault.AtEvent}, 0)
+	}
+}
+
+func (f *outageFeature) extendPause(w *World) {
+	for _, id := range f.broken {
+		if n := w.nodes[id]; w.plan.Header.Outage.Kind == fault.OutagePaused && n.pausedUntil < w.now+pauseStep/2 {
+			n.pause(&fault.Fault{For: pauseStep})
+		}
+	}
+}
+
+// checkProgress fails the run if an operation takes too long (bounded-stall).
+func (f *outageFeature) checkProgress(w *World) {
+	bound := promisedStall + stallRoundTrips*w.peerRoundTrip()
+	for _, k := range f.canaries {
+		if w.now-max(k.Since, f.begins) > bound {
+			o := w.plan.Header.Outage
+			w.Failf(property.BoundedStall,
+				"the %s of client %d, which needs %s-%d, did not finish within %v of an outage (%s) of brokers %v, "+
+					"although a majority works: %s", k.Op, k.client, k.topic, k.partition,
+				time.Duration(bound).Round(time.Millisecond), o.Kind, f.broken, k.Problem)
+		}
+	}
+}
