@@ -50,6 +50,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 	}
 	p.next = mm.now + mm.times.heartbeat
 	mm.probeSuspects(out)
+	mm.checkFreshness(out)
 	_, leads := mm.log.Leads()
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
 		mm.active.previous = leader

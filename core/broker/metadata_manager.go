@@ -76,6 +76,7 @@ type metadataManager struct {
 	registration     registration
 	heartbeats       heartbeatTimer
 	suspects         suspects
+	freshness        freshness
 	shutdownDeadline event.Time         // end of controlled shutdown; 0 until it starts
 	unreachable      []event.NodeID     // peers found not listening during controlled shutdown
 	pending          []localRequest     // local requests waiting for a controller
@@ -275,6 +276,7 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 	}
 	switch {
 	case mm.shutdownDeadline == 0:
+		mm.confirmImage()
 		mm.maybeHeartbeat(out)
 	case mm.phase == serving && mm.advanceControlledShutdown(out):
 		return true

@@ -290,6 +290,9 @@ type ImageUpdate struct{ Image any }
 // ImageAdopted acknowledges an ImageUpdate. The router's later responses use that image or a newer one.
 type ImageAdopted struct{}
 
+// ImageStale tells a router whether the quorum has failed to confirm its image for longer than a broker's session.
+type ImageStale struct{ Stale bool }
+
 // CheckpointBegun notifies the other shards that a checkpoint is starting. They may start their own to share the cost
 // of the file system sync.
 type CheckpointBegun struct{}
@@ -367,5 +370,6 @@ func (*PIDBlock) body()            {}
 func (*CancelRequest) body()       {}
 func (*ShardAssigned) body()       {}
 func (*ImageAdopted) body()        {}
+func (*ImageStale) body()          {}
 func (*CacheLimit) body()          {}
 func (*CheckpointBegun) body()     {}

@@ -66,6 +66,7 @@ type Log struct {
 	read           []readDone     // its uncollected result; at most one
 	leaderHW       int64          // last reported by the leader, or -1
 	leaderHWEpoch  int32
+	leaderHWAt     event.Time // when leaderHW arrived
 	hint           leaderHint
 	halted         string // why Raft halted
 }
@@ -150,7 +151,7 @@ func (l *Log) HandleResponse(now event.Time, number uint64, p event.Packet, out 
 	if m, ok := p.Message.(event.QuorumFetchReply); ok {
 		l.fetchedRecords = m.Records
 		if m.ErrorCode == event.CodeNone {
-			l.leaderHW, l.leaderHWEpoch = m.HighWatermark, m.RequestEpoch
+			l.leaderHW, l.leaderHWEpoch, l.leaderHWAt = m.HighWatermark, m.RequestEpoch, now
 		}
 	}
 	if m, ok := p.Message.(event.FetchSnapshotReply); ok {
@@ -227,6 +228,18 @@ func (l *Log) IsCaughtUp(next int64, epoch int32) bool {
 		return false
 	}
 	return leads || l.leaderHWEpoch == now && l.leaderHW >= 0 && next >= l.leaderHW
+}
+
+// CurrentAt returns the latest time at which a reader that has applied all records below next is known to have had
+// every committed record, or 0 if it is behind.
+func (l *Log) CurrentAt(now event.Time, next int64) event.Time {
+	switch _, leads := l.raft.Leads(); {
+	case leads && next >= l.HighWatermark():
+		return now
+	case !leads && next >= l.leaderHW:
+		return l.leaderHWAt
+	}
+	return 0
 }
 
 // Voters returns the current voter set.

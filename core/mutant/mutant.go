@@ -257,10 +257,13 @@ const (
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
-	AnnouncementIsContact // BeginQuorumEpoch and its response always count as contact
-	BrokenLinksIgnored    // a broker that others cannot reach keeps its leaderships
-	RebalanceIgnoresLinks // preferred leaders are restored although others cannot reach them
-	CutOffLeaderWaits     // a leader without followers and controller holds requests until they time out
+	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact
+	BrokenLinksIgnored      // a broker that others cannot reach keeps its leaderships
+	RebalanceIgnoresLinks   // preferred leaders are restored although others cannot reach them
+	CutOffLeaderWaits       // a leader without followers and controller holds requests until they time out
+	StaleBrokerKeepsClients // a broker with stale metadata responds to lookups forever
+	HungDiskKeepsIdle       // a shard whose disk hangs keeps leading the partitions that get no writes
+	SlowUploadKept          // a slow upload keeps its receive memory while others wait for it
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

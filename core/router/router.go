@@ -46,9 +46,10 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
-	identities map[event.ConnID]*event.Identity // of the open connections
-	guard      *acl.Guard                       // nil if ACLs are not enforced
-	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
+	identities   map[event.ConnID]*event.Identity // of the open connections
+	guard        *acl.Guard                       // nil if ACLs are not enforced
+	staleLookups staleLookups
+	screened     map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	sessions sessions
 	sharing  map[event.ConnID]bool // connections that may have share sessions
@@ -169,6 +170,9 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	switch req := req.(type) {
 	case *event.Metadata:
 		rt.metadata(now, t, req, out)
+		if len(req.Topics) > 0 { // tools that inspect a broken cluster ask for all topics, or for none
+			rt.staleLookups.count(now, t.Conn, out)
+		}
 	case *event.DescribeTopicPartitions:
 		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
@@ -191,6 +195,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator:
 		rt.findCoordinator(now, t, req, out)
+		rt.staleLookups.count(now, t.Conn, out)
 	case *event.InitProducerID:
 		rt.initProducerID(now, t, out)
 	default:
@@ -229,6 +234,8 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ImageUpdate:
 		rt.onImage(ev.Now, m.Image.(*metadata.Image), out)
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
+	case *event.ImageStale:
+		rt.onImageStale(m)
 	case *event.PIDBlock:
 		rt.onPIDBlock(m, out)
 	case *event.ShardProduced:
@@ -293,6 +300,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.sessions.drop(c)
 	rt.closeShareSessions(c, out)
 	delete(rt.identities, c)
+	delete(rt.staleLookups, c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")
 		delete(rt.screened, left.RequestID)

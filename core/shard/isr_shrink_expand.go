@@ -64,7 +64,13 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
+	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.
+	hung := s.store.UnflushedSince() <= s.now-stalledFlush
+	if mutant.Enabled(mutant.HungDiskKeepsIdle) {
+		hung = false
+	}
 	for _, p := range s.isr.led {
+		p.replica.SetUnfitToLead(hung || s.readOnly || len(p.log.Damaged()) > 0)
 		if p.replica.FullyReplicated() {
 			continue
 		}

@@ -6,7 +6,8 @@ import "github.com/highwater-log/highwater/core/event"
 // timeout bounds only the wait for other replicas, but a stalled disk must not hold requests forever.
 const localWriteGrace = 30 * event.Second
 
-// stalledFlush is how long an append may wait for the disk before health checks report the shard as unwritable.
+// stalledFlush is how long an append may wait for the disk before health checks report the shard as unwritable, and
+// it hands over its leaderships.
 const stalledFlush = 5 * event.Second
 
 // expireRequests times out overdue DeleteRecords and produce requests.

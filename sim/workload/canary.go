@@ -19,8 +19,8 @@ const (
 	// CanaryTimeout is the request timeout of a canary. Nothing else ends a request to a paused broker.
 	CanaryTimeout  = 2 * event.Second
 	canaryBackoff  = 100 * event.Millisecond
-	canaryInterval = 700 * event.Millisecond // between the end of an operation and the start of the next
-	canarySession  = 60_000                  // session and transaction timeout, in milliseconds
+	canaryInterval = event.Second // between the end of an operation and the start of the next
+	canarySession  = 60_000       // session and transaction timeout, in milliseconds
 )
 
 // CanaryOp is the operation that a canary repeats.

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
@@ -32,6 +33,8 @@ type outageFeature struct {
 	stage                    outageStage
 	maxTopics, maxPartitions int // of the brokers
 	canaries                 []canary
+	unserved                 []event.TP // partitions that must get a working leader, and have yet to
+	nextSearch               event.Time // for their leaders
 	rand                     *fault.Seq
 	broken                   []int      // for fault.OutageLink, the two ends
 	begins                   event.Time // when the fault is due or was injected
@@ -173,6 +176,7 @@ func (f *outageFeature) startCanaries(w *World) {
 	if len(available) == 0 {
 		f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool { return k.Op == workload.CanaryTransaction })
 	}
+	f.findAffected(w)
 	w.enterPhase(phaseLiveness)
 	f.begins = w.now + event.Time(f.rand.LogBetween(1, 50))*w.peerRoundTrip()/10
 	for _, k := range f.canaries {
@@ -265,8 +269,9 @@ func (f *outageFeature) afterEvent(w *World) {
 	case outageActive:
 		f.extendPause(w)
 		f.checkProgress(w)
+		f.checkLeaders(w)
 		// The first success may have been on its way before the fault.
-		recovered := !slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 })
+		recovered := len(f.unserved) == 0 && !slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 })
 		if recovered && w.now >= f.begins+w.plan.Header.Outage.For {
 			f.stage = outageEnding
 			for _, k := range f.canaries {
@@ -323,16 +328,67 @@ func (f *outageFeature) extendPause(w *World) {
 	}
 }
 
-// checkProgress fails the run if an operation takes too long (bounded-stall).
+// stallBound returns how long an operation or a failover may take.
+func (w *World) stallBound() event.Time { return promisedStall + stallRoundTrips*w.peerRoundTrip() }
+
+func (f *outageFeature) fail(w *World, what string) {
+	w.Failf(property.BoundedStall, "after %v of an outage (%s) of brokers %v, which leaves a working majority, %s",
+		time.Duration(w.stallBound()).Round(time.Millisecond), w.plan.Header.Outage.Kind, f.broken, what)
+}
+
+// checkProgress fails the run if an operation takes too long.
 func (f *outageFeature) checkProgress(w *World) {
-	bound := promisedStall + stallRoundTrips*w.peerRoundTrip()
+	overdue := w.now - w.stallBound()
 	for _, k := range f.canaries {
-		if w.now-max(k.Since, f.begins) > bound {
-			o := w.plan.Header.Outage
-			w.Failf(property.BoundedStall,
-				"the %s of client %d, which needs %s-%d, did not finish within %v of an outage (%s) of brokers %v, "+
-					"although a majority works: %s", k.Op, k.client, k.topic, k.partition,
-				time.Duration(bound).Round(time.Millisecond), o.Kind, f.broken, k.Problem)
+		if max(k.Since, f.begins) < overdue {
+			f.fail(w, fmt.Sprintf("the %s of client %d, which needs %s-%d, has not finished: %s", k.Op, k.client,
+				k.topic, k.partition, k.Problem))
 		}
+	}
+}
+
+// findAffected lists the partitions of all topics whose leadership must move, even though no client uses them: their
+// leader cannot serve, and a working replica is in sync. A leader that other brokers cannot connect to may stay, until
+// a write shows that it cannot commit.
+func (f *outageFeature) findAffected(w *World) {
+	im, kind := w.Image(0), w.plan.Header.Outage.Kind
+	if kind == fault.OutageInbound || kind == fault.OutageLink {
+		return
+	}
+	for t := range im.Topics() {
+		for p := range t.Partitions() {
+			tp := event.TP{Topic: t.ID, Partition: p.Number}
+			if slices.Contains(f.broken, int(p.Leader)) && f.survives(w, p.ISR, im.MinISR().Of(t, p)) &&
+				(kind != fault.OutageHungDisk || f.writesBeside(w, tp, p.Leader)) {
+				f.unserved = append(f.unserved, tp)
+			}
+		}
+	}
+}
+
+// writesBeside reports whether a canary writes to the shard that leads tp. Only a write shows that its disk hangs.
+func (f *outageFeature) writesBeside(w *World, tp event.TP, leader event.NodeID) bool {
+	shards := w.Shards(int(leader))
+	return slices.ContainsFunc(f.canaries, func(k canary) bool {
+		t := w.Image(0).TopicNamed(k.topic)
+		return t.Partition(k.partition).Leader == leader &&
+			metadata.ShardOf(event.TP{Topic: t.ID, Partition: k.partition}, shards) == metadata.ShardOf(tp, shards)
+	})
+}
+
+// checkLeaders fails the run if no working broker takes over a partition in time.
+func (f *outageFeature) checkLeaders(w *World) {
+	if w.now < f.nextSearch {
+		return
+	}
+	f.nextSearch = w.now + 100*event.Millisecond
+	f.unserved = slices.DeleteFunc(f.unserved, func(tp event.TP) bool {
+		return slices.ContainsFunc(w.nodes, func(n *node) bool {
+			held, ok := w.Replica(event.NodeID(n.id), tp)
+			return ok && held.Replica.Role() == replica.Leader && !slices.Contains(f.broken, n.id)
+		})
+	})
+	if len(f.unserved) > 0 && w.now > f.begins+w.stallBound() {
+		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0]))
 	}
 }

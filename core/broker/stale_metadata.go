@@ -1,0 +1,39 @@
+package broker
+
+import "github.com/highwater-log/highwater/core/event"
+
+// staleAfter is the number of heartbeat intervals after which metadata that the quorum has not confirmed is stale. By
+// then the controller has fenced a broker that it does not hear from.
+const staleAfter = 4
+
+// freshness tracks whether the image that the routers serve is the controller's. It is not if this broker is cut off
+// from the controller, or cannot flush the metadata log, or if there is no controller.
+type freshness struct {
+	confirmedAt event.Time // when the image was last known to be current
+	counted     event.Time // confirmedAt at the previous heartbeat interval
+	// intervals counts the heartbeat intervals without a confirmation. Unlike a duration, it does not grow in a pause.
+	intervals int
+}
+
+// confirmImage notes how recent the published image is.
+func (mm *metadataManager) confirmImage() {
+	if im := mm.publisher.image; im != nil {
+		mm.freshness.confirmedAt = max(mm.freshness.confirmedAt, mm.log.CurrentAt(mm.now, im.Offset()+1))
+	}
+}
+
+// checkFreshness runs once per heartbeat interval, and tells the routers when their image becomes stale or current.
+func (mm *metadataManager) checkFreshness(out *event.Buf) {
+	f := &mm.freshness
+	wasStale := f.intervals >= staleAfter
+	f.intervals++
+	if f.confirmedAt > f.counted {
+		f.counted, f.intervals = f.confirmedAt, 0
+	}
+	if stale := f.intervals >= staleAfter; stale != wasStale {
+		for i := range mm.shards {
+			router := event.Machine{Role: event.RoleRouter, Index: uint8(i)}
+			out.SendMachine(router, event.RequestID{}, &event.ImageStale{Stale: stale})
+		}
+	}
+}
