@@ -66,7 +66,7 @@ lint: ## check formatting and run golangci-lint (includes go vet)
 	golangci-lint run --build-tags mutants $$(grep -rl --include='*.go' '^//go:build mutants' . | xargs -n 1 dirname | sort -u)
 
 sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profile)
-	$(BIN) sim sweep --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
+	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
 
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
@@ -83,9 +83,9 @@ regress-refresh: ## rewrite the regression plans that no longer reach their bug 
 determinism: build ## check that SEEDS give equal digests under different CPU, GC and race detector settings
 	CGO_ENABLED=1 $(GO) build -race -o $(BIN)-race ./cmd/highwater
 	@mkdir -p out; \
-	GOMAXPROCS=1 GOGC=20 $(BIN) sim sweep --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-1; \
-	GOMAXPROCS=2 GOGC=off GOMEMLIMIT=4GiB $(BIN) sim sweep --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-2; \
-	GOMAXPROCS=2 $(BIN)-race sim sweep --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-3; \
+	GOMAXPROCS=1 GOGC=20 $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-1; \
+	GOMAXPROCS=2 GOGC=off GOMEMLIMIT=4GiB $(BIN) sim sweep --strict --seeds $(SEEDS) --digests 2>/dev/null | grep ^seed= >out/digests-2; \
+	GOMAXPROCS=2 $(BIN)-race sim sweep --strict --seeds $(SEEDS) --cpu-limit 30m --digests 2>/dev/null | grep ^seed= >out/digests-3; \
 	for i in 2 3; do diff out/digests-1 out/digests-$$i || { echo "two runs of one seed differ"; exit 13; }; done; \
 	echo "determinism: $$(grep -c digest= out/digests-1) seeds, equal digests in 3 differently configured processes"
 

@@ -127,6 +127,9 @@ const (
 	UnexpectedHalt Name = "unexpected-halt"
 	Protocol       Name = "protocol"
 	Panic          Name = "panic"
+	Crash          Name = "crash"
+	CPULimit       Name = "cpu-limit"
+	MemoryLimit    Name = "memory-limit"
 	InvalidPlan    Name = "invalid-plan"
 )
 
@@ -390,6 +393,12 @@ var table = []Property{
 		Statement: "Responses are valid Kafka responses."},
 	{Name: Panic,
 		Statement: "The broker and the simulator do not panic."},
+	{Name: Crash,
+		Statement: "A run does not end its process, for example by overflowing the stack."},
+	{Name: CPULimit,
+		Statement: "A run ends within its limit of CPU time, so no step loops forever."},
+	{Name: MemoryLimit,
+		Statement: "The live memory of a run stays within its limit."},
 	{Name: InvalidPlan,
 		Statement: "A plan uses only known names and values in range."},
 }

@@ -18,8 +18,8 @@ func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	return world.Run(p, opt)
 }
 
-// Sampled is Run for sweeps. It collects probes, and enables Recovery for one seed in 4 and SearchWindows for one in
-// 16. A hash chooses the seeds, so that every shard of a sweep gets its share of them.
+// Sampled is Run for tests of mutants. It collects probes, and enables Recovery for one seed in 4 and SearchWindows for
+// one in 16. A hash chooses the seeds.
 func Sampled(p *fault.Plan) *world.Result {
 	return Run(p, world.Options{Probes: true}, sampledOptions(p.Header.Seed))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -33,25 +34,31 @@ type Checker struct {
 	Property string        `json:"property"` // what a correct run satisfies
 }
 
-// Timeline returns the timeline of a partition, such as "orders-0", in the run that gave result. An empty name
-// selects the partition that the verdict names. It is an error if no broker had the partition.
-func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, error) {
-	if r.w == nil {
-		return nil, fmt.Errorf("no broker was started: %s", result.Text)
-	}
-	plan := r.w.Plan()
-	for node := range len(r.nodes) {
-		r.sample(node) // a failed assertion ends a step before OnStepped
-	}
+// Empty returns a timeline without entries, which has only the size of a plan and the verdict of its run.
+func Empty(plan *fault.Plan, result *world.Result) *Timeline {
 	t := &Timeline{
 		Profile: plan.Header.Profile, Brokers: plan.Header.NodeCount(), Operations: len(plan.Ops),
-		Faults: len(plan.Faults), NotFired: result.Stale, Partition: partition,
+		Faults: len(plan.Faults), NotFired: result.Stale,
 	}
 	if result.Verdict != world.VerdictOK {
 		name := result.Checker
 		t.Checker = &Checker{ID: name.ID(), Name: name, Property: name.Describe().Statement}
 		t.Verdict = result.Text
 	}
+	return t
+}
+
+// Timeline returns the timeline of a partition, such as "orders-0", in the run that gave result. An empty name
+// selects the partition that the verdict names. It is an error if no broker had the partition.
+func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, error) {
+	if r.w == nil {
+		return nil, fmt.Errorf("no broker was started: %s", result.Text)
+	}
+	for node := range len(r.nodes) {
+		r.sample(node) // a failed assertion ends a step before OnStepped
+	}
+	t := Empty(r.w.Plan(), result)
+	t.Partition = partition
 	known := r.partitions()
 	if partition == "" {
 		t.Partition = subject(t.Verdict, known)

@@ -1,6 +1,7 @@
 package simtool
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/shrink"
+	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -23,6 +25,7 @@ const (
 	historyFile  = "history.ndjson"
 	timelineText = "timeline.txt"
 	timelinePage = "timeline.html"
+	stacksFile   = "stacks.txt" // only if the run ended its process
 )
 
 var bundleFiles = []string{replayFile, originalPlan, shrunkPlan, historyFile, timelineText, timelinePage}
@@ -37,7 +40,7 @@ type manifest struct {
 }
 
 // writeBundle shrinks p, which gave failure f, and writes everything needed to debug it to dir.
-func writeBundle(dir string, f *failure, p *fault.Plan, config shrink.Config) error {
+func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fault.Plan, budget shrinkBudget) error {
 	in := func(name string) string { return filepath.Join(dir, name) }
 	p.Verdict = &fault.Verdict{
 		Verdict: world.VerdictFail, Checker: f.Checker, Text: f.Text, Event: f.Event, Digest: f.Digest,
@@ -45,18 +48,29 @@ func writeBundle(dir string, f *failure, p *fault.Plan, config shrink.Config) er
 	if err := writePlan(in(originalPlan), p); err != nil {
 		return err
 	}
-	small, stats, err := shrink.Shrink(p, config)
+	arguments := via.arguments()
+	via = via.forShrinking(p)
+	small, stats, err := via.shrink(ctx, p, budget)
 	m := manifest{failure: *f, Commit: p.Header.Commit, Shrink: stats, Files: map[string]string{}}
 	if err != nil {
 		small, m.ShrinkError = p, err.Error()
 	}
-	r, t, err := explain(small, "")
+	r, err := via.run(job{Plan: small, History: true, Timeline: true})
 	if err != nil {
 		return err
 	}
+	t := r.Timeline
+	if t == nil {
+		t = timeline.Empty(small, r.Result)
+	}
+	if r.stacks != "" {
+		if err := os.WriteFile(in(stacksFile), []byte(r.stacks), 0o644); err != nil {
+			return err
+		}
+	}
 	world.SortHistory(r.History)
 	replay := fmt.Sprintf("# The original run, with a build of %s:\n%s\n# The shrunk run:\nhighwater sim replay %s%s\n",
-		m.Commit, f.Replay, shrunkPlan, mutantArgument())
+		m.Commit, f.Replay, shrunkPlan, arguments)
 	err = errors.Join(
 		os.WriteFile(in(replayFile), []byte(replay), 0o644),
 		writePlan(in(shrunkPlan), small),

@@ -51,7 +51,7 @@ func TestMutant_LeavesBundle(t *testing.T) {
 		t.Errorf("--fail-fast gave %d failures, stopped=%q", r.Failed, r.Stopped)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim"), cli.ExitIncorrect, f.Digest)
-	runSim(t, "replay --strict "+f.Bundle, cli.ExitIncorrect, "checker="+string(f.Checker))
+	runSim(t, "replay --match-digest "+f.Bundle, cli.ExitIncorrect, "checker="+string(f.Checker))
 	if text := runSim(t, "report "+f.Bundle, 0, "leads epoch"); text != readText(t, f.Bundle+"/"+timelineText) {
 		t.Errorf("the report differs from the bundle's timeline:\n%s", text)
 	}
@@ -69,7 +69,7 @@ func TestMutant_MirrorFailureNamesItsReplay(t *testing.T) {
 		t.Errorf("got %+v, want a violation of mirror-read-only and no bundle", f)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim")+" --plan p --trace t", cli.ExitIncorrect, f.Digest)
-	runSim(t, "replay p --strict", cli.ExitIncorrect, "checker="+string(f.Checker))
+	runSim(t, "replay p --match-digest", cli.ExitIncorrect, "checker="+string(f.Checker))
 	if trace := readText(t, "t"); !strings.HasPrefix(trace, "source ") || !strings.Contains(trace, "\ntarget ") {
 		t.Errorf("the trace lacks a cluster: %.200s", trace)
 	}
@@ -117,6 +117,8 @@ func TestNightly_ClusterFailuresShrink(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "takes minutes")
 	t.Chdir(t.TempDir())
 	var sizes []int
+	via := newRunner()
+	defer via.pool.Close()
 	for _, name := range []string{
 		"ack-at-handover", "producers-uncopied", "follower-uncommitted", "trim-unfollowed", "wiped-leads",
 		"stale-controller", "replica-no-minimum", "replica-cut-to-watermark", "standing-outsider",
@@ -124,14 +126,17 @@ func TestNightly_ClusterFailuresShrink(t *testing.T) {
 	} {
 		r := sweepMutant(t, name, "--profile clusters --seeds 1-4000 --fail-fast --keep=")
 		p, _ := world.Generate(r.Failures[0].Seed, r.Profile)
-		config, calls, began := shrinkConfig(t.Context(), 0, 2), 0, time.Now()
+		config, calls, began := via.shrinkConfig(t.Context(), shrinkBudget{jobs: 2}), 0, time.Now()
 		config.Continue = func() bool { calls++; return calls < 500 }
 		small, stats, err := shrink.Shrink(p, config)
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		_, explained, _ := explain(small, "")
-		t.Logf("%s: %+v in %s\n%s", name, stats, time.Since(began).Round(time.Second), explained.Text(timelineLines))
+		run, err := via.run(job{Plan: small, Timeline: true})
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		t.Logf("%s: %+v in %s\n%s", name, stats, time.Since(began).Round(time.Second), run.Timeline.Text(timelineLines))
 		sizes = append(sizes, stats.OpsAfter+stats.FaultsAfter)
 	}
 	slices.Sort(sizes)

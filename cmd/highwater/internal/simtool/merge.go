@@ -10,24 +10,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/sweep"
 )
 
 func newSimMerge() *cobra.Command {
 	var flags resultFlags
+	var score string
 	cmd := &cobra.Command{
 		Use:   "merge RESULTS...",
 		Short: "Combine the results of a sharded sweep",
 		Long: `Combine the JSON results of all shards of one sweep, and group their failures. The command fails if
 a seed failed (exit code 11), if a shard is missing or was interrupted (1), or if a file is damaged,
 repeated or from a different sweep (2).`,
-		Example: `  highwater sim merge results/*.json --junit sweep.xml`,
+		Example: `  highwater sim merge results/*.json --junit sweep.xml --report sweep.md`,
 		RunE: func(cmd *cobra.Command, names []string) error {
 			shards, err := readShards(names)
 			if err != nil {
 				return err
 			}
 			total := newSweepReport(shards[0].Commit, shards[0].Profile, shards[0].SeedList, sweep.Shard{})
+			total.Command = shards[0].Command
+			if score != "" {
+				total.Mutation, err = readScore(score, total.Commit)
+				if err != nil {
+					return err
+				}
+			}
 			var incomplete error
 			for _, s := range shards {
 				total.addTotals(s)
@@ -47,7 +56,21 @@ repeated or from a different sweep (2).`,
 		},
 	}
 	flags.addFlags(cmd)
+	cmd.Flags().StringVar(&score, "mutation", "", "include the mutation score in this `FILE`, from make mutation-score")
 	return cmd
+}
+
+// readScore reads a mutation score, which must be of the given commit.
+func readScore(name, commit string) (*mutation.Score, error) {
+	score := &mutation.Score{}
+	if err := readJSON(name, score); err != nil {
+		return nil, err
+	}
+	if score.Commit != commit {
+		return nil, cli.Usagef("%s is the mutation score of commit %q, but the sweep is of %q: measure it again",
+			name, score.Commit, commit)
+	}
+	return score, nil
 }
 
 // readShards reads one result for each shard of a sweep, and returns them in shard order.
@@ -69,6 +92,10 @@ func readShards(names []string) ([]*sweepReport, error) {
 			r.Shard.Count != first.Shard.Count {
 			return nil, cli.Usagef("%s (%s) is not from the same sweep as %s (%s)",
 				name, r.describe(), names[0], first.describe())
+		}
+		if r.Command != first.Command {
+			return nil, cli.Usagef("%s (%s) was run with other flags than %s (%s)",
+				name, r.Command, names[0], first.Command)
 		}
 		if shards[r.Shard.Index-1] != nil {
 			return nil, cli.Usagef("%s repeats shard %s: pass one file per shard", name, r.Shard)

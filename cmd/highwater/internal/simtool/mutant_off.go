@@ -10,4 +10,6 @@ func mutantCommands() []*cobra.Command { return nil }
 // AddMutantFlag does nothing without the mutants build tag.
 func AddMutantFlag(*cobra.Command) {}
 
-func mutantArgument() string { return "" }
+func enabledMutant() string { return "" }
+
+func enableMutant(string) {}

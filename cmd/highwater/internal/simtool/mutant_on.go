@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -37,11 +38,20 @@ func AddMutantFlag(cmd *cobra.Command) {
 	})
 }
 
-// mutantArgument returns the flag that a replay command needs to enable the current mutant, if any.
-func mutantArgument() string {
+// enableMutant enables the named mutant, or none.
+func enableMutant(name string) {
+	id, ok := mutant.Named(name)
+	if !ok {
+		id = mutant.None
+	}
+	mutant.Enable(id)
+}
+
+// enabledMutant returns the name of the current mutant, or "".
+func enabledMutant() string {
 	for _, m := range mutant.All() {
 		if mutant.Enabled(m.ID) {
-			return " --mutant " + m.Name
+			return m.Name
 		}
 	}
 	return ""
@@ -74,6 +84,7 @@ The budget is a number of seeds, so a commit gives the same result on any machin
 for new seeds.`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			tuneGC()
 			var err error
 			h.From, err = parseFirstSeed(from)
 			if err != nil {
@@ -124,7 +135,7 @@ func (m *mutationRun) runAll(cmd *cobra.Command) error {
 
 // runOne tests one mutant or variant, and prints and counts the outcome.
 func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
-	cpu := cpuTime()
+	cpu := simproc.CPUTime()
 	cfg := m.Config
 	if bug.IsVariant() {
 		cfg.Seeds = m.variants
@@ -141,7 +152,7 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 	if err != nil {
 		return cli.Usagef("sim mutants: %w", err)
 	}
-	cli.Linef(cmd.OutOrStdout(), "%s cpu=%.2f", &out, (cpuTime() - cpu).Seconds())
+	cli.Linef(cmd.OutOrStdout(), "%s cpu=%.2f", &out, (simproc.CPUTime() - cpu).Seconds())
 	if err := interrupted(cmd); err != nil {
 		return err
 	}
@@ -163,6 +174,15 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 		return nil
 	}
 	return saveKillingPlan(cmd, m.keep, &out, m.shrink)
+}
+
+// runSampled runs a plan in this process. Only some seeds get the expensive checkers, which could otherwise end every
+// run before a checker that counts as a kill.
+func runSampled(p *fault.Plan) *world.Result {
+	if p.IsMirror() {
+		return runChecked(p, world.Options{Probes: true})
+	}
+	return check.Sampled(p)
 }
 
 // replaySaved runs the saved plan of a mutant.
@@ -191,7 +211,10 @@ func saveKillingPlan(cmd *cobra.Command, dir string, out *mutation.Outcome, smal
 	if small && !p.IsMirror() {
 		mutant.Enable(out.Mutant)
 		defer mutant.Enable(mutant.None)
-		q, stats, err := shrinkPlan(cmd, p, time.Minute)
+		via := newRunner()
+		via.strict = true
+		defer via.pool.Close()
+		q, stats, err := via.shrink(cmd.Context(), p, shrinkBudget{time.Minute, runtime.GOMAXPROCS(0)})
 		if err != nil {
 			return fmt.Errorf("shrink the plan of %s: %w", out.Mutant, err)
 		}

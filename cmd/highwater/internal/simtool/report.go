@@ -8,9 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/timeline"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // timelineLines is the default length of a text timeline.
@@ -21,6 +19,7 @@ func newSimReport() *cobra.Command {
 		out             cli.Output
 		page, partition string
 		lines           uint16
+		via             = newRunner()
 	)
 	cmd := &cobra.Command{
 		Use:   "report PLAN|BUNDLE",
@@ -39,11 +38,15 @@ is 0 if the report was written, whatever the verdict.`,
 			if err := needOneCluster(p, "a timeline"); err != nil {
 				return err
 			}
-			r, t, err := explain(p, partition)
+			run, err := via.following(p).run(job{Plan: p, Timeline: true, Partition: partition})
 			if err != nil {
-				return cli.Usagef("%s: %w", args[0], err)
+				return err
 			}
-			warnIfDifferent(cmd, p, r)
+			t := run.Timeline
+			if t == nil {
+				return cli.Usagef("%s: %s", args[0], run.TimelineError)
+			}
+			warnIfDifferent(cmd, p, run.Result)
 			if page != "" {
 				if err := writeFile(page, func(f *os.File) error { return t.WriteHTML(f) }); err != nil {
 					return err
@@ -55,17 +58,10 @@ is 0 if the report was written, whatever the verdict.`,
 		},
 	}
 	out.AddOutputFlag(cmd)
+	via.attach(cmd)
 	cmd.Flags().StringVar(&page, "html", "", "also write a self-contained page to this `FILE`")
 	cmd.Flags().StringVar(&partition, "partition", "",
 		"partition to show, such as alpha-0 or "+timeline.MetadataLog+" (default: the one in the verdict)")
 	cmd.Flags().Uint16Var(&lines, "lines", timelineLines, "maximum number of entries in the text")
 	return cmd
-}
-
-// explain runs p and returns its result and the timeline of a partition.
-func explain(p *fault.Plan, partition string) (*world.Result, *timeline.Timeline, error) {
-	var recorder timeline.Recorder
-	r := runChecked(p, world.Options{Hooks: recorder.Hooks()})
-	t, err := recorder.Timeline(r, partition)
-	return r, t, err
 }

@@ -1,6 +1,7 @@
 package simtool
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mutation"
 	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
 	"github.com/highwater-log/highwater/sim/world"
@@ -32,6 +34,7 @@ const (
 // sweepReport is the JSON output of `sim sweep` and `sim merge`.
 type sweepReport struct {
 	Commit   string            `json:"commit"`
+	Command  string            `json:"command"` // runs the seeds of all shards again
 	Profile  string            `json:"profile"`
 	SeedList sweep.List        `json:"seed_list"` // of all shards together
 	Shard    sweep.Shard       `json:"shard"`
@@ -39,6 +42,8 @@ type sweepReport struct {
 	Failures []failure         `json:"failures"`
 	Groups   []failureGroup    `json:"groups"`
 	Digests  map[uint64]string `json:"digests,omitempty"`
+	Warnings []warningGroup    `json:"warnings"`
+	Mutation *mutation.Score   `json:"mutation,omitempty"` // from sim merge --mutation
 
 	Seeds        int            `json:"seeds"`
 	Failed       int            `json:"failed"`
@@ -81,12 +86,21 @@ type failureGroup struct {
 	Seeds     []uint64      `json:"seeds"`
 }
 
-func newFailure(r *world.Result, profile string) failure {
+// warningGroup counts the seeds that violated one prediction, and describes one of them.
+type warningGroup struct {
+	Checker property.Name `json:"checker"`
+	Count   int           `json:"count"`
+	Seed    uint64        `json:"seed"`
+	Text    string        `json:"text"`
+	Replay  string        `json:"replay"` // a command line
+}
+
+func newFailure(r *world.Result, replay string) failure {
 	return failure{
 		Seed: r.Seed, Checker: r.Checker, CheckerID: r.Checker.ID(), Text: r.Text,
 		Event: r.Event, Digest: formatDigest(r),
 		Signature: (&fault.Verdict{Checker: r.Checker, Text: r.Text}).Signature(),
-		Replay:    replayCommand(r.Seed, profile),
+		Replay:    replay,
 	}
 }
 
@@ -101,7 +115,7 @@ func (f *failure) details() string {
 func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard) *sweepReport {
 	return &sweepReport{
 		Commit: commit, Profile: profile, SeedList: seeds, Shard: shard, Failures: []failure{},
-		Groups:  []failureGroup{},
+		Groups: []failureGroup{}, Warnings: []warningGroup{},
 		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
 		FaultsByKind: map[string]int{}, Exemptions: map[string]int{}, Costs: map[string]int{},
 	}
@@ -123,6 +137,14 @@ func (r *sweepReport) addFailure(f failure) {
 		i, r.Groups = len(r.Groups), append(r.Groups, failureGroup{Checker: f.Checker, Signature: f.Signature})
 	}
 	r.Groups[i].Seeds = append(r.Groups[i].Seeds, f.Seed)
+}
+
+func (r *sweepReport) addWarning(w warningGroup) {
+	if i := slices.IndexFunc(r.Warnings, func(g warningGroup) bool { return g.Checker == w.Checker }); i >= 0 {
+		r.Warnings[i].Count += w.Count
+	} else {
+		r.Warnings = append(r.Warnings, w)
+	}
 }
 
 // failureOf returns the failure of a seed, or nil if it passed.
@@ -153,6 +175,9 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	addCounts(r.Exemptions, o.Exemptions)
 	for kind, cost := range o.Costs {
 		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for _, w := range o.Warnings {
+		r.addWarning(w)
 	}
 	maps.Copy(r.Digests, o.Digests)
 	r.Cold = probe.Cold(r.Probes)
@@ -200,6 +225,12 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 	cli.Linef(w, "labels: %s; exemptions: %s", formatCounts(r.Labels), formatCounts(r.Exemptions))
 	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
 	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))
+	if r.Mutation != nil {
+		cli.Linef(w, "mutation score: %s", r.Mutation)
+	}
+	for _, g := range r.Warnings {
+		cli.Linef(w, "WARNING %s in %d seeds\n  %s\n  replay: %s", g.Checker, g.Count, g.Text, g.Replay)
+	}
 	for _, g := range r.Groups {
 		f := r.failureOf(g.Seeds[0])
 		cli.Linef(w, "FAIL %s, seeds %v\n  %s", g.Checker, g.Seeds, strings.ReplaceAll(f.details(), "\n", "\n  "))
@@ -212,20 +243,21 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 // resultFlags holds the output flags of `sim sweep` and `sim merge`.
 type resultFlags struct {
 	cli.Output
-	results, junit string
-	probes         bool
+	results, junit, report string
+	probes                 bool
 }
 
 func (o *resultFlags) addFlags(cmd *cobra.Command) {
 	o.AddOutputFlag(cmd)
 	cmd.Flags().StringVar(&o.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
 	cmd.Flags().StringVar(&o.junit, "junit", "", "write a JUnit XML report to this `FILE`")
+	cmd.Flags().StringVar(&o.report, "report", "", "write a Markdown report, with the command to repeat, to this `FILE`")
 	cmd.Flags().BoolVar(&o.probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
 }
 
 // clearFiles empties the output files, so that a bad path fails at once and a killed sweep leaves no older result.
 func (o *resultFlags) clearFiles() error {
-	for _, name := range []string{o.results, o.junit} {
+	for _, name := range []string{o.results, o.junit, o.report} {
 		if name == "" {
 			continue
 		}
@@ -244,6 +276,14 @@ func (o *resultFlags) emit(cmd *cobra.Command, total *sweepReport, shards ...*sw
 	}
 	if o.junit != "" {
 		err = errors.Join(err, writeFile(o.junit, func(f *os.File) error { return writeJUnit(f, shards) }))
+	}
+	if o.report != "" {
+		var text bytes.Buffer
+		writeMarkdown(&text, total, shards)
+		err = errors.Join(err, writeFile(o.report, func(f *os.File) error {
+			_, err := text.WriteTo(f)
+			return err
+		}))
 	}
 	return err
 }

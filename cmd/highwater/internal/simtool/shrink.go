@@ -1,6 +1,7 @@
 package simtool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ func newSimShrink() *cobra.Command {
 		out    cli.Output
 		to     string
 		budget time.Duration
+		via    = newRunner()
 	)
 	cmd := &cobra.Command{
 		Use:   "shrink PLAN|BUNDLE",
@@ -46,7 +48,7 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				to = strings.TrimSuffix(filepath.Clean(args[0]), ".plan") + ".min.plan"
 			}
 			cli.Linef(cmd.ErrOrStderr(), "shrinking %d lines for up to %s", len(p.Ops)+len(p.Faults), budget)
-			small, stats, err := shrinkPlan(cmd, p, budget)
+			small, stats, err := via.forShrinking(p).shrink(cmd.Context(), p, shrinkBudget{budget, runtime.GOMAXPROCS(0)})
 			switch {
 			case errors.Is(err, shrink.ErrUnstable):
 				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)
@@ -68,26 +70,33 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 		},
 	}
 	out.AddOutputFlag(cmd)
+	via.attach(cmd)
 	cmd.Flags().StringVarP(&to, "to", "o", "", "output file (default: PLAN with the extension .min.plan)")
 	cmd.Flags().DurationVar(&budget, "for", time.Minute,
 		"time limit, after which the smallest plan so far is written")
 	return cmd
 }
 
-func shrinkPlan(cmd *cobra.Command, p *fault.Plan, budget time.Duration) (*fault.Plan, shrink.Stats, error) {
-	return shrink.Shrink(p, shrinkConfig(cmd.Context(), budget, runtime.GOMAXPROCS(0)))
+// shrinkBudget is the time for shrinking one plan, and the number of concurrent runs.
+type shrinkBudget struct {
+	time time.Duration
+	jobs int
+}
+
+func (r *runner) shrink(ctx context.Context, p *fault.Plan, budget shrinkBudget) (*fault.Plan, shrink.Stats, error) {
+	small, stats, err := shrink.Shrink(p, r.shrinkConfig(ctx, budget))
+	return small, stats, cmp.Or(r.err(), err)
 }
 
 // shrinkConfig returns a configuration whose time budget starts now.
-func shrinkConfig(ctx context.Context, budget time.Duration, jobs int) shrink.Config {
+func (r *runner) shrinkConfig(ctx context.Context, budget shrinkBudget) shrink.Config {
 	began := time.Now()
 	return shrink.Config{
-		Jobs: jobs,
-		Run: func(p *fault.Plan) fault.Verdict {
-			return *runChecked(p, world.Options{}).PlanWithVerdict(p).Verdict
-		},
-		Pin:      func(p *fault.Plan) *fault.Plan { return runChecked(p, world.Options{Pin: true}).Pinned },
-		Continue: func() bool { return time.Since(began) < budget && ctx.Err() == nil },
+		Jobs: budget.jobs,
+		Run:  func(p *fault.Plan) fault.Verdict { return *r.result(job{Plan: p}).PlanWithVerdict(p).Verdict },
+		// A run that dies before its first step has no pinned plan.
+		Pin:      func(p *fault.Plan) *fault.Plan { return cmp.Or(r.result(job{Plan: p, Pin: true}).Pinned, p) },
+		Continue: func() bool { return time.Since(began) < budget.time && ctx.Err() == nil && r.err() == nil },
 	}
 }
 
@@ -110,6 +119,7 @@ tested with a process kill and with power losses that keep none, some or all of 
 The search is exhaustive.`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			tuneGC()
 			var first *sweep.Enumerated
 			report := enumerateReport{ByPoint: map[string]int{}}
 			var err error

@@ -24,11 +24,12 @@ import (
 func NewCommand() *cobra.Command {
 	cmd := cli.Group("sim", "Run the broker in the deterministic simulator",
 		newSimRun(), newSimSweep(), newSimMerge(), newSimReplay(), newSimReport(),
-		newSimShrink(), newSimEnumerate())
+		newSimShrink(), newSimEnumerate(), newSimWorker())
 	cmd.AddCommand(mutantCommands()...)
-	cmd.AddCommand(simserve.NewCommand())
+	serve := simserve.NewCommand()
+	serve.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
+	cmd.AddCommand(serve)
 	AddMutantFlag(cmd)
-	cmd.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
 	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
 chosen by a seed, and checks what the clients observed. The same seed and build always produce an
 identical run.
@@ -38,20 +39,12 @@ Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 11 inva
 	return cmd
 }
 
-// runChecked runs a plan with all checkers enabled.
+// runChecked runs a plan with all checkers enabled, in this process.
 func runChecked(p *fault.Plan, opt world.Options) *world.Result {
 	if p.IsMirror() {
 		return &mirroring.Run(p.Header.Seed, opt).Result
 	}
 	return check.Run(p, opt, check.Options{SearchWindows: true, Recovery: true})
-}
-
-// runSampled runs a plan for a sweep, in which only some seeds get the expensive checkers.
-func runSampled(p *fault.Plan) *world.Result {
-	if p.IsMirror() {
-		return runChecked(p, world.Options{Probes: true})
-	}
-	return check.Sampled(p)
 }
 
 // needOneCluster returns a usage error if p is of the mirror profile, which lacks the named feature.
@@ -60,12 +53,12 @@ func needOneCluster(p *fault.Plan, feature string) error {
 		return nil
 	}
 	return cli.Usagef("seed %d has the profile %s, for which %s is unavailable; to repeat the run with a trace: "+
-		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature, replayCommand(p.Header.Seed, fault.Mirror))
+		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature, replayCommand(p.Header.Seed, fault.Mirror, newRunner().arguments()))
 }
 
-// replayCommand returns the command line that repeats the run of a seed.
-func replayCommand(seed uint64, profile string) string {
-	return fmt.Sprintf("highwater sim run --seed %d --profile %s%s", seed, profile, mutantArgument())
+// replayCommand returns the command line that repeats the run of a seed. arguments is from runner.arguments.
+func replayCommand(seed uint64, profile, arguments string) string {
+	return fmt.Sprintf("highwater sim run --seed %d --profile %s%s", seed, profile, arguments)
 }
 
 // runOptions holds the output file flags of `sim run` and `sim replay`.
@@ -82,13 +75,13 @@ func (w *runOptions) addFlags(cmd *cobra.Command) {
 }
 
 // run executes the plan and writes the requested files.
-func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wall time.Duration, err error) {
+func (w *runOptions) run(cmd *cobra.Command, via *runner, p *fault.Plan) (_ *world.Result, _ time.Duration, err error) {
 	if err := needOneCluster(p, "--history"); err != nil && w.history != "" {
 		return nil, 0, err
 	}
-	opt := world.Options{Probes: true}
+	j := job{Plan: p, History: w.history != ""}
 	if w.trace == "-" {
-		opt.Trace = cmd.OutOrStdout()
+		j.trace = cmd.OutOrStdout()
 	} else if w.trace != "" {
 		var f *os.File
 		f, err = os.Create(w.trace)
@@ -96,11 +89,17 @@ func (w *runOptions) run(cmd *cobra.Command, p *fault.Plan) (r *world.Result, wa
 			return nil, 0, err
 		}
 		defer func() { err = errors.Join(err, f.Close()) }()
-		opt.Trace = f
+		j.trace = f
 	}
 	began := time.Now()
-	r = runChecked(p, opt)
-	wall = time.Since(began)
+	out, err := via.run(j)
+	if err != nil {
+		return nil, 0, err
+	}
+	r, wall := out.Result, time.Since(began)
+	if out.stacks != "" {
+		cli.Linef(cmd.ErrOrStderr(), "%s", out.stacks)
+	}
 	if r.Checker == property.InvalidPlan {
 		return nil, 0, cli.Usagef("invalid plan: %s", r.Text)
 	}
@@ -124,6 +123,7 @@ func newSimRun() *cobra.Command {
 		seed    uint64
 		profile string
 		opts    runOptions
+		via     = newRunner()
 	)
 	cmd := &cobra.Command{
 		Use:   "run --seed N",
@@ -138,7 +138,7 @@ func newSimRun() *cobra.Command {
 			if err != nil {
 				return cli.Usagef("sim run: %w", err)
 			}
-			r, wall, err := opts.run(cmd, p)
+			r, wall, err := opts.run(cmd, via, p)
 			if err != nil {
 				return err
 			}
@@ -147,6 +147,7 @@ func newSimRun() *cobra.Command {
 	}
 	out.AddOutputFlag(cmd)
 	opts.addFlags(cmd)
+	via.attach(cmd)
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed that determines the workload and faults")
 	cmd.Flags().StringVar(&profile, "profile", fault.Mixed, "topology, workload and faults: one of the profiles above")
 	return cmd
@@ -154,16 +155,17 @@ func newSimRun() *cobra.Command {
 
 func newSimReplay() *cobra.Command {
 	var (
-		out    cli.Output
-		opts   runOptions
-		strict bool
+		out   cli.Output
+		opts  runOptions
+		match bool
+		via   = newRunner()
 	)
 	cmd := &cobra.Command{
 		Use:   "replay PLAN|BUNDLE",
 		Short: "Run a plan file",
 		Long: `Run the operations and faults recorded in a plan file. Faults that no longer fire are reported as
-stale, because the plan may then have stopped testing its scenario. With --strict, the run's digest
-must match the plan's.`,
+stale, because the plan may then have stopped testing its scenario. With --match-digest, the run's
+digest must match the plan's. A plan that records a violated prediction is run with --strict.`,
 		Example: `  highwater sim replay failing.plan --trace - | less`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -171,14 +173,14 @@ must match the plan's.`,
 			if err != nil {
 				return err
 			}
-			r, wall, err := opts.run(cmd, p)
+			r, wall, err := opts.run(cmd, via.following(p), p)
 			if err != nil {
 				return err
 			}
 			for _, id := range r.Stale {
 				cli.Linef(cmd.ErrOrStderr(), "stale: fault %d did not fire", id)
 			}
-			if got := formatDigest(r); strict && (p.Verdict == nil || p.Verdict.Digest != got) {
+			if got := formatDigest(r); match && (p.Verdict == nil || p.Verdict.Digest != got) {
 				return cli.WithCode(cli.ExitNondeterminism, "%s: digest %s does not match the plan", args[0], got)
 			}
 			warnIfDifferent(cmd, p, r)
@@ -187,7 +189,8 @@ must match the plan's.`,
 	}
 	out.AddOutputFlag(cmd)
 	opts.addFlags(cmd)
-	cmd.Flags().BoolVar(&strict, "strict", false, "fail unless the digest matches the one recorded in the plan")
+	via.attach(cmd)
+	cmd.Flags().BoolVar(&match, "match-digest", false, "fail unless the digest matches the one recorded in the plan")
 	return cmd
 }
 
@@ -219,6 +222,8 @@ type runReport struct {
 	Event     uint64   `json:"event,omitempty"`
 	Probes    []string `json:"probes"`
 
+	Warnings []world.Warning `json:"warnings,omitempty"`
+
 	FaultsByKind map[string]int `json:"faults_by_kind"`
 	Exemptions   map[string]int `json:"exemptions"`
 
@@ -235,7 +240,7 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 			Crashes: r.Crashes, Faults: r.Faults, Stale: r.Stale, Label: r.Label, Ended: r.HaltReason,
 			Verdict: r.Verdict,
 			Checker: checker, CheckerID: r.Checker.ID(),
-			Text: r.Text, Event: r.Event, Probes: r.Probes, Costs: costReport(r.Costs),
+			Text: r.Text, Event: r.Event, Probes: r.Probes, Warnings: r.Warnings, Costs: costReport(r.Costs),
 			FaultsByKind: r.Injected, Exemptions: r.Excused,
 		}
 		if err := out.Print(w, report, nil); err != nil {
@@ -244,6 +249,9 @@ func printRun(cmd *cobra.Command, out *cli.Output, r *world.Result, wall time.Du
 	} else {
 		if r.HaltReason != "" {
 			cli.Linef(w, "ended: %s", r.HaltReason)
+		}
+		for _, warning := range r.Warnings {
+			cli.Linef(w, "warning: %s at event %d: %s", warning.Checker, warning.Event, warning.Text)
 		}
 		if r.Text != "" {
 			cli.Linef(w, "%s: %s", cmp.Or(checker, "note"), r.Text)

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/probe"
@@ -31,6 +31,7 @@ import (
 type sweepRun struct {
 	sweep.Config
 	resultFlags
+	via                       *runner
 	seeds                     string
 	budget, shrinkFor         time.Duration
 	maxFailures               int
@@ -39,12 +40,15 @@ type sweepRun struct {
 }
 
 func newSimSweep() *cobra.Command {
-	s := sweepRun{Config: sweep.Config{Run: runSampled}}
+	s := sweepRun{via: newRunner()}
 	cmd := &cobra.Command{
 		Use:   "sweep --seeds LIST",
 		Short: "Run one simulation for each seed",
 		Long: `Run one simulation for each seed. Similar failures are grouped, and each leaves a bundle: a directory
 with the replay command, the original and shrunk plans, the client history and a timeline.
+
+Seeds run in child processes. One that crashes, or exceeds --cpu-limit or --memory-limit, is a failed
+seed. A violated prediction of the implementation is only a warning, unless --strict is given.
 
 --seeds takes seeds and ranges, such as 3,7,100-200, or random:COUNT for a random range. To give all
 shards the same random range, add a key that they share, such as the CI run's ID: random:COUNT@KEY.
@@ -57,6 +61,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
 	s.addFlags(cmd)
+	s.via.attach(cmd)
 	f := cmd.Flags()
 	f.StringVar(&s.seeds, "seeds", "1-1000", "seeds and inclusive ranges, or random[:COUNT][@KEY]")
 	f.TextVar(&s.Shard, "shard", sweep.Shard{Index: 1, Count: 1}, "run share `I/N` of the seeds; I starts at 1")
@@ -105,12 +110,16 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 
 func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	report := newSweepReport(buildID(), s.Profile, s.Seeds, s.Shard)
+	arguments := s.via.arguments()
+	report.Command = fmt.Sprintf("highwater sim sweep --seeds %s --profile %s%s", s.Seeds, s.Profile, arguments)
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())
-	began, cpu := time.Now(), cpuTime()
+	began, cpu := time.Now(), simproc.CPUTime()
 	progress := cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
 	var enoughFailures atomic.Bool
+	s.Run = func(p *fault.Plan) *world.Result { return s.via.result(job{Plan: p}) }
 	s.Continue = func() bool {
-		return (s.budget == 0 || time.Since(began) < s.budget) && cmd.Context().Err() == nil && !enoughFailures.Load()
+		inTime := s.budget == 0 || time.Since(began) < s.budget
+		return inTime && cmd.Context().Err() == nil && !enoughFailures.Load() && s.via.err() == nil
 	}
 	s.OnResult = func(_ *fault.Plan, r *world.Result) {
 		if s.digests && s.JSON() {
@@ -118,8 +127,12 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		} else if s.digests {
 			cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
 		}
+		replay := replayCommand(r.Seed, s.Profile, arguments)
+		for _, w := range r.Warnings {
+			report.addWarning(warningGroup{Checker: w.Checker, Count: 1, Seed: r.Seed, Text: w.Text, Replay: replay})
+		}
 		if r.Verdict != world.VerdictOK {
-			f := newFailure(r, s.Profile)
+			f := newFailure(r, replay)
 			report.addFailure(f)
 			enoughFailures.Store(len(report.Failures) >= s.maxFailures)
 			progress.Clear()
@@ -131,6 +144,10 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	progress.Clear()
 	if err != nil {
 		return nil, cli.Usagef("sim sweep: %w", err)
+	}
+	s.via.pool.Close() // the CPU time of a child counts once it has ended
+	if err := s.via.err(); err != nil {
+		return nil, err
 	}
 	switch {
 	case uint64(stats.Seeds) == s.Seeds.Len(s.Shard):
@@ -144,7 +161,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	report.addTotals(&sweepReport{
 		Seeds: stats.Seeds, Acked: stats.Acked, Crashes: stats.Crashes, Faults: stats.Faults, Stale: stats.Stale,
 		Detect: stats.Detect, Ended: stats.Halted, Events: stats.Events, Simulated: float64(stats.Simulated) / 1e9,
-		CPU: (cpuTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
+		CPU: (simproc.CPUTime() - cpu).Seconds(), Wall: time.Since(began).Seconds(), Probes: stats.Probes,
 		Costs: costReport(stats.Costs), Labels: stats.Labels, FaultsByKind: stats.Injected, Exemptions: stats.Excused,
 	})
 	return report, nil
@@ -172,7 +189,7 @@ func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
 		}
 		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
 		p.Header.Commit = report.Commit
-		if err := writeBundle(dir, f, p, shrinkConfig(cmd.Context(), budget, s.Jobs)); err != nil {
+		if err := writeBundle(cmd.Context(), s.via, dir, f, p, shrinkBudget{budget, s.Jobs}); err != nil {
 			return fmt.Errorf("bundle of seed %d: %w", f.Seed, err)
 		}
 		f.Bundle = dir
@@ -253,13 +270,4 @@ func interrupted(cmd *cobra.Command) error {
 		return fmt.Errorf("interrupted, so the result is incomplete: %w", err)
 	}
 	return nil
-}
-
-// cpuTime returns the user and system CPU time of this process.
-func cpuTime() time.Duration {
-	var u unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

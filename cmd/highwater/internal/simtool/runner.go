@@ -1,0 +1,150 @@
+package simtool
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// defaultLimits are far above the needs of any plan that a seed generates.
+var defaultLimits = simproc.Limits{CPU: time.Minute, Memory: 2 << 30}
+
+// runner runs plans in child processes. Its methods may be called concurrently.
+type runner struct {
+	pool   *simproc.Pool
+	limits simproc.Limits
+	strict bool
+	broken *atomic.Pointer[error] // the first error of result
+}
+
+func newRunner() *runner {
+	return &runner{
+		pool: &simproc.Pool{Args: []string{"sim", "worker"}}, limits: defaultLimits,
+		broken: &atomic.Pointer[error]{},
+	}
+}
+
+// attach adds the runner's flags to cmd, and ends the child processes when cmd does.
+func (r *runner) attach(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.BoolVar(&r.strict, "strict", false, "fail instead of warning if a prediction of the implementation is violated")
+	f.DurationVar(&r.limits.CPU, "cpu-limit", defaultLimits.CPU, "CPU time after which one run fails")
+	memory := f.String("memory-limit", "2GiB", "live memory above which one run fails")
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		r.limits.Memory, err = cli.ParseSize("--memory-limit", *memory, 1<<20, 1<<50)
+		if err != nil {
+			return err
+		}
+		if r.limits.CPU <= 0 {
+			return cli.Usagef("--cpu-limit is %s, but must be positive", r.limits.CPU)
+		}
+		defer r.pool.Close()
+		return run(cmd, args)
+	}
+}
+
+// arguments returns the flags that another command needs to run plans as r does, each after a space.
+func (r *runner) arguments() (text string) {
+	if r.strict {
+		text += " --strict"
+	}
+	if r.limits.CPU != defaultLimits.CPU {
+		text += fmt.Sprintf(" --cpu-limit %s", r.limits.CPU)
+	}
+	if r.limits.Memory != defaultLimits.Memory {
+		text += fmt.Sprintf(" --memory-limit %d", r.limits.Memory)
+	}
+	if name := enabledMutant(); name != "" {
+		text += " --mutant " + name
+	}
+	return text
+}
+
+// following returns a runner that can repeat the failure recorded in p: it is strict if that is of a prediction.
+func (r *runner) following(p *fault.Plan) *runner {
+	q := *r
+	if p.Verdict != nil && p.Verdict.Checker.Describe().Class == property.Prediction {
+		q.strict = true
+	}
+	return &q
+}
+
+// forShrinking is following for many runs of p. Each run of an endless loop uses its whole CPU limit, so they get a
+// lower one.
+func (r *runner) forShrinking(p *fault.Plan) *runner {
+	q := r.following(p)
+	if p.Verdict != nil && p.Verdict.Checker == property.CPULimit {
+		q.limits.CPU = min(q.limits.CPU, defaultLimits.CPU/10)
+	}
+	return q
+}
+
+// run runs a job. The death of the child is a failed run, not an error.
+func (r *runner) run(j job) (*outcome, error) {
+	j.Mutant, j.Lenient, j.Trace = enabledMutant(), !r.strict, j.trace != nil
+	out := &outcome{}
+	err := r.pool.Call(r.limits, j, out, j.trace)
+	var death *simproc.DeathError
+	if !errors.As(err, &death) {
+		return out, err
+	}
+
+	// A second run that stops short of the fatal step yields the digest, the history and the timeline. It does less
+	// than the first one, but an endless loop may have left that one little time to spare.
+	j.Stop, j.Trace = stopFor(death), false
+	limits := r.limits
+	limits.CPU = max(limits.CPU, defaultLimits.CPU)
+	if j.Stop.Step > 0 {
+		if err := r.pool.Call(limits, j, out, nil); err != nil && !errors.As(err, new(*simproc.DeathError)) {
+			return nil, err
+		}
+	}
+	if out.Result == nil || out.Verdict == world.VerdictOK {
+		out = &outcome{TimelineError: j.Stop.Text, Result: &world.Result{
+			Seed: j.Plan.Header.Seed, Label: j.Plan.Header.Label, Verdict: world.VerdictFail,
+			Checker: j.Stop.Checker, Text: j.Stop.Text,
+		}}
+	}
+	out.stacks = death.Stderr
+	return out, nil
+}
+
+func stopFor(death *simproc.DeathError) *stop {
+	s := &stop{Step: death.Progress, Checker: property.Crash, Text: "the run ended its process: " + death.Reason}
+	switch death.Cause {
+	case simproc.CPULimit:
+		s.Checker, s.Text = property.CPULimit, "the run "+death.Reason+" (--cpu-limit)"
+	case simproc.MemoryLimit:
+		s.Checker, s.Text = property.MemoryLimit, "the run "+death.Reason+" (--memory-limit)"
+	}
+	return s
+}
+
+// result is run for callers that cannot handle an error. After one, it returns a run that passed, and the caller must
+// check err before using any result.
+func (r *runner) result(j job) *world.Result {
+	out, err := r.run(j)
+	if err != nil {
+		r.broken.CompareAndSwap(nil, &err)
+		return &world.Result{Seed: j.Plan.Header.Seed, Verdict: world.VerdictOK, Pinned: j.Plan}
+	}
+	return out.Result
+}
+
+// err returns the first error that result has met.
+func (r *runner) err() error {
+	if err := r.broken.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package simtool
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/sim/mutation"
+	"github.com/highwater-log/highwater/sim/probe"
+)
+
+// writeMarkdown writes the report that --report requests: what was run, how to run it again, and what it did and did
+// not cover. total is the sum of shards.
+func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
+	verdict := "passed"
+	if total.Failed > 0 {
+		verdict = "failed"
+	} else if total.incomplete() != nil {
+		verdict = "is incomplete"
+	}
+	cli.Linef(w, "# The simulation sweep %s\n", verdict)
+	cli.Linef(w, "- Commit: `%s`\n- Profile: `%s`", total.Commit, total.Profile)
+	cli.Linef(w, "- Seeds: %d run and %d failed, of `%s`", total.Seeds, total.Failed, total.SeedList)
+	cli.Linef(w, "- Work: %.0f simulated seconds, %d events and %d faults, in %.0f CPU seconds",
+		total.Simulated, total.Events, total.Faults, total.CPU)
+	cli.Linef(w, "\nTo repeat it, build that commit and run:\n\n```sh\n%s\n```", total.Command)
+	for _, s := range shards {
+		if s.Stopped != "" {
+			cli.Linef(w, "\nShard %s stopped early (%s), after its first %d of %d seeds.",
+				s.Shard, s.Stopped, s.Seeds, s.SeedList.Len(s.Shard))
+		}
+	}
+
+	var items []string
+	for _, g := range total.Groups {
+		f := total.failureOf(g.Seeds[0])
+		items = append(items, fmt.Sprintf("`%s`, seeds %v: %s\n  Replay: `%s`",
+			g.Checker, g.Seeds, quote(f.Text), f.Replay))
+	}
+	writeList(w, "Failures", items)
+	items = nil
+	for _, g := range total.Warnings {
+		items = append(items, fmt.Sprintf("`%s`, %d seeds, such as %d: %s\n  Replay: `%s`",
+			g.Checker, g.Count, g.Seed, quote(g.Text), g.Replay))
+	}
+	writeList(w, "Warnings", items)
+	writeCounts(w, "Faults that fired", total.FaultsByKind)
+	writeCounts(w, "Waivers", total.Exemptions)
+	writeList(w, fmt.Sprintf("Probes that were not reached (%d of %d)", len(total.Cold), len(probe.Names)), total.Cold)
+	writeScore(w, total.Mutation)
+}
+
+// quote returns text as a Markdown code span.
+func quote(text string) string {
+	return "`" + strings.ReplaceAll(strings.Join(strings.Fields(text), " "), "`", "'") + "`"
+}
+
+func writeList(w io.Writer, title string, items []string) {
+	cli.Linef(w, "\n## %s\n", title)
+	if len(items) == 0 {
+		cli.Linef(w, "None.")
+	}
+	for _, item := range items {
+		cli.Linef(w, "- %s", item)
+	}
+}
+
+func writeCounts(w io.Writer, title string, counts map[string]int) {
+	if len(counts) == 0 {
+		writeList(w, title, nil)
+		return
+	}
+	cli.Linef(w, "\n## %s\n\n| Kind | Count |\n|---|--:|", title)
+	for _, kind := range cli.SortedKeys(counts) {
+		cli.Linef(w, "| %s | %d |", kind, counts[kind])
+	}
+}
+
+func writeScore(w io.Writer, s *mutation.Score) {
+	cli.Linef(w, "\n## Mutation score\n")
+	if s == nil {
+		cli.Linef(w, "Not measured.")
+		return
+	}
+	cli.Linef(w, "%s\n\n```sh\n%s\n```", s, s.Command)
+	var survivors []string
+	for _, t := range s.Trials {
+		if t.Status == mutation.Survived {
+			survivors = append(survivors, quote(t.Edit.String()))
+		}
+	}
+	writeList(w, "Mutants that survived", survivors)
+}

@@ -1,0 +1,108 @@
+package simtool
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/timeline"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// job asks a child process for one run. Sweeps, replays, shrinking and reports all run plans this way, with the same
+// checkers, so they agree on the verdict.
+type job struct {
+	Plan      *fault.Plan
+	Mutant    string
+	Lenient   bool
+	Pin       bool   // return Result.Pinned
+	History   bool   // return Result.History
+	Timeline  bool   // return the timeline of Partition
+	Partition string // see timeline.Recorder.Timeline
+	Trace     bool   // write the trace to the call's output
+	Stop      *stop  // nil to run to the end
+
+	trace io.Writer // where the parent writes the trace; may be nil
+}
+
+// stop makes a run fail just before the step in which an earlier run of the plan ended its process.
+type stop struct {
+	Step    uint64 // counts the steps of all brokers from 1
+	Checker property.Name
+	Text    string
+}
+
+// outcome is the result of a job.
+type outcome struct {
+	*world.Result
+	Timeline      *timeline.Timeline
+	TimelineError string
+
+	stacks string // of a child that died
+}
+
+func newSimWorker() *cobra.Command {
+	return &cobra.Command{
+		Use:    "worker",
+		Short:  "Run simulations for a parent process",
+		Hidden: true,
+		Args:   cli.ExactArgs(0),
+		RunE:   func(*cobra.Command, []string) error { return serveJobs(world.Hooks{}) },
+	}
+}
+
+// serveJobs is the main function of a child process. hooks run after those of the checkers.
+func serveJobs(hooks world.Hooks) error {
+	tuneGC()
+	return simproc.Serve(func(j *job, call *simproc.Call) outcome { return j.run(call, hooks) })
+}
+
+func (j *job) run(call *simproc.Call, hooks world.Hooks) (out outcome) {
+	enableMutant(j.Mutant)
+	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient}
+	if j.Trace {
+		opt.Trace = call
+	}
+	var recorder timeline.Recorder
+	if j.Timeline {
+		opt.Hooks = recorder.Hooks()
+	}
+	opt.Hooks = opt.Hooks.Then(j.countSteps(call)).Then(hooks)
+	out.Result = runChecked(j.Plan, opt)
+	if j.Timeline {
+		var err error
+		out.Timeline, err = recorder.Timeline(out.Result, j.Partition)
+		if err != nil {
+			out.TimelineError = err.Error()
+		}
+	}
+	if !j.History {
+		out.History = nil
+	}
+	return out
+}
+
+// countSteps returns hooks that tell the parent which step is running, and that carry out j.Stop.
+func (j *job) countSteps(call *simproc.Call) world.Hooks {
+	var step uint64
+	return world.Hooks{OnEvent: func(w *world.World, node int, ev *event.Event) {
+		step++
+		call.SetProgress(step)
+		if j.Stop == nil || step != j.Stop.Step {
+			return
+		}
+		what := ev.Kind.String()
+		if ev.Body != nil {
+			what += fmt.Sprintf(" %T", ev.Body)
+		}
+		w.Failf(j.Stop.Checker, "%s; the last step began at event %d, on broker %d: %s for %s",
+			j.Stop.Text, w.Event(), node, what, ev.To)
+		panic("the step must not run") // the world recovers, and keeps the first failure
+	}}
+}

@@ -1,0 +1,120 @@
+package simtool
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// bugVariable names the bug that child processes have in the run of buggySeed, at its first Produce request.
+const (
+	bugVariable = "TEST_SIM_BUG"
+	buggySeed   = 2
+)
+
+func TestMain(m *testing.M) {
+	if slices.Equal(os.Args[1:], newRunner().pool.Args) {
+		panic(serveJobs(world.Hooks{OnEvent: triggerBug}))
+	}
+	os.Exit(m.Run())
+}
+
+func triggerBug(w *world.World, node int, ev *event.Event) {
+	if _, ok := ev.Body.(*event.Produce); !ok || w.Plan().Header.Seed != buggySeed {
+		return
+	}
+	switch os.Getenv(bugVariable) {
+	case "recursion":
+		triggerBug(w, node, ev)
+	case "loop":
+		for w != nil {
+		}
+	case "prediction":
+		w.Fail(property.BytesRead, "a read was larger than predicted")
+	}
+}
+
+func readResults(t *testing.T, name string) (r sweepReport) {
+	t.Helper()
+	if err := readJSON(name, &r); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestSweep_FatalBugIsOneFailedSeed(t *testing.T) {
+	for bug, c := range map[string]struct {
+		checker      property.Name
+		seeds, flags string
+		size         testsize.Size
+	}{
+		"recursion": {property.Crash, "2-3", "", testsize.CI},
+		"loop":      {property.CPULimit, "2", " --cpu-limit 1s", testsize.Nightly},
+	} {
+		t.Run(bug, func(t *testing.T) {
+			testsize.Require(t, c.size, "ends several child processes")
+			t.Chdir(t.TempDir())
+			t.Setenv(bugVariable, bug)
+			runSim(t, "sweep --profile calm --jobs 1 --shrink-for 0 --results r --junit j --seeds "+c.seeds+c.flags,
+				cli.ExitIncorrect, "failed=1")
+			r := readResults(t, "r")
+			f := r.Failures[0]
+			if f.Seed != buggySeed || f.Checker != c.checker || r.Stopped != "" ||
+				!strings.Contains(f.Text, "Produce") {
+				t.Errorf("got %+v and stopped=%q, want a violation of %s at a Produce request", f, r.Stopped, c.checker)
+			}
+			for name, want := range map[string]string{
+				"j":                           `type="` + string(c.checker),
+				f.Bundle + "/" + stacksFile:   "triggerBug",
+				f.Bundle + "/" + timelineText: "FAIL " + string(c.checker),
+				f.Bundle + "/" + manifestFile: `"runs": 2`,
+			} {
+				if text := readText(t, name); !strings.Contains(text, want) || strings.Contains(text, "shrink_error") {
+					t.Errorf("%s lacks %q, or shrinking failed:\n%s", name, want, text)
+				}
+			}
+			runSim(t, "replay --match-digest "+f.Bundle+c.flags, cli.ExitIncorrect, "digest="+f.Digest)
+		})
+	}
+}
+
+func TestSweep_PredictionFailsOnlyIfStrict(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(bugVariable, "prediction")
+	runSim(t, "sweep --profile calm --seeds 2 --results r", 0, "WARNING bytes-read in 1 seeds")
+	runSim(t, "merge r --report r.md", 0, "WARNING bytes-read in 1 seeds")
+	for _, want := range []string{"sweep passed", "sim sweep --seeds 2 --profile calm\n", "larger than predicted"} {
+		if report := readText(t, "r.md"); !strings.Contains(report, want) {
+			t.Errorf("the report lacks %q:\n%s", want, report)
+		}
+	}
+	runSim(t, "sweep --profile calm --seeds 2 --strict --shrink-for 0", cli.ExitIncorrect, "--profile calm --strict")
+	runSim(t, "replay --match-digest sim-failures/calm-2", cli.ExitIncorrect, "checker=bytes-read")
+}
+
+// A plan and its result lose nothing on their way between the processes.
+func TestRunner_AgreesWithThisProcess(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs several seeds twice")
+	via := newRunner()
+	defer via.pool.Close()
+	for seed := range uint64(3) {
+		p, err := world.Generate(seed, "mixed")
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := via.run(job{Plan: p})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want := runChecked(p, world.Options{}); got.Line() != want.Line() {
+			t.Errorf("got %s, want %s", got.Line(), want.Line())
+		}
+	}
+}
