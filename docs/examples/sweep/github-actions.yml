@@ -45,7 +45,9 @@ jobs:
           pattern: shard-*
           merge-multiple: true
           path: out
-      - run: bin/highwater sim merge out/shard-*.json --junit out/junit.xml
+      - run: bin/highwater sim merge out/shard-*.json --junit out/junit.xml --report out/report.md
+      - run: if [ -s out/report.md ]; then cat out/report.md >>"$GITHUB_STEP_SUMMARY"; fi
+        if: always()
       - uses: actions/upload-artifact@v4
         if: always()
         with:
