@@ -24,6 +24,7 @@ type activeController struct {
 	epoch          int32           // quorum epoch that this state belongs to; -1 if not the leader
 	sessions       []brokerSession // sorted by node ID
 	nextExpiry     event.Time      // earliest session expiry; 0 before the first check
+	graceEnds      event.Time      // when a link report that was ignored begins to count; set with nextExpiry
 	checkVoters    bool            // a heartbeat came from a broker whose directory is not a voter
 	previous       event.NodeID    // the previous active controller, if known
 	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
@@ -40,7 +41,7 @@ func (ac *activeController) nextDeadline() event.Time {
 	if ac.round.open {
 		return ac.nextExpiry
 	}
-	return min(ac.nextExpiry, ac.rebalancer.next)
+	return min(ac.nextExpiry, ac.graceEnds, ac.rebalancer.next)
 }
 
 // request is a request queued at the active controller.

@@ -97,15 +97,22 @@ func (mm *metadataManager) recentlyDemoted() (nodes []event.NodeID) {
 func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) {
 	active := func(n event.NodeID) bool {
 		b := im.Broker(n)
-		return b != nil && !isInactive(b) && mm.now >= mm.active.session(n, mm.now).linksCountFrom
+		return b != nil && !isInactive(b)
 	}
+	countsFrom := func(n event.NodeID) event.Time { return mm.active.session(n, mm.now).linksCountFrom }
+	mm.active.graceEnds = event.Never
 	for b := range im.Brokers() {
 		unreachable := mm.active.session(b.Node, mm.now).unreachable
 		if b.Node == mm.node {
 			unreachable = mm.suspects.unreachable()
 		}
 		for _, to := range unreachable {
-			if to != b.Node && active(b.Node) && active(to) {
+			if to == b.Node || !active(b.Node) || !active(to) {
+				continue
+			}
+			if from := max(countsFrom(b.Node), countsFrom(to)); mm.now < from {
+				mm.active.graceEnds = min(mm.active.graceEnds, from)
+			} else {
 				links = append(links, event.Link{From: b.Node, To: to})
 			}
 		}

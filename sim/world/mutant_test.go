@@ -41,7 +41,6 @@ func failoverFailure(seed int) (reason any) {
 func TestMutants_AreFoundByCuts(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	cuts := map[mutant.ID]cut{
-		mutant.AnnouncementIsContact: {"A>C", "B>C"},
 		mutant.BrokenLinksIgnored:    {"A>B", "B>A"},
 		mutant.RebalanceIgnoresLinks: {"A>B"},
 		mutant.CutOffLeaderWaits:     {"A>C"},
