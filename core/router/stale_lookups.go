@@ -10,7 +10,7 @@ import (
 // therefore closes the connection at the lookup number maxStaleLookups. It responds to the earlier ones, because
 // without a controller every broker is stale, and the known leaders still serve.
 const (
-	maxStaleLookups = 4
+	maxStaleLookups = 3
 	lookupGap       = 5 * event.Second // a longer time between two lookups restarts the count
 )
 

@@ -89,6 +89,9 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 			if p.fetcher.unflushed == 0 && p.log.Settled() { // otherwise the next fetch already waits for a flush
 				p.retryAt = s.now + fetchBackoff/4
 			}
+			if s.store.StalledSince() <= s.now-event.Second { // a hung disk: each attempt downloads the batches again
+				p.retryAt = s.now + fetchMaxWait
+			}
 			if a == store.NoSpace {
 				return nil
 			}

@@ -63,7 +63,7 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			r.Code = rejection.Code
 		} else if s.store.Full() {
 			r.Code = event.CodeKafkaStorageError
-		} else if s.store.UnflushedSince() <= s.now-stalledFlush {
+		} else if s.store.StalledSince() <= s.now-stalledFlush {
 			r.Code = event.CodeRequestTimedOut
 		}
 	} else if w.ofReplica && w.items[i].Timestamp == event.TimestampTierStatus {

@@ -73,14 +73,6 @@ func (lw *logWriter) stampInFlight() {
 	}
 }
 
-// UnflushedSince returns the time of the oldest append that is not durable yet, or event.Never if there is none.
-func (s *Store) UnflushedSince() event.Time {
-	if len(s.writer.inFlight) == 0 {
-		return event.Never
-	}
-	return s.writer.inFlight[0].at
-}
-
 // TakeFlushed returns the partitions whose flushed offset or log start offset has advanced since the last call. The
 // slice is valid until the next call.
 func (s *Store) TakeFlushed() []*Partition {

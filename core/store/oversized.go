@@ -41,6 +41,7 @@ func (s *Store) PrepareAppend(now event.Time, p *Partition, size int, maxTimesta
 	case s.Full():
 		return NoSpace
 	case s.AppendCapacity() < int64(s.JournalBytes(size)):
+		s.noteRefusal(now)
 		return AwaitJournal
 	case int64(size) <= s.MaxBatch():
 		return Admitted

@@ -27,6 +27,7 @@ type Store struct {
 	scrub    scrubber
 	patcher  patcher
 	rewriter Rewriter
+	refused  appendRefusal
 	recovery *recovery // nil before Open and once recovery has ended
 }
 
@@ -160,6 +161,7 @@ func (s *Store) advance(out *event.Buf) {
 	if s.state == Refused || s.state == Failed || s.state == Stopped {
 		return
 	}
+	defer s.expireRefusal()
 	s.reader.resumeQueued(out)
 	defer s.indexes.cache.evict(out)
 	defer s.reader.cache.evict(out)

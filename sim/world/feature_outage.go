@@ -328,17 +328,24 @@ func (f *outageFeature) extendPause(w *World) {
 	}
 }
 
-// stallBound returns how long an operation or a failover may take.
-func (w *World) stallBound() event.Time { return promisedStall + stallRoundTrips*w.peerRoundTrip() }
+// bound returns how long an operation or a failover may take. The promise is for one broken broker. Each further one
+// can mislead a client three times, before it closes the connection.
+func (f *outageFeature) bound(w *World) event.Time {
+	further := event.Time(len(f.broken) - 1)
+	if w.plan.Header.Outage.Kind == fault.OutageLink {
+		further = 0
+	}
+	return promisedStall + stallRoundTrips*w.peerRoundTrip() + further*3*workload.CanaryTimeout
+}
 
 func (f *outageFeature) fail(w *World, what string) {
 	w.Failf(property.BoundedStall, "after %v of an outage (%s) of brokers %v, which leaves a working majority, %s",
-		time.Duration(w.stallBound()).Round(time.Millisecond), w.plan.Header.Outage.Kind, f.broken, what)
+		time.Duration(f.bound(w)).Round(time.Millisecond), w.plan.Header.Outage.Kind, f.broken, what)
 }
 
 // checkProgress fails the run if an operation takes too long.
 func (f *outageFeature) checkProgress(w *World) {
-	overdue := w.now - w.stallBound()
+	overdue := w.now - f.bound(w)
 	for _, k := range f.canaries {
 		if max(k.Since, f.begins) < overdue {
 			f.fail(w, fmt.Sprintf("the %s of client %d, which needs %s-%d, has not finished: %s", k.Op, k.client,
@@ -388,7 +395,7 @@ func (f *outageFeature) checkLeaders(w *World) {
 			return ok && held.Replica.Role() == replica.Leader && !slices.Contains(f.broken, n.id)
 		})
 	})
-	if len(f.unserved) > 0 && w.now > f.begins+w.stallBound() {
+	if len(f.unserved) > 0 && w.now > f.begins+f.bound(w) {
 		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0]))
 	}
 }
