@@ -32,6 +32,9 @@ func New(cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
+	if cfg.OffsetsRetentionMs > 0 {
+		groups.RetentionMs = cfg.OffsetsRetentionMs
+	}
 	b := &Broker{manager: newMetadataManager(&cfg, settings), policy: acl.NewPolicy(settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}

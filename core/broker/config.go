@@ -93,6 +93,8 @@ type Config struct {
 	AbortedIndex       int
 	ProducerPageBytes  int64
 	FirstProducerEpoch int16
+	// OffsetsRetentionMs overrides offsets.retention.minutes, whose minimum no simulated run reaches. Zero does not.
+	OffsetsRetentionMs int64
 	// NewCodec returns a shard's codec for log compaction. If it is nil, logs with compressed batches are not
 	// compacted.
 	NewCodec func() compact.Codec

@@ -3,10 +3,12 @@ package broker
 import (
 	"iter"
 
+	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -56,6 +58,13 @@ func (b *Broker) Replica(tp event.TP) (held shard.ReplicaView, ok bool) {
 
 // Shard returns worker i's shard. Call it on that worker's thread, and do not modify the shard.
 func (b *Broker) Shard(i int) *shard.Shard { return b.workers[i].shard }
+
+// Coordinators returns worker i's runtimes for groups and for transactions, and its share manager. Call it on that
+// worker's thread, and do not modify them.
+func (b *Broker) Coordinators(i int) (groups, txns *coordinator.Runtime, shares *share.Manager) {
+	w := b.workers[i]
+	return w.groups, w.txns, w.shares
+}
 
 // Quorum returns the metadata log, which is nil early in startup, and its store. Call it on worker 0's thread, and do
 // not modify them.

@@ -20,6 +20,8 @@ type Partition struct {
 	state   State
 	charges charges // of state
 
+	operations int64 // see Progress
+
 	calls     map[uint64]*Call // not yet responded to
 	deadlines timer.Heap
 	callbacks map[uint64]func()

@@ -118,6 +118,7 @@ func (p *Partition) countRecord() {
 // endOperation follows each call, timer and response that a State has handled. A batch is normally sealed here, so
 // that the records of one operation stay in one batch.
 func (p *Partition) endOperation() {
+	p.operations++
 	p.charges.actor = ""
 	if p.open.Size() >= p.batchTarget() {
 		p.seal()

@@ -13,13 +13,14 @@ import (
 
 // Config holds the broker's group settings. metadata.CoordinatorConfigs describes them.
 type Config struct {
+	RetentionMs int64 // of committed offsets
+
 	policy *acl.Policy // nil if ACLs are not enforced
 
 	initialDelay               event.Time
 	minSessionMs, maxSessionMs int32
 	maxClassicSize, maxGroups  int
 	maxMetadata                int
-	retentionMs                int64
 	retentionCheck             event.Time
 
 	// KIP-848 groups.
@@ -59,7 +60,7 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		maxClassicSize: int(s.Int32(metadata.GroupMaxSize)),
 		maxGroups:      int(s.Int32(metadata.MaxGroupsConfig)),
 		maxMetadata:    min(int(s.Int32(metadata.OffsetMetadataMaxBytes)), math.MaxInt16),
-		retentionMs:    s.Int64(metadata.OffsetsRetention) * 60_000,
+		RetentionMs:    s.Int64(metadata.OffsetsRetention) * 60_000,
 		retentionCheck: millis(s.Int32(metadata.OffsetsRetentionCheck)),
 
 		consumerSessionMs:    s.Int32(defaultPrefix + metadata.GroupSessionTimeout),

@@ -82,7 +82,7 @@ func (g *group) expire() (examined int) {
 			return g.runtime.Wall() >= o.attrs.expiresAt
 		}
 		idleMs := g.runtime.Wall() - max(o.committedAt, emptySince)
-		return idleMs >= g.coordinator.cfg.retentionMs
+		return idleMs >= g.coordinator.cfg.RetentionMs
 	})
 
 	if !g.hasOffsets() && g.membership.empty() && !joining {

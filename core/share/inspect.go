@@ -1,0 +1,61 @@
+package share
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// View is a copy of the state of a group in a partition, for the simulator's checkers.
+type View struct {
+	Group string
+	TP    event.TP
+	Token int64      // identifies the load
+	Start int64      // all lower offsets are finished
+	Spans []SpanView // from Start; the last ends at math.MaxInt64
+}
+
+// SpanView is a run of offsets with one status. It starts where its predecessor ends.
+type SpanView struct {
+	End        int64 // exclusive
+	State      OffsetState
+	Deliveries int    // including the current one; 0 if finished
+	Holder     string // the member that has acquired the offsets and has been sent them, or ""
+}
+
+// OffsetState is the progress of an offset.
+type OffsetState string
+
+// The states of an offset. Rejected and Exhausted offsets await their dead letters.
+const (
+	Available OffsetState = "available"
+	Acquired  OffsetState = "acquired"
+	Finished  OffsetState = "finished"
+	Rejected  OffsetState = "rejected"
+	Exhausted OffsetState = "exhausted"
+)
+
+// Views returns the state of every loaded partition.
+func (m *Manager) Views() (views []View) {
+	names := [...]OffsetState{
+		available: Available, acquired: Acquired, finished: Finished, rejected: Rejected, exhausted: Exhausted,
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
+		for _, p := range m.groups[name].sortedPartitions() {
+			if !p.loaded() {
+				continue
+			}
+			v := View{Group: name, TP: p.tp, Token: p.token, Start: p.window.start}
+			v.Spans = make([]SpanView, len(p.window.spans))
+			for i, s := range p.window.spans {
+				v.Spans[i] = SpanView{End: s.end, State: names[s.state], Deliveries: int(s.deliveries)}
+				if s.lock != nil && s.lock.delivered() {
+					v.Spans[i].Holder = s.lock.session.member
+				}
+			}
+			views = append(views, v)
+		}
+	}
+	return views
+}
