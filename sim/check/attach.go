@@ -221,6 +221,11 @@ func attachHistory(r *run) world.Hooks {
 // checkClients checks the history of the plain producers, consumers and admins, without the operations that lost disks
 // or leader changes excuse.
 func (r *run) checkClients(w *world.World, result *world.Result) violation {
+	if h := &r.plan.Header; h.Transactions != nil {
+		all := result.History
+		defer func() { result.History = all }()
+		result.History = withoutTransactions(h, all)
+	}
 	r.compaction.fillGaps(result.History)
 	outcomes := partitionOutcomes{
 		leaderChanged: r.replicas.convergence.leaderChanges(r.plan), compacted: r.compaction.byID,

@@ -28,8 +28,7 @@ var checkers = []struct {
 	{always, attachCompaction},
 	// A copy of one disk has neither peers nor an object store to recover with.
 	{func(h *fault.Header) bool { return h.NodeCount() == 1 && h.Tier == nil }, attachRecovery},
-	// Transactional clients replace the plain producers and consumers, and record another kind of history.
-	{func(h *fault.Header) bool { return h.Transactions == nil }, attachHistory},
+	{(*fault.Header).HasPlainTopic, attachHistory},
 	{func(h *fault.Header) bool { return h.Transactions != nil }, attachTransactions},
 	{always, attachJournal},
 	{always, func(r *run) world.Hooks { return reference.New(r.plan).Hooks() }},

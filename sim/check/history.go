@@ -25,6 +25,16 @@ func (k partitionKey) compare(other partitionKey) int {
 	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.partition, other.partition))
 }
 
+// withoutTransactions returns ops without the reads and writes of the topics that transactional clients use.
+func withoutTransactions(h *fault.Header, ops []*history.Op) []*history.Op {
+	return slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
+		if op.Kind == history.DeleteRecords {
+			return slices.ContainsFunc(h.Topics[:h.TxnTopics()], func(t fault.Topic) bool { return t.Name == op.Topic })
+		}
+		return op.Kind == history.Transaction || op.Kind == history.ReadCommitted
+	})
+}
+
 // checkHistory checks what the clients of a finished run observed. r must not contain operations on lost partitions.
 //
 // If the plan's label allows unrepairable damage, data loss is excused only where a fault caused damage and the
@@ -152,7 +162,7 @@ func checkFinalReads(p *fault.Plan, r *world.Result, damaged map[partitionKey]bo
 			read[at] = true
 		}
 	}
-	for _, t := range p.Header.Topics {
+	for _, t := range p.Header.Topics[p.Header.TxnTopics():] {
 		for n := range max(t.Partitions, grown[t.Name]) {
 			at := partitionKey{t.Name, n}
 			if !t.ToDelete && !read[at] && !damaged[at] {

@@ -33,7 +33,7 @@ func (g *generator) addChurn() {
 	}
 }
 
-// keepJournal makes checkpoints rare, so that recovery has to replay the frames that addJournalDamage hits.
+// keepJournal makes checkpoints rare, so that recovery has to replay many frames.
 func (k *Store) keepJournal() {
 	k.ChunkSize, k.MaxChunks, k.CheckpointAt, k.CheckpointAge = 256<<10, 6, 50, 2*event.Second
 }

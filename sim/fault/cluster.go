@@ -1,10 +1,14 @@
 package fault
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // drawCluster picks the number of brokers, their network and their clock skews, and adapts h to a cluster.
 func drawCluster(h *Header, p *Profile, s *Seq) {
-	h.Nodes = Pick(s, 1, 2, 3, 3, 3, 4, 5, 5, 7)
+	h.Nodes = cmp.Or(p.Nodes, Pick(s, 1, 2, 3, 3, 3, 4, 5, 5, 7))
 	if p.BadDisk || p.LogDirs {
 		h.Nodes = max(3, h.Nodes)
 	}

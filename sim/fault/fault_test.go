@@ -3,7 +3,6 @@ package fault
 import (
 	"bytes"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -127,16 +126,19 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-func TestMixed_SelectsEveryWorkload(t *testing.T) {
-	seen := map[string]bool{}
-	for seed := range uint64(5000) {
+func TestMixed_EnablesEveryFamily(t *testing.T) {
+	runs := map[Family]int{}
+	for seed := range uint64(1000) {
 		p, _ := ProfileOf(seed, Mixed)
-		seen[p.Name] = true
+		for _, f := range families {
+			if p.Enabled(seed, f.family) {
+				runs[f.family]++
+			}
+		}
 	}
-	covered := []string{Mixed, AnySingle, AnyCluster, "disk-full", "stale-restore"} // "all-faults" covers the last two
-	for _, name := range Profiles() {
-		if !seen[name] && !slices.Contains(covered, name) {
-			t.Errorf("%s never selects the profile %s", Mixed, name)
+	for _, f := range families {
+		if runs[f.family] < 10 {
+			t.Errorf("family %s is enabled for %d of 1000 seeds, want at least 10", f.family, runs[f.family])
 		}
 	}
 }

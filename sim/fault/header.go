@@ -26,7 +26,11 @@ func NewHeader(seed uint64, p Profile) Header {
 	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
 		h.Store.Writing = direct.Between(1, h.Store.InFlight)
 	}
-	for _, name := range []string{"alpha", "beta", "gamma"}[:s.Between(1, 3)] {
+	minTopics := 1
+	if p.Transactions && p.Plain || p.Compacted && p.Tiered { // each needs a topic of its own
+		minTopics = 2
+	}
+	for _, name := range []string{"alpha", "beta", "gamma"}[:s.Between(minTopics, 3)] {
 		h.Topics = append(h.Topics, Topic{
 			Name: name, Partitions: int32(s.Between(1, 3)), Segment: Pick(s, 4096, 8192, 16384, 65536, 1<<20),
 		})
@@ -68,15 +72,20 @@ func NewHeader(seed uint64, p Profile) Header {
 		drawRacks(&h, NewRand(seed, StreamRacks, 0).Seq())
 	}
 	if p.LogDirs {
-		drawLogDirs(&h, &p, NewRand(seed, StreamDiskLoss, 1).Seq())
+		drawLogDirs(&h, NewRand(seed, StreamDiskLoss, 1).Seq())
 	}
+	h.Upgrade = p.Upgrade
+	if p.Upgrade && (p.Share || p.Tiered || p.Policies || p.Enabled(seed, StaleLeader)) { // these need the new level
+		h.UpgradeBy = event.Time(NewRand(seed, StreamRolling, 1).Seq().Between(500, 3000)) * event.Millisecond
+	}
+	h.NoFinalRestart = p.NoFinalRestart
 	if p.BadDisk {
 		drawBadDisk(&h, NewRand(seed, StreamBadDisk, 0).Seq())
 	}
 	if p.Enabled(seed, ReplicaDamage) && p.Replicated {
 		h.Store.ScrubPeriod = event.Second // only the scrubber finds damage in unread data
 	}
-	if p.Enabled(seed, JournalDamage) {
+	if p.LargeJournal || p.Enabled(seed, JournalDamage) {
 		h.Store.keepJournal()
 	}
 	if p.Enabled(seed, Boundary) {
@@ -84,16 +93,16 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	drawProducerExpiry(&h, NewRand(seed, StreamRetention, 1).Seq())
 	if p.Transactions {
-		drawTransactions(&h, NewRand(seed, StreamKnobs, 40).Seq())
-	}
-	if p.Tiered {
-		h.Topics[0].Compacted = nil // a compacted topic cannot be tiered
+		drawTransactions(&h, p.Plain, NewRand(seed, StreamKnobs, 40).Seq())
 	}
 	if p.Enabled(seed, StaleLeader) {
 		allowStaleLeader(&h)
 	}
 	if p.Compacted {
 		drawCompaction(&h, NewRand(seed, StreamKnobs, 35).Seq())
+	}
+	if p.Compacted && p.Tiered { // a compacted topic cannot be tiered
+		h.Topics[NewRand(seed, StreamKnobs, 133).Below(0, 2)].Compacted = nil
 	}
 	if p.Groups { // last, because other features change partition counts
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0

@@ -11,8 +11,8 @@ const (
 )
 
 // drawLogDirs gives each broker several shards, on separate disks.
-func drawLogDirs(h *Header, p *Profile, s *Seq) {
-	h.LogDirs, h.Upgrade, h.Shards, h.VoterChanges = true, p.Name == Upgrade, Pick(s, 2, 2, 3), false
+func drawLogDirs(h *Header, s *Seq) {
+	h.LogDirs, h.Shards, h.VoterChanges = true, Pick(s, 2, 2, 3), false
 }
 
 // addDiskLosses makes single disks fail, and has the next boot find one missing or replaced.

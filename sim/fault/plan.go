@@ -58,6 +58,10 @@ type Header struct {
 	LogDirs bool `json:"log_dirs,omitempty"`
 	// Upgrade makes the brokers start as a release of feature level 1. Each restart may upgrade or roll back.
 	Upgrade bool `json:"upgrade,omitempty"`
+	// UpgradeBy, if not zero, is the simulated time at which an operator completes that upgrade and finalizes it.
+	UpgradeBy event.Time `json:"upgrade_by_ns,omitempty"`
+	// NoFinalRestart leaves out the clean stop and power cycle before the final reads.
+	NoFinalRestart bool `json:"no_final_restart,omitempty"`
 	// BadDisk, if not nil, is a node whose disk may suffer any damage. The cluster must still lose no data.
 	BadDisk *int `json:"bad_disk,omitempty"`
 	// ProducerExpiryMs is producer.id.expiration.ms. Zero keeps the default, which no run reaches.
@@ -76,7 +80,7 @@ type Header struct {
 	Share *ShareLimits `json:"share,omitempty"`
 	// ACLs makes the brokers enforce ACLs.
 	ACLs bool `json:"acls,omitempty"`
-	// Transactions is set if the clients are transactional.
+	// Transactions is set if the run has transactional clients.
 	Transactions *TxnLimits `json:"transactions,omitempty"`
 	// LeaderRate and FollowerRate are the brokers' replication throttles in bytes per second; 0 for none.
 	LeaderRate   int64 `json:"leader_rate,omitempty"`

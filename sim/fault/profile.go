@@ -12,10 +12,16 @@ type Profile struct {
 	Weight     int // relative frequency under AnySingle or AnyCluster; 0 for never
 	Families   []Chance
 	Cluster    bool // several brokers in most runs
+	Nodes      int  // with Cluster: how many; 0 to draw that
 	Replicated bool // with Cluster: topics are replicated
+	Upgrade    bool // with Replicated: the brokers start as an older release
 	LogDirs    bool // with Replicated: each store has its own disk
 	BadDisk    bool // with Replicated: all damage hits one disk and no data may be lost
 	Features
+	Plain bool // with Transactions: plain producers and consumers run too, on topics of their own
+	// LargeJournal leaves out the tiny journals and frequent checkpoints, which test the store but slow down the run.
+	LargeJournal   bool
+	NoFinalRestart bool // see Header
 
 	was     string // an earlier name, which is still accepted
 	summary string // one line of help
@@ -31,7 +37,7 @@ type base uint8
 
 const (
 	ownFaults         base = iota // none: the profile lists its own topology and families
-	anyOfMix                      // see mix
+	anyOfMix                      // see drawMixed
 	singleBroker                  // by weight, the profiles without Cluster
 	anyCluster                    // by weight, those with Cluster
 	replicatedCluster             // by weight, those with Replicated
@@ -42,7 +48,7 @@ type Features struct {
 	Policies     bool // topics use codecs, oversized batches, throttles or unclean elections
 	Compacted    bool // most topics are compacted
 	Groups       bool // clients include group members
-	Transactions bool // transactional clients replace the producers and consumers
+	Transactions bool // clients include transactional ones
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
 }
@@ -79,7 +85,7 @@ const (
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
 // state is lost too. The order of those with a weight decides which one a seed selects.
 var profiles = []Profile{
-	{Name: Mixed, summary: "any topology and workload, chosen by the seed", base: anyOfMix},
+	{Name: Mixed, summary: "any topology, workloads, features and faults, each drawn separately", base: anyOfMix},
 	{
 		Name: AnySingle, was: "drawn", summary: "a single-broker fault profile, chosen by the seed",
 		base: singleBroker,
@@ -200,7 +206,7 @@ var profiles = []Profile{
 	},
 	{
 		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
-		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+		Cluster: true, Replicated: true, LogDirs: true, Upgrade: true, Families: []Chance{
 			{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},
 		},
 	},
@@ -246,11 +252,11 @@ var profiles = []Profile{
 	},
 	{
 		Name: Transactions, summary: "one broker, exactly-once processing",
-		base: singleBroker, Features: Features{Transactions: true},
+		base: singleBroker, Features: Features{Transactions: true}, vary: varyTransactions,
 	},
 	{
 		Name: TransactionsCluster, summary: "a cluster, exactly-once processing",
-		base: replicatedCluster, Features: Features{Transactions: true},
+		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyTransactions,
 	},
 	{
 		Name: Share, summary: "one broker, a share group with a dead-letter topic",
@@ -270,39 +276,13 @@ var profiles = []Profile{
 	},
 	{
 		Name: GroupsTransactions, summary: "a cluster, consumer groups, and transactions with and without a group",
-		base: replicatedCluster, Features: Features{Groups: true, Transactions: true},
+		base: replicatedCluster, Features: Features{Groups: true, Transactions: true}, vary: varyTransactions,
 	},
 	{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
 	},
 	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
-}
-
-// mix lists the profiles that Mixed selects from. A name that is repeated is selected more often.
-var mix = []string{
-	Disks, Upgrade,
-	Policies, PoliciesCluster,
-	AnySingle, AnySingle, AnySingle, AnyCluster, AnyCluster, AnyCluster, AnyCluster,
-	Compaction, CompactionCluster, Groups, GroupsCluster, Transactions, TransactionsCluster,
-	Share, ShareCluster, Tier, TierCluster,
-}
-
-// The shares of seeds for which Mixed selects a profile whose runs are several times as long as others.
-const (
-	mirrorOneIn   = 64
-	combinedOneIn = 24 // GroupsTransactions or GroupsShare
-)
-
-func drawFromMix(seed uint64) string {
-	r := NewRand(seed, StreamProfile, 26)
-	if r.Below(1, mirrorOneIn) == 0 {
-		return Mirror
-	}
-	if r.Below(2, combinedOneIn) == 0 {
-		return []string{GroupsTransactions, GroupsShare}[r.Below(3, 2)]
-	}
-	return mix[r.Below(0, len(mix))]
 }
 
 // Profiles returns the profile names, the default first.
@@ -339,7 +319,7 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	case ownFaults:
 		return *row, true
 	case anyOfMix:
-		return ProfileOf(seed, drawFromMix(seed))
+		return drawMixed(seed), true
 	case singleBroker:
 		p = drawProfile(seed, false)
 	case anyCluster:

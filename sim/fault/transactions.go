@@ -20,26 +20,62 @@ type TxnLimits struct {
 	FirstEpoch   int16 `json:"first_epoch,omitempty"`   // of a new transactional ID
 	// DelayOneIn is the share of markers and verifications between brokers that the network delays.
 	DelayOneIn int `json:"delay_one_in,omitempty"`
+	// PlainTopics is the number of topics, counted from the last, that plain producers and consumers use. The
+	// transactional clients use the others.
+	PlainTopics int `json:"plain_topics,omitempty"`
+}
+
+// TxnTopics returns the number of topics, counted from the first, that transactional clients use.
+func (h *Header) TxnTopics() int {
+	if h.Transactions == nil {
+		return 0
+	}
+	return len(h.Topics) - h.Transactions.PlainTopics
+}
+
+// HasPlainTopic reports whether the run has a topic for plain producers and consumers.
+func (h *Header) HasPlainTopic() bool { return h.Transactions == nil || h.Transactions.PlainTopics > 0 }
+
+// TopicsOf returns the indexes [from, to) of the topics that a client with the given role may use.
+func (h *Header) TopicsOf(role string) (from, to int) {
+	switch role {
+	case Producer, Consumer:
+		return h.TxnTopics(), len(h.Topics)
+	case Transactor, Processor:
+		return 0, h.TxnTopics()
+	}
+	return 0, len(h.Topics)
+}
+
+// varyTransactions compacts the topics in half of all runs.
+func varyTransactions(p *Profile, seed uint64) {
+	p.Compacted = NewRand(seed, StreamProfile, 40).Below(0, 2) == 0
 }
 
 // drawTransactions gives h four transactional clients and two readers. Two of the four share a transactional ID, so
-// each keeps turning the other into a zombie.
-func drawTransactions(h *Header, s *Seq) {
+// each keeps turning the other into a zombie. With plain, the producers and consumers stay and keep the last topics.
+func drawTransactions(h *Header, plain bool, s *Seq) {
 	h.Transactions = &TxnLimits{
 		AbortedIndex: Pick(s, 0, 1, 2, 4), PageBytes: Pick[int64](s, 0, 256),
 		FirstEpoch: Pick(s, 0, int16(math.MaxInt16-s.Between(1, 12))), DelayOneIn: Pick(s, 0, 2, 4),
 	}
-	h.Topics = slices.DeleteFunc(h.Topics, func(t Topic) bool { return t.ToDelete })
-	for i := range h.Topics {
+	own := len(h.Topics)
+	if h.Topics[own-1].ToDelete {
+		own--
+	}
+	if plain {
+		own--
+		h.Transactions.PlainTopics = len(h.Topics) - own
+	} else {
+		h.Topics = h.Topics[:own]
+		h.Clients = slices.DeleteFunc(h.Clients, func(c Client) bool { return c.Role != Admin })[:1]
+	}
+	for i := range own {
 		t := &h.Topics[i]
 		t.Partitions, t.GrowsTo, t.Segment = min(t.Partitions, 2), 0, min(t.Segment, 8192)
 	}
-	h.Cleaner = (&Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
-	if s.OneIn(2) {
-		drawCompaction(h, s)
-	}
+	h.Cleaner = &Cleaner{BackoffMs: 200, MapBytes: 4 << 10}
 	admin := h.Clients[slices.IndexFunc(h.Clients, func(c Client) bool { return c.Role == Admin })]
-	h.Clients = []Client{admin}
 	for _, id := range []string{"a", "b", "shared", "shared", "", ""} {
 		c := Client{
 			Role: Transactor, Group: id, TxnVersion: s.Between(1, 2), Timeout: drawTimeout(s), Backoff: admin.Backoff,

@@ -97,6 +97,9 @@ func (h *Header) validate(clientRoles []string) error {
 	if h.NodeCount() > 1 {
 		err = within("between.room", 1, maxBytes, h.PeerNet.Buffer)
 	}
+	if h.Transactions != nil {
+		err = cmp.Or(err, within("transactions.plain_topics", 0, len(h.Topics)-1, h.Transactions.PlainTopics))
+	}
 	if h.BadDisk != nil {
 		err = cmp.Or(err, within("bad_disk", 0, h.NodeCount()-1, *h.BadDisk))
 	}
@@ -124,13 +127,14 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 	if err := within("client", 0, len(h.Clients)-1, op.Client); err != nil {
 		return err
 	}
-	role, firstTopic := h.Clients[op.Client].Role, 0
+	role := h.Clients[op.Client].Role
+	firstTopic, endTopic := h.TopicsOf(role)
 	if strings.HasSuffix(op.Do, "-config") || op.Key != "" {
 		firstTopic = -1
 	}
 	return cmp.Or(
 		oneOf(role+" operation", op.Do, operations[role]),
-		within("topic", firstTopic, len(h.Topics)-1, op.Topic),
+		within("topic", firstTopic, endTopic-1, op.Topic),
 		within("partition", 0, maxPartitions, op.Partition),
 		within("wide", 0, maxPartitions, op.Extra),
 		within("acks", -1, 1, op.Acks),

@@ -28,6 +28,7 @@ type Client struct {
 	name   string
 	spec   fault.Client
 	topics []topic
+	plain  int // index of the first topic of plain producers and consumers
 	wallMs int64
 	role   role
 	ops    []fault.Op
@@ -98,7 +99,7 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 }
 
 // NewReader returns a client that reads all partitions from start to end, except those of topics that the plan
-// deletes.
+// deletes or that transactional clients use.
 func NewReader(id int, h *fault.Header) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second})
 	if h.Tier != nil { // a remote read can wait a second for cache memory, and polling would use up the run's events
@@ -111,7 +112,7 @@ func NewReader(id int, h *fault.Header) *Client {
 func newClient(id int, h *fault.Header, spec fault.Client) *Client {
 	c := &Client{
 		id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, conns: make([]conn, h.NodeCount()),
-		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(),
+		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(), plain: h.TxnTopics(),
 	}
 	if len(c.bootstrap) == 0 {
 		c.bootstrap = []int{0}

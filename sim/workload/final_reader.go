@@ -24,7 +24,9 @@ type finalReader struct {
 	described  int // config resources done: the broker default first, then the topics
 }
 
-func newFinalReader(h *fault.Header) *finalReader { return &finalReader{consumer: *newConsumer(h)} }
+func newFinalReader(h *fault.Header) *finalReader {
+	return &finalReader{consumer: *newConsumer(h), topic: h.TxnTopics()}
+}
 
 func (r *finalReader) done(c *Client) bool {
 	return r.topic == len(c.topics) && r.described > len(c.topics)

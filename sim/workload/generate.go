@@ -93,7 +93,8 @@ type generator struct {
 
 // drawOp returns an operation on a random partition.
 func (g *generator) drawOp(do string) fault.Op {
-	t := g.Below(len(g.h.Topics))
+	from, to := g.h.TopicsOf(g.h.Clients[g.client].Role)
+	t := from + g.Below(to-from)
 	return fault.Op{
 		Client: g.client, Do: do, Topic: t, Partition: int32(g.Below(int(g.h.Topics[t].MaxPartitions()))),
 		Pause: event.Time(g.Below(g.pause+1)) * event.Microsecond,

@@ -22,7 +22,7 @@ func (c *Client) partitionsOf(op *fault.Op) []partitionRef {
 		at.partition++
 		for at.partition >= c.topics[at.topic].partitionCount() || c.topics[at.topic].ToDelete ||
 			!c.topics[at.topic].known {
-			at.topic, at.partition = (at.topic+1)%len(c.topics), 0
+			at.topic, at.partition = max(c.plain, (at.topic+1)%len(c.topics)), 0
 			if at.topic == op.Topic && c.topics[at.topic].ToDelete {
 				return found
 			}

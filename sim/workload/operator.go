@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// Operations of the explorer in runs with several disks.
+// Operations of the explorer in runs with several disks or an upgrade.
 const (
 	DoFinalize        = "finalize"
 	DoDescribeLogDirs = "describe-log-dirs"
@@ -37,12 +37,49 @@ func (e *explorer) operate(op *fault.Op, t *topic) experiment {
 		one := []kmsg.DescribeLogDirsRequestTopic{{Topic: t.Name, Partitions: e.partitions(t)}}
 		return experiment{req: &kmsg.DescribeLogDirsRequest{Topics: fault.Pick(e.Seq, nil, one)}}
 	}
-	updates := []kmsg.UpdateFeaturesRequestFeatureUpdate{{
-		Feature: event.LevelFeature, MaxVersionLevel: int16(event.MaxLevel), UpgradeType: event.FeatureUpgrade,
-	}}
 	return experiment{
-		req:     &kmsg.UpdateFeaturesRequest{TimeoutMillis: 500, FeatureUpdates: updates},
+		req:     finalizeRequest(),
 		want:    codes(event.CodeNone, event.CodeInvalidUpdateVersion),
 		outcome: func(r kmsg.Response) int16 { return r.(*kmsg.UpdateFeaturesResponse).ErrorCode },
 	}
+}
+
+func finalizeRequest() *kmsg.UpdateFeaturesRequest {
+	return &kmsg.UpdateFeaturesRequest{
+		Version: 1, TimeoutMillis: 500, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
+			Feature: event.LevelFeature, MaxVersionLevel: int16(event.MaxLevel), UpgradeType: event.FeatureUpgrade,
+		}},
+	}
+}
+
+// finalizer is the role of a client that requests the newest feature level until that succeeds.
+type finalizer struct {
+	admin
+	finalized bool
+}
+
+// NewFinalizer returns a client that finalizes the newest feature level once all brokers support it.
+func NewFinalizer(id int, h *fault.Header) *Client {
+	c := newClient(id, h, memberSpec(h, ""))
+	c.role = &finalizer{}
+	return c
+}
+
+func (f *finalizer) done(*Client) bool { return f.finalized }
+
+func (f *finalizer) deadline(*Client) event.Time {
+	if f.busy {
+		return event.Never
+	}
+	return f.backoff
+}
+
+func (f *finalizer) pump(c *Client, m Moment) {
+	if f.busy || f.finalized || m.Now < f.backoff {
+		return
+	}
+	f.sendRequest(c, m, finalizeRequest(), func(_ Moment, response kmsg.Response) {
+		r := response.(*kmsg.UpdateFeaturesResponse)
+		f.finalized = r.ErrorCode == 0 && (len(r.Results) == 0 || r.Results[0].ErrorCode == 0)
+	})
 }

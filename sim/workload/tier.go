@@ -48,7 +48,7 @@ func tierConfigs(t *fault.TieredTopic) []kmsg.CreateTopicsRequestTopicConfig {
 func ProlongProduces(h *fault.Header, ops []fault.Op) {
 	s := fault.NewRand(h.Seed, fault.StreamStaleLeader, 1).Seq()
 	for i := range ops {
-		if op := &ops[i]; op.Do == DoProduce && !s.OneIn(8) {
+		if op := &ops[i]; mayWriteFirstTopic(h, op) && !s.OneIn(8) {
 			op.Topic, op.Partition, op.Pause = 0, 0, event.Time(s.Between(50, 500))*event.Millisecond
 			op.Acks = fault.Pick[int16](s, 1, 1, -1)
 		}

@@ -57,7 +57,7 @@ func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 	if !damaged {
 		x.maxAttempts = 80
 	}
-	for i, t := range h.Topics {
+	for i, t := range h.Topics[:h.TxnTopics()] {
 		for p := range t.Partitions {
 			c.ops = append(c.ops, fault.Op{Do: DoFetch, Topic: i, Partition: p})
 		}

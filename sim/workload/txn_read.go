@@ -98,7 +98,7 @@ func deliverCommitted(op *history.Op, got *kmsg.FetchResponseTopicPartition) err
 		if b.Control() || b.Transactional() && aborting[b.ProducerID()] {
 			continue
 		}
-		if err := b.WalkStored(b.Records(), func(r *record.Record) error {
+		if err := b.WalkStored(RecordsOf(b), func(r *record.Record) error {
 			if offset := b.BaseOffset() + int64(r.Index); offset >= op.Offset {
 				op.Records = append(op.Records, history.Record{Offset: offset, Value: history.ParseValue(r.Value)})
 			}

@@ -26,7 +26,7 @@ func AddVariety(p *fault.Plan) {
 	h, s := &p.Header, fault.NewRand(p.Header.Seed, fault.StreamVariety, 0).Seq()
 	for i := range h.Clients {
 		c := &h.Clients[i]
-		c.AnyVersion = s.OneIn(2)
+		c.AnyVersion = c.Role != fault.Transactor && s.OneIn(2) // its versions select its protocol
 		if c.Idempotent && s.OneIn(2) {
 			c.FirstSequence = int32(math.MaxInt32 - s.LogBetween(1, 64) + 1)
 		}
@@ -66,7 +66,7 @@ func AddVariety(p *fault.Plan) {
 func SpreadProduces(h *fault.Header, ops []fault.Op) {
 	s := fault.NewRand(h.Seed, fault.StreamChurn, 1).Seq()
 	for i := range ops {
-		if op := &ops[i]; op.Do == DoProduce && !s.OneIn(8) {
+		if op := &ops[i]; mayWriteFirstTopic(h, op) && !s.OneIn(8) {
 			op.Topic, op.Partition, op.Pause = 0, 0, event.Time(s.LogBetween(4, 256))*event.Millisecond
 			op.Acks = fault.Pick[int16](s, 1, 1, -1)
 		}
@@ -78,10 +78,16 @@ func SpreadProduces(h *fault.Header, ops []fault.Op) {
 func FocusProduces(h *fault.Header, ops []fault.Op) {
 	s := fault.NewRand(h.Seed, fault.StreamReplicaCut, 1).Seq()
 	for i := range ops {
-		if op := &ops[i]; op.Do == DoProduce && s.OneIn(2) {
+		if op := &ops[i]; mayWriteFirstTopic(h, op) && s.OneIn(2) {
 			op.Topic, op.Partition, op.Acks = 0, 0, 1
 		}
 	}
+}
+
+// mayWriteFirstTopic reports whether op is a DoProduce of a client that uses the first topic.
+func mayWriteFirstTopic(h *fault.Header, op *fault.Op) bool {
+	first, _ := h.TopicsOf(h.Clients[op.Client].Role)
+	return op.Do == DoProduce && first == 0
 }
 
 // choices returns the random choices that a variant stands for.

@@ -23,7 +23,7 @@ func (*transactionFeature) configure(c *brokerSetup) {
 	c.FirstProducerEpoch = limits.FirstEpoch
 }
 
-// startFinalClients adds a client that reads every log with read_committed, in place of the plain reader.
+// startFinalClients adds a client that reads the logs of the transactional clients with read_committed.
 func (*transactionFeature) startFinalClients(w *World) {
 	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, w.MayHaveLostData()))
 }

@@ -32,7 +32,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
-	if p.Enabled(seed, fault.Boundary) && !p.Transactions {
+	if p.Enabled(seed, fault.Boundary) {
 		workload.ApplyBoundaries(&plan.Header, plan.Ops)
 	}
 	if p.Policies {
@@ -53,10 +53,8 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Enabled(seed, fault.ReplicaCut) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
-	if !p.Transactions {
-		workload.AddVariety(plan)
-	}
-	if p.LogDirs {
+	workload.AddVariety(plan)
+	if p.LogDirs || p.Upgrade {
 		workload.AddOperator(plan)
 	}
 	addCoordinatedClients(plan, p.Features)
@@ -71,7 +69,8 @@ func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
 	aimAt := func(members []int) { targets = append(targets, func() { plan.AimAtGroups(members) }) }
 	if f.Share {
 		aimAt(workload.AddShareConsumers(plan))
-	} else if f.Transactions {
+	}
+	if f.Transactions {
 		targets = append(targets, plan.AimAtTransactions)
 	}
 	if f.Groups {

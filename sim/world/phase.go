@@ -49,6 +49,10 @@ func (w *World) advancePhase() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}
+			if w.plan.Header.NoFinalRestart {
+				w.enterReadPhase()
+				break
+			}
 			w.enterPhase(phaseStop)
 			for _, n := range w.nodes {
 				n.pushAll(event.Event{Kind: event.KindStop})
@@ -160,7 +164,7 @@ func (w *World) startFinalClients() {
 	if w.IsExternal() {
 		return
 	}
-	if h := &w.plan.Header; h.Transactions == nil {
+	if h := &w.plan.Header; h.HasPlainTopic() {
 		w.startClient(workload.NewReader(len(w.clients), h))
 	}
 	for _, f := range w.features {

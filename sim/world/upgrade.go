@@ -4,12 +4,50 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 )
+
+// upgradeFeature completes an upgrade at fault.Header.UpgradeBy, for the features that need the new level.
+type upgradeFeature struct {
+	featureDefaults
+	lastOld []int // by node: the last incarnation that may run the older release; nil before UpgradeBy
+}
+
+func (*upgradeFeature) configure(*brokerSetup) {}
+
+func (f *upgradeFeature) hasUpgraded(n *node) bool {
+	return f.lastOld != nil && n.incarnation > f.lastOld[n.id]
+}
+
+// afterEvent restarts the brokers of the older release one at a time, while a client tries to finalize the new level.
+func (f *upgradeFeature) afterEvent(w *World) {
+	if w.now < w.plan.Header.UpgradeBy || w.phase > phaseHeal {
+		return
+	}
+	if f.lastOld == nil {
+		for _, n := range w.nodes {
+			f.lastOld = append(f.lastOld, n.incarnation)
+		}
+		w.startClient(workload.NewFinalizer(len(w.clients), &w.plan.Header))
+	}
+	for _, n := range w.nodes {
+		if w.Release(n.id) < event.MaxLevel {
+			if n.up && n.ready {
+				n.requestStop(&fault.Fault{For: 50 * event.Millisecond})
+			}
+			return
+		}
+	}
+}
 
 // Release returns the newest feature level that a node's current incarnation supports. With fault.Header.Upgrade, the
 // first start and one in five of the others use the older release, even after finalization.
 func (w *World) Release(node int) event.Level {
 	n, h := w.nodes[node], &w.plan.Header
+	if h.UpgradeBy > 0 && featureOf[*upgradeFeature](w).hasUpgraded(n) {
+		return event.MaxLevel
+	}
 	if h.Upgrade && (n.incarnation == 1 || rand.Mix3(h.Seed, uint64(node), uint64(n.incarnation))%5 == 0) {
 		return event.Level1
 	}

@@ -1,0 +1,105 @@
+package fault
+
+// This file draws the profile Mixed. Each dimension of a run is drawn separately (ADR 0070).
+
+// mixedTopologies lists the topologies, with their shares of all seeds in percent.
+var mixedTopologies = []struct {
+	percent, nodes int
+	replicated     bool
+}{
+	{16, 1, false}, {3, 3, false}, {70, 3, true}, {2, 2, true}, {4, 4, true}, {4, 5, true}, {1, 7, true},
+}
+
+// mixedFamilies gives the chance of each fault family, in percent, on one broker and in a cluster.
+var mixedFamilies = []struct {
+	family          Family
+	single, cluster uint64
+}{
+	{Crash, 88, 75}, {RarePath, 40, 50}, {Net, 50, 25}, {Clock, 25, 16}, {Pause, 25, 25}, {SlowDisk, 25, 25},
+	{Stop, 30, 25}, {BootCrash, 30, 12}, {Boundary, 10, 6}, {ReadError, 20, 12}, {WriteError, 20, 12},
+	{SyncError, 20, 12}, {RedundantDamage, 20, 12}, {NoSpace, 12, 8}, {StaleRestore, 12, 0},
+	{Replica, 0, 60}, {Partition, 0, 45}, {Blackout, 0, 35}, {PeerNet, 0, 35}, {Leader, 0, 25}, {VoteCrash, 0, 12},
+	{Churn, 0, 25}, {ReplicaCut, 0, 30}, {BrokenLink, 0, 25}, {Rolling, 0, 4},
+}
+
+// The families that destroy data. A run has those of at most one list, because each list has its own guarantee.
+var (
+	// lostCopies leave an intact copy of each record, or a known set of partitions without one.
+	lostCopies = []Chance{{Wipe, 1, 4}, {Swap, 1, 10}, {ReplicaDamage, 1, 8}, {StaleLeader, 1, 12}}
+	// oneBadDisk is confined to one broker, and must lose nothing.
+	oneBadDisk = []Chance{
+		{LiveDamage, 1, 2}, {BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4},
+		{JournalDamage, 1, 2},
+	}
+	// anyDamage may hit the last copy, and must be detected.
+	anyDamage = []Chance{
+		{BitFlip, 1, 3}, {FatalDamage, 1, 2}, {Truncation, 1, 3}, {DirectDamage, 1, 3}, {JournalDamage, 1, 3},
+	}
+)
+
+// drawMixed returns the profile that a seed has under Mixed.
+func drawMixed(seed uint64) Profile {
+	s := NewRand(seed, StreamProfile, 26).Seq()
+	if s.OneIn(64) {
+		return Profile{Name: Mirror}
+	}
+	p := Profile{Name: Mixed}
+	p.drawTopology(s)
+	p.Features = Features{
+		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
+		Policies: s.OneIn(4),
+	}
+	p.Plain = s.OneIn(2)
+	if p.Replicated && p.Nodes >= 3 {
+		p.LogDirs = s.OneIn(7)
+		p.Upgrade = s.OneIn(9)
+	}
+	p.LargeJournal = p.Cluster && !s.OneIn(4)
+	// Only the files of stopped brokers show whether compaction has kept every latest value.
+	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
+	p.drawFamilies(s)
+	return p
+}
+
+func (p *Profile) drawTopology(s *Seq) {
+	at := s.Below(100)
+	for _, t := range mixedTopologies {
+		at -= t.percent
+		if at < 0 {
+			p.Nodes, p.Cluster, p.Replicated = t.nodes, t.nodes > 1, t.replicated
+			return
+		}
+	}
+}
+
+// drawFamilies lists the chances of the fault families. Some runs have fewer faults, so that their clients get further.
+func (p *Profile) drawFamilies(s *Seq) {
+	rarity := Pick[uint64](s, 1, 1, 1, 2, 4)
+	for _, f := range mixedFamilies {
+		percent := f.single
+		if p.Cluster {
+			percent = f.cluster
+		}
+		if p.Upgrade && f.family == Rolling {
+			percent = 100 * rarity
+		}
+		p.Families = append(p.Families, Chance{f.family, percent, 100 * rarity})
+	}
+	switch {
+	case !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):
+		p.Families = append(p.Families, anyDamage...)
+		if p.Cluster {
+			p.Families = append(p.Families, Chance{StaleRestore, 1, 4})
+		}
+	case p.Replicated && p.Nodes >= 3 && s.OneIn(10):
+		p.BadDisk = true
+		p.Families = append(p.Families, oneBadDisk...)
+	case p.Replicated:
+		p.Families = append(p.Families, lostCopies...)
+		if p.LogDirs {
+			p.Families = append(p.Families, Chance{DiskLoss, 7, 8})
+		}
+	case p.Cluster:
+		p.Families = append(p.Families, Chance{Wipe, 1, 4}, Chance{Swap, 1, 8})
+	}
+}
