@@ -167,13 +167,19 @@ func (c *txnChecker) onReply(w *world.World, node int, _ event.RequestID, reques
 	}
 	switch req := request.(type) {
 	case *event.Fetch:
-		for i, got := range reply.(*event.FetchReply).Partitions {
-			if p := &req.Partitions[i]; req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
+		resp := reply.(*event.FetchReply)
+		about := resp.Named
+		if about == nil {
+			about = req.Partitions
+		}
+		for i, got := range resp.Partitions {
+			t := topicOn(w, node, about[i].Name, about[i].ID)
+			if t != nil && req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
 				for b := range record.Batches(got.Records) {
 					got.LastStable = max(got.LastStable, b.NextOffset())
 				}
-				report(w,
-					c.checkStable(w, resolve(p.Name, p.Partition), got.LastStable, got.LogStart, got.HighWatermark))
+				tp := event.TP{Topic: t.ID, Partition: about[i].Partition}
+				report(w, c.checkStable(w, tp, got.LastStable, got.LogStart, got.HighWatermark))
 			}
 		}
 	case *event.ListOffsets:
@@ -204,11 +210,14 @@ func (c *txnChecker) onEnd(w *world.World, r *world.Result) {
 	var ops []*history.Op
 	var stuck violation
 	for _, op := range r.History {
+		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted {
+			continue
+		}
 		if op.Kind == history.ReadCommitted && op.Final && w.MayHaveLostData() || r.HaltReason != "" {
 			op = new(*op)
 			op.Final = false
 		}
-		if op.Kind == history.Transaction || op.Kind == history.ReadCommitted && !wasElectedUncleanly(w, op) {
+		if op.Kind == history.Transaction || !wasElectedUncleanly(w, op) {
 			ops = append(ops, op)
 		}
 		if !w.MayHaveLostData() {
