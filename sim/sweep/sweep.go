@@ -42,6 +42,7 @@ type Stats struct {
 	Costs     []int          // highest step cost, by event kind
 	Probes    map[string]int // runs that reached each probe
 	Labels    map[string]int // runs by label
+	Pairs     map[string]int // runs by pair of features; see fault.Header.Pairs
 	Injected  map[string]int // faults that fired, by action
 	Excused   map[string]int // tolerated failures, by kind
 }
@@ -54,6 +55,7 @@ func Seeds(c Config) (Stats, error) {
 	}
 	stats := Stats{
 		Probes: map[string]int{}, Labels: map[string]int{}, Injected: map[string]int{}, Excused: map[string]int{},
+		Pairs: map[string]int{},
 	}
 	var (
 		next  atomic.Uint64
@@ -62,6 +64,9 @@ func Seeds(c Config) (Stats, error) {
 				return // skipped
 			}
 			stats.add(d.result)
+			for _, pair := range d.plan.Header.Pairs() {
+				stats.Pairs[pair]++
+			}
 			if c.OnResult != nil {
 				c.OnResult(d.plan, d.result)
 			}

@@ -62,8 +62,10 @@ type sweepReport struct {
 	Labels       map[string]int `json:"labels"`
 	FaultsByKind map[string]int `json:"faults_by_kind"`
 	Exemptions   map[string]int `json:"exemptions"`
-	Cold         []string       `json:"cold_probes"` // probes that were expected but not reached
-	Costs        map[string]int `json:"step_costs"`  // maximum step cost by event kind
+	Cold         []string       `json:"cold_probes"`   // probes that were expected but not reached
+	Pairs        map[string]int `json:"feature_pairs"` // runs on a replicated cluster with both features
+	UnmetPairs   []string       `json:"unmet_pairs"`
+	Costs        map[string]int `json:"step_costs"` // maximum step cost by event kind
 }
 
 // failure is one failing seed.
@@ -118,6 +120,7 @@ func newSweepReport(commit, profile string, seeds sweep.List, shard sweep.Shard)
 		Groups: []failureGroup{}, Warnings: []warningGroup{},
 		Digests: map[uint64]string{}, Probes: map[string]int{}, Labels: map[string]int{},
 		FaultsByKind: map[string]int{}, Exemptions: map[string]int{}, Costs: map[string]int{},
+		Pairs: map[string]int{},
 	}
 }
 
@@ -181,6 +184,8 @@ func (r *sweepReport) addTotals(o *sweepReport) {
 	}
 	maps.Copy(r.Digests, o.Digests)
 	r.Cold = probe.Cold(r.Probes)
+	addCounts(r.Pairs, o.Pairs)
+	r.UnmetPairs = fault.UnmetPairs(r.Pairs)
 }
 
 func addCounts(sum, more map[string]int) {
@@ -209,6 +214,13 @@ func (r *sweepReport) verdict() error {
 	return r.incomplete()
 }
 
+func (r *sweepReport) describeUnmetPairs() string {
+	if len(r.Pairs) == 0 {
+		return "all"
+	}
+	return cmp.Or(strings.Join(r.UnmetPairs, " "), "none")
+}
+
 func (r *sweepReport) printText(w io.Writer, probes bool) {
 	if probes {
 		for _, name := range probe.Names {
@@ -225,6 +237,7 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 	cli.Linef(w, "labels: %s; exemptions: %s", formatCounts(r.Labels), formatCounts(r.Exemptions))
 	cli.Linef(w, "faults by kind: %s", formatCounts(r.FaultsByKind))
 	cli.Linef(w, "max step costs: %s", formatCounts(r.Costs))
+	cli.Linef(w, "features that never met on a replicated cluster: %s", r.describeUnmetPairs())
 	if r.Mutation != nil {
 		cli.Linef(w, "mutation score: %s", r.Mutation)
 	}

@@ -48,6 +48,7 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	writeCounts(w, "Faults that fired", total.FaultsByKind)
 	writeCounts(w, "Waivers", total.Exemptions)
 	writeList(w, fmt.Sprintf("Probes that were not reached (%d of %d)", len(total.Cold), len(probe.Names)), total.Cold)
+	writeList(w, "Features that never met on a replicated cluster", total.UnmetPairs)
 	writeScore(w, total.Mutation)
 }
 

@@ -79,6 +79,8 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	if report := readText(t, "all.xml"); strings.Count(report, "<testcase") != 3 {
 		t.Errorf("want three cases:\n%s", report)
 	}
+	editFile(t, "1", "edited", `"feature_pairs": {`, `"feature_pairs": {"plain-clients+groups": 1`)
+	runSim(t, "merge edited 2", 0, "never met on a replicated cluster: plain-clients+transactions ")
 	runSim(t, "merge 1", cli.ExitError, "missing results of shard 2/2")
 	runSim(t, "merge 1 1", cli.ExitUsage, "repeats shard 1/2")
 	for _, c := range []struct {
