@@ -27,6 +27,8 @@
 //
 //	chaos   clients work while faults are injected
 //	heal    faults stop, crashed nodes restart, clients finish, metadata converges and replicas catch up
+//	        (with fault.Header.Outage, the liveness phase follows, and then the heal phase again: a minority of the
+//	        brokers stays broken while canary clients must progress; see feature_outage.go)
 //	stop    clean shutdown, then a power loss that drops all unflushed data (there must be none)
 //	rejoin  clusters only: the restarted nodes converge again
 //	read    a final client reads every log

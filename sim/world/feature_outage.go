@@ -309,7 +309,8 @@ func (f *outageFeature) inject(w *World) {
 		case fault.OutageOutbound:
 			x.Side, x.Other = self, others
 		case fault.OutageHungDisk:
-			x.Do, x.Factor = fault.DoSlow, 100_000_000
+			d := &w.plan.Header.Disk
+			x.Do, x.Factor = fault.DoSlow, int(settleTime/max(1, min(d.Read, d.Write, d.Flush)))
 		case fault.OutageLink:
 			if id != f.broken[0] && f.rand.OneIn(2) {
 				continue
