@@ -88,6 +88,8 @@ var policy = []row{
 	{"server/systest/compare/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
 		"the NATS benchmark is a separate module that shares only the load generator"},
 
+	{"net/admission", "core/event core/fair core/record net/kafka", "",
+		"admission is pure, because the simulator runs it too"},
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
@@ -170,7 +172,7 @@ var policy = []row{
 		"the conformance suite is the only user of both real and simulated disks"},
 	{"sim/timeline", "core/* linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kerr",
 		"a timeline observes a run and prints Kafka's error names"},
-	{"sim/*", "core/* net/* server/api server/mirror/protocol linearizability/* sim/*",
+	{"sim/*", "core/* net/* server/api server/quota server/mirror/protocol linearizability/* sim/*",
 		"github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
 		"the simulator runs the core and the protocol layer, without real files or sockets"},
 	{"cmd/*", "core/* net/* io_uring/* server/* linearizability/* sim/* cmd/*",

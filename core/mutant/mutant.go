@@ -263,6 +263,7 @@ const (
 	CutOffLeaderWaits       // a leader without followers and controller holds requests until they time out
 	StaleBrokerKeepsClients // a broker with stale metadata responds to lookups forever
 	HungDiskKeepsIdle       // a shard whose disk hangs keeps leading the partitions that get no writes
+	SlowUploadKept          // the connection that waits for receive memory is closed, not the slow one that holds it
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

@@ -270,6 +270,7 @@ func All() []Info {
 		{CutOffLeaderWaits, "cut-off-leader-waits", ProgressTests, "replicas"},
 		{StaleBrokerKeepsClients, "stale-broker-keeps-clients", Simulator, "replicas"},
 		{HungDiskKeepsIdle, "hung-disk-keeps-idle", Simulator, "replicas"},
+		{SlowUploadKept, "slow-upload-kept", Simulator, ""},
 		{VariantInline, "inline-only", NoDetector, ""},
 		{VariantSmallGroups, "small-groups", NoDetector, ""},
 		{VariantCheckpointOften, "checkpoint-often", NoDetector, ""},

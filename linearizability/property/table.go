@@ -123,15 +123,17 @@ const (
 	MirrorProgress    Name = "mirror-progress"
 
 	// The run as a whole.
-	Liveness       Name = "liveness"
-	BoundedStall   Name = "bounded-stall"
-	UnexpectedHalt Name = "unexpected-halt"
-	Protocol       Name = "protocol"
-	Panic          Name = "panic"
-	Crash          Name = "crash"
-	CPULimit       Name = "cpu-limit"
-	MemoryLimit    Name = "memory-limit"
-	InvalidPlan    Name = "invalid-plan"
+	Liveness        Name = "liveness"
+	BoundedStall    Name = "bounded-stall"
+	ClientIsolation Name = "client-isolation"
+	ClientBudgets   Name = "client-budgets"
+	UnexpectedHalt  Name = "unexpected-halt"
+	Protocol        Name = "protocol"
+	Panic           Name = "panic"
+	Crash           Name = "crash"
+	CPULimit        Name = "cpu-limit"
+	MemoryLimit     Name = "memory-limit"
+	InvalidPlan     Name = "invalid-plan"
 )
 
 var table = []Property{
@@ -391,6 +393,12 @@ var table = []Property{
 	{Name: BoundedStall, KillsMutants: true,
 		Statement: "While a minority of the brokers stays broken, a produce, an offset commit, a transaction and a " +
 			"rebalance each finish within 10 s, if their partitions keep min.insync.replicas working replicas."},
+	{Name: ClientIsolation, KillsMutants: true,
+		Statement: "A principal that uploads slowly, never reads, holds long polls or exceeds its quota does not keep " +
+			"another from producing and fetching."},
+	{Name: ClientBudgets, KillsMutants: true,
+		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
+			"request each, and a producer stays within its quota."},
 	{Name: UnexpectedHalt, Was: "halt", KillsMutants: true,
 		Statement: "A broker exits only on request or for a reason that a fault explains."},
 	{Name: Protocol, KillsMutants: true,

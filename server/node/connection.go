@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/quota"
@@ -45,15 +46,17 @@ type connection struct {
 	frameErr error           // framing error; no more input is accepted
 	pending  pendingRequests // dispatched to the core, not yet answered
 	replies  []reply         // from the loop, not yet encoded
-	admitted int64           // cost of the unanswered requests
-	held     int64           // the part of that that is reserved in the server's request budget
+	account  admission.Account
 	closed   bool
 	reason   string
 
-	upload upload
+	upload       admission.Upload // guarded by the receive budget's lock
+	uploaded     atomic.Int64     // bytes read while charged
+	awaitsBudget atomic.Bool      // a complete request waits for the request budget
+	granted      chan struct{}    // wakes the reader from its wait for a budget
 
 	writeStart    atomic.Int64 // monotonic start time of the current write, or 0
-	writeProgress atomic.Int64 // when the socket last accepted progressBytes of the current write, or 0
+	writeProgress atomic.Int64 // when the socket last accepted ProgressBytes of the current write, or 0
 	writeSize     atomic.Int64 // bytes in the current write, or 0
 
 	wake chan struct{} // wakes the writer; closed when the connection closes
@@ -96,6 +99,8 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	}
 	c.certified, c.done = event.NoNode, make(chan struct{})
 	c.canRead.L = &c.mu
+	c.granted = make(chan struct{}, 1)
+	c.upload.Client, c.account.Unreserved = c, admission.UnreservedBytes
 	if s, ok := socket.(syscall.Conn); ok {
 		c.raw, _ = s.SyscallConn() // nil disables inline writes
 	}

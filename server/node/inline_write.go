@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/highwater-log/highwater/net/admission"
 )
 
 // Limits on a write that bypasses the writer goroutine, because copying into the socket delays the caller. A replica
@@ -36,7 +38,7 @@ func (c *connection) trySend() bool {
 	l := c.nextOutput()
 	if l.size > 0 {
 		if c.raw == nil || len(l.bufs) > maxInlineBuffers || l.size > maxInlineBytes ||
-			c.setWriteTimeout(writeTimeout+time.Second) != nil {
+			c.setWriteTimeout(time.Duration(admission.WriteTimeout(maxInlineBytes))) != nil {
 			return false
 		}
 		n := c.tryWrite(l.bufs)

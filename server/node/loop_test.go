@@ -179,20 +179,3 @@ func TestTrace_DoesNotAllocate(t *testing.T) {
 		t.Errorf("got %.0f allocations, want 0", n)
 	}
 }
-
-func TestBudget_AdmitsOneOversizedRequest(t *testing.T) {
-	b := newBudget(10, wholePool)
-	b.acquire("a", 25)
-	entered := make(chan struct{})
-	go func() {
-		b.acquire("a", 1)
-		close(entered)
-	}()
-	select {
-	case <-entered:
-		t.Fatal("acquire did not block on an exhausted budget")
-	case <-time.After(20 * time.Millisecond):
-	}
-	b.release("a", 25)
-	<-entered
-}

@@ -53,8 +53,8 @@ func (s *Server) fitMemory(shards int) error {
 		s.config.Memory = config.MemoryBudget(available / 10 * 9)
 		return s.fitMemory(shards)
 	}
-	s.receiveBudget.pool.Limit = s.config.QueuedBytes
-	s.requestBudget.pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	s.receiveBudget.Pool.Limit = s.config.QueuedBytes
+	s.requestBudget.Pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
 	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
 }

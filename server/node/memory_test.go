@@ -8,35 +8,6 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-func TestBudget_LongPollDoesNotBlockOversizedRequest(t *testing.T) {
-	b := newBudget(100, wholePool)
-	b.acquire("a", 1)
-	b.acquire("a", 200)
-	if b.inUse() != 201 {
-		t.Errorf("%d bytes are held, want 201", b.inUse())
-	}
-}
-
-func TestBudget_SmallRequestsDoNotStarveLargeOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newBudget(100, wholePool)
-		b.acquire("a", 50)
-		for _, n := range []int64{95, 10} {
-			go b.acquire("a", n)
-			time.Sleep(time.Second)
-		}
-		if b.inUse() != 50 || !b.starved() {
-			t.Errorf("%d bytes are held, want 50 and a starved caller", b.inUse())
-		}
-		for _, step := range [][2]int64{{50, 95}, {95, 10}} {
-			b.release("a", step[0])
-			if b.inUse() != step[1] {
-				t.Errorf("%d bytes are held, want %d", b.inUse(), step[1])
-			}
-		}
-	})
-}
-
 func TestMemoryPressure_DelaysOnlyRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests []request

@@ -12,8 +12,11 @@ func (s *Server) Counts() *metrics.Broker { return s.counters }
 // request path.
 func (s *Server) Gauges() metrics.Gauges {
 	pool := s.buffers.Stats()
+	s.requestBudget.Lock()
+	requestBytes := s.requestBudget.Pool.Used()
+	s.requestBudget.Unlock()
 	f := metrics.Gauges{
-		RequestBytes: s.requestBudget.inUse(), RequestBytesLimit: s.requestBudget.pool.Limit,
+		RequestBytes: requestBytes, RequestBytesLimit: s.requestBudget.Pool.Limit,
 		MemoryBudget: int64(s.config.Memory), MemoryExceeded: s.pressure.exceeded.Load(),
 		BuffersUsed: pool.Used, BuffersFree: pool.Free,
 		Ready:    s.isServing(),

@@ -13,7 +13,7 @@ import (
 type request struct {
 	seq     uint64
 	frame   []byte
-	cost    int64          // see requestCost; 0 for a broker's request
+	cost    int64          // see admission.RequestCost; 0 for a broker's request
 	pending *api.Pending   // nil once removed
 	since   event.Time     // when it was fully received
 	limited bool           // a quota applies

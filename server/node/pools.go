@@ -46,21 +46,19 @@ func (seen shortagePoller) poll(s *Server) {
 			s.ReportShortage(pool.name, shortage)
 		}
 	}
-	check(polledPool{name: "bytes of requests being received"}, s.receiveBudget.shortage())
-	check(polledPool{name: "bytes of requests being processed"}, s.requestBudget.shortage())
+	s.receiveBudget.Lock()
+	receiving := s.receiveBudget.Pool.Shortage
+	s.receiveBudget.Unlock()
+	s.requestBudget.Lock()
+	processing := s.requestBudget.Pool.Shortage
+	s.requestBudget.Unlock()
+	check(polledPool{name: "bytes of requests being received"}, receiving)
+	check(polledPool{name: "bytes of requests being processed"}, processing)
 	for worker, counters := range s.counters.Workers {
 		for pool, shortage := range counters.Read().Shortages {
 			check(polledPool{broker.Pool(pool).String(), worker}, shortage)
 		}
 	}
-}
-
-// principalName returns the principal that the connection's use of a pool counts against, or "" for a broker.
-func (c *connection) principalName() string {
-	if c.identity == nil {
-		return ""
-	}
-	return c.identity.Principal
 }
 
 // connectionShares counts the identified client connections of each principal.
@@ -74,7 +72,7 @@ const connectionPool = "connections"
 // joinConnectionPool counts an identified connection against its principal's share of max.connections. Unless it fails,
 // the caller must call leave when the connection ends.
 func (c *connection) joinConnectionPool() (leave func(), err error) {
-	s, principal := c.server, c.principalName()
+	s, principal := c.server, c.Principal()
 	if principal == "" || principal == event.BrokerPrincipal {
 		return func() {}, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -22,6 +23,8 @@ var (
 		"request failed and no response can be sent, as with acks=0"}
 	errClientClosed = &closeError{metrics.ByClient, "closed by the client"}
 )
+
+const partialRequestTimeout = time.Duration(admission.PartialRequestTimeout)
 
 // brokerIdleTimeout is effectively unlimited: TCP keepalive detects dead brokers.
 const brokerIdleTimeout = 30 * 24 * time.Hour
@@ -90,7 +93,7 @@ func (c *connection) nextRequests() ([]request, error) {
 // fill reads once from the socket. It releases mu during the read, so that the writer can proceed.
 func (c *connection) fill() error {
 	c.mu.Lock()
-	if size := c.frames.Receiving(); size > unchargedBytes || c.charged > 0 {
+	if size := c.frames.Receiving(); size > admission.UnchargedBytes || c.charged > 0 {
 		c.mu.Unlock()
 		if !c.chargeReceiveBudget(size) {
 			return errServerClosed
@@ -107,7 +110,7 @@ func (c *connection) fill() error {
 	defer c.mu.Unlock()
 	c.counters.Received(n)
 	if c.charged > 0 {
-		c.upload.received.Add(int64(n))
+		c.uploaded.Add(int64(n))
 	}
 	if n > 0 && !c.spoken && c.firstDeadline.IsZero() {
 		c.firstDeadline = time.Now().Add(c.server.config.FirstRequest)

@@ -1,12 +1,11 @@
 package node
 
 import (
-	"maps"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -28,7 +27,7 @@ type schemaScreen struct {
 	*connection
 	arrived time.Time // of the requests being decoded; zero until it is needed
 	last    screenedTopic
-	retries pendingRetries
+	retries admission.Retries
 }
 
 type screenKey struct {
@@ -57,8 +56,8 @@ func (s *schemaScreen) Screen(p *event.ProducePartition) (kafka.RecordCheck, eve
 		s.last.key = key
 	}
 	if s.last.validation == (metadata.SchemaValidation{}) {
-		if len(s.retries) > 0 && s.last.topic != nil { // validation was turned off, so keepOrder misses the retry
-			maps.DeleteFunc(s.retries, func(k retryKey, _ int32) bool { return k.tp.Topic == s.last.topic.ID })
+		if len(s.retries) > 0 && s.last.topic != nil {
+			s.retries.Forget(s.last.topic.ID)
 		}
 		return nil, s.last.failure
 	}
@@ -69,7 +68,7 @@ func (s *schemaScreen) Screen(p *event.ProducePartition) (kafka.RecordCheck, eve
 	}
 	check := s.server.schemas.Check(t.Name, s.last.validation, s.arrival())
 	tp := event.TP{Topic: t.ID, Partition: p.Partition}
-	return s.retries.keepOrder(tp, partition.LeaderEpoch, p.Batch, check), event.Failure{}
+	return s.retries.KeepOrder(tp, partition.LeaderEpoch, p.Batch, check), event.Failure{}
 }
 
 func (s *schemaScreen) arrival() time.Time {
@@ -111,46 +110,5 @@ func (s *schemaScreen) lookup(im *metadata.Image, p *event.ProducePartition) scr
 		return fail(event.CodeTopicAuthorizationFailed, "")
 	default:
 		return screenedTopic{topic: t, validation: v}
-	}
-}
-
-// maxPendingRetries limits the pendingRetries of a connection.
-const maxPendingRetries = 1024
-
-// pendingRetries holds the base sequences of idempotent batches whose validation timed out. A partition accepts a new
-// producer at any sequence, so the next batch in flight could otherwise be appended before the retry.
-type pendingRetries map[retryKey]int32
-
-// retryKey includes the leader epoch, because the retry may go to another leader.
-type retryKey struct {
-	tp            event.TP
-	leaderEpoch   int32
-	producer      int64
-	producerEpoch int16
-}
-
-// keepOrder returns check, extended to fail b while an earlier batch of its producer awaits a retry.
-func (r *pendingRetries) keepOrder(
-	tp event.TP, leaderEpoch int32, b record.Batch, check kafka.RecordCheck,
-) kafka.RecordCheck {
-	if len(b) < record.HeaderSize || b.ProducerID() < 0 {
-		return check
-	}
-	key := retryKey{tp, leaderEpoch, b.ProducerID(), b.ProducerEpoch()}
-	if first, ok := (*r)[key]; ok && (b.BaseSequence()-first)<<1 > 0 { // sequences wrap at 31 bits
-		return func(*kafka.Contents) (event.Code, string) {
-			return event.CodeRequestTimedOut, "schema validation of an earlier batch timed out: retry that one first"
-		}
-	}
-	delete(*r, key)
-	return func(c *kafka.Contents) (event.Code, string) {
-		code, reason := check(c)
-		if code == event.CodeRequestTimedOut {
-			if *r == nil || len(*r) >= maxPendingRetries {
-				*r = pendingRetries{}
-			}
-			(*r)[key] = b.BaseSequence()
-		}
-		return code, reason
 	}
 }

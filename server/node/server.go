@@ -75,9 +75,9 @@ type Server struct {
 	loops            []*loop               // indexed by worker
 	reshardQueue     atomic.Pointer[queue] // non-nil only while resharding
 	state            *runState
-	apiConfig        api.Config     // of the client listeners
-	requestBudget    *budget        // in-flight requests
-	receiveBudget    *receiveBudget // partially received large requests
+	apiConfig        api.Config    // of the client listeners
+	requestBudget    requestBudget // in-flight requests
+	receiveBudget    receiveBudget // partially received large requests
 	poolPolicy       fair.Policy
 	buffers          *memory.Pool
 	pressure         memoryPressure
@@ -149,7 +149,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go newClusterLog(s.log).run(views, s.done)
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
-	go s.watchReaders()
+	go s.watchBudgets()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	go s.watchDependencies(o.LogOutput)
@@ -167,8 +167,8 @@ func newServer(c config.Config, o Options) *Server {
 		ipLimits: newIPLimiter(c.MaxConnectionsPerIP, c.MaxConnectionRate), warnings: newRateLimitedLog(o.Log),
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
-	s.requestBudget = newBudget(requestBytes, s.PrincipalShare)
-	s.receiveBudget = newReceiveBudget(c.QueuedBytes, s.PrincipalShare)
+	s.requestBudget.Pool.Limit, s.requestBudget.Share = requestBytes, s.PrincipalShare
+	s.receiveBudget.Pool.Limit, s.receiveBudget.Share = c.QueuedBytes, s.PrincipalShare
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},

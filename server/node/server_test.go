@@ -360,9 +360,9 @@ func TestServer_BackPressuresSlowReader(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.requestBudget.mu.Lock()
-	defer s.requestBudget.mu.Unlock()
-	if held := s.requestBudget.pool.Used(); held != 0 {
+	s.requestBudget.Lock()
+	defer s.requestBudget.Unlock()
+	if held := s.requestBudget.Pool.Used(); held != 0 {
 		t.Errorf("%d bytes of the budget are still held", held)
 	}
 }

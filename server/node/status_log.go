@@ -59,8 +59,6 @@ func (s *Server) logStatusChanges() {
 				nextReport = now.Add(startupReportInterval)
 				s.log.Info("not ready yet", "reason", health.Reasons(s.Serving()))
 			}
-			s.closeLongWaiters()
-			s.closeSlowUploads()
 			shortages.poll(s)
 		}
 	}

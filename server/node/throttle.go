@@ -11,9 +11,6 @@ import (
 	"github.com/highwater-log/highwater/server/quota"
 )
 
-// quotaRecheck is how soon a muted connection notices that its quotas have changed.
-const quotaRecheck = time.Second
-
 // maxMuteAfterClose is the longest throttle time for which a connection outlives its client. It lets a producer with
 // acks=0 write and close. Beyond it, clients time out and reconnect, and their old connections would accumulate.
 const maxMuteAfterClose = 30 * time.Second
@@ -62,13 +59,10 @@ func (c *connection) dispatchMetered(taken []request) error {
 	for len(taken) > 0 {
 		n := len(taken)
 		if image := c.quotaImage(); image != nil {
+			now, _ := c.server.clock.read()
 			for i := 0; i < n; i++ {
-				if h, _, _ := kafka.ReadHeader(taken[i].frame); c.quota.Limited(image, h.ClientID) {
+				if c.quota.Arrive(now, image, taken[i].frame) {
 					taken[i].limited, n = true, i+1
-					if h.Key == kafka.KeyProduce {
-						now, _ := c.server.clock.read()
-						c.quota.BeforeProduce(now, image, h.ClientID)
-					}
 				}
 			}
 		}
@@ -108,7 +102,7 @@ func (c *connection) awaitUnmuted() {
 			c.fail(errClientClosed)
 			return
 		}
-		wait = min(wait, quotaRecheck)
+		wait = min(wait, quota.Recheck)
 		c.usage.ThrottledNanos.Add(uint64(wait))
 		select {
 		case <-time.After(wait):

@@ -7,15 +7,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
-)
-
-// A write may take writeTimeout plus the time it needs at minReadRate. Slower clients are disconnected to free their
-// response memory.
-const (
-	writeTimeout = 30 * time.Second
-	minReadRate  = 64 << 10 // bytes per second
 )
 
 // writeLoop encodes and sends replies until the connection closes.
@@ -117,7 +111,7 @@ func (c *connection) completeRequests(replies []reply) {
 		c.frames.Respond(r.seq, r.bufs, event.HeldBy(r.body))
 		bytes += r.cost
 	}
-	c.admitted -= bytes
+	c.account.Finish(bytes)
 	c.releaseRequestBudget()
 	c.canRead.Signal()
 	c.mu.Unlock()
@@ -166,7 +160,7 @@ func (c *connection) send() (int64, error) {
 	if l.size == 0 {
 		return 0, nil
 	}
-	if err := c.setWriteTimeout(writeTimeout + time.Duration(l.size)*time.Second/minReadRate); err != nil {
+	if err := c.setWriteTimeout(time.Duration(admission.WriteTimeout(l.size))); err != nil {
 		return 0, err
 	}
 	now, _ := c.server.clock.read()
@@ -178,7 +172,7 @@ func (c *connection) send() (int64, error) {
 	sent := int64(0)
 	for {
 		c.writeProgress.Store(int64(now))
-		part, size := l.front(progressBytes)
+		part, size := l.front(admission.ProgressBytes)
 		if err := c.write(part); err != nil {
 			return sent, err
 		}

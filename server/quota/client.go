@@ -59,6 +59,20 @@ func (c *Client) Limited(im *metadata.Image, clientID []byte) bool {
 	return c.limits != limits{}
 }
 
+// Arrive reports whether any quota applies to a request frame. If so, the caller must pass the request to Admit, and
+// then read no further request while the connection is Muted. It may be muted already.
+func (c *Client) Arrive(now event.Time, im *metadata.Image, frame []byte) bool {
+	h, _, _ := kafka.ReadHeader(frame) // the decoder rejects a bad header
+	limited := c.Limited(im, h.ClientID)
+	if limited && h.Key == kafka.KeyProduce {
+		c.BeforeProduce(now, im, h.ClientID)
+	}
+	return limited
+}
+
+// Recheck is how soon a muted connection must notice that its quotas have changed.
+const Recheck = time.Second
+
 // maxFirstProduceDelay is well below the clients' request timeouts, so that a new connection always makes progress.
 const maxFirstProduceDelay = 5 * time.Second
 

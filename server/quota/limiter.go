@@ -46,7 +46,8 @@ type bucket struct {
 }
 
 func (b bucket) usedAt(now event.Time) float64 {
-	return max(0, b.used-b.rate*time.Duration(max(0, now-b.at)).Seconds())
+	// The conversion prevents a fused multiply-add, so that a simulated run is the same on every architecture.
+	return max(0, b.used-float64(b.rate*time.Duration(max(0, now-b.at)).Seconds()))
 }
 
 // limit is the quota that applies to a client. The zero value is unlimited.

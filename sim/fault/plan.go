@@ -85,6 +85,8 @@ type Header struct {
 	// LeaderRate and FollowerRate are the brokers' replication throttles in bytes per second; 0 for none.
 	LeaderRate   int64 `json:"leader_rate,omitempty"`
 	FollowerRate int64 `json:"follower_rate,omitempty"`
+	// Budgets is set if the brokers limit the memory and the rate of their clients.
+	Budgets *Budgets `json:"budgets,omitempty"`
 	// Outage is set if the run has a liveness phase.
 	Outage *Outage `json:"outage,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.

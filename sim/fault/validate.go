@@ -79,6 +79,7 @@ func (h *Header) validate(clientRoles []string) error {
 		oneOf("label", h.Label, []string{LabelSurvive, LabelDetect, LabelUnavailable}),
 		checkNumbers("", reflect.ValueOf(h)),
 		h.Outage.validate(h),
+		h.Budgets.validate(),
 		within("nodes", 0, maxNodes, h.Nodes),
 		within("racks", 0, maxNodes, h.Racks),
 		within("shards", 0, maxShards, h.Shards),

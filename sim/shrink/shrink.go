@@ -171,6 +171,7 @@ func (s *shrinker) simplify() {
 	}
 	for _, change := range []func(*fault.Header){
 		func(h *fault.Header) { h.Outage = nil },
+		func(h *fault.Header) { h.Budgets = nil },
 		func(h *fault.Header) { h.Turn = 1 },
 		func(h *fault.Header) { h.Store.InFlight = 1 },
 		func(h *fault.Header) { h.Net.Split = 0 },

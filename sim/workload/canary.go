@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
@@ -12,7 +13,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// CanaryTopic is the topic of the canaries. It has three replicas, and a partition for each broker.
+// CanaryTopic is the topic of the canaries. It has up to three replicas, and a partition for each broker.
 const CanaryTopic = "canary"
 
 const (
@@ -28,7 +29,9 @@ type CanaryOp string
 
 // The operations of canaries.
 const (
-	CanarySetup       CanaryOp = "setup" // creates the topics, with a min.insync.replicas of 2
+	CanarySetup       CanaryOp = "setup"       // creates the topics, with a min.insync.replicas of 2
+	CanaryQuotaSetup  CanaryOp = "quota setup" // creates CanaryTopic, and the quota of AbuserName
+	CanaryFetch       CanaryOp = "fetch"       // of the first records of partition 0
 	CanaryProduce     CanaryOp = "produce"
 	CanaryCommit      CanaryOp = "offset commit"
 	CanaryTransaction CanaryOp = "transaction"
@@ -45,6 +48,8 @@ type Canary struct {
 	// Partitions are the partitions of CanaryTopic that it writes to in turn. A transaction without any only gets a
 	// producer ID.
 	Partitions []int32
+	Bytes      int        // the least size of its records
+	Timeout    event.Time // of its requests; 0 for CanaryTimeout
 
 	Since     event.Time // start of the current operation, or event.Never
 	Successes int        // since Repeat
@@ -81,7 +86,7 @@ type canaryCall struct {
 
 // NewCanary returns the client that runs k.
 func NewCanary(id int, h *fault.Header, k *Canary) *Client {
-	spec := fault.Client{Timeout: CanaryTimeout, Backoff: canaryBackoff}
+	spec := fault.Client{Timeout: cmp.Or(k.Timeout, CanaryTimeout), Backoff: canaryBackoff}
 	for n := range h.NodeCount() {
 		spec.Bootstrap = append(spec.Bootstrap, (id+n)%h.NodeCount())
 	}
@@ -95,6 +100,7 @@ func NewCanary(id int, h *fault.Header, k *Canary) *Client {
 // Repeat makes the canary repeat its operation from the given time, and use the given broker for its lookups.
 func (k *Canary) Repeat(at event.Time, broker int) {
 	k.repeats, k.notBefore, k.Successes = true, at, 0
+	k.Since = max(k.Since, at) // the first operation may not have begun
 	k.c.defaultBroker = broker
 }
 
@@ -119,7 +125,7 @@ func (k *Canary) pump(c *Client, m Moment) {
 		return
 	}
 	if k.pending == nil {
-		k.Since = m.Now
+		k.Since, k.Problem = m.Now, "its request has no response"
 		k.start()
 	}
 	broker, known := k.brokers[k.pending.to]
@@ -161,7 +167,7 @@ func (k *Canary) attempt(broker int) {
 	k.send(broker, call.req, func(response kmsg.Response) int16 {
 		code := call.handle(response)
 		if code == 0 && k.pending == call {
-			k.pending, k.Since, k.Problem = nil, event.Never, ""
+			k.pending, k.Since = nil, event.Never
 			k.notBefore = k.now.Now + canaryInterval
 			k.Successes++
 		}
@@ -209,7 +215,11 @@ func ifSucceeded(code int16, next func()) int16 {
 func (k *Canary) start() {
 	switch k.Op {
 	case CanarySetup:
-		k.createTopic()
+		k.createTopic(func() { k.createInternalTopic(0) })
+	case CanaryQuotaSetup:
+		k.createTopic(k.setQuota)
+	case CanaryFetch:
+		k.fetch()
 	case CanaryProduce:
 		k.produce(func(code int16) int16 { return code })
 	case CanaryCommit:
@@ -221,11 +231,16 @@ func (k *Canary) start() {
 	}
 }
 
-func (k *Canary) createTopic() {
-	t := kmsg.CreateTopicsRequestTopic{Topic: CanaryTopic, NumPartitions: int32(len(k.c.conns)), ReplicationFactor: 3}
+func (k *Canary) createTopic(next func()) {
+	brokers := len(k.c.conns)
+	t := kmsg.CreateTopicsRequestTopic{
+		Topic: CanaryTopic, NumPartitions: int32(brokers), ReplicationFactor: int16(min(3, brokers)),
+	}
 	const unlimited = "9223372036854775807"
 	for _, config := range [][2]string{ // admins may have changed the defaults, and clocks may be wrong
-		{coremetadata.MinInsyncReplicas, "2"},
+		{coremetadata.MinInsyncReplicas, strconv.Itoa(min(2, brokers))},
+		{"max.message.bytes", "65536"},
+		{"segment.bytes", "65536"},
 		{"message.timestamp.before.max.ms", unlimited},
 		{"message.timestamp.after.max.ms", unlimited},
 		{"retention.ms", "-1"},
@@ -238,8 +253,15 @@ func (k *Canary) createTopic() {
 		if event.Code(code) == event.CodeTopicAlreadyExists {
 			code = 0
 		}
-		return ifSucceeded(code, func() { k.createInternalTopic(0) })
+		return ifSucceeded(code, next)
 	})
+}
+
+func (k *Canary) setQuota() {
+	canaryRequest(k, anyBroker, &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: event.QuotaUser, Name: new(AbuserName)}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: event.QuotaProduce, Value: AbuserQuota}},
+	}}}, func(r *kmsg.AlterClientQuotasResponse) int16 { return r.Entries[0].ErrorCode })
 }
 
 // createInternalTopic creates and configures the topic of the group coordinators (key type 0), and then that of the
@@ -265,19 +287,48 @@ func (k *Canary) createInternalTopic(keyType int8) {
 }
 
 func (k *Canary) produce(handle func(code int16) int16) {
-	partition := k.Partitions[k.Successes%len(k.Partitions)]
-	req := &kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: 30_000}
-	w := record.NewBuilder()
+	partition, w := k.Partitions[k.Successes%len(k.Partitions)], record.NewBuilder()
 	if k.Op == CanaryTransaction {
 		w.ProducerID, w.ProducerEpoch, w.BaseSequence = k.producer.ID, k.producer.Epoch, 0
-		w.Transactional, req.TransactionID = true, &k.Key
+		w.Transactional = true
 	}
-	w.Add(k.c.wallMs, nil, fmt.Appendf(nil, "%s at event %d", k.c.name, k.now.Event))
-	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: CanaryTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: w.Build()}},
-	}}
+	req := canaryProduce(k.c, k.now, w, partition, k.Bytes)
+	if w.Transactional {
+		req.TransactionID = &k.Key
+	}
 	canaryRequest(k, canaryRoute{partition: partition}, req,
 		func(r *kmsg.ProduceResponse) int16 { return handle(r.Topics[0].Partitions[0].ErrorCode) })
+}
+
+// canaryProduce returns a request with one new record of at least the given size in bytes, which it adds to w.
+func canaryProduce(c *Client, m Moment, w *record.Builder, partition int32, size int) *kmsg.ProduceRequest {
+	w.Add(c.wallMs, nil, fmt.Appendf(nil, "%s at event %-*d", c.name, min(size, 1_000_000), m.Event))
+	return &kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: CanaryTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: w.Build()}},
+	}}}
+}
+
+// canaryFetch returns a request for the first records of partition 0.
+func canaryFetch(maxWaitMs, minBytes int32) *kmsg.FetchRequest {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = 1 << 20
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MaxWaitMillis, req.MinBytes = 12, maxWaitMs, minBytes
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: CanaryTopic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	return req
+}
+
+func (k *Canary) fetch() {
+	canaryRequest(k, canaryRoute{}, canaryFetch(500, 1), func(r *kmsg.FetchResponse) int16 {
+		if r.ErrorCode != 0 {
+			return r.ErrorCode
+		}
+		p := &r.Topics[0].Partitions[0]
+		if p.ErrorCode == 0 && len(p.RecordBatches) == 0 {
+			return int16(event.CodeRequestTimedOut) // the broker had no memory for records
+		}
+		return p.ErrorCode
+	})
 }
 
 func (k *Canary) commit() {

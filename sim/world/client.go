@@ -147,7 +147,7 @@ func (c *client) callerID() int { return c.id }
 
 func (c *client) blockedUntil() event.Time { return 0 }
 
-func (c *client) usesLink(l *link) bool { return c.ends[l.node.id].link == l }
+func (c *client) usesLink(l *link) bool { return c.ends[l.node.id].link == l && c.Reads() }
 
 func (c *client) receive(l *link, p []byte, end netsim.End) {
 	if len(p) > 0 {

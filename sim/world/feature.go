@@ -29,8 +29,9 @@ var allFeatures = []struct {
 	applies func(h *fault.Header) bool
 	create  func() feature
 }{
-	// The liveness phase comes first, because the others measure the time since the last fault.
+	// The two with canary clients come first, because the others measure the time since the last fault.
 	{func(h *fault.Header) bool { return h.Outage != nil }, func() feature { return &outageFeature{} }},
+	{func(h *fault.Header) bool { return h.Budgets != nil }, func() feature { return &budgetFeature{} }},
 	// Clients can turn on compaction and the topic policies in any run.
 	{always, func() feature { return &compactionFeature{rewritten: map[event.TP]int64{}} }},
 	{always, func() feature { return &policyFeature{} }},

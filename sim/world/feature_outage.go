@@ -30,14 +30,14 @@ const (
 // decides which partitions must stay available.
 type outageFeature struct {
 	featureDefaults
-	stage                    outageStage
-	maxTopics, maxPartitions int // of the brokers
-	canaries                 []canary
-	unserved                 []event.TP // partitions that must get a working leader, and have yet to
-	nextSearch               event.Time // for their leaders
-	rand                     *fault.Seq
-	broken                   []int      // for fault.OutageLink, the two ends
-	begins                   event.Time // when the fault is due or was injected
+	stage      outageStage
+	room       topicRoom
+	canaries   []canary
+	unserved   []event.TP // partitions that must get a working leader, and have yet to
+	nextSearch event.Time // for their leaders
+	rand       *fault.Seq
+	broken     []int      // for fault.OutageLink, the two ends
+	begins     event.Time // when the fault is due or was injected
 }
 
 type outageStage uint8
@@ -63,7 +63,7 @@ type canary struct {
 func (f *outageFeature) configure(c *brokerSetup) {
 	c.configureGroupCoordinator()
 	c.set("transaction.state.log.num.partitions", "2")
-	f.maxTopics, f.maxPartitions = c.MaxTopics, c.MaxPartitions
+	f.room = topicRoom{c.MaxTopics, c.MaxPartitions}
 }
 
 // pending moves to the next stage each time the clients have finished and the cluster has converged.
@@ -92,18 +92,27 @@ func (f *outageFeature) pending(w *World) string {
 	return "the liveness phase has not ended"
 }
 
-// isPossible reports whether the canaries' topics fit, and the cluster can spare a broker. A damaged disk is a fault
-// that has not stopped: its broker may halt whenever it finds the damage.
+// isPossible reports whether the canaries' topics fit, and the cluster can spare a broker.
 func (f *outageFeature) isPossible(w *World) bool {
-	topics, partitions := 3, len(w.nodes)+4
+	fits := f.stage != outageNotStarted || f.room.fits(w, 3, len(w.nodes)+4)
+	return fits && !w.hasDamagedDisk() && len(f.chooseBroken(w, 0)) > 0
+}
+
+// hasDamagedDisk reports whether a fault has not stopped: a broker may halt whenever it finds the damage.
+func (w *World) hasDamagedDisk() bool { return !w.allNodes(func(n *node) bool { return !n.damaged }) }
+
+// topicRoom is how many topics and partitions the brokers allow.
+type topicRoom struct{ topics, partitions int }
+
+// fits reports whether the cluster has room for more topics and partitions.
+func (r topicRoom) fits(w *World, topics, partitions int) bool {
 	for t := range w.Image(0).Topics() {
 		topics++
 		for range t.Partitions() {
 			partitions++
 		}
 	}
-	fits := f.stage != outageNotStarted || topics <= f.maxTopics && partitions <= f.maxPartitions
-	return fits && w.allNodes(func(n *node) bool { return !n.damaged }) && len(f.chooseBroken(w, 0)) > 0
+	return topics <= r.topics && partitions <= r.partitions
 }
 
 // resetSilentPeers ends the last faults of the chaos phase: an idle connection stays silent until it is used.

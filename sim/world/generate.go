@@ -59,6 +59,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	addCoordinatedClients(plan, p.Features)
 	fault.DrawOutage(&plan.Header)
+	fault.DrawBudgets(&plan.Header)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	return plan, nil
 }

@@ -32,6 +32,7 @@ type link struct {
 	identity *event.Identity // nil between brokers
 	wire     *netsim.Conn
 	server   *conn.Conn
+	gate     *gate     // nil unless the connection has budgets
 	waiting  []request // in arrival order
 	open     bool      // the node has not closed its end
 	due      [2]event.Time
@@ -54,6 +55,7 @@ func (n *node) accept(c caller, number uint64) *link {
 		identity: &event.Identity{Listener: "PLAINTEXT", Principal: event.Anonymous, Host: "127.0.0.1"},
 	}
 	l.server = conn.New(l.id, conn.Limits{})
+	l.gate = n.budgets.newGate(l)
 	n.links = append(n.links, l)
 	return l
 }
@@ -70,9 +72,12 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 	return l
 }
 
+// wantsRead reports whether the node reads from l.
+func (l *link) wantsRead() bool { return l.open && l.server.WantRead() && l.gate.wantsRead() }
+
 // scheduleArrivals schedules the next delivery on l in each direction whose receiver is reading.
 func (w *World) scheduleArrivals(l *link) {
-	reads := [2]bool{netsim.ToNode: l.open && l.server.WantRead(), netsim.ToClient: l.caller.usesLink(l)}
+	reads := [2]bool{netsim.ToNode: l.wantsRead(), netsim.ToClient: l.caller.usesLink(l)}
 	for d := range l.due {
 		at := l.wire.NextArrival(netsim.Direction(d))
 		if netsim.Direction(d) == netsim.ToNode {
@@ -123,14 +128,20 @@ func (w *World) deliverToCaller(l *link) {
 
 // deliverToNode passes arrived bytes to the node, unless it is applying backpressure.
 func (w *World) deliverToNode(l *link) {
-	if !l.open || !l.server.WantRead() {
+	if !l.wantsRead() {
 		return
 	}
 	var end netsim.End
 	w.bytes, end = l.wire.Receive(netsim.ToNode, w.now, w.bytes[:0])
-	var fault error
 	if len(w.bytes) > 0 {
 		w.trace.Bytes(w.event, w.now, l.caller.callerID(), l.id, true, w.bytes)
+	}
+	if l.gate != nil {
+		l.gate.receive(w.bytes, end)
+		return
+	}
+	var fault error
+	if len(w.bytes) > 0 {
 		fault = l.server.Feed(w.bytes)
 	}
 	l.node.decodeRequests(l)
@@ -145,35 +156,44 @@ func (w *World) deliverToNode(l *link) {
 
 // decodeRequests decodes all complete network frames and queues the requests for their worker.
 func (n *node) decodeRequests(l *link) {
+	if l.gate != nil {
+		l.gate.serve()
+		return
+	}
 	for l.open {
 		seq, frame, ok := l.server.Next()
 		if !ok {
 			break
 		}
-		t := event.RequestID{Conn: l.id, Seq: seq}
-		out := l.api.Decode(t, frame)
-		switch {
-		case out.Close:
-			l.reject("the broker rejected a request that should be valid: " + out.Reason)
-			return
-		case out.Response != nil:
-			l.server.Respond(seq, out.Response, nil)
-		default:
-			l.waiting = append(l.waiting, request{seq: seq, pending: out.Pending, body: out.Body})
-			if n.faultPoint(fault.Occurrence{Point: fault.AtRequest, Client: l.caller.callerID()}) {
-				return
-			}
-			if _, ok := out.Body.(*event.Produce); ok &&
-				n.faultPoint(fault.Occurrence{Point: fault.AtProduce, Client: l.caller.callerID()}) {
-				return
-			}
-			if l.open {
-				n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: l.sender(frame)})
-			}
-		}
+		n.dispatchRequest(l, seq, frame)
 	}
 	if l.open {
 		n.flush(l)
+	}
+}
+
+// dispatchRequest decodes a request and queues it for its worker. A fault may close l meanwhile.
+func (n *node) dispatchRequest(l *link, seq uint64, frame []byte) {
+	t := event.RequestID{Conn: l.id, Seq: seq}
+	out := l.api.Decode(t, frame)
+	l.gate.onDecoded(&out)
+	switch {
+	case out.Close:
+		l.reject("the broker rejected a request that should be valid: " + out.Reason)
+	case out.Response != nil:
+		l.server.Respond(seq, out.Response, nil)
+	default:
+		l.waiting = append(l.waiting, request{seq: seq, pending: out.Pending, body: out.Body})
+		if n.faultPoint(fault.Occurrence{Point: fault.AtRequest, Client: l.caller.callerID()}) {
+			return
+		}
+		if _, ok := out.Body.(*event.Produce); ok &&
+			n.faultPoint(fault.Occurrence{Point: fault.AtProduce, Client: l.caller.callerID()}) {
+			return
+		}
+		if l.open {
+			n.pushConn(event.Event{Kind: event.KindRequest, RequestID: t, Body: out.Body, Client: l.sender(frame)})
+		}
 	}
 }
 
@@ -209,6 +229,7 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 		n.closeLink(l)
 		return true
 	}
+	l.gate.onReply(t.Seq, r.pending, body)
 	bufs, closing := l.api.Encode(r.pending, body)
 	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
@@ -239,10 +260,11 @@ func (n *node) flush(l *link) {
 	if l.wire.Waiting(netsim.ToClient) > 0 {
 		return
 	}
-	for _, b := range l.server.Output() {
+	out := l.server.Output()
+	for _, b := range out {
 		l.wire.Send(netsim.ToClient, n.w.now, b)
 	}
-	n.returnBuffers(l.server.Sent())
+	n.returnBuffers(l.gate.onWrite(out, l.server.Sent()))
 	n.w.scheduleArrivals(l)
 }
 
@@ -274,6 +296,7 @@ func (n *node) closeLink(l *link) {
 // dropLink discards the node's state for l and notifies the broker.
 func (n *node) dropLink(l *link) {
 	l.open = false
+	l.gate.onClosed()
 	n.returnBuffers(l.server.Abandon())
 	for i := range n.links {
 		if n.links[i] == l {

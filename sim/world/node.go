@@ -36,6 +36,7 @@ type node struct {
 	peerAPI          *api.API        // for other brokers; nil in a single-node run
 	workers          []*worker
 	accepted         uint64
+	budgets          *nodeBudgets // nil without fault.Header.Budgets
 	links            []*link
 	peerConns        []*peerConn  // outgoing connections to other brokers
 	partitionedUntil []event.Time // by destination node
@@ -97,7 +98,7 @@ func (n *node) boot() {
 	n.pausedUntil = 0
 	n.dirs.failed, n.dirs.missing = nil, 0
 	n.heap = &heap{free: w.free}
-	n.api = api.New(api.Config{})
+	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
 	if len(w.nodes) > 1 {
 		n.peerAPI = api.NewForBrokers(api.Config{})
 	}

@@ -26,6 +26,8 @@ const (
 	duePeerDialDone                 // the result of that dial comes back
 	duePeerTick                     // timer of a peer connection
 	duePeerTimeout                  // TCP times out on an unresponsive peer connection
+	dueGate                         // the gate of a link may continue
+	dueSweep                        // incarnation a looks for clients that keep memory from others
 	dueObjectEffect                 // object request a takes effect
 	dueObjectResult                 // its result reaches the node
 )

@@ -261,6 +261,12 @@ func (w *World) dispatch(x *item) {
 		}
 	case dueObjectEffect, dueObjectResult:
 		x.node.dispatchObject(x)
+	case dueGate:
+		x.link.gate.onWake()
+	case dueSweep:
+		if x.node.listening() && uint64(x.node.incarnation) == x.a {
+			x.node.budgets.sweep()
+		}
 	case dueFreeSpace:
 		x.node.restoreCapacity()
 	case dueRestart:

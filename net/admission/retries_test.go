@@ -1,4 +1,4 @@
-package node
+package admission
 
 import (
 	"math"
@@ -10,9 +10,9 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-func TestPendingRetries_LaterBatchesWait(t *testing.T) {
+func TestRetries_LaterBatchesWait(t *testing.T) {
 	const ok, timeout = event.CodeNone, event.CodeRequestTimedOut
-	var retries pendingRetries
+	var retries Retries
 	for i, c := range []struct {
 		leaderEpoch, sequence int32
 		validation, want      event.Code
@@ -23,7 +23,7 @@ func TestPendingRetries_LaterBatchesWait(t *testing.T) {
 	} {
 		b := (&kmsg.RecordBatch{ProducerID: 7, FirstSequence: c.sequence}).AppendTo(nil)
 		check := func(*kafka.Contents) (event.Code, string) { return c.validation, "" }
-		if got, _ := retries.keepOrder(event.TP{}, c.leaderEpoch, b, check)(nil); got != c.want {
+		if got, _ := retries.KeepOrder(event.TP{}, c.leaderEpoch, b, check)(nil); got != c.want {
 			t.Errorf("batch %d: got %v, want %v", i, got, c.want)
 		}
 	}
