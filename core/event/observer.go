@@ -10,6 +10,8 @@ type Observer interface {
 	Appending(tp TP, batch []byte)
 	// Trimming is called when a store is asked to advance a log start offset.
 	Trimming(tp TP, start int64)
+	// Expiring is called when the leader of a tiered log decides that retention deletes the records below start.
+	Expiring(tp TP, start int64)
 	// Applying is called before a committed metadata batch is applied. One step may apply several.
 	Applying(batch []byte)
 	// Saved is called when a store considers its hard state durable. state is a store.HardState.

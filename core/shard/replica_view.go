@@ -21,7 +21,9 @@ type ReplicaView struct {
 	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
 	Damage     []store.Damage // damaged ranges, lowest offset first
 	Tier       event.TierState
-	part       *store.Partition
+	// HasManifest is set if the replica leads a tiered log and knows the epochs of its remote records.
+	HasManifest bool
+	part        *store.Partition
 }
 
 // Producers returns the replica's idempotent producer state.
@@ -34,8 +36,7 @@ func (v *ReplicaView) Buffered(offset int64) record.Batch { return v.part.Buffer
 func (s *Shard) Replicas() iter.Seq[ReplicaView] {
 	return func(yield func(ReplicaView) bool) {
 		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil &&
-				!yield(ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), p.tier.state, sp}) {
+			if p := s.partitions[sp.TP()]; p != nil && !yield(viewOf(p, sp)) {
 				return
 			}
 		}
@@ -48,7 +49,12 @@ func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
 	if p == nil {
 		return ReplicaView{}, false
 	}
-	return ReplicaView{tp, p.replica, p.log.Log(), p.log.Rebuilding(), p.log.Damaged(), p.tier.state, p.log}, true
+	return viewOf(p, p.log), true
+}
+
+func viewOf(p *partition, sp *store.Partition) ReplicaView {
+	hasManifest := p.tier.leader != nil && p.tier.leader.HasManifest()
+	return ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), p.tier.state, hasManifest, sp}
 }
 
 // Usage returns the resource usage of the shard's store.

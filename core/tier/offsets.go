@@ -51,6 +51,9 @@ func (p *Partition) EpochAt(offset int64) int32 {
 	return EpochAt(p.summary.head.Epochs, offset)
 }
 
+// HasManifest reports whether the leader has loaded the committed manifest, and so knows the epochs of remote records.
+func (p *Partition) HasManifest() bool { return p.summary != nil }
+
 // EndOffsetFor returns the largest leader epoch that is at most epoch, and its end offset (KIP-279), for an epoch that
 // precedes those of the local log. An epoch whose records are all deleted ends at the log start offset. ok is false if
 // the result depends on a manifest that is not loaded.

@@ -249,7 +249,13 @@ func (p *Partition) proposeNext(local *Local) {
 		next.LastEpoch = manifest.LastEpoch()
 		p.uploaded = nil
 	}
-	next.Start = max(next.Start, LogStart(&p.state, local.Start), local.DeleteBefore, p.retentionStart(local))
+	next.Start = max(next.Start, LogStart(&p.state, local.Start), local.DeleteBefore)
+	if retained := p.retentionStart(local); retained > next.Start {
+		next.Start = retained
+		if observer := p.manager.out.Observer; observer != nil {
+			observer.Expiring(p.tp, retained)
+		}
+	}
 	next.End = max(next.End, next.Start)
 	if next != p.state {
 		p.propose(next, manifest)

@@ -47,6 +47,9 @@ type Options struct {
 	// watermark or log start offset, so the properties append-order, committed-reads and log-start are relaxed, except
 	// for final reads. Nil means false for all partitions.
 	LeaderChanged func(topicID string, partition int32) bool
+	// OnTxnViolation, if not nil, is called for every violation by transactions, including those beyond the limit of a
+	// Result.
+	OnTxnViolation func(Violation)
 }
 
 // Result is the outcome of checking a history.
@@ -84,7 +87,7 @@ func Check(ops []*history.Op, opt Options) Result {
 		res.Read += l.read
 		res.Violations = append(res.Violations, l.violations...)
 	}
-	checkTransactions(ops, &res)
+	checkTransactions(ops, &res, opt.OnTxnViolation)
 	if len(res.Violations) > maxViolations {
 		res.Violations = res.Violations[:maxViolations]
 	}

@@ -13,6 +13,7 @@ import (
 // txnChecker checks transactions against read_committed reads. Its maps are never iterated.
 type txnChecker struct {
 	res     *Result
+	notify  func(Violation) // may be nil
 	logs    []*txnLog
 	byName  map[string]*txnLog
 	writes  map[history.Value]*txnWrite
@@ -33,9 +34,10 @@ type txnWrite struct {
 	txn *history.Op
 }
 
-func checkTransactions(ops []*history.Op, res *Result) {
+func checkTransactions(ops []*history.Op, res *Result, notify func(Violation)) {
 	c := &txnChecker{
-		res: res, byName: map[string]*txnLog{}, writes: map[history.Value]*txnWrite{}, visible: map[*history.Op]bool{},
+		res: res, notify: notify,
+		byName: map[string]*txnLog{}, writes: map[history.Value]*txnWrite{}, visible: map[*history.Op]bool{},
 	}
 	for _, op := range ops {
 		for _, w := range op.Writes {
@@ -72,10 +74,12 @@ func (c *txnChecker) log(topic string, partition int32) *txnLog {
 }
 
 func (c *txnChecker) violated(name property.Name, log string, op *history.Op, format string, args ...any) {
+	v := Violation{Invariant: name, Log: log, Op: op, Text: fmt.Sprintf(format, args...)}
+	if c.notify != nil {
+		c.notify(v)
+	}
 	if len(c.res.Violations) < maxViolations {
-		c.res.Violations = append(c.res.Violations, Violation{
-			Invariant: name, Log: log, Op: op, Text: fmt.Sprintf(format, args...),
-		})
+		c.res.Violations = append(c.res.Violations, v)
 	}
 }
 

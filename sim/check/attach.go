@@ -2,6 +2,7 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -55,9 +56,9 @@ func attachGroups(*run) world.Hooks {
 	return world.Hooks{
 		OnEvent: c.onEvent,
 		OnReply: func(w *world.World, node int, _ event.RequestID, req, reply event.Body) {
-			report(w, c.onReply(w, node, req, reply))
+			c.onReply(w, node, req, reply)
 		},
-		OnEnd: func(w *world.World, _ *world.Result) { report(w, c.onEnd(w)) },
+		OnEnd: func(w *world.World, _ *world.Result) { c.onEnd(w) },
 	}
 }
 
@@ -121,9 +122,10 @@ func attachIdempotence(*run) world.Hooks {
 			}
 		},
 		OnReply: onReplyTo(func(w *world.World, node int, req *event.Produce, reply *event.ProduceReply) violation {
-			return c.onReply(req, reply, func(p *event.ProducePartition) bool {
+			c.now = w.Event()
+			return c.onReply(req, reply, func(p *event.ProducePartition, f violation, lost waiver.Scope) bool {
 				t := topicOn(w, node, p.Name, p.ID)
-				return t != nil && w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Partition})
+				return t != nil && report(w, f, lost.In(t.TP(p.Partition)))
 			})
 		}),
 	}
@@ -145,20 +147,14 @@ func onReplyTo[Request, Reply event.Body](
 func attachQuorum(r *run) world.Hooks {
 	return world.Hooks{
 		OnStepped: func(w *world.World, node int) { report(w, r.quorum.onStepped(w, node)) },
-		OnStopped: func(w *world.World) { report(w, r.quorum.onStopped(w)) },
+		OnStopped: r.quorum.onStopped,
 	}
 }
 
 func attachReplicas(r *run) world.Hooks {
-	c := &r.replicas
-	return world.Hooks{
-		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
-		OnReply: onReplyTo(func(w *world.World, node int, _ *event.Produce, _ *event.ProduceReply) violation {
-			return c.checkNode(w, node)
-		}),
-		OnHealed:  c.convergence.onHealed,
-		OnStopped: func(w *world.World) { report(w, c.convergence.onStopped(w)) },
-	}
+	return newReplicaChecker().hooks().Then(world.Hooks{
+		OnHealed: r.convergence.onHealed, OnStopped: r.convergence.onStopped,
+	})
 }
 
 func attachFetchSize(*run) world.Hooks {
@@ -170,17 +166,12 @@ func attachFetchSize(*run) world.Hooks {
 }
 
 func attachProducerState(*run) world.Hooks {
-	c := &producerStateChecker{}
-	return world.Hooks{OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) }}
+	return world.Hooks{OnStepped: onTouched(producerStateChecker{}.check)}
 }
 
 func attachCompaction(r *run) world.Hooks {
 	c := r.compaction
-	return world.Hooks{
-		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
-		OnReply:   onReplyTo(c.onFetch),
-		OnStopped: func(w *world.World) { report(w, c.onStopped(w)) },
-	}
+	return world.Hooks{OnAppend: c.onAppend, OnReply: onReplyTo(c.onFetch), OnStopped: c.onStopped}
 }
 
 // attachRecovery recovers copies of the disk at every boot, and compares what successive boots find.
@@ -201,49 +192,33 @@ func attachRecovery(r *run) world.Hooks {
 			}
 		},
 		OnBoot: func(w *world.World, node int) {
-			if w.HasStaleFiles(node) {
-				return
-			}
 			found, failure := recovery.check(w, node)
 			if failure == (violation{}) {
 				failure = restarts.onBoot(&r.plan.Header, w.Event(), found)
 			}
-			report(w, failure)
+			report(w, failure, staleFiles(w, node))
 		},
 		OnRecovered: func(*world.World, int) { restarts.onRecovered() },
 	}
 }
 
-func attachHistory(r *run) world.Hooks {
-	return world.Hooks{OnEnd: func(w *world.World, result *world.Result) { report(w, r.checkClients(w, result)) }}
-}
+func attachHistory(r *run) world.Hooks { return world.Hooks{OnEnd: r.checkClients} }
 
-// checkClients checks the history of the plain producers, consumers and admins, without the operations that lost disks
-// or leader changes excuse.
-func (r *run) checkClients(w *world.World, result *world.Result) violation {
-	r.compaction.fillGaps(result.History)
-	outcomes := partitionOutcomes{
-		leaderChanged: r.replicas.convergence.leaderChanges(r.plan), compacted: r.compaction.byID,
+// checkClients checks the history of the plain producers, consumers and admins.
+func (r *run) checkClients(w *world.World, result *world.Result) {
+	h, ops := &r.plan.Header, result.History
+	r.compaction.fillGaps(ops)
+	c := historyChecker{
+		header: h, partitions: w.Ledger().Partitions(), report: reporterOf(w), halted: result.HaltReason != "",
+		search: r.opt.SearchWindows, stable: r.convergence.stable, compacted: r.compaction.partitions,
 	}
-	checked, failure := result, violation{}
-	healed := r.plan.Header.NodeCount() > 1 && result.HaltReason == ""
+	healed := h.NodeCount() > 1 && !c.halted
 	if healed {
-		outcomes.lost, failure = r.quorum.lostPartitions(w)
-		checked = excludeLost(result, outcomes.lost)
+		c.leaderless = checkLeaders(w)
 	}
-	if failure == (violation{}) {
-		checked, failure = relaxLeaderAcks(checked, outcomes.leaderChanged)
+	c.check(ops)
+	result.Text += c.note
+	if healed {
+		report(w, r.quorum.checkTopicOps(w, result))
 	}
-	if failure != (violation{}) {
-		return failure
-	}
-	failure = checkHistory(r.plan, checked, outcomes)
-	if failure == (violation{}) && healed {
-		failure = r.quorum.checkTopicOps(w, checked)
-	}
-	if failure == (violation{}) && r.opt.SearchWindows {
-		failure = checkLinearizable(checked, outcomes)
-	}
-	result.Text, result.Excused = checked.Text, checked.Excused
-	return failure
 }

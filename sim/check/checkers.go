@@ -2,10 +2,14 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/reference"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -32,7 +36,7 @@ var checkers = []struct {
 	{func(h *fault.Header) bool { return h.Transactions == nil }, attachHistory},
 	{func(h *fault.Header) bool { return h.Transactions != nil }, attachTransactions},
 	{always, attachJournal},
-	{always, func(r *run) world.Hooks { return reference.New(r.plan).Hooks() }},
+	{always, func(r *run) world.Hooks { return reference.New(r.plan.Header.NodeCount()).Hooks() }},
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
 }
@@ -45,9 +49,9 @@ type run struct {
 	opt  Options
 
 	// The check of the history needs the findings of these three.
-	quorum     quorumChecker
-	replicas   replicaChecker
-	compaction *compactionChecker
+	quorum      quorumChecker
+	convergence convergenceChecker
+	compaction  *compactionChecker
 }
 
 // attachCheckers returns the hooks of all checkers that apply to p. They serve one run.
@@ -72,8 +76,36 @@ func violated(name property.Name, format string, args ...any) violation {
 	return violation{name, fmt.Sprintf(format, args...)}
 }
 
-func report(w *world.World, f violation) {
-	if f != (violation{}) {
-		w.Fail(f.invariant, f.text)
+// report reports f, if it is a violation, with the scopes in which a loss would explain it. It returns whether f was
+// waived.
+func report(w *world.World, f violation, scopes ...waiver.Scope) (waived bool) {
+	return f != (violation{}) && w.Report(f.invariant, f.text, scopes...)
+}
+
+// reporter is report for one world. Checkers take it so that they can be tested without one.
+type reporter func(f violation, scopes ...waiver.Scope) (waived bool)
+
+func reporterOf(w *world.World) reporter {
+	return func(f violation, scopes ...waiver.Scope) bool { return report(w, f, scopes...) }
+}
+
+// lossIn returns the scope of a loss in each partition of the named topics, from event number since until now.
+func lossIn(w *world.World, loss waiver.Loss, since uint64, topics ...string) (scopes []waiver.Scope) {
+	for _, p := range w.Ledger().Partitions() {
+		if slices.Contains(topics, p.Name) {
+			scopes = append(scopes, waiver.Of(loss).In(p.TP).During(since, w.Event()))
+		}
+	}
+	return scopes
+}
+
+// onTouched returns an OnStepped hook that calls check for each replica that the step has changed.
+func onTouched(check func(w *world.World, r *ledger.Replica, held *shard.ReplicaView)) func(*world.World, int) {
+	var held shard.ReplicaView
+	return func(w *world.World, _ int) {
+		for _, r := range w.Ledger().Touched() {
+			held, _ = w.Replica(r.Node, r.Partition.TP)
+			check(w, r, &held)
+		}
 	}
 }

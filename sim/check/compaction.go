@@ -1,6 +1,7 @@
 package check
 
 import (
+	"encoding/hex"
 	"fmt"
 	"slices"
 
@@ -8,10 +9,11 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
-	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -22,20 +24,24 @@ import (
 // last batch of any replica or response therefore leads to its whole uncompacted history.
 type compactionChecker struct {
 	codec      *kafka.Codec
-	partitions map[event.TP]*keyedHistory     // never iterated
-	byID       map[partitionKey]*keyedHistory // by topic ID in hex; never iterated
-	ends       map[*log.Log]int64             // log end offsets after the last step; never iterated
+	partitions map[event.TP]*keyedHistory // never iterated
 }
 
 // keyedHistory is what was appended to one partition. Its maps are never iterated.
 type keyedHistory struct {
 	records  map[recordID]*keyedRecord
-	latest   map[string]int64       // highest offset of each key, in any epoch
-	served   map[int64]*keyedRecord // records that a consumer received or skipped, and their predecessors
+	latest   map[string]int64         // highest offset of each key, in any epoch
+	served   map[int64][]servedRecord // records that a consumer received or skipped, and their predecessors
 	byOffset map[int64][]*keyedRecord
 	// transactional means that the latest record of a key may be aborted or a marker. The property lost-transaction
 	// then replaces latest-value and compacted-reads.
 	transactional bool
+}
+
+// servedRecord is a record, and the event number from which responses had it at its offset.
+type servedRecord struct {
+	*keyedRecord
+	since uint64
 }
 
 type recordID struct {
@@ -53,10 +59,7 @@ type keyedRecord struct {
 }
 
 func newCompactionChecker() *compactionChecker {
-	return &compactionChecker{
-		codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{},
-		byID: map[partitionKey]*keyedHistory{}, ends: map[*log.Log]int64{},
-	}
+	return &compactionChecker{codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{}}
 }
 
 // decode returns the records of b.
@@ -82,68 +85,49 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 	return list, err
 }
 
-// onStepped records the batches that a node has just appended as leader.
-func (c *compactionChecker) onStepped(w *world.World, node int) violation {
-	for held := range w.Replicas(node) {
-		if !held.Replica.Assignment().Limits.Compacted {
-			continue
-		}
-		from := c.ends[held.Log]
-		c.ends[held.Log] = held.Log.End()
-		if held.Replica.Role() != replica.Leader || held.Log.LastEpoch() != held.Replica.Epoch() {
-			continue
-		}
-		epochs := held.Log.Epochs()
-		for from = max(from, epochs[len(epochs)-1].Start); from < held.Log.End(); {
-			b := held.Buffered(from)
-			if err := c.record(&held, b); err != nil {
-				return violated(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", held.TP,
-					from, err)
-			}
-			from = b.NextOffset()
-		}
+// onAppend records the keys of a batch that a leader appends.
+func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
+	if a.Replica.Role != replica.Leader || !a.Replica.Limits.Compacted {
+		return
 	}
-	return violation{}
-}
-
-func (c *compactionChecker) record(held *shard.ReplicaView, b record.Batch) error {
-	h := c.partitions[held.TP]
+	p, b := a.Replica.Partition, a.Data
+	h := c.partitions[p.TP]
 	if h == nil {
 		h = &keyedHistory{
-			records: map[recordID]*keyedRecord{}, latest: map[string]int64{}, served: map[int64]*keyedRecord{},
+			records: map[recordID]*keyedRecord{}, latest: map[string]int64{}, served: map[int64][]servedRecord{},
 			byOffset: map[int64][]*keyedRecord{},
 		}
-		c.partitions[held.TP] = h
-		c.byID[partitionKey{held.TP.Topic.String(), held.TP.Partition}] = h
+		c.partitions[p.TP] = h
 	}
 	h.transactional = h.transactional || b.Transactional()
 	list, err := c.decode(b)
+	if err != nil {
+		w.Failf(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", p, b.BaseOffset(), err)
+	}
+	previous := h.last(a.Replica.Path)
 	for i := range list {
 		r := &list[i]
-		r.previous = h.before(held.Log, r.offset)
+		r.previous, previous = previous, r
 		h.records[recordID{b.LeaderEpoch(), r.offset}] = r
 		h.byOffset[r.offset] = append(h.byOffset[r.offset], r)
 		h.latest[r.key] = max(h.latest[r.key], r.offset)
 	}
-	return err
 }
 
-// before returns the record that precedes offset in the history of l, or nil.
-func (h *keyedHistory) before(l *log.Log, offset int64) *keyedRecord {
-	for _, e := range slices.Backward(l.Epochs()) {
-		if e.Start < offset {
-			return h.records[recordID{e.Epoch, offset - 1}]
-		}
+// last returns the last record of a path, or nil.
+func (h *keyedHistory) last(p ledger.Path) *keyedRecord {
+	if len(p) == 0 {
+		return nil
 	}
-	return nil
+	return h.records[recordID{p[len(p)-1].Epoch, p.End() - 1}]
 }
 
-// gapBefore returns the start of the run of offsets that ends at offset and that compaction may have removed. A fetch
-// from there skips to offset, and so fails if that is damaged. h is nil for a partition that is not compacted.
-func (h *keyedHistory) gapBefore(offset int64) int64 {
+// gapEnd returns the end of the run of offsets that starts at offset and that compaction may have removed. A fetch
+// from offset skips to there, and so fails if that is damaged. h is nil for a partition that is not compacted.
+func (h *keyedHistory) gapEnd(offset int64) int64 {
 	removable := func(r *keyedRecord) bool { return r.tombstone || h.latest[r.key] > r.offset }
-	for h != nil && slices.ContainsFunc(h.byOffset[offset-1], removable) {
-		offset--
+	for h != nil && slices.ContainsFunc(h.byOffset[offset], removable) {
+		offset++
 	}
 	return offset
 }
@@ -194,7 +178,8 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 			tp.Topic = t.ID
 		}
 		if h := c.partitions[tp]; h != nil {
-			if f := c.checkResponse(h, slices.Concat(resp.Partitions[i].Records...), about[i].Offset); f.text != "" {
+			data := slices.Concat(resp.Partitions[i].Records...)
+			if f := c.checkResponse(h, data, about[i].Offset, w.Event()); f.text != "" {
 				f.text = fmt.Sprintf("fetch of %s from offset %d on node %d %s", tp, about[i].Offset, node, f.text)
 				return f
 			}
@@ -203,7 +188,7 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 	return violation{}
 }
 
-func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int64) violation {
+func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int64, now uint64) violation {
 	present, last, err := c.match(h, data, from)
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
@@ -215,7 +200,9 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int
 		last = h.records[recordID{b.LeaderEpoch(), b.NextOffset() - 1}]
 	}
 	for r := last; r != nil; r = r.previous {
-		h.served[r.offset] = r
+		if list := h.served[r.offset]; len(list) == 0 || list[len(list)-1].keyedRecord != r {
+			h.served[r.offset] = append(list, servedRecord{r, now})
+		}
 		if r.offset >= from && present[r.offset] != r && !r.tombstone && h.latest[r.key] == r.offset &&
 			!h.transactional {
 			return violated(property.CompactedReads, "skips offset %d, the latest value of key %q", r.offset, r.key)
@@ -224,22 +211,20 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int
 	return violation{}
 }
 
-// onStopped checks the files of every complete, undamaged replica.
-func (c *compactionChecker) onStopped(w *world.World) violation {
-	for node := range w.Plan().Header.NodeCount() {
-		for held := range w.Replicas(node) {
-			h := c.partitions[held.TP]
-			if h == nil || len(held.Damage) > 0 || w.Damage().Affects(held.TP) || w.UncleanElected(held.TP) ||
-				held.Log.Compaction().Rewritten > held.Log.End() {
+// onStopped checks the files of every complete replica that reports no damage.
+func (c *compactionChecker) onStopped(w *world.World) {
+	for _, p := range w.Ledger().Partitions() {
+		for node := range p.Replicas {
+			h, r := c.partitions[p.TP], &p.Replicas[node]
+			if h == nil || r.Log == nil || r.Damaged || r.Rewritten > r.End {
 				continue
 			}
-			if f := c.checkReplica(h, held.Log, readLogFiles(w, node, held.TP, held.Log)); f.text != "" {
-				f.text = fmt.Sprintf("%s on node %d %s", held.TP, node, f.text)
-				return f
+			if f := c.checkReplica(h, r, readLogFiles(w, node, p.TP, r.Log)); f.text != "" {
+				f.text = fmt.Sprintf("%s on node %d %s", p, node, f.text)
+				report(w, f, waiver.Of(waiver.Damage).In(p.TP))
 			}
 		}
 	}
-	return violation{}
 }
 
 // readLogFiles returns the contents of a partition's segment files, without most records below the log start offset,
@@ -256,19 +241,19 @@ func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byt
 }
 
 // checkReplica checks that replaying data gives each key the same value as replaying the history of l (latest-value).
-func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byte) violation {
-	present, _, err := c.match(h, data, l.Start())
+func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, data []byte) violation {
+	present, _, err := c.match(h, data, l.Start)
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
 	newest := map[string]*keyedRecord{}
-	for r := h.before(l, l.End()); r != nil && r.offset >= l.Start(); r = r.previous {
+	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
 		n, has := newest[r.key], present[r.offset] != nil
 		switch {
 		case has && present[r.offset] != r:
 			return violated(property.CompactionSubsequence, "has a record of the wrong leader epoch at offset %d",
 				r.offset)
-		case !has && r.offset == l.End()-1:
+		case !has && r.offset == l.End-1:
 			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
 		case h.transactional:
 		case n == nil && !has && !r.tombstone:
@@ -287,11 +272,25 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *log.Log, data []byt
 // apply unchanged. onFetch has checked that they were removable.
 func (c *compactionChecker) fillGaps(ops []*history.Op) {
 	for _, op := range ops {
-		h := c.byID[partitionKey{op.TopicID, op.Partition}]
+		h := c.partitions[tpOf(op)]
 		for i := range op.Records {
-			if r := &op.Records[i]; r.Value == workload.Removed && h != nil && h.served[r.Offset] != nil {
-				r.Value = h.served[r.Offset].value
+			r := &op.Records[i]
+			if h == nil || r.Value != workload.Removed {
+				continue
+			}
+			for _, served := range h.served[r.Offset] {
+				if served.since <= op.Return {
+					r.Value = served.value
+				}
 			}
 		}
 	}
+}
+
+// tpOf returns the partition of op. Its topic is zero if the client did not know the ID.
+func tpOf(op *history.Op) event.TP {
+	tp := event.TP{Partition: op.Partition}
+	id, _ := hex.DecodeString(op.TopicID) // Clients record valid hex or nothing.
+	copy(tp.Topic[:], id)
+	return tp
 }

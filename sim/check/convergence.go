@@ -2,14 +2,12 @@ package check
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -34,48 +32,21 @@ func (c *convergenceChecker) onHealed(w *world.World) {
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			if len(p.Replicas) > 1 && p.Leader != metadata.NoLeader && !w.Damage().Affects(tp) {
-				held, _ := w.Replica(p.Leader, tp)
-				c.logs = append(c.logs,
-					convergedLog{tp, t.Name, p.ISR, maxLogStart(w, tp, p.ISR), held.Replica.HighWatermark()})
+			if len(p.Replicas) > 1 && p.Leader != metadata.NoLeader {
+				replicas, start := w.Ledger().Partition(tp).Replicas, int64(0)
+				// A follower's log start offset can exceed its leader's, if the previous leader began deleting records
+				// and only that follower learned of it.
+				for _, n := range p.ISR {
+					start = max(start, replicas[n].Start)
+				}
+				if replicas[p.Leader].Start < start {
+					w.Hit("check/follower-starts-above-leader")
+				}
+				c.logs = append(c.logs, convergedLog{tp, t.Name, p.ISR, start, replicas[p.Leader].HW})
 				c.stable[partitionKey{t.Name, p.Number}] = p.LeaderEpoch == 0
 			}
 		}
 	}
-}
-
-// maxLogStart returns the highest log start offset among the given replicas. A follower's can exceed its leader's, if
-// the previous leader began deleting records and only that follower learned of it.
-func maxLogStart(w *world.World, tp event.TP, nodes []event.NodeID) (start int64) {
-	for _, n := range nodes {
-		held, _ := w.Replica(n, tp)
-		start = max(start, held.Log.Start())
-	}
-	if _, p := w.Image(0).Partition(tp); p != nil {
-		if leader, ok := w.Replica(p.Leader, tp); ok && leader.Log.Start() < start {
-			w.Hit("check/follower-starts-above-leader")
-		}
-	}
-	return start
-}
-
-// leaderChanges returns the partitions that may have had more than one leader. Any replicated or reassigned partition
-// counts unless it is known to be stable. Topics that the plan deletes are never known to be, since the name may now
-// belong to a new topic.
-func (c *convergenceChecker) leaderChanges(plan *fault.Plan) map[partitionKey]bool {
-	leaderChanged := map[partitionKey]bool{}
-	for i := range plan.Header.Topics {
-		t := &plan.Header.Topics[i]
-		sent := slices.ContainsFunc(plan.Ops, func(op fault.Op) bool {
-			return op.Do == workload.DoReassign && op.Topic == i
-		})
-		for n := range t.MaxPartitions() {
-			if at := (partitionKey{t.Name, n}); (t.Replicas > 1 || sent) && (t.ToDelete || !c.stable[at]) {
-				leaderChanged[at] = true
-			}
-		}
-	}
-	return leaderChanged
 }
 
 // storedBatch is a batch in a segment file.
@@ -86,7 +57,7 @@ type storedBatch struct {
 
 // onStopped checks that in-sync replicas have identical batches on disk, from their highest log start offset
 // (final-replica-agreement).
-func (c *convergenceChecker) onStopped(w *world.World) violation {
+func (c *convergenceChecker) onStopped(w *world.World) {
 	disks := make([]map[event.TP][]storedBatch, w.Plan().Header.NodeCount()) // never iterated
 	for node := range disks {
 		disks[node] = readSegments(w, node)
@@ -97,13 +68,12 @@ func (c *convergenceChecker) onStopped(w *world.World) violation {
 		for _, other := range l.inSync[1:] {
 			if d := diffBatches(batchesAfter(batchesUpTo(disks[first][l.tp], l.end), l.start),
 				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {
-				return violated(property.FinalReplicaAgreement,
+				report(w, violated(property.FinalReplicaAgreement,
 					"%s-%d differs between in-sync replicas %d and %d, expected identical logs: %s", l.name,
-					l.tp.Partition, first, other, d)
+					l.tp.Partition, first, other, d), waiver.Of(waiver.Damage).In(l.tp))
 			}
 		}
 	}
-	return violation{}
 }
 
 // readSegments returns the batches in a node's segment files, by partition.

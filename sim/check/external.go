@@ -10,18 +10,16 @@ import (
 // nothing about the clients. They cover the metadata quorum, replicas, acknowledged and fetched batches, committed
 // offsets and the outcomes of transactions.
 type External struct {
-	quorum   quorumChecker
-	replicas replicaChecker
-	ledger   ledger
-	commits  commitChecker
-	scanned  int64 // metadata offset at the last search for unclean elections
-	unclean  bool  // a client forced an unclean election, which voids the guarantees about logs
+	quorum      quorumChecker
+	convergence convergenceChecker
+	seen        seenBatches
+	commits     commitChecker
 }
 
 // NewExternal returns the checkers for one run. offsetRetention is offsets.retention.minutes.
 func NewExternal(offsetRetention event.Time) *External {
 	return &External{
-		ledger: ledger{
+		seen: seenBatches{
 			batches: map[event.TP]map[int64]seenBatch{},
 			txns:    txnOutcomes{ended: map[event.Producer]bool{}, served: map[servedBatch]bool{}},
 		},
@@ -37,45 +35,20 @@ func (c *External) Groups() []string { return c.commits.names }
 // Hooks returns the hooks that attach the checkers to a world.
 func (c *External) Hooks() world.Hooks {
 	return world.Hooks{
-		OnEvent: c.commits.onEvent, OnStepped: c.onStepped, OnReply: c.onReply,
-		OnHealed: c.replicas.convergence.onHealed, OnStopped: c.onStopped,
-	}
-}
-
-func (c *External) onStepped(w *world.World, node int) {
-	if im := w.Image(node); im != nil && im.Offset() > c.scanned {
-		c.scanned, c.unclean = im.Offset(), c.unclean || hasUncleanLeader(im)
-	}
-	report(w, c.quorum.onStepped(w, node))
-	if !c.unclean {
-		report(w, c.replicas.onStepped(w, node))
-	}
-}
-
-func hasUncleanLeader(im *metadata.Image) bool {
-	for t := range im.Topics() {
-		for p := range t.Partitions() {
-			if p.Recovering {
-				return true
-			}
-		}
-	}
-	return false
+		OnEvent: c.commits.onEvent, OnReply: c.onReply, OnHealed: c.convergence.onHealed, OnStopped: c.onStopped,
+		OnStepped: func(w *world.World, node int) { report(w, c.quorum.onStepped(w, node)) },
+	}.Then(newReplicaChecker().hooks())
 }
 
 func (c *External) onReply(w *world.World, node int, id event.RequestID, req, reply event.Body) {
-	if v := c.commits.onReply(w, request{node, id}, req, reply); !c.unclean {
-		report(w, v)
-		report(w, c.ledger.onReply(w, node, req, reply))
-	}
+	c.commits.onReply(w, request{node, id}, req, reply)
+	c.seen.onReply(w, node, req, reply)
 }
 
 func (c *External) onStopped(w *world.World) {
-	report(w, c.quorum.onStopped(w))
-	if !c.unclean {
-		report(w, c.ledger.onStopped(w))
-		report(w, c.replicas.convergence.onStopped(w))
-	}
+	c.quorum.onStopped(w)
+	c.seen.onStopped(w)
+	c.convergence.onStopped(w)
 }
 
 // topicOn returns the topic with the given ID, or else name, in a node's metadata. It returns nil if there is none.

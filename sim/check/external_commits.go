@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -76,22 +77,18 @@ func (c *commitChecker) onRequest(w *world.World, r request, body event.Body) {
 	}
 }
 
-func (c *commitChecker) onReply(w *world.World, r request, req, reply event.Body) violation {
-	arrived, ok := c.arrived[r]
-	if !ok {
-		return violation{}
+func (c *commitChecker) onReply(w *world.World, r request, req, reply event.Body) {
+	if arrived, ok := c.arrived[r]; ok {
+		delete(c.arrived, r)
+		c.check(w, r.node, arrived, req, reply)
 	}
-	delete(c.arrived, r)
-	return c.check(w, r.node, arrived, req, reply)
 }
 
-func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, reply event.Body) violation {
+func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, reply event.Body) {
 	switch req := body.(type) {
 	case *event.GroupBatch:
 		for i, item := range reply.(*event.GroupBatchReply).Items {
-			if v := c.check(w, node, arrived, req.Items[i], item); v != (violation{}) {
-				return v
-			}
+			c.check(w, node, arrived, req.Items[i], item)
 		}
 	case *event.OffsetCommit:
 		resp := reply.(*event.GroupReply)
@@ -110,14 +107,15 @@ func (c *commitChecker) check(w *world.World, node int, arrived uint64, body, re
 			for _, o := range resolveOffsets(w, node, resp.Topics) {
 				if last, stale := supersededBy(g.partitions[o.tp], o.Offset, arrived); stale &&
 					o.Code == event.CodeNone && w.Now()-last.at < c.retention {
-					return violated(property.CommittedOffsets,
+					tp, _ := world.GroupPartition(w.Image(node), string(req.GroupID))
+					report(w, violated(property.CommittedOffsets,
 						"%s-%d: broker %d returned offset %d for group %s, expected the acknowledged commit %d",
-						o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset)
+						o.topic, o.Partition, node, o.Offset, req.GroupID, last.offset),
+						waiver.Of(waiver.Records).In(tp).During(last.arrived, w.Event()))
 				}
 			}
 		}
 	}
-	return violation{}
 }
 
 // supersededBy returns the last commit that was acknowledged before event number read, and whether it replaced offset.

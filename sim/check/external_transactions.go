@@ -1,12 +1,14 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // txnOutcomes records which transactions clients were told had committed or aborted. The markers in the final logs
@@ -25,7 +27,7 @@ type servedBatch struct {
 }
 
 func (c *txnOutcomes) onEnd(req *event.EndTxn, resp *event.InitProducerIDReply) {
-	if req.Bump && resp.Code == event.CodeNone && len(c.ended) < maxLedger {
+	if req.Bump && resp.Code == event.CodeNone && len(c.ended) < maxSeen {
 		c.ended[req.Producer] = req.Commit
 	}
 }
@@ -37,15 +39,15 @@ func (c *txnOutcomes) onRead(tp event.TP, got *event.FetchPartitionReply) {
 		covers := func(a event.AbortedTxn) bool { return a.ProducerID == b.ProducerID() && a.First < b.NextOffset() }
 		if m, ok := b.Marker(); ok && !m.Commit {
 			aborted = slices.DeleteFunc(aborted, covers)
-		} else if b.Transactional() && !b.Control() && len(c.served) < maxLedger {
+		} else if b.Transactional() && !b.Control() && len(c.served) < maxSeen {
 			c.served[servedBatch{tp, b.BaseOffset(), !slices.ContainsFunc(aborted, covers)}] = true
 		}
 	}
 }
 
 // checkLog checks the batches of a final log from the given offset. Markers may still be missing, because the
-// coordinator writes them after its response.
-func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64) violation {
+// coordinator writes them after its response. It passes each violation to fail, with the offset of the marker.
+func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64, fail func(f violation, marker int64)) {
 	var batches []record.Batch
 	for b, rest, err := record.Parse(data); err == nil; b, rest, err = record.Parse(rest) {
 		if b.Transactional() && b.BaseOffset() >= from {
@@ -53,9 +55,10 @@ func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64) violation {
 		}
 	}
 	nextMarker := map[int64]bool{} // by producer: whether it commits
+	markerAt := map[int64]int64{}
 	for _, b := range slices.Backward(batches) {
 		if m, ok := b.Marker(); ok {
-			nextMarker[b.ProducerID()] = m.Commit
+			nextMarker[b.ProducerID()], markerAt[b.ProducerID()] = m.Commit, b.BaseOffset()
 			continue
 		}
 		committed, marked := nextMarker[b.ProducerID()]
@@ -73,7 +76,6 @@ func (c *txnOutcomes) checkLog(tp event.TP, data []byte, from int64) violation {
 			continue
 		}
 		v.text = fmt.Sprintf("has a batch of producer %d at offset %d with %s", b.ProducerID(), b.BaseOffset(), v.text)
-		return v
+		fail(v, cmp.Or(markerAt[b.ProducerID()], waiver.Unbounded-1))
 	}
-	return violation{}
 }

@@ -2,12 +2,13 @@ package check
 
 import (
 	"math"
-	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -30,23 +31,30 @@ type wallReading struct {
 
 // observedGroup is what the brokers' requests and responses reveal about a group.
 type observedGroup struct {
-	epoch   int32            // highest leader epoch of a responding coordinator
-	deposed map[int][]uint64 // event numbers of the responses that a node sent after it was replaced
-	lostAt  uint64           // event number of the first response after an unclean election
+	partition *ledger.Partition       // of __consumer_offsets; nil until a coordinator has responded
+	deposed   map[int][]staleResponse // by node
 	// unresolvedAt is the event number of the last KIP-848 response from a coordinator that did not have the topic. The
 	// simulated classic leader, unlike a real one, assigns partitions before they exist, and an upgrade drops those.
 	unresolvedAt uint64
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
-	latest map[string]string
+	latest map[string]admission
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
+}
+
+// staleResponse is a response of a coordinator that had been replaced. Both fields are event numbers.
+type staleResponse struct{ sent, replacedAt uint64 }
+
+// admission is a member ID, and the event number at which the current coordinator gave it to a process.
+type admission struct {
+	memberID string
+	at       uint64
 }
 
 func newGroupChecker() *groupChecker {
 	c := &groupChecker{groups: map[string]*observedGroup{}, wall: map[int]int64{}}
 	for _, id := range workload.Groups() {
 		c.groups[id] = &observedGroup{
-			deposed: map[int][]uint64{}, lostAt: math.MaxUint64, latest: map[string]string{},
-			joins: map[string]event.Body{},
+			deposed: map[int][]staleResponse{}, latest: map[string]admission{}, joins: map[string]event.Body{},
 		}
 	}
 	return c
@@ -111,20 +119,19 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 
 // onReply notes whether the coordinator is current, and checks that it does not fence a static member's latest
 // process (static-fencing).
-func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) violation {
+func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) {
 	id, g := c.groupOf(req)
 	if g == nil {
-		return violation{}
+		return
 	}
 	tp, p := world.GroupPartition(w.Image(node), id)
-	if p == nil || int(p.Leader) != node || p.LeaderEpoch < g.epoch {
-		g.deposed[node] = append(g.deposed[node], w.Event())
-		return violation{}
+	if p == nil {
+		return
 	}
-	g.epoch = p.LeaderEpoch
-	if w.UncleanElected(tp) {
-		g.lostAt = min(g.lostAt, w.Event())
-		return violation{}
+	g.partition = w.Ledger().Partition(tp)
+	replacedAt, replaced := g.partition.ReplacedAt(event.NodeID(node))
+	if replaced {
+		g.deposed[node] = append(g.deposed[node], staleResponse{w.Event(), replacedAt})
 	}
 	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
 		g.unresolvedAt = w.Event()
@@ -133,70 +140,94 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 		}
 	}
 	m, isNew := senderOf(req)
+	latest := g.latest[m.InstanceID]
 	switch code, memberID := membershipResult(reply); {
-	case code == event.CodeNone && g.joins[m.InstanceID] == req:
-		g.latest[m.InstanceID] = memberID
-	case code == event.CodeFencedInstanceID && !isNew && g.latest[m.InstanceID] == m.MemberID:
-		return violated(property.StaticFencing, "group %s fenced %+v, but no other process has joined since", id, m)
+	case code == event.CodeNone && g.joins[m.InstanceID] == req && !replaced:
+		g.latest[m.InstanceID] = admission{memberID, w.Event()}
+	case code == event.CodeFencedInstanceID && !isNew && latest.memberID == m.MemberID &&
+		(!replaced || latest.at < replacedAt): // A coordinator knows every admission before its replacement.
+		report(w, violated(property.StaticFencing, "group %s fenced %+v, but no other process has joined since", id, m),
+			g.lostSince(latest.at, w.Event()))
 	}
-	return violation{}
+}
+
+// lostSince returns the scope of the group's records between two event numbers.
+func (g *observedGroup) lostSince(first, last uint64) waiver.Scope {
+	return waiver.Of(waiver.Records).In(g.partition.TP).During(first, last)
 }
 
 // onEnd checks what the clients saw of each group and partition.
-func (c *groupChecker) onEnd(w *world.World) violation {
+func (c *groupChecker) onEnd(w *world.World) {
 	all := w.GroupHistory()
 	for _, id := range workload.Groups() {
-		for p := range int32(fault.GroupPartitions) {
-			ops := c.groups[id].selectOps(all, id, p)
+		g := c.groups[id]
+		for p := int32(0); p < fault.GroupPartitions && g.partition != nil; p++ {
+			ops := g.selectOps(all, id, p)
 			// Generations start again when a group is deleted or changes type.
-			v := c.groups[id].checkOwners(ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
-			if v == (violation{}) {
-				v = c.checkOffsets(ops)
-			}
-			if v != (violation{}) {
-				return v
+			g.checkOwners(w, ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
+			for i := range g.partition.Branches {
+				report(w, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])))
 			}
 		}
 	}
-	return violation{}
 }
 
-// selectOps returns the operations on one partition that may have succeeded. A replaced coordinator may serve an old
-// state, so its assignments, and its reads without RequireStable, count as invoked at the start of the run.
+// selectOps returns the operations on one partition that may have succeeded. A replaced coordinator may serve its last
+// state, so its assignments, and its reads without RequireStable, count as invoked when its successor took over.
 func (g *observedGroup) selectOps(all []workload.GroupOp, id string, partition int32) (ops []workload.GroupOp) {
 	for _, op := range all {
-		if op.Group != id || op.Partition != partition || op.Rejected || op.Return >= g.lostAt {
+		if op.Group != id || op.Partition != partition || op.Rejected {
 			continue
 		}
-		during := func(at uint64) bool { return op.Invoke <= at && at <= op.Return }
+		invoked := op.Invoke
 		isRead := op.Do == workload.DoFetchOffsets && !op.Stable || op.Do == workload.DoHeartbeat
-		if isRead && slices.ContainsFunc(g.deposed[op.Node], during) {
-			op.Invoke = 0
+		for _, stale := range g.deposed[op.Node] {
+			if isRead && invoked <= stale.sent && stale.sent <= op.Return {
+				op.Invoke = min(op.Invoke, stale.replacedAt)
+			}
 		}
 		ops = append(ops, op)
 	}
 	return ops
 }
 
-func (g *observedGroup) checkOwners(ops []workload.GroupOp, generationsIncrease bool) violation {
+// offsetsOnBranch returns what ops say about the first of the given branches. Reads at other times are omitted, and
+// writes at other times have an unknown outcome.
+func offsetsOnBranch(ops []workload.GroupOp, branches []*ledger.Branch) (kept []workload.GroupOp) {
+	for _, op := range ops {
+		early := branches[0].Settled > 0 && op.Invoke <= branches[0].Settled
+		if early || len(branches) > 1 && op.Return >= branches[1].Opened {
+			if op.Do == workload.DoFetchOffsets {
+				continue
+			}
+			op.Return = 0
+		}
+		kept = append(kept, op)
+	}
+	return kept
+}
+
+func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, generationsIncrease bool) {
 	for _, a := range ops {
 		if a.Do != workload.DoHeartbeat {
 			continue
 		}
 		for _, b := range ops {
+			var f violation
 			switch laterCommit := b.Do == workload.DoCommit && b.Return != 0 && b.Invoke > a.Return; {
 			case b.Member == a.Member:
 			case generationsIncrease && b.Do == workload.DoHeartbeat && b.Generation == a.Generation:
-				return violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
+				f = violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
-				return violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
+				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
 			case laterCommit && g.unresolvedAt <= b.Assigned && b.Assigned < a.Invoke:
-				return violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b,
-					a)
+				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
+			}
+			if f.text != "" && !report(w, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
+				return
 			}
 		}
 	}
-	return violation{}
 }
 
 func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {

@@ -12,7 +12,8 @@ import (
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // partitionKey identifies a partition by topic name, as clients do.
@@ -25,159 +26,136 @@ func (k partitionKey) compare(other partitionKey) int {
 	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.partition, other.partition))
 }
 
-// checkHistory checks what the clients of a finished run observed. r must not contain operations on lost partitions.
-//
-// If the plan's label allows unrepairable damage, data loss is excused only where a fault caused damage and the
-// broker reported it: for the whole run if the broker halted with a reason, or for one partition, from its first
-// damaged offset, if the final read got a storage error. Wrong bytes, or an offset whose value changes, are never
-// excused.
-func checkHistory(p *fault.Plan, r *world.Result, outcomes partitionOutcomes) violation {
-	ids, names := map[string]string{}, map[string]string{}
-	for _, op := range r.History {
-		if op.TopicID != "" {
-			ids[op.TopicID], names[op.Topic] = op.Topic, op.TopicID
-		}
-	}
-	damaged := reportedDamaged(r)
-	// Sorted, because shrinking needs every run of a plan to give the same message.
-	for _, at := range slices.SortedFunc(maps.Keys(damaged), partitionKey.compare) {
-		if _, may := r.Damage.DamagedFrom(names[at.topic], at.partition); !may {
-			return violated(property.LostRecord,
-				"%s/%d returned a storage error, expected it to be readable: no fault damaged it", at.topic,
-				at.partition)
-		}
-		r.Excuse(world.ExcuseDamaged)
-	}
-	maps.Copy(damaged, outcomes.lost)
-	if len(damaged) > 0 && !hasCheckableData(p, r) {
-		r.Excuse(world.ExcuseAllDamaged)
-	}
-	res := direct.Check(excludeRecreated(r),
-		direct.Options{ReportedLoss: func(id string, partition int32) (int64, bool) {
-			from, _ := r.Damage.DamagedFrom(id, partition)
-			from = outcomes.compacted[partitionKey{id, partition}].gapBefore(from)
-			return from, damaged[partitionKey{ids[id], partition}]
-		}, HasRetention: func(id string, _ int32) bool {
-			at := slices.IndexFunc(p.Header.Topics, func(t fault.Topic) bool { return t.Name == ids[id] })
-			return at >= 0 && (!p.Header.Topics[at].RetainsAll() || p.Header.Topics[at].Tiered != nil && mayExpire(p))
-		}, LeaderChanged: func(id string, partition int32) bool {
-			return outcomes.leaderChanged[partitionKey{ids[id], partition}]
-		}})
-	if len(res.Violations) > 0 {
-		v := res.Violations[0]
-		return violation{v.Invariant, v.Detail()}
-	}
-	if r.HaltReason != "" {
-		return violation{}
-	}
-	return checkFinalReads(p, r, damaged)
+// historyChecker checks what the clients of a finished run observed. Its maps are never iterated.
+type historyChecker struct {
+	header     *fault.Header
+	partitions []*ledger.Partition
+	report     reporter
+	halted     bool // a broker halted, so there were no final reads
+	search     bool // see Options.SearchWindows
+	stable     map[partitionKey]bool
+	leaderless map[event.TP]bool
+	compacted  map[event.TP]*keyedHistory
+	note       string // about searches that timed out
 }
 
-// excludeRecreated returns the history without results that may come from a re-created topic. Plans never create a
-// topic twice, but a CreateTopics request that got no response may take effect after the deletion, and the name then
-// refers to a new topic. Produce and DeleteRecords operations stay, with unknown outcome, because they may have
-// affected either topic.
-func excludeRecreated(r *world.Result) []*history.Op {
-	pending, gone := map[string]bool{}, map[string]uint64{}
-	for _, op := range r.History {
-		switch {
-		case op.Kind == history.CreateTopic && op.Outcome == history.Unknown:
-			pending[op.Topic] = true
-		case op.Kind == history.DeleteTopic && (gone[op.Topic] == 0 || op.Invoke < gone[op.Topic]):
-			gone[op.Topic] = op.Invoke
-		}
-	}
-	out, ambiguous := []*history.Op(nil), false
-	for _, op := range r.History {
-		at := gone[op.Topic]
-		reports := op.Outcome == history.OK || event.Code(op.Code) == event.CodeOffsetOutOfRange
-		if !pending[op.Topic] || at == 0 || op.Return <= at || !reports || op.Kind == history.DeleteTopic {
-			out = append(out, op)
-			continue
-		}
-		ambiguous = true
-		if op.Kind == history.Produce || op.Kind == history.DeleteRecords {
-			req := *op
-			req.Outcome = history.Unknown
-			if op.Kind == history.Produce {
-				req.Offset = -1
+// check checks each partition that clients used or that must exist, in an order that does not depend on that of ops.
+func (c *historyChecker) check(ops []*history.Op) {
+	byPartition, grown := map[partitionKey][]*history.Op{}, map[string]int32{}
+	for _, op := range ops {
+		switch at := (partitionKey{op.Topic, op.Partition}); op.Kind {
+		case history.Produce, history.Fetch, history.ListOffsets, history.DeleteRecords:
+			byPartition[at] = append(byPartition[at], op)
+		case history.CreatePartitions:
+			if op.Outcome == history.OK {
+				grown[op.Topic] = max(grown[op.Topic], op.Partition)
 			}
-			out = append(out, &req)
 		}
 	}
-	if ambiguous {
-		r.Excuse(world.ExcuseRecreated)
+	complete := map[partitionKey]bool{}
+	for _, at := range slices.SortedFunc(maps.Keys(byPartition), partitionKey.compare) {
+		complete[at] = c.checkPartition(at, byPartition[at])
 	}
-	return out
-}
-
-// hasCheckableData reports whether the broker served until the end of the run and at least one log is undamaged.
-func hasCheckableData(p *fault.Plan, r *world.Result) bool {
-	logs := 0
-	for i := range p.Header.Topics {
-		if t := &p.Header.Topics[i]; !t.ToDelete {
-			logs += int(t.Partitions)
-		}
-	}
-	return r.HaltReason == "" && len(reportedDamaged(r)) < logs
-}
-
-// reportedDamaged returns the partitions for which the final reader got a storage error.
-func reportedDamaged(r *world.Result) map[partitionKey]bool {
-	out := map[partitionKey]bool{}
-	for _, op := range r.History {
-		if op.Final && event.Code(op.Code) == event.CodeKafkaStorageError {
-			out[partitionKey{op.Topic, op.Partition}] = true
-		}
-	}
-	return out
-}
-
-// checkFinalReads checks that the final reader reached the end of every log. An unreadable log counts as lost.
-func checkFinalReads(p *fault.Plan, r *world.Result, damaged map[partitionKey]bool) violation {
-	read := map[partitionKey]bool{}
-	code := map[partitionKey]event.Code{}
-	grown := map[string]int32{}
-	for _, op := range r.History {
-		if op.Kind == history.CreatePartitions && op.Outcome == history.OK {
-			grown[op.Topic] = max(grown[op.Topic], op.Partition)
-		}
-		if !op.Final || op.Kind == history.DescribeConfig {
-			continue
-		}
-		at := partitionKey{op.Topic, op.Partition}
-		code[at] = event.Code(op.Code)
-		if op.Kind == history.Fetch && op.Outcome == history.OK &&
-			op.Offset+int64(len(op.Records)) >= op.HighWatermark {
-			read[at] = true
-		}
-	}
-	for _, t := range p.Header.Topics {
+	for _, t := range c.header.Topics {
 		for n := range max(t.Partitions, grown[t.Name]) {
-			at := partitionKey{t.Name, n}
-			if !t.ToDelete && !read[at] && !damaged[at] {
-				return violated(property.LostRecord,
+			if at := (partitionKey{t.Name, n}); !c.halted && !t.ToDelete && !complete[at] {
+				c.report(violated(property.LostRecord,
 					"%s/%d: expected the final read to reach the high watermark, but it stopped early (last error "+
-						"code %s)", t.Name, n, code[at])
+						"code %s)", t.Name, n, finalReadOf(byPartition[at]).code))
 			}
 		}
 	}
-	return violation{}
 }
 
-// checkLinearizable searches windows of each undamaged log for a sequential order that explains the history. It
-// ignores reads that a follower or former leader may have served. Search timeouts are noted in r.Text.
-func checkLinearizable(r *world.Result, outcomes partitionOutcomes) violation {
-	damaged := reportedDamaged(r)
-	var ops []*history.Op
-	for _, op := range r.History {
-		if !damaged[partitionKey{op.Topic, op.Partition}] && !outcomes.mayBeStale(op) {
-			ops = append(ops, op)
+// checkPartition checks the operations on one partition, once for each branch of its history. It returns whether the
+// final read reached the end of the log, or the broker reported why it could not.
+func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (complete bool) {
+	var p *ledger.Partition
+	for _, other := range c.partitions {
+		switch {
+		case other.Name != at.topic || other.TP.Partition != at.partition:
+		case p == nil:
+			p = other
+		default:
+			// A CreateTopics request that got no response took effect after the deletion. Clients cannot always tell
+			// which of the two topics has responded.
+			ops = during(ops, 0, other.CreatedAt, 0)
 		}
 	}
+	if p == nil {
+		p = &ledger.Partition{Name: at.topic, Branches: []*ledger.Branch{{}}}
+	}
+	topic, final := c.header.TopicNamed(at.topic), finalReadOf(ops)
+	if final.storageError {
+		c.reportStorageError(p, &final)
+	}
+	lossReported := final.storageError || c.leaderless[p.TP]
+	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
+	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
+	opt := direct.Options{
+		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
+		HasRetention:  func(string, int32) bool { return topic.Name != "" && !topic.RetainsAll() || p.Expired > 0 },
+		LeaderChanged: func(string, int32) bool { return leaderChanged },
+	}
+	for i := range p.Branches {
+		on := onBranch(ops, p.Branches, i)
+		if leaderChanged {
+			on = c.relaxLeaderAcks(on)
+		}
+		for _, v := range direct.Check(on, opt).Violations {
+			c.report(violation{v.Invariant, v.Detail()})
+		}
+		if c.search && !lossReported {
+			c.checkLinearizable(on, leaderChanged)
+		}
+	}
+	return final.complete || lossReported
+}
+
+// finalRead is how far the final reader got in one partition.
+type finalRead struct {
+	end, highWatermark int64 // of its last successful fetch
+	complete           bool
+	storageError       bool
+	code               event.Code // of its last request
+}
+
+func finalReadOf(ops []*history.Op) (r finalRead) {
+	for _, op := range ops {
+		if !op.Final {
+			continue
+		}
+		r.code = event.Code(op.Code)
+		r.storageError = r.storageError || r.code == event.CodeKafkaStorageError
+		if op.Kind == history.Fetch && op.Outcome == history.OK {
+			r.end, r.highWatermark = op.Offset+int64(len(op.Records)), op.HighWatermark
+			r.complete = r.complete || r.end >= r.highWatermark
+		}
+	}
+	return r
+}
+
+// reportStorageError reports that the final reader got a storage error. Only damage to the next record that it should
+// have received explains that. Wrong bytes, or an offset whose value changes, are never waived.
+func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalRead) {
+	unread := waiver.Of(waiver.Damage).In(p.TP)
+	if final.end < final.highWatermark {
+		unread = unread.Offsets(final.end, c.compacted[p.TP].gapEnd(final.end)+1)
+	}
+	c.report(violated(property.LostRecord,
+		"%s returned a storage error at offset %d, expected it to be readable: no fault damaged it there", p,
+		final.end), unread)
+}
+
+// checkLinearizable searches windows of a log for a sequential order that explains the history. It ignores reads that
+// a follower or former leader may have served.
+func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool) {
+	ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
+		return (op.Follower || leaderChanged) && !op.Final && (op.Kind == history.ListOffsets || op.Kind == history.Fetch)
+	})
 	f, note := checkWindows(model.Check(ops, model.Options{}))
-	r.Text += note
-	return f
+	c.report(f)
+	c.note += note
 }
 
 // checkWindows returns a violation for the first non-linearizable window, or else a note on how many timed out.

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -19,6 +20,7 @@ const dedupWindow = 5
 type idempotenceChecker struct {
 	producers map[producerKey]*producerState // never iterated
 	deleted   []string                       // names from DeleteTopics requests; they may have been reused
+	now       uint64                         // event number of the response being checked
 }
 
 // producerKey identifies one producer on one partition. A producer uses either topic names or IDs, never both.
@@ -39,6 +41,7 @@ type producerState struct {
 type ackedBatch struct {
 	sequence, count int32
 	base            int64
+	at              uint64 // event number
 }
 
 // producerOf returns the producer and batch of p. ok is false if the batch is not idempotent or the protocol layer
@@ -84,18 +87,29 @@ func (w *idempotenceChecker) onDeleteTopics(req *event.DeleteTopics) {
 	}
 }
 
-// onReply checks the response to a request that was passed to onProduce. unclean, if not nil, reports whether an
-// unclean election may have discarded the acknowledged batches of a partition.
+// onReply checks the response to a request that was passed to onProduce. If a batch has moved, it passes the violation
+// to moved, with the records that an unclean election would have to have replaced. moved reports whether it was waived.
 func (w *idempotenceChecker) onReply(
-	req *event.Produce, resp *event.ProduceReply, unclean func(*event.ProducePartition) bool,
+	req *event.Produce, resp *event.ProduceReply, moved func(*event.ProducePartition, violation, waiver.Scope) bool,
 ) violation {
 	for i := range min(len(req.Partitions), len(resp.Partitions)) {
 		key, b, ok := producerOf(&req.Partitions[i])
 		if s := w.producers[key]; ok && s != nil && req.Acks != 0 {
-			lost := slices.Contains(w.deleted, key.topic) || unclean != nil && unclean(&req.Partitions[i])
-			if f := s.check(b, &resp.Partitions[i], lost); f != (violation{}) {
-				f.text = fmt.Sprintf("%s/%d, producer %d epoch %d: ",
-					key.topic, key.partition, key.pid, key.epoch) + f.text
+			this := ackedBatch{unwrappedSequence(b), b.Count(), resp.Partitions[i].BaseOffset, w.now}
+			f, prev := s.check(this, resp.Partitions[i].Code)
+			if f == (violation{}) {
+				continue
+			}
+			f.text = fmt.Sprintf("%s/%d, producer %d epoch %d: ", key.topic, key.partition, key.pid, key.epoch) + f.text
+			if prev == nil {
+				return f
+			}
+			lost := waiver.Of(waiver.Records).Offsets(0, max(prev.base, this.base)+1).During(prev.at, w.now)
+			if slices.Contains(w.deleted, key.topic) {
+				s.acked = []ackedBatch{this} // The earlier acknowledgements may belong to a deleted topic.
+			} else if moved != nil && moved(&req.Partitions[i], f, lost) {
+				*prev = this
+			} else {
 				return f
 			}
 		}
@@ -103,39 +117,34 @@ func (w *idempotenceChecker) onReply(
 	return violation{}
 }
 
-// check checks the response for one batch. If deleted is set, earlier acknowledgements may belong to a deleted topic
-// of the same name, so the offset may change.
-func (s *producerState) check(b record.Batch, resp *event.ProducePartitionReply, deleted bool) violation {
-	this := ackedBatch{unwrappedSequence(b), b.Count(), resp.BaseOffset}
-	switch resp.Code {
+// check checks the response for one batch. If that has moved, it also returns the earlier acknowledgement.
+func (s *producerState) check(this ackedBatch, code event.Code) (violation, *ackedBatch) {
+	switch code {
 	case event.CodeDuplicateSequence:
 		at, _ := slices.BinarySearch(s.sequences, this.sequence)
 		if later := len(s.sequences) - at - 1; later < dedupWindow {
 			return violated(property.Idempotence,
 				"batch with sequence %d got DUPLICATE_SEQUENCE_NUMBER, expected its original offset: at most %d "+
-					"batches followed it, so it is within the deduplication window", this.sequence, later)
+					"batches followed it, so it is within the deduplication window", this.sequence, later), nil
 		}
 	case event.CodeNone:
 		if this.base < 0 {
 			return violated(property.Idempotence,
 				"batch with sequence %d was acknowledged with a negative offset, expected its base offset",
-				this.sequence)
+				this.sequence), nil
 		}
-		for _, prev := range s.acked {
-			if prev.sequence == this.sequence && prev.count == this.count {
-				if prev.base != this.base && deleted {
-					s.acked = []ackedBatch{this}
-				} else if prev.base != this.base {
-					return violated(property.Idempotence,
-						"retried batch with sequence %d was acknowledged at offset %d, expected its original offset %d",
-						this.sequence, this.base, prev.base)
-				}
-				return violation{}
-			}
+		at := slices.IndexFunc(s.acked, func(x ackedBatch) bool {
+			return x.sequence == this.sequence && x.count == this.count
+		})
+		if at < 0 {
+			s.acked = append(s.acked, this)
+		} else if prev := &s.acked[at]; prev.base != this.base {
+			return violated(property.Idempotence,
+				"retried batch with sequence %d was acknowledged at offset %d, expected its original offset %d",
+				this.sequence, this.base, prev.base), prev
 		}
-		s.acked = append(s.acked, this)
 	}
-	return violation{}
+	return violation{}, nil
 }
 
 // unwrappedSequence returns the base sequence of b, as a negative number if it is close to wrapping.

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -17,8 +18,6 @@ type journalChecker struct {
 	seed   uint64
 	stores []map[event.Machine]*journalWrites // by node; never iterated
 	trials map[journal.EntryKind]int          // by the kind of entry that prompted them; never iterated
-
-	appends producerAppends
 }
 
 // journalWrites is the state of one journal in one process.
@@ -47,7 +46,6 @@ func attachJournal(r *run) world.Hooks {
 		trials: map[journal.EntryKind]int{},
 	}
 	return world.Hooks{
-		Observer: &c.appends,
 		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[event.Machine]*journalWrites{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
 	}
@@ -64,13 +62,13 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 		j = &journalWrites{last: map[int64]uint64{}}
 		c.stores[node][e.File.Store] = j
 	}
-	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered && w.RecordsIntact(node) {
+	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered {
 		x := world.Examine(w.Disk(node), e.File.Store)
 		j.covered = x.ReplayFrom
 		if last >= j.covered && x.Refusal == nil {
-			w.Failf(property.JournalReuse,
+			report(w, violated(property.JournalReuse,
 				"broker %d overwrites %s, which holds frame %d, but recovery needs the frames from %d on", node,
-				e.File.Path(), last, j.covered)
+				e.File.Path(), last, j.covered), changedFiles(node))
 		}
 	}
 	j.last[e.File.Base] = binary.BigEndian.Uint64(e.Data[24:])
@@ -99,12 +97,17 @@ func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 		return
 	}
 	j.failed = j.failed || ev.Status == event.StatusIOError
-	if j.trialAt != ev.IO || j.failed || !w.RecordsIntact(node) || w.Broker(node) == nil || !w.Broker(node).Ready() {
+	if j.trialAt != ev.IO || j.failed || w.Broker(node) == nil || !w.Broker(node).Ready() {
 		return
 	}
 	if live := w.Broker(node).Shard(int(m.Index)).Store(); live.State() == store.Ready {
-		if text := newStoreTrial(w, node, m, &c.appends).run(live); text != "" {
-			w.Failf(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text)
+		if text := newStoreTrial(w, node, m).run(live); text != "" {
+			report(w, violated(property.StoreRecovery, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
 		}
 	}
+}
+
+// changedFiles returns the scope of a fault that has changed what a node's stores would recover.
+func changedFiles(node int) waiver.Scope {
+	return waiver.Of(waiver.Files).On(event.NodeID(node))
 }

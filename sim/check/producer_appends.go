@@ -1,53 +1,42 @@
 package check
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/producer"
-	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/sim/world"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
-// producerAppends records the batches that any replica has appended for each producer, including those that were
-// truncated later. It decides which batches a replica must still recognize.
+// required returns those of batches that the replica r must not forget.
 //
 // A producer's window has only its latest batches. If those are truncated, the replica restores the earlier ones from
 // a snapshot or from the log. It cannot if retention has deleted them and no snapshot is recent enough (ADR 0029).
 // That is safe, because a producer does not retry a batch after it has sent a full window more or changed its epoch.
-type producerAppends struct {
-	world.NopObserver
-	batches map[partitionProducer][]producer.Batch // without repetitions; never iterated
-}
-
-type partitionProducer struct {
-	tp event.TP
-	id int64
-}
-
-func (a *producerAppends) add(tp event.TP, b producer.Batch) {
-	if a.batches == nil {
-		a.batches = map[partitionProducer][]producer.Batch{}
-	}
-	key := partitionProducer{tp, b.Producer}
-	if !slices.Contains(a.batches[key], b) {
-		a.batches[key] = append(a.batches[key], b)
-	}
-}
-
-// required returns the batches that a replica whose log starts at start must not forget.
-func (a *producerAppends) required(tp event.TP, start int64, batches []producer.Batch) []producer.Batch {
+// Only batches that this replica has itself appended can have displaced others, and it must have truncated some of them.
+func required(r *ledger.Replica, batches []producer.Batch) []producer.Batch {
 	return slices.DeleteFunc(slices.Clone(batches), func(b producer.Batch) bool {
-		return b.End <= start && a.wasDisplaced(tp, b)
+		kept, truncated := batchesOf(b.Producer, r.Path), batchesOf(b.Producer, r.Truncated)
+		return b.End <= r.Start && len(truncated) > 0 && wasDisplaced(b, slices.Concat(kept, truncated))
 	})
 }
 
-// wasDisplaced reports whether later batches of the same producer have pushed b out of a window.
-func (a *producerAppends) wasDisplaced(tp event.TP, b producer.Batch) bool {
+func batchesOf(id int64, all []*ledger.Batch) (batches []producer.Batch) {
+	for _, b := range all {
+		if b.Header.ProducerID() == id && b.Header.BaseSequence() >= 0 {
+			batches = append(batches, producerBatch(b))
+		}
+	}
+	return batches
+}
+
+// wasDisplaced reports whether other batches of the same producer have pushed b out of a window.
+func wasDisplaced(b producer.Batch, others []producer.Batch) bool {
+	slices.SortStableFunc(others, func(x, y producer.Batch) int { return cmp.Compare(x.Base, y.Base) })
 	sequences := map[int32]bool{}
 	continuations := map[int32]bool{nextSequence(b): true}
-	for _, later := range a.batches[partitionProducer{tp, b.Producer}] {
+	for _, later := range others {
 		if !sentAfter(later, b) {
 			continue
 		}
@@ -78,13 +67,3 @@ func sentAfter(x, b producer.Batch) bool {
 
 // nextSequence returns the sequence number of the batch that follows b.
 func nextSequence(b producer.Batch) int32 { return (b.Sequence + int32(b.End-b.Base)) & math.MaxInt32 }
-
-// Appending implements event.Observer.
-func (a *producerAppends) Appending(tp event.TP, batch []byte) {
-	if b := record.Batch(batch); b.ProducerID() >= 0 && b.BaseSequence() >= 0 {
-		a.add(tp, producer.Batch{
-			Producer: b.ProducerID(), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence(),
-			Base: b.BaseOffset(), End: b.NextOffset(),
-		})
-	}
-}

@@ -9,26 +9,21 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/producer"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // producerStateChecker checks that each replica's producer state equals a replay of its log. It compares them after
 // every recovery, reset and truncation, and whenever the number of producers changes.
-//
-// A leader epoch and an offset identify a batch. The checker records each batch as its leader appends it, and can
-// then reconstruct any replica's log from that replica's epochs, without reading a disk.
-type producerStateChecker struct {
-	batches   map[batchKey]appendedBatch // never iterated
-	logs      map[*log.Log]*observedLog  // never iterated
-	committed map[event.TP]int64         // highest high watermark of compacted logs; never iterated
-}
+type producerStateChecker map[*ledger.Replica]comparedLog // never iterated
 
-type batchKey struct {
-	epochKey
-	end int64
+// comparedLog is the state of one replica when it was last compared.
+type comparedLog struct {
+	log        *log.Log
+	generation int64
+	producers  int
 }
 
 type appendedBatch struct {
@@ -36,112 +31,55 @@ type appendedBatch struct {
 	at event.Time
 }
 
-// observedLog is the state of one replica's log when it was last recorded and compared.
-type observedLog struct {
-	end, generation int64
-	producers       int
-}
-
-func (c *producerStateChecker) onStepped(w *world.World, node int) violation {
+func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *shard.ReplicaView) {
 	// Clients must detect these two mutants (idempotence), and this checker would end the run before they can.
 	if mutant.Enabled(mutant.DedupWindow) {
-		return violation{}
+		return
 	}
 	if mutant.Enabled(mutant.ProducersUncopied) {
-		return violation{}
+		return
 	}
-	if c.logs == nil {
-		c.batches, c.logs = map[batchKey]appendedBatch{}, map[*log.Log]*observedLog{}
-		c.committed = map[event.TP]int64{}
+	// A compacted replica may lack the committed batches for which its source removed a producer's earlier ones. Such
+	// a replica cannot be elected.
+	copying := r.Rewritten > 0 && r.End < r.Partition.BranchAt(r.Epoch).Committed.End()
+	now := comparedLog{r.Log, r.Generation, r.Producers}
+	if !r.Known || r.Rebuilding || r.Damaged || copying || c[r] == now {
+		return
 	}
-	for held := range w.Replicas(node) {
-		seen := c.logs[held.Log]
-		if seen == nil {
-			seen = &observedLog{end: held.Log.End(), generation: -1}
-			c.logs[held.Log] = seen
-		}
-		if held.Replica.Role() == replica.Leader {
-			c.record(&held, seen.end, w.Now())
-		}
-		seen.end = held.Log.End()
-		table := held.Producers()
-		if held.Rebuilding || len(held.Damage) > 0 || c.isCopyingCompacted(&held) ||
-			seen.generation == held.Log.Generation() && seen.producers == table.Len() {
-			continue
-		}
-		seen.generation, seen.producers = held.Log.Generation(), table.Len()
-		if text := c.compare(&held, expirableBefore(w)); text != "" {
-			return violated(property.ProducerState, "%s, partition %s-%d, offsets [%d, %d): %s", w.Process(node),
-				held.TP.Topic, held.TP.Partition, held.Log.Start(), held.Log.End(), text)
-		}
+	c[r] = now
+	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w)); text != "" {
+		w.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", w.Process(int(r.Node)), r.Partition,
+			r.Start, r.End, text)
 	}
-	return violation{}
-}
-
-// isCopyingCompacted reports whether a compacted replica lacks committed batches. These may be the reason that its
-// source removed a producer's earlier ones. Such a replica cannot be elected.
-func (c *producerStateChecker) isCopyingCompacted(held *shard.ReplicaView) bool {
-	if held.Log.Compaction().Rewritten == 0 {
-		return false
-	}
-	c.committed[held.TP] = max(c.committed[held.TP], held.Replica.HighWatermark())
-	return held.Log.End() < c.committed[held.TP]
 }
 
 // expirableBefore returns the time before which a batch must have been appended for its producer to have expired. It
-// allows for the fastest clock in the plan.
+// allows for the fastest clock so far.
 func expirableBefore(w *world.World) event.Time {
-	ms, ppm := w.Plan().Header.ProducerExpiryMs, int64(0)
+	ms, ppm := w.Plan().Header.ProducerExpiryMs, w.MaxDrift()
 	if ms == 0 {
 		return 0
-	}
-	for i := range w.Plan().Faults {
-		ppm = max(ppm, w.Plan().Faults[i].PPM)
 	}
 	return w.Now() - event.Time(ms*1e6/(1e6+ppm))*event.Millisecond
 }
 
-// record notes the batches from offset from, which the leader has just appended.
-func (c *producerStateChecker) record(held *shard.ReplicaView, from int64, now event.Time) {
-	for from < held.Log.End() {
-		b := held.Buffered(from)
-		if b == nil {
-			return
-		}
-		from = b.NextOffset()
-		c.batches[batchKey{epochKey{held.TP, b.LeaderEpoch()}, from}] = appendedBatch{producer.Batch{
-			Producer: b.ProducerID(), Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence(), Base: b.BaseOffset(),
-			End: from,
-		}, now}
+func producerBatch(b *ledger.Batch) producer.Batch {
+	h := b.Header
+	return producer.Batch{
+		Producer: h.ProducerID(), Epoch: h.ProducerEpoch(), Sequence: h.BaseSequence(), Base: b.Base, End: b.Next,
 	}
 }
 
-// replay returns the deduplication windows that the log implies for the offsets after from, which is the log start
-// unless some batch was not recorded.
-func (c *producerStateChecker) replay(held *shard.ReplicaView) (windows map[int64][]appendedBatch, from int64) {
-	var newestFirst []appendedBatch
-	from = held.Log.End()
-	for _, e := range slices.Backward(held.Log.Epochs()) {
-		for from > max(e.Start, held.Log.Start()) {
-			b, ok := c.batches[batchKey{epochKey{held.TP, e.Epoch}, from}]
-			if !ok {
-				return windowsOf(newestFirst), from
-			}
-			newestFirst, from = append(newestFirst, b), b.Base
-		}
-	}
-	return windowsOf(newestFirst), from
-}
-
-func windowsOf(newestFirst []appendedBatch) map[int64][]appendedBatch {
+// windowsOf returns the deduplication windows that the given batches imply.
+func windowsOf(batches ledger.Path) map[int64][]appendedBatch {
 	windows := map[int64][]appendedBatch{}
-	for _, b := range slices.Backward(newestFirst) {
+	for _, stored := range batches {
+		b := appendedBatch{producerBatch(stored), stored.AppendedAt}
 		if b.Producer < 0 || b.Sequence < 0 {
 			continue
 		}
 		w := windows[b.Producer]
-		if n := len(w) - 1; n >= 0 &&
-			(w[n].Epoch != b.Epoch || (w[n].Sequence+int32(w[n].End-w[n].Base))&0x7fffffff != b.Sequence) {
+		if n := len(w) - 1; n >= 0 && (w[n].Epoch != b.Epoch || nextSequence(w[n].Batch) != b.Sequence) {
 			w = nil
 		}
 		windows[b.Producer] = append(w[max(len(w)-dedupWindow+1, 0):], b)
@@ -149,13 +87,13 @@ func windowsOf(newestFirst []appendedBatch) map[int64][]appendedBatch {
 	return windows
 }
 
-// compare describes the first difference between the producer state and the log, or returns "". A window may lack its
-// oldest batches if they were appended before expirable.
-func (c *producerStateChecker) compare(held *shard.ReplicaView, expirable event.Time) string {
-	windows, from := c.replay(held)
+// diffProducers describes the first difference between the producer state and the batches of the log, or returns "". A
+// window may lack its oldest batches if they were appended before expirable.
+func diffProducers(held *shard.ReplicaView, batches ledger.Path, expirable event.Time) string {
+	windows := windowsOf(batches)
 	state := map[int64][]producer.Batch{}
 	for b := range held.Producers().Batches() {
-		if b.End <= from {
+		if b.End <= held.Log.Start() {
 			continue
 		}
 		if windows[b.Producer] == nil {

@@ -1,17 +1,13 @@
 package check
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -100,16 +96,13 @@ type metadataBatch struct {
 
 // onStopped compares the metadata logs on disk, up to the offset that every node had applied
 // (final-metadata-agreement).
-func (q *quorumChecker) onStopped(w *world.World) violation {
+func (q *quorumChecker) onStopped(w *world.World) {
 	committed := event.Never
 	for _, im := range q.seen {
 		committed = min(committed, event.Time(im.Offset()+1))
 	}
 	log := map[int64]metadataBatch{}
 	for node := range q.seen {
-		if mayCorruptMetadata(w.Plan(), node) {
-			continue // a snapshot repairs the log, but leaves the corrupt bytes below its start
-		}
 		for _, info := range w.Disk(node).Files() {
 			if f := info.File; f.Kind != event.FileSegment || f.Store != event.MetadataManager ||
 				f.TP() != metadata.LogTP() {
@@ -125,70 +118,32 @@ func (q *quorumChecker) onStopped(w *world.World) violation {
 				got := metadataBatch{b.LeaderEpoch(), b.CRC(), node}
 				prev, known := log[b.BaseOffset()]
 				if known && (prev.epoch != got.epoch || prev.checksum != got.checksum) {
-					return violated(property.FinalMetadataAgreement,
+					// A snapshot repairs a log, but leaves the corrupt bytes below its start.
+					corrupt := waiver.Of(waiver.MetadataLog)
+					report(w, violated(property.FinalMetadataAgreement,
 						"metadata batch at offset %d has epoch %d and checksum %08x on node %d, expected epoch %d and "+
 							"checksum %08x as on node %d", b.BaseOffset(), got.epoch, got.checksum, node, prev.epoch,
-						prev.checksum, prev.node)
+						prev.checksum, prev.node), corrupt.On(event.NodeID(node)), corrupt.On(event.NodeID(prev.node)))
 				}
 				log[b.BaseOffset()] = got
 			}
 		}
 	}
-	return violation{}
 }
 
-// mayCorruptMetadata reports whether the plan damages the metadata segments of node.
-func mayCorruptMetadata(p *fault.Plan, node int) bool {
-	return p.Header.HasBadDisk(node) && slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
-		return f.Metadata && f.Where == fault.InSegment && f.DestroysData()
-	})
-}
-
-// lostPartitions returns the partitions that were lost with wiped disks: those that have no leader or had an unclean
-// election. A leaderless partition that the faults do not explain is a violation.
-func (q *quorumChecker) lostPartitions(w *world.World) (map[partitionKey]bool, violation) {
-	lost := map[partitionKey]bool{}
-	for _, offset := range slices.Sorted(maps.Keys(q.images)) { // for topics that have been deleted since
-		for t := range q.images[offset].Topics() {
-			for p := range t.Partitions() {
-				if w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Number}) {
-					lost[partitionKey{t.Name, p.Number}] = true
-				}
-			}
-		}
-	}
+// checkLeaders checks that every partition has a leader after the run, and returns those that have none.
+func checkLeaders(w *world.World) map[event.TP]bool {
+	leaderless := map[event.TP]bool{}
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
-			unclean := w.UncleanElected(event.TP{Topic: t.ID, Partition: p.Number})
-			if p.Leader != metadata.NoLeader && !unclean {
-				continue
+			if tp := t.TP(p.Number); p.Leader == metadata.NoLeader {
+				leaderless[tp] = true
+				report(w, violated(property.LostRecord, "%s-%d has no leader after the run, expected one of %v",
+					t.Name, p.Number, p.Replicas), waiver.Of(waiver.Damage).In(tp))
 			}
-			if !unclean && !w.MayLose(t, p) {
-				return nil, violated(property.LostRecord,
-					"%s-%d has no leader after the run, expected one: too few of its replicas %v lost their disks to "+
-						"explain data loss", t.Name, p.Number, p.Replicas)
-			}
-			lost[partitionKey{t.Name, p.Number}] = true
 		}
 	}
-	return lost, violation{}
-}
-
-// excludeLost returns r without the data operations on lost partitions.
-func excludeLost(r *world.Result, lost map[partitionKey]bool) *world.Result {
-	if len(lost) == 0 {
-		return r
-	}
-	r.Excuse(world.ExcuseWiped)
-	rest := *r
-	rest.History = nil
-	for _, op := range r.History {
-		if !lost[partitionKey{op.Topic, op.Partition}] || op.Kind == history.CreateTopic ||
-			op.Kind == history.DeleteTopic || op.Kind == history.CreatePartitions {
-			rest.History = append(rest.History, op)
-		}
-	}
-	return &rest
+	return leaderless
 }
 
 // checkTopicOps searches for an order of topic creations and deletions that explains their responses and the final

@@ -4,9 +4,11 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -29,7 +31,8 @@ func (r *recoveryChecker) check(w *world.World, node int) (*content, violation) 
 	clone.SetCapacity(0)
 	b := &recoveryHarness{
 		disk: clone, config: func(seed uint64) broker.Config { return w.Config(node, seed) },
-		wall: h.WallMs, damage: w.Damage(), seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
+		wall: h.WallMs, report: reporterOf(w), stale: staleFiles(w, node),
+		seed: rand.Mix3(h.Seed, rand.Label("recovery"), r.boots),
 	}
 	c, v := b.check()
 	if b.haltCleared {
@@ -43,7 +46,8 @@ type recoveryHarness struct {
 	disk   *disk.Disk // cloned, never modified
 	config func(seed uint64) broker.Config
 	wall   int64
-	damage *world.Damage // unrepairable damage that recovery may report
+	report reporter
+	stale  waiver.Scope
 	seed   uint64
 	trials uint64
 
@@ -134,22 +138,29 @@ func (b *recoveryHarness) checkInterrupted(first *content, operations int) viola
 	return b.evaluate(what, c, violated, diffBounds(lower, c, first))
 }
 
-// evaluate returns a violation if a recovery failed an assertion, differed from its reference, or halted or reported
-// damage without a fault that explains it.
+// evaluate returns a violation if a recovery failed an assertion or differed from its reference. It reports a halt or
+// a damaged log itself, because the scenarios continue if a fault explains that.
 func (b *recoveryHarness) evaluate(what string, c *content, violated violation, difference string) violation {
 	switch {
 	case violated != (violation{}):
 		return violation{violated.invariant, what + ": " + violated.text}
 	case difference != "":
 		return violation{property.RepeatableRecovery, what + " changed the result of the next recovery: " + difference}
-	case c.halted != "" && !b.damage.MayHalt():
-		return violation{property.UnexpectedHalt, what + ": the broker halted unexpectedly: " + c.halted}
+	case c.halted != "":
+		b.report(violation{property.UnexpectedHalt, what + ": the broker halted unexpectedly: " + c.halted},
+			waiver.Of(waiver.Halt), b.stale)
 	}
 	for i := range c.logs {
-		if l := &c.logs[i]; l.damaged() && !b.damage.Affects(l.tp) {
-			return violation{property.LostRecord, what + ": " + l.label() +
-				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"}
+		if l := &c.logs[i]; l.damaged() {
+			b.report(violation{property.LostRecord, what + ": " + l.label() +
+				" returned a storage error, expected it to be readable: no fault damaged it beyond repair"},
+				waiver.Of(waiver.Damage).In(l.tp), b.stale)
 		}
 	}
 	return violation{}
+}
+
+// staleFiles returns the scope of files from a backup that a node has yet to accept or reject.
+func staleFiles(w *world.World, node int) waiver.Scope {
+	return waiver.Of(waiver.StaleFiles).On(event.NodeID(node)).During(w.Event(), w.Event())
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -9,27 +10,26 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// replicaChecker checks the state of replicated partitions before each produce response and after a sample of steps.
+// replicaChecker checks the state of replicated partitions after each step that changes it.
 //
 // A mark is a position in a segment where the log knows the running checksum of all earlier batches (ADR 0018), so
 // two logs can be compared there in constant time. Whenever a high watermark passes a mark, the checksum must equal
 // that of the first replica to commit it (replica-agreement). Replicas roll segments the same way and so share most
 // marks. convergenceChecker covers the data after the last marks.
 type replicaChecker struct {
-	leaders     map[epochKey]world.Process // never iterated
-	marks       map[mark]committed         // never iterated
-	views       [][]view                   // by node, in the broker's iteration order
-	convergence convergenceChecker
-	steps       int
+	leaders map[epochKey]world.Process // never iterated
+	marks   map[mark]committed         // never iterated
+	views   map[*ledger.Replica]view   // never iterated
+	steps   int
 }
 
-// One in stepSampleRate steps is checked. Replica state changes more slowly than that.
-const stepSampleRate = 8
+// mismatchInterval is the number of steps between searches for mismatches, which persist.
+const mismatchInterval = 8
 
 // epochKey identifies one leader epoch of one partition.
 type epochKey struct {
@@ -37,8 +37,9 @@ type epochKey struct {
 	epoch int32
 }
 
-// mark is an offset in the segment that begins at base.
+// mark is an offset in the segment that begins at base, on one branch of a partition.
 type mark struct {
+	branch       *ledger.Branch
 	tp           event.TP
 	base, offset int64
 }
@@ -57,71 +58,53 @@ type view struct {
 	leads   bool
 	hw      int64
 	replica *replica.Replica
+	branch  *ledger.Branch // on which its records are committed
 }
 
-// onStepped is called after each step of a node.
-func (r *replicaChecker) onStepped(w *world.World, node int) violation {
+func newReplicaChecker() *replicaChecker {
+	return &replicaChecker{
+		leaders: map[epochKey]world.Process{}, marks: map[mark]committed{}, views: map[*ledger.Replica]view{},
+	}
+}
+
+func (r *replicaChecker) hooks() world.Hooks {
+	return world.Hooks{OnStepped: r.checkMismatches}.Then(world.Hooks{OnStepped: onTouched(r.check)})
+}
+
+func (r *replicaChecker) checkMismatches(w *world.World, node int) {
 	r.steps++
-	if r.steps%stepSampleRate != 0 {
-		return violation{}
+	if r.steps%mismatchInterval != 0 {
+		return
 	}
-	return r.checkNode(w, node)
-}
-
-// checkNode checks the current state of all replicas on a node.
-func (r *replicaChecker) checkNode(w *world.World, node int) violation {
-	if r.views == nil {
-		r.views = make([][]view, w.Plan().Header.NodeCount())
-		r.leaders, r.marks = map[epochKey]world.Process{}, map[mark]committed{}
-	}
-	by, at := w.Process(node), 0
 	for _, u := range w.Mismatches(node) {
-		return violated(property.ReplicaAgreement,
+		w.Failf(property.ReplicaAgreement,
 			"leader %s found different batches on follower %d at offsets [%d, %d) of partition %s-%d, expected "+
-				"identical logs", by, u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)
+				"identical logs", w.Process(node), u.Node, u.From, u.To, u.TP.Topic, u.TP.Partition)
 	}
-	for held := range w.Replicas(node) {
-		prev := r.find(by, at, held.TP)
-		at++
-		got := view{by, held.TP, held.Replica.Epoch(), held.Replica.Role() == replica.Leader,
-			held.Replica.HighWatermark(), held.Replica}
-		if *prev == got {
-			continue
-		}
-		if got.replica != prev.replica && got.hw < prev.hw &&
-			(mayBeReassigned(w, held.TP) || w.WasCorrupted(node, held.TP) || w.DamagedAt(node, held.TP) ||
-				prev.hw < w.Rewritten(held.TP)) {
-			*prev = view{process: by, tp: held.TP, epoch: prev.epoch} // reassigned, damaged or behind compaction
-		}
-		if w.UncleanElected(held.TP) {
-			prev.hw = got.hw // an unclean election reuses offsets
-		}
-		if f := r.checkTransition(prev, &got, &held); f != (violation{}) {
-			return f
-		}
-		*prev = got
-	}
-	return violation{}
 }
 
-// find returns the process's last view of tp, creating it if needed. at is its index unless partitions were added or
-// removed.
-func (r *replicaChecker) find(by world.Process, at int, tp event.TP) *view {
-	row := r.views[by.Node]
-	if len(row) > 0 && row[0].process != by {
-		row = nil // from an earlier incarnation
+func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.ReplicaView) {
+	p, prev := s.Partition, r.views[s]
+	branch := cmp.Or(p.BranchWith(s.Path.Below(s.HW)), p.BranchAt(s.Epoch))
+	got := view{w.Process(int(s.Node)), p.TP, s.Epoch, s.Role == replica.Leader, s.HW, held.Replica, branch}
+	r.views[s] = got
+	if prev.process != got.process {
+		prev = view{epoch: -1}
 	}
-	if at >= len(row) || row[at].tp != tp {
-		old := slices.IndexFunc(row, func(v view) bool { return v.tp == tp })
-		switch {
-		case old > at: // earlier partitions were removed
-			row = slices.Delete(row, at, old)
-		default:
-			row = slices.Insert(row, min(at, len(row)), view{process: by, tp: tp, epoch: -1})
-		}
+	replaced := got.replica != prev.replica && got.hw < prev.hw
+	if replaced && (p.Reassigned || prev.hw < p.Rewritten) { // It is new, or was behind compaction.
+		prev.hw = 0
 	}
-	r.views[by.Node] = row
-	return &row[at]
+	f := r.checkTransition(&prev, &got, held)
+	if f.invariant != property.HighWatermarkOrder {
+		report(w, f)
+		return
+	}
+	scopes := []waiver.Scope{waiver.Of(waiver.Records).In(p.TP).Offsets(got.hw, prev.hw).During(w.Event(), w.Event())}
+	if replaced {
+		scopes = append(scopes, waiver.Of(waiver.Files).On(s.Node).In(p.TP))
+	}
+	report(w, f, scopes...)
 }
 
 func (r *replicaChecker) checkTransition(prev, got *view, held *shard.ReplicaView) violation {
@@ -166,12 +149,13 @@ func (r *replicaChecker) checkPassedMarks(got *view, held *shard.ReplicaView, fr
 		marks := s.Index.Entries
 		next := sort.Search(len(marks), func(i int) bool { return marks[i].Offset > from })
 		for ; next < len(marks) && marks[next].Offset <= got.hw; next++ {
-			if f := r.checkMark(got, mark{got.tp, s.Base, marks[next].Offset}, marks[next].Sum); f != (violation{}) {
+			at := mark{got.branch, got.tp, s.Base, marks[next].Offset}
+			if f := r.checkMark(got, at, marks[next].Sum); f != (violation{}) {
 				return f
 			}
 		}
 		if s.End > from && s.End <= got.hw {
-			if f := r.checkMark(got, mark{got.tp, s.Base, s.End}, s.Sum); f != (violation{}) {
+			if f := r.checkMark(got, mark{got.branch, got.tp, s.Base, s.End}, s.Sum); f != (violation{}) {
 				return f
 			}
 		}
@@ -192,11 +176,4 @@ func (r *replicaChecker) checkMark(got *view, at mark, checksum uint64) violatio
 			first.process, got.process, at.base, at.offset, at.tp.Topic, at.tp.Partition)
 	}
 	return violation{}
-}
-
-// mayBeReassigned reports whether the plan may reassign tp.
-func mayBeReassigned(w *world.World, tp event.TP) bool {
-	return w.IsExternal() || slices.ContainsFunc(w.Plan().Ops, func(op fault.Op) bool {
-		return op.Do == workload.DoReassign && op.Partition == tp.Partition
-	})
 }

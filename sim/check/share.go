@@ -8,9 +8,11 @@ import (
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -26,8 +28,6 @@ type shareChecker struct {
 	conns    map[shareMember]map[event.ConnID]bool
 	locks    map[shareLockKey]shareLock
 	records  map[shareOffset]*shareRecord
-	// failure is the first violation. It is reported at the end, when it is known whether lost data excuses it.
-	failure violation
 }
 
 type shareOffset struct {
@@ -74,9 +74,16 @@ func attachShare(*run) world.Hooks {
 	}
 }
 
-func (c *shareChecker) failf(name property.Name, at shareOffset, format string, args ...any) {
-	c.failure = cmp.Or(c.failure, violated(name, "offset %d of partition %d, at event %d: %s",
-		at.offset, at.partition, c.w.Event(), fmt.Sprintf(format, args...)))
+// failf reports a violation about a record. Only the loss of the record, of the group's state or of a dead letter
+// explains it, at or after event number since.
+func (c *shareChecker) failf(name property.Name, at shareOffset, since uint64, format string, args ...any) {
+	const loss = waiver.Records | waiver.Damage
+	scopes := lossIn(c.w, loss, since, metadata.OffsetsTopic, workload.DeadLetterTopic)
+	if t := c.w.Ledger().Image().TopicNamed(c.w.Plan().Header.Topics[0].Name); t != nil {
+		scopes = append(scopes, waiver.Of(loss).In(t.TP(at.partition)).Offsets(at.offset, at.offset+1))
+	}
+	report(c.w, violated(name, "offset %d of partition %d: %s", at.offset, at.partition, fmt.Sprintf(format, args...)),
+		scopes...)
 }
 
 func (c *shareChecker) record(at shareOffset) *shareRecord {
@@ -171,7 +178,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 				acquired++
 				if sent[at.offset] != 1 || req.Strict && acquired > req.MaxRecords ||
 					a.Deliveries < 1 || int(a.Deliveries) > c.w.Plan().Header.Share.Deliveries {
-					c.failf(property.ShareResponse, at,
+					c.failf(property.ShareResponse, at, c.w.Event(),
 						"delivery %d is record %d of at most %d, and is in %d batches of the response", a.Deliveries,
 						acquired, req.MaxRecords, sent[at.offset])
 				}
@@ -185,11 +192,12 @@ func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffs
 	r, key := c.record(at), shareLockKey{c.node, at}
 	r.delivered = true
 	if r.settledAt != 0 && r.settledAt < req.arrived {
-		c.failf(property.ShareRedelivery, at, "delivered again, although its acknowledgement was confirmed at event %d",
-			r.settledAt)
+		c.failf(property.ShareRedelivery, at, r.settledAt,
+			"delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
 	}
 	if l, locked := c.locks[key]; locked && now < l.until {
-		c.failf(property.ShareLock, at, "delivered to %s while it is locked for %s", req.Member, l.member.id)
+		c.failf(property.ShareLock, at, c.w.Event(),
+			"delivered to %s while it is locked for %s", req.Member, l.member.id)
 	}
 	c.locks[key] = shareLock{shareMember{c.node, req.Member}, now + workload.ShareLockMs*event.Millisecond}
 }
@@ -217,7 +225,7 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	r := c.record(at)
 	r.lettered = true
 	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
-		c.failf(property.DeadLetter, at, "has the dead letter %v, but was neither rejected nor at the delivery limit",
+		c.failf(property.DeadLetter, at, 0, "has the dead letter %v, but was neither rejected nor at the delivery limit",
 			h)
 	}
 	if limits.Copy && h[event.DeadLetterOmitted] == "" {
@@ -226,9 +234,9 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	return err
 }
 
-// onEnd compares the outcomes with the final reads of the topic.
+// onEnd compares the outcomes with the final reads of the topic. Outcomes are due once the group has no lag.
 func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
-	if result.HaltReason != "" || w.ShareExcused() {
+	if result.HaltReason != "" {
 		return
 	}
 	t := &w.Plan().Header.Topics[0]
@@ -240,21 +248,20 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 		for _, stored := range op.Records {
 			at := shareOffset{op.Partition, stored.Offset}
 			visible[at.offset] = true
-			if r := c.record(at); !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
-				c.failf(property.ShareOutcome, at,
+			if r := c.record(at); w.ShareDrained() && !r.accepted && !r.lettered && !c.deleted(t.Name, at) {
+				c.failf(property.ShareOutcome, at, 0,
 					"was neither accepted nor dead-lettered, but the group reports no lag: %+v", *r)
 			} else if r.copied != nil && *r.copied != stored.Value && t.Compacted == nil {
-				c.failf(property.DeadLetter, at, "has the value %v, but its dead letter has %v", stored.Value,
+				c.failf(property.DeadLetter, at, 0, "has the value %v, but its dead letter has %v", stored.Value,
 					*r.copied)
 			}
 		}
 		for at := (shareOffset{op.Partition, op.Offset}); at.offset < op.End && t.Compacted == nil; at.offset++ {
 			if c.record(at).delivered && !visible[at.offset] {
-				c.failf(property.ShareResponse, at, "was delivered, but a read_committed consumer does not see it")
+				c.failf(property.ShareResponse, at, 0, "was delivered, but a read_committed consumer does not see it")
 			}
 		}
 	}
-	report(w, c.failure)
 }
 
 // deleted reports whether retention or compaction may have removed a record before the group could receive it.

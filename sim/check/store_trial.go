@@ -13,18 +13,19 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // storeTrial recovers copies of a running shard's store, first intact and then with one bad block each
-// (store-recovery). Damage injected into the run itself must be rare, because it exempts logs from other checkers, and
-// it seldom hits a frame that recovery needs.
+// (store-recovery). Damage injected into the run itself must be rare, because it waives the violations of other
+// checkers, and it seldom hits a frame that recovery needs.
 type storeTrial struct {
 	*fault.Seq
 	disk         *disk.Disk // cloned, never modified
 	cfg          store.Config
 	expires      bool // producers expire, which is not journaled
-	appends      *producerAppends
+	replica      func(event.TP) *ledger.Replica
 	hit          func(probe string)
 	mispredicted func(text string) // reports a violation of recovery-decision
 	intact       *trialStore
@@ -33,15 +34,16 @@ type storeTrial struct {
 
 const damagedCopies = 2
 
-func newStoreTrial(w *world.World, node int, m event.Machine, appends *producerAppends) *storeTrial {
+func newStoreTrial(w *world.World, node int, m event.Machine) *storeTrial {
 	h := &w.Plan().Header
 	t := &storeTrial{
 		Seq: fault.NewRand(h.Seed, fault.StreamJournalDamage, w.Event()).Seq(), disk: w.Disk(node).Clone(),
-		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, appends: appends, hit: w.Hit,
+		cfg: w.Config(node, h.Seed).Shards[m.Index], expires: h.ProducerExpiryMs > 0, hit: w.Hit,
 	}
 	t.mispredicted = func(text string) {
-		w.Failf(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text)
+		report(w, violated(property.RecoveryDecision, "broker %d, copy of %s: %s", node, m, text), changedFiles(node))
 	}
+	t.replica = func(tp event.TP) *ledger.Replica { return &w.Ledger().Declare(tp, "").Replicas[node] }
 	t.cfg.Machine, t.cfg.NewDerived = m, func(event.TP) store.Derived { return producer.New(1 << 20) }
 	t.disk.SetCapacity(0)
 	t.disk.ClearReadErrors()
@@ -128,14 +130,9 @@ func (t *storeTrial) diffLive(got, live *store.Partition) string {
 	if slices.Equal(recovered, running) {
 		return ""
 	}
-	if truncated := live.Log().Generation() > 0; truncated {
-		required := func(batches []producer.Batch) []producer.Batch {
-			return t.appends.required(live.TP(), live.Log().Start(), batches)
-		}
-		if slices.Equal(required(recovered), required(running)) {
-			t.hit("check/displaced-batch-forgotten")
-			return ""
-		}
+	if r := t.replica(live.TP()); slices.Equal(required(r, recovered), required(r, running)) {
+		t.hit("check/displaced-batch-forgotten")
+		return ""
 	}
 	return fmt.Sprintf("recovered producer state %+v, expected %+v", recovered, running)
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,7 +13,8 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -23,10 +25,7 @@ type tierChecker struct {
 	w          *world.World
 	node       int
 	wall       int64
-	latest     map[int]int64   // highest wall time of each node, whose clock can jump back
-	image      *metadata.Image // the newest that any node has applied
-	batches    map[batchKey]record.Batch
-	appended   map[batchKey]event.Time
+	image      *metadata.Image // the newest that has been checked
 	partitions map[event.TP]*tieredLog
 	deletions  map[partitionKey]int64 // highest offset of a DeleteRecords request
 	referenced map[string]event.TP    // by key
@@ -35,19 +34,17 @@ type tierChecker struct {
 // tieredLog is what is known of one partition.
 type tieredLog struct {
 	state    event.TierState
-	keys     []string               // of the committed manifest and its objects
-	uploaded map[int64]record.Batch // since tiering was last enabled, by next offset
+	keys     []string                // of the committed manifest and its objects
+	uploaded map[int64]*ledger.Batch // since tiering was last enabled, by next offset
 	segments map[event.ObjectID][]string
-	manifest []tier.Segment // the committed one
+	remote   []tier.Segment // of all committed manifests
 }
 
 func attachTier(*run) world.Hooks {
 	c := &tierChecker{
-		batches: map[batchKey]record.Batch{}, partitions: map[event.TP]*tieredLog{},
-		deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{}, latest: map[int]int64{},
-		appended: map[batchKey]event.Time{},
+		partitions: map[event.TP]*tieredLog{}, deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{},
 	}
-	return world.Hooks{Observer: c, OnEvent: c.onEvent, OnObject: c.onObject, OnReply: c.onReply}
+	return world.Hooks{Observer: c, OnEvent: c.onEvent, OnAppend: c.onAppend, OnObject: c.onObject, OnReply: c.onReply}
 }
 
 func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args ...any) {
@@ -56,13 +53,13 @@ func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args
 
 func (c *tierChecker) log(tp event.TP) *tieredLog {
 	if c.partitions[tp] == nil {
-		c.partitions[tp] = &tieredLog{uploaded: map[int64]record.Batch{}, segments: map[event.ObjectID][]string{}}
+		c.partitions[tp] = &tieredLog{uploaded: map[int64]*ledger.Batch{}, segments: map[event.ObjectID][]string{}}
 	}
 	return c.partitions[tp]
 }
 
 func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node, c.wall, c.latest[node] = w, node, ev.Wall, max(c.latest[node], ev.Wall)
+	c.w, c.node, c.wall = w, node, ev.Wall
 	if req, ok := ev.Body.(*event.DeleteRecords); ok {
 		for _, p := range req.Partitions {
 			key := partitionKey{p.Name, p.Partition}
@@ -74,16 +71,10 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 	}
 }
 
-// Appending implements event.Observer.
-func (c *tierChecker) Appending(tp event.TP, data []byte) {
-	b := record.Batch(data)
-	if key := (batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}); c.batches[key] == nil {
-		c.batches[key], c.appended[key] = slices.Clone(b), c.w.Now()
-	}
-	held, ok := c.w.Replica(event.NodeID(c.node), tp)
-	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && b.BaseOffset() < held.Tier.End {
-		c.failf(property.TieredOffsets, tp, "the leader appends at offset %d, but remote storage ends at %d",
-			b.BaseOffset(), held.Tier.End)
+func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
+	if r := a.Replica; r.Role == replica.Leader && r.Tier.Active && a.Data.BaseOffset() < r.Tier.End {
+		c.failf(property.TieredOffsets, r.Partition.TP, "the leader appends at offset %d, but remote storage ends at %d",
+			a.Data.BaseOffset(), r.Tier.End)
 	}
 }
 
@@ -107,8 +98,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 			}
 		}
 	}
-	if im := c.w.Image(c.node); ev.To == event.MetadataManager && im != nil &&
-		(c.image == nil || im.Offset() > c.image.Offset()) {
+	if im := c.w.Ledger().Image(); im != c.image {
 		c.image = im
 		for t := range im.Topics() {
 			for p := range t.Partitions() {
@@ -120,83 +110,64 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 	}
 }
 
-// mayExpire reports whether a wrong clock can make records reach the default retention.ms, which a tiered partition
-// applies in every pass. checkProposal then checks the log start offset alone.
-func mayExpire(p *fault.Plan) bool {
-	const dayMs = 86_400_000
-	return slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) ||
-		slices.ContainsFunc(p.Faults, func(f fault.Fault) bool { return f.Do == fault.DoClockJump })
+// checkProposal checks that a leader uploads only stable records (uploaded-records), and deletes only what a request
+// or its retention has chosen (tiered-retention).
+func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierState) {
+	p := c.w.Ledger().Partition(held.TP)
+	stable := max(held.Producers().LastStable(held.Replica.HighWatermark()), held.Log.Start())
+	if next.End > max(held.Tier.End, next.Start, stable) {
+		c.failUnlessDamaged(property.UploadedRecords, p,
+			"offsets up to %d are uploaded, but the last stable offset is %d", next.End, stable)
+	}
+	deletable := max(held.LogStart(), held.Tier.Start, c.deletions[partitionKey{p.Name, p.TP.Partition}], p.Expired)
+	if held.Tier.Start == held.Tier.End {
+		deletable = max(deletable, held.Tier.Activated) // retention may have trimmed the log before tiering began
+	}
+	if next.Start > deletable {
+		c.failUnlessDamaged(property.TieredRetention, p,
+			"the log start offset moves to %d, but requests and retention allow only %d", next.Start, deletable)
+	}
 }
 
-// checkProposal checks that a leader uploads only stable records (uploaded-records), and deletes only what it may
+func (c *tierChecker) failUnlessDamaged(name property.Name, p *ledger.Partition, format string, args ...any) {
+	report(c.w, violated(name, "%s, broker %d: %s", p, c.node, fmt.Sprintf(format, args...)),
+		waiver.Of(waiver.Damage).In(p.TP))
+}
+
+// Expiring implements event.Observer. It checks the leader's decision when it is made, and by the same clock
 // (tiered-retention).
-func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierState) {
-	a, l := held.Replica.Assignment(), held.Log
-	if mayHaveLost(c.w, held.TP) {
-		return
-	}
-	stable := max(held.Producers().LastStable(held.Replica.HighWatermark()), l.Start())
-	if next.End > max(held.Tier.End, next.Start, stable) {
-		c.failf(property.UploadedRecords, held.TP, "offsets up to %d are uploaded, but the last stable offset is %d",
-			next.End, stable)
-	}
-	floor := max(held.LogStart(), held.Tier.Start, c.deletions[partitionKey{a.Name, held.TP.Partition}])
-	if held.Tier.Start == held.Tier.End && next.Start <= held.Tier.Activated {
-		return // retention may have trimmed the log before tiering began
-	}
-	if end := c.skipFutureSegment(held, floor); min(end, next.Start) > floor {
-		c.w.Hit("check/future-timestamp-deleted")
-		floor = end
-	}
-	kept, failure := int64(0), ""
-	for end := l.End(); end > floor; {
-		b := c.log(held.TP).uploaded[end]
-		if end > l.Start() {
-			b = c.batches[batchKey{epochKey{held.TP, tier.EpochAt(l.Epochs(), end-1)}, end}]
-		}
-		// A segment with a future timestamp ages from its upload. The leader may have decided a moment ago.
-		if b == nil || end <= next.Start &&
-			(c.wall-2 < b.MaxTimestamp() || c.expiredWhileFuture(held.TP, b, a.Limits.RetentionMs)) {
+func (c *tierChecker) Expiring(tp event.TP, start int64) {
+	r := &c.w.Ledger().Partition(tp).Replicas[c.node]
+	kept, limits := int64(0), &r.Limits
+	for _, b := range slices.Backward(r.Path.From(max(r.Visible, r.Tier.Start))) {
+		surplus := limits.RetentionBytes >= 0 && kept >= limits.RetentionBytes
+		if age := c.age(r, b); b.Next <= start && !surplus && (limits.RetentionMs < 0 || age <= limits.RetentionMs) {
+			c.failUnlessDamaged(property.TieredRetention, r.Partition,
+				"retention moves the log start offset to %d, but offset %d is %d ms old, and %d bytes follow it; "+
+					"retention.ms=%d, retention.bytes=%d", start, b.Next-1, age, kept, limits.RetentionMs,
+				limits.RetentionBytes)
 			return
 		}
-		age, limits := c.latest[c.node]-b.MaxTimestamp(), &a.Limits
-		expired := limits.RetentionMs >= 0 && (age > limits.RetentionMs || b.MaxTimestamp() < 0)
-		if end <= next.Start && !expired && (limits.RetentionBytes < 0 || kept < limits.RetentionBytes) {
-			failure = fmt.Sprintf("the log start offset moves to %d, but no request asked for that, offset %d is "+
-				"%d ms old, and %d bytes follow it; retention.ms=%d, retention.bytes=%d", next.Start, end-1, age, kept,
-				limits.RetentionMs, limits.RetentionBytes)
-		}
-		kept, end = kept+int64(len(b)), b.BaseOffset()
-	}
-	if failure != "" {
-		c.failf(property.TieredRetention, held.TP, "%s", failure)
+		kept += int64(b.Header.Size())
 	}
 }
 
-// expiredWhileFuture reports whether b had been in the log for retentionMs while its timestamp was still in the
-// future. The leader may have decided then, and sent its proposal only once the controller could take it.
-func (c *tierChecker) expiredWhileFuture(tp event.TP, b record.Batch, retentionMs int64) bool {
-	appended := c.appended[batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}]
-	due := c.wall - int64((c.w.Now()-appended)/event.Millisecond) + retentionMs
-	return retentionMs >= 0 && due <= c.wall && due-2 < b.MaxTimestamp()
-}
-
-// skipFutureSegment returns floor, or the end of the segment that floor divides if that has a future timestamp. Such a
-// segment does not age from its timestamps, even if the future one is that of a record below floor.
-func (c *tierChecker) skipFutureSegment(held *shard.ReplicaView, floor int64) int64 {
-	next := floor
-	visit := func(base, end, timestamp int64) {
-		if base < floor && timestamp > c.wall-2 {
-			next = max(next, end)
+// age returns the age of a batch of r in milliseconds. If the timestamps of its segment are missing or in the future,
+// it ages from the segment's upload or last change instead.
+func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
+	since := b.Header.MaxTimestamp()
+	visit := func(base, end, newest, fallback int64) {
+		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.wall) {
+			since = min(since, fallback)
 		}
 	}
-	for _, s := range held.Log.Segments() {
-		visit(s.Base, s.End, s.MaxTimestamp)
+	for _, s := range r.Log.Segments() {
+		visit(s.Base, s.End, s.MaxTimestamp, cmp.Or(s.Idle, c.wall))
 	}
-	for _, s := range c.log(held.TP).manifest {
-		visit(s.Base, s.End, s.MaxTimestamp)
+	for _, s := range c.log(r.Partition.TP).remote {
+		visit(s.Base, s.End, s.MaxTimestamp, s.Uploaded)
 	}
-	return next
+	return c.wall - since
 }
 
 // checkCommitted checks that the objects of a committed state hold what leaders appended (uploaded-records).
@@ -205,7 +176,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	for _, key := range l.keys {
 		delete(c.referenced, key)
 	}
-	l.state, l.keys, l.manifest = state, nil, nil
+	l.state, l.keys = state, nil
 	if !state.Active {
 		clear(l.uploaded)
 	}
@@ -223,10 +194,10 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		c.failf(property.UploadedRecords, tp, "the committed manifest covers [%d, %d), but the state is %+v", m.Start,
 			m.End(), state)
 	}
-	l.manifest = m.Segments
 	for _, s := range m.Segments {
 		if l.segments[s.Index.ID] == nil {
 			l.segments[s.Index.ID] = c.checkSegment(tp, &s)
+			l.remote = append(l.remote, s)
 		}
 		l.keys = append(l.keys, l.segments[s.Index.ID]...)
 	}
@@ -255,18 +226,24 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 			return keys
 		}
 		for b := range record.Batches([][]byte{data[:block.Size]}) {
-			if !c.wasAppended(tp, b) || b.BaseOffset() > next || b.NextOffset() <= next {
+			appended := c.appended(tp, b)
+			if appended == nil || b.BaseOffset() > next || b.NextOffset() <= next {
 				c.failf(property.UploadedRecords, tp, "%s has a batch [%d, %d) that no leader appended at offset %d",
 					key, b.BaseOffset(), b.NextOffset(), next)
 			}
-			next, c.log(tp).uploaded[b.NextOffset()] = b.NextOffset(), b
+			next, c.log(tp).uploaded[b.NextOffset()] = b.NextOffset(), appended
 		}
 	}
 	return keys
 }
 
-func (c *tierChecker) wasAppended(tp event.TP, b record.Batch) bool {
-	return bytes.Equal(b, c.batches[batchKey{epochKey{tp, b.LeaderEpoch()}, b.NextOffset()}])
+// appended returns the batch of the ledger that has the same bytes as b, or nil.
+func (c *tierChecker) appended(tp event.TP, b record.Batch) *ledger.Batch {
+	if x := c.w.Ledger().Partition(tp).Batch(b.LeaderEpoch(), b.NextOffset()); x != nil &&
+		x.Checksum == record.Checksum(b) {
+		return x
+	}
+	return nil
 }
 
 // onObject checks that objects are immutable, and that referenced ones are not deleted (referenced-objects).
@@ -307,7 +284,7 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 			current := held.Replica != nil && held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
 			size += len(b)
-			if !c.wasAppended(tp, b) || current && uploaded != nil && !bytes.Equal(b, uploaded) {
+			if appended := c.appended(tp, b); appended == nil || current && uploaded != nil && appended != uploaded {
 				c.failf(property.TieredReads, tp,
 					"a fetch returns a batch [%d, %d) of epoch %d that differs from the appended or uploaded one",
 					b.BaseOffset(), b.NextOffset(), b.LeaderEpoch())

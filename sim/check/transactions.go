@@ -1,13 +1,11 @@
 package check
 
 import (
-	"cmp"
-	"encoding/hex"
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
@@ -16,23 +14,17 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // txnChecker derives each partition's transactions from its committed batches, and compares every replica's last
-// stable offset and every read_committed response with them (stable-offset-response, stable-offset-state). Its maps are
+// stable offset and every read_committed response with them (stable-offset-response, stable-offset-state). It is
 // never iterated.
-type txnChecker struct {
-	batches  map[batchKey]record.Batch // headers of everything that leaders appended
-	logs     map[event.TP]*txnLog
-	replicas map[*log.Log]txnProgress
-	internal []event.TP // partitions of the coordinators
-}
+type txnChecker map[*ledger.Branch]*txnLog
 
-// txnProgress is the state of a replica when it was last checked.
-type txnProgress struct{ end, highWatermark, stable int64 }
-
-// txnLog is the committed part of a partition.
+// txnLog is the committed part of one branch of a partition.
 type txnLog struct {
 	end  int64
 	txns []*loggedTxn         // by first offset
@@ -44,43 +36,15 @@ type loggedTxn struct {
 	marker  int64 // math.MaxInt64 until it is committed
 }
 
-func newTxnChecker() *txnChecker {
-	return &txnChecker{
-		batches: map[batchKey]record.Batch{}, logs: map[event.TP]*txnLog{}, replicas: map[*log.Log]txnProgress{},
+func (c txnChecker) checkReplica(w *world.World, r *ledger.Replica, held *shard.ReplicaView) {
+	if r.Rebuilding || r.Damaged || leftToClients() {
+		return
 	}
-}
-
-func mayHaveLost(w *world.World, tp event.TP) bool {
-	return w.Damage().Affects(tp) || w.UncleanElected(tp)
-}
-
-func (c *txnChecker) onStepped(w *world.World, node int) violation {
-	for held := range w.Replicas(node) {
-		hw, before := held.Replica.HighWatermark(), c.replicas[held.Log]
-		now := txnProgress{held.Log.End(), hw, held.Producers().LastStable(hw)}
-		if c.logs[held.TP] == nil {
-			c.logs[held.TP] = &txnLog{open: map[int64]*loggedTxn{}}
-			if metadata.IsCoordinatorTopic(held.Replica.Assignment().Name) {
-				c.internal = append(c.internal, held.TP)
-			}
-		}
-		if held.Rebuilding || len(held.Damage) > 0 {
-			now.stable = -1
-		}
-		if now == before {
-			continue
-		}
-		c.replicas[held.Log] = now
-		if held.Replica.Role() == replica.Leader {
-			c.record(&held, before.end)
-		}
-		if start := held.Log.Start(); now.stable >= 0 && !leftToClients() {
-			if v := c.checkStable(w, held.TP, max(now.stable, start), start, hw); v.text != "" {
-				return violated(property.StableOffsetState, "%s on node %d: %s", held.Replica.Role(), node, v.text)
-			}
-		}
+	stable := max(held.Producers().LastStable(r.HW), r.Start)
+	if text := c.diffStable(r, stable, r.Start, r.HW); text != "" {
+		report(w, violated(property.StableOffsetState, "%s on node %d: %s", r.Role, r.Node, text),
+			waiver.Of(waiver.Damage).In(r.Partition.TP))
 	}
-	return violation{}
 }
 
 // leftToClients reports whether a mutant is enabled that clients must detect, and the check of the replicas' state
@@ -93,31 +57,6 @@ func leftToClients() bool {
 		return true
 	}
 	return false
-}
-
-// record notes the batches that a leader has appended from offset from, and those that it has committed.
-func (c *txnChecker) record(held *shard.ReplicaView, from int64) {
-	for b := held.Buffered(held.Log.End() - 1); b != nil && b.NextOffset() > from &&
-		b.LeaderEpoch() == held.Replica.Epoch(); b = held.Buffered(b.BaseOffset() - 1) {
-		c.batches[batchKey{epochKey{held.TP, b.LeaderEpoch()}, b.NextOffset()}] = slices.Clone(b[:record.HeaderSize])
-	}
-	l, end := c.logs[held.TP], held.Replica.HighWatermark()
-	var committed []record.Batch
-	for _, e := range slices.Backward(held.Log.Epochs()) {
-		for end > max(e.Start, l.end) {
-			b := c.batches[batchKey{epochKey{held.TP, e.Epoch}, end}]
-			if b == nil {
-				return
-			}
-			committed, end = append(committed, b), b.BaseOffset()
-		}
-	}
-	if end != l.end {
-		return // deleted during resharding, which is not observed
-	}
-	for _, b := range slices.Backward(committed) {
-		l.add(b)
-	}
 }
 
 func (l *txnLog) add(b record.Batch) {
@@ -135,12 +74,23 @@ func (l *txnLog) add(b record.Batch) {
 	l.end = b.NextOffset()
 }
 
-// checkStable checks a last stable offset of a log with the given start and high watermark. It must not pass a
-// remaining batch whose marker is uncommitted, nor stop before the first transaction that is open at hw.
-func (c *txnChecker) checkStable(w *world.World, tp event.TP, stable, start, hw int64) violation {
-	l := c.logs[tp]
-	if l == nil || hw > l.end || start > hw || mayHaveLost(w, tp) {
-		return violation{}
+// diffStable describes what is wrong with a last stable offset of r at the given start and high watermark, or returns
+// "". It must not pass a remaining batch whose marker is uncommitted, nor stop before the first transaction that is
+// open at hw.
+func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) string {
+	branch := r.Partition.BranchAt(r.Epoch)
+	if r.Role != replica.Leader {
+		branch = r.Partition.BranchWith(r.Path.Below(hw))
+	}
+	if branch == nil || hw > branch.Committed.End() || start > hw {
+		return ""
+	}
+	if c[branch] == nil {
+		c[branch] = &txnLog{open: map[int64]*loggedTxn{}}
+	}
+	l := c[branch]
+	for _, b := range branch.Committed.From(l.end) {
+		l.add(b.Header)
 	}
 	low, high := hw, hw
 	for _, x := range l.txns {
@@ -154,26 +104,32 @@ func (c *txnChecker) checkStable(w *world.World, tp event.TP, stable, start, hw 
 		}
 	}
 	if stable < low || stable > high {
-		return violated(property.StableOffsetResponse,
-			"%s has last stable offset %d with log start offset %d and high watermark %d, expected %d to %d", tp,
-			stable, start, hw, low, high)
+		return fmt.Sprintf("%s has last stable offset %d with log start offset %d and high watermark %d, expected %d to %d",
+			r.Partition, stable, start, hw, low, high)
 	}
-	return violation{}
+	return ""
 }
 
-func (c *txnChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
-	resolve := func(name string, partition int32) event.TP {
-		return event.TP{Topic: w.Image(node).TopicNamed(name).ID, Partition: partition}
+func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
+	resolve := func(name string, partition int32) *ledger.Replica {
+		return &w.Ledger().Partition(w.Image(node).TopicNamed(name).TP(partition)).Replicas[node]
+	}
+	check := func(r *ledger.Replica, stable, start, hw int64) {
+		if text := c.diffStable(r, stable, start, hw); text != "" {
+			// The replica may have left its branch since the read.
+			report(w, violation{property.StableOffsetResponse, text},
+				waiver.Of(waiver.Damage|waiver.Records).In(r.Partition.TP).During(w.Event(), w.Event()))
+		}
 	}
 	switch req := request.(type) {
 	case *event.Fetch:
 		for i, got := range reply.(*event.FetchReply).Partitions {
-			if p := &req.Partitions[i]; req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
+			if req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
 				for b := range record.Batches(got.Records) {
 					got.LastStable = max(got.LastStable, b.NextOffset())
 				}
-				report(w,
-					c.checkStable(w, resolve(p.Name, p.Partition), got.LastStable, got.LogStart, got.HighWatermark))
+				p := &req.Partitions[i]
+				check(resolve(p.Name, p.Partition), got.LastStable, got.LogStart, got.HighWatermark)
 			}
 		}
 	case *event.ListOffsets:
@@ -182,51 +138,72 @@ func (c *txnChecker) onReply(w *world.World, node int, _ event.RequestID, reques
 				if got.Batch != nil {
 					got.Offset = record.Batch(got.Batch).NextOffset()
 				}
-				if held, ok := w.Replica(event.NodeID(node), resolve(p.Name, p.Partition)); ok {
-					report(w, c.checkStable(w, held.TP, got.Offset, held.Log.Start(), got.Offset))
-				}
+				r := resolve(p.Name, p.Partition)
+				check(r, got.Offset, r.Start, got.Offset)
 			}
 		}
 	}
 }
 
-// onEnd checks the history. A lost marker or coordinator record can leave a transaction hanging or give it the outcome
-// of the next one. Reads of a partition with an unclean election are therefore excused, as are all reads if a
-// coordinator lost data. A damaged partition may stop early, but what it serves must be right.
-func (c *txnChecker) onEnd(w *world.World, r *world.Result) {
-	if w.MayHaveLostData() {
-		r.Excuse(world.ExcuseDamaged)
-	}
-	if slices.ContainsFunc(c.internal, func(tp event.TP) bool { return mayHaveLost(w, tp) }) {
-		r.Excuse(world.ExcuseAllDamaged)
-		return
+// coordinatorLoss returns the scopes of the records of the coordinators. Losing one can leave a transaction hanging in
+// any partition, or give it the outcome of the next one.
+func coordinatorLoss(w *world.World) []waiver.Scope {
+	return lossIn(w, waiver.Records|waiver.Damage, 0, metadata.TransactionsTopic, metadata.OffsetsTopic)
+}
+
+// checkTxnHistory checks the history of the transactional clients. A partition may stop early if it is damaged or has
+// lost a marker, but what it serves up to there must be right.
+func checkTxnHistory(w *world.World, r *world.Result) {
+	stopped := map[partitionKey]bool{} // never iterated
+	for _, op := range r.History {
+		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted || op.Final && r.HaltReason != "" {
+			continue
+		}
+		if f := checkProgress(op); f != (violation{}) {
+			// A coordinator ends a transaction only once all of its partitions have taken the marker.
+			lost := waiver.Of(waiver.Records | waiver.Damage)
+			if op.Kind != history.Transaction {
+				lost = lost.In(tpOf(op))
+				stopped[partitionKey{op.Topic, op.Partition}] = true
+			}
+			if !report(w, f, append(coordinatorLoss(w), lost)...) {
+				return
+			}
+		}
 	}
 	var ops []*history.Op
-	var stuck violation
 	for _, op := range r.History {
-		if op.Kind == history.ReadCommitted && op.Final && w.MayHaveLostData() || r.HaltReason != "" {
+		if op.Final && (r.HaltReason != "" || stopped[partitionKey{op.Topic, op.Partition}]) {
 			op = new(*op)
 			op.Final = false
 		}
-		if op.Kind == history.Transaction || op.Kind == history.ReadCommitted && !wasElectedUncleanly(w, op) {
+		if op.Kind == history.Transaction || op.Kind == history.ReadCommitted {
 			ops = append(ops, op)
 		}
-		if !w.MayHaveLostData() {
-			stuck = cmp.Or(stuck, checkProgress(op))
-		}
 	}
-	report(w, stuck)
-	if stuck.text == "" {
-		for _, v := range direct.Check(ops, direct.Options{}).Violations {
-			report(w, violation{v.Invariant, v.Detail()})
-		}
-	}
+	direct.Check(ops, direct.Options{OnTxnViolation: func(v direct.Violation) {
+		report(w, violation{v.Invariant, v.Detail()}, append(coordinatorLoss(w), txnLoss(w, &v)...)...)
+	}})
 }
 
-func wasElectedUncleanly(w *world.World, op *history.Op) bool {
-	tp := event.TP{Partition: op.Partition}
-	_, err := hex.Decode(tp.Topic[:], []byte(op.TopicID))
-	return err == nil && w.UncleanElected(tp)
+// txnLoss returns the scopes of the records whose replacement would explain v. A transaction that has lost its abort
+// marker in one partition looks committed there, and so incomplete in its others.
+func txnLoss(w *world.World, v *direct.Violation) (scopes []waiver.Scope) {
+	lost := waiver.Of(waiver.Records)
+	switch {
+	case v.Invariant == property.ExactlyOnce:
+		return []waiver.Scope{lost}
+	case v.Op.Kind == history.ReadCommitted:
+		return []waiver.Scope{lost.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return)}
+	}
+	for _, p := range w.Ledger().Partitions() {
+		if slices.ContainsFunc(v.Op.Writes, func(x history.TxnWrite) bool {
+			return x.Topic == p.Name && x.Partition == p.TP.Partition
+		}) {
+			scopes = append(scopes, lost.In(p.TP).During(v.Op.Invoke, w.Event()))
+		}
+	}
+	return scopes
 }
 
 // checkProgress checks that the final reader found no hanging transaction, and that no leader forgot the sequence of a
@@ -250,10 +227,6 @@ func checkProgress(op *history.Op) violation {
 }
 
 func attachTransactions(*run) world.Hooks {
-	c := newTxnChecker()
-	return world.Hooks{
-		OnStepped: func(w *world.World, node int) { report(w, c.onStepped(w, node)) },
-		OnReply:   c.onReply,
-		OnEnd:     c.onEnd,
-	}
+	c := txnChecker{}
+	return world.Hooks{OnStepped: onTouched(c.checkReplica), OnReply: c.onReply, OnEnd: checkTxnHistory}
 }

@@ -35,7 +35,7 @@ func permits(im *metadata.Image, principal string, op event.ACLOperation, topic 
 // not lag.
 func (m *Model) checkAuthorization(q *request, reply event.Body) {
 	arrival := m.node.workers[m.worker].images[q.image]
-	if m.routerImage() == nil || m.w.Damage().MayHalt() {
+	if m.routerImage() == nil {
 		return
 	}
 	from := q.aclFloor

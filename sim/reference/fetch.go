@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // session is the latest fetch session of a connection (KIP-227). Simulated clients send one fetch at a time.
@@ -95,7 +96,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	switch {
 	case f.exceptional || len(q.parts) == 0:
 	case f.empty && f.hadData:
-		m.failf(property.FetchResponse,
+		m.unless(waiver.Of(waiver.Damage)).failf(property.FetchResponse,
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
 	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
 		m.failf(property.FetchResponse,
@@ -139,17 +140,20 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 			(f.req.Rack == "" || at.anyReplica)
 		// A follower redirects a deleted offset to the leader, and has nothing to return while there is none.
 		awaitsLeader := w.any(func(s *state) bool {
-			return s.role == replica.Follower && s.leader < 0 && p.Offset < s.start
+			return s.Role == replica.Follower && s.leader < 0 && p.Offset < s.Start
 		})
 		// A remote read may wait for the store, and does not wait for min_bytes.
-		remote := w.any(func(s *state) bool { return s.tier.Active && p.Offset < s.start })
+		remote := w.any(func(s *state) bool { return s.Tier.Active && p.Offset < s.Start })
 		ordinary = ordinary && !remote
 		f.hadData = f.hadData || p.Offset < visibleEnd(w.first()) && !awaitsLeader
 		f.available += w.last().readable(p)
-		compacted := w.any(func(s *state) bool { return p.Offset < s.rewritten })
+		compacted := w.any(func(s *state) bool { return p.Offset < s.Rewritten })
 		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&
 			w.spans(got.LogStart, logStart) &&
-			(compacted || holdsBatches(r.committed.below(got.HighWatermark), p, got, f.empty))
+			(compacted || w.any(func(s *state) bool {
+				b := r.BranchWith(s.Path.Below(s.HW))
+				return s.Log != nil && b != nil && holdsBatches(b.Committed.Below(got.HighWatermark), p, got, f.empty)
+			}))
 	})
 	if !ok {
 		summary := *got
@@ -158,29 +162,29 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 			"Fetch at offset %d got error %s, %d bytes and high watermark %d, but %s; request %+v, response %+v",
 			p.Offset, got.Code, got.Bytes(), got.HighWatermark, states, *p, summary)
 	}
-	f.empty, f.exceptional = f.empty && got.Bytes() == 0, f.exceptional || !ordinary
+	f.empty, f.exceptional = f.empty && got.Bytes() == 0, f.exceptional || !ordinary || !ok
 }
 
 // visibleEnd returns the high watermark that consumers see.
 func visibleEnd(s *state) int64 {
-	if s.role == replica.Follower {
-		return min(s.hw, s.flushed)
+	if s.Role == replica.Follower {
+		return min(s.HW, s.Flushed)
 	}
-	return s.hw
+	return s.HW
 }
 
 // readable returns the bytes of p that count toward min_bytes.
 func (s *state) readable(p *event.FetchPartition) int64 {
-	size, _ := s.path.below(visibleEnd(s)).from(p.Offset).measure()
+	size, _ := s.Path.Below(visibleEnd(s)).From(p.Offset).Measure()
 	return min(size, int64(max(p.MaxBytes, 0)))
 }
 
 // explainsFetch reports whether s yields the error and the divergence in got.
 func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartitionReply, near bool) bool {
-	if near && s.role == replica.Follower && (p.CurrentEpoch < 0 || p.CurrentEpoch == s.epoch) {
+	if near && s.Role == replica.Follower && (p.CurrentEpoch < 0 || p.CurrentEpoch == s.Epoch) {
 		return got.Code == event.CodeNone && (!got.HasPreferred || got.Preferred == s.leader) ||
 			got.Code == event.CodeOffsetNotAvailable && p.Offset > visibleEnd(s) ||
-			got.Code == event.CodeOffsetOutOfRange && p.Offset < s.start && p.Offset >= got.LogStart // deleted mid-read
+			got.Code == event.CodeOffsetOutOfRange && p.Offset < s.Start && p.Offset >= got.LogStart // deleted mid-read
 	}
 	if code := s.leaderCode(p.CurrentEpoch); code != event.CodeNone {
 		return got.Code == code
@@ -190,14 +194,14 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 	case s.needsManifest(p.LastFetchedEpoch) && s.isRemote(p.Offset) && got.Code == event.CodeNone && !got.Diverging &&
 		got.Bytes() == 0:
 		return true // The fetch ended while it waited for the manifest.
-	case s.needsManifest(p.LastFetchedEpoch) && p.Offset >= s.start && got.Code == event.CodeOffsetNotAvailable:
+	case s.needsManifest(p.LastFetchedEpoch) && p.Offset >= s.Start && got.Code == event.CodeOffsetNotAvailable:
 		return true
-	case p.Offset < s.visible || p.LastFetchedEpoch > s.epoch:
+	case p.Offset < s.Visible || p.LastFetchedEpoch > s.Epoch:
 	case p.LastFetchedEpoch >= 0 && (epoch < p.LastFetchedEpoch || end < p.Offset):
 		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end
-	case p.Offset <= s.end:
+	case p.Offset <= s.End:
 		return got.Code == event.CodeNone && !got.Diverging ||
-			near && got.Code == event.CodeOffsetNotAvailable && p.Offset > s.hw // routed before it became the leader
+			near && got.Code == event.CodeOffsetNotAvailable && p.Offset > s.HW // routed before it became the leader
 	}
 	return got.Code == event.CodeOffsetOutOfRange
 }
@@ -205,13 +209,13 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 // holdsBatches reports whether got holds the next batches of the log, within the partition's limit. Only the first
 // batch of a response may exceed it (KIP-74).
 func holdsBatches(committed path, p *event.FetchPartition, got *event.FetchPartitionReply, first bool) bool {
-	want, n := committed.from(p.Offset), 0
+	want, n := committed.From(p.Offset), 0
 	for _, piece := range got.Records {
 		for ; len(piece) > 0; n++ {
-			if n == len(want) || !bytes.HasPrefix(piece, want[n].header) || len(piece) < want[n].header.Size() {
+			if n == len(want) || !bytes.HasPrefix(piece, want[n].Header) || len(piece) < want[n].Header.Size() {
 				return false
 			}
-			piece = piece[want[n].header.Size():]
+			piece = piece[want[n].Header.Size():]
 		}
 	}
 	return got.Bytes() <= int(max(p.MaxBytes, 0)) || first && n == 1
@@ -227,13 +231,13 @@ func (m *Model) checkWakeUp(q *request) {
 	for i := range q.parts {
 		p := &q.parts[i]
 		r, _ := m.route(m.routerImage(), targetOf(p))
-		if r == nil || !m.modelled(r.partition) {
+		if r == nil || r.excluded {
 			continue
 		}
 		w := window(r.statesSince(q.clock))
 		if !w.interrupted() && w.any(func(s *state) bool {
-			return s.since < m.now && !s.damaged && s.readable(p) > 0
-		}) && p.Offset >= w.last().start {
+			return s.since < m.now && !s.Damaged && s.readable(p) > 0
+		}) && p.Offset >= w.last().Start {
 			m.failf(property.FetchResponse, "%s: Fetch from offset %d kept waiting although records were available: %s",
 				r, p.Offset, w.last())
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 func (m *Model) latestImage() *metadata.Image { return m.images[len(m.images)-1] }
@@ -31,16 +32,14 @@ func (m *Model) Applying(data []byte) {
 		return // the broker halts
 	}
 	m.images = append(m.images, edit.Image())
-	if !m.w.Damage().MayHalt() {
-		m.checkImageChange(before, m.latestImage())
-		m.checkLevelChange(before, m.latestImage(), data)
-	}
+	m.checkImageChange(before, m.latestImage())
+	m.checkLevelChange(before, m.latestImage(), data)
 }
 
 // observeImage compares a new image of the current node, which may come from a snapshot, with the model's.
 func (m *Model) observeImage() {
 	im := m.broker().Image()
-	if im == m.node.image || im == nil || im.Offset() < 0 || m.w.Damage().MayHalt() {
+	if im == m.node.image || im == nil || im.Offset() < 0 {
 		return
 	}
 	m.node.image = im
@@ -120,22 +119,23 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 		minISR := int(configNumber(im, m.node.id, t.Name, "min.insync.replicas", 1))
 		for p := range t.Partitions() {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
-			_, old := before.Partition(part.tp)
+			_, old := before.Partition(part.TP)
 			need := min(minISR, len(p.Replicas)-len(p.Adding))
-			m.checkStoreChanges(before, im, part.tp)
-			rule := brokenRule(im, part.tp, p, need)
+			m.checkStoreChanges(before, im, part.TP)
+			var causes []waiver.Scope
+			rule := brokenRule(im, part.TP, p, need)
 			if rule == "" && old != nil && !samePartition(old, p) {
-				rule = m.brokenTransition(im, part, old, p, need)
+				rule, causes = m.brokenTransition(im, part, old, p, need)
 				for _, id := range old.Replicas {
 					part.replicas[id].removed = part.replicas[id].removed || !slices.Contains(p.Replicas, id)
 				}
-				if m.modelled(part) {
+				if !part.excluded {
 					m.checkElectable(part, nil)
 				}
 			}
 			if rule != "" {
-				m.failf(property.ElectionRules, "%s at metadata offset %d: %s: it changed from %+v to %+v",
-					part, im.Offset(), rule, old, p)
+				m.unless(causes...).failf(property.ElectionRules,
+					"%s at metadata offset %d: %s: it changed from %+v to %+v", part.String(), im.Offset(), rule, old, p)
 			}
 		}
 	}
@@ -178,32 +178,36 @@ func brokenRule(im *metadata.Image, tp event.TP, p *metadata.Partition, minISR i
 	return ""
 }
 
-// brokenTransition names a rule that the change from old to p violates, or returns "".
-func (m *Model) brokenTransition(im *metadata.Image, part *partition, old, p *metadata.Partition, minISR int) string {
+// brokenTransition names a rule that the change from old to p violates, and the losses that would explain it.
+// The rule is "" if there is none.
+func (m *Model) brokenTransition(
+	im *metadata.Image, part *partition, old, p *metadata.Partition, minISR int,
+) (rule string, causes []waiver.Scope) {
 	switch {
 	case p.PartitionEpoch <= old.PartitionEpoch || p.LeaderEpoch < old.LeaderEpoch:
-		return "an epoch did not advance"
+		return "an epoch did not advance", nil
 	case p.LeaderEpoch == old.LeaderEpoch && (p.Leader != old.Leader || len(p.Replicas) < len(old.Replicas)):
-		return "a new leader or a removed replica needs a new leader epoch"
+		return "a new leader or a removed replica needs a new leader epoch", nil
 	case p.PartitionEpoch == old.PartitionEpoch+1 && !p.IsReassigning() &&
 		slices.ContainsFunc(old.Adding, func(id event.NodeID) bool {
 			return slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id)
 		}):
-		return "a reassignment finished before its new replicas were in sync"
-	case p.PartitionEpoch > old.PartitionEpoch+1 || m.w.UncleanElected(part.tp) ||
-		!slices.Equal(p.Replicas, old.Replicas):
-		return ""
+		return "a reassignment finished before its new replicas were in sync", nil
+	case p.PartitionEpoch > old.PartitionEpoch+1 || !slices.Equal(p.Replicas, old.Replicas):
+		return "", nil
 	}
+	unclean := m.ongoing(waiver.Election, part)
 	for _, id := range p.Replicas {
 		switch was := isElectable(old, id); {
 		case !was && (id == p.Leader || slices.Contains(p.ELR, id)):
-			return "the leader or an ELR member was in neither the ISR nor the ELR"
-		case was && !isElectable(p, id) && len(p.ISR) < minISR && !m.mayHaveLost(id, part.tp) &&
-			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil && !m.diskFaults:
-			return "a replica with all committed records is missing from the ELR"
+			return "the leader or an ELR member was in neither the ISR nor the ELR", []waiver.Scope{unclean}
+		case was && !isElectable(p, id) && len(p.ISR) < minISR &&
+			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil:
+			return "a replica with all committed records is missing from the ELR",
+				[]waiver.Scope{unclean, waiver.Of(waiver.Copy | waiver.Disk).On(id).In(part.TP)}
 		}
 	}
-	return ""
+	return "", nil
 }
 
 // checkAssignments checks that a worker's shard has applied the image that its router adopts.
@@ -213,15 +217,15 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 	}
 	for _, r := range m.node.workers[m.worker].replicas {
 		s := r.current()
-		if s.role == replica.Offline || s.stopping || r.excluded {
+		if s.Role == replica.Offline || s.Stopping || r.excluded {
 			continue
 		}
-		_, p := im.Partition(r.tp)
-		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.epoch != p.LeaderEpoch ||
-			s.partitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
+		_, p := im.Partition(r.TP)
+		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.Epoch != p.LeaderEpoch ||
+			s.PartitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
 			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %+v", r, s, p)
-		} else if want := m.limitsOf(im, r.name, p, s.limits); want != s.limits {
-			m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, s.limits, want)
+		} else if want := m.limitsOf(im, r.Name, p, s.Limits); want != s.Limits {
+			m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, s.Limits, want)
 		}
 	}
 }

@@ -4,10 +4,19 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
+
+// position is the end of a metadata log.
+type position struct {
+	epoch int32
+	next  int64
+}
 
 // voterSet is the state that a metadata log's voters records imply.
 type voterSet struct {
@@ -32,15 +41,15 @@ func (m *Model) checkVoters(l *metalog.Log) {
 		m.failf(property.InheritedState, "Raft uses voters %v, but the metadata log up to offset %d has %v", used,
 			l.End(), got.voters)
 	}
-	if local.Start() == local.End() || m.w.DiskDamaged(int(m.node.id)) {
+	if local.Start() == local.End() {
 		return
 	}
-	at := position{epochAt(local.Epochs(), l.End()-1), l.End()}
+	at := position{tier.EpochAt(local.Epochs(), l.End()-1), l.End()}
 	if want, known := m.quorum.voters[at]; !known {
 		m.quorum.voters[at] = got
 	} else if !slices.Equal(got.voters, want.voters) || !slices.Equal(got.rejoining, want.rejoining) {
-		m.failf(property.InheritedState, "metadata log ending at %+v gives %+v, but it gave %+v on its leader", at, got,
-			want)
+		m.unless(m.local(waiver.Files).In(metadata.LogTP())).failf(property.InheritedState,
+			"metadata log ending at %+v gives %+v, but it gave %+v on its leader", at, got, want)
 	}
 }
 
@@ -48,23 +57,23 @@ func (m *Model) checkVoters(l *metalog.Log) {
 // is deleted, and perhaps was never in this log. A reset follower inherits this state in pages, in order of producer
 // ID, so the check covers the pages that have arrived and runs again after each.
 func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
-	if m.w.Plan().Header.ProducerExpiryMs > 0 || m.diskFaults {
+	if m.w.Plan().Header.ProducerExpiryMs > 0 {
 		return
 	}
-	table := m.storeOf(r.tp).Get(r.tp).Derived().(*producer.Table)
-	for _, b := range s.path.below(s.start) {
-		id := b.header.ProducerID()
-		if id < 0 || r.newest[id] != b || b.header.Control() {
+	table := m.storeOf(r.TP).Get(r.TP).Derived().(*producer.Table)
+	for _, b := range s.Path.Below(s.Start) {
+		id := b.Header.ProducerID()
+		if id < 0 || r.newest[id] != b || b.Header.Control() {
 			continue
 		}
-		if firstAwaited := s.pageCursor - 1; s.pageCursor > 0 && id >= firstAwaited {
+		if firstAwaited := s.PageCursor - 1; s.PageCursor > 0 && id >= firstAwaited {
 			m.w.Hit("check/producer-page-awaited")
 			continue
 		}
-		if v := table.Check(b.header); v.Kind != producer.Duplicate || v.Base != b.base {
-			m.failf(property.InheritedState,
+		if v := table.Check(b.Header); v.Kind != producer.Duplicate || v.Base != b.Base {
+			m.unless(waiver.Of(waiver.Disk)).failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
-				r, v, b.base, b.next, s)
+				r, v, b.Base, b.Next, s)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -18,14 +19,14 @@ func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
 func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
 	_, old := before.Partition(tp)
 	_, p := im.Partition(tp)
-	if !m.w.Plan().Header.LogDirs || old == nil || m.w.UncleanElected(tp) {
+	if !m.w.Plan().Header.LogDirs || old == nil {
 		return
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
 		if was != nil && is != nil && metadata.StoreOf(was.Directories, tp) != metadata.StoreOf(is.Directories, tp) {
-			m.failf(property.DiskIsolation, "broker %d stays electable for %s although its shard is new: %+v", id, tp,
-				p)
+			m.unless(m.ongoing(waiver.Election, m.partitions[tp])).failf(property.DiskIsolation,
+				"broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
 		}
 	}
 }
@@ -52,7 +53,11 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	}
 	me := im.Broker(m.node.id)
 	for i, d := range reply.Dirs {
-		if d.Code == event.CodeKafkaStorageError && m.diskFailed() {
+		if d.Code == event.CodeKafkaStorageError {
+			if !m.node.ioFailed {
+				m.unless(m.local(waiver.Files).During(m.w.Event(), m.w.Event())).failf(property.DiskIsolation,
+					"describes directory %d as failed, but none of its operations has", i)
+			}
 			continue
 		}
 		stray := func(r event.ReplicaSize) bool { return !slices.Contains(want[i], r.PartitionNamed) }

@@ -2,18 +2,20 @@ package reference
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Model is the reference model of one run. It implements event.Observer for the node that is being stepped.
 type Model struct {
+	world.NopObserver
 	w     *world.World
 	nodes []*node
 	// The step in progress.
@@ -31,9 +33,6 @@ type Model struct {
 	quorum      quorumModel
 	codec       *kafka.Codec
 	converter   *kafka.Converter // created on first use
-
-	diskFaults  bool // the plan makes reads or writes fail, or changes files
-	clockFaults bool
 }
 
 // node is what the model knows of one host.
@@ -50,46 +49,37 @@ type node struct {
 	stopped  bool // this incarnation has shut down cleanly
 	wasClean bool // the previous one did
 	aclFloor int  // index of the oldest image that may authorize a new request
-	// withoutController is the last step of a shard whose proposals had been undecided for the replica lag time.
-	withoutController uint64
 }
 
 // worker is what the model knows of one router and its shard.
 type worker struct {
 	images       []*metadata.Image // adopted by the router, starting with nil
-	replicas     []*replicaModel   // in the shard's order
+	replicas     []*replicaModel   // of the shard
 	nextISRCheck event.Time
 	throttles    throttleModel
 	proposing    bool // an AlterPartition request is in flight
-	// undecidedSince is when the shard first proposed an ISR change after the controller's last decision, or 0.
+	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
+	proposedAt     event.Time // of the latest AlterPartition request
+	// withoutController is the last step at which the proposals had been undecided for the replica lag time.
+	withoutController uint64
 }
 
-// New returns the model for one run of p.
-func New(p *fault.Plan) *Model {
+// New returns the model for one run on the given number of nodes.
+func New(nodes int) *Model {
 	m := &Model{
 		partitions: map[event.TP]*partition{}, creatable: map[string]bool{}, producerIDs: map[int64]bool{},
 		settable: map[[2]string]bool{}, quorum: newQuorumModel(), codec: kafka.NewCodec(kafka.Limits{}),
 	}
-	for id := range p.Header.NodeCount() {
+	for id := range nodes {
 		m.nodes = append(m.nodes, &node{id: event.NodeID(id)})
-	}
-	for i := range p.Faults {
-		switch f := &p.Faults[i]; f.Do {
-		case fault.DoClockJump, fault.DoClockFreeze:
-			m.clockFaults = true
-		case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFull, fault.DoFailDisk:
-			m.diskFaults = true
-		default:
-			m.diskFaults = m.diskFaults || f.Where != ""
-		}
 	}
 	return m
 }
 
 // Hooks returns the hooks that attach the model to a world.
 func (m *Model) Hooks() world.Hooks {
-	return world.Hooks{OnBoot: m.onBoot, OnEvent: m.onEvent, Observer: m}
+	return world.Hooks{OnBoot: m.onBoot, OnEvent: m.onEvent, OnChange: m.onChange, OnAppend: m.onAppend, Observer: m}
 }
 
 func (m *Model) onBoot(w *world.World, id int) {
@@ -138,16 +128,41 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 
 func (m *Model) broker() *broker.Broker { return m.w.Broker(int(m.node.id)) }
 
+// failf reports a violation that only damage can explain.
 func (m *Model) failf(name property.Name, format string, args ...any) {
-	m.w.Fail(name, fmt.Sprintf("broker %d: ", m.node.id)+fmt.Sprintf(format, args...))
+	m.unless().failf(name, format, args...)
 }
 
-// mayHaveLost reports whether a fault may have destroyed records of tp on a node.
-func (m *Model) mayHaveLost(id event.NodeID, tp event.TP) bool {
-	return m.w.Wiped(int(id)) || m.w.DiskDamaged(int(id)) || m.w.WasCorrupted(int(id), tp)
+// unless returns a reporter for a violation that a loss in one of the given scopes would explain.
+func (m *Model) unless(scopes ...waiver.Scope) reporter { return reporter{m, scopes} }
+
+type reporter struct {
+	m      *Model
+	scopes []waiver.Scope
 }
 
-// diskFailed reports whether a disk fault has reached the current process, which explains a storage error.
-func (m *Model) diskFailed() bool {
-	return m.node.ioFailed || !m.w.RecordsIntact(int(m.node.id)) || m.w.DiskMissing(int(m.node.id))
+// subject is a partition or a response that a violation is about.
+type subject interface{ scopes() []waiver.Scope }
+
+// failf reports a violation. Each subject among args adds its scopes. The whole model depends on the metadata, except
+// for the order of writes.
+func (r reporter) failf(name property.Name, format string, args ...any) {
+	scopes := slices.Clone(r.scopes)
+	for _, arg := range args {
+		if s, ok := arg.(subject); ok {
+			scopes = append(scopes, s.scopes()...)
+		}
+	}
+	if name != property.WriteOrder {
+		scopes = append(scopes, waiver.Of(waiver.Metadata))
+	}
+	r.m.w.Report(name, fmt.Sprintf("broker %d: ", r.m.node.id)+fmt.Sprintf(format, args...), scopes...)
+}
+
+// local returns the scope of a loss on the current node.
+func (m *Model) local(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On(m.node.id) }
+
+// ongoing returns the scope of a loss in p that is still in effect.
+func (m *Model) ongoing(loss waiver.Loss, p *partition) waiver.Scope {
+	return waiver.Of(loss).In(p.TP).During(m.w.Event(), m.w.Event())
 }

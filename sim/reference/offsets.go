@@ -7,30 +7,32 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // epochEnd returns the leader's largest epoch that is at most epoch, and its end offset (KIP-279). It uses the epoch
 // cache, which checkDerived compares with the batches, because epochs without records count too.
 func (s *state) epochEnd(epoch int32) (found int32, end int64) {
 	switch {
-	case epoch < 0 || epoch > s.epoch:
+	case epoch < 0 || epoch > s.Epoch:
 		return -1, -1
-	case epoch == s.epoch:
-		return epoch, s.end
+	case epoch == s.Epoch:
+		return epoch, s.End
 	}
-	end = s.end
+	end = s.End
 	for _, e := range slices.Backward(s.epochs) {
 		if e.Epoch <= epoch {
 			return e.Epoch, end
 		}
 		end = e.Start
 	}
-	for _, b := range slices.Backward(s.path.below(s.start).from(s.visible)) { // remote records
-		if b.epoch <= epoch {
-			return b.epoch, b.next
+	for _, b := range slices.Backward(s.Path.Below(s.Start).From(s.Visible)) { // remote records
+		if b.Epoch <= epoch {
+			return b.Epoch, b.Next
 		}
 	}
-	return epoch, s.visible
+	return epoch, s.Visible
 }
 
 func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, reply *event.OffsetForLeaderEpochReply) {
@@ -44,7 +46,7 @@ func (m *Model) checkEpochEnds(q *request, req *event.OffsetForLeaderEpoch, repl
 					want.Epoch, want.End = s.epochEnd(p.Epoch)
 				}
 				return got == want ||
-					want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.hasRemote()
+					want.Code == event.CodeNone && got.Code == event.CodeOffsetNotAvailable && s.needsManifest(p.Epoch)
 			})
 		}); !ok {
 			m.failf(property.OffsetResponse, "OffsetForLeaderEpoch of %+v got %+v, but %s", p, got, states)
@@ -61,12 +63,12 @@ type listed struct {
 var notFound = listed{-1, -1, -1}
 
 // search finds the first record from offset start with at least the given timestamp, or with the largest.
-func (p path) search(start, timestamp int64) listed {
+func search(p path, start, timestamp int64) listed {
 	best := notFound
 	for _, b := range p {
-		for i, t := range b.timestamps {
-			if offset := b.base + int64(i); offset >= start && t > best.timestamp && t >= timestamp {
-				best = (listed{offset, t, b.epoch})
+		for i, t := range b.Timestamps {
+			if offset := b.Base + int64(i); offset >= start && t > best.timestamp && t >= timestamp {
+				best = (listed{offset, t, b.Epoch})
 				if timestamp != event.TimestampMax {
 					return best
 				}
@@ -82,12 +84,12 @@ func (m *Model) resolve(got *event.ListOffsetsPartitionReply, timestamp int64) l
 		return listed{got.Offset, got.Timestamp, got.Epoch}
 	}
 	b := record.Batch(got.Batch)
-	found := path{{base: b.BaseOffset(), epoch: got.Epoch, timestamps: m.timestampsOf(b)}}
+	found := path{{Base: b.BaseOffset(), Epoch: got.Epoch, Timestamps: ledger.Timestamps(m.codec, b)}}
 	b = got.Next
 	if b != nil {
-		found = append(found, &batch{base: b.BaseOffset(), epoch: b.LeaderEpoch(), timestamps: m.timestampsOf(b)})
+		found = append(found, &batch{Base: b.BaseOffset(), Epoch: b.LeaderEpoch(), Timestamps: ledger.Timestamps(m.codec, b)})
 	}
-	return found.search(got.Offset, timestamp)
+	return search(found, got.Offset, timestamp)
 }
 
 func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *event.ListOffsetsReply) {
@@ -96,9 +98,9 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 		at := target{name: p.Name, id: p.ID, partition: p.Partition, anyReplica: req.DebugReplica}
 		if states, ok := m.explain(q, at, code, func(_ *replicaModel, w window) bool {
 			return code == event.CodeNotLeaderOrFollower && w.interrupted() || w.any(func(s *state) bool {
-				if req.DebugReplica && s.log != nil {
-					return code == event.CodeNone && (p.Timestamp == event.TimestampLatest && got.offset == s.end ||
-						p.Timestamp == event.TimestampEarliest && got.offset == s.start)
+				if req.DebugReplica && s.Log != nil {
+					return code == event.CodeNone && (p.Timestamp == event.TimestampLatest && got.offset == s.End ||
+						p.Timestamp == event.TimestampEarliest && got.offset == s.Start)
 				}
 				if want := s.leaderCode(p.CurrentEpoch); want != event.CodeNone {
 					return code == want
@@ -113,54 +115,54 @@ func (m *Model) checkListOffsets(q *request, req *event.ListOffsets, reply *even
 
 // explainsLookup reports whether the leader's state s yields a ListOffsets result.
 func (s *state) explainsLookup(w window, timestamp int64, code event.Code, got listed) bool {
-	settled := func(s *state) bool { return s.hw >= s.epochStart } // KIP-207
+	settled := func(s *state) bool { return s.HW >= s.epochStart } // KIP-207
 	switch timestamp {
 	case event.TimestampEarliest:
-		return code == event.CodeNone && s.isListed(s.visible, got)
+		return code == event.CodeNone && s.isListed(s.Visible, got)
 	case event.TimestampEarliestLocal:
-		return code == event.CodeNone && s.isListed(s.start, got)
+		return code == event.CodeNone && s.isListed(s.Start, got)
 	case event.TimestampLatestTiered:
-		if s.tier.Start == s.tier.End || s.visible >= s.tier.End {
+		if s.Tier.Start == s.Tier.End || s.Visible >= s.Tier.End {
 			return code == event.CodeNone && got == notFound
 		}
-		return code == event.CodeNone && s.isListed(s.tier.End-1, got)
+		return code == event.CodeNone && s.isListed(s.Tier.End-1, got)
 	case event.TimestampPendingUpload:
-		if !s.limits.Tier.Enabled {
+		if !s.Limits.Tier.Enabled {
 			return code == event.CodeNone && got == notFound
 		}
-		return code == event.CodeNone && s.isListed(max(s.tier.End, s.visible), got)
+		return code == event.CodeNone && s.isListed(max(s.Tier.End, s.Visible), got)
 	case event.TimestampLatest:
 		if !settled(s) {
 			return code == event.CodeOffsetNotAvailable
 		}
-		return code == event.CodeNone && got == listed{s.hw, -1, s.epoch}
+		return code == event.CodeNone && got == listed{s.HW, -1, s.Epoch}
 	}
 	if code != event.CodeNone {
 		return code == event.CodeOffsetNotAvailable && !settled(s)
 	}
 	// The log start offset may advance during the search.
 	return (got != notFound || settled(s)) &&
-		w.any(func(o *state) bool { return s.path.below(s.hw).mayFind(o, timestamp, got) })
+		w.any(func(o *state) bool { return mayFind(s.Path.Below(s.HW), o, timestamp, got) })
 }
 
 // isListed reports whether got is offset with its leader epoch, which may be unknown for a remote record.
 func (s *state) isListed(offset int64, got listed) bool {
-	rest := s.path.from(offset)
-	return got.offset == offset && got.timestamp == -1 && (len(rest) == 0 && got.epoch <= s.epoch ||
-		len(rest) > 0 && got.epoch == rest[0].epoch || s.isRemote(offset) && got.epoch == -1)
+	rest := s.Path.From(offset)
+	return got.offset == offset && got.timestamp == -1 && (len(rest) == 0 && got.epoch <= s.Epoch ||
+		len(rest) > 0 && got.epoch == rest[0].Epoch || s.isRemote(offset) && got.epoch == -1)
 }
 
 // mayFind reports whether a search in a log with the start offset and compacted range of s can give got. Any compacted
 // record may be missing, so got must be real and no worse than the best record that is certainly present.
-func (p path) mayFind(s *state, timestamp int64, got listed) bool {
-	certain := p.search(max(s.visible, s.rewritten), timestamp)
-	if got.offset < s.visible || got.offset >= s.rewritten {
+func mayFind(p path, s *state, timestamp int64, got listed) bool {
+	certain := search(p, max(s.Visible, s.Rewritten), timestamp)
+	if got.offset < s.Visible || got.offset >= s.Rewritten {
 		return got == certain
 	}
 	if timestamp == event.TimestampMax {
 		timestamp = certain.timestamp
 	}
-	return got.timestamp >= timestamp && got == p.search(got.offset, got.timestamp)
+	return got.timestamp >= timestamp && got == search(p, got.offset, got.timestamp)
 }
 
 // noteDeletions records the offsets that leaders may now delete up to.
@@ -176,37 +178,45 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 	for i, p := range req.Partitions {
 		got := reply.Partitions[i]
 		at := target{name: p.Name, partition: p.Partition}
+		var lost []waiver.Scope // the followers that have not deleted the records
 		if states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
 			return w.any(func(s *state) bool {
-				want, end := p.Offset, min(s.hw, s.flushed)
+				want, end := p.Offset, min(s.HW, s.Flushed)
 				if want == event.HighWatermark {
 					want = end
 				}
 				switch got.Code {
 				case event.CodeNotLeaderOrFollower:
-					return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch
+					return s.Role != replica.Leader || s.Stopping || s.Epoch != w.first().Epoch
 				case event.CodeRequestTimedOut:
 					return m.timedOut(q, req.TimeoutMs)
 				case event.CodePolicyViolation:
-					return s.log != nil && !s.limits.Deleted
+					return s.Log != nil && !s.Limits.Deleted
 				case event.CodeOffsetOutOfRange:
-					return s.role == replica.Leader && (want < 0 || want > end)
+					return s.Role == replica.Leader && (want < 0 || want > end)
 				}
-				return got.Code == event.CodeNone && s.role == replica.Leader && want >= 0 && want <= end &&
+				return got.Code == event.CodeNone && s.Role == replica.Leader && want >= 0 && want <= end &&
 					got.LowWatermark >= want && w.any(func(o *state) bool {
-					return m.deletedOnISR(r, o, got.LowWatermark)
+					if o.Visible < got.LowWatermark {
+						return false
+					}
+					behind := r.keeping(o.isr, got.LowWatermark)
+					lost = append(lost, behind...)
+					return len(behind) == 0
 				})
 			})
 		}); !ok {
-			m.failf(property.OffsetResponse, "DeleteRecords of %+v got %+v, but %s", p, got, states)
+			m.unless(lost...).failf(property.OffsetResponse, "DeleteRecords of %+v got %+v, but %s", p, got, states)
 		}
 	}
 }
 
-// deletedOnISR reports whether the leader and its in-sync followers have all deleted the records below offset.
-func (m *Model) deletedOnISR(r *replicaModel, s *state, offset int64) bool {
-	return s.visible >= offset && !slices.ContainsFunc(s.isr, func(id event.NodeID) bool {
-		other := r.replicas[id].last
-		return other != nil && other.start < offset && !m.mayHaveLost(id, r.tp)
-	})
+// keeping returns the scopes of those of the given replicas that have not deleted the records below offset.
+func (p *partition) keeping(replicas []event.NodeID, offset int64) (scopes []waiver.Scope) {
+	for _, id := range replicas {
+		if s := p.replicas[id].last; s != nil && s.Start < offset {
+			scopes = append(scopes, waiver.Of(waiver.Copy).On(id).In(p.TP))
+		}
+	}
+	return scopes
 }

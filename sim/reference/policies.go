@@ -12,10 +12,10 @@ import (
 
 // checkCodec checks the codec of a batch that a leader appends.
 func (m *Model) checkCodec(r *replicaModel, header record.Batch) {
-	want, _ := override(m.latestImage(), event.ResourceTopic, r.name, "compression.type")
+	want, _ := override(m.latestImage(), event.ResourceTopic, r.Name, "compression.type")
 	got := [...]string{"uncompressed", "gzip", "snappy", "lz4", "zstd"}[header.Codec()]
-	if want != "" && want == m.w.Plan().Header.TopicNamed(r.name).Codec && got != want &&
-		m.latestImage().Topic(r.tp.Topic) != nil {
+	if want != "" && want == m.w.Plan().Header.TopicNamed(r.Name).Codec && got != want &&
+		m.latestImage().Topic(r.TP.Topic) != nil {
 		m.failf(property.TopicCodec, "%s: leader appends a batch with codec %s, expected %s", r, got, want)
 	}
 }
@@ -69,9 +69,9 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 	if r == nil || slices.Contains(r.current().isr, follower) || m.latestImage().Topic(tp.Topic) == nil {
 		return key, false
 	}
-	list, _ := override(m.latestImage(), event.ResourceTopic, r.name, "leader.replication.throttled.replicas")
-	return copyKey{tp, follower, r.current().partitionEpoch}, list == "*" &&
-		m.w.Plan().Header.TopicNamed(r.name).Throttled
+	list, _ := override(m.latestImage(), event.ResourceTopic, r.Name, "leader.replication.throttled.replicas")
+	return copyKey{tp, follower, r.current().PartitionEpoch}, list == "*" &&
+		m.w.Plan().Header.TopicNamed(r.Name).Throttled
 }
 
 func (m *Model) chargeCopy(key copyKey, offset int64, bytes int, rate int64) {

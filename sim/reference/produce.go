@@ -9,6 +9,8 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // dedupWindow is how many batches per producer a partition remembers with their offsets.
@@ -20,13 +22,13 @@ const stampedBytes = 43
 func sequenceAfter(b record.Batch) int32 { return (b.BaseSequence() + b.Count()) & math.MaxInt32 }
 
 // runOf returns a producer's latest batches with one epoch and consecutive sequence numbers, newest first.
-func (p path) runOf(producerID int64) (run []*batch) {
+func runOf(p path, producerID int64) (run []*batch) {
 	for _, b := range slices.Backward(p) {
-		if b.header.ProducerID() != producerID {
+		if b.Header.ProducerID() != producerID {
 			continue
 		}
-		if n := len(run); n > 0 && (b.header.ProducerEpoch() != run[0].header.ProducerEpoch() ||
-			sequenceAfter(b.header) != run[n-1].header.BaseSequence()) {
+		if n := len(run); n > 0 && (b.Header.ProducerEpoch() != run[0].Header.ProducerEpoch() ||
+			sequenceAfter(b.Header) != run[n-1].Header.BaseSequence()) {
 			break
 		}
 		run = append(run, b)
@@ -38,7 +40,16 @@ func (p path) runOf(producerID int64) (run []*batch) {
 // deleted or compacted may lack it. Package check covers expiry.
 func (m *Model) remembers(s *state, b *batch) bool {
 	return m.w.Plan().Header.ProducerExpiryMs == 0 &&
-		(b.base >= max(s.start, s.rewritten) || len(m.nodes) == 1 && !m.diskFaults)
+		(b.Base >= max(s.Start, s.Rewritten) || len(m.nodes) == 1)
+}
+
+// forgotten returns the scope of a fault that makes a single broker rebuild the producer state of s without its
+// deleted batches. No waiver overlaps it if there are none.
+func (m *Model) forgotten(s *state) waiver.Scope {
+	if len(m.nodes) > 1 {
+		return waiver.Scope{}
+	}
+	return waiver.Of(waiver.Disk).Offsets(0, max(s.Start, s.Rewritten))
 }
 
 // sequenceVerdict applies the idempotence rules to b. It returns the error, or the original of a duplicate, or
@@ -47,11 +58,11 @@ func (m *Model) sequenceVerdict(s *state, b record.Batch) (code event.Code, orig
 	if b.ProducerID() < 0 {
 		return event.CodeNone, nil, true
 	}
-	run := s.path.runOf(b.ProducerID())
+	run := runOf(s.Path, b.ProducerID())
 	if len(run) == 0 {
 		return event.CodeNone, nil, true
 	}
-	last, certain := run[0].header, m.remembers(s, run[0])
+	last, certain := run[0].Header, m.remembers(s, run[0])
 	switch {
 	case b.ProducerEpoch() < last.ProducerEpoch():
 		return event.CodeInvalidProducerEpoch, nil, certain
@@ -62,13 +73,13 @@ func (m *Model) sequenceVerdict(s *state, b record.Batch) (code event.Code, orig
 	}
 	older := int32(0) // records from the start of o to the start of the window
 	for i, o := range run {
-		into := (b.BaseSequence() - o.header.BaseSequence()) & math.MaxInt32
+		into := (b.BaseSequence() - o.Header.BaseSequence()) & math.MaxInt32
 		if i < dedupWindow {
-			if into == 0 && b.Count() == o.header.Count() {
+			if into == 0 && b.Count() == o.Header.Count() {
 				return event.CodeNone, o, m.remembers(s, o)
 			}
 		} else {
-			older += o.header.Count()
+			older += o.Header.Count()
 			if into <= older-b.Count() {
 				return event.CodeDuplicateSequence, nil, m.remembers(s, o)
 			}
@@ -94,21 +105,21 @@ func limitCode(l *event.TopicLimits, size int, timestamps []int64, wall int64) e
 
 // checkAppend checks a batch that a leader is about to append.
 func (m *Model) checkAppend(r *replicaModel, b *batch) {
-	s, h := r.current(), b.header
+	s, h := r.current(), b.Header
 	m.checkCodec(r, h)
-	if code := limitCode(&s.limits, h.Size(), b.timestamps, m.wall); code != event.CodeNone {
+	if code := limitCode(&s.Limits, h.Size(), b.Timestamps, m.wall); code != event.CodeNone {
 		m.failf(property.ProduceResponse,
 			"%s: leader appends %d bytes with timestamps %v at time %d, expected error %s under %+v", r, h.Size(),
-			b.timestamps, m.wall, code, s.limits)
+			b.Timestamps, m.wall, code, s.Limits)
 	}
-	if h.LogAppendTime() != s.limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.wall ||
-		h.MaxTimestamp() != slices.Max(b.timestamps) {
+	if h.LogAppendTime() != s.Limits.LogAppendTime || h.LogAppendTime() && h.MaxTimestamp() != m.wall ||
+		h.MaxTimestamp() != slices.Max(b.Timestamps) {
 		m.failf(property.ProduceResponse,
 			"%s: batch at offset %d has max timestamp %d (LogAppendTime=%t), but its records have %v at time %d under "+
-				"%+v", r, b.base, h.MaxTimestamp(), h.LogAppendTime(), b.timestamps, m.wall, s.limits)
+				"%+v", r, b.Base, h.MaxTimestamp(), h.LogAppendTime(), b.Timestamps, m.wall, s.Limits)
 	}
 	if code, original, certain := m.sequenceVerdict(s, h); certain && (code != event.CodeNone || original != nil) {
-		m.failf(property.ProduceResponse,
+		m.unless(m.forgotten(s)).failf(property.ProduceResponse,
 			"%s: leader appends sequence %d of producer %d epoch %d, expected error %s (duplicate: %t): %s", r,
 			h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
 	}
@@ -122,11 +133,11 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			continue // the client knows what it did wrong, and checks the error
 		}
 		m.checkHint(at, got.Code, got.Leader, reply.Leaders)
-		states, ok := m.explain(q, at, got.Code, func(_ *replicaModel, w window) bool {
+		states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
 			if got.Code == event.CodeNone {
 				return w.spans(got.LogStart, logStart) && isAcknowledged(w, req.Acks, p.Batch, got)
 			}
-			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, w, s, p.Batch, got.Code) })
+			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, r, w, s, p.Batch, got.Code) })
 		})
 		if b := record.Batch(p.Batch); !ok {
 			m.failf(property.ProduceResponse,
@@ -141,37 +152,38 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 func isAcknowledged(w window, acks int16, b record.Batch, got *event.ProducePartitionReply) bool {
 	admitted := acks != -1 || w.any(func(s *state) bool { return len(s.isr) >= s.minISR })
 	return admitted && w.any(func(s *state) bool {
-		rest := s.path.from(got.BaseOffset)
-		if s.role != replica.Leader || len(rest) == 0 {
+		rest := s.Path.From(got.BaseOffset)
+		if s.Role != replica.Leader || len(rest) == 0 {
 			return false
 		}
 		stored, appendTime := rest[0], int64(-1)
-		if stored.header.LogAppendTime() {
-			appendTime = stored.header.MaxTimestamp()
+		if stored.Header.LogAppendTime() {
+			appendTime = stored.Header.MaxTimestamp()
 		}
-		return stored.base == got.BaseOffset && bytes.HasPrefix(b[stampedBytes:], stored.header[stampedBytes:]) &&
+		return stored.Base == got.BaseOffset && bytes.HasPrefix(b[stampedBytes:], stored.Header[stampedBytes:]) &&
 			got.LogAppendTime == appendTime &&
-			(acks == 0 || stored.next <= s.flushed) && (acks != -1 || stored.next <= s.hw)
+			(acks == 0 || stored.Next <= s.Flushed) && (acks != -1 || stored.Next <= s.HW)
 	})
 }
 
 // mayReject reports whether state s justifies an error for b.
-func (m *Model) mayReject(q *request, w window, s *state, b record.Batch, code event.Code) bool {
+func (m *Model) mayReject(q *request, r *replicaModel, w window, s *state, b record.Batch, code event.Code) bool {
 	req := q.body.(*event.Produce)
 	switch code {
 	case event.CodeNotLeaderOrFollower:
-		cutOff := req.Acks == -1 && s.hw < s.end && len(s.isr) > 1 && m.node.withoutController > q.clock
-		return s.role != replica.Leader || s.stopping || s.epoch != w.first().epoch || cutOff
+		// The partition's own shard cannot reach the controller, and a follower has had the time to lag.
+		cutOff := req.Acks == -1 && s.HW < s.End && len(s.isr) > 1 && m.now >= s.epochSince+replicaLag &&
+			m.workerOf(r.TP).withoutController > q.clock
+		return s.Role != replica.Leader || s.Stopping || s.Epoch != w.first().Epoch || cutOff
 	case event.CodeRequestTimedOut:
 		return m.timedOut(q, req.TimeoutMs)
 	case event.CodeNotEnoughReplicas, event.CodeNotEnoughReplicasAfter:
 		return req.Acks == -1 && len(s.isr) < s.minISR
 	case event.CodeMessageTooLarge, event.CodeRecordListTooLarge, event.CodeInvalidTimestamp:
-		timestamps := m.timestampsOf(b)
-		return s.log != nil && (code == event.CodeInvalidTimestamp && m.clockFaults ||
-			code == limitCode(&s.limits, len(b), timestamps, q.wall) ||
-			code == limitCode(&s.limits, len(b), timestamps, m.wall) ||
-			code == limitCode(&s.limits, m.storedSize(&s.limits, b), nil, 0))
+		timestamps := ledger.Timestamps(m.codec, b)
+		return s.Log != nil && (code == limitCode(&s.Limits, len(b), timestamps, q.wall) ||
+			code == limitCode(&s.Limits, len(b), timestamps, m.wall) ||
+			code == limitCode(&s.Limits, m.storedSize(&s.Limits, b), nil, 0))
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
 		want, _, certain := m.sequenceVerdict(s, b)
 		return code == want || !certain
@@ -180,7 +192,7 @@ func (m *Model) mayReject(q *request, w window, s *state, b record.Batch, code e
 }
 
 func (m *Model) checkProducerID(got *event.InitProducerIDReply) {
-	if got.Code != event.CodeNone || m.w.Damage().MayHalt() {
+	if got.Code != event.CodeNone {
 		return
 	}
 	if limit := m.latestImage().NextProducerID(); got.ProducerID < 0 || got.ProducerID >= limit ||

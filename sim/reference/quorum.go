@@ -6,9 +6,12 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // ballot is one voter in one epoch.
@@ -45,20 +48,21 @@ type voterState struct {
 
 func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	l, st := m.broker().Quorum()
-	if l == nil || len(m.nodes) == 1 || m.w.Damage().MayHalt() {
+	if l == nil || len(m.nodes) == 1 {
 		return
 	}
 	hard, v, local := st.Hard(), &m.node.voter, l.Partition().Log()
 	self := event.VoterID{Node: m.node.id, Directory: hard.Directory}
 	if !v.started {
 		*v = voterState{started: true, hw: l.HighWatermark(), end: -1, behind: map[ballot]bool{}}
-		if got, want := l.Leader().Epoch, m.quorum.epochs[self]; got < want && !m.w.DiskDamaged(int(m.node.id)) {
-			m.failf(property.QuorumRules, "restarted in quorum epoch %d after using epoch %d", got, want)
+		if got, want := l.Leader().Epoch, m.quorum.epochs[self]; got < want {
+			m.unless(m.local(waiver.Files).In(metadata.LogTP())).failf(property.QuorumRules,
+				"restarted in quorum epoch %d after using epoch %d", got, want)
 		}
 	}
 	if p, ok := ev.Body.(*event.Packet); ok {
 		if vote, ok := p.Message.(event.Vote); ok && !vote.PreVote && local.End() > local.Start() {
-			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, epochAt(local.Epochs(), local.End()-1)),
+			order := cmp.Or(cmp.Compare(vote.LastOffsetEpoch, tier.EpochAt(local.Epochs(), local.End()-1)),
 				cmp.Compare(vote.LastOffset, local.End()))
 			v.behind[ballot{event.VoterID{Node: p.From.Node}, vote.ReplicaEpoch}] = order < 0
 		}
@@ -138,7 +142,7 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 		}
 	}
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
-		last := epochAt(local.Epochs(), hw-1)
+		last := tier.EpochAt(local.Epochs(), hw-1)
 		if leader, known := q.leaders[last]; !known || leader != m.node.id || leads && last != epoch ||
 			!majority(func(id event.VoterID) bool {
 				return q.fetched[ballot{id, last}] >= hw || id.Node == m.node.id && local.Flushed() >= hw

@@ -8,33 +8,17 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
-	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/world"
 )
-
-// snapshot is the comparable part of a replica's state. The zero value means that the node has no replica.
-type snapshot struct {
-	log                     *log.Log
-	role                    replica.Role
-	epoch, partitionEpoch   int32
-	start, hw, flushed, end int64
-	visible                 int64 // the log start offset for clients; below start if records are remote
-	tier                    event.TierState
-	generation, activeBase  int64
-	rewritten               int64 // batches below this offset may be compacted
-	pageCursor              int64 // the next page of producer state to inherit; 0 if none is missing
-	limits                  event.TopicLimits
-	damaged, rebuilding     bool
-	stopping                bool // the store accepts no more writes
-}
 
 // state is a replica's state from one step until its next change.
 type state struct {
-	snapshot
+	ledger.State
 	clock      uint64
 	since      event.Time
-	path       path
 	leader     event.NodeID
 	isr        []event.NodeID
 	minISR     int
@@ -44,11 +28,11 @@ type state struct {
 }
 
 func (s *state) String() string {
-	if s.log == nil {
+	if s.Log == nil {
 		return "{no replica}"
 	}
 	return fmt.Sprintf("{%s in epoch %d, log [%d, %d), flushed %d, high watermark %d, ISR %v of at least %d}",
-		s.role, s.epoch, s.start, s.end, s.flushed, s.hw, s.isr, s.minISR)
+		s.Role, s.Epoch, s.Start, s.End, s.Flushed, s.HW, s.isr, s.minISR)
 }
 
 // replicaModel is the history of a partition on one node.
@@ -78,28 +62,17 @@ func (r *replicaModel) statesSince(clock uint64) []*state {
 	return r.states[i:]
 }
 
+func (m *Model) workerOf(tp event.TP) *worker {
+	return &m.node.workers[metadata.ShardOf(tp, len(m.node.workers))]
+}
+
 func (m *Model) storeOf(tp event.TP) *store.Store {
 	return m.broker().Shard(int(metadata.ShardOf(tp, len(m.node.workers)))).Store()
 }
 
 func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
-	w, sh, n := &m.node.workers[m.worker], m.broker().Shard(m.worker), 0
-	stopping := sh.Store().State() != store.Ready
-	for view := range sh.Replicas() {
-		if n == len(w.replicas) || w.replicas[n].tp != view.TP {
-			r := &m.partition(view.TP, view.Replica.Assignment().Name).replicas[m.node.id]
-			w.replicas = slices.Insert(slices.DeleteFunc(w.replicas, func(o *replicaModel) bool { return o == r }), n,
-				r)
-		}
-		m.observe(w.replicas[n], &view, stopping)
-		n++
-	}
-	for _, gone := range w.replicas[n:] {
-		gone.states, gone.last = append(gone.states, &state{clock: m.clock}), nil
-	}
-	w.replicas = w.replicas[:n]
 	if !ev.More {
-		m.checkExpiry(w.replicas, sh.Store())
+		m.checkExpiry(m.node.workers[m.worker].replicas, m.broker().Shard(m.worker).Store())
 	}
 	m.noteReplicaFetch(ev)
 	for i := range effects {
@@ -116,93 +89,81 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	}
 }
 
-// observeNow records the state of a replica in the middle of a step. It returns nil if tp is not modelled.
-func (m *Model) observeNow(tp event.TP) (*replicaModel, shard.ReplicaView) {
-	view, ok := m.w.Replica(m.node.id, tp)
-	if !ok {
-		return nil, view
-	}
-	r := &m.partition(tp, view.Replica.Assignment().Name).replicas[m.node.id]
-	m.observe(r, &view, false)
-	if !m.modelled(r.partition) {
-		return nil, view
-	}
-	return r, view
-}
-
-// observe records and checks the replica's state if it has changed.
-func (m *Model) observe(r *replicaModel, view *shard.ReplicaView, stopping bool) {
-	a, l, prev := view.Replica.Assignment(), view.Log, r.current()
-	now := snapshot{
-		log: l, role: view.Replica.Role(), epoch: a.LeaderEpoch, partitionEpoch: a.PartitionEpoch,
-		start: l.Start(), hw: view.Replica.HighWatermark(), flushed: l.Flushed(), end: l.End(),
-		visible: view.LogStart(), tier: view.Tier,
-		generation: l.Generation(), activeBase: l.Active().Base, limits: a.Limits, rewritten: l.Compaction().Rewritten,
-		damaged: len(view.Damage) > 0, rebuilding: view.Rebuilding, stopping: stopping,
-		pageCursor: view.Producers().Missing(),
-	}
-	if now == prev.snapshot {
+// onChange records and checks a new state of a replica.
+func (m *Model) onChange(_ *world.World, c ledger.Change) {
+	tp := c.Replica.Partition.TP
+	r := &m.partition(tp, c.Replica.Partition.Name).replicas[m.node.id]
+	w, prev := m.workerOf(tp), r.current()
+	if c.View == nil {
+		w.replicas = slices.DeleteFunc(w.replicas, func(other *replicaModel) bool { return other == r })
+		r.states, r.last = append(r.states, &state{clock: m.clock}), nil
 		return
 	}
+	if prev.Log == nil {
+		w.replicas = append(w.replicas, r)
+	}
+	a := c.View.Replica.Assignment()
 	s := &state{
-		snapshot: now, clock: m.clock, since: m.now, leader: a.Leader, isr: a.ISR, epochs: l.Epochs(),
+		State: c.Replica.State, clock: m.clock, since: m.now, leader: a.Leader, isr: a.ISR, epochs: c.View.Log.Epochs(),
 		minISR:     max(1, min(int(a.Limits.MinInsyncReplicas), len(a.Replicas))),
 		epochStart: prev.epochStart, epochSince: prev.epochSince,
 	}
-	if prev.log == nil || s.epoch != prev.epoch || s.role != prev.role {
-		s.epochStart, s.epochSince = s.end, m.now
+	if prev.Log == nil || s.Epoch != prev.Epoch || s.Role != prev.Role {
+		s.epochStart, s.epochSince = s.End, m.now
 	}
 	r.states = append(r.states, s)
-	if m.modelled(r.partition) {
-		m.checkState(r, prev, s)
+	if !r.excluded {
+		m.checkState(r, prev, s, c.Commits)
 	}
 	r.last = s
-	if !stopping {
-		r.savedHW = min(s.hw, s.flushed)
+	if !s.Stopping {
+		r.savedHW = min(s.HW, s.Flushed)
 	}
 }
 
-func (m *Model) checkState(r *replicaModel, prev, s *state) {
-	var ok bool
-	s.path, ok = r.pathOf(s.log)
-	if !ok {
-		if !s.damaged {
+func (m *Model) checkState(r *replicaModel, prev, s *state, commits bool) {
+	if !s.Known {
+		if !s.Damaged {
 			m.failf(property.LogStructure, "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s,
 				s.epochs)
 		}
 		return
 	}
-	if h := &m.w.Plan().Header; prev.log == nil && len(h.ShardCounts) > 0 && h.RetentionCheckMs > 0 {
-		r.deletable = max(r.deletable, s.start) // retention also runs during resharding, which is not observed
+	if h := &m.w.Plan().Header; prev.Log == nil && len(h.ShardCounts) > 0 && h.RetentionCheckMs > 0 {
+		r.resharded = max(r.resharded, s.Start) // retention also runs during resharding, which is not observed
 	}
-	if s.start > r.deletable {
-		m.failf(property.Retention, "%s: log start offset is %d, but leaders deleted only up to %d", r, s.start,
-			r.deletable)
+	if deletable := max(r.Trimmed, r.resharded); s.Start > deletable {
+		m.failf(property.Retention, "%s: log start offset is %d, but leaders deleted only up to %d", r, s.Start,
+			deletable)
 	}
-	if s.hw != prev.hw || s.generation != prev.generation {
-		m.checkHighWatermark(r, prev, s)
-	}
-	if prev.log == nil && r.last != nil {
-		m.checkRecovered(r, r.last, s)
-	}
-	if s.role == replica.Leader && prev.role != replica.Leader || s.flushed < prev.flushed {
+	if commits {
 		m.checkElectable(r.partition, s)
 	}
-	reshaped := s.log != prev.log || s.generation != prev.generation || s.start != prev.start ||
-		s.epoch != prev.epoch || prev.rebuilding || prev.damaged || s.stopping != prev.stopping ||
-		s.pageCursor != prev.pageCursor
-	if reshaped && !s.damaged && !s.rebuilding {
+	if s.HW != prev.HW || s.Generation != prev.Generation {
+		m.checkHighWatermark(r, prev, s)
+	}
+	if prev.Log == nil && r.last != nil {
+		m.checkRecovered(r, r.last, s)
+	}
+	if s.Role == replica.Leader && prev.Role != replica.Leader || s.Flushed < prev.Flushed {
+		m.checkElectable(r.partition, s)
+	}
+	reshaped := s.Log != prev.Log || s.Generation != prev.Generation || s.Start != prev.Start ||
+		s.Epoch != prev.Epoch || prev.Rebuilding || prev.Damaged || s.Stopping != prev.Stopping ||
+		s.PageCursor != prev.PageCursor
+	if reshaped && !s.Damaged && !s.Rebuilding {
 		m.checkDerived(r, s)
 	}
 }
 
 // isRemote reports whether the record at offset is only in remote storage.
-func (s *state) isRemote(offset int64) bool { return s.visible <= offset && offset < s.start }
+func (s *state) isRemote(offset int64) bool { return s.Visible <= offset && offset < s.Start }
 
-func (s *state) hasRemote() bool { return s.visible < s.start }
+func (s *state) hasRemote() bool { return s.Visible < s.Start }
 
 // needsManifest reports whether epoch precedes the local log, so that only the manifest of the remote records says
-// where it ends. A new leader may not have loaded the manifest yet.
+// where it ends, and the leader has yet to load that.
 func (s *state) needsManifest(epoch int32) bool {
-	return s.hasRemote() && 0 <= epoch && epoch < s.epoch && (len(s.epochs) == 0 || epoch < s.epochs[0].Epoch)
+	precedes := 0 <= epoch && epoch < s.Epoch && (len(s.epochs) == 0 || epoch < s.epochs[0].Epoch)
+	return s.hasRemote() && precedes && !s.HasManifest
 }

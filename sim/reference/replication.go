@@ -6,33 +6,28 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// checkHighWatermark checks a new high watermark and extends the committed log.
+// checkHighWatermark checks a new high watermark.
 func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
-	below := s.path.below(s.hw)
-	if s.damaged && s.role != replica.Leader {
+	if s.Damaged && s.Role != replica.Leader {
 		return
 	}
-	if !r.committed.hasPrefix(below) {
-		// A leader may commit and hand over in one step.
-		if s.role != replica.Leader && prev.role != replica.Leader || !below.hasPrefix(r.committed) {
-			m.failf(property.ReplicationRules,
-				"%s: high watermark covers records outside the committed log, which ends at %d: %s", r,
-				r.committed.end(), s)
-		}
-		r.committed = below
-		m.checkElectable(r.partition, s)
+	if r.BranchWith(s.Path.Below(s.HW)) == nil {
+		m.failf(property.ReplicationRules,
+			"%s: high watermark covers records outside the committed log, which ends at %d: %s", r,
+			r.BranchAt(s.Epoch).Committed.End(), s)
 	}
-	if s.role != replica.Leader || prev.log != s.log || s.hw <= max(prev.hw, s.start) {
+	if s.Role != replica.Leader || prev.Log != s.Log || s.HW <= max(prev.HW, s.Start) {
 		return
 	}
-	if len(s.isr) < s.minISR || s.hw > s.flushed {
+	if len(s.isr) < s.minISR || s.HW > s.Flushed {
 		m.failf(property.ReplicationRules,
 			"%s: high watermark advanced below the minimum ISR size or before the flush: %s", r, s)
 	}
 	for _, id := range s.isr {
-		if got := r.replicas[id].reported[s.epoch]; id != m.node.id && got < s.hw {
+		if got := r.replicas[id].reported[s.Epoch]; id != m.node.id && got < s.HW {
 			m.failf(property.ReplicationRules,
 				"%s: high watermark advanced, but broker %d reported only offset %d in this epoch: %s", r, id, got, s)
 		}
@@ -42,8 +37,12 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 // checkElectable checks that every ISR and ELR member has flushed all committed records. local, if not nil, is a
 // new state of the current node.
 func (m *Model) checkElectable(p *partition, local *state) {
-	_, meta := m.latestImage().Partition(p.tp)
-	if meta == nil || len(p.committed) == 0 {
+	_, meta := m.latestImage().Partition(p.TP)
+	if meta == nil {
+		return
+	}
+	committed := p.BranchAt(meta.LeaderEpoch).Committed
+	if len(committed) == 0 {
 		return
 	}
 	for _, set := range [][]event.NodeID{meta.ISR, meta.ELR} {
@@ -52,10 +51,11 @@ func (m *Model) checkElectable(p *partition, local *state) {
 			if id == m.node.id && local != nil {
 				s = local
 			}
-			if (s == nil || !s.damaged && !s.path.below(s.flushed).hasPrefix(p.committed)) && !m.mayHaveLost(id, p.tp) {
-				m.failf(property.ReplicationRules,
+			if s == nil || !s.Damaged && !s.Path.Below(s.Flushed).HasPrefix(committed) {
+				lost := waiver.Of(waiver.Copy).On(id).In(p.TP)
+				m.unless(lost, m.ongoing(waiver.Election, p)).failf(property.ReplicationRules,
 					"%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v", p, id, meta.ISR,
-					meta.ELR, p.committed.end(), s)
+					meta.ELR, committed.End(), s)
 			}
 		}
 	}
@@ -64,23 +64,24 @@ func (m *Model) checkElectable(p *partition, local *state) {
 // checkRecovered compares a replica after a restart with its last state before.
 func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 	// A follower's reset to an empty log is not durable until the next flush.
-	reset := old.role != replica.Leader && old.flushed == old.start
-	if reset || r.removed || m.mayHaveLost(m.node.id, r.tp) {
+	reset := old.Role != replica.Leader && old.Flushed == old.Start
+	if reset || r.removed {
 		return
 	}
-	if s.start < old.start || !s.path.hasPrefix(old.path.below(old.flushed)) {
-		m.failf(property.ReplicationRules, "%s: recovered %s, expected the log start offset and flushed records of %s",
-			r, s, old)
+	lost := m.local(waiver.Copy).In(r.TP)
+	if s.Start < old.Start || !s.Path.HasPrefix(old.Path.Below(old.Flushed)) {
+		m.unless(lost).failf(property.ReplicationRules,
+			"%s: recovered %s, expected the log start offset and flushed records of %s", r, s, old)
 	}
-	if m.node.wasClean && !m.diskFaults && len(old.isr) > 1 && old.stopping && s.hw < r.savedHW {
-		m.failf(property.ReplicationRules, "%s: recovered high watermark %d after a clean shutdown, expected %d", r,
-			s.hw, r.savedHW)
+	if m.node.wasClean && len(old.isr) > 1 && old.Stopping && s.HW < r.savedHW {
+		m.unless(lost, m.local(waiver.Disk)).failf(property.ReplicationRules,
+			"%s: recovered high watermark %d after a clean shutdown, expected %d", r, s.HW, r.savedHW)
 	}
 }
 
 // localReplica returns the current node's replica of tp, or nil if it has none or tp is not modelled.
 func (m *Model) localReplica(tp event.TP) *replicaModel {
-	if p := m.partitions[tp]; p != nil && m.modelled(p) && p.replicas[m.node.id].current().log != nil {
+	if p := m.partitions[tp]; p != nil && !p.excluded && p.replicas[m.node.id].current().Log != nil {
 		return &p.replicas[m.node.id]
 	}
 	return nil
@@ -95,16 +96,16 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 		}
 		r.reported[got.LeaderEpoch] = max(r.reported[got.LeaderEpoch], got.Flushed)
 		s := r.current()
-		if got.Flushed > s.flushed || got.LeaderEpoch != s.epoch ||
-			!s.damaged && (got.LogStart > s.start || got.HighWatermark > s.hw) {
+		if got.Flushed > s.Flushed || got.LeaderEpoch != s.Epoch ||
+			!s.Damaged && (got.LogStart > s.Start || got.HighWatermark > s.HW) {
 			m.failf(property.ReplicationRules, "%s: follower reports %+v, but its state is %s", r, got, s)
 		}
 		// A request for a page counts as no progress, which keeps the follower out of the ISR. A follower whose disk
 		// is full cannot store a page, and needs the leader's log start offset to free space.
-		if got.ProducersCursor != s.pageCursor && !s.damaged && !m.storeOf(r.tp).Full() {
+		if got.ProducersCursor != s.PageCursor && !s.Damaged && !m.storeOf(r.TP).Full() {
 			m.failf(property.InheritedState,
 				"%s: follower asks for producer state from cursor %d, but lacks it from cursor %d: %s",
-				r, got.ProducersCursor, s.pageCursor, s)
+				r, got.ProducersCursor, s.PageCursor, s)
 		}
 	}
 }
@@ -117,13 +118,13 @@ func (m *Model) checkDivergence(f *event.ReplicaFetched) {
 		if r == nil || got.Code != event.CodeNone {
 			continue
 		}
-		s, last := r.current(), r.batches[position{got.LastEpoch, got.Offset}]
-		if last == nil || s.epoch != got.LeaderEpoch || s.damaged || got.Offset <= s.start {
+		s, last := r.current(), r.Batch(got.LastEpoch, got.Offset)
+		if last == nil || s.Epoch != got.LeaderEpoch || s.Damaged || got.Offset <= s.Start {
 			continue
 		}
 		epoch, end := s.epochEnd(got.LastEpoch)
-		if got.Diverging == s.path.hasPrefix(last.path) ||
-			got.Diverging && end > s.start && (got.DivergingEpoch != epoch || got.DivergingEnd != end) {
+		if got.Diverging == s.Path.HasPrefix(last.Path) ||
+			got.Diverging && end > s.Start && (got.DivergingEpoch != epoch || got.DivergingEnd != end) {
 			m.failf(property.ReplicationRules,
 				"%s: leader answers offset %d of epoch %d with diverging=%t (epoch %d, end %d), but its epochs are "+
 					"%v: %s", r, got.Offset, got.LastEpoch, got.Diverging, got.DivergingEpoch, got.DivergingEnd,
@@ -139,14 +140,14 @@ const replicaLag = 2 * event.Second
 func (m *Model) checkProposals(req *event.AlterPartition) {
 	for _, q := range req.Partitions {
 		r := m.localReplica(q.TP)
-		if r == nil || r.current().role != replica.Leader || r.proposed > q.PartitionEpoch {
+		if r == nil || r.current().Role != replica.Leader || r.proposed > q.PartitionEpoch {
 			continue // a repeated proposal was checked the first time
 		}
 		r.proposed = q.PartitionEpoch + 1
 		s := r.current()
 		for _, member := range q.ISR {
-			if got := r.replicas[member.Node].reported[s.epoch]; !slices.Contains(s.isr, member.Node) &&
-				got < max(s.hw, s.epochStart) {
+			if got := r.replicas[member.Node].reported[s.Epoch]; !slices.Contains(s.isr, member.Node) &&
+				got < max(s.HW, s.epochStart) {
 				m.failf(property.ReplicationRules,
 					"%s: leader adds broker %d to the ISR at offset %d, but its epoch starts at %d: %s", r, member.Node,
 					got, s.epochStart, s)

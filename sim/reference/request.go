@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // request is a client request that awaits its response.
@@ -92,7 +93,7 @@ func (m *Model) checkResponse(q *request, reply event.Body) {
 	case *event.DeleteRecords:
 		m.checkDeleteRecords(q, req, reply.(*event.DeleteRecordsReply))
 	default:
-		if m.routerImage() != nil && !m.w.Damage().MayHalt() {
+		if m.routerImage() != nil {
 			m.checkDescription(q.body, reply)
 			m.checkAdmin(q, reply)
 		}
@@ -155,66 +156,86 @@ func (w window) any(f func(*state) bool) bool { return slices.ContainsFunc(w, f)
 // spans reports whether a field was at most v in some state and at least v in some state. A step can pass through
 // values that the model does not see.
 func (w window) spans(v int64, field func(*state) int64) bool {
-	return w.any(func(s *state) bool { return s.log != nil && field(s) <= v }) &&
-		w.any(func(s *state) bool { return s.log != nil && field(s) >= v })
+	return w.any(func(s *state) bool { return s.Log != nil && field(s) <= v }) &&
+		w.any(func(s *state) bool { return s.Log != nil && field(s) >= v })
 }
 
-func logStart(s *state) int64 { return s.visible }
+func logStart(s *state) int64 { return s.Visible }
 
 // interrupted reports whether a read may have been invalidated, which asks the client to retry.
 func (w window) interrupted() bool {
 	return w.any(func(s *state) bool {
 		f := w.first()
-		return s.log != f.log || s.epoch != f.epoch || s.start != f.start || s.visible != f.visible ||
-			s.generation != f.generation ||
-			s.activeBase != f.activeBase && f.start == f.end || s.rebuilding || s.stopping
+		return s.Log != f.Log || s.Epoch != f.Epoch || s.Start != f.Start || s.Visible != f.Visible ||
+			s.Generation != f.Generation ||
+			s.ActiveBase != f.ActiveBase && f.Start == f.End || s.Rebuilding || s.Stopping
 	})
 }
 
-// explain reports whether routing, a disk fault or valid accounts for the result of one partition. If not, it also
+// explain reports whether routing, a failed disk operation or valid accounts for the result of one partition. If not, it also
 // describes the replica's states.
 func (m *Model) explain(
 	q *request, at target, code event.Code, valid func(*replicaModel, window) bool,
-) (states string, ok bool) {
+) (states mismatch, ok bool) {
 	var tried *replicaModel
 	var routed event.Code
 	for _, im := range m.node.workers[m.worker].images[q.image:] {
 		var r *replicaModel
 		r, routed = m.route(im, at)
 		if routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
-			return "", true
+			return mismatch{}, true
 		}
 		if r == nil || r == tried {
 			continue
 		}
 		tried = r
 		w := window(r.statesSince(q.clock))
-		if !m.modelled(r.partition) || code == event.CodeKafkaStorageError && m.diskFailed() ||
+		if r.excluded || code == event.CodeKafkaStorageError && m.node.ioFailed ||
 			code == event.CodeKafkaStorageError && w.any(m.storeMayFail) ||
-			w.any(func(s *state) bool { return s.damaged }) || valid(r, w) {
-			return "", true
+			w.any(func(s *state) bool { return s.Damaged }) || valid(r, w) {
+			return mismatch{}, true
 		}
 	}
 	if tried == nil {
-		return fmt.Sprintf("expected error %s", routed), false
+		return mismatch{text: fmt.Sprintf("expected error %s", routed)}, false
 	}
 	w := window(tried.statesSince(q.clock))
-	return fmt.Sprintf("%s went from %s to %s with epochs %v", tried, w.first(), w.last(), w.last().epochs), false
+	states.text = fmt.Sprintf("%s went from %s to %s with epochs %v", tried, w.first(), w.last(), w.last().epochs)
+	states.causes = tried.scopes()
+	switch code {
+	case event.CodeKafkaStorageError:
+		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP))
+	case event.CodeInvalidTimestamp:
+		states.causes = append(states.causes, m.local(waiver.Clock))
+	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
+		states.causes = append(states.causes, m.forgotten(w.last()))
+	}
+	return states, false
 }
+
+// mismatch describes the states of a replica that do not explain a response, and the losses that would.
+type mismatch struct {
+	text   string
+	causes []waiver.Scope
+}
+
+func (x mismatch) String() string { return x.text }
+
+func (x mismatch) scopes() []waiver.Scope { return x.causes }
 
 // storeMayFail reports whether a replica in state s may be unable to read its remote records.
 func (m *Model) storeMayFail(s *state) bool {
-	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || s.stopping)
+	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || s.Stopping)
 }
 
 // leaderCode returns the error for a request that needs the leader of epoch current, or of any epoch if it is -1.
 func (s *state) leaderCode(current int32) event.Code {
 	switch {
-	case s.log != nil && current > s.epoch:
+	case s.Log != nil && current > s.Epoch:
 		return event.CodeUnknownLeaderEpoch
-	case s.role != replica.Leader:
+	case s.Role != replica.Leader:
 		return event.CodeNotLeaderOrFollower
-	case current >= 0 && current < s.epoch:
+	case current >= 0 && current < s.Epoch:
 		return event.CodeFencedLeaderEpoch
 	}
 	return event.CodeNone
@@ -222,7 +243,7 @@ func (s *state) leaderCode(current int32) event.Code {
 
 // checkHint checks that a leader hint names the leader of its epoch and comes with an endpoint (KIP-951).
 func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoints []event.Broker) {
-	if !code.WrongLeader() || hint.Node < 0 || m.w.Damage().MayHalt() {
+	if !code.WrongLeader() || hint.Node < 0 {
 		return
 	}
 	listed := slices.ContainsFunc(endpoints, func(b event.Broker) bool { return b.Node == hint.Node })

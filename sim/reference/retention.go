@@ -5,45 +5,48 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Trimming implements event.Observer. A leader needs a DeleteRecords request or a retention limit for every trim.
 func (m *Model) Trimming(tp event.TP, start int64) {
-	r, _ := m.observeNow(tp)
+	r := m.localReplica(tp)
 	if r == nil {
 		return
 	}
 	s := r.current()
 	if start <= r.trimming { // a retention pass may be waiting for this trim, ahead of the other partitions
-		for _, other := range m.node.workers[metadata.ShardOf(tp, len(m.node.workers))].replicas {
+		for _, other := range m.workerOf(tp).replicas {
 			other.expired = expiry{}
 		}
 	}
 	r.trimming = max(r.trimming, start)
-	if s.role != replica.Leader {
+	if s.Role != replica.Leader {
 		return
 	}
 	requested := slices.Contains(r.deletions, start) ||
-		start == min(s.hw, s.flushed) && slices.Contains(r.deletions, event.HighWatermark)
+		start == min(s.HW, s.Flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
-	if !requested && !s.damaged && !s.tier.Active && start > m.retentionStart(s, m.mayBeExpired) {
-		m.failf(property.Retention,
+	if !requested && !s.Damaged && !s.Tier.Active && start > m.retentionStart(s, m.mayBeExpired) {
+		var clock []waiver.Scope
+		if start <= m.retentionStart(s, m.mayBeExpiredByWrongClock) {
+			clock = append(clock, waiver.Of(waiver.Clock))
+		}
+		m.unless(clock...).failf(property.Retention,
 			"%s: leader deletes below offset %d, but no request asked for that, and retention.bytes=%d and "+
-				"retention.ms=%d allow only %d: %s", r, start, s.limits.RetentionBytes, s.limits.RetentionMs,
+				"retention.ms=%d allow only %d: %s", r, start, s.Limits.RetentionBytes, s.Limits.RetentionMs,
 			m.retentionStart(s, m.mayBeExpired), s)
 	}
-	r.deletable = max(r.deletable, start)
 }
 
 // retentionStart returns the end of the oldest committed segments that are expired or not needed for
 // retention.bytes.
 func (m *Model) retentionStart(s *state, expired func(*state, *log.Segment) bool) int64 {
-	segments, left, start := s.log.Segments(), int64(0), s.start
-	if s.limits.RetentionBytes >= 0 {
+	segments, left, start := s.Log.Segments(), int64(0), s.Start
+	if s.Limits.RetentionBytes >= 0 {
 		for i := range segments {
 			left += segments[i].Size
 		}
@@ -51,9 +54,9 @@ func (m *Model) retentionStart(s *state, expired func(*state, *log.Segment) bool
 	for i := range segments {
 		g := &segments[i]
 		left -= g.Size
-		surplus := s.limits.RetentionBytes >= 0 && left >= s.limits.RetentionBytes
-		if !s.limits.Deleted || g.Size == 0 || g.End > s.hw ||
-			!surplus && (s.limits.RetentionMs < 0 || !expired(s, g)) {
+		surplus := s.Limits.RetentionBytes >= 0 && left >= s.Limits.RetentionBytes
+		if !s.Limits.Deleted || g.Size == 0 || g.End > s.HW ||
+			!surplus && (s.Limits.RetentionMs < 0 || !expired(s, g)) {
 			break
 		}
 		start = max(start, g.End)
@@ -62,16 +65,22 @@ func (m *Model) retentionStart(s *state, expired func(*state, *log.Segment) bool
 }
 
 func (m *Model) isExpired(s *state, g *log.Segment) bool {
-	return g.MaxTimestamp >= 0 && m.wall-g.MaxTimestamp > s.limits.RetentionMs
+	return g.MaxTimestamp >= 0 && m.wall-g.MaxTimestamp > s.Limits.RetentionMs
 }
 
 // mayBeExpired also lets a segment with missing or future timestamps age from its last append.
 func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
-	held := s.path.below(g.End)
-	if _, newest := held.from(g.Base).measure(); newest >= 0 && g.MaxTimestamp <= m.wall {
-		return m.wall-newest > s.limits.RetentionMs
+	held := s.Path.Below(g.End)
+	if _, newest := held.From(g.Base).Measure(); newest >= 0 && g.MaxTimestamp <= m.wall {
+		return m.wall-newest > s.Limits.RetentionMs
 	}
-	return m.clockFaults || int64((m.w.Now()-held[len(held)-1].appendedAt)/event.Millisecond) >= s.limits.RetentionMs
+	return len(held) > 0 && int64((m.w.Now()-held[len(held)-1].AppendedAt)/event.Millisecond) >= s.Limits.RetentionMs
+}
+
+// mayBeExpiredByWrongClock lets such a segment expire at any time.
+func (m *Model) mayBeExpiredByWrongClock(s *state, g *log.Segment) bool {
+	_, newest := s.Path.Below(g.End).From(g.Base).Measure()
+	return newest < 0 || g.MaxTimestamp > m.wall || m.mayBeExpired(s, g)
 }
 
 // expiry records since when retention has had to delete the records below start.
@@ -92,11 +101,11 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 	paused := m.w.Now() <= m.w.PausedUntil(int(m.node.id))+expirySlack // a paused worker cannot run retention
 	for _, r := range replicas {
 		s, want := r.current(), int64(0)
-		if s.role == replica.Leader && !s.stopping && !s.damaged && !s.rebuilding && !r.excluded &&
-			!s.tier.Active && !s.limits.Tier.Enabled {
+		if s.Role == replica.Leader && !s.Stopping && !s.Damaged && !s.Rebuilding && !r.excluded &&
+			!s.Tier.Active && !s.Limits.Tier.Enabled {
 			want = m.retentionStart(s, m.isExpired)
 		}
-		switch done := max(s.start, r.trimming); {
+		switch done := max(s.Start, r.trimming); {
 		case want <= done || !st.CanTrim() || paused:
 			r.expired = expiry{}
 		case r.expired.start <= done || want < r.expired.start:
@@ -104,7 +113,7 @@ func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 		case m.now > r.expired.since+period+expirySlack:
 			m.failf(property.Retention,
 				"%s: records below offset %d have exceeded retention.bytes=%d or retention.ms=%d for %d ms, expected "+
-					"their deletion: %s", r, r.expired.start, s.limits.RetentionBytes, s.limits.RetentionMs,
+					"their deletion: %s", r, r.expired.start, s.Limits.RetentionBytes, s.Limits.RetentionMs,
 				(m.now-r.expired.since)/event.Millisecond, s)
 		}
 	}

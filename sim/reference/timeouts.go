@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Timeouts of simulated brokers.
@@ -22,7 +23,7 @@ const (
 func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	w := &m.node.workers[m.worker]
 	if w.undecidedSince != 0 && m.now >= w.undecidedSince+replicaLag {
-		m.node.withoutController = m.clock
+		w.withoutController = m.clock
 	}
 	switch body := ev.Body.(type) {
 	case *event.AlterPartitionReply:
@@ -35,17 +36,20 @@ func (m *Model) checkISRShrink(ev *event.Event, effects []event.Effect) {
 	}
 	for i := range effects {
 		if _, ok := effects[i].Body.(*event.AlterPartition); ok {
-			w.proposing = true
+			w.proposing, w.proposedAt = true, m.now
 			w.undecidedSince = cmp.Or(w.undecidedSince, m.now)
 		}
+	}
+	if ev.Kind == event.KindTick && !w.proposing && m.now >= w.proposedAt+isrCheckInterval {
+		w.undecidedSince = 0 // The shard has not repeated its proposals, so it no longer waits for the controller.
 	}
 	if ev.Kind != event.KindTick || w.proposing || m.now < w.nextISRCheck {
 		return
 	}
 	w.nextISRCheck = m.now + isrCheckInterval
 	for _, r := range w.replicas {
-		if s := r.current(); s.role == replica.Leader && !s.stopping && r.proposed <= s.partitionEpoch &&
-			m.modelled(r.partition) {
+		if s := r.current(); s.Role == replica.Leader && !s.Stopping && r.proposed <= s.PartitionEpoch &&
+			!r.excluded {
 			m.checkLag(r, s)
 		}
 	}
@@ -63,18 +67,18 @@ func (m *Model) noteFetch(f *event.ReplicaFetch) {
 // checkLag checks the ISR of a leader that has no proposal pending.
 func (m *Model) checkLag(r *replicaModel, s *state) {
 	for _, old := range slices.Backward(r.states) {
-		if old.role != s.role || old.epoch != s.epoch || old.partitionEpoch != s.partitionEpoch {
+		if old.Role != s.Role || old.Epoch != s.Epoch || old.PartitionEpoch != s.PartitionEpoch {
 			return
 		}
 		if old.since > m.now-replicaLag-isrCheckInterval {
 			continue
 		}
 		for _, id := range s.isr {
-			flushed, fetched := r.replicas[id].received[s.epoch]
-			if id != m.node.id && (!fetched || flushed < old.end && old.end > s.epochStart) {
+			flushed, fetched := r.replicas[id].received[s.Epoch]
+			if id != m.node.id && (!fetched || flushed < old.End && old.End > s.epochStart) {
 				m.failf(property.FailureDetection,
 					"%s: broker %d (fetched: %t, offset %d) has been behind offset %d for %d ms, expected a proposal "+
-						"to remove it from the ISR: %s", r, id, fetched, flushed, old.end,
+						"to remove it from the ISR: %s", r, id, fetched, flushed, old.End,
 					(m.now-old.since)/event.Millisecond, s)
 			}
 		}
@@ -86,10 +90,10 @@ func (m *Model) checkLag(r *replicaModel, s *state) {
 // leader committed in its epoch.
 func (m *Model) checkRemoval(r *replicaModel, s *state, id event.NodeID) {
 	lagged := slices.ContainsFunc(r.states, func(old *state) bool {
-		return old.epoch == s.epoch && old.end > s.hw && old.since <= m.now-replicaLag+isrCheckInterval
+		return old.Epoch == s.Epoch && old.End > s.HW && old.since <= m.now-replicaLag+isrCheckInterval
 	})
-	if !lagged && s.hw > s.epochStart && !m.mayHaveLost(id, r.tp) {
-		m.failf(property.FailureDetection,
+	if !lagged && s.HW > s.epochStart {
+		m.unless(waiver.Of(waiver.Copy).On(id).In(r.TP)).failf(property.FailureDetection,
 			"%s: leader removes broker %d from the ISR before it has lagged for long enough: %s", r, id, s)
 	}
 }

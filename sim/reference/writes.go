@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // storeWrites tracks the control files of one store in one incarnation.
@@ -67,8 +68,8 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 		return
 	}
 	d := m.w.Disk(int(m.node.id))
-	if size, _ := d.Size(s.checkpoint); !m.diskFaults && !d.IsDurable(s.checkpoint, 0, size) {
-		m.failf(property.WriteOrder, "publishes %s before it is durable", s.checkpoint.Path())
+	if size, _ := d.Size(s.checkpoint); !d.IsDurable(s.checkpoint, 0, size) {
+		m.unless(m.local(waiver.Disk)).failf(property.WriteOrder, "publishes %s before it is durable", s.checkpoint.Path())
 	}
 	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
 }
@@ -82,9 +83,6 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		m.failf(property.WriteOrder, "hard state of %s went back from %+v to %+v", owner, *old, want)
 	}
 	s.saved = want
-	if m.diskFaults {
-		return
-	}
 	data, exists := m.w.Disk(int(m.node.id)).DurableImage(event.File{Kind: event.FileHardState, Store: owner})
 	if !exists && want.Generation == 0 {
 		return // the store is being formatted
@@ -93,8 +91,8 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		got, err := store.DecodeHardState(data[min(len(data), slot*event.BlockSize):])
 		// Formatting treats nil and empty lists alike.
 		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
-			m.failf(property.WriteOrder, "hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
-				slot, owner, got, err, want)
+			m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
+				"hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v", slot, owner, got, err, want)
 		}
 	}
 }

@@ -54,7 +54,9 @@ func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second, Backoff: 100 * event.Millisecond})
 	x := newTransactor(c, h)
 	c.role, x.final = x, true
-	if !damaged {
+	if damaged {
+		x.spareAttempts = 70
+	} else {
 		x.maxAttempts = 80
 	}
 	for i, t := range h.Topics {
@@ -88,9 +90,12 @@ type transactor struct {
 	h           *fault.Header
 	now         Moment
 	final       bool
-	maxAttempts int          // per request
-	ownID       string       // the transactional ID of operations without a Key
-	member      *MemberState // nil unless the client is a processor
+	maxAttempts int // per request
+	// spareAttempts are shared by all requests. They outlast the timeout of any transaction once, but not for every
+	// partition that hangs.
+	spareAttempts int
+	ownID         string       // the transactional ID of operations without a Key
+	member        *MemberState // nil unless the client is a processor
 
 	pending      *txnCall
 	busy         bool
@@ -259,6 +264,10 @@ func (x *transactor) retry(call *txnCall) bool {
 	delete(x.coordinators, call.to)
 	x.notBefore, x.stale, x.uncertain = x.c.retryTime(x.now), call.to.topic != nil, true
 	call.broker = noLeader
+	if call.attempts == x.maxAttempts-1 && x.spareAttempts > 0 {
+		x.spareAttempts--
+		return true
+	}
 	call.attempts++
 	return call.attempts < x.maxAttempts
 }

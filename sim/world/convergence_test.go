@@ -67,7 +67,7 @@ func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
 		want  bool
 	}{{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true}} {
 		w.nodes = tc.nodes
-		if w.MayLose(topic, p) != tc.want {
+		if w.mayLose(topic, p) != tc.want {
 			t.Errorf("case %d: want %v", i, tc.want)
 		}
 	}

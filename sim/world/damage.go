@@ -22,12 +22,14 @@ func (n *node) injectDamage(f *fault.Fault) (applied bool) {
 		if !ok {
 			continue
 		}
-		damage := n.w.damage
+		var destroyed *damage
 		if f.DestroysData() {
-			damage = n.damageAfter(f, at)
+			destroyed = n.damageOf(f, at)
 		}
 		if n.corruptBlock(f, at) {
-			n.w.damage, n.damaged = damage, n.damaged || f.DestroysData()
+			if destroyed != nil {
+				n.waiveDamage(destroyed)
+			}
 			n.recordRepairable(f, at)
 			applied = true
 		}
@@ -35,9 +37,9 @@ func (n *node) injectDamage(f *fault.Fault) (applied bool) {
 	return applied
 }
 
-// damageAfter returns a copy of the run's Damage, extended by the effect of f on the given block.
-func (n *node) damageAfter(f *fault.Fault, at blockRef) *Damage {
-	h := n.w.damage.clone()
+// damageOf returns the effect of f on the given block.
+func (n *node) damageOf(f *fault.Fault, at blockRef) *damage {
+	h := &damage{}
 	n.addBlockDamage(h, at)
 	if f.Do == fault.DoMisdirect {
 		if other, ok := n.pickBlock(f, misdirectDraw); ok {
@@ -260,9 +262,9 @@ func (n *node) pickFrameBlock(m event.Machine, seed uint64) (blockRef, bool) {
 func (n *node) pickPayloadBlock(f *fault.Fault) (blockRef, bool) {
 	for try := range uint64(16) {
 		if at, ok := n.pickJournalBlock(f, try); ok {
-			h := (*Damage)(nil).clone()
+			h := &damage{}
 			n.addBlockDamage(h, at)
-			if len(h.logs) > 0 && !h.MayHalt() {
+			if h.onlyRecords() {
 				return at, true
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // corruption is damage to records of which another replica has an intact copy. No data may be lost, and the damaged
@@ -42,9 +43,9 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 		if size, _ := n.scanSegment(at.file, 0); at.file.Kind == event.FileSegment && size < at.off+event.BlockSize {
 			continue // a segment's last block stays in memory until it is full
 		}
-		h := (*Damage)(nil).clone()
+		h := &damage{}
 		n.addBlockDamage(h, at)
-		if len(h.logs) != 1 || !h.Affects(tp) || h.MayHalt() {
+		if !h.onlyRecords() || len(h.logs) > 1 || h.logs[0].tp != tp {
 			continue
 		}
 		n.corrupting = n.affectedOffsets(tp, at)
@@ -122,6 +123,7 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	tp, _, _ := n.w.targetPartition(&f.On)
 	n.w.hit("world/replica-corrupted")
+	n.w.waive(waiver.Corrupted, n.scope(waiver.Copy|waiver.Files).In(tp))
 	others := 0
 	for _, o := range n.w.nodes {
 		if o != n && o.hasCorruption(tp) {
@@ -187,7 +189,7 @@ func (w *World) anyCorruption() bool {
 	})
 }
 
-// WasCorrupted reports whether repairable corruption was ever injected into a node's replica of tp.
-func (w *World) WasCorrupted(node int, tp event.TP) bool {
+// wasCorrupted reports whether repairable corruption was ever injected into a node's replica of tp.
+func (w *World) wasCorrupted(node int, tp event.TP) bool {
 	return slices.ContainsFunc(w.nodes[node].corruptions, func(d corruption) bool { return d.tp == tp })
 }

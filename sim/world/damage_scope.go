@@ -1,15 +1,16 @@
 package world
 
 import (
-	"encoding/hex"
-	"maps"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
-// Damage is an upper bound on the data that a run's faults destroyed beyond repair. Checkers excuse only this:
+// damage is an upper bound on the data that one fault destroys. Its waivers permit only this:
 //
 //	damaged block             allowed consequence
 //	segment                   its log may lose data from the segment's base offset
@@ -18,73 +19,61 @@ import (
 //	                          the header repeats; the broker may halt
 //	metadata or other files   any log may lose anything; the broker may halt
 //
-// The bound comes from the block's content at injection time, not from what the broker reports. A nil *Damage means
-// no damage.
-type Damage struct {
-	logs      map[damagedLog]int64 // first offset that may be missing; never iterated
-	mayHalt   bool
-	unbounded bool // anything may be lost
+// The bound comes from the block's content at injection time, not from what the broker reports.
+type damage struct {
+	logs        []damagedLog
+	mayHalt     bool
+	unbounded   bool // anything may be lost
+	metadataLog bool // a segment of the metadata log is affected
 }
 
-// damagedLog identifies a log the way histories do.
 type damagedLog struct {
-	topic     string // topic ID in hex
-	partition int32
+	tp   event.TP
+	from int64 // first offset that may be missing
 }
 
-// DamagedFrom reports whether a log may be damaged, and the first offset that may be missing. topicID is in hex.
-func (h *Damage) DamagedFrom(topicID string, partition int32) (from int64, may bool) {
-	if h == nil || h.unbounded {
-		return 0, h != nil
+func (h *damage) add(tp event.TP, from int64) {
+	if i := slices.IndexFunc(h.logs, func(l damagedLog) bool { return l.tp == tp }); i >= 0 {
+		h.logs[i].from = min(h.logs[i].from, from)
+	} else {
+		h.logs = append(h.logs, damagedLog{tp, from})
 	}
-	from, may = h.logs[damagedLog{topicID, partition}]
-	return from, may
 }
 
-// Affects reports whether the log of tp may be damaged.
-func (h *Damage) Affects(tp event.TP) bool {
-	_, may := h.DamagedFrom(hex.EncodeToString(tp.Topic[:]), tp.Partition)
-	return may
-}
+// onlyRecords reports whether h is limited to the records of some logs.
+func (h *damage) onlyRecords() bool { return len(h.logs) > 0 && !h.mayHalt && !h.unbounded }
 
-// DamagedAt reports whether the log of tp may be damaged and the node's disk has unrepairable damage.
-func (w *World) DamagedAt(node int, tp event.TP) bool {
-	return w.nodes[node].damaged && w.damage.Affects(tp)
-}
-
-// MayHalt reports whether the damage allows a broker to halt.
-func (h *Damage) MayHalt() bool { return h != nil && (h.mayHalt || h.unbounded) }
-
-// LogDamage returns damage to one log, starting at offset from.
-func LogDamage(topicID string, partition int32, from int64) *Damage {
-	return &Damage{logs: map[damagedLog]int64{{topicID, partition}: from}}
-}
-
-// UnboundedDamage returns damage that may have destroyed anything.
-func UnboundedDamage() *Damage { return &Damage{unbounded: true} }
-
-// clone returns a copy of h, or an empty Damage if h is nil.
-func (h *Damage) clone() *Damage {
-	if h == nil {
-		return &Damage{logs: map[damagedLog]int64{}}
+// waiveDamage issues the waivers for damage to the disk of n. The cluster may lose data only in a plan that is labeled
+// fault.LabelDetect; otherwise the other replicas must make up for it.
+func (n *node) waiveDamage(h *damage) {
+	n.damaged = true
+	n.mayHalt = n.mayHalt || h.mayHalt || h.unbounded
+	allowed := waiver.Files | waiver.Copy | waiver.MetadataLog
+	if n.w.plan.Header.Label == fault.LabelDetect {
+		allowed |= waiver.Damage | waiver.Metadata | waiver.Halt
 	}
-	c := *h
-	c.logs = maps.Clone(h.logs)
-	return &c
-}
-
-func (h *Damage) add(tp event.TP, from int64) {
-	at := damagedLog{hex.EncodeToString(tp.Topic[:]), tp.Partition}
-	if was, ok := h.logs[at]; !ok || from < was {
-		h.logs[at] = from
+	nodeWide := waiver.Files
+	if h.metadataLog {
+		nodeWide |= waiver.MetadataLog
+	}
+	if h.mayHalt || h.unbounded {
+		nodeWide |= waiver.Copy | waiver.Halt
+	}
+	if h.unbounded {
+		nodeWide |= waiver.Damage | waiver.Metadata
+	}
+	n.w.waive(waiver.Damaged, n.scope(allowed&nodeWide))
+	for _, l := range h.logs {
+		n.w.waive(waiver.Damaged, n.scope(allowed&(waiver.Copy|waiver.Damage)).In(l.tp).Offsets(l.from, waiver.Unbounded))
 	}
 }
 
 // addBlockDamage adds the data in a block to h. It must be called before the block is damaged.
-func (n *node) addBlockDamage(h *Damage, at blockRef) {
+func (n *node) addBlockDamage(h *damage, at blockRef) {
 	switch f := at.file; {
 	case f.Store == event.MetadataManager:
 		h.unbounded = true
+		h.metadataLog = h.metadataLog || f.Kind == event.FileSegment
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)
 	case f.Kind == event.FileChunk:
@@ -95,7 +84,7 @@ func (n *node) addBlockDamage(h *Damage, at blockRef) {
 }
 
 // addFrameDamage is addBlockDamage for a journal block, which belongs to the newest frame covering it.
-func (n *node) addFrameDamage(h *Damage, at blockRef) {
+func (n *node) addFrameDamage(h *damage, at blockRef) {
 	data, _ := n.disk.Image(at.file)
 	secret := store.Examine(readControlFiles(n.disk, at.file.Store)).Hard.Super.Secret
 	frames := journal.Scan(secret, []journal.ChunkImage{{Number: at.file.Base, Data: data}})

@@ -17,7 +17,7 @@ import (
 func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	find, addDamage := n.pickChunkTruncation, n.addTruncationDamage
 	if f.Where == fault.InSegment {
-		find, addDamage = n.pickSegmentTruncation, func(h *Damage, file event.File, size int64) {
+		find, addDamage = n.pickSegmentTruncation, func(h *damage, file event.File, size int64) {
 			n.addBlockDamage(h, blockRef{file, size})
 		}
 	}
@@ -25,8 +25,8 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	if !ok {
 		return false
 	}
-	damage := n.w.damage.clone()
-	addDamage(damage, file, size)
+	destroyed := &damage{}
+	addDamage(destroyed, file, size)
 	switch {
 	case f.Do == fault.DoDeleteFile && n.disk.LoseFile(file):
 		n.w.hit("world/file-lost")
@@ -35,7 +35,7 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	default:
 		return false
 	}
-	n.w.damage, n.damaged = damage, true
+	n.waiveDamage(destroyed)
 	return true
 }
 
@@ -86,7 +86,7 @@ func chunkFiles(d *disk.Disk, m event.Machine) (files []event.File) {
 
 // addTruncationDamage adds to h the data in a journal chunk from byte size onward. The broker may also halt, because
 // it cannot know which frames were there.
-func (n *node) addTruncationDamage(h *Damage, file event.File, size int64) {
+func (n *node) addTruncationDamage(h *damage, file event.File, size int64) {
 	if file.Store == event.MetadataManager {
 		h.unbounded = true
 		return

@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // This file simulates an operator who installs an empty disk or another node's disk. A voter that loses its disk
@@ -41,6 +42,7 @@ func (n *node) wipe() (applied bool) {
 		return false
 	}
 	w.hit("world/disk-wiped")
+	w.waive(waiver.Wiped, n.scope(waiver.Copy))
 	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
 	if w.deletesData {
 		n.disk.KeepHistory()

@@ -2,6 +2,7 @@ package world
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -9,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // checkReply checks that every acknowledged batch is durable before the response is sent (durable-before-ack): on the
@@ -24,7 +26,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 	}
 	req, ok := request.(*event.Produce)
 	resp, isProduce := reply.(*event.ProduceReply)
-	if !ok || !isProduce || req.Acks == 0 || w.Damaged() {
+	if !ok || !isProduce || req.Acks == 0 {
 		return
 	}
 	for i := range resp.Partitions {
@@ -40,9 +42,9 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 			continue
 		}
 		if !n.badDiskDamaged() && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
-			w.Failf(property.DurableBeforeAck,
+			w.Report(property.DurableBeforeAck, fmt.Sprintf(
 				"broker %d: the batch for %s-%d at offset %d was acknowledged before it was durable, so a power loss "+
-					"could lose it", n.id, name, p.Partition, a.BaseOffset)
+					"could lose it", n.id, name, p.Partition, a.BaseOffset), n.scope(waiver.Damage).In(tp))
 		}
 		if req.Acks == -1 && w.plan.Header.Replicated() {
 			w.checkDurableCopies(n, p, a.BaseOffset)
@@ -68,9 +70,10 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 	}
 	holds := func(other *node) bool { return other.holdsBatch(tp, offset, p.Batch) }
 	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
-		w.Failf(property.DurableBeforeAck,
+		w.Report(property.DurableBeforeAck, fmt.Sprintf(
 			"broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while durable on %d replicas, "+
-				"expected at least %d", n.id, topic.Name, p.Partition, offset, copies, minCopies)
+				"expected at least %d", n.id, topic.Name, p.Partition, offset, copies, minCopies),
+			waiver.Of(waiver.Damage).In(tp))
 	}
 }
 

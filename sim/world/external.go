@@ -14,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // ExternalConfig configures an External.
@@ -67,6 +68,7 @@ func NewExternal(cfg ExternalConfig) *External {
 		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
+	x.ledger = ledger.New(len(x.nodes), nil, &x.recorder) // no checker needs the timestamps of every record
 	x.hooks = x.hooks.Then(Hooks{
 		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
 	})

@@ -13,8 +13,6 @@ import (
 type feature interface {
 	// configure adds the feature's settings to the configuration of a broker that is about to start.
 	configure(c *brokerSetup)
-	// afterStep is called after a worker of n has applied an event, before the checkers see the result.
-	afterStep(n *node)
 	// afterEvent is called after each event of the world, before the world decides whether the phase is complete.
 	afterEvent(w *World)
 	// pending returns what the heal phase still waits for, or "". It is called only once the brokers have converged
@@ -30,7 +28,7 @@ var allFeatures = []struct {
 	create  func() feature
 }{
 	// Clients can turn on compaction and the topic policies in any run.
-	{always, func() feature { return &compactionFeature{rewritten: map[event.TP]int64{}} }},
+	{always, func() feature { return &compactionFeature{} }},
 	{always, func() feature { return &policyFeature{} }},
 	{func(h *fault.Header) bool { return h.Transactions != nil }, func() feature { return &transactionFeature{} }},
 	{func(h *fault.Header) bool { return h.Share != nil }, func() feature { return &shareFeature{} }},
@@ -76,7 +74,6 @@ func (w *World) featuresConverged() bool {
 // featureDefaults has the methods that most features leave empty.
 type featureDefaults struct{}
 
-func (featureDefaults) afterStep(*node)          {}
 func (featureDefaults) afterEvent(*World)        {}
 func (featureDefaults) pending(*World) string    { return "" }
 func (featureDefaults) startFinalClients(*World) {}

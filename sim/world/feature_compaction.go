@@ -9,11 +9,8 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// compactionFeature configures the cleaner, and tracks how far logs are compacted.
-type compactionFeature struct {
-	featureDefaults
-	rewritten map[event.TP]int64 // see World.Rewritten; never iterated
-}
+// compactionFeature configures the cleaner.
+type compactionFeature struct{ featureDefaults }
 
 func (*compactionFeature) configure(c *brokerSetup) {
 	c.NewCodec = func() compact.Codec { return workload.Recompressor{Codec: kafka.NewCodec(kafka.Limits{})} }
@@ -26,17 +23,6 @@ func (*compactionFeature) configure(c *brokerSetup) {
 		c.setInt("log.cleaner.io.max.bytes.per.second", cleaner.Rate)
 	}
 }
-
-func (f *compactionFeature) afterStep(n *node) {
-	for held := range n.w.Replicas(n.id) {
-		if end := held.Log.Compaction().Rewritten; end > 0 {
-			f.rewritten[held.TP] = max(f.rewritten[held.TP], end)
-		}
-	}
-}
-
-// Rewritten returns the offset below which some replica has compacted tp, or 0.
-func (w *World) Rewritten(tp event.TP) int64 { return featureOf[*compactionFeature](w).rewritten[tp] }
 
 // wasCompacted reports whether some replica has compacted the batch of p at offset. The batch was then committed, and
 // a retry may be acknowledged by replicas that never held its records.

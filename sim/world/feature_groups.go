@@ -61,7 +61,7 @@ func (f *groupFeature) damaged(w *World, group string) bool {
 			f.partitions[group] = tp
 		}
 	}
-	return w.Damage().Affects(f.partitions[group])
+	return w.isDamaged(f.partitions[group])
 }
 
 // pending waits until the members of every group have divided its partitions among themselves, and then stops them.

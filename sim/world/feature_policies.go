@@ -11,11 +11,10 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// policyFeature supports the topic policies: codecs, oversized batches, throttles and unclean elections.
+// policyFeature supports the topic policies: codecs, oversized batches and throttles.
 type policyFeature struct {
 	featureDefaults
-	converter   converter
-	autoElected []event.TP // see afterEvent
+	converter converter
 }
 
 // converter serves all brokers of a run. It remembers the compressions that they have used.
@@ -60,30 +59,3 @@ func (*policyFeature) configure(c *brokerSetup) {
 		c.setInt(metadata.FollowerThrottledRate, h.FollowerRate)
 	}
 }
-
-// afterEvent records the partitions that are due for an automatic unclean election: their topic allows one,
-// and they have an active replica but no leader. Until then, all guarantees apply to them.
-func (f *policyFeature) afterEvent(w *World) {
-	for i := range w.plan.Header.Topics {
-		topic := &w.plan.Header.Topics[i]
-		for node := 0; topic.Unclean && node < len(w.nodes); node++ {
-			im := w.Image(node)
-			if im == nil || im.TopicNamed(topic.Name) == nil {
-				continue
-			}
-			t, active := im.TopicNamed(topic.Name), func(n event.NodeID) bool {
-				b := im.Broker(n)
-				return b != nil && !b.Fenced && !b.InControlledShutdown
-			}
-			for p := range t.Partitions() {
-				tp := event.TP{Topic: t.ID, Partition: p.Number}
-				if p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, active) && !w.UncleanElected(tp) {
-					f.autoElected = append(f.autoElected, tp)
-				}
-			}
-		}
-	}
-}
-
-// autoElected returns the partitions that have been due for an automatic unclean election.
-func (w *World) autoElected() []event.TP { return featureOf[*policyFeature](w).autoElected }

@@ -1,15 +1,14 @@
 package world
 
 import (
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // shareFeature runs the members of a share group.
 type shareFeature struct {
 	featureDefaults
-	excused   bool             // a partition that the group depends on may have lost data
 	final     *workload.Client // nil before the read phase
 	lowestLag int64            // that final has seen
 }
@@ -26,8 +25,12 @@ func (*shareFeature) configure(c *brokerSetup) {
 
 // startFinalClients adds a consumer that drains the group and reads its dead letters.
 func (f *shareFeature) startFinalClients(w *World) {
-	if w.ShareExcused() {
-		return
+	for _, p := range w.ledger.Partitions() {
+		needed := p.Name == w.plan.Header.Topics[0].Name || p.Name == metadata.OffsetsTopic ||
+			p.Name == workload.DeadLetterTopic
+		if needed && w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Records).In(p.TP)) {
+			return // The group's lag may never reach 0.
+		}
 	}
 	f.final = workload.NewFinalShareConsumer(len(w.clients), &w.plan.Header)
 	f.lowestLag = f.final.ShareLag()
@@ -44,19 +47,8 @@ func (f *shareFeature) afterEvent(w *World) {
 	}
 }
 
-// ShareExcused reports whether faults may have destroyed the share group's records, state or dead letters. The plan
-// must have a share group.
-func (w *World) ShareExcused() bool {
-	f, im := featureOf[*shareFeature](w), w.Image(0)
-	for _, name := range []string{w.plan.Header.Topics[0].Name, metadata.OffsetsTopic, workload.DeadLetterTopic} {
-		if im == nil || im.TopicNamed(name) == nil {
-			continue
-		}
-		t := im.TopicNamed(name)
-		for p := range t.Partitions() {
-			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			f.excused = f.excused || w.MayLose(t, p) || w.UncleanElected(tp)
-		}
-	}
-	return f.excused || w.Damaged()
+// ShareDrained reports whether a final consumer has drained the share group. The plan must have one.
+func (w *World) ShareDrained() bool {
+	final := featureOf[*shareFeature](w).final
+	return final != nil && final.Done()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // tierFeature configures tiered storage, and waits for it to converge. The object store itself is a device of the
@@ -59,8 +60,9 @@ func (w *World) describeTierLag() string {
 	} else if s.writes > 0 {
 		return "requests to the object store are in flight"
 	}
+	damaged := w.waivers.Covers(waiver.Of(waiver.Damage))
 	for id := range im.Purges() {
-		if !w.Damaged() {
+		if !damaged {
 			return fmt.Sprintf("deleted topic %s is not purged", id)
 		}
 	}
@@ -68,7 +70,7 @@ func (w *World) describeTierLag() string {
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			excused := p.Leader == metadata.NoLeader || w.Damage().Affects(tp)
+			excused := p.Leader == metadata.NoLeader || w.isDamaged(tp)
 			if text := w.describeUploadLag(tp, p); text != "" && !excused {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
@@ -86,7 +88,7 @@ func (w *World) describeTierLag() string {
 		// Nothing can find what a broker writes to a deleted topic after its last purge.
 		topic, _, _ := strings.Cut(key, "/")
 		at, purged := s.listed[topic+"/"]
-		if o, found := unclaimed[key]; found && key != tier.OwnerKey && (!purged || o.written < at) && !w.Damaged() {
+		if o, found := unclaimed[key]; found && key != tier.OwnerKey && (!purged || o.written < at) && !damaged {
 			return "object " + key + " is an orphan"
 		}
 	}

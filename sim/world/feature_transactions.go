@@ -5,6 +5,7 @@ import (
 	"github.com/highwater-log/highwater/net/peer"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -25,12 +26,8 @@ func (*transactionFeature) configure(c *brokerSetup) {
 
 // startFinalClients adds a client that reads every log with read_committed, in place of the plain reader.
 func (*transactionFeature) startFinalClients(w *World) {
-	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, w.MayHaveLostData()))
-}
-
-// MayHaveLostData reports whether damage or an unclean election excuses the loss of committed records in any partition.
-func (w *World) MayHaveLostData() bool {
-	return w.Damaged() || len(w.uncleanElected)+len(w.autoElected()) > 0
+	mayHang := w.waivers.Covers(waiver.Of(waiver.Damage | waiver.Records))
+	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, mayHang))
 }
 
 // maybeDelayRelay delays the response to the verification that pc has just sent, so that a marker can overtake it. Or

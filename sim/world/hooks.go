@@ -3,6 +3,7 @@ package world
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // Hooks let checkers observe a run. Any hook may be nil. Hooks must not modify or retain their arguments, because
@@ -14,7 +15,12 @@ type Hooks struct {
 	OnEvent func(w *World, node int, ev *event.Event)
 	// OnEffect is called after node emits e and before e is executed.
 	OnEffect func(w *World, node int, e *event.Effect)
-	// OnStepped is called after node applies an event and before any of its effects is executed.
+	// OnChange is called inside a step, when the ledger has recorded a new state of a replica.
+	OnChange func(w *World, c ledger.Change)
+	// OnAppend is called inside a step, when the ledger has recorded that a replica is about to append a batch.
+	OnAppend func(w *World, a ledger.Append)
+	// OnStepped is called after node applies an event and before any of its effects is executed. Ledger.Touched lists
+	// the replicas that changed.
 	OnStepped func(w *World, node int)
 	// OnComplete is called after a disk operation completes and before node receives the completion ev.
 	OnComplete func(w *World, node int, ev *event.Event)
@@ -44,6 +50,8 @@ func (h Hooks) Then(next Hooks) Hooks {
 		Observer:    chainObservers(h.Observer, next.Observer),
 		OnEvent:     chain3(h.OnEvent, next.OnEvent),
 		OnEffect:    chain3(h.OnEffect, next.OnEffect),
+		OnChange:    chain2(h.OnChange, next.OnChange),
+		OnAppend:    chain2(h.OnAppend, next.OnAppend),
 		OnStepped:   chain2(h.OnStepped, next.OnStepped),
 		OnComplete:  chain3(h.OnComplete, next.OnComplete),
 		OnObject:    chain3(h.OnObject, next.OnObject),

@@ -36,6 +36,7 @@ func (n *node) inject(f *fault.Fault, p fault.Occurrence, io event.IOID) bool {
 	crashes, remark := f.Do == fault.DoKill || f.Do == fault.DoPowerLoss, ""
 	if crashes || n.applyFault(f, io) {
 		w.result.countInjected(f.Do)
+		n.waiveFault(f)
 		if w.hooks.OnFault != nil {
 			w.hooks.OnFault(w, n.id, f)
 		}
@@ -101,6 +102,7 @@ func (n *node) applyFault(f *fault.Fault, io event.IOID) (applied bool) {
 		n.clock.freeze(w.now, w.trueWallMs(), f.For)
 	case fault.DoDrift:
 		n.clock.drift(w.now, f.PPM, f.For)
+		w.maxDrift = max(w.maxDrift, f.PPM)
 	case fault.DoPause:
 		n.pause(f)
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // dirFaults is the state of a node's separate disks (fault.Header.LogDirs). Sets of shards are bit masks.
@@ -13,6 +14,7 @@ type dirFaults struct {
 	established  bool           // the node has served from these disks at a level that lets it lose one
 	failed       *event.Machine // the store whose writes fail in this incarnation
 	missing      uint64         // in this incarnation
+	unmounted    *waiver.Waiver // for missing
 	replaced     uint64         // since the node was last ready
 	lostMetadata bool           // at some point, and with it the node's vote
 }
@@ -20,8 +22,13 @@ type dirFaults struct {
 // LogDirPath returns the directory of a shard in a run with fault.Header.LogDirs.
 func LogDirPath(shard int) string { return fmt.Sprintf("/disk-%d", shard) }
 
-// DiskMissing reports whether a node's current incarnation started without one of its shards.
-func (w *World) DiskMissing(node int) bool { return w.nodes[node].dirs.missing != 0 }
+// remountDirs ends the faults that last for one incarnation.
+func (n *node) remountDirs() {
+	if n.dirs.unmounted != nil {
+		n.dirs.unmounted.Close(n.w.event)
+	}
+	n.dirs.failed, n.dirs.missing, n.dirs.unmounted = nil, 0, nil
+}
 
 // logDirs returns the directories as the server would find them.
 func (n *node) logDirs() (dirs []event.LogDir) {
@@ -54,12 +61,14 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 		return false
 	case f.Do == fault.DoUnmount:
 		n.dirs.missing = 1 << shard.Index
+		n.dirs.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
 		n.scheduleRestart()
 	case !n.mayLoseDisk():
 		return false
 	default:
 		n.wiped, n.dirs.replaced = true, n.dirs.replaced|1<<shard.Index
 		n.disk.LoseFile(event.File{Kind: event.DirStore, Store: shard})
+		n.w.waive(waiver.Wiped, n.scope(waiver.Copy))
 	}
 	if hasMetadata {
 		n.loseMetadata()

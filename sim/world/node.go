@@ -60,6 +60,7 @@ type node struct {
 	corruptions  []corruption
 	corrupting   offsetRange // offsets affected by the corruption being injected
 	damaged      bool        // the disk has unrepairable damage
+	mayHalt      bool        // that damage may make the broker halt
 	deadUntil    event.Time
 	fullUntil    event.Time
 	slowUntil    event.Time
@@ -95,7 +96,8 @@ func (n *node) boot() {
 	n.failing = map[event.IOID]ioFailure{}
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
 	n.pausedUntil = 0
-	n.dirs.failed, n.dirs.missing = nil, 0
+	n.remountDirs()
+	w.ledger.Boot(event.NodeID(n.id), n.shards())
 	n.heap = &heap{free: w.free}
 	n.api = api.New(api.Config{})
 	if len(w.nodes) > 1 {

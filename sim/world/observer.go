@@ -14,6 +14,9 @@ func (NopObserver) Appending(event.TP, []byte) {}
 // Trimming implements event.Observer.
 func (NopObserver) Trimming(event.TP, int64) {}
 
+// Expiring implements event.Observer.
+func (NopObserver) Expiring(event.TP, int64) {}
+
 // Applying implements event.Observer.
 func (NopObserver) Applying([]byte) {}
 
@@ -48,6 +51,12 @@ func (o *observerPair) Appending(tp event.TP, batch []byte) {
 func (o *observerPair) Trimming(tp event.TP, start int64) {
 	o.first.Trimming(tp, start)
 	o.second.Trimming(tp, start)
+}
+
+// Expiring implements event.Observer.
+func (o *observerPair) Expiring(tp event.TP, start int64) {
+	o.first.Expiring(tp, start)
+	o.second.Expiring(tp, start)
 }
 
 // Applying implements event.Observer.

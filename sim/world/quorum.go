@@ -96,9 +96,6 @@ func (p Process) String() string {
 // Process returns a node's current or most recent process.
 func (w *World) Process(node int) Process { return Process{node, w.nodes[node].incarnation} }
 
-// Wiped reports whether a node's disk was ever replaced with an empty one.
-func (w *World) Wiped(node int) bool { return w.nodes[node].wiped }
-
 // metadataConverged reports whether all nodes have the same metadata, none is fenced and exactly one leads the
 // quorum.
 func (w *World) metadataConverged() bool { return len(w.nodes) == 1 || w.describeMetadataLag() == "" }

@@ -85,17 +85,17 @@ func (w *World) describeReplicaLag() string {
 
 func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) string {
 	tp := event.TP{Topic: t.ID, Partition: p.Number}
-	if p.Leader == metadata.NoLeader && w.UncleanElected(tp) {
+	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] {
 		return "has no leader after an unclean election"
 	}
 	if len(p.Replicas) == 1 {
 		return ""
 	}
-	if w.Damage().Affects(tp) { // the damage may be unrepairable
+	if w.isDamaged(tp) { // the damage may be unrepairable
 		return w.describeDamagedLag(tp, p)
 	}
 	if p.Leader == metadata.NoLeader {
-		if w.MayLose(t, p) {
+		if w.mayLose(t, p) {
 			w.hit("world/replicas-lost")
 			return ""
 		}
@@ -143,23 +143,22 @@ func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.ReplicaView, ok
 	return held, false
 }
 
-// MayLose reports whether wiped disks or unrepairable damage explain why a partition has no leader.
+// mayLose reports whether wiped disks or unrepairable damage explain why a partition has no leader.
 //
 // If one replica was wiped, corrupted replicas count as lost too. A wiped broker stays in the ISR until the
 // controller notices, and replicas that detect corruption in the meantime leave it as the only member. The partition
 // then has no leader even though the data may still exist.
-func (w *World) MayLose(t *metadata.Topic, p *metadata.Partition) bool {
-	tp, gone := event.TP{Topic: t.ID, Partition: p.Number}, w.Wiped
-	if slices.ContainsFunc(p.Replicas, func(n event.NodeID) bool { return w.Wiped(int(n)) }) {
-		gone = func(node int) bool { return w.Wiped(node) || w.WasCorrupted(node, tp) }
-	}
-	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.Damage().Affects(tp)
+func (w *World) mayLose(t *metadata.Topic, p *metadata.Partition) bool {
+	tp := t.TP(p.Number)
+	anyWiped := slices.ContainsFunc(p.Replicas, func(n event.NodeID) bool { return w.nodes[n].wiped })
+	gone := func(node int) bool { return w.nodes[node].wiped || anyWiped && w.wasCorrupted(node, tp) }
+	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.isDamaged(tp)
 }
 
 // partitionLost reports whether tp has no leader because its replicas lost their data.
 func (w *World) partitionLost(tp event.TP) bool {
 	t, p := w.Image(0).Partition(tp)
-	return p != nil && p.Leader == metadata.NoLeader && w.MayLose(t, p)
+	return p != nil && p.Leader == metadata.NoLeader && w.mayLose(t, p)
 }
 
 // hasRole reports whether a node has the partition role that t requires, according to its own metadata.

@@ -39,8 +39,7 @@ type Result struct {
 	Faults     int            // number of faults that fired
 	Stale      []int          // IDs of the faults that never fired: not triggered, or not applicable then
 	Injected   map[string]int // faults that fired, by action
-	Excused    map[string]int // tolerated failures, by Excuse constant
-	Damage     *Damage        // unrepairable damage; nil if none
+	Excused    map[string]int // waived violations by waiver.Kind, and tolerated halts by Excuse constant
 	HaltReason string         // set if the run ended early with a halt that the plan's label allows
 
 	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
@@ -51,31 +50,23 @@ type Result struct {
 	Pinned *fault.Plan
 }
 
-// An excuse is a failure that the checkers tolerate because the plan's label or one of its faults explains it.
+// An excuse is a halt that a fault explains, and after which the simulated operator acts.
 const (
-	ExcuseHalted       = "halted"        // a broker halted and reported damage
 	ExcuseDiskError    = "disk-error"    // a broker halted after a failed write or sync and was restarted
 	ExcuseFull         = "full"          // a full disk prevented a clean shutdown and the broker was restarted
 	ExcuseStaleRestore = "stale-restore" // a broker rejected stale files and the current ones were restored
-	ExcuseDamaged      = "damaged"       // a partition was reported as damaged, so it may lack data
-	ExcuseAllDamaged   = "all-damaged"   // all partitions were, so the run checks little
-	ExcuseWiped        = "wiped"         // a partition was lost with the disks of its replicas
 	ExcuseReplaced     = "replaced"      // a broker halted on its bad disk and got an empty one; no loss is allowed
-	ExcuseRecreated    = "recreated"     // a deleted topic may have been re-created, so results are ambiguous
 )
 
-func (r *Result) countInjected(do string) { count(&r.Injected, do) }
+func (r *Result) countInjected(do string) { count(&r.Injected, do, 1) }
 
-func (r *Result) excuse(kind string) { count(&r.Excused, kind) }
+func (r *Result) excuse(kind string) { count(&r.Excused, kind, 1) }
 
-// Excuse counts one tolerated failure of the given kind.
-func (r *Result) Excuse(kind string) { r.excuse(kind) }
-
-func count(m *map[string]int, name string) {
+func count(m *map[string]int, name string, n int) {
 	if *m == nil {
 		*m = map[string]int{}
 	}
-	(*m)[name]++
+	(*m)[name] += n
 }
 
 // Line returns the one-line summary that the sim command prints, without the wall time.

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // This file simulates a partial restore from backup: before a boot, the journal, segments, hard state or checkpoints
@@ -29,6 +30,7 @@ type staleRestore struct {
 	backup     // the current files that were replaced
 	mustReject bool
 	machine    event.Machine
+	waiver     *waiver.Waiver
 	digest     uint64 // of the store with the stale files in place
 }
 
@@ -91,6 +93,7 @@ func (n *node) restoreBackup(f *fault.Fault) (applied bool) {
 		d.contents = append(d.contents, n.disk.Restore(file, p.contents[i]))
 	}
 	d.digest = n.storeDigest(d)
+	d.waiver = n.w.waive(waiver.DiskFault, n.scope(waiver.StaleFiles))
 	n.restore = d
 	return true
 }
@@ -160,6 +163,7 @@ func chunksOf(p *backup) (out []journal.ChunkImage) {
 func (n *node) onRestoreRejected(text string) {
 	d := n.restore
 	n.restore = nil
+	d.waiver.Close(n.w.event)
 	w := n.w
 	w.result.excuse(ExcuseStaleRestore)
 	w.hit("world/stale-restore-rejected")
@@ -179,6 +183,7 @@ func (n *node) onRestoreRejected(text string) {
 func (n *node) checkRestoreAccepted() {
 	if d := n.restore; d != nil {
 		n.restore = nil
+		d.waiver.Close(n.w.event)
 		n.w.hit("world/stale-restore-used")
 		if d.mustReject {
 			n.w.Fail(property.StaleFilesRefused, "the broker started with a stale copy of its "+d.where+

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/trace"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // apply steps the worker with one event and executes the effects. It reports whether the process is still running.
@@ -24,7 +25,9 @@ func (c *worker) apply(ev *event.Event) bool {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
 	w.buf.Reset()
-	w.buf.Observer = w.hooks.Observer
+	w.recorder.node = n
+	w.ledger.BeginStep(event.NodeID(n.id), w.event, w.now)
+	w.buf.Observer = w.observer
 	if n.reshard != nil {
 		w.buf.Observer = nil
 	}
@@ -46,9 +49,6 @@ func (c *worker) apply(ev *event.Event) bool {
 		c.failEarlyTick(ev, &effects[0])
 	}
 	w.collectProbes()
-	for _, f := range w.features {
-		f.afterStep(n)
-	}
 	if w.hooks.OnStepped != nil {
 		w.hooks.OnStepped(w, n.id)
 	}
@@ -213,16 +213,14 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 	}
-	if n.badDiskDamaged() && w.damage.MayHalt() {
+	if n.badDiskDamaged() && n.mayHalt {
 		n.replaceDisk()
 		return
 	}
-	if w.Damage().MayHalt() {
-		w.result.excuse(ExcuseHalted)
-		w.result.HaltReason = e.Halt.String() + ": " + e.Text
+	reason := e.Halt.String() + ": " + e.Text
+	if w.Report(property.UnexpectedHalt, "the broker halted unexpectedly: "+reason, n.scope(waiver.Halt)) {
+		w.result.HaltReason = reason
 		n.up = false
 		w.enterPhase(phaseEnd)
-		return
 	}
-	w.Fail(property.UnexpectedHalt, "the broker halted unexpectedly: "+e.Halt.String()+": "+e.Text)
 }

@@ -23,8 +23,8 @@ func (w *World) startUncleanElections() bool {
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			if p.Leader == metadata.NoLeader && !w.Damage().Affects(tp) {
-				w.uncleanElected[tp] = true
+			if p.Leader == metadata.NoLeader && !w.isDamaged(tp) {
+				w.allowUncleanElection(tp)
 				elections = append(elections, workload.UncleanElection{
 					Topic: t.Name, Partition: p.Number, Leader: int32(w.pickUncleanLeader(p, tp)),
 				})
@@ -39,11 +39,6 @@ func (w *World) startUncleanElections() bool {
 	w.addClient(workload.NewElector(id, &h, elections), id)
 	w.tickClient(id)
 	return true
-}
-
-// UncleanElected reports whether the operator or the topic requested an unclean leader election for tp.
-func (w *World) UncleanElected(tp event.TP) bool {
-	return w.uncleanElected[tp] || slices.Contains(w.autoElected(), tp)
 }
 
 // pickUncleanLeader picks, depending on the seed, the replica with the most data (by last epoch, then log end offset)

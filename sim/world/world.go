@@ -11,10 +11,13 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/netsim"
 	"github.com/highwater-log/highwater/sim/trace"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -70,9 +73,15 @@ type World struct {
 	reserve        int64             // bytes that each store reserves for a full disk
 	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
 	deletesData    bool              // the plan may delete records or topics
-	damage         *Damage           // damage to data with no second copy on its disk; nil if none
-	uncleanElected map[event.TP]bool // by the operator; never iterated
+	uncleanElected map[event.TP]bool // an unclean election was allowed at some point; never iterated
 	electionsDue   bool              // see startUncleanElections
+
+	ledger    *ledger.Ledger
+	recorder  recorder
+	observer  event.Observer // the recorder, and then hooks.Observer
+	waivers   waiver.Set
+	elections []uncleanElection
+	maxDrift  int64 // see MaxDrift
 
 	store objectStore
 
@@ -127,6 +136,9 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.deletesData = plan.DeletesData()
 	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
 	w.features = newFeatures(h)
+	w.recorder.w = w
+	w.ledger = ledger.New(h.NodeCount(), kafka.NewCodec(kafka.Limits{}), &w.recorder)
+	w.observer = chainObservers(&w.recorder, opt.Hooks.Observer)
 	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {
@@ -150,20 +162,8 @@ func (w *World) Plan() *fault.Plan { return w.plan }
 // Disk returns a node's disk. The caller may read or clone it but must not modify it.
 func (w *World) Disk(node int) *disk.Disk { return w.nodes[node].disk }
 
-// Damaged reports whether a plan labeled fault.LabelDetect has caused unrepairable damage. From then on, brokers may
-// report damaged logs or halt.
-func (w *World) Damaged() bool { return w.Damage() != nil }
-
-// Damage returns the unrepairable damage so far. It is nil if there is none or the plan's label excuses none.
-func (w *World) Damage() *Damage {
-	if w.plan.Header.Label != fault.LabelDetect {
-		return nil
-	}
-	return w.damage
-}
-
-// HasStaleFiles reports whether a stale backup was restored on a node and its broker has yet to accept or reject it.
-func (w *World) HasStaleFiles(node int) bool { return w.nodes[node].restore != nil }
+// MaxDrift returns the highest rate at which a monotonic clock has run fast so far, in parts per million.
+func (w *World) MaxDrift() int64 { return w.maxDrift }
 
 // trueWallMs returns the correct wall time in Unix milliseconds.
 func (w *World) trueWallMs() int64 { return w.plan.Header.WallMs + int64(w.now/event.Millisecond) }
@@ -313,10 +313,13 @@ func (w *World) finish() {
 			r.Acked++
 		}
 	}
-	r.Stale, r.Damage = append(r.Stale, w.faults.Stale()...), w.Damage()
+	r.Stale = append(r.Stale, w.faults.Stale()...)
 	r.Faults = len(w.plan.Faults) - len(r.Stale)
 	if w.hooks.OnEnd != nil && !w.failed {
 		w.hooks.OnEnd(w, r)
+	}
+	for kind, n := range w.waivers.Counts() {
+		count(&r.Excused, kind, n)
 	}
 	if w.pinner != nil {
 		r.Pinned = w.pinnedPlan()

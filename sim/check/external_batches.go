@@ -11,16 +11,17 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// maxLedger is the number of batches after which a ledger records no more.
-const maxLedger = 1 << 20
+// maxSeen is the number of batches after which seenBatches records no more.
+const maxSeen = 1 << 20
 
-// ledger records the batches that were acknowledged with acks=all or fetched. They must never change (stable-offsets),
+// seenBatches records the batches that were acknowledged with acks=all or fetched. They must never change (stable-offsets),
 // and must be in the final logs (lost-record).
-type ledger struct {
+type seenBatches struct {
 	batches map[event.TP]map[int64]seenBatch // by base offset
 	size    int
 	txns    txnOutcomes
@@ -30,40 +31,37 @@ type seenBatch struct {
 	checksum uint32 // of the records
 	node     int
 	how      string // "acknowledged" or "served"
+	at       uint64 // event number
 }
 
-func (l *ledger) onReply(w *world.World, node int, req, reply event.Body) violation {
+func (l *seenBatches) onReply(w *world.World, node int, req, reply event.Body) {
 	switch resp := reply.(type) {
 	case *event.ProduceReply:
 		if req, ok := req.(*event.Produce); ok && req.Acks == -1 {
-			return l.onProduce(w, node, req, resp)
+			l.onProduce(w, node, req, resp)
 		}
 	case *event.InitProducerIDReply:
 		if req, ok := req.(*event.EndTxn); ok {
 			l.txns.onEnd(req, resp)
 		}
 	case *event.FetchReply:
-		return l.onFetch(w, node, req.(*event.Fetch), resp)
+		l.onFetch(w, node, req.(*event.Fetch), resp)
 	}
-	return violation{}
 }
 
-func (l *ledger) onProduce(w *world.World, node int, req *event.Produce, resp *event.ProduceReply) violation {
+func (l *seenBatches) onProduce(w *world.World, node int, req *event.Produce, resp *event.ProduceReply) {
 	for i, got := range resp.Partitions {
 		p := &req.Partitions[i]
 		t := topicOn(w, node, p.Name, p.ID)
 		if t == nil || got.Code != event.CodeNone {
 			continue
 		}
-		seen := seenBatch{record.Checksum(workload.RecordsOf(p.Batch)), node, "acknowledged"}
-		if v := l.add(w, t, p.Partition, got.BaseOffset, seen); v != (violation{}) {
-			return v
-		}
+		seen := seenBatch{record.Checksum(workload.RecordsOf(p.Batch)), node, "acknowledged", w.Event()}
+		l.add(w, t, p.Partition, got.BaseOffset, seen)
 	}
-	return violation{}
 }
 
-func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event.FetchReply) violation {
+func (l *seenBatches) onFetch(w *world.World, node int, req *event.Fetch, resp *event.FetchReply) {
 	named := resp.Named
 	if named == nil {
 		named = req.Partitions
@@ -77,8 +75,9 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 		for data := slices.Concat(got.Records...); t != nil && len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
-				return violated(property.CommittedReads, "%s-%d: broker %d served a corrupt batch at offset %d", t.Name,
+				w.Failf(property.CommittedReads, "%s-%d: broker %d served a corrupt batch at offset %d", t.Name,
 					p.Partition, node, next)
+				return
 			}
 			tp, committed := event.TP{Topic: t.ID, Partition: p.Partition}, got.HighWatermark
 			// A follower may have reset its log since the read.
@@ -88,56 +87,58 @@ func (l *ledger) onFetch(w *world.World, node int, req *event.Fetch, resp *event
 			_, mirror := w.Image(node).Origin(t.Name) // a copy has the gaps of its source; see property.MirrorSkips
 			skips := b.BaseOffset() > max(next, w.Rewritten(tp)) && mirror == event.NotMirrored
 			if b.NextOffset() > committed || skips {
-				return violated(property.CommittedReads,
+				report(w, violated(property.CommittedReads,
 					"%s-%d: broker %d served offsets [%d, %d), expected a batch from offset %d and below the high "+
-						"watermark %d", t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed)
+						"watermark %d", t.Name, p.Partition, node, b.BaseOffset(), b.NextOffset(), next, committed),
+					replacedSince(w, tp, b.NextOffset()-1, w.Event()))
 			}
-			seen := seenBatch{record.Checksum(workload.RecordsOf(b)), node, "served"}
-			if v := l.add(w, t, p.Partition, b.BaseOffset(), seen); v != (violation{}) {
-				return v
-			}
+			seen := seenBatch{record.Checksum(workload.RecordsOf(b)), node, "served", w.Event()}
+			l.add(w, t, p.Partition, b.BaseOffset(), seen)
 			data, next = rest, b.NextOffset()
 		}
 	}
-	return checkFetchSize(req, resp)
+	report(w, checkFetchSize(req, resp))
 }
 
-func (l *ledger) add(w *world.World, t *metadata.Topic, partition int32, offset int64, b seenBatch) violation {
+func (l *seenBatches) add(w *world.World, t *metadata.Topic, partition int32, offset int64, b seenBatch) {
 	tp := event.TP{Topic: t.ID, Partition: partition}
 	switch first, known := l.batches[tp][offset]; {
 	case offset < w.Rewritten(tp):
 	case known && first.checksum != b.checksum:
-		return violated(property.StableOffsets,
+		report(w, violated(property.StableOffsets,
 			"%s-%d: broker %d %s a batch at offset %d, but broker %d had %s another", t.Name, partition, b.node, b.how,
-			offset, first.node, first.how)
-	case !known && l.size < maxLedger:
+			offset, first.node, first.how), replacedSince(w, tp, offset, first.at))
+		l.batches[tp][offset] = b
+	case !known && l.size < maxSeen:
 		if l.batches[tp] == nil {
 			l.batches[tp] = map[int64]seenBatch{}
 		}
 		l.batches[tp][offset] = b
 		l.size++
 	}
-	return violation{}
 }
 
 // onStopped checks the files of every replica. All had caught up before the shutdown.
-func (l *ledger) onStopped(w *world.World) violation {
+func (l *seenBatches) onStopped(w *world.World) {
 	for node := range w.Plan().Header.NodeCount() {
 		for held := range w.Replicas(node) {
-			if l.batches[held.TP] == nil {
-				continue
-			}
-			if v := l.checkLog(w, node, &held); v != (violation{}) {
-				v.text = fmt.Sprintf("%s-%d: the final log of broker %d %s",
-					held.Replica.Assignment().Name, held.TP.Partition, node, v.text)
-				return v
+			if l.batches[held.TP] != nil {
+				l.checkLog(w, node, &held)
 			}
 		}
 	}
-	return violation{}
 }
 
-func (l *ledger) checkLog(w *world.World, node int, held *shard.ReplicaView) violation {
+// replacedSince returns the scope of the record at an offset of tp, from event number since until now.
+func replacedSince(w *world.World, tp event.TP, offset int64, since uint64) waiver.Scope {
+	return waiver.Of(waiver.Records).In(tp).Offsets(offset, offset+1).During(since, w.Event())
+}
+
+func (l *seenBatches) checkLog(w *world.World, node int, held *shard.ReplicaView) {
+	fail := func(f violation, scopes ...waiver.Scope) {
+		f.text = fmt.Sprintf("%s: the final log of broker %d %s", w.Ledger().Partition(held.TP), node, f.text)
+		report(w, f, scopes...)
+	}
 	from := max(held.Log.Start(), w.Rewritten(held.TP))
 	stored, sequences := map[int64]uint32{}, map[[3]int64]int64{}
 	data := readLogFiles(w, node, held.TP, held.Log)
@@ -148,18 +149,20 @@ func (l *ledger) checkLog(w *world.World, node int, held *shard.ReplicaView) vio
 		}
 		id := [3]int64{b.ProducerID(), int64(b.ProducerEpoch()), int64(b.BaseSequence())}
 		if first, known := sequences[id]; known {
-			return violated(property.Idempotence,
+			fail(violated(property.Idempotence,
 				"has sequence %d of producer %d at offsets %d and %d, expected it once", b.BaseSequence(),
-				b.ProducerID(), first, b.BaseOffset())
+				b.ProducerID(), first, b.BaseOffset()))
 		}
 		sequences[id] = b.BaseOffset()
 	}
 	seen := l.batches[held.TP]
 	for _, offset := range slices.Sorted(maps.Keys(seen)) {
 		if b := seen[offset]; offset >= from && stored[offset] != b.checksum {
-			return violated(property.LostRecord, "lacks the batch that broker %d %s at offset %d", b.node, b.how,
-				offset)
+			fail(violated(property.LostRecord, "lacks the batch that broker %d %s at offset %d", b.node, b.how,
+				offset), replacedSince(w, held.TP, offset, b.at))
 		}
 	}
-	return l.txns.checkLog(held.TP, data, from)
+	l.txns.checkLog(held.TP, data, from, func(f violation, marker int64) {
+		fail(f, append(coordinatorLoss(w), waiver.Of(waiver.Records).In(held.TP).Offsets(0, marker+1))...)
+	})
 }

@@ -1,0 +1,110 @@
+package ledger
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Partition is the history of one partition. Only the ledger may modify it.
+type Partition struct {
+	TP         event.TP
+	Name       string
+	CreatedAt  uint64     // event number at which the ledger first saw it
+	Replicas   []Replica  // by node
+	Branches   []*Branch  // oldest first; never empty
+	Elections  []Election // in the order in which the leaders took over
+	Reassigned bool       // its set of replicas has changed or has been about to
+	Rewritten  int64      // some replica has compacted the records below this offset
+	Trimmed    int64      // highest local log start offset that a leader has chosen
+	Expired    int64      // highest log start offset that a leader has chosen for the retention of a tiered log
+
+	batches     map[position]*Batch // never iterated
+	assigned    []event.NodeID      // in the newest image
+	leaderEpoch int32               // highest in Elections
+}
+
+// position identifies a batch, because each leader epoch has one writer.
+type position struct {
+	epoch int32
+	next  int64
+}
+
+// Election records that a replica began to lead.
+type Election struct {
+	Node  event.NodeID
+	Epoch int32
+	Event uint64
+}
+
+// Branch is what the leaders from one unclean election to the next have committed. A deposed leader may still extend
+// its branch while the next one grows.
+type Branch struct {
+	Epoch     int32 // of its first leader
+	Offset    int64 // it shares the records below this offset with the previous branch
+	Committed Path
+	// Opened is the event number at which its first leader took over. From Settled on, every replica has left the
+	// earlier branches. Both are 0 for the first branch, and Settled is math.MaxUint64 until then.
+	Opened, Settled uint64
+}
+
+// String returns the topic name and the partition number.
+func (p *Partition) String() string { return fmt.Sprintf("%s/%d", p.Name, p.TP.Partition) }
+
+// Batch returns the batch of a leader epoch that ends at offset next, or nil.
+func (p *Partition) Batch(epoch int32, next int64) *Batch { return p.batches[position{epoch, next}] }
+
+// BranchAt returns the branch that the leader of an epoch extends.
+func (p *Partition) BranchAt(epoch int32) *Branch {
+	i := len(p.Branches) - 1
+	for i > 0 && p.Branches[i].Epoch > epoch {
+		i--
+	}
+	return p.Branches[i]
+}
+
+// BranchWith returns the newest branch on which all of path is committed, or nil.
+func (p *Partition) BranchWith(path Path) *Branch {
+	for _, b := range slices.Backward(p.Branches) {
+		if b.Committed.HasPrefix(path) {
+			return b
+		}
+	}
+	return nil
+}
+
+// ReplacedAt returns the event number at which a leader first took over in an epoch after the last one that node has
+// led. ok is false if none has.
+func (p *Partition) ReplacedAt(node event.NodeID) (at uint64, ok bool) {
+	last := int32(-1)
+	for _, e := range p.Elections {
+		if e.Node == node {
+			last = max(last, e.Epoch)
+		}
+	}
+	for _, e := range p.Elections {
+		if e.Epoch > last {
+			return e.Event, true
+		}
+	}
+	return 0, false
+}
+
+// Settle records that every replica has left the earlier branches, and reports whether it did. It does not if the
+// leader of the given epoch has yet to take over, or a replica is still in an epoch of an earlier branch.
+func (p *Partition) Settle(leaderEpoch int32, now uint64) bool {
+	newest := p.Branches[len(p.Branches)-1]
+	for i := range p.Replicas {
+		if r := &p.Replicas[i]; r.Log != nil && r.Epoch < newest.Epoch {
+			return false
+		}
+	}
+	if p.leaderEpoch < leaderEpoch {
+		return false
+	}
+	for _, b := range p.Branches {
+		b.Settled = min(b.Settled, now)
+	}
+	return true
+}

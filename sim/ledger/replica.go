@@ -1,0 +1,155 @@
+package ledger
+
+import (
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/core/tier"
+)
+
+// State is the state of a replica. The zero value means that the node has no replica.
+type State struct {
+	Progress
+	Tier   event.TierState
+	Limits event.TopicLimits
+	Path   Path // what the log holds or has deleted; nil unless Known
+	Known  bool // a leader appended the log's last batch
+}
+
+// Progress is the part of a State that any step may change.
+type Progress struct {
+	Log                     *log.Log
+	Start, HW, Flushed, End int64
+	Visible                 int64 // the log start offset for clients; below Start if records are remote
+	Generation, ActiveBase  int64
+	Rewritten               int64 // batches below this offset may be compacted
+	PageCursor              int64 // the next page of producer state to inherit; 0 if none is missing
+	Producers               int
+	Epoch, PartitionEpoch   int32
+	Role                    replica.Role
+	Damaged, Rebuilding     bool
+	Stopping                bool // the store accepts no more writes
+	HasManifest             bool // the leader knows the epochs of its remote records
+}
+
+// Replica is a partition on one node. Only the ledger may modify it.
+type Replica struct {
+	State
+	Partition *Partition
+	Node      event.NodeID
+	Truncated []*Batch // what its log has held and then lost from its end, in any incarnation
+
+	last    Path // latest known path, in any incarnation
+	touched bool
+}
+
+// Change is a new state of a replica. It is valid during the call of the Listener.
+type Change struct {
+	Replica *Replica
+	View    *shard.ReplicaView // nil if the replica was removed
+	Commits bool               // it has extended the committed path of its branch
+}
+
+// observe records the state of r if it has changed.
+func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
+	a, local, producers := view.Replica.Assignment(), view.Log, view.Producers()
+	now := Progress{
+		Log: local, Start: local.Start(), HW: view.Replica.HighWatermark(), Flushed: local.Flushed(), End: local.End(),
+		Visible: view.LogStart(), Generation: local.Generation(), ActiveBase: local.Active().Base,
+		Rewritten: local.Compaction().Rewritten, PageCursor: producers.Missing(), Producers: producers.Len(),
+		Epoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Role: view.Replica.Role(),
+		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
+	}
+	if now == r.Progress && view.Tier == r.Tier && a.Limits == r.Limits {
+		return
+	}
+	p, prev := r.Partition, r.Progress
+	r.Progress, r.Tier, r.Limits = now, view.Tier, a.Limits
+	p.Rewritten = max(p.Rewritten, r.Rewritten)
+	r.Path, r.Known = r.findPath(&prev)
+	if r.Known {
+		if !r.Path.HasPrefix(r.last) {
+			r.Truncated = append(r.Truncated, r.last[len(r.last.common(r.Path)):]...)
+		}
+		r.last = r.Path
+	}
+	if r.Role == replica.Leader {
+		l.observeLeader(r, &prev, a.Recovering)
+	}
+	if !r.touched {
+		r.touched = true
+		l.touched = append(l.touched, r)
+	}
+	l.view = *view
+	l.listener.Changed(Change{Replica: r, View: &l.view, Commits: r.commit(&prev)})
+}
+
+// findPath returns the batches that the log claims to have. The last batch of an empty log is a deleted one, which
+// must be found without its epoch.
+func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
+	p := r.Partition
+	if r.Start < r.End {
+		if b := p.Batch(tier.EpochAt(r.Log.Epochs(), r.End-1), r.End); b != nil {
+			return b.Path, true
+		}
+		return nil, false
+	}
+	reset := prev.Log != nil && (prev.Log != r.Log || prev.Generation != r.Generation)
+	if own := r.last.Below(r.End); !reset && own.End() == r.End && p.BranchWith(own) != nil {
+		return own, true
+	}
+	if uploaded := p.Batch(r.Tier.LastEpoch, r.End); uploaded != nil && r.End == r.Tier.End {
+		return uploaded.Path, true
+	}
+	for _, b := range slices.Backward(p.Branches) {
+		if path := b.Committed.Below(r.End); path.End() == r.End {
+			return path, true
+		}
+	}
+	return p.BranchAt(r.Epoch).Committed.Below(r.End), true
+}
+
+// observeLeader records an election, and opens a branch if the newest leader may not continue the committed path. A
+// leader that has all committed records needs one too after an unclean election, since its predecessor may commit more.
+func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
+	p := r.Partition
+	elected := prev.Role != replica.Leader || prev.Epoch != r.Epoch
+	if elected {
+		p.Elections = append(p.Elections, Election{r.Node, r.Epoch, l.event})
+		p.leaderEpoch = max(p.leaderEpoch, r.Epoch)
+	}
+	if !r.Known || r.Epoch < p.leaderEpoch {
+		return
+	}
+	old, held := p.BranchAt(r.Epoch), r.Path.Below(r.Flushed)
+	if held.HasPrefix(old.Committed) && (!elected || !recovering) {
+		return
+	}
+	shared := held.common(old.Committed)
+	if l.listener.Branching(p, shared.End()) {
+		p.Branches = append(p.Branches, &Branch{
+			Epoch: r.Epoch, Offset: shared.End(), Committed: shared, Opened: l.event, Settled: math.MaxUint64,
+		})
+	}
+}
+
+// commit extends the committed path to a leader's high watermark, and reports whether that changed it.
+func (r *Replica) commit(prev *Progress) bool {
+	epoch := r.Epoch
+	if r.Role != replica.Leader {
+		if prev.Role != replica.Leader || r.Damaged {
+			return false
+		}
+		epoch = prev.Epoch // A leader may commit and hand over in one step.
+	}
+	b, below := r.Partition.BranchAt(epoch), r.Path.Below(r.HW)
+	if len(below) <= len(b.Committed) || !below.HasPrefix(b.Committed) {
+		return false
+	}
+	b.Committed = below
+	return true
+}

@@ -1,0 +1,141 @@
+package waiver
+
+import (
+	"math"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Loss is a set of the things that a fault can take away.
+type Loss uint16
+
+// The losses. The first four concern the whole cluster, and the others one node.
+const (
+	Election    Loss = 1 << iota // a replica outside the ISR and the ELR may become the leader
+	Records                      // an unclean election has replaced committed records
+	Damage                       // a log is damaged beyond repair, and may be unreadable or have no leader
+	Metadata                     // the cluster's metadata is damaged beyond repair
+	Copy                         // a replica lacks records that it had flushed
+	Files                        // files with records are corrupt or missing
+	StaleFiles                   // files have been replaced with an older copy
+	MetadataLog                  // a segment of the metadata log is corrupt
+	Halt                         // the broker may refuse to run
+	Disk                         // a disk has failed an operation or changed a file, even if no data is lost
+	Clock                        // the wall clock has jumped or stood still
+)
+
+// Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.
+type Scope struct {
+	loss            Loss
+	node            event.NodeID // event.NoNode for any
+	tp              event.TP     // zero for any
+	offsets, events interval
+}
+
+// interval is the half-open interval [from, to).
+type interval struct{ from, to int64 }
+
+func (i interval) overlaps(j interval) bool { return max(i.from, j.from) < min(i.to, j.to) }
+
+// Unbounded is the end of a range of offsets or events that has none.
+const Unbounded = math.MaxInt64
+
+// Of returns the scope of loss on any node, in any partition, at any offset and at any time.
+func Of(loss Loss) Scope {
+	return Scope{loss: loss, node: event.NoNode, offsets: interval{0, Unbounded}, events: interval{0, Unbounded}}
+}
+
+// On returns s limited to one node.
+func (s Scope) On(node event.NodeID) Scope {
+	s.node = node
+	return s
+}
+
+// In returns s limited to one partition.
+func (s Scope) In(tp event.TP) Scope {
+	s.tp = tp
+	return s
+}
+
+// Offsets returns s limited to the offsets [from, to).
+func (s Scope) Offsets(from, to int64) Scope {
+	s.offsets = interval{from, to}
+	return s
+}
+
+// During returns s limited to the event numbers from first to last, inclusive.
+func (s Scope) During(first, last uint64) Scope {
+	s.events = interval{int64(first), int64(min(last, Unbounded-1)) + 1}
+	return s
+}
+
+func (s Scope) overlaps(t Scope) bool {
+	return s.loss&t.loss != 0 && (s.node == t.node || s.node == event.NoNode || t.node == event.NoNode) &&
+		(s.tp == t.tp || s.tp == event.TP{} || t.tp == event.TP{}) &&
+		s.offsets.overlaps(t.offsets) && s.events.overlaps(t.events)
+}
+
+// Kind is the cause of a waiver. Waived violations are counted by it.
+type Kind string
+
+// The kinds.
+const (
+	UncleanElection Kind = "unclean-election" // requested by the operator, a client or the topic's config
+	Damaged         Kind = "damaged"          // a fault destroyed data that has no second copy on its disk
+	Corrupted       Kind = "corrupted"        // a fault corrupted records that another replica has
+	Wiped           Kind = "wiped"            // a disk was replaced with an empty one
+	DiskFault       Kind = "disk-fault"       // any other fault of a disk
+	ClockFault      Kind = "clock-fault"
+)
+
+// Waiver permits the violations whose scope overlaps its own.
+type Waiver struct {
+	kind  Kind
+	scope Scope
+}
+
+// Close makes the given event number the last one that w covers.
+func (w *Waiver) Close(last uint64) { w.scope.events.to = int64(last) + 1 }
+
+// Set is the waivers of one run. The zero value is empty.
+type Set struct {
+	waivers []*Waiver
+	counts  map[string]int
+}
+
+// Issue adds a waiver for scope that begins at event number now, and lasts until it is closed.
+func (s *Set) Issue(kind Kind, scope Scope, now uint64) *Waiver {
+	w := &Waiver{kind, scope.During(now, Unbounded)}
+	s.waivers = append(s.waivers, w)
+	return w
+}
+
+// Covers reports whether a waiver overlaps scope, and counts nothing. It is for the injector and the simulated
+// operator, which must not wait for what a fault has made impossible.
+func (s *Set) Covers(scope Scope) bool { return s.find(scope) != nil }
+
+// Match reports whether a violation with the given scopes is waived, and counts it if so.
+func (s *Set) Match(scopes ...Scope) bool {
+	for _, scope := range scopes {
+		if w := s.find(scope); w != nil {
+			if s.counts == nil {
+				s.counts = map[string]int{}
+			}
+			s.counts[string(w.kind)]++
+			return true
+		}
+	}
+	return false
+}
+
+// Counts returns the number of waived violations by Kind, or nil if there were none.
+func (s *Set) Counts() map[string]int { return s.counts }
+
+func (s *Set) find(scope Scope) *Waiver {
+	for _, w := range s.waivers {
+		if w.scope.overlaps(scope) {
+			return w
+		}
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package world
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// Report fails the run with a violation of the named property, unless a waiver overlaps one of the scopes in which a
+// loss would explain it. It reports whether the violation was waived. Result.Excused counts those.
+func (w *World) Report(name property.Name, text string, scopes ...waiver.Scope) (waived bool) {
+	if w.waivers.Match(scopes...) {
+		return true
+	}
+	w.Fail(name, text)
+	return false
+}
+
+// waive issues a waiver that begins now.
+func (w *World) waive(kind waiver.Kind, scope waiver.Scope) *waiver.Waiver {
+	return w.waivers.Issue(kind, scope, w.event)
+}
+
+// scope returns the scope of a loss on n.
+func (n *node) scope(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On(event.NodeID(n.id)) }
+
+// waiveFault issues the waivers that depend only on the action of a fault that has taken effect.
+func (n *node) waiveFault(f *fault.Fault) {
+	switch f.Do {
+	case fault.DoClockJump, fault.DoClockFreeze:
+		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock))
+	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFull, fault.DoFailDisk, fault.DoBitFlip,
+		fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError, fault.DoTruncate, fault.DoDeleteFile,
+		fault.DoRestore:
+		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+	}
+}
+
+// isDamaged reports whether the log of tp may be damaged beyond repair.
+func (w *World) isDamaged(tp event.TP) bool { return w.waivers.Covers(waiver.Of(waiver.Damage).In(tp)) }
+
+// uncleanElection is a partition that may have an unclean election, or is recovering from one.
+type uncleanElection struct {
+	tp      event.TP
+	waivers []*waiver.Waiver // to be closed when it has recovered
+}
+
+func (w *World) electionOf(tp event.TP) int {
+	return slices.IndexFunc(w.elections, func(e uncleanElection) bool { return e.tp == tp })
+}
+
+// allowUncleanElection lets a replica outside the ISR and the ELR lead tp, until the partition has recovered.
+func (w *World) allowUncleanElection(tp event.TP) {
+	w.uncleanElected[tp] = true
+	if w.electionOf(tp) < 0 {
+		allowed := w.waive(waiver.UncleanElection, waiver.Of(waiver.Election).In(tp))
+		w.elections = append(w.elections, uncleanElection{tp, []*waiver.Waiver{allowed}})
+	}
+}
+
+// allowRequestedElections allows the unclean elections that are due because their topic enables them: the partition
+// has an active replica but no leader. Until then, all guarantees apply. An external client may request one at any
+// time.
+func (w *World) allowRequestedElections(im *metadata.Image) {
+	active := func(n event.NodeID) bool {
+		b := im.Broker(n)
+		return b != nil && !b.Fenced && !b.InControlledShutdown
+	}
+	for t := range im.Topics() {
+		automatic := w.plan.Header.TopicNamed(t.Name).Unclean
+		for p := range t.Partitions() {
+			if automatic && p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, active) ||
+				w.IsExternal() && p.Recovering {
+				w.allowUncleanElection(t.TP(p.Number))
+			}
+		}
+	}
+}
+
+// waiveRecords waives the records of tp from offset on, if an unclean election is allowed, and reports whether it is.
+func (w *World) waiveRecords(tp event.TP, offset int64) bool {
+	if !w.waivers.Match(waiver.Of(waiver.Election).In(tp).During(w.event, w.event)) {
+		return false
+	}
+	if i := w.electionOf(tp); i >= 0 {
+		lost := w.waive(waiver.UncleanElection, waiver.Of(waiver.Records).In(tp).Offsets(offset, waiver.Unbounded))
+		w.elections[i].waivers = append(w.elections[i].waivers, lost)
+	}
+	return true
+}
+
+// settleElections closes the waivers of the partitions whose replicas all follow the new leader.
+func (w *World) settleElections() {
+	w.elections = slices.DeleteFunc(w.elections, func(e uncleanElection) bool {
+		_, p := w.ledger.Image().Partition(e.tp)
+		if p == nil || p.Leader == metadata.NoLeader || p.Recovering ||
+			!w.ledger.Partition(e.tp).Settle(p.LeaderEpoch, w.event) {
+			return false
+		}
+		for _, open := range e.waivers {
+			open.Close(w.event)
+		}
+		return true
+	})
+}
