@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -118,6 +119,7 @@ func (p *Partition) countRecord() {
 // endOperation follows each call, timer and response that a State has handled. A batch is normally sealed here, so
 // that the records of one operation stay in one batch.
 func (p *Partition) endOperation() {
+	p.operations++
 	p.charges.actor = ""
 	if p.open.Size() >= p.batchTarget() {
 		p.seal()

@@ -206,7 +206,8 @@ func attachHistory(r *run) world.Hooks { return world.Hooks{OnEnd: r.checkClient
 
 // checkClients checks the history of the plain producers, consumers and admins.
 func (r *run) checkClients(w *world.World, result *world.Result) {
-	h, ops := &r.plan.Header, result.History
+	h := &r.plan.Header
+	ops := withoutTransactions(h, result.History)
 	r.compaction.fillGaps(ops)
 	c := historyChecker{
 		header: h, partitions: w.Ledger().Partitions(), report: reporterOf(w), halted: result.HaltReason != "",

@@ -3,6 +3,7 @@ package check
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -61,4 +62,12 @@ func topicOn(w *world.World, node int, name string, id event.UUID) *metadata.Top
 		return im.TopicNamed(name)
 	}
 	return im.Topic(id)
+}
+
+// replicaOn is topicOn for the node's replica of a partition.
+func replicaOn(w *world.World, node int, name string, id event.UUID, partition int32) *ledger.Replica {
+	if t := topicOn(w, node, name, id); t != nil && t.Partition(partition) != nil {
+		return &w.Ledger().Partition(t.TP(partition)).Replicas[node]
+	}
+	return nil
 }

@@ -26,6 +26,16 @@ func (k partitionKey) compare(other partitionKey) int {
 	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.partition, other.partition))
 }
 
+// withoutTransactions returns ops without the reads and writes of the topics that transactional clients use.
+func withoutTransactions(h *fault.Header, ops []*history.Op) []*history.Op {
+	return slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
+		if op.Kind == history.DeleteRecords {
+			return slices.ContainsFunc(h.Topics[:h.TxnTopics()], func(t fault.Topic) bool { return t.Name == op.Topic })
+		}
+		return op.Kind == history.Transaction || op.Kind == history.ReadCommitted
+	})
+}
+
 // historyChecker checks what the clients of a finished run observed. Its maps are never iterated.
 type historyChecker struct {
 	header     *fault.Header
@@ -56,7 +66,7 @@ func (c *historyChecker) check(ops []*history.Op) {
 	for _, at := range slices.SortedFunc(maps.Keys(byPartition), partitionKey.compare) {
 		complete[at] = c.checkPartition(at, byPartition[at])
 	}
-	for _, t := range c.header.Topics {
+	for _, t := range c.header.Topics[c.header.TxnTopics():] {
 		for n := range max(t.Partitions, grown[t.Name]) {
 			if at := (partitionKey{t.Name, n}); !c.halted && !t.ToDelete && !complete[at] {
 				c.report(violated(property.LostRecord,

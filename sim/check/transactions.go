@@ -111,9 +111,6 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 }
 
 func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request, reply event.Body) {
-	resolve := func(name string, partition int32) *ledger.Replica {
-		return &w.Ledger().Partition(w.Image(node).TopicNamed(name).TP(partition)).Replicas[node]
-	}
 	check := func(r *ledger.Replica, stable, start, hw int64) {
 		if text := c.diffStable(r, stable, start, hw); text != "" {
 			// The replica may have left its branch since the read.
@@ -123,13 +120,18 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 	}
 	switch req := request.(type) {
 	case *event.Fetch:
-		for i, got := range reply.(*event.FetchReply).Partitions {
-			if req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
+		resp := reply.(*event.FetchReply)
+		about := resp.Named
+		if about == nil {
+			about = req.Partitions
+		}
+		for i, got := range resp.Partitions {
+			r := replicaOn(w, node, about[i].Name, about[i].ID, about[i].Partition)
+			if r != nil && req.ReadCommitted && got.Code == event.CodeNone && !got.HasPreferred {
 				for b := range record.Batches(got.Records) {
 					got.LastStable = max(got.LastStable, b.NextOffset())
 				}
-				p := &req.Partitions[i]
-				check(resolve(p.Name, p.Partition), got.LastStable, got.LogStart, got.HighWatermark)
+				check(r, got.LastStable, got.LogStart, got.HighWatermark)
 			}
 		}
 	case *event.ListOffsets:
@@ -138,8 +140,9 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 				if got.Batch != nil {
 					got.Offset = record.Batch(got.Batch).NextOffset()
 				}
-				r := resolve(p.Name, p.Partition)
-				check(r, got.Offset, r.Start, got.Offset)
+				if r := replicaOn(w, node, p.Name, p.ID, p.Partition); r != nil && r.Log != nil {
+					check(r, got.Offset, r.Start, got.Offset)
+				}
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func (*transactionFeature) configure(c *brokerSetup) {
 	c.FirstProducerEpoch = limits.FirstEpoch
 }
 
-// startFinalClients adds a client that reads every log with read_committed, in place of the plain reader.
+// startFinalClients adds a client that reads the logs of the transactional clients with read_committed.
 func (*transactionFeature) startFinalClients(w *World) {
 	mayHang := w.waivers.Covers(waiver.Of(waiver.Damage | waiver.Records))
 	w.startClient(workload.NewTxnReader(len(w.clients), &w.plan.Header, mayHang))
