@@ -6,7 +6,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 )
 

@@ -93,6 +93,9 @@ func (*history) Applying([]byte) {}
 // Saved implements event.Observer.
 func (*history) Saved(event.Machine, any) {}
 
+// Expiring implements event.Observer.
+func (*history) Expiring(event.TP, int64) {}
+
 // Trimming implements event.Observer.
 func (h *history) Trimming(tp event.TP, start int64) {
 	h.log(tp).deleted = max(h.log(tp).deleted, start)

@@ -17,7 +17,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"

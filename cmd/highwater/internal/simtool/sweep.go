@@ -21,8 +21,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/rand"
-	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
