@@ -38,7 +38,8 @@ var policy = []row{
 	{"core/record", "core/event core/invariant", "github.com/klauspost/crc32",
 		"the batch format does not depend on logs"},
 	{"core/fair core/quorum core/timer", "core/event core/invariant", "", "pure computation on the basic core types"},
-	{"core/log core/journal core/producer core/wait", "core/event core/invariant core/record core/timer", "",
+	{"core/producer", "core/event core/fair core/invariant core/record", "", "producer state depends only on batches"},
+	{"core/log core/journal core/wait", "core/event core/invariant core/record core/timer", "",
 		"these data structures are independent of each other"},
 	{"core/compact", "core/event core/record core/log core/producer", "", "compaction decisions need no storage"},
 	{"core/tier", "core/event core/invariant core/record core/log core/producer core/wire", "",
@@ -79,7 +80,7 @@ var policy = []row{
 		"the router communicates with shards only by messages"},
 	{"core/shard",
 		"core/event core/invariant core/record core/timer core/log core/store core/replica core/producer core/quorum " +
-			"core/wait core/compact core/tier", "", "a shard sees metadata only through its assignments"},
+			"core/wait core/compact core/tier core/fair", "", "a shard sees metadata only through its assignments"},
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
@@ -131,6 +132,7 @@ var policy = []row{
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
 	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
+		"golang.org/x/sync " +
 		"google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
@@ -141,7 +143,7 @@ var policy = []row{
 		"github.com/twmb/franz-go", "tier administration is a Kafka client that also reads the object store"},
 	{"server/mirror/protocol", "core/event core/invariant core/mirror core/record", "github.com/twmb/franz-go/pkg/kmsg",
 		"a mirror's requests are converted without I/O, because the simulator sends them too"},
-	{"server/mirror", "core/event core/metadata server/admin server/certs server/mirror/protocol server/sasl",
+	{"server/mirror", "core/event core/metadata net/kafka server/admin server/certs server/mirror/protocol server/sasl",
 		"github.com/twmb/franz-go",
 		"a mirror is a Kafka client of both clusters"},
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",

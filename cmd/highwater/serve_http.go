@@ -114,7 +114,8 @@ func (o *monitoring) openSchemas(s *node.Server) node.SchemaValidator {
 	o.schemas = registry.New(registry.Config{
 		Seed: node.InternalSeed, Dial: s.DialInternal, Image: s.Image, Done: s.Done(), Voters: len(o.config.Quorum),
 		MemoryBytes: o.config.Memory.Of(config.MemorySchemas), Log: slog.Default(),
-		Share: s.PrincipalShare, Shortage: s.ReportShortage,
+		WorkBytes: o.config.Memory.Of(config.MemorySchemaWork),
+		Share:     s.PrincipalShare, Shortage: s.ReportShortage,
 	})
 	return o.schemas
 }

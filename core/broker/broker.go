@@ -114,7 +114,7 @@ func (b *Broker) Status() Status {
 
 func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
-		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes,
+		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes, MaxBytes: c.ProducerBytes,
 		Limit:      int(s.Int64(metadata.MaxProducerIDs)),
 		Expiration: event.Time(s.Int64(metadata.ProducerExpiration)) * event.Millisecond,
 		Check:      event.Time(s.Int64(metadata.ProducerCheckInterval)) * event.Millisecond,

@@ -77,7 +77,9 @@ type Config struct {
 	MirrorBytes int64
 	// GroupBytes and TransactionBytes limit the memory of each worker's coordinators; 0 means no limit.
 	GroupBytes, TransactionBytes int64
-	// Pools divides the memory of coordinators and the sessions among principals.
+	// ProducerBytes limits the memory of the producer IDs that each shard admits as a leader; 0 for no limit.
+	ProducerBytes int64
+	// Pools divides the memory of coordinators, the producer IDs and the sessions among principals.
 	Pools fair.Policy
 	// NewOffsetResolver, if not nil, is called once per shard; see shard.Config.ResolveOffset.
 	NewOffsetResolver func() shard.OffsetResolver

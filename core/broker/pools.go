@@ -13,18 +13,22 @@ const (
 	PoolTransactionalIDs
 	PoolShareBytes
 	PoolShareSessions
+	PoolShardProducers
+	PoolPartitionProducers
 	poolCount
 )
 
 // String names the pool and its unit for an operator.
 func (p Pool) String() string {
 	return [poolCount]string{
-		PoolGroupBytes:       "bytes of groups and offsets",
-		PoolGroups:           "groups in a partition",
-		PoolTransactionBytes: "bytes of transactional IDs",
-		PoolTransactionalIDs: "transactional IDs in a partition",
-		PoolShareBytes:       "bytes of share sessions",
-		PoolShareSessions:    "share sessions",
+		PoolGroupBytes:         "bytes of groups and offsets",
+		PoolGroups:             "groups in a partition",
+		PoolTransactionBytes:   "bytes of transactional IDs",
+		PoolTransactionalIDs:   "transactional IDs in a partition",
+		PoolShareBytes:         "bytes of share sessions",
+		PoolShareSessions:      "share sessions",
+		PoolShardProducers:     "producer IDs in a shard",
+		PoolPartitionProducers: "producer IDs in a partition",
 	}[p]
 }
 
@@ -32,5 +36,6 @@ func (w *Worker) shortages() (s [poolCount]fair.Shortage) {
 	s[PoolGroupBytes], s[PoolGroups] = w.groups.Shortages()
 	s[PoolTransactionBytes], s[PoolTransactionalIDs] = w.txns.Shortages()
 	s[PoolShareBytes], s[PoolShareSessions] = w.shares.Shortages()
+	s[PoolShardProducers], s[PoolPartitionProducers] = w.shard.ProducerShortages()
 	return s
 }

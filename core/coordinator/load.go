@@ -135,10 +135,8 @@ func (p *Partition) replayBatch(batch record.Batch) error {
 		return errCompressed
 	case batch.Transactional() && hasTxns:
 		producer := event.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}
-		return batch.WalkStored(batch.Records(), func(r *record.Record) error {
-			return txns.ReplayTxn(producer, r.Key, r.Value)
-		})
+		return p.replayAsOwner(batch, func(key, value []byte) error { return txns.ReplayTxn(producer, key, value) })
 	default:
-		return batch.WalkStored(batch.Records(), func(r *record.Record) error { return p.state.Replay(r.Key, r.Value) })
+		return p.replayAsOwner(batch, p.state.Replay)
 	}
 }

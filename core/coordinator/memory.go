@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/fair"
 )
 
-// Account is the memory of one object of a State. It counts against the principal that last changed the object. The log
-// does not name principals, so a loaded object counts against none until it is changed (ADR 0068).
+// Account is the memory of one object of a State. It counts against the principal that last changed the object, its
+// owner. A loaded object whose records name no owner counts against none until it is changed (ADR 0068).
 type Account struct {
 	bytes     int
 	principal string
@@ -108,19 +108,9 @@ func (p *Partition) CanAddKey(limit int) bool {
 	return fits
 }
 
-// smallHolders is how many principals can take their part of the reserve.
-const smallHolders = 16
-
-// room returns how much more of pool a principal that holds held may take. After a failover its own objects look like
-// those of others, so it would get its share of the rest each time. While much has no owner, half of what the share
-// leaves is therefore reserved for principals that hold little.
+// room returns how much more of pool a principal that holds held may take.
 func (r *Runtime) room(pool *fair.Pool, principal string, held int64) int64 {
-	room := r.share.Room(principal, pool.Limit, pool.Used(), held)
-	reserve := pool.Limit * int64(fair.Whole-r.share) / 200
-	if r.share.Limits(principal) && pool.Held("") > reserve {
-		room = min(room, max(pool.Limit-reserve-pool.Used(), reserve/smallHolders-held))
-	}
-	return room
+	return r.share.RoomWithUnowned(principal, pool.Limit, pool.Used(), held, pool.Held(""))
 }
 
 // Shortages returns the latest refusals for lack of memory, and for the number of keys in a partition.

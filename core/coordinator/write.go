@@ -65,12 +65,17 @@ func (p *Partition) Unwritable() event.Failure {
 // Write copies a record into the open batch. A nil value is a tombstone. The records of one call or timer commit
 // atomically, unless they exceed three quarters of Config.MaxBatch; then a prefix may commit alone.
 func (p *Partition) Write(key, value []byte) {
-	p.WriteTxn(event.Producer{ID: -1, Epoch: -1}, key, value)
+	p.write(event.Producer{ID: -1, Epoch: -1}, key, value, "")
 }
 
-// WriteTxn is Write for a record in a producer's transaction. The shard does not check the producer.
-func (p *Partition) WriteTxn(producer event.Producer, key, value []byte) {
+// write adds a record, with a header for its owner unless that is "".
+func (p *Partition) write(producer event.Producer, key, value []byte, owner string) {
 	size := len(key) + len(value)
+	var headers []record.Header
+	if owner != "" {
+		headers = []record.Header{{Key: ownerHeader, Value: []byte(owner)}}
+		size += ownerOverhead + len(owner)
+	}
 	if size > p.MaxRecord() {
 		invariant.Violated("CO-5: record of %d bytes exceeds the limit of %d", size, p.MaxRecord())
 	}
@@ -84,7 +89,7 @@ func (p *Partition) WriteTxn(producer event.Producer, key, value []byte) {
 	p.open.ProducerID = producer.ID
 	p.open.ProducerEpoch = producer.Epoch
 	p.open.Transactional = producer.ID >= 0
-	p.open.Add(p.rt.wall, key, value)
+	p.open.Add(p.rt.wall, key, value, headers...)
 	p.countRecord()
 }
 

@@ -39,6 +39,9 @@ type ShardProduce struct {
 	Wait     Time // the request's timeout, as a duration
 	Items    []ShardProduceItem
 	Txn      *ProduceTxn
+	// Principal is the client that sent the batches, or "". SharePercent is the fair.Share that applies to it.
+	Principal    string
+	SharePercent int8
 }
 
 // ShardProduceItem is one batch. Index is its position in the client's request.

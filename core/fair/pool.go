@@ -34,6 +34,21 @@ func (s Share) Room(principal string, limit, used, held int64) int64 {
 	return limit - used - (left/100*kept + left%100*kept/100) // in two parts, so that the product cannot overflow
 }
 
+// smallHolders is how many principals can take their part of the reserve.
+const smallHolders = 16
+
+// RoomWithUnowned is Room for a pool of stored state, of which unowned counts against no principal. That may be the
+// principal's own state, so it would get its share of the rest each time that owners are lost. While much has no owner,
+// half of what the share leaves is therefore reserved for principals that hold little.
+func (s Share) RoomWithUnowned(principal string, limit, used, held, unowned int64) int64 {
+	room := s.Room(principal, limit, used, held)
+	reserve := limit * int64(Whole-s) / 200
+	if s.Limits(principal) && unowned > reserve {
+		room = min(room, max(limit-reserve-used, reserve/smallHolders-held))
+	}
+	return room
+}
+
 // Policy is a broker's setting for all its pools. The zero value lets one principal fill a pool.
 type Policy struct {
 	Share Share

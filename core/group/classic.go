@@ -107,7 +107,7 @@ func (g *classicGroup) store() bool {
 		return false
 	}
 
-	g.runtime.Write(key, value)
+	g.group.write(key, value)
 	g.stored = true
 	g.newStaticID = false
 	g.group.recharge()

@@ -52,7 +52,7 @@ func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) 
 	} else {
 		putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
 	}
-	g.runtime.Write(groupKey(kind, g.group.id), w.Bytes())
+	g.group.write(groupKey(kind, g.group.id), w.Bytes())
 }
 
 func readEpochRecord(d decoder) (epoch int32, tagged int64) {
@@ -75,7 +75,7 @@ func (g *consumerGroup) writeMemberTombstones(m *consumerMember) {
 }
 
 func (g *consumerGroup) writeMetadata(m *consumerMember) {
-	g.runtime.Write(groupKey(keyMember, g.group.id, m.MemberID), m.encode())
+	g.group.write(groupKey(keyMember, g.group.id, m.MemberID), m.encode())
 }
 
 // encode returns the member's ConsumerGroupMemberMetadataValue.
@@ -151,7 +151,7 @@ func (g *consumerGroup) writeTarget(m *consumerMember) {
 	w := newValue()
 	putPartitions(w, m.target, nil)
 	w.Tags()
-	g.runtime.Write(groupKey(keyTarget, g.group.id, m.MemberID), w.Bytes())
+	g.group.write(groupKey(keyTarget, g.group.id, m.MemberID), w.Bytes())
 }
 
 func (g *consumerGroup) writeAssignment(m *consumerMember) {
@@ -163,7 +163,7 @@ func (g *consumerGroup) writeAssignment(m *consumerMember) {
 	putPartitions(w, m.assigned, m.since)
 	putPartitions(w, m.revoking, m.since)
 	w.Tags()
-	g.runtime.Write(groupKey(keyAssignment, g.group.id, m.MemberID), w.Bytes())
+	g.group.write(groupKey(keyAssignment, g.group.id, m.MemberID), w.Bytes())
 }
 
 // putPartitions writes set, with the epoch of each partition unless since is nil.

@@ -24,6 +24,9 @@ func (g *group) recharge() {
 	g.runtime.ChargeKey(&g.charged, bytes)
 }
 
+// write writes a record of the group, from which the next coordinator also learns the group's owner.
+func (g *group) write(key, value []byte) { g.runtime.WriteOwned(&g.charged, key, value) }
+
 // canGrow reports whether the group may take the given further bytes of memory.
 func (g *group) canGrow(bytes int) bool { return g.runtime.CanGrow(&g.charged, bytes) }
 

@@ -50,6 +50,12 @@ func TestMemoryLimit_RefusesGrowthAndRecovers(t *testing.T) {
 }
 
 func TestMemoryLimit_PrincipalLeavesRoomAcrossFailovers(t *testing.T) {
+	t.Run("stored owner", func(t *testing.T) { fillAcrossFailovers(t, "hostile", 75) })
+	// This name is too long for the log, so the objects lose their owner, like those that an older release has written.
+	t.Run("lost owner", func(t *testing.T) { fillAcrossFailovers(t, strings.Repeat("h", 1000), 90) })
+}
+
+func fillAcrossFailovers(t *testing.T, hostile string, maxPercent int64) {
 	h, groups := newHarness(t, "offset.metadata.max.bytes", "20000"), 0
 	h.AddUsers()
 	commitTo := func(principal string, group int, partition int32, size int) bool {
@@ -64,7 +70,7 @@ func TestMemoryLimit_PrincipalLeavesRoomAcrossFailovers(t *testing.T) {
 	}
 	for round := range 4 {
 		first := groups
-		for commitTo("hostile", groups, 0, 20_000) {
+		for commitTo(hostile, groups, 0, 20_000) {
 			groups++
 		}
 		h.Principal = "monitor"
@@ -72,11 +78,11 @@ func TestMemoryLimit_PrincipalLeavesRoomAcrossFailovers(t *testing.T) {
 			h.Call(&event.OffsetFetch{GroupID: event.GroupID(strconv.Itoa(i)), All: true})
 		}
 		for i := first; i < groups; i++ {
-			commitTo("hostile", i, 1, 20_000)
+			commitTo(hostile, i, 1, 20_000)
 		}
 		s, _ := h.Runtime.Shortages()
 		percent := 100 * s.Used / s.Limit
-		if !s.Lasts || s.Principal != "hostile" || percent < 74 || percent > 90 || round == 0 && percent > 75 {
+		if !s.Lasts || s.Principal != hostile || percent < 74 || percent > maxPercent || round == 0 && percent > 75 {
 			t.Fatalf("after %d failovers: %+v", round, s)
 		}
 		h.is("another principal's new group", commitTo("tenant", -1-round, 0, 20_000), true)

@@ -126,9 +126,9 @@ func (g *group) commit(
 		return event.CodeNone
 	}
 	if txn != nil {
-		g.runtime.WriteTxn(*txn, key, value)
+		g.runtime.WriteTxn(*txn, &g.charged, key, value)
 	} else {
-		g.runtime.Write(key, value)
+		g.write(key, value)
 	}
 	g.putOffset(topic.Name, o, attrs, txn)
 	return event.CodeNone

@@ -36,6 +36,7 @@ func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	if g == nil {
 		g = c.addGroup(string(id))
 	}
+	c.runtime.RestoreOwner(&g.charged)
 
 	var err error
 	switch kind {

@@ -24,7 +24,7 @@ func (g *shareGroup) writeEpoch() {
 	w.Int32(g.epoch)
 	w.Int64(g.topicsHash)
 	w.Tags()
-	g.runtime.Write(groupKey(keyShareGroup, g.group.id), w.Bytes())
+	g.group.write(groupKey(keyShareGroup, g.group.id), w.Bytes())
 }
 
 func (g *shareGroup) writeMember(m *shareMember) {
@@ -37,7 +37,7 @@ func (g *shareGroup) writeMember(m *shareMember) {
 		w.CompactString(name)
 	}
 	w.Tags()
-	g.runtime.Write(groupKey(keyShareMember, g.group.id, m.MemberID), w.Bytes())
+	g.group.write(groupKey(keyShareMember, g.group.id, m.MemberID), w.Bytes())
 }
 
 func (g *shareGroup) stateKey(tp event.TP) []byte {
@@ -64,7 +64,7 @@ func (g *shareGroup) putState(tp event.TP, state event.ShareState) {
 	w.CompactString(state.Blocked)
 	w.CompactBytes(state.Spans)
 	w.Tags()
-	g.runtime.Write(g.stateKey(tp), w.Bytes())
+	g.group.write(g.stateKey(tp), w.Bytes())
 }
 
 // replayShare applies a record of a share group. key is positioned after the group ID.

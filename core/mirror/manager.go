@@ -173,6 +173,8 @@ func meaningOf(code event.Code) string {
 		return "the group coordinator is unavailable"
 	case event.CodeUnstableOffsetCommit:
 		return "an open transaction holds its offsets"
+	case event.CodeMessageTooLarge:
+		return "the batch decompresses to more than a tenth of this broker's memory.max.bytes: raise that"
 	case event.CodeCorruptMessage:
 		return "the batch is corrupt"
 	case event.CodeUnsupportedForMessageFmt:

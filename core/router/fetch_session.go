@@ -139,7 +139,7 @@ const maxTopicName = 249
 
 // sessionRoom returns how much more of a pool of the cache a principal may take.
 func (rt *Router) sessionRoom(pool *fair.Pool, limit int, principal string) int {
-	return int(rt.cfg.Pools.At(rt.image).Room(principal, int64(limit), pool.Used(), pool.Held(principal)))
+	return int(rt.poolShare.Room(principal, int64(limit), pool.Used(), pool.Held(principal)))
 }
 
 // fitsSession reports whether a principal may add req's partitions to the cache.

@@ -49,13 +49,16 @@ func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce,
 	out.Touch(len(req.Partitions))
 	wait := req.Descriptor().Timeout
 	message := event.ShardProduce{Acks: req.Acks, Deadline: now + wait, Wait: wait, Txn: req.Txn}
+	client := rt.identity(t)
+	if client != nil {
+		message.Principal, message.SharePercent = client.Principal, int8(rt.poolShare)
+	}
 	if len(req.Partitions) == 1 {
-		rt.produceOne(t, req, message, out)
+		rt.produceOne(t, client, req, message, out)
 		return
 	}
 	reply := event.NewProduceReply(len(req.Partitions), event.CodeNone)
 	parts := make([][]event.ShardProduceItem, rt.cfg.Shards)
-	client := rt.identity(t)
 	for i := range req.Partitions {
 		if item, shard, ok := rt.routeBatch(client, req, i, &reply.Partitions[i]); ok {
 			parts[shard] = append(parts[shard], item)
@@ -78,11 +81,13 @@ func (rt *Router) produce(now event.Time, t event.RequestID, req *event.Produce,
 }
 
 // produceOne is the fast path for a single partition.
-func (rt *Router) produceOne(t event.RequestID, req *event.Produce, message event.ShardProduce, out *event.Buf) {
+func (rt *Router) produceOne(
+	t event.RequestID, client *event.Identity, req *event.Produce, message event.ShardProduce, out *event.Buf,
+) {
 	l := rt.newSingle(len(req.Partitions[0].Batch))
 	l.result[0] = event.ProduceResult(event.CodeNone)
 	l.reply.Partitions = l.result[:]
-	item, shard, ok := rt.routeBatch(rt.identity(t), req, 0, &l.result[0])
+	item, shard, ok := rt.routeBatch(client, req, 0, &l.result[0])
 	if !ok {
 		out.Reply(t, rt.withLeaderEndpoints(t, &l.reply))
 		return

@@ -32,7 +32,7 @@ type Config struct {
 	Rand                              Rand
 	// SessionIdle is how long a session must be idle before it can be evicted.
 	SessionIdle event.Time
-	// Pools divides the fetch session cache among principals.
+	// Pools divides the fetch session cache, and the producer IDs of the shards, among principals.
 	Pools fair.Policy
 }
 
@@ -50,9 +50,10 @@ type Router struct {
 	guard      *acl.Guard                       // nil if ACLs are not enforced
 	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
-	sessions sessions
-	sharing  map[event.ConnID]bool // connections that may have share sessions
-	jumps    wallClockJumps        // used only by a mutant
+	sessions  sessions
+	poolShare fair.Share            // as of image
+	sharing   map[event.ConnID]bool // connections that may have share sessions
+	jumps     wallClockJumps        // used only by a mutant
 }
 
 // waiter is a request in the purgatory.
@@ -282,6 +283,7 @@ func (rt *Router) onImage(now event.Time, im *metadata.Image, out *event.Buf) {
 		invariant.Violated("F-4: image offset decreased from %d to %d", rt.image.Offset(), im.Offset())
 	}
 	rt.image = im
+	rt.poolShare = rt.cfg.Pools.At(im)
 	rt.startup.serve(rt, now, out)
 	rt.serveCaughtUp(now, out)
 }

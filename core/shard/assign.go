@@ -107,6 +107,7 @@ func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf
 	if p := s.partitions[tp]; p != nil {
 		delete(s.partitions, tp)
 		p.closeTier()
+		p.owners.Prune(nil, &s.producerLimits.owned)
 		s.removeFromFetcher(p)
 		s.isr.led = nil
 		s.failPending(p, notLeaderReply(leader), out)

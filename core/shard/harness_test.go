@@ -21,6 +21,7 @@ type fataler interface {
 // harness runs a shard with a real store on an in-memory disk. Disk completions are queued until the test delivers
 // them.
 type harness struct {
+	principal        string // of the next produce requests
 	t                fataler
 	node             event.NodeID
 	cfg              store.Config
@@ -229,7 +230,7 @@ func batch(n, size int, pid int64, seq int32) record.Batch {
 
 // produce sends one batch to each topic.
 func (r *harness) produce(conn event.ConnID, seq uint64, acks int16, b record.Batch, topics ...int) {
-	m := &event.ShardProduce{Acks: acks, Deadline: r.now + 10*event.Second}
+	m := &event.ShardProduce{Acks: acks, Deadline: r.now + 10*event.Second, Principal: r.principal, SharePercent: 75}
 	for i, n := range topics {
 		m.Items = append(m.Items, event.ShardProduceItem{
 			Index: i, TP: partitionOf(n), Batch: append([]byte(nil), b...), Earliest: b.BaseTimestamp(),

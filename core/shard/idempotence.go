@@ -32,12 +32,6 @@ func checkProducer(t *producer.Table, item *event.ShardProduceItem) producer.Ver
 	return producer.Verdict{Kind: producer.Append}
 }
 
-// admits reports whether t may take a batch from a producer ID. Evicting another producer to make room would let a
-// retry of that producer be appended twice.
-func (c ProducerConfig) admits(t *producer.Table, id int64) bool {
-	return id < 0 || t.Len() < c.Limit || t.Has(id)
-}
-
 // producers returns the idempotent producer state of p.
 func (p *partition) producers() *producer.Table { return p.log.Derived().(*producer.Table) }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/producer"
@@ -18,6 +19,8 @@ type pendingProduce struct {
 	requestID event.RequestID
 	key       uint64 // key in Shard.produces
 	txn       *event.ProduceTxn
+	principal string     // the client
+	share     fair.Share // of the limits on producer IDs
 	acks      int16
 	next      int         // first item not yet attempted
 	remaining int         // items without a result
@@ -67,6 +70,7 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProdu
 	}
 	w.from, w.requestID, w.acks, w.remaining, w.response.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
 	w.txn = m.Txn
+	w.principal, w.share = m.Principal, fair.Share(m.SharePercent)
 	for i := range w.response.Results {
 		w.response.Results[i].Code = codePending
 	}
@@ -171,12 +175,12 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		s.completeProduceItem(w, i, invalidBatchReply(p, v.Code, ""), out)
 		return true
 	}
-	if !item.Internal && !s.cfg.Producers.admits(p.producers(), batch.ProducerID()) {
-		s.count.producers.Rejected++
-		s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, fmt.Sprintf(
-			"the partition has reached max.producer.ids.per.partition (%d): reuse producers, raise the limit or "+
-				"lower producer.id.expiration.ms", s.cfg.Producers.Limit)), out)
-		return true
+	if !item.Internal {
+		if reason := s.producerLimits.refusal(p, w, batch.ProducerID()); reason != "" {
+			s.count.producers.Rejected++
+			s.completeProduceItem(w, i, errorReply(event.CodeThrottlingQuotaExceeded, reason), out)
+			return true
+		}
 	}
 	limits := &p.replica.Assignment().Limits
 	batch, code, reason := s.converter.convert(w, item, limits, out)
@@ -217,6 +221,9 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	if appendTime {
 		batch.SetLogAppendTime(s.wall)
 		r.LogAppendTime = s.wall
+	}
+	if !item.Internal && batch.ProducerID() >= 0 {
+		p.owners.Claim(batch.ProducerID(), w.principal, &s.producerLimits.owned)
 	}
 	s.store.Append(p.log, batch, out)
 	if item.Marker != nil {

@@ -11,6 +11,7 @@ import (
 // ProducerConfig bounds the idempotent producer state of each partition.
 type ProducerConfig struct {
 	Limit      int        // producers at which a leader rejects new ones; 0 means producer.DefaultLimit
+	MaxBytes   int64      // memory for the producers that this shard has admitted as a leader; 0 for no limit
 	Expiration event.Time // idle time after which a producer is forgotten
 	Check      event.Time // interval between expiry passes; 0 disables expiry
 	// The simulator lowers these two. 0 means producer.DefaultAbortedLimit, and one journal frame.
@@ -23,7 +24,7 @@ type ProducerStats struct {
 	Largest    int    // producers in the fullest partition, at the last expiry pass
 	Expired    uint64 // producers forgotten because they were idle
 	Evicted    uint64 // producers evicted from a full table, as of the last expiry pass
-	Rejected   uint64 // batches rejected by ProducerConfig.Limit
+	Rejected   uint64 // batches rejected by ProducerConfig.Limit or MaxBytes
 	Incomplete uint64 // elections of a replica that was still inheriting producer state
 }
 
@@ -47,11 +48,12 @@ func (x *producerExpiry) deadline(s *store.Store) event.Time {
 }
 
 // run runs one step, if it is due.
-func (x *producerExpiry) run(now event.Time, s *store.Store, stats *ProducerStats, out *event.Buf) {
-	if now < x.deadline(s) {
+func (x *producerExpiry) run(s *Shard, out *event.Buf) {
+	now, stats := s.now, &s.count.producers
+	if now < x.deadline(s.store) {
 		return
 	}
-	list := s.Partitions()
+	list := s.store.Partitions()
 	first, _ := slices.BinarySearchFunc(list, x.from, func(p *store.Partition, tp event.TP) int {
 		return p.TP().Compare(tp)
 	})
@@ -67,6 +69,7 @@ func (x *producerExpiry) run(now event.Time, s *store.Store, stats *ProducerStat
 			out.Hit("shard/producer-expired")
 			stats.Expired += uint64(n)
 		}
+		s.pruneOwners(p.TP())
 		stats.Evicted += uint64(table.TakeEvicted())
 		x.largest = max(x.largest, table.Len())
 	}

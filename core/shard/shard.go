@@ -61,6 +61,7 @@ type Shard struct {
 	blockedTrims       []*pendingTrim
 	retention          retention
 	expiry             producerExpiry
+	producerLimits     producerLimits
 	verifier           verifier
 	converter          converter
 	txnMonitor         txnMonitor
@@ -101,6 +102,7 @@ type partition struct {
 	commitAcks ackQueue // acks=all results waiting for the high watermark
 	trims      []trimAck
 	watchers   []watcher
+	owners     producer.Owners
 	tier       tiering
 	compactionState
 	followerState
@@ -124,6 +126,7 @@ func New(cfg Config) *Shard {
 		retention:      retention{period: cfg.RetentionCheck},
 		responseMemory: responseMemory{limit: cfg.MaxResponseMemory},
 		expiry:         producerExpiry{cfg: cfg.Producers},
+		producerLimits: newProducerLimits(cfg.Producers),
 		verifier:       newVerifier(cfg.Store.Machine),
 		txnMonitor:     txnMonitor{at: event.Never},
 		watches:        map[event.RequestID]*watch{},
@@ -160,7 +163,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.store.OnTick(ev.Now, out)
 		s.expireRequests(out)
 		s.runRetention(out)
-		s.expiry.run(s.now, s.store, &s.count.producers, out)
+		s.expiry.run(s, out)
 		s.txnMonitor.run(s, out)
 		s.shrinkOrExpandISRs(out)
 	case event.KindResponse:

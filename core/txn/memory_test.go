@@ -50,3 +50,26 @@ func TestKeyLimit_PrincipalLeavesRoom(t *testing.T) {
 		h.is("refused principal", keys.Principal, c.principal)
 	}
 }
+
+// After compaction, the only record of an ID may be one that a timer has written.
+func TestKeyLimit_ShareSurvivesFailover(t *testing.T) {
+	h := newHarness(t)
+	h.AddUsers()
+	h.Principal = "hostile"
+	h.do(h.write(0, true))
+	h.Advance(30 * event.Second)
+	h.settle()
+	h.is("state after the timeout", h.c.txns["x"].completed(), true)
+	h.c.cfg.maxIDs = 64
+	for round := range 3 {
+		h.Compact(false)
+		h.Reload()
+		for i := range 60 {
+			req := initAs(noProducer())
+			req.TransactionalID = fmt.Sprint(round, "-", i)
+			h.do(req)
+		}
+		_, keys := h.Runtime.Shortages()
+		h.is("IDs, and those of the principal", fmt.Sprint(len(h.c.txns), keys.Held), "48 48")
+	}
+}

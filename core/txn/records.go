@@ -60,7 +60,7 @@ func (t *transaction) store() {
 		invariant.Violated("TX-9: the record of transactional ID %q has %d bytes, but only %d were allowed for",
 			t.id, len(c.buf), maxRecordSize(t.id, t.partitions))
 	}
-	t.runtime.Write(key, c.buf[len(key):])
+	t.runtime.WriteOwned(&t.charged, key, c.buf[len(key):])
 }
 
 // appendValue appends t's TransactionLogValue.
@@ -133,6 +133,7 @@ func (c *Coordinator) Replay(key, value []byte) error {
 		return fmt.Errorf("record for transactional ID %q: %w", id, err)
 	}
 
+	c.runtime.RestoreOwner(&t.charged)
 	c.txns[id] = t
 	return nil
 }

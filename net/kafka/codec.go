@@ -117,6 +117,20 @@ func (c *Codec) Inflate(b record.Batch, dst []byte) ([]byte, error) {
 	return records, err
 }
 
+// Exceeds reports whether b decompresses to more than the limits allow. It keeps none of the output. Other errors in
+// the compressed data are left to the reader of the batch.
+func (c *Codec) Exceeds(b record.Batch) bool {
+	if b.Codec() == record.CodecNone {
+		return false
+	}
+	limit, size := c.limits.maxInflated(len(b.Records())), int64(0)
+	source, err := c.open(b.Codec(), b.Records(), limit)
+	if err == nil {
+		size, err = io.Copy(io.Discard, io.LimitReader(source, int64(limit)+1))
+	}
+	return size > int64(limit) || errors.Is(err, errInflated)
+}
+
 // maxGrownBytes is the size up to which Inflate decompresses a batch only once.
 const maxGrownBytes = 2 << 20
 

@@ -27,6 +27,7 @@ const (
 	MemoryTail         MemoryShare = 40  // the most recent batches
 	MemoryGroups       MemoryShare = 100 // members and offsets
 	MemoryTransactions MemoryShare = 30  // transactional IDs
+	MemoryProducers    MemoryShare = 100 // the state of idempotent producers
 	memoryJournals     MemoryShare = 250 // records that are not in their segments yet
 	memoryResponses    MemoryShare = 100
 	memoryIndexes      MemoryShare = 40
@@ -35,11 +36,12 @@ const (
 
 	MemoryDecompression MemoryShare = 100 // one decompressed batch, and as much again for decoders
 
-	MemoryRemoteCache MemoryShare = 60 // data and indexes from tiered storage, and upload buffers
-	MemoryHTTP        MemoryShare = 30 // bodies of HTTP requests and responses
-	MemorySchemas     MemoryShare = 20 // the schema registry
-	MemoryShareGroups MemoryShare = 20 // delivery state of share groups
-	MemoryMirror      MemoryShare = 30 // records being mirrored
+	MemoryRemoteCache MemoryShare = 60  // data and indexes from tiered storage, and upload buffers
+	MemoryHTTP        MemoryShare = 30  // bodies of HTTP requests and responses
+	MemorySchemas     MemoryShare = 20  // the schema registry
+	MemorySchemaWork  MemoryShare = 100 // schemas being compiled, and payloads being validated
+	MemoryShareGroups MemoryShare = 20  // delivery state of share groups
+	MemoryMirror      MemoryShare = 30  // records being mirrored
 )
 
 // Of returns the bytes that a use may take on the whole broker.

@@ -46,12 +46,15 @@ type Config struct {
 	Deliver func(event.Event)
 	// Recover is deferred on each goroutine.
 	Recover func()
+	// MaxInflated limits the decompressed size of a fetched batch, in bytes; 0 for no limit.
+	MaxInflated int
 }
 
 // Caller executes event.MirrorCall effects. It holds no goroutine or connection while there are none.
 type Caller struct {
-	cfg Config
-	ctx context.Context
+	cfg       Config
+	ctx       context.Context
+	inflation inflationLimit
 
 	mu      sync.Mutex
 	clients map[clientKey]*client
@@ -71,7 +74,7 @@ type client struct {
 
 // NewCaller returns a Caller, whose requests fail once ctx is done.
 func NewCaller(ctx context.Context, cfg Config) *Caller {
-	return &Caller{cfg: cfg, ctx: ctx, clients: map[clientKey]*client{}}
+	return &Caller{cfg: cfg, ctx: ctx, inflation: newInflationLimit(cfg.MaxInflated), clients: map[clientKey]*client{}}
 }
 
 // Send starts a call without blocking.
@@ -83,6 +86,7 @@ func (c *Caller) Send(id event.RequestID, call *event.MirrorCall) {
 			result = &event.MirrorResult{Error: explain(err)}
 		} else {
 			result = protocol.Decode(call.Request, resp)
+			c.inflation.apply(result)
 		}
 		if c.ctx.Err() == nil {
 			c.cfg.Deliver(event.Event{Kind: event.KindResponse, Peer: event.NoNode, RequestID: id, Body: result})

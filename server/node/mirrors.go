@@ -18,7 +18,7 @@ type outbound struct {
 
 func (s *Server) newOutbound() outbound {
 	return outbound{s.peers, mirror.NewCaller(s.ctx, mirror.Config{
-		Seed: InternalSeed, Dial: s.DialInternal, Recover: s.recoverFatal,
+		Seed: InternalSeed, Dial: s.DialInternal, Recover: s.recoverFatal, MaxInflated: s.apiConfig.Codec.Inflated,
 		Deliver: func(ev event.Event) { s.loops[0].queue.push(ev) },
 	})}
 }

@@ -212,8 +212,8 @@ func (c *workerStatus) logReplicaProblems(server *Server, s *metrics.Snapshot) {
 func (c *workerStatus) logProducerLimits(server *Server, s *metrics.Snapshot) {
 	now := s.Shard.Producers
 	if now.Rejected > c.producers.Rejected {
-		server.log.Warn("new producers rejected: a partition has reached max.producer.ids.per.partition. Reuse "+
-			"producers, raise the limit or lower producer.id.expiration.ms",
+		server.log.Warn("new producers rejected: a client has reached max.producer.ids.per.partition, or its share of "+
+			"that or of memory. Reuse producers, raise the limit or lower producer.id.expiration.ms",
 			"batches", now.Rejected-c.producers.Rejected)
 	}
 	if now.Incomplete > c.producers.Incomplete {

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -215,7 +216,9 @@ func (s *avroSchema) reads(writer format) error {
 
 func (s *avroSchema) recordName(Payload) string { return s.root.name }
 
-func (s *avroSchema) validate(p Payload) error { return s.scan(p.Data, 10_000+16*len(p.Data), nil) }
+func (s *avroSchema) validate(_ context.Context, _ *Workspace, p Payload) error {
+	return s.scan(p.Data, 10_000+16*len(p.Data), nil)
+}
 
 func (s *avroSchema) scan(data []byte, maxValues int, memory *allowance) error {
 	if s.root.kind == "bytes" { // serializers write these without a length

@@ -63,9 +63,9 @@ func TestJSON_ChargesForPatterns(t *testing.T) {
 		expect(t, c[0], err, c[1])
 	}
 	s := mustCompile(t, JSON, `{"pattern":"^\\p{L}{1,9}$"}`)
-	expect(t, "letters", s.Validate(Payload{Data: []byte(`"é"`)}), "")
-	expect(t, "digits", s.Validate(Payload{Data: []byte(`"1a"`)}), `pattern '^`)
+	expect(t, "letters", validate(s, Payload{Data: []byte(`"é"`)}), "")
+	expect(t, "digits", validate(s, Payload{Data: []byte(`"1a"`)}), `pattern '^`)
 
 	s = mustCompile(t, JSON, `{"pattern":"(?=a)(?:(?:a|){300}){300}"}`)
-	expect(t, "empty iterations", s.Validate(Payload{Data: []byte(`"a"`)}), "work limit")
+	expect(t, "empty iterations", validate(s, Payload{Data: []byte(`"a"`)}), "work limit")
 }

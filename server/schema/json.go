@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	rootURL = "registry://schema/"
+	rootURL     = "registry://schema/"
+	negationURL = "registry://negation/"
 
 	maxSubschemas   = 5000 // compilation takes quadratic time
 	maxPatternBytes = 4096
@@ -28,9 +29,14 @@ const (
 type jsonSchema struct {
 	document any
 	root     *jsonschema.Schema
+	// negation accepts what root rejects. Under "not", the library makes small errors, and stops early in an object.
+	negation *jsonschema.Schema
+	// checksNames is set if a subschema has propertyNames, for which the library always makes detailed errors.
+	checksNames bool
 
-	mu    sync.Mutex // held during validation, because the library passes no context to the hooks that count steps
-	steps steps
+	mu     sync.Mutex // held during validation, because the library passes no context to the hooks that count steps
+	steps  steps
+	errors errorAllowance
 }
 
 // jsonDocuments holds referenced documents by URL. It replaces the library's loader, which opens files.
@@ -91,6 +97,7 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	}
 	s := &jsonSchema{document: documents[rootURL], steps: maxPatternSize}
 	var all []*jsonschema.Schema
+	costs := map[*jsonschema.Schema]subschemaCost{}
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft7)
 	c.UseLoader(documents)
@@ -98,8 +105,10 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	c.AssertVocabs()
 	c.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: rootURL + "limits",
-		Compile: func(ctx *jsonschema.CompilerContext, _ map[string]any) (jsonschema.SchemaExt, error) {
-			all = append(all, ctx.Enqueue(nil))
+		Compile: func(ctx *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
+			sub := ctx.Enqueue(nil)
+			all = append(all, sub)
+			costs[sub] = measureSubschema(keywords)
 			return nil, nil
 		},
 	})
@@ -112,19 +121,26 @@ func compileJSON(sources []source, size *int64) (format, error) {
 	}
 	s.root, err = c.Compile(rootURL)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%.2000s", err.Error()) // it lists every violation of the metaschema
 	}
 	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
 	// Validation can take exponential time. The format check runs on entry to each subschema, so it counts the steps.
-	counter := &jsonschema.Format{Validate: func(v any) error { s.steps.spend(visitSteps(v)); return nil }}
 	heights := map[*jsonschema.Schema]int{}
 	for _, sub := range all {
-		sub.Format = counter
+		cost := costs[sub]
+		s.checksNames = s.checksNames || sub.PropertyNames != nil
+		sub.Format = &jsonschema.Format{Validate: func(v any) error {
+			s.steps.spend(visitSteps(v))
+			s.errors.chargeVisit(sub, cost, v)
+			return nil
+		}}
 		if height(sub, heights) > MaxDepth {
 			return nil, fmt.Errorf("%s: references form a cycle, or %w", sub.Location, errTooDeep)
 		}
 	}
-	return s, nil
+	documents[negationURL] = map[string]any{"not": map[string]any{"$ref": rootURL}}
+	s.negation, err = c.Compile(negationURL)
+	return s, err
 }
 
 // visitSteps returns the cost of applying one subschema to v. Keywords such as minLength read all of v.
@@ -276,42 +292,4 @@ func (s *jsonSchema) recordName(Payload) string { return s.root.Title }
 func (s *jsonSchema) decode(p Payload, memory *allowance) ([]byte, error) {
 	memory.charge(int64(len(p.Data)))
 	return p.Data, nil
-}
-
-func (s *jsonSchema) validate(p Payload) error {
-	v, err := parseJSON(p.Data)
-	if err != nil {
-		return err
-	}
-	err = s.validateWithin(v, cheapSteps)
-	if !errors.Is(err, errTooComplex) {
-		return err
-	}
-	expensiveValidations <- struct{}{}
-	defer func() { <-expensiveValidations }()
-	return s.validateWithin(v, steps(min(50_000+50*len(p.Data), maxSteps)))
-}
-
-// cheapSteps is the work that any number of validations may do at once. The library keeps an error for each step that
-// fails, so memory grows with the work. A validation that needs more starts again when it is its turn.
-const cheapSteps = 10_000
-
-var expensiveValidations = make(chan struct{}, 1)
-
-func (s *jsonSchema) validateWithin(v any, work steps) (err error) {
-	defer recoverError(&err)
-	return s.validateValue(s.root, v, &work)
-}
-
-// validateValue returns the first reason why v is not valid for sub, a subschema of s.
-func (s *jsonSchema) validateValue(sub *jsonschema.Schema, v any, work *steps) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.steps = *work
-	err := sub.Validate(v)
-	*work = s.steps
-	for e, ok := errors.AsType[*jsonschema.ValidationError](err); ok && len(e.Causes) > 0; e = e.Causes[0] {
-		err = e.Causes[0]
-	}
-	return err
 }

@@ -66,7 +66,7 @@ func checkJSONComparison(t *testing.T, pairs int) {
 		}
 		compatible++
 		for _, v := range values {
-			if p := (Payload{Data: []byte(v)}); reader.Validate(p) != nil && writer.Validate(p) == nil {
+			if p := (Payload{Data: []byte(v)}); validate(reader, p) != nil && validate(writer, p) == nil {
 				t.Errorf("a compatible reader rejects %s\nwriter %s\nreader %s", v, w, r)
 				break
 			}

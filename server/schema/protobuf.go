@@ -104,7 +104,7 @@ func checkProtobufNames(d *descriptorpb.FileDescriptorProto) error {
 }
 
 func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescriptor, error) {
-	if err := checkNesting([]byte(text)); err != nil {
+	if _, err := measureText([]byte(text)); err != nil {
 		return nil, err
 	}
 	handler := reporter.NewHandler(nil)

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (s *protobufSchema) recordName(p Payload) string {
 	return ""
 }
 
-func (s *protobufSchema) validate(p Payload) error {
+func (s *protobufSchema) validate(_ context.Context, _ *Workspace, p Payload) error {
 	m, data, err := s.message(p)
 	if err != nil {
 		return err

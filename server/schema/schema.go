@@ -7,6 +7,7 @@ package schema
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -75,7 +76,7 @@ type format interface {
 	canonical() any
 	reads(writer format) error
 	recordName(Payload) string
-	validate(Payload) error
+	validate(context.Context, *Workspace, Payload) error
 	decode(Payload, *allowance) ([]byte, error)
 }
 
@@ -85,14 +86,34 @@ type source struct {
 	references []Reference
 }
 
-// Compile compiles d and the schemas that it references.
-func Compile(d Definition, resolve Resolver) (_ *Schema, err error) {
+// Compile compiles d and the schemas that it references, with no limit on memory.
+func Compile(d Definition, resolve Resolver) (*Schema, error) {
+	return compileReserving(d, resolve, func(_ int64, work func() error) error { return work() })
+}
+
+// compileReserving passes the compilation to reserve, with an estimate of the memory that it needs.
+func compileReserving(
+	d Definition, resolve Resolver, reserve func(bytes int64, work func() error) error,
+) (s *Schema, err error) {
 	defer recoverError(&err)
 	d.Type = cmp.Or(d.Type, Avro)
 	c := collector{kind: d.Type, resolve: resolve, seen: map[string]Reference{}}
 	if err := c.add("", d); err != nil {
 		return nil, err
 	}
+	cost := compileCost(d.Type, c.sources)
+	err = reserve(cost, func() (err error) {
+		s, err = compileSources(d, &c)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.Size = max(s.Size, cost/8) // long paths and names stay in memory
+	return s, nil
+}
+
+func compileSources(d Definition, c *collector) (_ *Schema, err error) {
 	s := &Schema{Type: d.Type, Size: 4096 + 20*int64(c.bytes)}
 	switch d.Type {
 	case Avro:
@@ -195,12 +216,6 @@ func (s *Schema) Reads(writer *Schema) (err error) {
 
 // RecordName returns the full name of p's record or message type, or the title of a JSON schema.
 func (s *Schema) RecordName(p Payload) string { return s.format.recordName(p) }
-
-// Validate returns nil if p is exactly one value of s.
-func (s *Schema) Validate(p Payload) (err error) {
-	defer recoverError(&err)
-	return s.format.validate(p)
-}
 
 // Decode returns p as one line of JSON. It fails, before it allocates them, if the values and their JSON would take
 // more than about limit bytes of memory.

@@ -213,7 +213,7 @@ var payloads = [][5]string{
 func TestPayloads(t *testing.T) {
 	for _, c := range payloads {
 		s, p := mustCompile(t, c[0], c[1]), Payload{Data: []byte(c[2])}
-		expect(t, fmt.Sprintf("%q", c), s.Validate(p), c[4])
+		expect(t, fmt.Sprintf("%q", c), validate(s, p), c[4])
 		if got, err := s.Decode(p, MaxDecodeBytes); c[3] != "" && string(got) != c[3] {
 			t.Errorf("%q: decoded %s, %v", c, got, err)
 		}
@@ -230,7 +230,7 @@ func FuzzSchema(f *testing.F) {
 		report := fmt.Sprint(err)
 		if err == nil {
 			_, err = s.Decode(Payload{Data: data}, MaxDecodeBytes)
-			report = fmt.Sprint(err, s.Validate(Payload{Data: data}), s.Reads(s))
+			report = fmt.Sprint(err, validate(s, Payload{Data: data}), s.Reads(s))
 		}
 		if strings.Contains(report, "runtime error: ") {
 			t.Fatal(report)
@@ -247,6 +247,6 @@ func TestJSON_WorkGrowsWithValueSize(t *testing.T) {
 		{`{"allOf":[{}` + strings.Repeat(`,{"$ref":"#/definitions/d"}`, 50) + `],"definitions":{"d":{"allOf":[{}` +
 			strings.Repeat(`,{"type":"string"}`, 50) + `]}}}`, "work limit"},
 	} {
-		expect(t, c[0], mustCompile(t, JSON, c[0]).Validate(p), c[1])
+		expect(t, c[0], validate(mustCompile(t, JSON, c[0]), p), c[1])
 	}
 }

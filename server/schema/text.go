@@ -11,9 +11,12 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// checkNesting limits JSON or Protobuf text before a recursive parser sees it.
-func checkNesting(text []byte) error {
-	depth, dots, values := 0, 0, 0
+// textSize bounds what a parser builds.
+type textSize struct{ values, containers, depth int }
+
+// measureText limits JSON or Protobuf text before a recursive parser sees it.
+func measureText(text []byte) (size textSize, _ error) {
+	depth, dots := 0, 0
 	skipTo := func(i int, end string) int {
 		before, _, _ := bytes.Cut(text[i:], []byte(end))
 		return i + len(before) + len(end) - 1
@@ -33,31 +36,38 @@ func checkNesting(text []byte) error {
 				i = skipTo(i+2, "*/")
 			}
 		case '{', '[', '<':
-			depth, dots, values = depth+1, 0, values+1
+			depth, dots = depth+1, 0
+			size = textSize{size.values + 1, size.containers + 1, max(size.depth, depth)}
 		case '}', ']', '>':
 			depth = max(depth-1, 0)
 		case '.': // the name of a Protobuf option nests without brackets
 			dots++
 		case ',', ';':
-			dots, values = 0, values+1
+			dots = 0
+			size.values++
 		case ':':
 			dots = 0
 		}
 		if depth > MaxDepth || dots > MaxDepth {
-			return errTooDeep
+			return size, errTooDeep
 		}
 	}
-	if values > maxDecodedValues {
-		return errTooComplex
+	if size.values > maxDecodedValues {
+		return size, errTooComplex
 	}
-	return nil
+	return size, nil
 }
 
 // parseJSON parses exactly one value, with numbers as json.Number.
 func parseJSON(text []byte) (any, error) {
-	if err := checkNesting(text); err != nil {
+	if _, err := measureText(text); err != nil {
 		return nil, err
 	}
+	return parseMeasuredJSON(text)
+}
+
+// parseMeasuredJSON is parseJSON for text that measureText has accepted.
+func parseMeasuredJSON(text []byte) (any, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("invalid JSON: not UTF-8")
 	}

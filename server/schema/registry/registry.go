@@ -7,8 +7,6 @@ package registry
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -38,6 +36,8 @@ type Config struct {
 	Voters int
 	// MemoryBytes is divided equally between stored and compiled schemas. It also limits the decoding of a record.
 	MemoryBytes int64
+	// WorkBytes is the memory for the compilations and validations in progress.
+	WorkBytes int64
 	// Share returns the part of the stored schemas that one principal may hold, and Shortage is told of each refusal.
 	// Both may be nil.
 	Share    func() fair.Share
@@ -52,6 +52,8 @@ type Registry struct {
 	store   *store
 	working semaphore // for compilations, comparisons and decoding on behalf of HTTP clients
 	parsing semaphore // for large payloads at publish
+
+	workspace *schema.Workspace
 
 	compiled      sync.Map   // *schema.Schema by *storedSchema
 	compiling     sync.Mutex // guards compiledBytes and changes of compiled
@@ -69,6 +71,7 @@ func New(c Config) *Registry {
 	}
 	g := &Registry{
 		config: c, ctx: ctx, store: newStore(c, client), working: make(semaphore, 2), parsing: make(semaphore, 4),
+		workspace: schema.NewWorkspace(c.WorkBytes),
 	}
 	go g.refresh()
 	go func() {
@@ -104,7 +107,7 @@ func (g *Registry) compile(st *state, stored *storedSchema) (*schema.Schema, err
 	if s, ok := g.compiled.Load(stored); ok {
 		return s.(*schema.Schema), nil
 	}
-	s, err := schema.Compile(stored.Definition, st.resolve)
+	s, err := g.workspace.CompileStored(g.ctx, stored.Definition, st.resolve)
 	if err != nil {
 		return nil, err
 	}
@@ -118,35 +121,4 @@ func (g *Registry) compile(st *state, stored *storedSchema) (*schema.Schema, err
 	}
 	g.compiled.Store(stored, s)
 	return s, nil
-}
-
-// memoryPerSchemaByte is how much of Config.MemoryBytes a byte of a new schema requires. Compiling briefly takes
-// far more memory than the text or the result.
-const memoryPerSchemaByte = 32
-
-var errCompileMemory = errors.New("the schema and its references are too large for memory.max.bytes")
-
-// compileWithin compiles a schema that a client has sent, unless it is too large for a registry with the given memory.
-func compileWithin(d schema.Definition, resolve schema.Resolver, memory int64) (*schema.Schema, error) {
-	limit, size := memory/memoryPerSchemaByte, int64(0)
-	charge := func(d schema.Definition) error {
-		size += int64(len(d.Text))
-		switch {
-		case size > schema.MaxBytes:
-			return schema.ErrTooLarge
-		case size > limit:
-			return fmt.Errorf("%w, which allows %d bytes: raise it", errCompileMemory, limit)
-		}
-		return nil
-	}
-	if err := charge(d); err != nil {
-		return nil, err
-	}
-	return schema.Compile(d, func(r schema.Reference) (schema.Definition, error) {
-		target, err := resolve(r)
-		if err != nil {
-			return target, err
-		}
-		return target, charge(target)
-	})
 }

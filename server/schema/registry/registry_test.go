@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/server/schema"
 )
 
 func TestAppend_RefusedAtLevel1EvenIfTopicExists(t *testing.T) {
@@ -39,17 +37,5 @@ func TestCheck_StopsAfterPayloadTimeout(t *testing.T) {
 	check := new(Registry).Check("t", v, time.Now().Add(-2*payloadTimeout))
 	if code, reason := check(&kafka.Contents{Value: []byte("v")}); code != event.CodeRequestTimedOut {
 		t.Errorf("got %v: %s", code, reason)
-	}
-}
-
-func TestCompileWithin_CountsReferences(t *testing.T) {
-	named := schema.Definition{Text: `{"type":"fixed","name":"F","size":1}`}
-	d := schema.Definition{Text: `["null","F"]`, References: []schema.Reference{{Name: "F"}}}
-	resolve := func(schema.Reference) (schema.Definition, error) { return named, nil }
-	enough := int64(len(d.Text)+len(named.Text)) * memoryPerSchemaByte
-	for memory, want := range map[int64]error{enough: nil, enough - 1: errCompileMemory, 1: errCompileMemory} {
-		if _, err := compileWithin(d, resolve, memory); !errors.Is(err, want) {
-			t.Errorf("with %d bytes: got %v, want %v", memory, err, want)
-		}
 	}
 }

@@ -111,7 +111,14 @@ func (b *batchCheck) validate(p *partCheck, data, header []byte) error {
 		}
 		defer g.parsing.release()
 	}
-	if err := p.compiled.Validate(payload); err != nil {
+	err = g.workspace.Validate(g.ctx, p.compiled, payload)
+	if errors.Is(err, context.Canceled) {
+		return unavailable(err)
+	}
+	if errors.Is(err, schema.ErrMemory) {
+		return fmt.Errorf("cannot be checked against schema %s: %w", id, err)
+	}
+	if err != nil {
 		return fmt.Errorf("does not match schema %s: %w", id, err)
 	}
 	return nil

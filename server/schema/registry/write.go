@@ -63,9 +63,11 @@ func (c *call) proposal() (_ *proposal, err error) {
 		}
 		p.References[i].Version = v.Number
 	}
-	p.compiled, err = compileWithin(p.Definition, c.st.resolve, c.registry.config.MemoryBytes)
+	p.compiled, err = c.registry.workspace.Compile(c.Context(), p.Definition, c.st.resolve)
 	switch {
-	case errors.Is(err, schema.ErrTooLarge), errors.Is(err, errCompileMemory):
+	case err != nil && c.Context().Err() != nil:
+		return nil, c.Context().Err()
+	case errors.Is(err, schema.ErrTooLarge), errors.Is(err, schema.ErrMemory):
 		return nil, errorf(codeTooLarge, "Invalid schema: %v.", err)
 	case err != nil:
 		return nil, errorf(codeInvalidSchema, "Invalid schema: %v", err)

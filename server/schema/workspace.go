@@ -1,0 +1,66 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// ErrMemory reports work that does not fit in a Workspace, even alone.
+var ErrMemory = errors.New("it needs more memory than memory.max.bytes allows for schemas")
+
+const (
+	// maxWorkspaceBytes is enough for any schema or payload that was not built to be expensive.
+	maxWorkspaceBytes = 256 << 20
+	// unreservedBytes is the memory that work may take without waiting, so that small records never wait for others.
+	unreservedBytes = 64 << 10
+)
+
+// Workspace limits the memory of all compilations and validations in progress. Each reserves an estimate before it
+// allocates, and waits if others hold too much. It is safe for concurrent use.
+type Workspace struct {
+	limit     int64
+	memory    *semaphore.Weighted
+	expensive *semaphore.Weighted // held by the one validation that exceeds cheapSteps or cheapErrorBytes
+}
+
+// NewWorkspace returns a Workspace with the given bytes of memory, or with 256 MiB if that is less.
+func NewWorkspace(bytes int64) *Workspace {
+	bytes = min(bytes, maxWorkspaceBytes)
+	return &Workspace{limit: bytes, memory: semaphore.NewWeighted(bytes), expensive: semaphore.NewWeighted(1)}
+}
+
+// with calls work while the given bytes are reserved.
+func (w *Workspace) with(ctx context.Context, bytes int64, work func() error) error {
+	if bytes > w.limit {
+		return fmt.Errorf("%w (about %d bytes, of %d): raise that, or make it smaller", ErrMemory, bytes, w.limit)
+	}
+	if bytes > unreservedBytes {
+		if err := w.memory.Acquire(ctx, bytes); err != nil {
+			return err
+		}
+		defer w.memory.Release(bytes)
+	}
+	return work()
+}
+
+// Compile is the function Compile for a schema that a client has sent. It returns ErrMemory if that does not fit.
+func (w *Workspace) Compile(ctx context.Context, d Definition, resolve Resolver) (*Schema, error) {
+	return compileReserving(d, resolve, func(bytes int64, work func() error) error { return w.with(ctx, bytes, work) })
+}
+
+// CompileStored is Compile for a schema that was accepted, perhaps by a broker with more memory. If it does not fit, it
+// runs alone.
+func (w *Workspace) CompileStored(ctx context.Context, d Definition, resolve Resolver) (*Schema, error) {
+	return compileReserving(d, resolve, func(bytes int64, work func() error) error {
+		return w.with(ctx, min(bytes, w.limit), work)
+	})
+}
+
+// Validate returns nil if p is exactly one value of s. It returns the error of ctx if that ends while it waits.
+func (w *Workspace) Validate(ctx context.Context, s *Schema, p Payload) (err error) {
+	defer recoverError(&err)
+	return s.format.validate(ctx, w, p)
+}
