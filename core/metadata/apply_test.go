@@ -240,3 +240,11 @@ func drawValidRecord(t *rapid.T, im *Image) Record {
 	}
 	return partitionOf(topic.ID, topic.Count())
 }
+
+// A release without a config must be able to follow, or replace, a controller that has set it.
+func TestApply_KeepsUnknownConfig(t *testing.T) {
+	im := commit(t, base(t), &ConfigRecord{Type: event.ResourceTopic, Name: "a", Key: "later.config", Value: "x"})
+	if value, _ := valueOf(im.Configs(event.ResourceTopic, "a"), "later.config"); value != "x" {
+		t.Errorf("got %q, want the value to be kept", value)
+	}
+}

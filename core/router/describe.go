@@ -18,11 +18,30 @@ func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster)
 	}
 }
 
+// maxExtraConfigs limits the configs in a response, besides the first description of each topic. Any name is a valid
+// group, and a resource can be repeated with other keys, so a request could otherwise ask for gigabytes.
+const maxExtraConfigs = 20_000
+
 // describeConfigs lists the configurations of topics and of this broker.
 func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
 	reply := &event.DescribeConfigsReply{Resources: make([]event.ConfigResourceReply, 0, len(req.Resources))}
+	described, extra := map[string]bool{}, 0
 	for _, r := range req.Resources {
-		reply.Resources = append(reply.Resources, rt.describeResource(r))
+		isNewTopic := r.Type == event.ResourceTopic && !described[r.Name]
+		if !isNewTopic && extra >= maxExtraConfigs {
+			reply.Resources = append(reply.Resources, event.ConfigResourceReply{
+				Type: r.Type, Name: r.Name, Code: event.CodePolicyViolation,
+				Reason: "The response is full: describe fewer resources per request.",
+			})
+			continue
+		}
+		out := rt.describeResource(r)
+		reply.Resources = append(reply.Resources, out)
+		if !isNewTopic {
+			extra += len(out.Configs)
+		} else if out.Code == event.CodeNone {
+			described[r.Name] = true
+		}
 	}
 	return reply
 }

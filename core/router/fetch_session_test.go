@@ -209,7 +209,7 @@ func TestSession_NamesOrIDs(t *testing.T) {
 
 func TestSession_PrincipalLeavesRoom(t *testing.T) {
 	s := newSessionFixture(t, 4, 12)
-	s.router.cfg.Pools.Share = 50
+	s.router.poolShare = 50
 	a, b := &event.Identity{Principal: "a"}, &event.Identity{Principal: "b"}
 	s.clients = map[event.ConnID]*event.Identity{1: a, 2: a, 3: a, 4: b}
 	expect(t, s.fetch(1, fresh, want(0)), "1 0:0/0")

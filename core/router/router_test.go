@@ -707,6 +707,21 @@ func TestAdmin_ExpiredRequestChangesNothing(t *testing.T) {
 	}
 }
 
+func TestDescribeConfigs_BoundsResponse(t *testing.T) {
+	s, req := ready(t), &event.DescribeConfigs{}
+	for i := range 5000 {
+		req.Resources = append(req.Resources, event.ConfigResource{Type: event.ResourceGroup, Name: fmt.Sprint(i)})
+	}
+	topic := event.ConfigResource{Type: event.ResourceTopic, Name: "a"}
+	req.Resources = append(req.Resources, topic, topic)
+	r := s.reply[s.request(req)].(*event.DescribeConfigsReply).Resources
+	for i, refused := range map[int]bool{1000: false, 4999: true, 5000: false, 5001: true} {
+		if r[i].Code == event.CodePolicyViolation != refused || len(r[i].Configs) == 0 != refused {
+			t.Errorf("resource %d: got %v and %d configs", i, r[i].Code, len(r[i].Configs))
+		}
+	}
+}
+
 func TestDescribeConfigs(t *testing.T) {
 	s := ready(t)
 	requestID := s.request(&event.DescribeConfigs{Resources: []event.ConfigResource{

@@ -271,3 +271,6 @@ func (c *Conn) InFlight() int { return c.open }
 
 // Held returns the bytes of buffered requests and responses, including partial frames.
 func (c *Conn) Held() int { return c.heldIn + c.heldOut + len(c.cur.pending()) }
+
+// HeldOutput returns the bytes of the responses that wait for Output.
+func (c *Conn) HeldOutput() int { return c.heldOut }

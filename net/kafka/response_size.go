@@ -6,7 +6,7 @@ import "encoding/binary"
 // bytes.
 const minFetchEstimate = 1 << 20
 
-// listingEstimate is the estimate for a response that grows with the cluster's metadata instead of with the request.
+// listingEstimate is the estimate for a response that grows with the cluster's state instead of with the request.
 // It is about the size of a Metadata response with 100,000 partitions.
 const listingEstimate = 4 << 20
 
@@ -19,7 +19,9 @@ func EstimateResponseSize(frame []byte) int {
 	case KeyShareFetch:
 		return estimateShareFetch(frame)
 	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders,
-		KeyListConfigResources:
+		KeyListConfigResources, KeyOffsetFetch, KeyDescribeGroups, KeyConsumerGroupDescribe, KeyShareGroupDescribe,
+		KeyDescribeShareGroupOffsets, KeyListGroups, KeyListTransactions, KeyDescribeTransactions, KeyDescribeProducers,
+		KeyDescribeACLs, KeyDescribeQuotas, KeyDescribeCredentials, KeyDescribeLogDirs:
 		return listingEstimate
 	}
 	return 0

@@ -31,10 +31,13 @@ type redundancy struct {
 
 // checkRedundancy reports topics that have fewer replicas than the cluster could give them.
 func (c *Cluster) checkRedundancy(ctx context.Context, cl *kgo.Client, topics []Topic) {
-	reachable := slices.IndexFunc(c.Brokers, func(b Broker) bool { return !b.Fenced && b.Error == "" })
-	if len(c.Brokers) >= redundantBrokers && reachable >= 0 {
-		c.addRedundancy(topics, readRedundancy(ctx, cl, c.Brokers[reachable].Node, topics))
+	reachable := slices.DeleteFunc(slices.Clone(c.Brokers), func(b Broker) bool { return b.Fenced || b.Error != "" })
+	if len(c.Brokers) < redundantBrokers || len(reachable) == 0 {
+		return
 	}
+	// During an upgrade, it is the controller's release that decides whether internal topics grow.
+	asked := max(slices.IndexFunc(reachable, func(b Broker) bool { return b.Node == c.Quorum.Leader }), 0)
+	c.addRedundancy(topics, readRedundancy(ctx, cl, reachable[asked].Node, topics))
 }
 
 // readRedundancy asks one broker. Configs that the caller cannot read are taken to have their defaults.
@@ -56,12 +59,19 @@ func readRedundancy(ctx context.Context, cl *kgo.Client, node int32, topics []To
 			})
 		}
 	}
-	r := redundancy{factors: map[string]int{}, manual: map[string]bool{}}
 	resp, err := req.RequestWith(ctx, cl.Broker(int(node)))
 	if err != nil {
-		return r
+		return redundancy{}
 	}
-	for _, resource := range resp.Resources {
+	return parseRedundancy(resp.Resources)
+}
+
+func parseRedundancy(resources []kmsg.DescribeConfigsResponseResource) redundancy {
+	r := redundancy{factors: map[string]int{}, manual: map[string]bool{}}
+	for _, resource := range resources {
+		if resource.ResourceType == kmsg.ConfigResourceTypeTopic && resource.ErrorCode == 0 {
+			r.manual[resource.ResourceName] = len(resource.Configs) == 0 // a release without the config adds no replicas
+		}
 		for _, config := range resource.Configs {
 			switch {
 			case config.Value == nil:

@@ -3,11 +3,19 @@ package admin
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
 func TestRedundancy_DeliberateChoicesAreOnlyWarnings(t *testing.T) {
 	const offsets = metadata.OffsetsTopic
+	described := func(code int16, configs ...kmsg.DescribeConfigsResponseResourceConfig) redundancy {
+		return parseRedundancy([]kmsg.DescribeConfigsResponseResource{
+			{ErrorCode: code, ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: offsets, Configs: configs},
+		})
+	}
+	enabled := kmsg.DescribeConfigsResponseResourceConfig{Name: metadata.AutoReplication, Value: new("true")}
 	for _, test := range []struct {
 		name, topic        string
 		replicas           int
@@ -16,6 +24,9 @@ func TestRedundancy_DeliberateChoicesAreOnlyWarnings(t *testing.T) {
 	}{
 		{"replicated", offsets, 3, redundancy{}, 0, 0},
 		{"not grown yet", offsets, 2, redundancy{}, 1, 0},
+		{"enabled", offsets, 1, described(0, enabled), 1, 0},
+		{"not authorized", offsets, 1, described(29), 1, 0},
+		{"older controller", offsets, 1, described(0), 0, 1},
 		{"configured", offsets, 1, redundancy{factors: map[string]int{"offsets.topic.replication.factor": 1}}, 0, 1},
 		{"reassigned", offsets, 1, redundancy{manual: map[string]bool{offsets: true}}, 0, 1},
 		{"one replica", "t", 1, redundancy{}, 0, 1},

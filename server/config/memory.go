@@ -28,6 +28,7 @@ const (
 	MemoryGroups       MemoryShare = 100 // members and offsets
 	MemoryTransactions MemoryShare = 30  // transactional IDs
 	MemoryProducers    MemoryShare = 100 // the state of idempotent producers
+	MemoryListings     MemoryShare = 100 // responses without records
 	memoryJournals     MemoryShare = 250 // records that are not in their segments yet
 	memoryResponses    MemoryShare = 100
 	memoryIndexes      MemoryShare = 40

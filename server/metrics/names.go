@@ -91,7 +91,7 @@ var (
 	producersEvicted = metric("producers_evicted_total",
 		"Producer IDs evicted by a replica that held twice max.producer.ids.per.partition.", "shard")
 	producersRejected = metric("producer_limit_rejections_total",
-		"Batches of new producers rejected by max.producer.ids.per.partition.", "shard")
+		"Batches of new producers rejected by max.producer.ids.per.partition or by memory.", "shard")
 	producersIncomplete = metric("producer_state_incomplete_total",
 		"Elections of a replica that was still inheriting the producers of deleted batches.", "shard")
 	txnOpen = metric("partition_open_transactions",

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/fair"
 )
 
-// budget limits the bytes of requests being processed, across all connections. A principal that holds little may have
+// budget limits the bytes of requests being processed, or of listings, across all connections. A principal that holds little may have
 // a request of any size, so that long polls cannot block an oversized request forever.
 type budget struct {
 	share func() fair.Share
@@ -55,6 +55,17 @@ func (b *budget) acquire(principal string, n int64) {
 	b.queue = append(b.queue, w)
 	b.mu.Unlock()
 	<-w.admitted
+}
+
+// tryAcquire reserves n bytes if they are available, and otherwise records a shortage.
+func (b *budget) tryAcquire(principal string, n int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	taken := b.take(principal, n)
+	if !taken {
+		b.pool.RecordShortage(principal)
+	}
+	return taken
 }
 
 // starved reports whether a caller of acquire has been blocked for starvedAfter, and records that as a shortage.

@@ -40,6 +40,7 @@ type connGroup struct {
 type queuedReply struct {
 	requestID event.RequestID
 	body      event.Body
+	listing   int64 // see reply
 }
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
@@ -137,7 +138,9 @@ func (g *connGroup) get(id event.ConnID) *connection {
 
 // reply queues a reply until the next flush.
 func (g *connGroup) reply(t event.RequestID, body event.Body) {
-	g.batch = append(g.batch, queuedReply{t, body})
+	if listing, ok := g.admitListing(t.Conn, body); ok {
+		g.batch = append(g.batch, queuedReply{t, body, listing})
+	}
 }
 
 // flush passes the turn's replies to their connections, one batch each, and wakes the writers. If all recipients fit
@@ -178,7 +181,7 @@ func (g *connGroup) groupByConn() {
 		case len(c.batch) == 0:
 			g.recipients = append(g.recipients, c)
 		}
-		c.batch = append(c.batch, reply{seq: r.requestID.Seq, body: r.body})
+		c.batch = append(c.batch, reply{seq: r.requestID.Seq, body: r.body, listing: r.listing})
 	}
 	clear(g.batch)
 	g.batch = g.batch[:0]

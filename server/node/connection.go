@@ -47,6 +47,7 @@ type connection struct {
 	replies  []reply         // from the loop, not yet encoded
 	admitted int64           // cost of the unanswered requests
 	held     int64           // the part of that that is reserved in the server's request budget
+	listings listings
 	closed   bool
 	reason   string
 
@@ -83,10 +84,11 @@ type connection struct {
 
 // reply is the response to request seq. Encoding fills in cost and bufs.
 type reply struct {
-	seq  uint64
-	body event.Body
-	cost int64 // of the request
-	bufs [][]byte
+	seq     uint64
+	body    event.Body
+	cost    int64 // of the request
+	listing int64 // its part of listings.unencoded
+	bufs    [][]byte
 }
 
 func newConnection(socket net.Conn, s *Server, broker bool) *connection {
@@ -134,6 +136,7 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.pending = pendingRequests{}
 	c.server.counters.Connections.Closed(reason)
 	c.releaseRequestBudget()
+	c.reserveListings()
 	memory := c.frames.Abandon()
 	for i := range c.replies {
 		memory = append(memory, event.HeldBy(c.replies[i].body)...)

@@ -55,6 +55,7 @@ func (s *Server) fitMemory(shards int) error {
 	}
 	s.receiveBudget.pool.Limit = s.config.QueuedBytes
 	s.requestBudget.pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	s.listingBudget.pool.Limit = s.config.Memory.Of(config.MemoryListings)
 	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
 }

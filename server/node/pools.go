@@ -48,6 +48,7 @@ func (seen shortagePoller) poll(s *Server) {
 	}
 	check(polledPool{name: "bytes of requests being received"}, s.receiveBudget.shortage())
 	check(polledPool{name: "bytes of requests being processed"}, s.requestBudget.shortage())
+	check(polledPool{name: "bytes of responses without records"}, s.listingBudget.shortage())
 	for worker, counters := range s.counters.Workers {
 		for pool, shortage := range counters.Read().Shortages {
 			check(polledPool{broker.Pool(pool).String(), worker}, shortage)

@@ -78,6 +78,8 @@ type Server struct {
 	apiConfig        api.Config     // of the client listeners
 	requestBudget    *budget        // in-flight requests
 	receiveBudget    *receiveBudget // partially received large requests
+	listingBudget    *budget
+	listingRefused   atomic.Bool // since the last search for slow readers
 	poolPolicy       fair.Policy
 	buffers          *memory.Pool
 	pressure         memoryPressure
@@ -168,6 +170,7 @@ func newServer(c config.Config, o Options) *Server {
 		quotas: quota.NewLimiter(c.QuotaBurst(), int32(c.Int64(metadata.DefaultPartitions))),
 	}
 	s.requestBudget = newBudget(requestBytes, s.PrincipalShare)
+	s.listingBudget = newBudget(requestBytes, s.PrincipalShare)
 	s.receiveBudget = newReceiveBudget(c.QueuedBytes, s.PrincipalShare)
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions

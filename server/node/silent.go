@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"net"
 	"os"
 	"syscall"
 	"time"
@@ -72,9 +71,6 @@ func (cs *clients) evictSilent() bool {
 	}
 	c := oldest.Value.(*connection)
 	cs.forgetSilent(c)
-	if secure, ok := c.socket.(*certs.Conn); ok {
-		_ = secure.Socket().(*net.TCPConn).CloseWrite() // otherwise closing could block on the final TLS alert
-	}
 	c.fail(errEvicted) // not in the background, because max.connections also bounds descriptors
 	return true
 }

@@ -50,7 +50,8 @@ func (s *Server) closeSlowReaders() {
 	for _, c := range open {
 		writing += c.writeSize.Load()
 	}
-	exhausted := waiting > 0 || writing > s.config.ResponseBytes
+	refused := s.listingRefused.Swap(false)
+	exhausted := waiting > 0 || refused || writing > s.config.ResponseBytes
 	if !exhausted && max(inUse, writing) <= s.config.ResponseBytes/2 {
 		return
 	}
@@ -77,7 +78,7 @@ func (c *connection) isStalled(now event.Time) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || len(c.frames.Unsent()) == 0 {
+	if c.closed || len(c.frames.Unsent()) == 0 && c.listings.reserved == 0 {
 		return false
 	}
 	for i := range c.pending.list {

@@ -115,12 +115,17 @@ func (c *connection) completeRequests(replies []reply) {
 	for i := range replies {
 		r := &replies[i]
 		c.frames.Respond(r.seq, r.bufs, event.HeldBy(r.body))
+		c.listings.countEncoded(r)
 		bytes += r.cost
 	}
 	c.admitted -= bytes
 	c.releaseRequestBudget()
+	fits := c.reserveListings()
 	c.canRead.Signal()
 	c.mu.Unlock()
+	if !fits {
+		c.closeForListings()
+	}
 }
 
 // output is response data taken from net/conn but not yet written to the socket.
@@ -148,6 +153,8 @@ func (c *connection) nextOutput() *output {
 		return l
 	}
 	c.mu.Lock()
+	c.listings.encoded = min(c.listings.encoded, int64(c.frames.HeldOutput())) // the rest has been written
+	c.reserveListings()
 	bufs := c.frames.Output()
 	c.out.held = c.frames.Sent()
 	c.canRead.Signal()

@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -261,6 +262,35 @@ func initTransactionalID(ctx context.Context, client *kgo.Client, id string) err
 func transactionalIDsLoad(ctx context.Context, t testing.TB, c *target.Cluster, user string) {
 	client := c.Client(t, asUser(user))
 	repeatLoad(ctx, t, func(i int) error { return initTransactionalID(ctx, client, fmt.Sprintf("%s%30000d", user, i)) })
+}
+
+// produceWithID writes a record to the first partitions of a topic, with a producer ID that the caller has made up.
+func produceWithID(ctx context.Context, client *kgo.Client, topic string, partitions int32, number int) error {
+	builder := record.NewBuilder()
+	builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence = 1_000_000+int64(number), 0, 0
+	builder.Add(time.Now().UnixMilli(), nil, nil)
+	batch := builder.Build()
+	topics, err := kadm.NewClient(client).ListTopics(ctx, topic)
+	if err != nil {
+		return err
+	}
+	req, to := kmsg.NewPtrProduceRequest(), kmsg.ProduceRequestTopic{Topic: topic, TopicID: topics[topic].ID}
+	for p := range partitions {
+		to.Partitions = append(to.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	}
+	req.Acks, req.TimeoutMillis, req.Topics = -1, 30_000, []kmsg.ProduceRequestTopic{to}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	code := resp.Topics[0].Partitions[0].ErrorCode
+	return target.Expect(code == 0, "Produce: error %d", code)
+}
+
+// producerIDsLoad writes to each of the 100 partitions of the user's topic with ever new producer IDs.
+func producerIDsLoad(ctx context.Context, t testing.TB, c *target.Cluster, user string) {
+	client := c.Client(t, asUser(user))
+	repeatLoad(ctx, t, func(i int) error { return produceWithID(ctx, client, user, 100, i) })
 }
 
 // registerSchema registers a schema of about size bytes under a new subject.

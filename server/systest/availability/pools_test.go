@@ -51,6 +51,7 @@ func (u *tenant) round(ctx context.Context) error {
 	step("produce", func(ctx context.Context) error {
 		return u.producer.ProduceSync(ctx, &kgo.Record{Topic: user, Value: make([]byte, 100_000)}).FirstErr()
 	})
+	step("new producer ID", func(ctx context.Context) error { return produceWithID(ctx, u.client, user, 1, u.rounds) })
 	step("fetch", func(ctx context.Context) error { return u.client.PollFetches(ctx).Err() })
 	step("new group", func(ctx context.Context) error {
 		var offsets kadm.Offsets
@@ -91,11 +92,12 @@ func poolLoads(t testing.TB, c *securedCluster, connections int) (loads []func(c
 		func(ctx context.Context) { silentConnectionsLoad(ctx, t, c.http, 1500) },
 		func(ctx context.Context) { groupsLoad(ctx, t, c.Cluster, "hoarder") },
 		func(ctx context.Context) { transactionalIDsLoad(ctx, t, c.Cluster, "hoarder") },
+		func(ctx context.Context) { producerIDsLoad(ctx, t, c.Cluster, "hoarder") },
 		func(ctx context.Context) { schemasLoad(ctx, t, c.http, "hoarder") },
 	}
 	return loads, []string{
 		"bytes of requests being received", "connections", "HTTP requests", "bytes of groups and offsets",
-		"bytes of transactional IDs", "bytes of schemas",
+		"bytes of transactional IDs", "bytes of schemas", "producer IDs in a shard",
 	}
 }
 
