@@ -71,7 +71,7 @@ func (c *historyChecker) check(ops []*history.Op) {
 			if at := (partitionKey{t.Name, n}); !c.halted && !t.ToDelete && !complete[at] {
 				c.report(violated(property.LostRecord,
 					"%s/%d: expected the final read to reach the high watermark, but it stopped early (last error "+
-						"code %s)", t.Name, n, finalReadOf(byPartition[at]).code))
+						"code %s)", t.Name, n, finalProgressOf(byPartition[at]).code))
 			}
 		}
 	}
@@ -93,9 +93,9 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		}
 	}
 	if p == nil {
-		p = &ledger.Partition{Name: at.topic, Branches: []*ledger.Branch{{}}}
+		p = &ledger.Partition{TP: event.TP{Partition: at.partition}, Name: at.topic, Branches: []*ledger.Branch{{}}}
 	}
-	topic, final := c.header.TopicNamed(at.topic), finalReadOf(ops)
+	topic, final := c.header.TopicNamed(at.topic), finalProgressOf(ops)
 	if final.storageError {
 		c.reportStorageError(p, &final)
 	}
@@ -122,15 +122,15 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	return final.complete || lossReported
 }
 
-// finalRead is how far the final reader got in one partition.
-type finalRead struct {
+// finalProgress is how far the final reader got in one partition.
+type finalProgress struct {
 	end, highWatermark int64 // of its last successful fetch
 	complete           bool
 	storageError       bool
 	code               event.Code // of its last request
 }
 
-func finalReadOf(ops []*history.Op) (r finalRead) {
+func finalProgressOf(ops []*history.Op) (r finalProgress) {
 	for _, op := range ops {
 		if !op.Final {
 			continue
@@ -147,7 +147,7 @@ func finalReadOf(ops []*history.Op) (r finalRead) {
 
 // reportStorageError reports that the final reader got a storage error. Only damage to the next record that it should
 // have received explains that. Wrong bytes, or an offset whose value changes, are never waived.
-func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalRead) {
+func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalProgress) {
 	unread := waiver.Of(waiver.Damage).In(p.TP)
 	if final.end < final.highWatermark {
 		unread = unread.Offsets(final.end, c.compacted[p.TP].gapEnd(final.end)+1)

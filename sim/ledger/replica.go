@@ -122,6 +122,9 @@ func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 		p.Elections = append(p.Elections, Election{r.Node, r.Epoch, l.event})
 		p.leaderEpoch = max(p.leaderEpoch, r.Epoch)
 	}
+	if r.Start == r.Tier.End {
+		p.Trimmed = max(p.Trimmed, r.Start) // It may have restarted a log that diverged from remote storage.
+	}
 	if !r.Known || r.Epoch < p.leaderEpoch {
 		return
 	}
