@@ -113,7 +113,12 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			on = c.relaxLeaderAcks(on)
 		}
 		for _, v := range direct.Check(on, opt).Violations {
-			c.report(violation{v.Invariant, v.Detail()})
+			var restarted []waiver.Scope
+			if i > 0 && topic.Tiered != nil && v.Invariant == property.Idempotence {
+				// A log that restarts at the end of remote storage has no producer state.
+				restarted = append(restarted, waiver.Of(waiver.Records).In(p.TP))
+			}
+			c.report(violation{v.Invariant, v.Detail()}, restarted...)
 		}
 		if c.search && !lossReported {
 			c.checkLinearizable(on, leaderChanged)
