@@ -126,7 +126,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 			e.touchMirrored()
 		}
 	case event.ResourceBroker: // broker configs are topic defaults
-		table = brokerTable()
+		table = brokerTable
 		for t := range e.im.Topics() {
 			e.touch(t)
 		}

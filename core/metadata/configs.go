@@ -87,7 +87,7 @@ func (d *ConfigDef) Ignored() string {
 func TopicConfigs() []ConfigDef { return slices.Clone(topicConfigs) }
 
 // BrokerConfigs returns the broker configs that the core defines, sorted by name. server/config defines the others.
-func BrokerConfigs() []ConfigDef { return brokerTable() }
+func BrokerConfigs() []ConfigDef { return slices.Clone(brokerTable) }
 
 // GroupConfigs returns all group configs, sorted by name.
 func GroupConfigs() []ConfigDef { return groupConfigs() }

@@ -19,7 +19,7 @@ func settings(t *testing.T, set ...event.ConfigEntry) *Settings {
 }
 
 func TestConfigTables_AreSortedAndTheirDefaultsPass(t *testing.T) {
-	for name, table := range map[string][]ConfigDef{"topic": topicConfigs, "broker": brokerTable()} {
+	for name, table := range map[string][]ConfigDef{"topic": topicConfigs, "broker": brokerTable} {
 		for i := range table {
 			d := &table[i]
 			if i > 0 && table[i-1].Name >= d.Name {

@@ -102,7 +102,7 @@ func isLevel1Config(key, value string) bool {
 // DynamicConfigs returns the topic, group and broker configs that the metadata log can hold.
 func DynamicConfigs() []ConfigDef {
 	defs := append(groupConfigs(), topicConfigs...)
-	for _, d := range brokerTable() {
+	for _, d := range brokerTable {
 		if !d.Static {
 			defs = append(defs, d)
 		}

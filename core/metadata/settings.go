@@ -37,7 +37,7 @@ func (s *Settings) At(im *Image, node event.NodeID) *Settings {
 // NewSettings validates static broker configs, given by their Kafka names in any order. maxBatch is the largest
 // record batch that the store can write, in bytes, and bounds max.message.bytes.
 func NewSettings(set []event.ConfigEntry, maxBatch int64) (*Settings, error) {
-	s := &Settings{table: brokerTable(), maxBatch: maxBatch}
+	s := &Settings{table: brokerTable, maxBatch: maxBatch}
 	s.set = slices.SortedFunc(slices.Values(set), func(a, b event.ConfigEntry) int {
 		return strings.Compare(a.Key,
 			b.Key)
@@ -106,8 +106,10 @@ func (s *Settings) parse(d *ConfigDef, text string) (value, reason string) {
 // LargestBatch returns the limit on max.message.bytes, which is the size of the largest batch that a log can hold.
 func (s *Settings) LargestBatch() int64 { return cmp.Or(s.maxBatch, maxInt32) }
 
-// brokerTable returns all broker configs, sorted by name: the static ones and the dynamic topic defaults.
-func brokerTable() []ConfigDef {
+// brokerTable holds all broker configs, sorted by name: the static ones and the dynamic topic defaults.
+var brokerTable = buildBrokerTable() //pure:ok a constant table; Go has no constant structs
+
+func buildBrokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
 	for i := range table {
 		table[i].Static = table[i].Name != DeadLetterAutoCreate && table[i].Name != DeadLetterPrefix

@@ -86,7 +86,7 @@ func TestSettingsAt_Precedence(t *testing.T) {
 // Broker-only configs are static, except those for dead letters. Topic defaults are dynamic.
 func TestParseBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
-	for _, d := range brokerTable() {
+	for _, d := range brokerTable {
 		_, code, reason := ParseBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
 		own := findConfig(slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs()), d.Name) != nil &&
 			!strings.HasPrefix(d.Name, "errors.deadletterqueue.")
