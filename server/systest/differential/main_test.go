@@ -77,7 +77,7 @@ func TestDifferential(t *testing.T) {
 		if !only.MatchString(sc.name) {
 			continue
 		}
-		responses, differences := runRounds(t, sc, versions, theirs, ours)
+		responses, differences := runRounds(t, sc, versions, known, theirs, ours)
 		explained := 0
 		for _, d := range slices.Sorted(maps.Keys(differences)) {
 			if known.explains(d) {
@@ -96,48 +96,72 @@ func TestDifferential(t *testing.T) {
 }
 
 // runRounds returns the number of responses compared, and each difference with the request versions that show it.
-func runRounds(t *testing.T, sc scenario, v versions, theirs, ours *target.Cluster) (int, map[string][]int16) {
+//
+// Kafka does some work in the background, so its responses can depend on timing. After an unexplained difference, Kafka
+// runs that round once more, and the same responses of Highwater must then match the second run. Highwater runs once.
+func runRounds(
+	t *testing.T, sc scenario, v versions, known knownDifferences, theirs, ours *target.Cluster,
+) (int, map[string][]int16) {
+	run := func(c *target.Cluster, round int, suffix string) (s *session) {
+		name := strings.ReplaceAll(sc.name, " ", "-") + "-" + strconv.Itoa(round) + suffix
+		broker := map[bool]string{true: "kafka", false: "highwater"}[c.IsKafka]
+		t.Run(name+"/"+broker, func(t *testing.T) {
+			s = newSession(t, c, v, name, round)
+			defer s.save(t, process.OutputDir(t, "differential"), "."+broker)
+			sc.run(s)
+		})
+		return s
+	}
 	var wg sync.WaitGroup
 	sessions := make([][2]*session, sc.rounds)
 	for round := range sc.rounds {
 		if !testsize.AtLeast(testsize.Nightly) && round > 1 && round < sc.rounds-1 {
 			continue
 		}
-		name := strings.ReplaceAll(sc.name, " ", "-") + "-" + strconv.Itoa(round)
 		for i, c := range []*target.Cluster{theirs, ours} {
-			wg.Go(func() {
-				t.Run(name+[]string{"/kafka", "/highwater"}[i], func(t *testing.T) {
-					sessions[round][i] = newSession(t, c, v, name, round)
-					sc.run(sessions[round][i])
-				})
-			})
+			wg.Go(func() { sessions[round][i] = run(c, round, "") })
 		}
 	}
 	wg.Wait()
 	responses, differences := 0, map[string][]int16{}
-	for _, pair := range sessions {
+	for round, pair := range sessions {
 		if pair[0] == nil || pair[1] == nil {
 			continue
 		}
-		end := step{label: "the end"}
-		want, got := append(pair[0].steps, end), append(pair[1].steps, end)
-		for i := 0; want[i].label != end.label || got[i].label != end.label; i++ {
-			found, diverged := diff(want[i].label, want[i].response, got[i].response), want[i].label != got[i].label
-			if diverged {
-				found = diff("next request", want[i].label, got[i].label)
+		compared, found := compare(sc, pair[0], pair[1])
+		unexplained := slices.DeleteFunc(slices.Sorted(maps.Keys(found)), known.explains)
+		if len(unexplained) > 0 && !t.Failed() {
+			fmt.Printf("differential: Kafka repeats round %d because of %s\n", round, unexplained[0])
+			if again := run(theirs, round, "-again"); again != nil {
+				compared, found = compare(sc, again, pair[1])
 			}
-			for _, d := range found {
-				d = sc.name + ": " + d
-				differences[d] = append(differences[d], want[i].version)
-			}
-			if diverged {
-				break
-			}
-			responses++
 		}
-		dir := process.OutputDir(t, "differential")
-		pair[0].save(t, dir, ".kafka")
-		pair[1].save(t, dir, ".highwater")
+		responses += compared
+		for d, versions := range found {
+			differences[d] = append(differences[d], versions...)
+		}
+	}
+	return responses, differences
+}
+
+// compare is runRounds for the recorded responses of one round.
+func compare(sc scenario, theirs, ours *session) (responses int, differences map[string][]int16) {
+	differences = map[string][]int16{}
+	end := step{label: "the end"}
+	want, got := append(theirs.steps, end), append(ours.steps, end)
+	for i := 0; want[i].label != end.label || got[i].label != end.label; i++ {
+		found, diverged := diff(want[i].label, want[i].response, got[i].response), want[i].label != got[i].label
+		if diverged {
+			found = diff("next request", want[i].label, got[i].label)
+		}
+		for _, d := range found {
+			d = sc.name + ": " + d
+			differences[d] = append(differences[d], want[i].version)
+		}
+		if diverged {
+			break
+		}
+		responses++
 	}
 	return responses, differences
 }
