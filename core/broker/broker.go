@@ -32,6 +32,9 @@ func New(cfg Config) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("broker configuration: %w", err)
 	}
+	if cfg.OffsetsRetentionMs > 0 {
+		groups.RetentionMs = cfg.OffsetsRetentionMs
+	}
 	b := &Broker{manager: newMetadataManager(&cfg, settings), policy: acl.NewPolicy(settings)}
 	for i, s := range cfg.Shards {
 		s.Machine = event.Machine{Role: event.RoleShard, Index: uint8(i)}
@@ -114,7 +117,7 @@ func (b *Broker) Status() Status {
 
 func (c *Config) producerConfig(s *metadata.Settings) shard.ProducerConfig {
 	return shard.ProducerConfig{
-		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes,
+		AbortedLimit: c.AbortedIndex, PageBytes: c.ProducerPageBytes, MaxBytes: c.ProducerBytes,
 		Limit:      int(s.Int64(metadata.MaxProducerIDs)),
 		Expiration: event.Time(s.Int64(metadata.ProducerExpiration)) * event.Millisecond,
 		Check:      event.Time(s.Int64(metadata.ProducerCheckInterval)) * event.Millisecond,

@@ -55,6 +55,7 @@ func (s *Server) fitMemory(shards int) error {
 	}
 	s.receiveBudget.pool.Limit = s.config.QueuedBytes
 	s.requestBudget.pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	s.listingBudget.pool.Limit = s.config.Memory.Of(config.MemoryListings)
 	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
 }
@@ -79,6 +80,7 @@ func limitMemory(c *broker.Config, from *config.Config) {
 	c.Pools = from.PoolPolicy()
 	c.GroupBytes = from.Memory.Of(config.MemoryGroups) / shards
 	c.TransactionBytes = from.Memory.Of(config.MemoryTransactions) / shards
+	c.ProducerBytes = from.Memory.Of(config.MemoryProducers) / shards
 	for i := range c.Shards {
 		c.Shards[i].TailBytes = min(c.Shards[i].TailBytes, from.Memory.Of(config.MemoryTail)/shards)
 	}

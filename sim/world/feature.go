@@ -29,6 +29,8 @@ var allFeatures = []struct {
 	applies func(h *fault.Header) bool
 	create  func() feature
 }{
+	// The liveness phase comes first, because the others measure the time since the last fault.
+	{func(h *fault.Header) bool { return h.Outage != nil }, func() feature { return &outageFeature{} }},
 	// Clients can turn on compaction and the topic policies in any run.
 	{always, func() feature { return &compactionFeature{rewritten: map[event.TP]int64{}} }},
 	{always, func() feature { return &policyFeature{} }},
@@ -37,6 +39,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Groups }, newGroupFeature},
 	{func(h *fault.Header) bool { return h.Tier != nil }, func() feature { return &tierFeature{} }},
 	{func(h *fault.Header) bool { return h.ACLs }, func() feature { return &aclFeature{} }},
+	{func(h *fault.Header) bool { return h.UpgradeBy > 0 }, func() feature { return &upgradeFeature{} }},
 }
 
 func always(*fault.Header) bool { return true }

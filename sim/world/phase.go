@@ -20,14 +20,15 @@ const (
 	phaseStop
 	phaseRead
 	phaseEnd
-	phaseRejoin // clusters only, between stop and read: the restarted nodes converge
+	phaseRejoin   // clusters only, between stop and read: the restarted nodes converge
+	phaseLiveness // interrupts the heal phase; see outageFeature
 )
 
 func (p phase) String() string {
-	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin"}[p]
+	return [...]string{"chaos", "heal", "stop", "read", "end", "rejoin", "liveness"}[p]
 }
 
-// Phase returns the name of the current phase: chaos, heal, stop, rejoin, read or end.
+// Phase returns the name of the current phase: chaos, heal, liveness, stop, rejoin, read or end.
 func (w *World) Phase() string { return w.phase.String() }
 
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
@@ -48,6 +49,10 @@ func (w *World) advancePhase() {
 		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.featuresConverged() {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
+			}
+			if w.plan.Header.NoFinalRestart {
+				w.enterReadPhase()
+				break
 			}
 			w.enterPhase(phaseStop)
 			for _, n := range w.nodes {
@@ -160,7 +165,7 @@ func (w *World) startFinalClients() {
 	if w.IsExternal() {
 		return
 	}
-	if h := &w.plan.Header; h.Transactions == nil {
+	if h := &w.plan.Header; h.HasPlainTopic() {
 		w.startClient(workload.NewReader(len(w.clients), h))
 	}
 	for _, f := range w.features {
