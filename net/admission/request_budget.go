@@ -108,6 +108,15 @@ func (b *RequestBudget) Reserve(now event.Time, c Client, n int64) bool {
 	return false
 }
 
+// TryReserve reserves n bytes if they are available, and otherwise records a shortage.
+func (b *RequestBudget) TryReserve(principal string, n int64) bool {
+	taken := b.take(principal, n)
+	if !taken {
+		b.Pool.RecordShortage(principal)
+	}
+	return taken
+}
+
 // Cancel ends the wait of c. It returns false if c has been woken, and so must release what it asked for.
 func (b *RequestBudget) Cancel(c Client) bool {
 	i := slices.IndexFunc(b.queue, func(w requestWaiter) bool { return w.client == c })

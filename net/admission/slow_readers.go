@@ -33,9 +33,12 @@ type ResponseMemory struct {
 	Records      int64 // as the shards count them
 	Writing      int64 // all writes in progress, because other responses, such as Metadata, can be large too
 	WaitingReads int   // the number of reads for which a shard has no memory
+	Refused      bool  // a response without records was dropped for lack of memory, since the last reading
 }
 
-func (m ResponseMemory) exhausted() bool { return m.WaitingReads > 0 || m.Writing > m.Limit }
+func (m ResponseMemory) exhausted() bool {
+	return m.WaitingReads > 0 || m.Refused || m.Writing > m.Limit
+}
 
 // Low reports whether more than half of the memory is in use, or a read waits for it.
 func (m ResponseMemory) Low() bool { return m.exhausted() || max(m.Records, m.Writing) > m.Limit/2 }
@@ -55,6 +58,6 @@ func (s *Status) isStalled(now event.Time) bool {
 	if s.WriteProgress != 0 {
 		return now-s.WriteProgress >= stalledReaderTimeout
 	}
-	return s.UnsentRecords &&
+	return s.Unsent &&
 		slices.ContainsFunc(s.Requests, func(r Request) bool { return now-r.Since >= blockedResponseTimeout })
 }

@@ -11,8 +11,8 @@ type Status struct {
 	Broker   bool // the connection carries inter-broker requests
 	Account  Account
 	Requests []Request // those that are unanswered
-	// UnsentRecords is set if a response with records waits for an earlier one.
-	UnsentRecords bool
+	// Unsent is set if a response that holds shared memory waits for an earlier one.
+	Unsent bool
 	// WriteStart is when the current write began, and WriteProgress when the socket last accepted ProgressBytes of it.
 	// Both are 0 if there is none.
 	WriteStart, WriteProgress event.Time

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -18,10 +19,28 @@ type receiveBudget struct {
 	admission.ReceiveBudget
 }
 
-// requestBudget is the memory of requests that are being processed.
+// requestBudget is the memory of requests that are being processed, or that of listings.
 type requestBudget struct {
 	sync.Mutex
 	admission.RequestBudget
+}
+
+func (b *requestBudget) tryReserve(principal string, bytes int64) bool {
+	b.Lock()
+	defer b.Unlock()
+	return b.TryReserve(principal, bytes)
+}
+
+func (b *requestBudget) release(principal string, bytes int64) {
+	b.Lock()
+	defer b.Unlock()
+	b.Release(principal, bytes)
+}
+
+func (b *requestBudget) shortage() fair.Shortage {
+	b.Lock()
+	defer b.Unlock()
+	return b.Pool.Shortage
 }
 
 // Principal implements admission.Client. It returns "" for a broker.
@@ -126,10 +145,7 @@ func (c *connection) awaitRequestBudget(bytes int64) int64 {
 // releaseRequestBudget returns the budget that the requests in flight do not need. The caller holds mu.
 func (c *connection) releaseRequestBudget() {
 	if surplus := c.account.TakeSurplus(c.closed); surplus > 0 {
-		b := &c.server.requestBudget
-		b.Lock()
-		b.Release(c.Principal(), surplus)
-		b.Unlock()
+		c.server.requestBudget.release(c.Principal(), surplus)
 	}
 }
 
@@ -137,7 +153,8 @@ func (c *connection) status() admission.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := admission.Status{
-		Client: c, Broker: c.broker, Account: c.account, UnsentRecords: len(c.frames.Unsent()) > 0,
+		Client: c, Broker: c.broker, Account: c.account,
+		Unsent:     len(c.frames.Unsent()) > 0 || c.listings.reserved > 0,
 		WriteStart: event.Time(c.writeStart.Load()), WriteProgress: event.Time(c.writeProgress.Load()),
 	}
 	for i := range c.pending.list {
@@ -185,7 +202,7 @@ func (s *Server) closeLongWaiters() {
 
 // closeSlowReaders closes connections whose clients are not reading, if response memory is low.
 func (s *Server) closeSlowReaders() {
-	memory := admission.ResponseMemory{Limit: s.config.ResponseBytes}
+	memory := admission.ResponseMemory{Limit: s.config.ResponseBytes, Refused: s.listingRefused.Swap(false)}
 	for _, c := range s.counters.Workers {
 		stats := c.Read().Shard
 		memory.Records += stats.ResponseMemory

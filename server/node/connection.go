@@ -47,6 +47,7 @@ type connection struct {
 	pending  pendingRequests // dispatched to the core, not yet answered
 	replies  []reply         // from the loop, not yet encoded
 	account  admission.Account
+	listings listings
 	closed   bool
 	reason   string
 
@@ -86,10 +87,11 @@ type connection struct {
 
 // reply is the response to request seq. Encoding fills in cost and bufs.
 type reply struct {
-	seq  uint64
-	body event.Body
-	cost int64 // of the request
-	bufs [][]byte
+	seq     uint64
+	body    event.Body
+	cost    int64 // of the request
+	listing int64 // its part of listings.unencoded
+	bufs    [][]byte
 }
 
 func newConnection(socket net.Conn, s *Server, broker bool) *connection {
@@ -139,6 +141,7 @@ func (c *connection) close(reason metrics.CloseReason, detail string) {
 	c.pending = pendingRequests{}
 	c.server.counters.Connections.Closed(reason)
 	c.releaseRequestBudget()
+	c.reserveListings()
 	memory := c.frames.Abandon()
 	for i := range c.replies {
 		memory = append(memory, event.HeldBy(c.replies[i].body)...)

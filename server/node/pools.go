@@ -49,11 +49,9 @@ func (seen shortagePoller) poll(s *Server) {
 	s.receiveBudget.Lock()
 	receiving := s.receiveBudget.Pool.Shortage
 	s.receiveBudget.Unlock()
-	s.requestBudget.Lock()
-	processing := s.requestBudget.Pool.Shortage
-	s.requestBudget.Unlock()
 	check(polledPool{name: "bytes of requests being received"}, receiving)
-	check(polledPool{name: "bytes of requests being processed"}, processing)
+	check(polledPool{name: "bytes of requests being processed"}, s.requestBudget.shortage())
+	check(polledPool{name: "bytes of responses without records"}, s.listingBudget.shortage())
 	for worker, counters := range s.counters.Workers {
 		for pool, shortage := range counters.Read().Shortages {
 			check(polledPool{broker.Pool(pool).String(), worker}, shortage)

@@ -78,6 +78,8 @@ type Server struct {
 	apiConfig        api.Config    // of the client listeners
 	requestBudget    requestBudget // in-flight requests
 	receiveBudget    receiveBudget // partially received large requests
+	listingBudget    requestBudget
+	listingRefused   atomic.Bool // since the last search for slow readers
 	poolPolicy       fair.Policy
 	buffers          *memory.Pool
 	pressure         memoryPressure
@@ -169,6 +171,7 @@ func newServer(c config.Config, o Options) *Server {
 	}
 	s.requestBudget.Pool.Limit, s.requestBudget.Share = requestBytes, s.PrincipalShare
 	s.receiveBudget.Pool.Limit, s.receiveBudget.Share = c.QueuedBytes, s.PrincipalShare
+	s.listingBudget.Pool.Limit, s.listingBudget.Share = requestBytes, s.PrincipalShare
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},

@@ -6,18 +6,18 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 func TestCheckHistory_ReportsFirstDamagedPartition(t *testing.T) {
-	r := &world.Result{}
+	var ops []*history.Op
 	for p := range int32(100) {
-		r.History = append(r.History, &history.Op{
-			Topic: "a", Partition: p, Final: true, Code: int16(event.CodeKafkaStorageError),
+		ops = append(ops, &history.Op{
+			Kind: history.Fetch, Topic: "a", Partition: p, Final: true, Code: int16(event.CodeKafkaStorageError),
 		})
 	}
-	if got := checkHistory(&fault.Plan{}, r, partitionOutcomes{}); !strings.HasPrefix(got.text, "a/0 ") {
+	var got violation
+	newHistoryChecker(recordFirst(&got)).check(ops)
+	if !strings.HasPrefix(got.text, "a/0 ") {
 		t.Errorf("got %+v, want a violation for a/0", got)
 	}
 }

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,13 +12,40 @@ import (
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
+
+var testTP = event.TP{Topic: event.UUID{1}}
+
+// recordFirst returns a reporter that keeps the first violation that no waiver for the given scopes covers.
+func recordFirst(first *violation, waived ...waiver.Scope) reporter {
+	var set waiver.Set
+	for _, s := range waived {
+		set.Issue(waiver.Damaged, s, 0)
+	}
+	return func(f violation, scopes ...waiver.Scope) bool {
+		if set.Match(scopes...) {
+			return true
+		}
+		*first = cmp.Or(*first, f)
+		return false
+	}
+}
+
+// newHistoryChecker returns a checker for the topic t, which has one partition and the given branches after its first.
+func newHistoryChecker(report reporter, branches ...*ledger.Branch) *historyChecker {
+	return &historyChecker{
+		header: &fault.Header{Topics: []fault.Topic{{Name: "t", Partitions: 1}}}, report: report,
+		partitions: []*ledger.Partition{{TP: testTP, Name: "t", Branches: append([]*ledger.Branch{{}}, branches...)}},
+	}
+}
 
 // produceOp returns a produce of client 0's n-th value, acknowledged at offset.
 func produceOp(n uint64, invoke uint64, offset int64) *history.Op {
 	return &history.Op{
-		Kind: history.Produce, Topic: "t", TopicID: "id", Invoke: invoke, Return: invoke + 1, Outcome: history.OK,
+		Kind: history.Produce, Topic: "t", TopicID: testTP.Topic.String(), Invoke: invoke, Return: invoke + 1, Outcome: history.OK,
 		Acks:     -1,
 		Attempts: 1, Values: []history.Value{history.NewValue(0, n)}, Offset: offset, PID: -1,
 	}
@@ -25,7 +54,7 @@ func produceOp(n uint64, invoke uint64, offset int64) *history.Op {
 // finalRead returns a final fetch that sees values from offset 0 and high watermark hw.
 func finalRead(hw int64, values ...history.Value) *history.Op {
 	op := &history.Op{
-		Client: 1, Kind: history.Fetch, Topic: "t", TopicID: "id", Invoke: 100, Return: 101, Outcome: history.OK,
+		Client: 1, Kind: history.Fetch, Topic: "t", TopicID: testTP.Topic.String(), Invoke: 100, Return: 101, Outcome: history.OK,
 		HighWatermark: hw, Final: true,
 	}
 	for i, v := range values {
@@ -40,7 +69,7 @@ func topicOp(kind history.Kind, invoke uint64, outcome history.Outcome) *history
 
 func deleteRecordsOp(invoke, returned uint64, start int64) *history.Op {
 	return &history.Op{
-		Client: 2, Kind: history.DeleteRecords, Topic: "t", TopicID: "id", Invoke: invoke, Return: returned,
+		Client: 2, Kind: history.DeleteRecords, Topic: "t", TopicID: testTP.Topic.String(), Invoke: invoke, Return: returned,
 		Outcome: history.OK, Offset: start, LogStart: start,
 	}
 }
@@ -62,10 +91,11 @@ func failedRead(code event.Code) *history.Op {
 func TestCheckHistory(t *testing.T) {
 	v := func(n uint64) history.Value { return history.NewValue(0, n) }
 	ack := produceOp(0, 1, 0)
-	const detect, damaged, notLeader = fault.LabelDetect, event.CodeKafkaStorageError, event.CodeNotLeaderOrFollower
+	const damaged, notLeader = event.CodeKafkaStorageError, event.CodeNotLeaderOrFollower
 	tests := []struct {
 		name      string
-		label     string
+		damage    bool
+		recreated uint64 // event number at which the topic was created again
 		ended     string
 		want      property.Name
 		partition int32 // damaged partition; the history uses partition 0
@@ -79,60 +109,67 @@ func TestCheckHistory(t *testing.T) {
 			failedRead(damaged)}},
 		{name: "two values at one offset", want: property.StableOffsets, ops: []*history.Op{ack, finalRead(1, v(1)),
 			produceOp(1, 1, 1)}},
-		{name: "two values, topic possibly re-created", ops: []*history.Op{
+		{name: "two values, topic re-created", recreated: 55, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, topicOp(history.DeleteTopic, 50, history.OK),
 			produceOp(1, 60, 0), finalRead(0),
 		}},
-		{name: "read before the deletion, acknowledged after it", ops: []*history.Op{
+		{name: "read before the deletion, acknowledged after it", recreated: 155, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), topicOp(history.DeleteTopic, 150, history.OK),
 			finalRead(1, v(0)), produceOp(0, 160, 0),
 		}},
-		{name: "DeleteRecords response after topic deletion", ops: []*history.Op{
+		{name: "DeleteRecords response after topic deletion", recreated: 55, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, deleteRecordsOp(20, 60, 1), readWithLogStart(1, 30),
 			topicOp(history.DeleteTopic, 50, history.OK), finalRead(0),
 		}},
-		{name: "log start advances without DeleteRecords", want: property.LogStart, ops: []*history.Op{
+		{name: "log start advances without DeleteRecords", recreated: 55, want: property.LogStart, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, readWithLogStart(1, 30),
 			topicOp(history.DeleteTopic, 50, history.OK), finalRead(0),
 		}},
-		{name: "two values before the deletion", want: property.StableOffsets, ops: []*history.Op{
+		{name: "two values before the deletion", recreated: 55, want: property.StableOffsets, ops: []*history.Op{
 			topicOp(history.CreateTopic, 0, history.Unknown), ack, produceOp(1, 40, 0),
 			topicOp(history.DeleteTopic, 50, history.OK),
 		}},
-		{name: "two values, no creation pending", want: property.StableOffsets, ops: []*history.Op{
-			topicOp(history.CreateTopic, 0, history.OK), ack, topicOp(history.DeleteTopic, 50, history.OK),
+		{name: "two values, topic not re-created", want: property.StableOffsets, ops: []*history.Op{
+			topicOp(history.CreateTopic, 0, history.Unknown), ack, topicOp(history.DeleteTopic, 50, history.OK),
 			produceOp(1, 60, 0),
 		}},
-		{name: "reported damage", label: detect, ops: []*history.Op{ack, failedRead(damaged)}},
+		{name: "reported damage", damage: true, ops: []*history.Op{ack, failedRead(damaged)}},
 		{
-			name: "damage reported for the wrong partition", label: detect, partition: 1, want: property.LostRecord,
+			name: "damage reported for the wrong partition", damage: true, partition: 1, want: property.LostRecord,
 			ops: []*history.Op{ack, failedRead(damaged)},
 		},
-		{name: "loss from the damaged offset", label: detect, from: 1,
+		{name: "loss from the damaged offset", damage: true, from: 1,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(1, v(0)), failedRead(damaged)}},
-		{name: "loss before the damaged offset", label: detect, from: 2, want: property.NoGaps,
+		{name: "loss before the damaged offset", damage: true, from: 2, want: property.LostRecord,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(2, v(0)), failedRead(damaged)}},
 		{
-			name: "other error codes do not report damage", label: detect, want: property.LostRecord,
+			name: "other error codes do not report damage", damage: true, want: property.LostRecord,
 			ops: []*history.Op{ack, failedRead(notLeader)},
 		},
-		{name: "unreported loss", label: detect, want: property.NoGaps,
+		{name: "unreported loss", damage: true, want: property.NoGaps,
 			ops: []*history.Op{ack, produceOp(1, 3, 1), finalRead(2, v(0))}},
-		{name: "halt with a reason", label: detect, ended: "lost: the journal is gone", ops: []*history.Op{ack}},
-		{name: "halt does not excuse foreign bytes", label: detect, ended: "lost: the journal is gone",
+		{name: "halt with a reason", damage: true, ended: "lost: the journal is gone", ops: []*history.Op{ack}},
+		{name: "halt does not excuse foreign bytes", damage: true, ended: "lost: the journal is gone",
 			want: property.CommittedReads,
 			ops:  []*history.Op{finalRead(1, history.Foreign)}},
-		{name: "damage does not excuse a changed value", label: detect, want: property.StableOffsets,
+		{name: "damage does not excuse a changed value", damage: true, want: property.StableOffsets,
 			ops: []*history.Op{ack, produceOp(1, 1, 1), finalRead(1, v(1)), failedRead(damaged)}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			p := &fault.Plan{Header: fault.Header{Label: tt.label, Topics: []fault.Topic{{Name: "t", Partitions: 1}}}}
-			r := &world.Result{History: tt.ops, HaltReason: tt.ended}
-			if tt.label == detect {
-				r.Damage = world.LogDamage("id", tt.partition, tt.from)
+			var f violation
+			var waived []waiver.Scope
+			if tt.damage {
+				tp := event.TP{Topic: testTP.Topic, Partition: tt.partition}
+				waived = append(waived, waiver.Of(waiver.Damage).In(tp).Offsets(tt.from, waiver.Unbounded))
 			}
-			f := checkHistory(p, r, partitionOutcomes{})
+			c := newHistoryChecker(recordFirst(&f, waived...))
+			c.halted = tt.ended != ""
+			if tt.recreated > 0 {
+				c.header.Topics[0].ToDelete = true
+				c.partitions = append(c.partitions, &ledger.Partition{Name: "t", CreatedAt: tt.recreated})
+			}
+			c.check(tt.ops)
 			if f.invariant != tt.want {
 				t.Fatalf("want violation %q, got %v", tt.want, f)
 			}
@@ -144,17 +181,40 @@ func TestCheckLinearizable(t *testing.T) {
 	ops := []*history.Op{
 		produceOp(0, 1, 0), produceOp(1, 3, 1), finalRead(2, history.NewValue(0, 0), history.NewValue(0, 1)),
 	}
-	r := &world.Result{History: ops}
-	if f := checkLinearizable(r, partitionOutcomes{}); f != (violation{}) || r.Text != "" {
-		t.Fatal(f, r.Text)
+	var f violation
+	c := newHistoryChecker(recordFirst(&f))
+	c.checkLinearizable(ops, false)
+	if f != (violation{}) || c.note != "" {
+		t.Fatal(f, c.note)
 	}
 	ops[0].Invoke, ops[0].Return = 5, 6 // invoked after the second produce returned
-	if f := checkLinearizable(r, partitionOutcomes{}); f.invariant != property.Linearizability {
+	c.checkLinearizable(ops, false)
+	if f.invariant != property.Linearizability {
 		t.Fatal(f)
 	}
-	r.History = append(ops, failedRead(event.CodeKafkaStorageError))
-	if f := checkLinearizable(r, partitionOutcomes{}); f != (violation{}) {
-		t.Fatal("want the damaged log to be skipped, got", f)
+}
+
+// An unclean election at event 20 replaces the records from offset 1, and all replicas have followed by event 30.
+func TestCheckHistory_ContinuesAfterUncleanElection(t *testing.T) {
+	v := func(n uint64) history.Value { return history.NewValue(0, n) }
+	kept, lost := produceOp(0, 1, 0), produceOp(1, 3, 1)
+	for name, tt := range map[string]struct {
+		ops  []*history.Op
+		want property.Name
+	}{
+		"replaced record":       {[]*history.Op{kept, lost, produceOp(2, 40, 1), finalRead(2, v(0), v(2))}, ""},
+		"deposed leader":        {[]*history.Op{kept, produceOp(1, 25, 1), finalRead(1, v(0))}, ""},
+		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.CommittedReads},
+		"loss on the branch":    {[]*history.Op{kept, produceOp(2, 40, 1), finalRead(1, v(0))}, property.CommittedReads},
+		"conflict before it": {
+			[]*history.Op{kept, lost, produceOp(2, 5, 1), finalRead(1, v(0))}, property.StableOffsets,
+		},
+	} {
+		var f violation
+		newHistoryChecker(recordFirst(&f), &ledger.Branch{Offset: 1, Opened: 20, Settled: 30}).check(tt.ops)
+		if f.invariant != tt.want {
+			t.Errorf("%s: got %+v, want %q", name, f, tt.want)
+		}
 	}
 }
 
@@ -165,7 +225,7 @@ func TestCheckWindows_ReportsTimeouts(t *testing.T) {
 	}
 }
 
-// Excuses must not make damage runs vacuous: at least a third of them must leave data to check.
+// Waivers must not make damage runs vacuous: at least a third of them must leave data to check.
 func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates at least 30 runs")
 	damaged, vacuous := 0, 0
@@ -174,11 +234,15 @@ func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := Run(p, world.Options{}, Options{}); r.Damage != nil {
-			damaged++
-			if !hasCheckableData(p, r) {
-				vacuous++
-			}
+		r := Run(p, world.Options{}, Options{})
+		if !slices.ContainsFunc(p.Faults, func(f fault.Fault) bool {
+			return f.DestroysData() && !slices.Contains(r.Stale, f.ID)
+		}) {
+			continue
+		}
+		damaged++
+		if !slices.ContainsFunc(r.History, func(op *history.Op) bool { return op.Final && len(op.Records) > 0 }) {
+			vacuous++
 		}
 	}
 	if vacuous > damaged*2/3 {

@@ -239,7 +239,7 @@ func (k *Canary) createTopic(next func()) {
 	const unlimited = "9223372036854775807"
 	for _, config := range [][2]string{ // admins may have changed the defaults, and clocks may be wrong
 		{coremetadata.MinInsyncReplicas, strconv.Itoa(min(2, brokers))},
-		{"max.message.bytes", "65536"},
+		{"max.message.bytes", "8192"},
 		{"segment.bytes", "65536"},
 		{"message.timestamp.before.max.ms", unlimited},
 		{"message.timestamp.after.max.ms", unlimited},
@@ -252,6 +252,8 @@ func (k *Canary) createTopic(next func()) {
 		code := r.Topics[0].ErrorCode
 		if event.Code(code) == event.CodeTopicAlreadyExists {
 			code = 0
+		} else if event.Code(code) == event.CodeInvalidConfig {
+			k.c.fail("the valid configs of topic " + CanaryTopic + " were rejected as invalid")
 		}
 		return ifSucceeded(code, next)
 	})

@@ -69,9 +69,7 @@ func (f *budgetFeature) pending(w *World) string {
 }
 
 func (f *budgetFeature) addCanary(w *World, op workload.CanaryOp) {
-	k := &workload.Canary{
-		Op: op, Partitions: []int32{0}, Bytes: min(6000, w.plan.Header.Store.MaxFrame/4), Timeout: 2 * abuseBound,
-	}
+	k := &workload.Canary{Op: op, Partitions: []int32{0}, Bytes: 6000, Timeout: 2 * abuseBound}
 	f.canaries = append(f.canaries, canary{k, len(w.clients), workload.CanaryTopic, 0})
 	w.startClient(workload.NewCanary(len(w.clients), &w.plan.Header, k))
 }

@@ -264,7 +264,7 @@ func (g *gate) onClosed() {
 
 func (g *gate) status() admission.Status {
 	s := admission.Status{
-		Client: g, Account: g.account, UnsentRecords: len(g.link.server.Unsent()) > 0,
+		Client: g, Account: g.account, Unsent: len(g.link.server.Unsent()) > 0,
 		WriteStart: g.writeStart, WriteProgress: g.writeStart, // no write of a run reaches admission.ProgressBytes
 	}
 	for _, r := range g.requests {
