@@ -264,6 +264,8 @@ const (
 	StaleBrokerKeepsClients // a broker with stale metadata responds to lookups forever
 	HungDiskKeepsIdle       // a shard whose disk hangs keeps leading the partitions that get no writes
 	SlowUploadKept          // the connection that waits for receive memory is closed, not the slow one that holds it
+	SlowReaderKept          // a client that does not read keeps the response memory that others wait for
+	LongPollKept            // a long poll keeps the request budget that others wait for
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

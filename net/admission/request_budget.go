@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -167,6 +168,9 @@ func (b *RequestBudget) Starved(now event.Time) bool {
 // waits, and a JoinGroup may wait for one that cannot be admitted. If some principals hold much in this way, only their
 // clients are closed.
 func (b *RequestBudget) LongWaiters(now event.Time, all []Status) (holders []Client) {
+	if mutant.Enabled(mutant.LongPollKept) {
+		return nil
+	}
 	total, byPrincipal := int64(0), map[string]int64{}
 	for i := range all {
 		if bytes := all[i].heldSince(now - longWait); bytes > 0 {

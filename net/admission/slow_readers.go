@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 const (
@@ -46,6 +47,9 @@ func (m ResponseMemory) Low() bool { return m.exhausted() || max(m.Records, m.Wr
 // Evicts reports whether to close a connection while the memory is Low, because its client is not reading. It is less
 // patient while the fetches of other clients wait.
 func (m ResponseMemory) Evicts(now event.Time, s *Status) bool {
+	if mutant.Enabled(mutant.SlowReaderKept) {
+		return false
+	}
 	if s.WriteStart != 0 && now-s.WriteStart >= slowReaderTimeout {
 		return true
 	}

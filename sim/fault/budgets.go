@@ -33,7 +33,7 @@ func DrawBudgets(h *Header) {
 	}
 	h.Budgets = &Budgets{
 		Free: 1 << 10, Receive: Pick[int64](s, 4, 4, 8, 32) << 10, Requests: Pick[int64](s, 8, 16, 64) << 10,
-		Responses: Pick[int64](s, 16, 64, 256) << 10,
+		Responses: Pick[int64](s, 4, 16, 256) << 10,
 		Abuse:     Pick(s, AbuseSlowUpload, Pick(s, abuses...), Pick(s, abuses...)), Abusers: s.Between(1, 3),
 	}
 }

@@ -129,7 +129,7 @@ func (k *Canary) pump(c *Client, m Moment) {
 		k.start()
 	}
 	broker, known := k.brokers[k.pending.to]
-	if k.pending.to == anyBroker {
+	if k.pending.to == anyBroker || len(c.conns) == 1 {
 		broker, known = c.defaultBroker, true
 	}
 	switch {

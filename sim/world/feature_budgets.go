@@ -98,7 +98,7 @@ func (f *budgetFeature) afterEvent(w *World) {
 				w.plan.Header.Budgets.Abuse, k.Problem)
 		}
 	}
-	if slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 2 }) {
+	if slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 }) {
 		return
 	}
 	f.stage = abuseOver
