@@ -168,8 +168,6 @@ var policy = []row{
 			"server/diskloop io_uring/* linearizability/* sim/*",
 		"golang.org/x/sys",
 		"the conformance suite is the only user of both real and simulated disks"},
-	{"sim/timeline", "core/* linearizability/* sim/*", "github.com/twmb/franz-go/pkg/kerr",
-		"a timeline observes a run and prints Kafka's error names"},
 	{"sim/*", "core/* net/* server/api server/mirror/protocol linearizability/* sim/*",
 		"github.com/twmb/franz-go/pkg/kmsg pgregory.net/rapid",
 		"the simulator runs the core and the protocol layer, without real files or sockets"},

@@ -1,6 +1,12 @@
-// Package timeline explains a simulated run: what each broker did with a partition, in order, beside the faults and
-// the client requests.
+// Package timeline explains a simulated run: what the brokers did with the partitions, groups and transactions that
+// the verdict names, in order, beside the faults and the client requests.
 //
-// A Recorder observes a run through world.Hooks and does not affect it. Its Timeline renders as short text or as one
-// self-contained HTML page. Both show the partition that the verdict names, or else the metadata log.
+//	world.Hooks --> Recorder --all entries--> focus (from the verdict) --> Timeline --> text or HTML
+//
+// A Recorder observes a run and does not affect it. It records replicas (record.go), requests (requests.go), markers
+// and the records of coordinators (appends.go), their loads and responses (coordinators.go), compaction (compaction.go)
+// and tiered storage (tier.go). focus.go selects the entries that concern the verdict, and priority.go orders them so
+// that a short timeline keeps those near the events and offsets that the verdict names.
+//
+// The package checks nothing. Start reading at Recorder.Timeline.
 package timeline

@@ -73,17 +73,18 @@ func (t *Timeline) WriteHTML(w io.Writer) error {
 		if i%(len(entries)/axisTicks+1) == 0 {
 			page.Ticks = append(page.Ticks, m)
 		}
-		if m.State != nil {
+		if m.State != nil && m.Partition == t.Partition {
 			highest = max(highest, m.State.End, m.State.HighWatermark)
 		}
 	}
 	for broker := range t.Brokers {
-		page.Lanes = append(page.Lanes, drawLane(broker, page.Rows, highest))
+		page.Lanes = append(page.Lanes, t.drawLane(broker, page.Rows, highest))
 	}
 	return template.Must(template.New("page").Parse(pageSource)).Execute(w, page)
 }
 
-func drawLane(broker int, rows []mark, highest int64) lane {
+// drawLane draws the main partition. The table has the others too.
+func (t *Timeline) drawLane(broker int, rows []mark, highest int64) lane {
 	l := lane{Top: laneHeight * float64(broker)}
 	step := func(path *string, x float64, offset int64) {
 		y := plotBottom - plotHeight*float64(max(0, offset))/float64(highest)
@@ -95,6 +96,9 @@ func drawLane(broker int, rows []mark, highest int64) lane {
 	for _, m := range rows {
 		switch {
 		case m.Broker != broker:
+		case m.Kind == KindRecord, m.Kind == KindStorage, m.Kind == KindAudit:
+			l.Marks = append(l.Marks, m)
+		case m.Partition != "" && m.Partition != t.Partition && m.Kind != KindClient:
 		case m.State != nil:
 			l.startBand(m.X, m.State.Role, describeRole(m.Partition, m.State))
 			step(&l.End, m.X, m.State.End)

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,6 +27,9 @@ const (
 	KindChange   Kind = "change"   // a new role, epoch or ISR, a truncation, or damage
 	KindProgress Kind = "progress" // offsets advanced
 	KindClient   Kind = "client"   // a client request or its response
+	KindRecord   Kind = "record"   // a marker, a coordinator's record, keyed records, or a share group's progress
+	KindStorage  Kind = "storage"  // compaction, an upload, or a deletion of objects
+	KindAudit    Kind = "audit"    // a denied request or an administrative change
 )
 
 // allBrokers is the Broker of an entry about the whole cluster.
@@ -37,10 +41,18 @@ type Entry struct {
 	Event     uint64     `json:"event"`               // as in traces and histories
 	Broker    int        `json:"broker"`              // -1 for the whole cluster
 	Partition string     `json:"partition,omitempty"` // "" if it concerns all partitions
+	Key       string     `json:"key,omitempty"`       // the group or transactional ID that it concerns
 	Kind      Kind       `json:"kind"`
 	Text      string     `json:"text"`
 	State     *State     `json:"state,omitempty"`    // of the replica afterwards
 	Involved  bool       `json:"involved,omitempty"` // the verdict names this operation
+	Priority  int        `json:"priority"`           // a timeline of n entries has those with a priority below n
+
+	about   []string      // the partitions of topics that the entry of a group or transaction concerns
+	writer  string        // the transactional ID that commits an offset
+	offsets []span        // of Partition
+	records []keyedRecord // that were appended or removed
+	final   bool          // it happened during or after the final shutdown
 }
 
 // State is the state of one replica, as its broker sees it.
@@ -74,21 +86,37 @@ type Recorder struct {
 	entries []Entry
 	nodes   map[int]*nodeState
 	phase   string
-	image   *metadata.Image // the newest that any broker has applied
+	final   bool                         // the final shutdown has begun
+	image   *metadata.Image              // the newest that any broker has applied
+	node    int                          // whose step is running
+	topics  map[string]string            // names by ID, including deleted topics; never iterated
+	tiers   map[event.TP]event.TierState // never iterated
+
+	coordinators coordinatorState
+	compaction   compactionState
 }
 
 // nodeState is what was last recorded of one process.
 type nodeState struct {
 	replicas map[string]*State
-	active   bool // it leads the metadata quorum
+	active   bool             // it leads the metadata quorum
+	loads    map[string]*load // in progress, by partition
+	calls    map[call]Entry   // awaiting their responses
 }
 
 // Hooks returns the hooks that attach r to a run.
 func (r *Recorder) Hooks() world.Hooks {
 	r.nodes, r.phase = map[int]*nodeState{}, "chaos"
+	r.topics, r.tiers = map[string]string{}, map[event.TP]event.TierState{}
+	r.coordinators = coordinatorState{
+		homes: map[string]string{}, transactionalIDs: map[int64]string{}, heartbeats: map[string]string{},
+	}
+	r.compaction = newCompactionState()
 	return world.Hooks{
+		Observer:  observer{r: r},
+		OnObject:  r.onObject,
 		OnBoot:    r.onBoot,
-		OnStepped: func(_ *world.World, node int) { r.sample(node) },
+		OnStepped: r.onStepped,
 		OnEvent:   r.onEvent,
 		OnReply:   r.onReply,
 		OnFault:   func(_ *world.World, node int, f *fault.Fault) { r.add(node, "", KindFault, "%s", f.Describe()) },
@@ -101,16 +129,48 @@ func (r *Recorder) Hooks() world.Hooks {
 	}
 }
 
+// observer passes the inside of steps to a Recorder.
+type observer struct {
+	world.NopObserver
+	r *Recorder
+}
+
+// Appending implements event.Observer.
+func (o observer) Appending(tp event.TP, batch []byte) { o.r.onAppend(tp, batch) }
+
+// Stepped implements event.Observer.
+func (o observer) Stepped(ev *event.Event, effects []event.Effect) {
+	if topic := coordinatorTopics[ev.To.Role]; topic != "" {
+		o.r.onCoordinatorStep(topic, ev, effects)
+	}
+}
+
+func (r *Recorder) onStepped(w *world.World, node int) {
+	for _, a := range w.Audits() {
+		switch {
+		case a.Client == nil:
+			r.add(node, "", KindCluster, "%s: %s", a.Request, a.Detail)
+		case a.Denied:
+			r.add(node, "", KindAudit, "denies %s to %s: %s", a.Request, a.Client.Principal, a.Detail)
+		default:
+			r.add(node, "", KindAudit, "allows %s to %s: %s", a.Request, a.Client.Principal, a.Detail)
+		}
+	}
+	r.sample(node)
+}
+
+// add appends an entry. The result is valid until the next call.
 func (r *Recorder) add(node int, partition string, kind Kind, format string, args ...any) *Entry {
 	r.entries = append(r.entries, Entry{
 		Time: r.w.Now(), Event: r.w.Event(), Broker: node, Partition: partition, Kind: kind,
-		Text: strings.TrimSpace(fmt.Sprintf(format, args...)),
+		Text: strings.TrimSpace(fmt.Sprintf(format, args...)), final: r.final,
 	})
 	return &r.entries[len(r.entries)-1]
 }
 
 func (r *Recorder) onBoot(w *world.World, node int) {
-	r.w, r.nodes[node] = w, &nodeState{replicas: map[string]*State{}}
+	r.w = w
+	r.nodes[node] = &nodeState{replicas: map[string]*State{}, loads: map[string]*load{}, calls: map[call]Entry{}}
 	if n := w.Process(node).Incarnation; n > 1 {
 		r.add(node, "", KindUp, "restarts (incarnation %d)", n)
 	}
@@ -126,6 +186,7 @@ var phaseTexts = map[string]string{
 func (r *Recorder) sample(node int) {
 	if phase := r.w.Phase(); phase != r.phase && phaseTexts[phase] != "" {
 		r.phase = phase
+		r.final = r.final || phase == "stop" || phase == "read"
 		r.add(allBrokers, "", KindCluster, "%s", phaseTexts[phase])
 	}
 	if r.w.Broker(node) == nil {
@@ -152,8 +213,10 @@ func (r *Recorder) sample(node int) {
 		name := partitionName(a.Name, v.TP.Partition)
 		hosted[name] = true
 		r.observe(node, name, s)
+		r.sampleCompaction(node, name, &v)
+		r.sampleTier(node, name, v.TP, v.Tier)
 	}
-	for name := range r.nodes[node].replicas { // in any order, since a timeline shows one partition
+	for _, name := range slices.Sorted(maps.Keys(r.nodes[node].replicas)) {
 		if !hosted[name] {
 			delete(r.nodes[node].replicas, name)
 			r.add(node, name, KindDown, "removes its replica")
@@ -192,6 +255,9 @@ func (r *Recorder) sampleImage(im *metadata.Image) {
 		return
 	}
 	r.image = im
+	for t := range im.Topics() {
+		r.topics[t.ID.String()] = t.Name
+	}
 	if old == nil {
 		return
 	}
@@ -235,7 +301,11 @@ func (r *Recorder) observe(node int, partition string, s State) {
 	}
 	s.ISR, s.ELR = slices.Clone(s.ISR), slices.Clone(s.ELR)
 	r.nodes[node].replicas[partition] = &s
-	r.add(node, partition, kind, "%s", text).State = &s
+	e := r.add(node, partition, kind, "%s", text)
+	e.State = &s
+	if old != nil {
+		e.offsets = []span{{s.End, old.End}, {old.Start, s.Start}} // what the replica has removed
+	}
 }
 
 func describeChange(partition string, old, s *State) string {

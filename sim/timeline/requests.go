@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -15,6 +13,7 @@ import (
 
 // onEvent records the arrival of Produce requests. Other requests appear with their responses.
 func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
+	r.node = node
 	req, ok := ev.Body.(*event.Produce)
 	if !ok || ev.Kind != event.KindRequest {
 		return
@@ -27,7 +26,21 @@ func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
 }
 
 func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request, reply event.Body) {
+	if key, ok := coordinatorKey(request); ok {
+		r.onCoordinatorReply(node, key, request, reply)
+		return
+	}
 	switch resp := reply.(type) {
+	case *event.GroupBatchReply:
+		if req, ok := request.(*event.GroupBatch); ok {
+			for i := range min(len(req.Items), len(resp.Items)) {
+				r.onCoordinatorReply(node, req.Items[i].CoordinatorKey(), req.Items[i], resp.Items[i])
+			}
+		}
+	case *event.ShareFetchReply:
+		if req, ok := request.(*event.ShareFetch); ok {
+			r.onShareReply(node, req, resp)
+		}
 	case *event.ProduceReply:
 		if req, ok := request.(*event.Produce); ok {
 			r.onProduceReply(node, req, resp)
@@ -40,8 +53,21 @@ func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request,
 	case event.Response:
 		var first firstError
 		resp.CountCodes(&first)
-		r.add(node, "", KindClient, "responds to %s: %s", reflect.TypeOf(request).Elem().Name(), codeName(first.code))
+		r.add(node, "", KindClient, "responds to %s: %s", typeName(request), codeName(first.code))
 	}
+}
+
+func typeName(body event.Body) string { return reflect.TypeOf(body).Elem().Name() }
+
+// coordinatorKey returns the group or transactional ID to whose coordinator a request goes.
+func coordinatorKey(request event.Body) (key string, ok bool) {
+	switch req := request.(type) {
+	case event.KeyedRequest:
+		return req.CoordinatorKey(), true
+	case *event.InitProducerID:
+		return req.TransactionalID, req.Transactional
+	}
+	return "", false
 }
 
 func (r *Recorder) onProduceReply(node int, req *event.Produce, resp *event.ProduceReply) {
@@ -51,7 +77,9 @@ func (r *Recorder) onProduceReply(node int, req *event.Produce, resp *event.Prod
 		if result.Code != event.CodeNone {
 			r.add(node, name, KindClient, "responds to Produce: %s", codeName(result.Code))
 		} else if req.Acks != 0 {
-			r.add(node, name, KindClient, "acknowledges offset %d to %s", result.BaseOffset, describeProduce(req, p))
+			e := r.add(node, name, KindClient, "acknowledges offset %d to %s",
+				result.BaseOffset, describeProduce(req, p))
+			e.offsets = []span{{result.BaseOffset, result.BaseOffset + int64(record.Batch(p.Batch).Count())}}
 		}
 	}
 }
@@ -75,21 +103,23 @@ func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchRep
 	}
 	for i := range min(len(asked), len(resp.Partitions)) {
 		p, result := &asked[i], &resp.Partitions[i]
-		outcome := fmt.Sprintf("%d bytes, high watermark %d", result.Bytes(), result.HighWatermark)
-		if result.Code != event.CodeNone {
-			outcome = codeName(result.Code)
+		text := fmt.Sprintf("%d bytes, high watermark %d", result.Bytes(), result.HighWatermark)
+		if req.ReadCommitted {
+			text += fmt.Sprintf(", last stable %d", result.LastStable)
 		}
-		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s",
-			p.Offset, outcome)
+		for _, aborted := range result.Aborted[:min(len(result.Aborted), listedRecords)] {
+			text += fmt.Sprintf(", producer %d aborted from %d", aborted.ProducerID, aborted.First)
+		}
+		if result.Code != event.CodeNone {
+			text = codeName(result.Code)
+		}
+		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s", p.Offset, text)
 	}
 }
 
 // partition returns the name of a partition that a request identifies by topic name or ID.
 func (r *Recorder) partition(topic string, id event.UUID, partition int32) string {
-	if r.image != nil && r.image.Topic(id) != nil {
-		topic = r.image.Topic(id).Name
-	}
-	return partitionName(cmp.Or(topic, id.String()), partition)
+	return partitionName(cmp.Or(r.topics[id.String()], topic, id.String()), partition)
 }
 
 // firstError is an event.CodeCounter that keeps the first error.
@@ -101,7 +131,7 @@ func codeName(code event.Code) string {
 	if code == event.CodeNone {
 		return "ok"
 	}
-	return kerr.TypedErrorForCode(int16(code)).Message
+	return code.String()
 }
 
 // describeOp says what the client learned from op.
@@ -110,11 +140,15 @@ func describeOp(op *history.Op) string {
 	switch {
 	case op.Outcome == history.Unknown:
 		return text + "outcome unknown"
+	case op.Outcome == history.Fail && op.Kind == history.Transaction:
+		return text + "aborted"
 	case op.Outcome == history.Fail:
 		return text + codeName(event.Code(op.Code))
+	case op.Kind == history.Transaction:
+		return text + "committed"
 	case op.Kind == history.Produce && len(op.Values) > 0:
 		return text + fmt.Sprintf("value %v is at offset %d", op.Values[0], op.Offset)
-	case op.Kind == history.Fetch:
+	case op.Kind == history.Fetch, op.Kind == history.ReadCommitted:
 		return text + fmt.Sprintf("%d records from %d, high watermark %d", len(op.Records), op.Offset, op.HighWatermark)
 	}
 	return text + fmt.Sprintf("offset %d", op.Offset)

@@ -3,7 +3,6 @@ package timeline
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -14,7 +13,8 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// Timeline is the history of one partition in a finished run.
+// Timeline is the history of one partition in a finished run, with that of related partitions, groups and
+// transactions.
 type Timeline struct {
 	Profile    string   `json:"profile"`
 	Brokers    int      `json:"brokers"`
@@ -24,6 +24,8 @@ type Timeline struct {
 	Checker    *Checker `json:"checker,omitempty"` // nil if the run passed
 	Verdict    string   `json:"verdict,omitempty"`
 	Partition  string   `json:"partition"`
+	Related    []string `json:"related_partitions,omitempty"`
+	Keys       []string `json:"keys,omitempty"` // groups and transactional IDs
 	Entries    []Entry  `json:"entries"`
 }
 
@@ -58,58 +60,41 @@ func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, 
 		r.sample(node) // a failed assertion ends a step before OnStepped
 	}
 	t := Empty(r.w.Plan(), result)
-	t.Partition = partition
 	known := r.partitions()
-	if partition == "" {
-		t.Partition = subject(t.Verdict, known)
-	} else if !slices.Contains(known, partition) {
+	if partition != "" && !slices.Contains(known, partition) {
 		return nil, fmt.Errorf("the run has no partition %q: use one of %s", partition, strings.Join(known, ", "))
 	}
+	f := r.newFocus(result, known, partition)
+	t.Partition, t.Related, t.Keys = f.partitions[0], slices.Concat(f.partitions[1:], f.related), f.keys
 	for _, e := range r.entries {
-		if e.Partition == "" || e.Partition == t.Partition {
-			t.Entries = append(t.Entries, e)
+		if !f.shows(&e) {
+			continue
 		}
+		if len(e.records) > 0 {
+			e.Text += ": " + f.listRecords(e.records)
+		}
+		t.Entries = append(t.Entries, e)
 	}
-	for _, op := range result.History {
-		if strings.Contains(t.Verdict, op.String()) {
-			t.insertInvolved(op)
-		}
+	for _, op := range f.ops {
+		t.insertInvolved(op)
 	}
 	t.Entries = condense(t.Entries)
+	f.prioritize(t.Entries)
 	return t, nil
 }
 
-// partitions returns the names of all partitions, the most recently changed first.
+// partitions returns the names of all partitions that had a replica, the most recently active first.
 func (r *Recorder) partitions() (names []string) {
+	hosted := map[string]bool{}
+	for _, e := range r.entries {
+		hosted[e.Partition] = hosted[e.Partition] || e.State != nil
+	}
 	for _, e := range slices.Backward(r.entries) {
-		if e.State != nil && !slices.Contains(names, e.Partition) {
-			names = append(names, e.Partition)
+		if hosted[e.Partition] {
+			names = appendNew(names, e.Partition)
 		}
 	}
 	return names
-}
-
-var (
-	partitionPattern  = regexp.MustCompile(`[\w.-]+[-/]\d+`)
-	spelledOutPattern = regexp.MustCompile(`partition (\d+) of topic "?([\w.-]+)`)
-	quorumPattern     = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
-)
-
-// subject returns the partition that a verdict names. Failing that, it returns the metadata log for a verdict about
-// the quorum, and otherwise the partition that changed last.
-func subject(verdict string, known []string) string {
-	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
-	for _, name := range partitionPattern.FindAllString(verdict, -1) {
-		name = strings.Replace(name, "/", "-", 1)
-		if slices.Contains(known, name) {
-			return name
-		}
-	}
-	last := slices.IndexFunc(known, func(name string) bool { return name != MetadataLog })
-	if last < 0 || quorumPattern.MatchString(verdict) {
-		return MetadataLog
-	}
-	return known[last]
 }
 
 // insertInvolved adds an operation that the verdict names. Histories have no times, so it gets its predecessor's.
@@ -122,7 +107,7 @@ func (t *Timeline) insertInvolved(op *history.Op) {
 	}
 	at := sort.Search(len(t.Entries), func(i int) bool { return t.Entries[i].Event > e.Event })
 	if at > 0 {
-		e.Time = t.Entries[at-1].Time
+		e.Time, e.final = t.Entries[at-1].Time, t.Entries[at-1].final
 	}
 	t.Entries = slices.Insert(t.Entries, at, e)
 }
@@ -130,67 +115,43 @@ func (t *Timeline) insertInvolved(op *history.Op) {
 // detailed is the number of final entries that are never merged, because their exact order may be the bug.
 const detailed = 8
 
-// condense merges each broker's progress entries between two other entries, and drops immediate repetitions.
+// condense merges each replica's progress entries between two other entries, and drops immediate repetitions.
 func condense(entries []Entry) (out []Entry) {
-	run := 0                   // start in out of the current run of progress entries
-	before := map[int]*State{} // each broker's state before that run
+	run := 0 // start in out of the current run of progress entries
+	type replica struct {
+		broker    int
+		partition string
+	}
+	before := map[replica]*State{} // each replica's state before that run
 	for i, e := range entries {
 		if e.Kind != KindProgress || i >= len(entries)-detailed {
 			if n := len(out) - 1; n < 0 || e.Kind != KindClient || out[n].Broker != e.Broker || out[n].Text != e.Text {
 				out = append(out, e)
 			}
 			for _, done := range out[run:] {
-				before[done.Broker] = cmp.Or(done.State, before[done.Broker])
+				at := replica{done.Broker, done.Partition}
+				before[at] = cmp.Or(done.State, before[at])
 			}
 			run = len(out)
 			continue
 		}
-		if at := slices.IndexFunc(out[run:], func(old Entry) bool { return old.Broker == e.Broker }); at >= 0 {
+		sameReplica := func(old Entry) bool { return old.Broker == e.Broker && old.Partition == e.Partition }
+		if at := slices.IndexFunc(out[run:], sameReplica); at >= 0 {
+			e.offsets = slices.Concat(e.offsets, out[run+at].offsets)
 			out = slices.Delete(out, run+at, run+at+1)
-			e.Text = describeProgress(before[e.Broker], e.State)
+			e.Text = describeProgress(before[replica{e.Broker, e.Partition}], e.State)
 		}
 		out = append(out, e)
 	}
 	return out
 }
 
-// importance ranks entries for brief.
-func (e *Entry) importance() int {
-	switch {
-	case e.Involved, e.Kind == KindFault:
-		return 4
-	case e.Kind == KindChange && (e.State == nil || !strings.HasPrefix(e.Text, "follows")):
-		return 3
-	case e.Kind == KindClient && e.Partition == "":
-		return 0
-	case e.Kind == KindClient, e.Kind == KindProgress:
-		return 1
+// Label returns the text of e, after the name of its partition unless that is the main one or the text has a key.
+func (t *Timeline) Label(e *Entry) string {
+	if e.Partition == "" || e.Partition == t.Partition || e.Kind == KindClient && e.Key != "" {
+		return e.Text
 	}
-	return 2
-}
-
-// brief returns at most limit entries: the last ones, those that led up to an involved operation, and the most
-// important of the rest.
-func (t *Timeline) brief(limit int) []Entry {
-	n := len(t.Entries)
-	order, rank := make([]int, n), make([]int, n)
-	context := limit / 3
-	for i := n - 1; i >= 0; i-- {
-		if t.Entries[i].Involved {
-			context = max(context, detailed)
-		}
-		order[n-1-i], rank[i] = i, t.Entries[i].importance()
-		context--
-		if context >= 0 {
-			rank[i] = 5
-		}
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return rank[b] - rank[a] })
-	var kept []Entry
-	for _, i := range slices.Sorted(slices.Values(order[:min(n, limit)])) {
-		kept = append(kept, t.Entries[i])
-	}
-	return kept
+	return e.Partition + ": " + e.Text
 }
 
 // Seconds formats the time of e.
@@ -198,8 +159,12 @@ func (e *Entry) Seconds() string { return fmt.Sprintf("%.4f", float64(e.Time)/1e
 
 // Heading identifies the run and the partition in one line.
 func (t *Timeline) Heading() string {
-	text := fmt.Sprintf("partition %s; profile=%s brokers=%d operations=%d faults=%d",
-		t.Partition, t.Profile, t.Brokers, t.Operations, t.Faults)
+	subject := "partition " + t.Partition
+	if others := slices.Concat(t.Related, t.Keys); len(others) > 0 {
+		subject += ", with " + strings.Join(others, ", ")
+	}
+	text := fmt.Sprintf("%s; profile=%s brokers=%d operations=%d faults=%d",
+		subject, t.Profile, t.Brokers, t.Operations, t.Faults)
 	if len(t.NotFired) > 0 {
 		text += fmt.Sprintf("; faults %v did not fire", t.NotFired)
 	}
@@ -213,7 +178,7 @@ func (t *Timeline) Text(limit int) string {
 	fmt.Fprintf(&b, "%s\n\n  seconds  event\n", t.Heading())
 	entries := t.brief(limit)
 	for _, e := range entries {
-		mark, actor, text := ' ', "cluster ", e.Text
+		mark, actor, text := ' ', "cluster ", t.Label(&e)
 		if e.Kind == KindFault {
 			mark = '!'
 		} else if e.Involved {

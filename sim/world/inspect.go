@@ -23,3 +23,6 @@ func (w *World) RecordsIntact(node int) bool {
 	n := w.nodes[node]
 	return !n.damaged && len(n.corruptions) == 0 && n.restore == nil && n.swapped == nil
 }
+
+// Audits returns the audit entries of the step that has just ended. It is for Hooks.OnStepped.
+func (w *World) Audits() []event.Audit { return w.buf.Audits() }

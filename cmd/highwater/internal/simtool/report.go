@@ -25,8 +25,9 @@ func newSimReport() *cobra.Command {
 		Use:   "report PLAN|BUNDLE",
 		Short: "Explain a run with a timeline",
 		Long: `Run a plan and print what happened to one partition on each broker: roles, leader epochs, ISR, log end
-and high watermark, with the faults (!) and the operations that the verdict names (>). The exit code
-is 0 if the report was written, whatever the verdict.`,
+and high watermark, with the faults (!) and the operations that the verdict names (>). For a
+verdict about a group or a transaction, it adds their requests, records, markers and coordinators.
+The exit code is 0 if the report was written, whatever the verdict.`,
 		Example: `  highwater sim report sim-failures/mixed-7
   highwater sim run --seed 7 --plan 7.plan; highwater sim report 7.plan --partition alpha-0 --html 7.html`,
 		Args: cli.ExactArgs(1),

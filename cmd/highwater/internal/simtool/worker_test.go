@@ -73,7 +73,7 @@ func TestSweep_FatalBugIsOneFailedSeed(t *testing.T) {
 			for name, want := range map[string]string{
 				"j":                           `type="` + string(c.checker),
 				f.Bundle + "/" + stacksFile:   "triggerBug",
-				f.Bundle + "/" + timelineText: "FAIL " + string(c.checker),
+				f.Bundle + "/" + timelineText: "receives Produce",
 				f.Bundle + "/" + manifestFile: `"runs": 2`,
 			} {
 				if text := readText(t, name); !strings.Contains(text, want) || strings.Contains(text, "shrink_error") {

@@ -1,0 +1,211 @@
+package timeline
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/wire"
+)
+
+// onAppend records what a leader appends, unless the replica's offsets say it all: markers, the batches of
+// transactions, the keys of compacted topics and the state of coordinators.
+func (r *Recorder) onAppend(tp event.TP, b record.Batch) {
+	held, ok := r.w.Broker(r.node).Replica(tp)
+	if !ok || held.Replica.Role() != replica.Leader {
+		return
+	}
+	a := held.Replica.Assignment()
+	name := partitionName(a.Name, tp.Partition)
+	producer := r.producer(event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()})
+	offsets := span{b.BaseOffset(), b.NextOffset()}
+	var e *Entry
+	switch m, isMarker := b.Marker(); {
+	case isMarker:
+		e = r.add(r.node, name, KindRecord, "appends at %s the %s marker of %s, from coordinator epoch %d",
+			offsets, outcome(m.Commit), producer, m.CoordinatorEpoch)
+	case isInternal(name):
+		r.onStateAppend(name, b, producer)
+		return
+	case b.Transactional():
+		e = r.add(r.node, name, KindRecord, "appends %s in a transaction of %s", offsets, producer)
+	case a.Limits.Compacted:
+		e = r.add(r.node, name, KindRecord, "appends %s", offsets)
+	default:
+		return
+	}
+	e.offsets = []span{offsets}
+	if a.Limits.Compacted && !isInternal(name) {
+		e.records = r.keyedRecords(b)
+		r.compaction.remember(tp, e.records)
+	}
+}
+
+func outcome(commit bool) string {
+	if commit {
+		return "commit"
+	}
+	return "abort"
+}
+
+// producer describes p, with its transactional ID if it has one.
+func (r *Recorder) producer(p event.Producer) string {
+	text := fmt.Sprintf("producer %d/%d", p.ID, p.Epoch)
+	if id := r.coordinators.transactionalIDs[p.ID]; id != "" {
+		text += " (" + id + ")"
+	}
+	return text
+}
+
+// isInternal reports whether a partition holds the state of coordinators.
+func isInternal(partition string) bool {
+	return strings.HasPrefix(partition, metadata.OffsetsTopic) || isTransactionLog(partition)
+}
+
+func isTransactionLog(partition string) bool {
+	return strings.HasPrefix(partition, metadata.TransactionsTopic)
+}
+
+// onStateAppend adds an entry for each record that a coordinator writes.
+func (r *Recorder) onStateAppend(partition string, b record.Batch, producer string) {
+	// An invalid batch is for the checkers to report.
+	_ = b.WalkStored(b.Records(), func(rec *record.Record) error {
+		key, s := wire.NewReader(rec.Key), stateRecord{value: wire.NewReader(rec.Value), deleted: rec.Value == nil}
+		kind := key.Int16()
+		s.id, s.key = readString(key), key
+		var text string
+		var about []string
+		if strings.HasPrefix(partition, metadata.OffsetsTopic) {
+			text, about = r.describeGroupRecord(kind, s)
+		} else {
+			text, about = r.describeTransactionRecord(s)
+		}
+		if text == "" {
+			return nil
+		}
+		if b.Transactional() {
+			text += ", in a transaction of " + producer
+		}
+		e := r.add(r.node, partition, KindRecord, "writes at %d: %s", b.BaseOffset()+int64(rec.Index), text)
+		e.Key, e.about, e.writer = s.id, about, r.coordinators.transactionalIDs[b.ProducerID()]
+		return nil
+	})
+}
+
+// stateRecord is a record of an internal topic. key is positioned after id, the group or transactional ID. Only the
+// first fields of a value are read, which have the same layout in all versions that a coordinator writes.
+type stateRecord struct {
+	id         string
+	key, value *wire.Reader
+	deleted    bool
+}
+
+func readString(r *wire.Reader) string { return string(r.Raw(max(0, int(r.Int16())))) }
+
+// The types of the records of __consumer_offsets that a timeline shows; see package group.
+const (
+	keyOffset       = 1
+	keyClassicGroup = 2
+	keyGroupEpoch   = 3
+	keyMember       = 5
+	keyAssignment   = 8
+	keyShareState   = 20_000
+)
+
+// describeGroupRecord returns the text for a record, or "", and the data partitions that it concerns.
+func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) (text string, about []string) {
+	v := s.value
+	v.Int16() // the version
+	var subject string
+	switch kind {
+	case keyOffset:
+		about = []string{partitionName(readString(s.key), s.key.Int32())}
+		subject, text = "the offset of "+about[0], fmt.Sprint(v.Int64())
+	case keyClassicGroup:
+		readString(v) // the protocol type
+		generation := v.Int32()
+		readString(v) // the protocol
+		readString(v) // the leader
+		v.Int64()     // the time of the last change
+		subject, text = "the classic state", fmt.Sprintf("generation %d with %d members", generation, v.Int32())
+	case keyGroupEpoch:
+		subject, text = "the epoch", fmt.Sprint(v.Int32())
+	case keyMember:
+		subject = "member " + shortID(readString(s.key))
+		instance, _ := v.CompactNullableBytes()
+		if len(instance) == 0 && !s.deleted {
+			return "", nil
+		}
+		text = "instance " + string(instance)
+	case keyAssignment:
+		if s.deleted {
+			return "", nil // it accompanies the deletion of the member
+		}
+		subject, text = "member "+shortID(readString(s.key)), fmt.Sprintf("in epoch %d", v.Int32())
+		v.Raw(5) // the previous epoch and the state
+		text += fmt.Sprintf(", owns %v", r.readPartitions(v))
+		if revoking := r.readPartitions(v); len(revoking) > 0 {
+			text += fmt.Sprintf(", must revoke %v", revoking)
+		}
+	case keyShareState:
+		about = []string{r.partition("", s.key.UUID(), s.key.Int32())}
+		subject = "the share state of " + about[0]
+		text = describeShareState(&event.ShareState{
+			LeaderEpoch: v.Int32(), Token: v.Int64(), Version: v.Int64(), Start: v.Int64(), Finished: v.Int64(),
+			DeadLetters: v.Int64(),
+		})
+	default:
+		return "", nil
+	}
+	if s.deleted {
+		text = "deleted"
+	}
+	return fmt.Sprintf("group %s: %s is %s", s.id, subject, text), about
+}
+
+func (r *Recorder) readPartitions(v *wire.Reader) (names []string) {
+	for range v.CompactArray(18) {
+		topic := v.UUID()
+		for range v.CompactArray(4) {
+			names = append(names, r.partition("", topic, v.Int32()))
+		}
+		v.SkipTags()
+	}
+	return names
+}
+
+func (r *Recorder) describeTransactionRecord(s stateRecord) (text string, about []string) {
+	if s.deleted {
+		return s.id + " is deleted", nil
+	}
+	v := s.value
+	v.Int16() // the version
+	p := event.Producer{ID: v.Int64(), Epoch: v.Int16()}
+	v.Int32() // the timeout
+	state := min(max(event.TxnState(v.Int8()), event.TxnEmpty), event.TxnPrepareEpochFence)
+	topics, _ := v.CompactNullableArray(3)
+	for range topics {
+		name := v.CompactString()
+		for range v.CompactArray(4) {
+			about = append(about, partitionName(name, v.Int32()))
+		}
+		v.SkipTags()
+	}
+	r.coordinators.transactionalIDs[p.ID] = s.id
+	text = fmt.Sprintf("%s is %s", r.producer(p), state)
+	if len(about) > 0 {
+		text += fmt.Sprintf(" in %v", about)
+	}
+	return text, about
+}
+
+// shortID abbreviates a member ID, which ends in a random UUID.
+func shortID(id string) string {
+	if len(id) <= 12 {
+		return id
+	}
+	return "*" + id[len(id)-6:]
+}

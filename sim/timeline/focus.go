@@ -1,0 +1,244 @@
+package timeline
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// span is the offsets or event numbers from its first value up to, but not including, its second.
+type span struct{ from, to int64 }
+
+// String formats s with an inclusive end, as in "7" and "7-9".
+func (s span) String() string {
+	if s.to == s.from+1 {
+		return fmt.Sprint(s.from)
+	}
+	return fmt.Sprintf("%d-%d", s.from, s.to-1)
+}
+
+func (s span) has(n int64) bool { return s.from <= n && n < s.to }
+
+// focus is what a verdict is about. Checkers report only text, so it is found by patterns. A pattern that does not
+// match makes the timeline less selective, and never wrong.
+type focus struct {
+	verdict    string
+	partitions []string // to show in full; the first is the main one
+	related    []string // other partitions that hold the state of keys
+	keys       []string // groups and transactional IDs
+	data       []string // the partitions of topics among those that the verdict names
+	offsets    []int64
+	events     []span
+	ops        []*history.Op
+	audits     bool // the verdict is about authorization
+}
+
+var (
+	partitionPattern  = regexp.MustCompile(`[\w.-]+[-/]\d+`)
+	spelledOutPattern = regexp.MustCompile(`partition (\d+) of topic "?([\w.-]+)`)
+	numberPattern     = regexp.MustCompile(`(?i)partition[ :](\d+)`)
+	offsetPattern     = regexp.MustCompile(`(?i)(?:offsets? \[?|offset:|tombstone at |record, |consumed \[)(\d+)`)
+	eventPattern      = regexp.MustCompile(`(?:events? |Invoke:|Assigned:)(\d+)(?:(?:-| Return:)(\d+))?`)
+	wordPattern       = regexp.MustCompile(`[\w.-]*\w`)
+
+	quorumPattern      = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
+	groupPattern       = regexp.MustCompile(`group|member|input offset|deliver|[Aa]cquire|dead.letter`)
+	transactionPattern = regexp.MustCompile(`transaction|marker|read_committed`)
+	auditPattern       = regexp.MustCompile(`ACL|denied|authoriz`)
+)
+
+// newFocus interprets a verdict. known lists the partitions of the run, the most recently active first. partition is
+// the user's choice, or "".
+func (r *Recorder) newFocus(result *world.Result, known []string, partition string) *focus {
+	f := &focus{}
+	if result.Verdict != world.VerdictOK {
+		f.verdict = result.Text
+	}
+	subject := f.verdict + " " + result.Checker.Describe().Statement
+	f.audits = auditPattern.MatchString(subject)
+	for _, m := range offsetPattern.FindAllStringSubmatch(f.verdict, -1) {
+		f.offsets = append(f.offsets, parseNumber(m[1]))
+	}
+	for _, m := range eventPattern.FindAllStringSubmatch(f.verdict, -1) {
+		if from := parseNumber(m[1]); from > 0 {
+			f.events = append(f.events, span{from, max(from, parseNumber(m[2])) + 1})
+		}
+	}
+	for _, op := range result.History {
+		if namesOp(f.verdict, op) {
+			f.ops = append(f.ops, op)
+			f.events = append(f.events, span{int64(op.Invoke), int64(max(op.Invoke, op.Return)) + 1})
+		}
+	}
+	if partition != "" {
+		f.partitions = []string{partition}
+	} else {
+		f.partitions = namedPartitions(f.verdict, known)
+	}
+	f.data = slices.DeleteFunc(slices.Clone(f.partitions), isInternal)
+	f.findKeys(r, groupPattern.MatchString(subject), transactionPattern.MatchString(subject))
+	if len(f.partitions) == 0 {
+		f.partitions = []string{f.guessPartition(known)}
+	}
+	f.related = slices.DeleteFunc(f.related, func(name string) bool { return slices.Contains(f.partitions, name) })
+	return f
+}
+
+func parseNumber(digits string) int64 {
+	n, _ := strconv.ParseInt(digits, 10, 64) // 0 for an optional group that did not match
+	return n
+}
+
+func namesOp(verdict string, op *history.Op) bool {
+	if op.Kind == history.Transaction {
+		name := fmt.Sprintf("transaction %d of client %d", op.N, op.Client)
+		if strings.Contains(verdict, name) && regexp.MustCompile(name+`\b`).MatchString(verdict) {
+			return true
+		}
+	}
+	return strings.Contains(verdict, op.String())
+}
+
+func namedPartitions(verdict string, known []string) (names []string) {
+	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
+	for _, name := range partitionPattern.FindAllString(verdict, -1) {
+		if name = strings.Replace(name, "/", "-", 1); slices.Contains(known, name) {
+			names = appendNew(names, name)
+		}
+	}
+	return names
+}
+
+func appendNew(list []string, name string) []string {
+	if name == "" || slices.Contains(list, name) {
+		return list
+	}
+	return append(list, name)
+}
+
+// findKeys selects the groups and transactional IDs that the verdict names. If it is about groups or transactions but
+// names none, it selects those that use its partitions.
+func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
+	for _, word := range wordPattern.FindAllString(f.verdict, -1) {
+		if r.coordinators.homes[word] != "" && (groups || transactions) {
+			f.keys = appendNew(f.keys, word)
+		}
+	}
+	named := len(f.keys) > 0
+	number := numberPattern.FindStringSubmatch(f.verdict)
+	byNumber := len(f.data) == 0 && number != nil
+	for i := range r.entries {
+		e := &r.entries[i]
+		wanted := groups
+		if isTransactionLog(r.coordinators.homes[e.Key]) {
+			wanted = transactions
+		}
+		if e.Key == "" || !wanted || named && !slices.Contains(f.keys, e.Key) {
+			continue
+		}
+		for _, name := range e.about {
+			// A verdict about a group may give a partition's number without its topic.
+			if byNumber && strings.HasSuffix(name, "-"+number[1]) {
+				f.data = appendNew(f.data, name)
+			}
+			if !slices.Contains(f.data, name) {
+				continue
+			}
+			f.keys = appendNew(f.keys, e.Key)
+			if e.Partition == name { // the leader of the partition holds the state of a share group
+				f.partitions = appendNew(f.partitions, name)
+			}
+		}
+	}
+	if transactions && !named {
+		f.addWriters(r)
+	}
+	for _, key := range f.keys {
+		f.related = appendNew(f.related, r.coordinators.homes[key])
+	}
+}
+
+// addWriters selects the transactional IDs that commit offsets for the selected groups.
+func (f *focus) addWriters(r *Recorder) {
+	for i := range r.entries {
+		if e := &r.entries[i]; e.writer != "" && slices.Contains(f.keys, e.Key) && f.concerns(e) {
+			f.keys = appendNew(f.keys, e.writer)
+		}
+	}
+}
+
+// guessPartition returns the partition to show for a verdict that names none: that of a group or transaction, the
+// metadata log for a verdict about the quorum, and otherwise the one that was active last.
+func (f *focus) guessPartition(known []string) string {
+	last := slices.IndexFunc(known, func(name string) bool { return name != MetadataLog })
+	switch {
+	case len(f.related) > 0:
+		return f.related[0]
+	case last < 0 || f.audits || quorumPattern.MatchString(f.verdict):
+		return MetadataLog
+	}
+	return known[last]
+}
+
+// concerns reports whether e is about no partition in particular, or about one that the verdict names.
+func (f *focus) concerns(e *Entry) bool {
+	return len(e.about) == 0 || len(f.data) == 0 || isTransactionLog(e.Partition) && e.Kind == KindRecord ||
+		slices.ContainsFunc(e.about, func(name string) bool { return slices.Contains(f.data, name) })
+}
+
+// shows reports whether e belongs in the timeline.
+func (f *focus) shows(e *Entry) bool {
+	switch {
+	case e.Key != "" && len(f.keys) > 0:
+		return slices.Contains(f.keys, e.Key) && f.concerns(e)
+	case slices.Contains(f.related, e.Partition):
+		return e.Kind != KindProgress
+	}
+	return e.Partition == "" && e.Key == "" || slices.Contains(f.partitions, e.Partition)
+}
+
+// namesRecord reports whether the verdict names the offset or the key of k.
+func (f *focus) namesRecord(k keyedRecord) bool {
+	return slices.Contains(f.offsets, k.offset) || strings.Contains(f.verdict, "key "+k.label)
+}
+
+// touches reports whether e is about an offset or a record key that the verdict names.
+func (f *focus) touches(e *Entry) bool {
+	if isInternal(e.Partition) && e.Key == "" && len(f.data) > 0 {
+		return false // its offsets are those of another log
+	}
+	return slices.ContainsFunc(e.records, f.namesRecord) || slices.ContainsFunc(e.offsets, func(s span) bool {
+		return slices.ContainsFunc(f.offsets, s.has)
+	})
+}
+
+// listedRecords is the number of records that the text of an entry lists.
+const listedRecords = 5
+
+// listRecords formats some records of a compacted topic, preferring those that the verdict names.
+func (f *focus) listRecords(records []keyedRecord) string {
+	var shown []keyedRecord
+	for _, matches := range []func(keyedRecord) bool{
+		func(k keyedRecord) bool { return slices.Contains(f.offsets, k.offset) },
+		f.namesRecord,
+		func(keyedRecord) bool { return !slices.ContainsFunc(records, f.namesRecord) },
+	} {
+		for _, k := range records {
+			if len(shown) < listedRecords && matches(k) && !slices.Contains(shown, k) {
+				shown = append(shown, k)
+			}
+		}
+	}
+	slices.SortFunc(shown, func(a, b keyedRecord) int { return cmp.Compare(a.offset, b.offset) })
+	text := strings.Trim(fmt.Sprint(shown), "[]")
+	if len(shown) < len(records) {
+		text += " ..."
+	}
+	return text
+}
