@@ -17,7 +17,7 @@ is_nightly = $(filter nightly,$(TEST_SIZE))
 GOTEST     = $(GO) test -vet=off $(if $(is_nightly),-timeout 2h)
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test system nightly race lint sim mutants regress-refresh determinism fuzz bench dist clean
+.PHONY: help build run test system nightly race lint sim mutants mutation-score regress-refresh determinism fuzz bench dist clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -45,7 +45,11 @@ NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:
 nightly: export TEST_SIZE = nightly
 nightly: ## run every test, sweep and comparison at full size; takes hours
 	$(MAKE) test race
-	for sweep in $(NIGHTLY_SWEEPS); do $(MAKE) sim PROFILE=$${sweep%:*} SEEDS=1-$${sweep#*:} || exit; done
+	for sweep in $(NIGHTLY_SWEEPS); do \
+		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=1-$${sweep#*:} RESULTS=out/nightly/$${sweep%:*}.json || exit; done
+	$(MAKE) mutation-score
+	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
+		--results out/nightly/report.json
 	$(MAKE) determinism SEEDS=1-200
 	$(MAKE) mutants fuzz PLANS=
 	$(MAKE) system
@@ -66,7 +70,7 @@ lint: ## check formatting and run golangci-lint (includes go vet)
 	golangci-lint run --build-tags mutants $$(grep -rl --include='*.go' '^//go:build mutants' . | xargs -n 1 dirname | sort -u)
 
 sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profile)
-	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE))
+	$(BIN) sim sweep --strict --seeds $(SEEDS) $(if $(PROFILE),--profile $(PROFILE)) $(if $(RESULTS),--results $(RESULTS))
 
 # The mutants tag also enables the expensive invariant checks, so the ordinary tests run once more here.
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
@@ -75,6 +79,10 @@ mutants: ## check that every mutant is killed and every correct variant passes (
 	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest ./sim/mirroring) \
 		./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
+
+# Each commit gets its own sample, so that the checkers cannot become fitted to one.
+mutation-score: ## sweep a sample of generated mutants, into out/mutation.json (ARGS='-files ^core/txn/ -sample 20')
+	$(GO) run ./cmd/mutate -key "$$(git rev-parse --short HEAD)" -for 3h $(ARGS)
 
 regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)
 	TEST_SIZE=ci $(GO) test -count=1 -timeout 1h -tags mutants -run '/$(ONLY)' ./sim/regress -refresh

@@ -10,4 +10,7 @@
 // The budget is a number of seeds, taken in order, so the result is the same on every machine.
 //
 // Mutants can be enabled only in builds with the "mutants" tag. The caller supplies the switch as Config.Enable.
+//
+// Hand-written mutants arrive together with the checkers that kill them. For an independent measure, Edits generates
+// mutants from the source, and cmd/mutate builds and sweeps a sample of them to give a Score.
 package mutation

@@ -37,7 +37,7 @@ var otherOperator = map[token.Token]token.Token{
 	token.LAND: token.LOR, token.LOR: token.LAND,
 }
 
-// Edits returns the mutants of a Go source file, in the order of the source. Each changes an operator, removes the
+// Edits returns the mutants of a Go source file, in a fixed order. Each changes an operator, removes the
 // effect of one operand of && or ||, or drops a statement. Code that only checks or observes the broker is left alone:
 // assertions, probes and the blocks of hand-written mutants.
 //

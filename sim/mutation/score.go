@@ -27,6 +27,7 @@ type Trial struct {
 type Score struct {
 	Commit     string  `json:"commit"`     // of the unmodified build, as in the results of a sweep
 	Command    string  `json:"command"`    // repeats the measurement
+	Seeds      string  `json:"seeds"`      // that each mutant had to pass
 	Candidates int     `json:"candidates"` // edits from which the sample was drawn
 	Trials     []Trial `json:"trials"`     // in the order of the sample
 }
