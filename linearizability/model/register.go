@@ -1,7 +1,10 @@
 package model
 
 import (
+	"fmt"
 	"math"
+	"slices"
+	"sort"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -48,4 +51,29 @@ func RegisterLinearizable(ops []RegisterOp) bool {
 			}
 		},
 	}, calls)
+}
+
+// ExplainRegister describes the first read of ops that is not linearizable, and the last write that had returned when
+// it began. It calls the values offsets.
+func ExplainRegister(ops []RegisterOp) string {
+	reads := slices.DeleteFunc(slices.Clone(ops), func(op RegisterOp) bool { return op.Write })
+	writes := slices.DeleteFunc(slices.Clone(ops), func(op RegisterOp) bool { return !op.Write })
+	sort.SliceStable(reads, func(i, j int) bool { return reads[i].Return < reads[j].Return })
+	first := sort.Search(len(reads), func(i int) bool {
+		return !RegisterLinearizable(slices.Concat(writes, reads[:i+1]))
+	})
+	if first == len(reads) {
+		return "every read can be explained"
+	}
+	read, last := reads[first], RegisterOp{}
+	for _, w := range writes {
+		if last.Return < w.Return && w.Return < read.Invoke {
+			last = w
+		}
+	}
+	text := fmt.Sprintf("a read returned offset %d (events %d-%d)", read.Value, read.Invoke, read.Return)
+	if last.Write {
+		text += fmt.Sprintf(" after a write of offset %d (events %d-%d)", last.Value, last.Invoke, last.Return)
+	}
+	return text + ", which no order of the writes and earlier reads explains"
 }

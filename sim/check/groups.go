@@ -216,8 +216,8 @@ func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {
 		register = append(register, r)
 	}
 	if !model.RegisterLinearizable(register) {
-		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %v",
-			ops[0].Group, ops[0].Partition, register)
+		return violated(property.CommittedOffsets, "offsets of group %s, partition %d are not linearizable: %s",
+			ops[0].Group, ops[0].Partition, model.ExplainRegister(register))
 	}
 	return violation{}
 }

@@ -23,21 +23,35 @@ func (r *Recorder) onAppend(tp event.TP, b record.Batch) {
 	producer := r.producer(event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()})
 	offsets := span{b.BaseOffset(), b.NextOffset()}
 	var e *Entry
+	txn, open := openTransaction{name, b.ProducerID()}, r.coordinators.open
 	switch m, isMarker := b.Marker(); {
 	case isMarker:
 		e = r.add(r.node, name, KindRecord, "appends at %s the %s marker of %s, from coordinator epoch %d",
 			offsets, outcome(m.Commit), producer, m.CoordinatorEpoch)
+		for _, written := range open[txn] { // the marker decides about them
+			e.Key, e.about = written.Key, append(e.about, written.about...)
+			e.offsets = append(e.offsets, written.offsets...)
+		}
+		delete(open, txn)
+		if isInternal(name) {
+			return
+		}
 	case isInternal(name):
+		from := len(r.entries)
 		r.onStateAppend(name, b, producer)
+		if b.Transactional() {
+			open[txn] = append(open[txn], r.entries[from:]...)
+		}
 		return
 	case b.Transactional():
 		e = r.add(r.node, name, KindRecord, "appends %s in a transaction of %s", offsets, producer)
+		open[txn] = append(open[txn], Entry{offsets: []span{offsets}})
 	case a.Limits.Compacted:
 		e = r.add(r.node, name, KindRecord, "appends %s", offsets)
 	default:
 		return
 	}
-	e.offsets = []span{offsets}
+	e.offsets = append(e.offsets, offsets)
 	if a.Limits.Compacted && !isInternal(name) {
 		e.records = r.keyedRecords(b)
 		r.compaction.remember(tp, e.records)
@@ -76,21 +90,21 @@ func (r *Recorder) onStateAppend(partition string, b record.Batch, producer stri
 		key, s := wire.NewReader(rec.Key), stateRecord{value: wire.NewReader(rec.Value), deleted: rec.Value == nil}
 		kind := key.Int16()
 		s.id, s.key = readString(key), key
-		var text string
-		var about []string
-		if strings.HasPrefix(partition, metadata.OffsetsTopic) {
-			text, about = r.describeGroupRecord(kind, s)
+		var d Entry
+		if isTransactionLog(partition) {
+			d = r.describeTransactionRecord(s)
 		} else {
-			text, about = r.describeTransactionRecord(s)
+			d = r.describeGroupRecord(kind, s)
 		}
-		if text == "" {
+		if d.Text == "" || key.Err() != nil {
 			return nil
 		}
 		if b.Transactional() {
-			text += ", in a transaction of " + producer
+			d.Text += ", in a transaction of " + producer
+			d.writer = transactionPrefix + r.coordinators.transactionalIDs[b.ProducerID()]
 		}
-		e := r.add(r.node, partition, KindRecord, "writes at %d: %s", b.BaseOffset()+int64(rec.Index), text)
-		e.Key, e.about, e.writer = s.id, about, r.coordinators.transactionalIDs[b.ProducerID()]
+		e := r.add(r.node, partition, KindRecord, "writes at %d: %s", b.BaseOffset()+int64(rec.Index), d.Text)
+		e.Key, e.about, e.offsets, e.writer = d.Key, d.about, d.offsets, d.writer
 		return nil
 	})
 }
@@ -115,15 +129,20 @@ const (
 	keyShareState   = 20_000
 )
 
-// describeGroupRecord returns the text for a record, or "", and the data partitions that it concerns.
-func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) (text string, about []string) {
+// describeGroupRecord returns the text of a record and what it concerns. The text is "" if it is not shown.
+func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) Entry {
 	v := s.value
 	v.Int16() // the version
-	var subject string
+	var subject, text string
+	e := Entry{Key: groupPrefix + s.id}
 	switch kind {
 	case keyOffset:
-		about = []string{partitionName(readString(s.key), s.key.Int32())}
-		subject, text = "the offset of "+about[0], fmt.Sprint(v.Int64())
+		e.about = []string{partitionName(readString(s.key), s.key.Int32())}
+		offset := v.Int64()
+		subject, text = "the offset of "+e.about[0], fmt.Sprint(offset)
+		if !s.deleted {
+			e.offsets = []span{{offset, offset + 1}}
+		}
 	case keyClassicGroup:
 		readString(v) // the protocol type
 		generation := v.Int32()
@@ -137,12 +156,12 @@ func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) (text string, 
 		subject = "member " + shortID(readString(s.key))
 		instance, _ := v.CompactNullableBytes()
 		if len(instance) == 0 && !s.deleted {
-			return "", nil
+			return e
 		}
 		text = "instance " + string(instance)
 	case keyAssignment:
 		if s.deleted {
-			return "", nil // it accompanies the deletion of the member
+			return e // it accompanies the deletion of the member
 		}
 		subject, text = "member "+shortID(readString(s.key)), fmt.Sprintf("in epoch %d", v.Int32())
 		v.Raw(5) // the previous epoch and the state
@@ -151,19 +170,20 @@ func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) (text string, 
 			text += fmt.Sprintf(", must revoke %v", revoking)
 		}
 	case keyShareState:
-		about = []string{r.partition("", s.key.UUID(), s.key.Int32())}
-		subject = "the share state of " + about[0]
+		e.about = []string{r.partition("", s.key.UUID(), s.key.Int32())}
+		subject = "the share state of " + e.about[0]
 		text = describeShareState(&event.ShareState{
 			LeaderEpoch: v.Int32(), Token: v.Int64(), Version: v.Int64(), Start: v.Int64(), Finished: v.Int64(),
 			DeadLetters: v.Int64(),
 		})
 	default:
-		return "", nil
+		return e
 	}
 	if s.deleted {
 		text = "deleted"
 	}
-	return fmt.Sprintf("group %s: %s is %s", s.id, subject, text), about
+	e.Text = fmt.Sprintf("%s: %s is %s", e.Key, subject, text)
+	return e
 }
 
 func (r *Recorder) readPartitions(v *wire.Reader) (names []string) {
@@ -177,9 +197,11 @@ func (r *Recorder) readPartitions(v *wire.Reader) (names []string) {
 	return names
 }
 
-func (r *Recorder) describeTransactionRecord(s stateRecord) (text string, about []string) {
+func (r *Recorder) describeTransactionRecord(s stateRecord) Entry {
+	e := Entry{Key: transactionPrefix + s.id}
 	if s.deleted {
-		return s.id + " is deleted", nil
+		e.Text = e.Key + " is deleted"
+		return e
 	}
 	v := s.value
 	v.Int16() // the version
@@ -190,16 +212,16 @@ func (r *Recorder) describeTransactionRecord(s stateRecord) (text string, about 
 	for range topics {
 		name := v.CompactString()
 		for range v.CompactArray(4) {
-			about = append(about, partitionName(name, v.Int32()))
+			e.about = append(e.about, partitionName(name, v.Int32()))
 		}
 		v.SkipTags()
 	}
 	r.coordinators.transactionalIDs[p.ID] = s.id
-	text = fmt.Sprintf("%s is %s", r.producer(p), state)
-	if len(about) > 0 {
-		text += fmt.Sprintf(" in %v", about)
+	e.Text = fmt.Sprintf("%s is %s", r.producer(p), state)
+	if len(e.about) > 0 {
+		e.Text += fmt.Sprintf(" in %v", e.about)
 	}
-	return text, about
+	return e
 }
 
 // shortID abbreviates a member ID, which ends in a random UUID.

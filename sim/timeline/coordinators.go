@@ -13,9 +13,16 @@ import (
 
 // coordinatorState is what a Recorder knows about groups and transactions. Its maps are never iterated.
 type coordinatorState struct {
-	homes            map[string]string // the partition that holds each group and transactional ID
-	transactionalIDs map[int64]string  // by producer ID
-	heartbeats       map[string]string // the text of the last one, by group and member
+	homes            map[string]string           // the partition that holds each group and transactional ID
+	transactionalIDs map[int64]string            // by producer ID
+	heartbeats       map[string]string           // the text of the last one, by group and member
+	open             map[openTransaction][]Entry // what each has written
+}
+
+// openTransaction identifies the transaction of a producer in one partition.
+type openTransaction struct {
+	partition string
+	producer  int64
 }
 
 // load is a coordinator's replay of one partition.
@@ -89,10 +96,9 @@ func (r *Recorder) onLoadProgress(c call, end *event.ListOffsetsPartitionReply, 
 }
 
 func (r *Recorder) onCoordinatorCall(partition string, c call, request event.Rejectable) {
-	e := Entry{Partition: partition}
-	if key, _ := coordinatorKey(request); key != "" {
-		e.Key = key
-		r.coordinators.homes[key] = partition
+	e := Entry{Partition: partition, Key: coordinatorKey(request)}
+	if e.Key != "" {
+		r.coordinators.homes[e.Key] = partition
 	}
 	switch req := request.(type) {
 	case *event.VerifyTxn:
@@ -100,9 +106,9 @@ func (r *Recorder) onCoordinatorCall(partition string, c call, request event.Rej
 		e.Text = fmt.Sprintf("the verification of %s in %s", r.producer(req.Producer), e.about[0])
 	case *event.ShareOp:
 		e.about = []string{r.partition("", req.TP.Topic, req.TP.Partition)}
-		e.Text = fmt.Sprintf("the load of %s in group %s", e.about[0], e.Key)
+		e.Text = fmt.Sprintf("the load of %s in %s", e.about[0], e.Key)
 		if req.Kind != event.ShareLoad {
-			e.Text = fmt.Sprintf("the save of %s in group %s (%s)", e.about[0], e.Key, describeShareState(&req.State))
+			e.Text = fmt.Sprintf("the save of %s in %s (%s)", e.about[0], e.Key, describeShareState(&req.State))
 		}
 	default:
 		return // a client's request appears with its response
@@ -131,7 +137,7 @@ func (r *Recorder) onCoordinatorResult(c call, reply event.Body) {
 }
 
 func describeShareState(s *event.ShareState) string {
-	text := fmt.Sprintf("version %d.%d, start %d, %d more finished", s.Token, s.Version, s.Start, s.Finished)
+	text := fmt.Sprintf("version %04x.%d, start %d, %d more finished", uint16(s.Token), s.Version, s.Start, s.Finished)
 	if s.DeadLetters > 0 {
 		text += fmt.Sprintf(", %d dead letters due", s.DeadLetters)
 	}
@@ -142,7 +148,8 @@ func describeShareState(s *event.ShareState) string {
 func (r *Recorder) onCoordinatorReply(node int, key string, request, reply event.Body) {
 	asked, member, about := r.describeRequest(request)
 	result, returned := r.describeResult(reply)
-	text := fmt.Sprintf("responds to %s: %s", strings.TrimSpace(typeName(request)+" "+key+" "+asked), result)
+	name := strings.TrimPrefix(strings.TrimPrefix(key, groupPrefix), transactionPrefix)
+	text := fmt.Sprintf("responds to %s: %s", strings.TrimSpace(typeName(request)+" "+name+" "+asked), result)
 	switch request.(type) {
 	case *event.Heartbeat, *event.ConsumerHeartbeat, *event.ShareHeartbeat:
 		if r.coordinators.heartbeats[key+member] == text {
@@ -152,6 +159,13 @@ func (r *Recorder) onCoordinatorReply(node int, key string, request, reply event
 	}
 	e := r.add(node, r.coordinators.homes[key], KindClient, "%s", text)
 	e.Key, e.about = key, append(about, returned...)
+	if fetched, ok := reply.(*event.OffsetFetchReply); ok {
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				e.offsets = append(e.offsets, span{p.Offset, p.Offset + 1})
+			}
+		}
+	}
 }
 
 // describeRequest returns the arguments of a request to a coordinator, its member ID, and the partitions that it names.
@@ -300,7 +314,7 @@ func (r *Recorder) onShareReply(node int, req *event.ShareFetch, resp *event.Sha
 		name := r.partition("", tp.Topic, tp.Partition)
 		e := r.add(node, name, KindRecord, "responds to member %s of %s: "+format,
 			append([]any{shortID(req.Member), req.Group}, args...)...)
-		e.Key, e.about, e.offsets = req.Group, []string{name}, offsets
+		e.Key, e.about, e.offsets = groupPrefix+req.Group, []string{name}, offsets
 	}
 	for _, p := range req.Partitions {
 		code := resp.Code

@@ -45,7 +45,7 @@ var (
 	numberPattern     = regexp.MustCompile(`(?i)partition[ :](\d+)`)
 	offsetPattern     = regexp.MustCompile(`(?i)(?:offsets? \[?|offset:|tombstone at |record, |consumed \[)(\d+)`)
 	eventPattern      = regexp.MustCompile(`(?:events? |Invoke:|Assigned:)(\d+)(?:(?:-| Return:)(\d+))?`)
-	wordPattern       = regexp.MustCompile(`[\w.-]*\w`)
+	keyPattern        = regexp.MustCompile(`([Gg]roup|transactional ID)[ :]"?([\w.-]*\w)`)
 
 	quorumPattern      = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
 	groupPattern       = regexp.MustCompile(`group|member|input offset|deliver|[Aa]cquire|dead.letter`)
@@ -76,6 +76,10 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 			f.events = append(f.events, span{int64(op.Invoke), int64(max(op.Invoke, op.Return)) + 1})
 		}
 	}
+	// A final read finds what went wrong earlier.
+	f.events = slices.DeleteFunc(f.events, func(s span) bool {
+		return slices.ContainsFunc(f.ops, func(op *history.Op) bool { return op.Final && int64(op.Invoke) == s.from })
+	})
 	if partition != "" {
 		f.partitions = []string{partition}
 	} else {
@@ -125,9 +129,13 @@ func appendNew(list []string, name string) []string {
 // findKeys selects the groups and transactional IDs that the verdict names. If it is about groups or transactions but
 // names none, it selects those that use its partitions.
 func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
-	for _, word := range wordPattern.FindAllString(f.verdict, -1) {
-		if r.coordinators.homes[word] != "" && (groups || transactions) {
-			f.keys = appendNew(f.keys, word)
+	for _, m := range keyPattern.FindAllStringSubmatch(f.verdict, -1) {
+		key := groupPrefix + m[2]
+		if !strings.HasPrefix(strings.ToLower(m[1]), "group") {
+			key = transactionPrefix + m[2]
+		}
+		if r.coordinators.homes[key] != "" {
+			f.keys = appendNew(f.keys, key)
 		}
 	}
 	named := len(f.keys) > 0
@@ -136,10 +144,10 @@ func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
 	for i := range r.entries {
 		e := &r.entries[i]
 		wanted := groups
-		if isTransactionLog(r.coordinators.homes[e.Key]) {
+		if strings.HasPrefix(e.Key, transactionPrefix) {
 			wanted = transactions
 		}
-		if e.Key == "" || !wanted || named && !slices.Contains(f.keys, e.Key) {
+		if e.Key == "" || !wanted && !named || named && !slices.Contains(f.keys, e.Key) {
 			continue
 		}
 		for _, name := range e.about {
@@ -156,7 +164,7 @@ func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
 			}
 		}
 	}
-	if transactions && !named {
+	if transactions {
 		f.addWriters(r)
 	}
 	for _, key := range f.keys {

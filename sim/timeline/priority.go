@@ -10,7 +10,6 @@ import (
 const (
 	rankBackground = iota // final reads, and requests that concern no partition
 	rankRoutine           // produce, fetch and the progress of replicas
-	rankEarlier           // a record or a change long before the events that the verdict names
 	rankMinor             // what followers and the cluster do
 	rankState             // a change of leadership, or of the state that the verdict is about
 	rankContext           // just before an event that the verdict names
@@ -19,8 +18,12 @@ const (
 	rankNamed
 )
 
-// contextEntries is the number of entries that get rankContext.
-const contextEntries = 16
+// The entries that get rankContext are those nearest to the anchors, and the last restarts, elections and loads between
+// the anchors.
+const (
+	contextEntries = 16
+	changesBetween = 8
+)
 
 // prioritize sets the Priority of every entry: by rank, and then by the distance from the events that the verdict
 // names.
@@ -33,15 +36,17 @@ func (f *focus) prioritize(entries []Entry) {
 			// Causes come first, so later entries count as more distant.
 			distance[i] = min(distance[i], max(a-i, 3*(i-a)))
 		}
-		if len(f.events) > 0 && i < anchors[0]-contextEntries && (rank[i] == rankState || rank[i] == rankMinor) &&
-			entries[i].Kind != KindChange {
-			rank[i] = rankEarlier
+	}
+	for i, changes := anchors[len(anchors)-1], changesBetween; i > max(0, anchors[0]) && changes > 0; i-- {
+		if kind := entries[i].Kind; rank[i] == rankState && (kind == KindChange || kind == KindUp) {
+			rank[i] = rankContext
+			changes--
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return distance[a] - distance[b] })
 	context := contextEntries
 	for _, i := range order {
-		if context > 0 && (rank[i] > rankBackground || distance[i] < 2) {
+		if context > 0 && (rank[i] > rankBackground || distance[i] == 0) {
 			rank[i] = max(rank[i], rankContext)
 			context--
 		}
@@ -52,34 +57,26 @@ func (f *focus) prioritize(entries []Entry) {
 	}
 }
 
-// anchors returns, in ascending order, the indexes of the entries at which the reader should look first. A verdict at
-// the end of a run is about something earlier, so its final reads are no anchors.
+// anchors returns, in ascending order, the indexes of the entries at which the reader should look first.
 func (f *focus) anchors(entries []Entry) (anchors []int) {
-	final := slices.IndexFunc(entries, func(e Entry) bool { return e.final })
-	if final < 0 {
-		final = len(entries)
-		anchors = append(anchors, final-1)
-	}
 	for _, s := range f.events {
 		for _, number := range []int64{s.from, s.to - 1} {
-			i := sort.Search(len(entries), func(i int) bool { return int64(entries[i].Event) > number }) - 1
-			if i < final {
-				anchors = append(anchors, i)
-			}
+			after := sort.Search(len(entries), func(i int) bool { return int64(entries[i].Event) > number })
+			anchors = append(anchors, after-1)
 		}
 	}
-	if len(anchors) == 0 {
-		for i := range entries[:final] {
-			if e := &entries[i]; e.Kind != KindClient && f.touches(e) {
-				anchors = append(anchors, i)
-			}
+	for i := range entries {
+		if f.rank(&entries[i]) == rankOffset {
+			anchors = append(anchors, i)
 		}
 	}
-	if len(anchors) == 0 && f.verdict != "" && final < len(entries) && len(f.keys) == 0 {
-		anchors = append(anchors, len(entries)-1) // the shutdown or the restart itself may be at fault
-	}
-	if len(anchors) == 0 {
-		anchors = append(anchors, final-1)
+	// The failure itself is an anchor, unless the final reads found it.
+	last := len(entries) - 1
+	if last >= 0 && !entries[last].final || len(anchors) == 0 {
+		for last > 0 && entries[last].final && f.rank(&entries[last]) <= rankRoutine {
+			last--
+		}
+		anchors = append(anchors, last)
 	}
 	slices.Sort(anchors)
 	return anchors
@@ -87,25 +84,23 @@ func (f *focus) anchors(entries []Entry) (anchors []int) {
 
 func (f *focus) rank(e *Entry) int {
 	during := slices.ContainsFunc(f.events, func(s span) bool { return s.has(int64(e.Event)) })
+	plainRequest := e.Kind == KindClient && e.Key == ""
 	switch {
 	case e.Involved:
 		return rankNamed
 	case e.Kind == KindFault:
 		return rankFault
-	case e.Kind == KindClient && e.final && e.Key == "":
+	case plainRequest && e.final && !during:
 		return rankBackground
-	case f.touches(e) && e.Kind != KindClient:
+	case f.touches(e) && !plainRequest:
 		return rankOffset
-	case e.Kind == KindAudit && !f.audits, e.Kind == KindClient && e.Partition == "" && !f.audits:
+	case !f.audits && (e.Kind == KindAudit || plainRequest && e.Partition == ""):
 		return rankBackground
-	case f.touches(e), during && e.Kind != KindProgress, e.Kind == KindAudit:
+	case f.touches(e), during && e.Kind != KindProgress, e.Key != "", e.Kind == KindAudit, e.Kind == KindStorage,
+		e.Kind == KindChange && !strings.HasPrefix(e.Text, "follows"), e.Kind == KindRecord && e.records == nil,
+		e.Kind == KindUp, e.Kind == KindDown:
 		return rankState
-	case e.final:
-		return rankRoutine
-	case e.Kind == KindChange && !strings.HasPrefix(e.Text, "follows"), e.Kind == KindRecord && e.records == nil,
-		e.Kind == KindStorage, e.Key != "":
-		return rankState
-	case e.Kind == KindClient, e.Kind == KindProgress, e.Kind == KindRecord:
+	case plainRequest, e.Kind == KindProgress, e.Kind == KindRecord:
 		return rankRoutine
 	}
 	return rankMinor

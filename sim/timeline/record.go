@@ -41,7 +41,7 @@ type Entry struct {
 	Event     uint64     `json:"event"`               // as in traces and histories
 	Broker    int        `json:"broker"`              // -1 for the whole cluster
 	Partition string     `json:"partition,omitempty"` // "" if it concerns all partitions
-	Key       string     `json:"key,omitempty"`       // the group or transactional ID that it concerns
+	Key       string     `json:"key,omitempty"`       // "group NAME" or "transactional ID NAME"
 	Kind      Kind       `json:"kind"`
 	Text      string     `json:"text"`
 	State     *State     `json:"state,omitempty"`    // of the replica afterwards
@@ -50,7 +50,7 @@ type Entry struct {
 
 	about   []string      // the partitions of topics that the entry of a group or transaction concerns
 	writer  string        // the transactional ID that commits an offset
-	offsets []span        // of Partition
+	offsets []span        // of Partition, or of the partitions in about
 	records []keyedRecord // that were appended or removed
 	final   bool          // it happened during or after the final shutdown
 }
@@ -110,6 +110,7 @@ func (r *Recorder) Hooks() world.Hooks {
 	r.topics, r.tiers = map[string]string{}, map[event.TP]event.TierState{}
 	r.coordinators = coordinatorState{
 		homes: map[string]string{}, transactionalIDs: map[int64]string{}, heartbeats: map[string]string{},
+		open: map[openTransaction][]Entry{},
 	}
 	r.compaction = newCompactionState()
 	return world.Hooks{

@@ -26,7 +26,7 @@ func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
 }
 
 func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request, reply event.Body) {
-	if key, ok := coordinatorKey(request); ok {
+	if key := coordinatorKey(request); key != "" {
 		r.onCoordinatorReply(node, key, request, reply)
 		return
 	}
@@ -34,7 +34,7 @@ func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request,
 	case *event.GroupBatchReply:
 		if req, ok := request.(*event.GroupBatch); ok {
 			for i := range min(len(req.Items), len(resp.Items)) {
-				r.onCoordinatorReply(node, req.Items[i].CoordinatorKey(), req.Items[i], resp.Items[i])
+				r.onCoordinatorReply(node, coordinatorKey(req.Items[i]), req.Items[i], resp.Items[i])
 			}
 		}
 	case *event.ShareFetchReply:
@@ -59,15 +59,25 @@ func (r *Recorder) onReply(_ *world.World, node int, _ event.RequestID, request,
 
 func typeName(body event.Body) string { return reflect.TypeOf(body).Elem().Name() }
 
-// coordinatorKey returns the group or transactional ID to whose coordinator a request goes.
-func coordinatorKey(request event.Body) (key string, ok bool) {
-	switch req := request.(type) {
-	case event.KeyedRequest:
-		return req.CoordinatorKey(), true
-	case *event.InitProducerID:
-		return req.TransactionalID, req.Transactional
+// The prefixes of Entry.Key. A group and a transactional ID may have the same name.
+const (
+	groupPrefix       = "group "
+	transactionPrefix = "transactional ID "
+)
+
+// coordinatorKey returns the Entry.Key of a request to a coordinator, or "" for another request.
+func coordinatorKey(request event.Body) string {
+	if req, ok := request.(*event.InitProducerID); ok && req.Transactional {
+		return transactionPrefix + req.TransactionalID
 	}
-	return "", false
+	keyed, ok := request.(event.KeyedRequest)
+	switch {
+	case !ok:
+		return ""
+	case keyed.Descriptor().Route == event.RouteTransactions:
+		return transactionPrefix + keyed.CoordinatorKey()
+	}
+	return groupPrefix + keyed.CoordinatorKey()
 }
 
 func (r *Recorder) onProduceReply(node int, req *event.Produce, resp *event.ProduceReply) {

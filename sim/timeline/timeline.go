@@ -160,8 +160,13 @@ func (e *Entry) Seconds() string { return fmt.Sprintf("%.4f", float64(e.Time)/1e
 // Heading identifies the run and the partition in one line.
 func (t *Timeline) Heading() string {
 	subject := "partition " + t.Partition
-	if others := slices.Concat(t.Related, t.Keys); len(others) > 0 {
-		subject += ", with " + strings.Join(others, ", ")
+	const listed = 5
+	others := slices.Concat(t.Related, t.Keys)
+	if len(others) > 0 {
+		subject += ", with " + strings.Join(others[:min(len(others), listed)], ", ")
+	}
+	if len(others) > listed {
+		subject += fmt.Sprintf(" and %d more", len(others)-listed)
 	}
 	text := fmt.Sprintf("%s; profile=%s brokers=%d operations=%d faults=%d",
 		subject, t.Profile, t.Brokers, t.Operations, t.Faults)

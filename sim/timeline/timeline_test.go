@@ -1,0 +1,100 @@
+package timeline
+
+import (
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// The recorder decodes the records of coordinators itself, so this test also notices a change of their formats.
+func TestRecorder_DescribesEachFeature(t *testing.T) {
+	testsize.Require(t, testsize.CI, "runs a few seeds of each feature")
+	for profile, missing := range map[string][]string{
+		"transactions": {
+			`producer \d+/\d+ \(\S+\) is PrepareCommit in \[\S+-\d`, `the abort marker of producer \d+/\d+ \(`,
+			`the offset of \w+-\d is \d+, in a transaction`, `responds to EndTxn \S+ producer=\S+ commit`,
+			`coordinator has loaded the records below [1-9]`, `last stable \d+`,
+		},
+		"groups": {
+			`is generation [1-9] with [1-9] members`, `SyncGroup .* assigned \[\w+-\d`, `in epoch \d+, owns \[\w+-\d`,
+			`OffsetFetch .*-\d=[1-9]`,
+		},
+		"share": {
+			`acquired \S+ \(delivery 1\)`, `accept \S+: ok`, `the share state of \w+-\d is version \S+ start [1-9]`,
+			`coordinator answers the load of`,
+		},
+		"compaction": {`compacts .* and removes`},
+		"tier":       {`uploads \S+\.data`, `remote storage holds \[\d+, [1-9]`, `deletes the objects \d`},
+		"calm":       {`denies \w+ to User:`},
+	} {
+		t.Run(profile, func(t *testing.T) {
+			t.Parallel()
+			for seed := uint64(1); seed <= 30 && len(missing) > 0; seed++ {
+				p, err := world.Generate(seed, profile)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var r Recorder
+				line, err := r.Timeline(world.Run(p, world.Options{Hooks: r.Hooks()}), "")
+				if err != nil || line.WriteHTML(io.Discard) != nil {
+					t.Fatalf("seed %d has no page: %v", seed, err)
+				}
+				missing = slices.DeleteFunc(missing, func(pattern string) bool {
+					matches := regexp.MustCompile(pattern).MatchString
+					return slices.ContainsFunc(r.entries, func(e Entry) bool { return matches(e.Text) })
+				})
+			}
+			if len(missing) > 0 {
+				t.Errorf("no entry matches %q", missing)
+			}
+		})
+	}
+}
+
+func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
+	const home = "__consumer_offsets-1"
+	r := Recorder{coordinators: coordinatorState{homes: map[string]string{"group g": home, "group h": home}}}
+	add := func(count int, e Entry) {
+		for range count {
+			e.Event = uint64(len(r.entries))
+			r.entries = append(r.entries, e)
+		}
+	}
+	commit := func(text, group, partition string, offset int64) Entry {
+		return Entry{
+			Text: text, Kind: KindRecord, Partition: home, Key: groupPrefix + group, about: []string{partition},
+			offsets: []span{{offset, offset + 1}},
+		}
+	}
+	add(1, commit("cause", "g", "t-0", 81))
+	add(99, commit("other offset", "g", "t-0", 5))
+	add(1, commit("named event", "g", "t-0", 6))
+	add(1, commit("other group", "h", "t-0", 81))
+	add(1, commit("other partition", "g", "t-1", 81))
+	add(99, commit("later offset", "g", "t-0", 7))
+	add(99, Entry{Text: "final read", Kind: KindClient, Partition: "t-0", final: true})
+
+	f := r.newFocus(&world.Result{
+		Verdict: world.VerdictFail, Checker: property.ExactlyOnce,
+		Text: "t-0 in group g starts at offset 81 (event 100)",
+	}, []string{"t-1", "t-0", home}, "")
+	line := Timeline{Entries: slices.DeleteFunc(r.entries, func(e Entry) bool { return !f.shows(&e) })}
+	f.prioritize(line.Entries)
+	text := line.Text(20)
+	for part, want := range map[string]bool{
+		"cause": true, "named event": true, "other group": false, "other partition": false, "final read": false,
+	} {
+		if strings.Contains(text, part) != want {
+			t.Errorf("want %q shown: %t, in:\n%s", part, want, text)
+		}
+	}
+	if !slices.Equal(f.related, []string{home}) {
+		t.Errorf("the related partitions are %v, want %s", f.related, home)
+	}
+}
