@@ -112,7 +112,8 @@ func namesOp(verdict string, op *history.Op) bool {
 func namedPartitions(verdict string, known []string) (names []string) {
 	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
 	for _, name := range partitionPattern.FindAllString(verdict, -1) {
-		if name = strings.Replace(name, "/", "-", 1); slices.Contains(known, name) {
+		name = strings.Replace(name, "/", "-", 1)
+		if slices.Contains(known, name) {
 			names = appendNew(names, name)
 		}
 	}

@@ -264,7 +264,7 @@ func (o *resultFlags) addFlags(cmd *cobra.Command) {
 	o.AddOutputFlag(cmd)
 	cmd.Flags().StringVar(&o.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
 	cmd.Flags().StringVar(&o.junit, "junit", "", "write a JUnit XML report to this `FILE`")
-	cmd.Flags().StringVar(&o.report, "report", "", "write a Markdown report, with the command to repeat, to this `FILE`")
+	cmd.Flags().StringVar(&o.report, "report", "", "write a Markdown report to this `FILE`")
 	cmd.Flags().BoolVar(&o.probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
 }
 

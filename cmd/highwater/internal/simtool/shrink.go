@@ -48,7 +48,8 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 				to = strings.TrimSuffix(filepath.Clean(args[0]), ".plan") + ".min.plan"
 			}
 			cli.Linef(cmd.ErrOrStderr(), "shrinking %d lines for up to %s", len(p.Ops)+len(p.Faults), budget)
-			small, stats, err := via.forShrinking(p).shrink(cmd.Context(), p, shrinkBudget{budget, runtime.GOMAXPROCS(0)})
+			limit := shrinkBudget{budget, runtime.GOMAXPROCS(0)}
+			small, stats, err := via.forShrinking(p).shrink(cmd.Context(), p, limit)
 			switch {
 			case errors.Is(err, shrink.ErrUnstable):
 				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)

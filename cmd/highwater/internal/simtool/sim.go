@@ -53,7 +53,8 @@ func needOneCluster(p *fault.Plan, feature string) error {
 		return nil
 	}
 	return cli.Usagef("seed %d has the profile %s, for which %s is unavailable; to repeat the run with a trace: "+
-		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature, replayCommand(p.Header.Seed, fault.Mirror, newRunner().arguments()))
+		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature,
+		replayCommand(p.Header.Seed, fault.Mirror, newRunner().arguments()))
 }
 
 // replayCommand returns the command line that repeats the run of a seed. arguments is from runner.arguments.
