@@ -88,6 +88,7 @@ func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.Re
 	branch := cmp.Or(p.BranchWith(s.Path.Below(s.HW)), p.BranchAt(s.Epoch))
 	got := view{w.Process(int(s.Node)), p.TP, s.Epoch, s.Role == replica.Leader, s.HW, held.Replica, branch}
 	r.views[s] = got
+	checkComplete(w, s)
 	if prev.process != got.process {
 		prev = view{epoch: -1}
 	}
@@ -105,6 +106,18 @@ func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.Re
 		scopes = append(scopes, waiver.Of(waiver.Files).On(s.Node).In(p.TP))
 	}
 	report(w, f, scopes...)
+}
+
+// checkComplete checks that the newest leader has every record that is committed on its branch (lost-record). Unlike
+// the histories of clients, this covers the internal topics.
+func checkComplete(w *world.World, s *ledger.Replica) {
+	p := s.Partition
+	committed := p.BranchAt(s.Epoch).Committed
+	if s.Role == replica.Leader && s.Epoch == p.LeaderEpoch && !s.Damaged && !s.Path.HasPrefix(committed) && s.Known {
+		report(w, violated(property.LostRecord,
+			"%s: broker %d leads epoch %d with the log [%d, %d), which lacks committed records below offset %d", p,
+			s.Node, s.Epoch, s.Start, s.End, committed.End()), waiver.Of(waiver.Damage).In(p.TP))
+	}
 }
 
 func (r *replicaChecker) checkTransition(prev, got *view, held *shard.ReplicaView) violation {

@@ -76,7 +76,7 @@ func (l *Ledger) Declare(tp event.TP, name string) *Partition {
 	if p == nil {
 		p = &Partition{
 			TP: tp, Name: name, CreatedAt: l.event, Replicas: make([]Replica, len(l.shards)), Branches: []*Branch{{}},
-			batches: map[position]*Batch{}, leaderEpoch: -1,
+			batches: map[position]*Batch{}, LeaderEpoch: -1,
 		}
 		for i := range p.Replicas {
 			p.Replicas[i] = Replica{Partition: p, Node: event.NodeID(i)}

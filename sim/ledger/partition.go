@@ -9,20 +9,20 @@ import (
 
 // Partition is the history of one partition. Only the ledger may modify it.
 type Partition struct {
-	TP         event.TP
-	Name       string
-	CreatedAt  uint64     // event number at which the ledger first saw it
-	Replicas   []Replica  // by node
-	Branches   []*Branch  // oldest first; never empty
-	Elections  []Election // in the order in which the leaders took over
-	Reassigned bool       // its set of replicas has changed or has been about to
-	Rewritten  int64      // some replica has compacted the records below this offset
-	Trimmed    int64      // highest local log start offset that a leader has chosen
-	Expired    int64      // highest log start offset that a leader has chosen for the retention of a tiered log
+	TP          event.TP
+	Name        string
+	CreatedAt   uint64     // event number at which the ledger first saw it
+	Replicas    []Replica  // by node
+	Branches    []*Branch  // oldest first; never empty
+	Elections   []Election // in the order in which the leaders took over
+	LeaderEpoch int32      // highest in Elections, or -1
+	Reassigned  bool       // its set of replicas has changed or has been about to
+	Rewritten   int64      // some replica has compacted the records below this offset
+	Trimmed     int64      // highest local log start offset that a leader has chosen
+	Expired     int64      // highest log start offset that a leader has chosen for the retention of a tiered log
 
-	batches     map[position]*Batch // never iterated
-	assigned    []event.NodeID      // in the newest image
-	leaderEpoch int32               // highest in Elections
+	batches  map[position]*Batch // never iterated
+	assigned []event.NodeID      // in the newest image
 }
 
 // position identifies a batch, because each leader epoch has one writer.
@@ -100,7 +100,7 @@ func (p *Partition) Settle(leaderEpoch int32, now uint64) bool {
 			return false
 		}
 	}
-	if p.leaderEpoch < leaderEpoch {
+	if p.LeaderEpoch < leaderEpoch {
 		return false
 	}
 	for _, b := range p.Branches {

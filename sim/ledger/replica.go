@@ -120,12 +120,12 @@ func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 	elected := prev.Role != replica.Leader || prev.Epoch != r.Epoch
 	if elected {
 		p.Elections = append(p.Elections, Election{r.Node, r.Epoch, l.event})
-		p.leaderEpoch = max(p.leaderEpoch, r.Epoch)
+		p.LeaderEpoch = max(p.LeaderEpoch, r.Epoch)
 	}
 	if r.Start == r.Tier.End {
 		p.Trimmed = max(p.Trimmed, r.Start) // It may have restarted a log that diverged from remote storage.
 	}
-	if !r.Known || r.Epoch < p.leaderEpoch {
+	if !r.Known || r.Epoch < p.LeaderEpoch {
 		return
 	}
 	old, held := p.BranchAt(r.Epoch), r.Path.Below(r.Flushed)

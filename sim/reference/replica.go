@@ -167,3 +167,11 @@ func (s *state) needsManifest(epoch int32) bool {
 	precedes := 0 <= epoch && epoch < s.Epoch && (len(s.epochs) == 0 || epoch < s.epochs[0].Epoch)
 	return s.hasRemote() && precedes && !s.HasManifest
 }
+
+// mayRestartAtTier reports whether the log lacks the last uploaded batch, or is empty and starts after it. After an
+// unclean election, such a leader serves nothing until its log has durably restarted there.
+func (s *state) mayRestartAtTier() bool {
+	uploaded := s.Path.Below(s.Tier.End)
+	diverged := uploaded.End() < s.Tier.End || len(uploaded) > 0 && uploaded[len(uploaded)-1].Epoch != s.Tier.LastEpoch
+	return s.Tier.Active && (diverged || s.Start == s.End && s.End == s.Tier.End)
+}

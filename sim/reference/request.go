@@ -205,6 +205,10 @@ func (m *Model) explain(
 	switch code {
 	case event.CodeKafkaStorageError:
 		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP))
+	case event.CodeNotLeaderOrFollower:
+		if w.any((*state).mayRestartAtTier) {
+			states.causes = append(states.causes, waiver.Of(waiver.Records).In(tried.TP))
+		}
 	case event.CodeInvalidTimestamp:
 		states.causes = append(states.causes, m.local(waiver.Clock))
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
