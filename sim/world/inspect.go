@@ -14,3 +14,6 @@ func (w *World) Broker(node int) *broker.Broker { return w.nodes[node].broker }
 func Examine(d *disk.Disk, m event.Machine) store.Examination {
 	return store.Examine(readControlFiles(d, m))
 }
+
+// Audits returns the audit entries of the step that has just ended. It is for Hooks.OnStepped.
+func (w *World) Audits() []event.Audit { return w.buf.Audits() }
