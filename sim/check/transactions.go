@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -184,6 +185,8 @@ func checkTxnHistory(w *world.World, r *world.Result) {
 			ops = append(ops, op)
 		}
 	}
+	// Of two reads that contradict each other, the later one is reported.
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	direct.Check(ops, direct.Options{OnTxnViolation: func(v direct.Violation) {
 		report(w, violation{v.Invariant, v.Detail()}, append(coordinatorLoss(w), txnLoss(w, &v)...)...)
 	}})
