@@ -89,7 +89,7 @@ var policy = []row{
 	{"server/systest/compare/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
 		"the NATS benchmark is a separate module that shares only the load generator"},
 
-	{"net/admission", "core/event core/fair core/record net/kafka", "",
+	{"net/admission", "core/event core/fair core/mutant core/record net/kafka", "",
 		"admission is pure, because the simulator runs it too"},
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",

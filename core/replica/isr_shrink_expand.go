@@ -223,6 +223,10 @@ func (r *Replica) shrinkISRDeadline(p *peer) event.Time {
 
 // lagDeadline returns when a replica at this flushed offset has lagged for Config.Lag, or Never if it is caught up.
 func (r *Replica) lagDeadline(flushed int64) event.Time {
+	// Only appends are sampled. A coordinator appends nothing until the records that it inherited are committed.
+	if flushed < r.epochStart {
+		return r.since + r.cfg.Lag
+	}
 	behind := r.lag.behindSince(flushed)
 	if behind == event.Never {
 		return event.Never

@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 )
 
 // Compared with the full append history, the tracker overestimates lag by at most 1/16 of the window.
@@ -41,4 +42,16 @@ func TestLagTracker_ErrorIsBounded(t *testing.T) {
 			t.Fatalf("flushed %d of %d at %d: behind since %d, want %d", flushed, end, now, got, want)
 		}
 	})
+}
+
+// A follower that never flushes the records of earlier epochs leaves the ISR, even if the new leader appends nothing.
+func TestNextDeadline_CountsInheritedRecords(t *testing.T) {
+	r := New(Config{Self: 1, Lag: event.Second}, log.New(log.Settings{}, 0), 0)
+	nodes := []event.NodeID{1, 2}
+	r.Assign(event.Second, event.Assignment{Leader: 1, Replicas: nodes, ISR: nodes}, 0)
+	r.epochStart = 1
+	r.peer(2).matched = true
+	if got := r.NextDeadline(); got != 2*event.Second {
+		t.Errorf("the follower falls out of sync at %d, want one lag after the election", got)
+	}
 }

@@ -67,6 +67,10 @@ func (m *Model) advanceSession(q *request, req *event.Fetch, reply *event.FetchR
 	return s
 }
 
+// responseMemoryWaitMs is how long a fetch waits for response memory before it returns no records. Only in a run with
+// budgets do responses hold that memory until their clients read them.
+const responseMemoryWaitMs = 1000
+
 func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply) {
 	s := m.advanceSession(q, req, reply)
 	if s == nil {
@@ -95,6 +99,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	}
 	switch {
 	case f.exceptional || len(q.parts) == 0:
+	case f.empty && m.w.Plan().Header.Budgets != nil && m.timedOut(q, responseMemoryWaitMs):
 	case f.empty && f.hadData:
 		m.unless(waiver.Of(waiver.Damage)).failf(property.FetchResponse,
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
