@@ -37,9 +37,6 @@ func TestRun_EveryProfilePasses(t *testing.T) {
 		}
 	}
 	for i, profile := range fault.Profiles() {
-		if profile == fault.Mixed || profile == fault.Mirror {
-			continue // the first repeats other profiles, and package mirroring runs the second
-		}
 		if !testsize.AtLeast(testsize.CI) && !slices.Contains(shortProfiles, profile) {
 			continue
 		}

@@ -1,8 +1,10 @@
 package check
 
 import (
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -15,6 +17,9 @@ type Options struct {
 // Run is world.Run with the checkers attached. The hooks in opt run after the checkers.
 func Run(p *fault.Plan, opt world.Options, checkOpt Options) *world.Result {
 	opt.Hooks = attachCheckers(p, checkOpt).Then(opt.Hooks)
+	if p.IsMirror() {
+		return mirroring.Run(p, opt, NewExternal(event.Never).Hooks())
+	}
 	return world.Run(p, opt)
 }
 

@@ -44,6 +44,9 @@ var actions = map[string]string{
 
 // Describe says what f does, as in "network partitioned between brokers [0] and [1 2] for 1.5s".
 func (f *Fault) Describe() string {
+	if f.Do == DoOutage {
+		return "mirror cut off from its source for " + time.Duration(f.For).String()
+	}
 	text := actions[f.Do]
 	switch {
 	case f.All:
@@ -62,6 +65,9 @@ func (f *Fault) Describe() string {
 		text += " (" + f.Where + ")"
 	case f.StepMs != 0:
 		text += fmt.Sprintf(" by %d ms", f.StepMs)
+	}
+	if f.Target {
+		text += " in the mirror's target"
 	}
 	if f.Relative {
 		text += ", counting from this broker"

@@ -19,6 +19,7 @@ var features = []struct {
 	{"throttles", anyTopic(func(t Topic) bool { return t.Throttled })},
 	{"acls", func(h *Header) bool { return h.ACLs }},
 	{"several-disks", func(h *Header) bool { return h.LogDirs }},
+	{"mirroring", func(h *Header) bool { return h.Mirror != nil }},
 	{"upgrade", func(h *Header) bool { return h.Upgrade }},
 }
 

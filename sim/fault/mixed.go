@@ -25,7 +25,7 @@ var mixedFamilies = []struct {
 // The families that destroy data. A run has those of at most one list, because each list has its own guarantee.
 var (
 	// lostCopies leave an intact copy of each record, or a known set of partitions without one.
-	lostCopies = []Chance{{Wipe, 1, 4}, {Swap, 1, 10}, {ReplicaDamage, 1, 8}, {StaleLeader, 1, 12}}
+	lostCopies = []Chance{{Wipe, 1, 4}, {Swap, 1, 10}, {ReplicaDamage, 1, 8}}
 	// oneBadDisk is confined to one broker, and must lose nothing.
 	oneBadDisk = []Chance{
 		{LiveDamage, 1, 2}, {BitFlip, 1, 2}, {FatalDamage, 1, 2}, {Truncation, 1, 2}, {DirectDamage, 1, 4},
@@ -37,18 +37,19 @@ var (
 	}
 )
 
-// drawMixed returns the profile that a seed has under Mixed.
-func drawMixed(seed uint64) Profile {
+// drawMixed returns the profile that a seed has under Mixed or Mirror.
+func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
-	if s.OneIn(64) {
-		return Profile{Name: Mirror}
-	}
-	p := Profile{Name: Mixed}
+	p := Profile{Name: name}
 	p.drawTopology(s)
+	if name == Mirror {
+		p.Nodes, p.Cluster, p.Replicated = 3, true, true
+	}
 	p.Features = Features{
 		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
 		Policies: s.OneIn(4),
 	}
+	p.Mirrored = name == Mirror || p.Replicated && s.OneIn(6)
 	p.Plain = s.OneIn(2)
 	if p.Replicated && p.Nodes >= 3 {
 		p.LogDirs = s.OneIn(7)
@@ -85,6 +86,10 @@ func (p *Profile) drawFamilies(s *Seq) {
 		}
 		p.Families = append(p.Families, Chance{f.family, percent, 100 * rarity})
 	}
+	staleLeaderOneIn := uint64(12)
+	if p.Mirrored { // only an unclean election makes a mirror's source diverge
+		staleLeaderOneIn = 3
+	}
 	switch {
 	case !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):
 		p.Families = append(p.Families, anyDamage...)
@@ -96,6 +101,7 @@ func (p *Profile) drawFamilies(s *Seq) {
 		p.Families = append(p.Families, oneBadDisk...)
 	case p.Replicated:
 		p.Families = append(p.Families, lostCopies...)
+		p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
 		if p.LogDirs {
 			p.Families = append(p.Families, Chance{DiskLoss, 7, 8})
 		}

@@ -76,6 +76,9 @@ type Header struct {
 	GroupExpiry bool `json:"group_expiry,omitempty"`
 	// Tier is set if the run has an object store.
 	Tier *TierLimits `json:"tier,omitempty"`
+	// Mirror is set if a second cluster mirrors this one. MirrorTarget is set in the header of that cluster.
+	Mirror       *MirrorSetup `json:"mirror,omitempty"`
+	MirrorTarget bool         `json:"-"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
 	// ACLs makes the brokers enforce ACLs.
@@ -100,6 +103,11 @@ type Header struct {
 
 // NodeCount returns the number of brokers.
 func (h *Header) NodeCount() int { return max(1, h.Nodes) }
+
+// HasLargeSkew reports whether some broker's wall clock is wrong by more than a day.
+func (h *Header) HasLargeSkew() bool {
+	return slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > LongRetentionMs })
+}
 
 // VoterCount returns the number of configured voters, which are the brokers with the lowest IDs.
 func (h *Header) VoterCount() int {
@@ -232,7 +240,8 @@ type Store struct {
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.
 type Op struct {
-	Client int `json:"client"`
+	Client int  `json:"client"`
+	Target bool `json:"target,omitempty"` // the mirror's operator runs it, instead of Client; see MirrorSetup
 	// Do is produce, fetch, list-offsets, create-topic, delete-topic, delete-records, create-partitions,
 	// alter-config, describe-config, change-voters, imply-topic or reassign.
 	Do string `json:"do"`
@@ -260,6 +269,8 @@ type Fault struct {
 	ID     int     `json:"id"`
 	Family Family  `json:"family,omitempty"`
 	On     Trigger `json:"on"`
+	// Target makes it a fault of the mirror's target, which fires on On.Node once On.NotBefore and On.After allow.
+	Target bool `json:"target,omitempty"`
 	// Do is the action. The comment on each field below lists the actions that use it.
 	Do string `json:"do"`
 

@@ -51,6 +51,7 @@ type Features struct {
 	Transactions bool // clients include transactional ones
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
+	Mirrored     bool // a second cluster mirrors the topics
 }
 
 // Chance enables a family with probability Num/Den.
@@ -80,6 +81,7 @@ const (
 	TierCluster         = "tier-clusters"
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
+	Mirror              = "mirror"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -282,7 +284,7 @@ var profiles = []Profile{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
 	},
-	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
+	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }
 
 // Profiles returns the profile names, the default first.
@@ -319,7 +321,7 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	case ownFaults:
 		return *row, true
 	case anyOfMix:
-		return drawMixed(seed), true
+		return drawMixed(seed, row.Name), true
 	case singleBroker:
 		p = drawProfile(seed, false)
 	case anyCluster:

@@ -47,12 +47,6 @@ var (
 // to the operations that it can run.
 func (p *Plan) Validate(operations map[string][]string) error {
 	h := &p.Header
-	if p.IsMirror() {
-		if len(p.Ops)+len(p.Faults) > 0 {
-			return fmt.Errorf("profile %s takes no operations or faults: its seed determines them", Mirror)
-		}
-		return nil
-	}
 	if err := h.validate(slices.Sorted(maps.Keys(operations))); err != nil {
 		return fmt.Errorf("header: %w", err)
 	}
@@ -97,6 +91,9 @@ func (h *Header) validate(clientRoles []string) error {
 	if h.NodeCount() > 1 {
 		err = within("between.room", 1, maxBytes, h.PeerNet.Buffer)
 	}
+	if h.Mirror != nil {
+		err = cmp.Or(err, h.Mirror.validate())
+	}
 	if h.Transactions != nil {
 		err = cmp.Or(err, within("transactions.plain_topics", 0, len(h.Topics)-1, h.Transactions.PlainTopics))
 	}
@@ -124,6 +121,9 @@ func (h *Header) validate(clientRoles []string) error {
 }
 
 func (op *Op) validate(h *Header, operations map[string][]string) error {
+	if op.Target {
+		return op.validateForTarget(h)
+	}
 	if err := within("client", 0, len(h.Clients)-1, op.Client); err != nil {
 		return err
 	}
@@ -146,6 +146,9 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 }
 
 func (f *Fault) validate(h *Header) error {
+	if f.Target {
+		return f.validateForTarget(h)
+	}
 	if f.On.Probe != "" && !slices.Contains(probe.Names, f.On.Probe) {
 		return fmt.Errorf("unknown trigger probe %q: sim sweep --probes lists the names", f.On.Probe)
 	}

@@ -1,10 +1,12 @@
 package mirroring
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
@@ -15,55 +17,86 @@ import (
 type gapChecker struct {
 	world.NopObserver
 	*run
+	firstRecord map[event.TP]int64 // the end of the first batch that is no filler; never iterated
 }
 
 // Appending implements event.Observer.
 func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	b := record.Batch(batch)
-	if !b.IsFiller() || b.BaseOffset() == 0 {
+	if !b.IsFiller() {
+		c.firstRecord[tp] = min(b.NextOffset(), cmp.Or(c.firstRecord[tp], b.NextOffset()))
 		return
 	}
-	if t := c.target.topic(logTopic); t != nil && t.ID == tp.Topic && !c.maySkip(tp.Partition, b.NextOffset()) {
-		c.fail(property.MirrorSkips, "%s-%d: the copy skips offsets [%d, %d)", t.Name, tp.Partition, b.BaseOffset(),
-			b.NextOffset())
+	if c.target.LatestImage() == nil {
+		return
+	}
+	t := c.target.LatestImage().Topic(tp.Topic)
+	if t == nil || metadata.InternalTopic(t.Name) {
+		return
+	}
+	at := place{t.Name, tp.Partition}
+	l := c.sourceLog(at)
+	leading := c.firstRecord[tp] == 0 || b.BaseOffset() < c.firstRecord[tp]
+	if (leading || c.mirror().SkipDeleted != "") && b.BaseOffset() < l.deleted {
+		c.filled[tp] = max(c.filled[tp], min(b.NextOffset(), l.deleted))
+	}
+	if !l.compacted && b.NextOffset() > c.filled[tp] {
+		c.fail(property.MirrorSkips, "%s: the copy skips offsets [%d, %d)", at, b.BaseOffset(), b.NextOffset())
 	}
 }
 
 // checkCopy reads a partition of the target, and compares it with the source's history. It returns nil if the read
 // fails. Records from offset limit on are the target's own.
 func (a *actor) checkCopy(at place, limit int64) *contents {
-	l, t := a.sourceLog(at), a.target.topic(at.topic)
-	if l == nil {
-		a.sleep(20 * ms)
-		return nil
+	got, checker, text := a.readAndCompare(at, limit)
+	if checker == property.MirrorTombstones {
+		// Between two fetches, the target's own compaction may remove a value and then its tombstone.
+		got, checker, text = a.readAndCompare(at, limit)
 	}
-	running := !a.isPromoted()
-	got := a.read(a.target, at)
-	if got == nil || a.target.topic(at.topic) == nil || a.target.topic(at.topic).ID != t.ID {
-		return nil
-	}
-	copied := *got
-	copied.end = min(got.end, limit)
-	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool { return e.offset >= copied.end })
-	if got.start > l.deleted {
-		a.fail(property.MirrorSkips, "%s starts at offset %d, but the source has deleted only up to %d", at, got.start,
-			l.deleted)
-	}
-	if running && got.start == 0 { // a copy begins with a filler, which it trims a moment later
-		copied.start = min(got.end, l.deleted)
-		if len(got.records) > 0 {
-			copied.start = min(copied.start, got.records[0].offset)
-		}
-	}
-	checker, text := compare(&copied, l.entries, at.topic == tableTopic, limit < got.end)
-	for i := 0; i < len(l.abandoned) && checker != ""; i++ {
-		checker, _ = compare(&copied, l.abandoned[i], false, false)
-	}
-	a.Records += len(copied.records)
 	if checker != "" {
 		a.fail(checker, "%s %s", at, text)
 	}
 	return got
+}
+
+func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker property.Name, text string) {
+	l, t := a.sourceLog(at), a.target.topic(at.topic)
+	if l == nil {
+		return nil, "", ""
+	}
+	got = a.read(a.target, at)
+	if got == nil || a.target.topic(at.topic) == nil || a.target.topic(at.topic).ID != t.ID {
+		return nil, "", ""
+	}
+	if got.start > l.deleted && !a.targetHasRetention(at.topic) {
+		return got, property.MirrorSkips,
+			fmt.Sprintf("starts at offset %d, but the source has deleted only up to %d", got.start, l.deleted)
+	}
+	copied := *got
+	copied.end = min(got.end, limit)
+	// A copy begins or skips with a filler, and trims its log a moment later. gapChecker has checked the filler.
+	copied.start = max(got.start, min(copied.end, a.filled[event.TP{Topic: t.ID, Partition: at.partition}]))
+	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
+		return e.offset < copied.start || e.offset >= copied.end
+	})
+	checker, text = compare(&copied, l.current().entries, l.compacted, limit < got.end)
+	for i := 0; i < len(l.branches)-1 && checker != ""; i++ {
+		if other, _ := compare(&copied, l.branches[i].entries, l.compacted, limit < got.end); other == "" {
+			checker = ""
+		}
+	}
+	if len(copied.records) > 0 {
+		a.source.Hit("mirroring/records-compared")
+	}
+	return got, checker, text
+}
+
+// targetHasRetention reports whether the target itself may delete records of a topic. It applies retention only to its
+// object store.
+func (r *run) targetHasRetention(name string) bool {
+	h := &r.plan.Header
+	t := h.TopicNamed(name)
+	return h.Mirror.Tiered && t.Tiered != nil && (!t.RetainsAll() || h.HasLargeSkew())
 }
 
 // compare returns the violated checker and a description, unless got is a valid copy of a prefix of history. If
@@ -147,7 +180,7 @@ func abortOpen(prefix []entry, aborted []bool) {
 // highWatermark returns the highest one of a partition's running replicas, and whether there is any.
 func (c *cluster) highWatermark(at place) (end int64, known bool) {
 	t := c.topic(at.topic)
-	for node := 0; t != nil && node < brokers; node++ {
+	for node := 0; t != nil && node < c.brokers; node++ {
 		if held, ok := c.Replica(event.NodeID(node), event.TP{Topic: t.ID, Partition: at.partition}); ok {
 			end, known = max(end, held.Replica.HighWatermark()), true
 		}
@@ -158,15 +191,18 @@ func (c *cluster) highWatermark(at place) (end int64, known bool) {
 // checkOffsets compares the target's offsets of the source's group with the ends of the copies (mirror-offsets).
 func (a *actor) checkOffsets() {
 	offsets := a.offsets(a.target, sourceGroup)
-	for _, at := range a.target.places(logTopic) {
+	for _, at := range a.places(a.target) {
 		o, found := offsets[at]
+		if !found {
+			continue
+		}
 		latest := ask[*event.ListOffsetsReply](a, a.target, a.target.leader(at.topic, at.partition), &event.ListOffsets{
 			Partitions: []event.ListOffsetsPartition{
 				{Name: at.topic, Partition: at.partition, CurrentEpoch: -1, Timestamp: event.TimestampLatest},
 			},
 		})
 		end, _ := a.target.highWatermark(at) // a deposed leader's response may be lower
-		if found && latest != nil && latest.Partitions[0].Code == event.CodeNone &&
+		if latest != nil && latest.Partitions[0].Code == event.CodeNone &&
 			o.Offset > max(end, latest.Partitions[0].Offset) {
 			a.fail(property.MirrorOffsets, "%s: the group's offset is %d, but the copy ends at %d", at, o.Offset, end)
 		}

@@ -1,12 +1,19 @@
-// Package mirroring simulates a mirror between two clusters of three brokers, on one clock and one thread.
+// Package mirroring runs the plans that have a mirror. The plan's cluster is the source. A second one, on the same
+// clock and thread, is the target.
 //
-//	producers, a group --> source (world.External) <--- link ---> target (world.External) <-- operator, readers
-//	                          |                     delays, outages    |
-//	                          +--> history of committed records -------+--> checkers
+//	the plan's clients --> source (world.World) <--- link ---> target (world.External) <-- operator
+//	and faults                |                delays, outages    |
+//	                          +--> history of committed records --+--> checkers
 //
-// Brokers of both clusters crash, lose power, pause and are cut off. The seed also selects a Scenario. The target's
-// requests pass through server/mirror/protocol and real protocol bytes. Each cluster has the checkers of
-// check.External, and the pair is checked for the mirroring properties of package property.
+// The source has every feature and checker of an ordinary run. The target has the checkers that the caller passes. Its
+// requests pass through server/mirror/protocol and real protocol bytes. The operator's operations and the target's
+// faults are lines of the plan (see fault.MirrorSetup).
 //
-// A run depends only on its seed. `highwater sim` runs it as the profile fault.Mirror. Start with scenario.go.
+// Every run ends with a promotion. Unless the plan has one earlier, the operator waits until the source has settled,
+// applies the documented remedy to each partition that has stopped, and promotes the mirror. It uses force only if the
+// source has lost a partition or has a hanging transaction. The source's history must explain every stop.
+//
+// A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
+//
+// Start with run.go, then operator.go and promotion.go.
 package mirroring

@@ -4,95 +4,196 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 
-func (s *scenario) awaitPromoted(a *actor) {
-	a.retry(property.MirrorProgress, func() string {
-		if s.isPromoted() {
+const (
+	// transactionLimit is longer than the timeout of any transaction.
+	transactionLimit = 8 * event.Second
+	// rateLimitFor is how long the last promotion has to wait for a limited rate.
+	rateLimitFor = 3 * event.Second
+)
+
+// finish promotes the mirror unless that has happened, and checks the result.
+func (o *operator) finish() {
+	o.faults.stop(o.actor)
+	if !o.isPromoted() && !o.awaitSourceUsable() {
+		o.force()
+		return
+	}
+	// The source has stopped changing, so a promotion that only begins now must find everything.
+	complete := o.reached == nil
+	if complete {
+		o.commitEnds()
+	}
+	o.setState(metadata.MirrorPromoting)
+	limitedUntil := o.now + rateLimitFor
+	o.retry(property.MirrorProgress, func() string {
+		if o.isPromoted() {
 			return ""
 		}
-		return fmt.Sprint("the mirror has not been promoted: ",
-			s.target.LatestImage().Configs(event.ResourceMirror, mirrorName))
-	})
-}
-
-// promote promotes a mirror whose source has no clients. The target then has to catch up over a slow link.
-func (s *scenario) promote(a *actor) {
-	a.setState(metadata.MirrorPaused)
-	a.configure(s.target, event.ResourceMirror, mirrorName, metadata.MirrorRate, "20000")
-	last := place{logTopic, 1}
-	s.write(a, last, a.rand.Int32N(20), a.fill)
-	s.write(a, place{logTopic, 2}, a.rand.Int32N(500), a.fill) // the group's offsets do not show this backlog
-	ends := s.sourceEnds()
-	a.retry(property.Liveness, func() string {
-		if !a.commit(s.source, sourceGroup, last, ends[last]) {
-			return "the source rejects commits"
+		if o.now > limitedUntil && o.mirror().Rate > 0 {
+			o.configureMirror(metadata.MirrorRate, "0")
 		}
-		return ""
+		o.restoreState()
+		o.repair()
+		return fmt.Sprint("the mirror has not been promoted: ", o.configs(o.target, event.ResourceMirror, mirrorName))
 	})
-	a.setState(metadata.MirrorPromoting)
-	if a.rand.IntN(2) == 0 {
-		s.injectFault(a, s.target)
+	o.source.Hit("mirroring/promoted")
+	o.checkRecords(complete)
+	if complete {
+		o.checkConfigs()
+		o.checkGroups()
 	}
-	s.awaitPromoted(a)
-	s.checkComplete(a, s.sourceEnds())
-	var want, got map[place]event.PartitionOffset
-	a.retry(property.Liveness, func() string {
-		want, got = a.offsets(s.source, sourceGroup), a.offsets(s.target, sourceGroup)
-		if want == nil || got == nil {
-			return "the group's offsets cannot be read"
+	o.checkWritable()
+}
+
+// awaitSourceUsable waits until every partition of the source can be read and has no open transaction, and reports
+// whether that happened. If not, the source's checkers decide whether its faults allow that.
+func (o *operator) awaitSourceUsable() bool {
+	deadline := o.now + transactionLimit
+	await := func(usable func() bool) bool {
+		for !usable() {
+			if o.now > deadline {
+				return false
+			}
+			o.sleep(200 * ms)
 		}
-		return ""
-	})
-	for _, at := range s.places(s.source) {
-		if want[at] != got[at] {
-			s.fail(property.PromotionComplete, "%s: the group's offset is %+v, but %+v in the source", at, got[at],
-				want[at])
+		deadline = max(deadline, o.now+event.Second)
+		return true
+	}
+	for _, at := range o.places(o.source) {
+		if !await(func() bool {
+			got := o.read(o.source, at)
+			return got != nil && got.stable >= got.end || o.source.topic(at.topic) == nil
+		}) {
+			return false
 		}
 	}
-	s.checkWritable(a)
+	return await(o.sourceOffsetsAreStable)
 }
 
-// promoteLive starts a promotion too early. It must not complete without what the source had by then.
-func (s *scenario) promoteLive(a *actor) {
-	a.await(func() bool { return s.source.LatestImage() != nil })
-	ends := s.sourceEnds()
-	a.setState(metadata.MirrorPromoting)
-	a.sleep(a.between(0, 6*event.Second))
-	s.stopClients(a)
-	s.awaitPromoted(a)
-	s.checkComplete(a, ends)
-	s.checkWritable(a)
+// sourceOffsetsAreStable reports whether the source can return the stable offsets of all its groups.
+func (o *operator) sourceOffsetsAreStable() bool {
+	groups, ok := o.sourceGroups()
+	return ok && !slices.ContainsFunc(groups, func(id string) bool { return o.stableOffsets(o.source, id) == nil })
 }
 
-// checkComplete checks that the copies reach the given ends, and have the source's configs (promotion-complete).
-func (s *scenario) checkComplete(a *actor, ends map[place]int64) {
-	for _, at := range s.places(s.source) {
-		if s.target.leader(at.topic, at.partition) < 0 && !slices.Contains(s.places(s.target), at) {
-			s.fail(property.PromotionComplete, "%s does not exist in the target", at)
+// sourceGroups returns the source's groups whose offsets a mirror copies, and whether every broker has responded.
+func (o *operator) sourceGroups() (groups []string, ok bool) {
+	for node := range o.source.brokers {
+		r := ask[*event.ListGroupsReply](o.actor, o.source, node, &event.ListGroups{})
+		if r == nil || r.Code != event.CodeNone {
+			return nil, false
 		}
-		if got := s.mustCheckCopy(a, at, math.MaxInt64); got.end < ends[at] {
-			s.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end,
-				ends[at])
+		for _, g := range r.Groups {
+			if !strings.EqualFold(g.Type, "share") {
+				groups = append(groups, g.ID)
+			}
 		}
-		for _, c := range s.source.LatestImage().Configs(event.ResourceTopic, at.topic) {
-			local := c.Key == "min.insync.replicas" || c.Key == metadata.UncleanElection
-			if slices.Contains(s.target.LatestImage().Configs(event.ResourceTopic, at.topic), c) == local {
-				s.fail(property.PromotionComplete, "topic %s: config %s=%s is copied: %t", at.topic, c.Key, c.Value,
+	}
+	return groups, true
+}
+
+// commitEnds tries to commit the end of a partition just before the promotion, which must copy that offset.
+func (o *operator) commitEnds() {
+	first := o.firstPlace()
+	o.commit(o.source, sourceGroup, first, o.sourceEnds()[first])
+}
+
+// checkRecords checks that the copies reach where the source ended when the promotion was requested
+// (promotion-complete). Unless the source had settled by then, it may have lost those records or topics since.
+func (o *operator) checkRecords(settled bool) {
+	copies := o.places(o.target)
+	for _, at := range o.places(o.source) {
+		want, existed := o.reached[at]
+		if !existed || !settled && (want == 0 || o.plan.Header.TopicNamed(at.topic).Name == "") {
+			continue
+		}
+		if !slices.Contains(copies, at) {
+			o.fail(property.PromotionComplete, "%s does not exist in the target", at)
+			return
+		}
+		got, l := o.mustCheckCopy(at, math.MaxInt64), o.sourceLog(at)
+		if got.end < want && (settled || !l.forked()) {
+			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
+		}
+		if settled && l.forked() {
+			if checker, text := compare(got, l.current().entries, l.compacted, false); checker == property.MirrorPrefix {
+				o.fail(property.PromotionComplete, "%s follows a branch that the source has lost: it %s", at, text)
+			}
+		}
+	}
+}
+
+func (r *run) configs(c *cluster, kind int8, name string) []event.ConfigEntry {
+	if im := c.LatestImage(); im != nil {
+		return im.Configs(kind, name)
+	}
+	return nil
+}
+
+// checkConfigs checks that the copies have the configs of the source's topics, except for those that describe a cluster
+// (promotion-complete).
+func (o *operator) checkConfigs() {
+	for _, at := range o.places(o.source) {
+		copied := o.configs(o.target, event.ResourceTopic, at.topic)
+		for _, c := range o.configs(o.source, event.ResourceTopic, at.topic) {
+			if _, existed := o.reached[at]; !existed || strings.HasPrefix(c.Key, "remote.") ||
+				strings.HasPrefix(c.Key, "local.") || c.Key == "max.message.bytes" && o.exceedsTarget(c.Value) {
+				continue
+			}
+			local := c.Key == metadata.MinInsyncReplicas || c.Key == metadata.UncleanElection ||
+				strings.HasSuffix(c.Key, ".throttled.replicas")
+			if slices.Contains(copied, c) == local {
+				o.fail(property.PromotionComplete, "topic %s: config %s=%s is copied: %t", at.topic, c.Key, c.Value,
 					local)
 			}
 		}
 	}
 }
 
-func (s *scenario) mustCheckCopy(a *actor, at place, limit int64) (got *contents) {
-	a.retry(property.Liveness, func() string {
-		got = a.checkCopy(at, limit)
+// exceedsTarget reports whether a batch size may be more than the target's stores can hold.
+func (o *operator) exceedsTarget(bytes string) bool {
+	n, err := strconv.Atoi(bytes)
+	return err != nil || n > o.plan.Header.Store.MaxFrame/2
+}
+
+// checkGroups checks that the target has the offsets of the source's groups, up to the ends of the copies
+// (promotion-complete).
+func (o *operator) checkGroups() {
+	o.retry(property.Liveness, func() string {
+		groups, ok := o.sourceGroups()
+		if !ok {
+			return "the source's groups cannot be listed"
+		}
+		for _, id := range groups {
+			want, got := o.offsets(o.source, id), o.offsets(o.target, id)
+			if want == nil || got == nil {
+				return "the offsets of group " + id + " cannot be read"
+			}
+			for _, at := range o.places(o.source) {
+				source, committed := want[at]
+				if end := o.reached[at]; committed && id != movedGroup && end > 0 &&
+					(got[at].Offset != min(source.Offset, end) || got[at].Metadata != source.Metadata) {
+					o.fail(property.PromotionComplete,
+						"%s ends at %d, and the offset of group %s is %+v, but %+v in the source", at, end, id, got[at],
+						source)
+				}
+			}
+		}
+		return ""
+	})
+}
+
+func (o *operator) mustCheckCopy(at place, limit int64) (got *contents) {
+	o.retry(property.Liveness, func() string {
+		got = o.checkCopy(at, limit)
 		if got == nil {
 			return fmt.Sprintf("%s cannot be read", at)
 		}
@@ -101,56 +202,75 @@ func (s *scenario) mustCheckCopy(a *actor, at place, limit int64) (got *contents
 	return got
 }
 
-// force promotes the mirror as the command does, while the source's clients are in the middle of transactions.
-func (s *scenario) force(a *actor) {
-	s.outageUntil = event.Never
-	a.setState(metadata.MirrorPaused)
-	s.stopClients(a)
-	ends := map[place]int64{}
-	for _, at := range s.places(s.target) {
-		a.retry(property.MirrorProgress, func() string {
-			c := a.checkpoint(at)
-			ends[at] = c.End
-			if !c.Paused || !c.Settled {
-				return fmt.Sprintf("%s has not reported its last offset: %+v", at, c)
-			}
+// force promotes the mirror as the command does, whatever the source's clients are doing.
+func (o *operator) force() {
+	o.outageUntil = event.Never
+	o.setState(metadata.MirrorPaused)
+	var ends map[place]int64 // nil unless the last attempt has requested the promotion
+	o.retry(property.MirrorProgress, func() (obstacle string) {
+		if o.isPromoted() {
 			return ""
-		})
-	}
-	a.setState(metadata.MirrorPromoted)
-	if a.rand.IntN(2) == 0 {
-		s.injectFault(a, s.target)
-	}
-	s.checkWritable(a)
-	for _, at := range s.places(s.target) {
-		got := s.mustCheckCopy(a, at, ends[at])
-		if slices.ContainsFunc(got.records, func(e entry) bool {
-			return e.offset >= ends[at] && e.key != localKey && (!e.marker || e.commit)
+		}
+		o.restoreState()
+		revision := o.mirror().Revision
+		reported, obstacle := o.reportedEnds(revision)
+		if obstacle != "" {
+			return obstacle
+		}
+		ends = reported
+		// With the revision, the request fails if a delayed one has let the mirror run again.
+		o.tryConfigure(o.target, event.ResourceMirror, mirrorName, metadata.MirrorState, metadata.MirrorPromoted,
+			metadata.MirrorRevision, strconv.FormatInt(revision, 10))
+		return "the mirror has not been promoted"
+	})
+	o.source.Hit("mirroring/forced")
+	o.checkWritable()
+	o.faults.stop(o.actor)
+	for _, at := range o.places(o.target) {
+		end, reported := ends[at]
+		if !reported {
+			continue
+		}
+		if slices.ContainsFunc(o.mustCheckCopy(at, end).records, func(e entry) bool {
+			return e.offset >= end && e.key != localKey && (!e.marker || e.commit)
 		}) {
-			s.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at,
-				ends[at])
+			o.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at, end)
 		}
 	}
 }
 
-const localKey = "local"
+// reportedEnds returns where each copy ends at the given revision of a paused mirror, or else what is missing.
+func (o *operator) reportedEnds(revision int64) (ends map[place]int64, obstacle string) {
+	checkpoints := o.offsets(o.target, metadata.MirrorGroupPrefix+mirrorName)
+	if checkpoints == nil || o.mirror().State != metadata.MirrorPaused {
+		return nil, "the mirror's status is unavailable"
+	}
+	ends = map[place]int64{}
+	for _, at := range o.places(o.target) {
+		c := parseCheckpoint(o.target.topic(at.topic), checkpoints[at])
+		if !c.Paused || !c.Settled || c.Revision != revision {
+			return nil, fmt.Sprintf("%s has not reported its last offset: %+v", at, c)
+		}
+		ends[at] = c.End
+	}
+	return ends, ""
+}
 
 // checkWritable writes to each promoted partition, and waits until read_committed consumers can see that
 // (promotion-writable).
-func (s *scenario) checkWritable(a *actor) {
-	for _, at := range s.places(s.target) {
+func (o *operator) checkWritable() {
+	o.await(func() bool { return o.target.LatestImage() != nil })
+	for _, at := range o.places(o.target) {
 		base := int64(-1)
-		a.retry(property.PromotionWritable, func() string {
+		o.retry(property.PromotionWritable, func() string {
 			if base < 0 {
-				w := record.NewBuilder()
-				w.Add(startMs, []byte(localKey), []byte(localKey))
-				var code event.Code
-				base, code = a.produce(s.target, at, w.Build(), nil)
+				offset, code := o.produceLocal(at)
 				if code != event.CodeNone {
 					return fmt.Sprintf("%s rejects writes with %d", at, code)
 				}
+				base = offset
 			}
-			if got := a.read(s.target, at); got == nil || got.stable <= base {
+			if got := o.read(o.target, at); got == nil || got.stable <= base {
 				return fmt.Sprintf("offset %d of %s is not stable", base, at)
 			}
 			return ""

@@ -3,7 +3,6 @@ package mirroring
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
 	"math/rand/v2"
@@ -16,103 +15,116 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
-	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 const (
-	brokers        = 3
-	startMs        = 1_800_000_000_000
-	step           = 2 * event.Millisecond
-	requestTimeout = 3 * event.Second
-	timeLimit      = 1800 * event.Second // far above the length of any scenario
+	requestTimeout = 2 * event.Second
+	retryLimit     = 40 * event.Second
 	ms             = event.Millisecond
 )
 
-// Result is the outcome of a run. It has no client history.
-type Result struct {
-	world.Result
-	Scenario Scenario
-	Records  int // compared with the source's history
-}
-
-// run is the state of a simulation.
+// run is the mirror's part of a simulation. It is the world.Companion of the source.
 type run struct {
-	Result
+	plan           *fault.Plan
 	rand           *rand.Rand
 	now            event.Time
 	source, target *cluster
+	began          event.Time // the target's clock when the source's was 0
 	actors         []*actor
 	history        *history
+	filled         map[event.TP]int64 // in the target: the end of the deleted offsets that a copy has skipped; never iterated
+	faults         *injector
 	outageUntil    event.Time // the link is down until then
+	settled        bool       // the source's clients have finished, and its faults have ended
 	done           bool
+	failed         bool
 }
 
 // cluster is one of the two worlds.
 type cluster struct {
 	*world.External
-	name  string
-	began event.Time // its clock when the run's was 0
+	brokers int
 }
 
-// Run runs the simulation of a seed. Of opt, it uses Probes and Trace, whose lines begin with the cluster's name.
-func Run(seed uint64, opt world.Options) *Result {
-	r := &run{rand: rand.New(rand.NewPCG(seed, 0)), history: newHistory()}
-	r.Seed, r.Label, r.Verdict, r.Injected = seed, fault.LabelSurvive, world.VerdictOK, map[string]int{}
-	r.Scenario = Scenario(seed % uint64(Scenarios))
-	r.source = r.newCluster("source", opt, r.history.hooks())
-	r.target = r.newCluster("target", opt, world.Hooks{Observer: &gapChecker{run: r}})
-	r.spawn(func(a *actor) {
-		newScenario(r).play(a)
-		r.done = true
-	})
-	for !r.done && r.Checker == "" {
-		r.now += step
-		for _, c := range []*cluster{r.source, r.target} {
-			c.AdvanceTo(c.began + r.now)
-			r.adoptFailure(c)
-		}
-		r.resumeActors()
-		if r.now > timeLimit {
-			r.fail(property.Liveness, "the scenario has not ended")
-		}
+// Run is world.Run for a plan with a mirror. opt applies to the source, and targetHooks to the target. The trace has
+// the lines of both, and those of the target begin with "target".
+func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Result {
+	if err := world.Validate(p); err != nil {
+		return world.Run(p, opt) // which reports the error
 	}
+	own, source := p.SplitMirror()
+	r := &run{plan: own, rand: rand.New(rand.NewPCG(p.Header.Seed, 0)), history: newHistory()}
+	r.faults = newInjector(r)
+	r.filled = map[event.TP]int64{}
+	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
+	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}))
+	r.began = r.target.Now()
+	opt.Companion = r
+	opt.Hooks = opt.Hooks.Then(world.Hooks{
+		Observer: r.history, OnStepped: r.history.onStepped, OnFault: r.faults.onSourceFault,
+	})
+	result := world.Run(source, opt)
 	for _, a := range r.actors {
 		a.stop()
 	}
-	r.actors = nil
-	if r.Checker == "" {
-		r.target.Settle()
-		r.adoptFailure(r.target)
+	r.target.AddTo(result)
+	r.faults.addTo(result)
+	if pinned := result.Pinned; pinned != nil { // the mirror's lines already depend on time alone
+		pinned.Ops = append(pinned.Ops, own.Ops...)
+		pinned.Faults = append(pinned.Faults, own.Faults...)
 	}
-	r.source.AddTo(&r.Result.Result)
-	r.target.AddTo(&r.Result.Result)
-	result := r.Result // a copy, which does not keep the clusters in memory
-	result.Simulated = r.now
-	return &result
+	return result
 }
 
-func (r *run) newCluster(name string, opt world.Options, hooks world.Hooks) *cluster {
+func (r *run) newTarget(opt world.Options, hooks world.Hooks) *cluster {
+	h := r.plan.Header.TargetHeader()
 	cfg := world.ExternalConfig{
-		Seed: r.rand.Uint64(), WallMs: startMs, CallMirror: r.callMirror, Probes: opt.Probes,
-		DropResponse: func(int, int16) bool { return false },
-		Hooks:        check.NewExternal(event.Never).Hooks().Then(hooks),
-		Configs: []event.ConfigEntry{
-			{Key: "log.cleaner.backoff.ms", Value: "200"}, {Key: "offsets.topic.num.partitions", Value: "2"},
-			{Key: "transaction.state.log.num.partitions", Value: "1"},
-		},
+		Header: &h, WallMs: h.WallMs, CallMirror: r.callMirror, Probes: opt.Probes, Hooks: hooks,
 	}
 	if opt.Trace != nil {
-		cfg.Trace = prefixWriter{opt.Trace, name + " "}
+		cfg.Trace = prefixWriter{opt.Trace, "target "}
 	}
-	for i := range brokers {
-		cfg.Addrs = append(cfg.Addrs, fmt.Sprintf("%s-%d:9092", name, i))
-	}
-	c := &cluster{External: world.NewExternal(cfg), name: name}
-	c.began = c.Now()
-	c.SetWall(startMs + r.rand.Int64N(100))
+	c := &cluster{External: world.NewExternal(cfg), brokers: h.NodeCount()}
+	c.SetWall(h.WallMs)
 	return c
+}
+
+// Start implements world.Companion.
+func (r *run) Start(source *world.External) {
+	r.source = &cluster{External: source, brokers: r.plan.Header.NodeCount()}
+	r.faults.start()
+	r.spawn(func(a *actor) {
+		(&operator{actor: a}).play()
+		r.done = true
+	})
+}
+
+// Step implements world.Companion.
+func (r *run) Step() (done bool) {
+	r.now = r.source.Now()
+	r.target.AdvanceTo(r.began + r.now)
+	r.resumeActors()
+	if r.done && !r.failed && !r.plan.Header.NoFinalRestart {
+		r.target.Settle()
+	}
+	if checker, text := r.target.Failure(); checker != "" {
+		r.fail(checker, "in the target: %s", text)
+	}
+	return r.done
+}
+
+// Settle implements world.Companion.
+func (r *run) Settle() { r.settled = true }
+
+// wallMs returns the true wall time.
+func (r *run) wallMs() int64 { return r.plan.Header.WallMs + int64(r.now/ms) }
+
+// fail ends the run.
+func (r *run) fail(checker property.Name, format string, args ...any) {
+	r.failed = true
+	r.source.Failf(checker, format, args...)
 }
 
 // prefixWriter puts a prefix before the data of each write.
@@ -124,29 +136,6 @@ type prefixWriter struct {
 func (w prefixWriter) Write(p []byte) (int, error) {
 	n, err := w.out.Write(append([]byte(w.prefix), p...))
 	return max(0, n-len(w.prefix)), err
-}
-
-func (r *run) adoptFailure(c *cluster) {
-	if checker, text := c.Failure(); checker != "" {
-		r.fail(checker, "in the %s: %s", c.name, text)
-	}
-}
-
-// fail ends the run. Only the first failure is kept.
-func (r *run) fail(checker property.Name, format string, args ...any) {
-	if r.Checker == "" {
-		r.Verdict, r.Checker = world.VerdictFail, checker
-		r.Text = fmt.Sprintf(format, args...) + fmt.Sprintf("; at %s in scenario %s", r.now, r.Scenario)
-	}
-}
-
-// countFault counts a fault by its action in package fault.
-func (r *run) countFault(do string) {
-	r.Faults++
-	r.Injected[do]++
-	if do == fault.DoKill || do == fault.DoPowerLoss {
-		r.Crashes++
-	}
 }
 
 // between returns a random duration from low up to high.
@@ -183,7 +172,7 @@ func (r *run) spawn(body func(*actor)) *actor {
 }
 
 func (r *run) resumeActors() {
-	for i := 0; i < len(r.actors) && r.Checker == ""; i++ {
+	for i := 0; i < len(r.actors) && !r.failed; i++ {
 		if a := r.actors[i]; a.ready() {
 			_, running := a.resume()
 			a.ended = !running
@@ -207,13 +196,13 @@ func (a *actor) sleep(d event.Time) {
 
 // retry calls try until it returns "". If that takes too long, the last result becomes a failure of the checker.
 func (a *actor) retry(checker property.Name, try func() (obstacle string)) {
-	for deadline := a.now + 60*event.Second; ; a.sleep(100 * ms) {
+	for deadline := a.now + retryLimit; ; a.sleep(100 * ms) {
 		obstacle := try()
 		if obstacle == "" {
 			return
 		}
 		if a.now > deadline {
-			a.fail(checker, "after 60 s, %s", obstacle)
+			a.fail(checker, "after %d s, %s", retryLimit/event.Second, obstacle)
 		}
 	}
 }
@@ -276,17 +265,14 @@ func (c *cluster) leader(topic string, partition int32) int {
 	return -1
 }
 
-// coordinator returns the coordinator of a key, or -1. It has the internal topic created if necessary.
-func (a *actor) coordinator(c *cluster, topic, key string) int {
-	if c.topic(topic) == nil {
-		req := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{key}}
-		if topic == metadata.TransactionsTopic {
-			req.CoordinatorType = 1
-		}
-		a.exchange(c.Dial, a.rand.IntN(brokers), req)
+// coordinator returns the coordinator of a group, or -1. It has the internal topic created if necessary.
+func (a *actor) coordinator(c *cluster, group string) int {
+	if c.topic(metadata.OffsetsTopic) == nil {
+		req := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{group}}
+		a.exchange(c.Dial, a.rand.IntN(c.brokers), req)
 	}
-	if t := c.topic(topic); t != nil {
-		return int(t.PartitionFor(key).Leader)
+	if t := c.topic(metadata.OffsetsTopic); t != nil {
+		return int(t.PartitionFor(group).Leader)
 	}
 	return -1
 }
@@ -302,9 +288,9 @@ func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResul
 		if cross() {
 			node := int(call.Broker)
 			if keyed, ok := call.Request.(event.KeyedRequest); ok {
-				node = a.coordinator(c, metadata.OffsetsTopic, keyed.CoordinatorKey())
+				node = a.coordinator(c, keyed.CoordinatorKey())
 			} else if node < 0 {
-				node = r.rand.IntN(brokers)
+				node = r.rand.IntN(c.brokers)
 			}
 			resp = a.exchange(dial, node, protocol.Encode(call.Request))
 		}
@@ -318,7 +304,7 @@ func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResul
 
 // crossLink delays a message between the clusters, and reports whether it arrives.
 func (a *actor) crossLink() bool {
-	a.sleep(a.between(5*ms, 40*ms))
+	a.sleep(a.between(0, 30*ms))
 	if a.rand.IntN(100) == 0 {
 		a.sleep(a.between(0, event.Second))
 	}

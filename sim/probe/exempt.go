@@ -58,6 +58,14 @@ var Exempt = map[string]string{
 	"world/object-late":              needsTiering,
 	"world/object-lost":              needsTiering,
 
+	"mirroring/forced":             needsMirror,
+	"mirroring/overtaken":          needsMirror,
+	"mirroring/promoted":           needsMirror,
+	"mirroring/records-compared":   needsMirror,
+	"mirroring/recreated":          needsMirror,
+	"mirroring/tombstones-expired": needsMirror,
+	"mirroring/truncated":          needsMirror,
+
 	"shard/compacted":              needsCompaction,
 	"shard/compaction-failed":      needsCompaction,
 	"shard/compaction-interrupted": needsCompaction,
@@ -74,3 +82,5 @@ const needsTransactions = "needs the clients and limits of the profile transacti
 const needsTiering = "needs a tiered topic; the profile tier-clusters reaches it"
 
 const needsCompaction = "needs a compacted topic; the profile compaction-clusters reaches it"
+
+const needsMirror = "needs a second cluster; the profile mirror reaches it"

@@ -18,6 +18,9 @@ import (
 
 // ExternalConfig configures an External.
 type ExternalConfig struct {
+	// Header, if not nil, gives the cluster the topology, limits and timeouts of a plan, in place of Seed, Addrs and
+	// Configs.
+	Header  *fault.Header
 	Seed    uint64
 	WallMs  int64               // roughly the time that SetWall will set, in Unix milliseconds
 	Addrs   []string            // advertised HOST:PORT of each node
@@ -25,15 +28,15 @@ type ExternalConfig struct {
 	Hooks   Hooks
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
-	// DropResponse is called for each response of the core to a client. If it returns true, the node closes the
+	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node closes the
 	// connection instead.
 	DropResponse func(node int, apiKey int16) bool
 	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
 	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
 
-// External is a world whose caller supplies the clock, the clients and the faults. Its brokers have production limits
-// and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
+// External is a world whose caller supplies the clock, the clients and the faults. By default its brokers have production
+// limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
 type External struct {
 	*World
 	cfg      ExternalConfig
@@ -61,9 +64,14 @@ func NewExternal(cfg ExternalConfig) *External {
 		Store:  fault.Store{IndexInterval: externalIndexInterval},
 		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
 	}}
+	if cfg.Header != nil {
+		wallMs := plan.Header.WallMs
+		plan.Header = *cfg.Header
+		plan.Header.WallMs = max(0, wallMs)
+	}
 	x := &External{
 		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes}),
-		cfg:   cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
+		cfg:   cfg, cutUntil: make([]event.Time, plan.Header.NodeCount()),
 		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x

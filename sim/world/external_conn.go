@@ -81,6 +81,11 @@ func (c *Conn) applyCut() {
 	c.link.wire.Clog(netsim.ToClient, until)
 }
 
+func (c *Conn) dropsResponse(apiKey int16) bool {
+	drop := c.x.cfg.DropResponse
+	return drop != nil && drop(c.link.node.id, apiKey)
+}
+
 func (c *Conn) callerID() int { return 0 }
 
 func (c *Conn) usesLink(*link) bool { return !c.ended }

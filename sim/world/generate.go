@@ -14,14 +14,11 @@ var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Messages:
 var expectedCluster = fault.Expected{Events: 8000, Writes: 60, Replies: 100, Messages: 300}
 
 // Generate returns the plan for a seed. If profile is empty, the seed selects a single-broker profile. An unknown
-// profile is an error. fault.Mirror, and rarely fault.Mixed, give a plan that only package mirroring can run.
+// profile is an error. A plan with a mirror needs check.Run or mirroring.Run.
 func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	p, ok := fault.ProfileOf(seed, profile)
 	if !ok {
 		return nil, fmt.Errorf("unknown profile %q: use one of these:\n%s", profile, fault.DescribeProfiles())
-	}
-	if p.Name == fault.Mirror {
-		return fault.MirrorPlan(seed), nil
 	}
 	plan := &fault.Plan{Header: fault.NewHeader(seed, p)}
 	size, want := workload.DefaultSize, expected
@@ -59,6 +56,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	}
 	addCoordinatedClients(plan, p.Features)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
+	if p.Mirrored {
+		plan.AddMirror()
+	}
 	return plan, nil
 }
 

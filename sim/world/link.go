@@ -204,7 +204,7 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	if l.api == n.api {
 		n.w.checkReply(n, t, r.body, body)
 	}
-	if c, ok := l.caller.(*Conn); ok && c.x.cfg.DropResponse(n.id, int16(r.pending.Key())) {
+	if c, ok := l.caller.(*Conn); ok && c.dropsResponse(int16(r.pending.Key())) {
 		n.returnBuffers(event.HeldBy(body))
 		n.closeLink(l)
 		return true

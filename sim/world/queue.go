@@ -28,6 +28,7 @@ const (
 	duePeerTimeout                  // TCP times out on an unresponsive peer connection
 	dueObjectEffect                 // object request a takes effect
 	dueObjectResult                 // its result reaches the node
+	dueCompanion                    // only advances the clock; see companionFeature
 )
 
 // item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.

@@ -64,6 +64,15 @@ const (
 	ExcuseRecreated    = "recreated"     // a deleted topic may have been re-created, so results are ambiguous
 )
 
+// AddFault counts a fault that has fired outside the world.
+func (r *Result) AddFault(f *fault.Fault) {
+	r.Faults++
+	r.countInjected(f.Do)
+	if f.Do == fault.DoKill || f.Do == fault.DoPowerLoss {
+		r.Crashes++
+	}
+}
+
 func (r *Result) countInjected(do string) { count(&r.Injected, do) }
 
 func (r *Result) excuse(kind string) { count(&r.Excused, kind) }

@@ -32,6 +32,8 @@ type Options struct {
 	Trace  io.Writer // receives one line per step; may be nil
 	Probes bool      // collect coverage probes
 	Pin    bool      // compute Result.Pinned
+	// Companion is nil unless the plan has a mirror. Unlike the other options, it takes part in the run.
+	Companion Companion
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool
@@ -92,7 +94,7 @@ type World struct {
 // Run executes a plan until it completes or fails. A plan that Validate rejects violates property.InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
 	err := Validate(plan)
-	if plan.IsMirror() {
+	if err == nil && plan.IsMirror() && opt.Companion == nil {
 		err = errors.New("the plan has two clusters: run it with package mirroring")
 	}
 	if err != nil {
@@ -127,6 +129,9 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.deletesData = plan.DeletesData()
 	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
 	w.features = newFeatures(h)
+	if opt.Companion != nil {
+		w.features = append(w.features, &companionFeature{companion: opt.Companion})
+	}
 	w.createNodes()
 	ops := make([][]fault.Op, len(h.Clients))
 	for _, op := range plan.Ops {

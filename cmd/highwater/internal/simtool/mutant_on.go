@@ -20,7 +20,6 @@ import (
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/mutation"
-	"github.com/highwater-log/highwater/sim/world"
 )
 
 // mutantCommands returns the commands that require the mutants build tag.
@@ -71,7 +70,7 @@ type mutationRun struct {
 
 func newSimMutants() *cobra.Command {
 	var from string
-	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: runSampled, Enable: mutant.Enable}}
+	h := mutationRun{Config: mutation.Config{Jobs: runtime.GOMAXPROCS(0), Run: check.Sampled, Enable: mutant.Enable}}
 	cmd := &cobra.Command{
 		Use:   "mutants",
 		Short: "Check that the simulator detects each mutant (deliberate bug)",
@@ -146,7 +145,7 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 			return err
 		}
 		cfg.Saved = saved
-		cfg.Replay = replaySaved
+		cfg.Replay = check.Replay
 	}
 	out, err := mutation.Run(bug, cfg)
 	if err != nil {
@@ -176,23 +175,6 @@ func (m *mutationRun) runOne(cmd *cobra.Command, bug mutant.ID) error {
 	return saveKillingPlan(cmd, m.keep, &out, m.shrink)
 }
 
-// runSampled runs a plan in this process. Only some seeds get the expensive checkers, which could otherwise end every
-// run before a checker that counts as a kill.
-func runSampled(p *fault.Plan) *world.Result {
-	if p.IsMirror() {
-		return runChecked(p, world.Options{Probes: true})
-	}
-	return check.Sampled(p)
-}
-
-// replaySaved runs the saved plan of a mutant.
-func replaySaved(p *fault.Plan, expensive bool) *world.Result {
-	if p.IsMirror() {
-		return runSampled(p) // a mirror run always has all of its checkers
-	}
-	return check.Replay(p, expensive)
-}
-
 // parseFirstSeed parses --from, which is a seed or "random".
 func parseFirstSeed(text string) (uint64, error) {
 	if text == "random" {
@@ -208,7 +190,7 @@ func parseFirstSeed(text string) (uint64, error) {
 // saveKillingPlan writes the plan that killed a mutant to dir.
 func saveKillingPlan(cmd *cobra.Command, dir string, out *mutation.Outcome, small bool) error {
 	p := out.Killer
-	if small && !p.IsMirror() {
+	if small {
 		mutant.Enable(out.Mutant)
 		defer mutant.Enable(mutant.None)
 		via := newRunner()

@@ -35,9 +35,6 @@ is 0 if the report was written, whatever the verdict.`,
 			if err != nil {
 				return err
 			}
-			if err := needOneCluster(p, "a timeline"); err != nil {
-				return err
-			}
 			run, err := via.following(p).run(job{Plan: p, Timeline: true, Partition: partition})
 			if err != nil {
 				return err

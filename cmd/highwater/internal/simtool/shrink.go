@@ -41,9 +41,6 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 			if err != nil {
 				return err
 			}
-			if err := needOneCluster(p, "shrinking"); err != nil {
-				return err
-			}
 			if to == "" {
 				to = strings.TrimSuffix(filepath.Clean(args[0]), ".plan") + ".min.plan"
 			}

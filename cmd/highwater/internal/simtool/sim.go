@@ -16,7 +16,6 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -41,19 +40,7 @@ Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 11 inva
 
 // runChecked runs a plan with all checkers enabled, in this process.
 func runChecked(p *fault.Plan, opt world.Options) *world.Result {
-	if p.IsMirror() {
-		return &mirroring.Run(p.Header.Seed, opt).Result
-	}
 	return check.Run(p, opt, check.Options{SearchWindows: true, Recovery: true})
-}
-
-// needOneCluster returns a usage error if p is of the mirror profile, which lacks the named feature.
-func needOneCluster(p *fault.Plan, feature string) error {
-	if !p.IsMirror() {
-		return nil
-	}
-	return cli.Usagef("seed %d has the profile %s, for which %s is unavailable; to repeat the run with a trace: "+
-		"%s --trace FILE", p.Header.Seed, fault.Mirror, feature, replayCommand(p.Header.Seed, fault.Mirror, newRunner().arguments()))
 }
 
 // replayCommand returns the command line that repeats the run of a seed. arguments is from runner.arguments.
@@ -76,9 +63,6 @@ func (w *runOptions) addFlags(cmd *cobra.Command) {
 
 // run executes the plan and writes the requested files.
 func (w *runOptions) run(cmd *cobra.Command, via *runner, p *fault.Plan) (_ *world.Result, _ time.Duration, err error) {
-	if err := needOneCluster(p, "--history"); err != nil && w.history != "" {
-		return nil, 0, err
-	}
 	j := job{Plan: p, History: w.history != ""}
 	if w.trace == "-" {
 		j.trace = cmd.OutOrStdout()

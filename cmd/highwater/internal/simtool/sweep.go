@@ -184,10 +184,6 @@ func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
 		if err != nil {
 			return err
 		}
-		if err := needOneCluster(p, "shrinking"); err != nil {
-			cli.Linef(cmd.ErrOrStderr(), "no bundle: %v", err)
-			continue
-		}
 		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
 		p.Header.Commit = report.Commit
 		if err := writeBundle(cmd.Context(), s.via, dir, f, p, shrinkBudget{budget, s.Jobs}); err != nil {

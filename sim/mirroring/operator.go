@@ -1,0 +1,237 @@
+package mirroring
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+const (
+	mirrorName  = "m"
+	sourceGroup = "g"
+	movedGroup  = "moved" // also commits in the target, at movedOffset
+	movedOffset = 1_000_000
+)
+
+// operator runs the plan's operations on the mirror. Once the source has settled, it repairs and promotes the mirror.
+type operator struct {
+	*actor
+	state   string          // that the operator last asked for; "" until it has created the mirror
+	moved   event.UUID      // the target's topic in which movedGroup has committed
+	reached map[place]int64 // the source's ends when the promotion was first requested; never iterated
+}
+
+func (o *operator) play() {
+	for i := range o.plan.Ops {
+		op := &o.plan.Ops[i]
+		o.await(func() bool { return o.now >= op.NotBefore || o.settled })
+		if o.isPromoted() || o.settled && o.now < op.NotBefore {
+			break
+		}
+		if o.state == "" {
+			o.create()
+		}
+		if op.Do == fault.DoForce {
+			o.force()
+			return
+		}
+		o.apply(op)
+	}
+	o.await(func() bool { return o.settled || o.isPromoted() })
+	if o.state == "" {
+		o.create()
+	}
+	o.finish()
+}
+
+func (o *operator) apply(op *fault.Op) {
+	at := place{o.plan.Header.Topics[op.Topic].Name, op.Partition}
+	switch op.Do {
+	case fault.DoConfigure:
+		o.configureMirror(op.Key, op.Value)
+	case fault.DoSetState:
+		if o.state != metadata.MirrorPromoting {
+			o.setState(op.Value)
+		}
+	case fault.DoCommitOffset:
+		end, _ := o.source.highWatermark(at)
+		o.commit(o.source, sourceGroup, at, end*int64(op.Percent)/100)
+		o.commit(o.source, movedGroup, o.firstPlace(), o.rand.Int64N(5))
+	case fault.DoInspect:
+		o.inspect(at)
+	case fault.DoRepair:
+		o.repair()
+	}
+}
+
+func (o *operator) firstPlace() place { return place{o.plan.Header.Topics[0].Name, 0} }
+
+func (o *operator) create() {
+	o.state = metadata.MirrorRunning
+	o.configureMirror(metadata.MirrorServers, "node-0:9092", metadata.MirrorTopics, o.plan.Header.Mirror.Topics,
+		metadata.MirrorRefresh, "300", metadata.MirrorQuietPeriod, "1000", metadata.MirrorState, o.state,
+		metadata.MirrorGroups, ".*", metadata.MirrorReplicas, strconv.Itoa(min(3, o.target.brokers)))
+}
+
+func (o *operator) configureMirror(configs ...string) {
+	o.configure(o.target, event.ResourceMirror, mirrorName, configs...)
+}
+
+func (o *operator) setState(state string) {
+	if state == metadata.MirrorPromoting && o.reached == nil {
+		o.reached = o.sourceEnds()
+	}
+	o.state = state
+	o.configureMirror(metadata.MirrorState, state)
+}
+
+// restoreState repeats the last request for a state if the mirror has another. An earlier request that timed out may
+// take effect at any time.
+func (o *operator) restoreState() {
+	if state := o.mirror().State; state != o.state && state != metadata.MirrorPromoted {
+		o.setState(o.state)
+	}
+}
+
+// mirror returns the mirror in the target's newest metadata, or the zero value.
+func (r *run) mirror() (m metadata.Mirror) {
+	if im := r.target.LatestImage(); im != nil {
+		m, _ = im.Mirror(mirrorName)
+	}
+	return m
+}
+
+func (r *run) isPromoted() bool { return r.mirror().State == metadata.MirrorPromoted }
+
+// places lists the partitions of c whose topics the mirror selects.
+func (r *run) places(c *cluster) (list []place) {
+	im := c.LatestImage()
+	if im == nil {
+		return nil
+	}
+	selects := regexp.MustCompile("^(" + r.plan.Header.Mirror.Topics + ")$") // the plan has been validated
+	for t := range im.Topics() {
+		for i := int32(0); i < t.Count() && selects.MatchString(t.Name) && !metadata.InternalTopic(t.Name); i++ {
+			list = append(list, place{t.Name, i})
+		}
+	}
+	return list
+}
+
+// sourceEnds returns the committed end of each source partition.
+func (r *run) sourceEnds() map[place]int64 {
+	ends := map[place]int64{}
+	for _, at := range r.places(r.source) {
+		ends[at] = r.history.log(event.TP{Topic: r.source.topic(at.topic).ID, Partition: at.partition}).current().end()
+	}
+	return ends
+}
+
+// inspect uses the target as its clients would before a promotion.
+func (o *operator) inspect(at place) {
+	t := o.target.topic(at.topic)
+	if t == nil || t.Partition(at.partition) == nil {
+		return
+	}
+	o.checkCopy(at, math.MaxInt64)
+	if o.state != metadata.MirrorPromoting { // a promotion could overtake these requests
+		if _, code := o.produceLocal(at); code == event.CodeNone {
+			o.fail(property.MirrorReadOnly, "%s has accepted a client's batch", at)
+		}
+		if o.deleteRecords(o.target, at, event.HighWatermark) == event.CodeNone {
+			o.fail(property.MirrorReadOnly, "%s has accepted DeleteRecords", at)
+		}
+	}
+	o.checkOffsets()
+	o.checkMoved()
+}
+
+// checkMoved commits for movedGroup in the target, or checks that the mirror has left that offset alone.
+func (o *operator) checkMoved() {
+	first := o.firstPlace()
+	t := o.target.topic(first.topic)
+	if t == nil {
+		return
+	}
+	if o.moved != t.ID {
+		if o.commit(o.target, movedGroup, first, movedOffset) {
+			o.moved = t.ID
+		}
+	} else if got, ok := o.offsets(o.target, movedGroup)[first]; ok && got.Offset != movedOffset {
+		o.fail(property.MirrorOffsets, "%s: a local consumer committed offset %d, but its offset is now %d",
+			first, movedOffset, got.Offset)
+	}
+}
+
+// repair applies the documented remedy to each copy that cannot continue.
+func (o *operator) repair() {
+	checkpoints := o.offsets(o.target, metadata.MirrorGroupPrefix+mirrorName)
+	for _, at := range o.places(o.target) {
+		t := o.target.topic(at.topic)
+		if t == nil || o.isPromoted() {
+			continue
+		}
+		if c := parseCheckpoint(t, checkpoints[at]); c.State == mirror.Stopped {
+			o.repairStopped(at, &c)
+		} else if o.settled && o.isOrphan(at.topic) {
+			o.deleteCopy(at.topic)
+		}
+	}
+}
+
+// isOrphan reports whether the source has deleted the topic of a copy.
+func (r *run) isOrphan(topic string) bool {
+	source, target := r.source.LatestImage(), r.target.LatestImage()
+	if source == nil || target == nil {
+		return false
+	}
+	origin, _ := target.Origin(topic)
+	return source.Topic(origin.Topic) == nil
+}
+
+// repairStopped checks that the source's history explains why a partition has stopped (mirror-progress), and then has
+// the deleted records skipped or the topic copied again.
+func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
+	l, topic := o.sourceLog(at), o.plan.Header.TopicNamed(at.topic)
+	switch says := func(words string) bool { return strings.Contains(c.Reason, words) }; {
+	case says("before they were copied") && c.Overtaken && l.deleted > c.End:
+		o.source.Hit("mirroring/overtaken")
+	case (says("truncated") || says("has changed")) && l.forked():
+		o.source.Hit("mirroring/truncated")
+	case says("recreated") && o.isOrphan(at.topic):
+		o.source.Hit("mirroring/recreated")
+	case says("tombstones") && l.compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
+		o.source.Hit("mirroring/tombstones-expired")
+	default:
+		o.fail(property.MirrorProgress, "%s has stopped without cause: %+v", at, *c)
+		return
+	}
+	o.checkCopy(at, math.MaxInt64)
+	if c.Overtaken && o.mirror().SkipDeleted != "" {
+		return // its leader resumes it
+	}
+	if c.Overtaken && o.rand.IntN(2) == 0 {
+		o.configureMirror(metadata.MirrorSkipDeleted, ".*")
+		return
+	}
+	if l.compacted && o.settled && !o.isOrphan(at.topic) { // so that the next copy has time to finish
+		o.configure(o.source, event.ResourceTopic, at.topic, "delete.retention.ms", fmt.Sprint(fault.LongRetentionMs))
+	}
+	o.deleteCopy(at.topic)
+}
+
+// tombstoneMs returns the delete.retention.ms with which a topic was created, or 0 if the plan does not say.
+func tombstoneMs(t *fault.Topic) int64 {
+	if t.Compacted == nil {
+		return 0
+	}
+	return t.Compacted.DeleteRetentionMs
+}
