@@ -1,6 +1,8 @@
 package check
 
 import (
+	"strings"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -40,10 +42,8 @@ func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
 func (t *topicChecker) recordTopic(
 	h *fault.Header, eventNum uint64, worker int, name string, id event.UUID, partitions int,
 ) {
-	for i := range h.Topics {
-		if h.Topics[i].ToDelete && h.Topics[i].Name == name {
-			return
-		}
+	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) {
+		return
 	}
 	for _, key := range []topicKey{{worker: worker, name: name}, {worker: worker, id: id}} {
 		for len(t.known[key]) < partitions {

@@ -98,7 +98,7 @@ func (p *Plan) AddMirror() {
 		}
 	}
 	h.Mirror = &MirrorSetup{
-		Nodes: Pick(g.Seq, 1, 3), Topics: strings.Join(append(names, Pick(g.Seq, "dlq.*", "shared-.*")), "|"),
+		Nodes: Pick(g.Seq, 1, 3), Topics: strings.Join(append(names, Pick(g.Seq, "dlq.*", SharedPrefix+".*")), "|"),
 		Tiered: g.OneIn(2),
 	}
 	p.spreadForMirror(g.Seq)

@@ -161,6 +161,9 @@ type Topic struct {
 	Compacted *CompactedTopic `json:"compacted,omitempty"`
 }
 
+// SharedPrefix begins the names of the topics, outside the header, that admins keep creating and deleting.
+const SharedPrefix = "shared-"
+
 // MaxPartitions returns the highest partition count that the topic reaches.
 func (t *Topic) MaxPartitions() int32 { return max(t.Partitions, t.GrowsTo) }
 

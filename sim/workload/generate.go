@@ -190,7 +190,7 @@ func (g *generator) addSharedTopicOps(ops []fault.Op) []fault.Op {
 		op := g.withPause(fault.Op{
 			Do: fault.Pick(g.Seq, DoCreateTopic, DoDeleteTopic), Partition: int32(g.Between(1, 3)),
 		})
-		op.Key = fault.Pick(g.Seq, "shared-0", "shared-1")
+		op.Key = fault.SharedPrefix + fault.Pick(g.Seq, "0", "1")
 		ops = append(ops, op)
 		if g.h.VoterChanges && g.OneIn(2) {
 			ops = append(ops, g.withPause(fault.Op{Do: DoChangeVoters, Partition: int32(g.Below(g.h.NodeCount()))}))
