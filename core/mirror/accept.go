@@ -12,6 +12,7 @@ import (
 // accept queues the batches of a successful fetch, which was sent at the wall time sentMs. It may instead stop or
 // rewind the partition.
 func (p *partition) accept(result *event.FetchPartitionReply, sentMs int64) {
+	p.truncations = 0
 	wasFresh := p.fresh
 	if wasFresh { // The copy has no record yet that a removed tombstone could have applied to.
 		p.progress.SafeMs = max(p.progress.SafeMs, sentMs)
@@ -124,7 +125,7 @@ func (p *partition) onOutOfRange(start int64) {
 	}
 	switch {
 	case start <= p.position:
-		p.stop(fmt.Sprintf("the source was truncated: its log ends before offset %d", p.position))
+		p.onTruncated(fmt.Sprintf("the source was truncated: its log ends before offset %d", p.position))
 	case start-p.queueEnd > maxGap:
 		p.stop(fmt.Sprintf("the source's first offset, %d, is too large", start))
 	case mayStartLater:
@@ -137,6 +138,19 @@ func (p *partition) onOutOfRange(start int64) {
 		p.stop(fmt.Sprintf("the source deleted offsets %d to %d before they were copied", p.position, start-1))
 		p.progress.Overtaken = true
 	}
+}
+
+// onTruncated handles a report that the source's leader lacks copied records. It stops the partition once that is
+// confirmed.
+func (p *partition) onTruncated(reason string) {
+	p.truncations++
+	if p.truncations >= truncatedAfter {
+		p.stop(reason)
+		return
+	}
+	p.setFailure(reason)
+	p.retryAt = p.manager.now + retryDelay
+	p.link.refreshBy(p.manager.now)
 }
 
 // sample is an observation that the source's log ended at or before offset at the wall time ms. Once the copy reaches

@@ -12,6 +12,9 @@ const (
 	relocateDelay = event.Second
 	// recreatedAfter is how many consecutive metadata responses must show another topic ID. A single one may be stale.
 	recreatedAfter = 3
+	// truncatedAfter is how many fetches must report a truncation, each after reading the metadata again. A broker that
+	// has just begun to copy a partition cannot tell whether the first leader that it hears of has been deposed.
+	truncatedAfter = 5
 )
 
 // refreshBy makes the link read the source's metadata no later than at.
@@ -87,6 +90,10 @@ func (p *partition) locate(topic *event.MetadataTopicReply) {
 	case number >= len(topic.Partitions) || topic.Partitions[number].Leader.Node < 0:
 		p.setFailure("the source partition has no leader")
 	default:
-		p.sourceLeader = topic.Partitions[number].Leader
+		// A broker with old metadata may name a deposed leader, which can lack records that have been committed since.
+		if named := topic.Partitions[number].Leader; named.Epoch >= p.newestLeader.Epoch {
+			p.newestLeader = named
+		}
+		p.sourceLeader = p.newestLeader
 	}
 }

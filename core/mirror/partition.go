@@ -37,8 +37,10 @@ type partition struct {
 
 	// The partition at the source.
 	sourceLeader event.Leader // its Node is negative if the leader is unknown
+	newestLeader event.Leader // the one with the highest epoch that any metadata has named
 	stream       *stream      // nil if the leader is unknown
 	idMismatches int          // consecutive metadata responses with another topic ID
+	truncations  int          // reports of a truncation since the last successful fetch
 	sourceStart  int64        // the source's log start offset
 
 	// The state of the copy.
@@ -83,6 +85,7 @@ func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin 
 		leaderEpoch:   leaderEpoch,
 		origin:        origin,
 		sourceLeader:  event.UnknownLeader(),
+		newestLeader:  event.UnknownLeader(),
 		appendBackoff: timer.Backoff{Min: retryDelay, Max: maxAppendBackoff},
 		progress:      Checkpoint{Topic: tp.Topic, Epoch: -1, SourceEnd: -1, SafeMs: origin.CreatedMs},
 	}

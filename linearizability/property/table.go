@@ -382,8 +382,8 @@ var table = []Property{
 	{Name: PromotionWritable, Was: "O146", KillsMutants: true,
 		Statement: "After any promotion, the topics take writes and have no open transaction."},
 	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
-		Statement: "After faults end, every partition catches up, or has stopped for the reason that the scenario " +
-			"gave it."},
+		Statement: "After faults end, every partition catches up, or has stopped for a reason that the source's " +
+			"history confirms."},
 
 	{Name: Liveness, KillsMutants: true,
 		Statement: "Clients and shutdowns finish once faults end."},

@@ -98,15 +98,13 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	}
 }
 
-func TestMirror_RepeatsButDoesNotShrink(t *testing.T) {
+func TestMirror_RepeatsFromItsPlan(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates two clusters several times")
 	t.Chdir(t.TempDir())
 	swept := runSim(t, "sweep --profile mirror --seeds 2 --digests", 0, "seeds=1 failed=0")
 	digest := regexp.MustCompile(`seed=2 digest=\w+`).FindString(swept)
 	runSim(t, "run --profile mirror --seed 2 --plan p", 0, digest+" events=")
-	for _, line := range []string{"shrink p", "report p", "replay p --history h"} {
-		runSim(t, line, cli.ExitUsage, "highwater sim run --seed 2 --profile mirror --trace")
-	}
+	runSim(t, "replay p --history h", 0, digest+" events=")
 }
 
 func TestBadInput_Exits2(t *testing.T) {

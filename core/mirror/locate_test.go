@@ -1,0 +1,42 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+func TestLocate_NeverReturnsToADeposedLeader(t *testing.T) {
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	for _, step := range []struct{ named, want event.Leader }{
+		{event.Leader{Node: 0, Epoch: 3}, event.Leader{Node: 0, Epoch: 3}},
+		{event.Leader{Node: 1, Epoch: 2}, event.Leader{Node: 0, Epoch: 3}},
+		{event.Leader{Node: 1, Epoch: 4}, event.Leader{Node: 1, Epoch: 4}},
+	} {
+		p.locate(&event.MetadataTopicReply{Partitions: []event.MetadataPartition{{Leader: step.named}}})
+		if p.sourceLeader != step.want {
+			t.Errorf("after metadata with %+v: got leader %+v, want %+v", step.named, p.sourceLeader, step.want)
+		}
+	}
+}
+
+func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	p.probed, p.position, p.queueEnd = true, 9, 9
+	for range 2 {
+		for range truncatedAfter - 1 {
+			p.onOutOfRange(0)
+		}
+		p.accept(&event.FetchPartitionReply{HighWatermark: 10}, 1) // from the current leader
+	}
+	if p.stopped() {
+		t.Fatalf("a deposed leader has stopped the copy: %s", p.stopReason)
+	}
+	for range truncatedAfter {
+		p.onOutOfRange(0)
+	}
+	if !p.stopped() {
+		t.Errorf("the copy continues after %d reports of a truncation", truncatedAfter)
+	}
+}
