@@ -72,7 +72,7 @@ sim: build ## run simulations (SEEDS=1-1000; PROFILE=clusters selects one profil
 mutants: ## check that every mutant is killed and every correct variant passes (VARIANTS=500 seeds each)
 	$(GO) build -tags mutants -o $(BIN)-mutants ./cmd/highwater
 	TEST_SIZE=short $(GOTEST) -tags mutants $$($(GO) list ./core/... | grep '/core/')
-	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest ./sim/mirroring) \
+	$(GOTEST) -tags mutants $(if $(is_nightly),./sim/...,./sim/world ./sim/highwatertest) \
 		./cmd/highwater/internal/simtool
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 

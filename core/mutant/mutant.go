@@ -243,7 +243,7 @@ const (
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
 
-	// Mirror mutants, detected by the two-cluster simulation in sim/mirroring.
+	// Mirror mutants.
 	MirrorWritable          // a client may write to a mirrored topic
 	MirrorKeepsProducers    // a mirror keeps the producer IDs of the source
 	MirrorForgetsEpoch      // a new leader does not know the source's epoch at the end of its log

@@ -10,7 +10,6 @@ const (
 	ShardTests                    // core/shard
 	RaftTests                     // core/raft
 	ReplicaTests                  // core/replica
-	MirrorTests                   // sim/mirroring
 	ProgressTests                 // sim/world
 	NoDetector                    // a variant, which every test must accept
 )
@@ -253,17 +252,17 @@ func All() []Info {
 		{ControllerEpochKept, "standing-epoch-kept", ReplicaTests, "replicas"},
 		{ControllerStaleMember, "standing-old-member", ReplicaTests, "replicas"},
 		{ControllerStaleProposal, "standing-stale-proposal", ReplicaTests, "replicas"},
-		{MirrorWritable, "mirror-writable", MirrorTests, "mirror"},
-		{MirrorKeepsProducers, "mirror-keeps-producers", MirrorTests, "mirror"},
-		{MirrorForgetsEpoch, "mirror-forgets-epoch", MirrorTests, "mirror"},
-		{MirrorIgnoresDivergence, "mirror-ignores-divergence", MirrorTests, "mirror"},
-		{MirrorSkipsDeleted, "mirror-skips-deleted", MirrorTests, "mirror"},
-		{MirrorMissesTombstones, "mirror-misses-tombstones", MirrorTests, "mirror"},
-		{MirrorOffsetsUnclamped, "mirror-offsets-unclamped", MirrorTests, "mirror"},
-		{MirrorRewindsLocal, "mirror-rewinds-local", MirrorTests, "mirror"},
-		{MirrorPromotesEarly, "mirror-promotes-early", MirrorTests, "mirror"},
-		{MirrorLeavesOpen, "mirror-leaves-open", MirrorTests, "mirror"},
-		{MirrorSkipsMarkers, "mirror-skips-markers", MirrorTests, "mirror"},
+		{MirrorWritable, "mirror-writable", Simulator, "mirror"},
+		{MirrorKeepsProducers, "mirror-keeps-producers", Simulator, "mirror"},
+		{MirrorForgetsEpoch, "mirror-forgets-epoch", Simulator, "mirror"},
+		{MirrorIgnoresDivergence, "mirror-ignores-divergence", Simulator, "mirror"},
+		{MirrorSkipsDeleted, "mirror-skips-deleted", Simulator, "mirror"},
+		{MirrorMissesTombstones, "mirror-misses-tombstones", Simulator, "mirror"},
+		{MirrorOffsetsUnclamped, "mirror-offsets-unclamped", Simulator, "mirror"},
+		{MirrorRewindsLocal, "mirror-rewinds-local", Simulator, "mirror"},
+		{MirrorPromotesEarly, "mirror-promotes-early", Simulator, "mirror"},
+		{MirrorLeavesOpen, "mirror-leaves-open", Simulator, "mirror"},
+		{MirrorSkipsMarkers, "mirror-skips-markers", Simulator, "mirror"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "replicas"},
 		{BrokenLinksIgnored, "broken-links-ignored", ProgressTests, "replicas"},
 		{RebalanceIgnoresLinks, "rebalance-ignores-links", ProgressTests, "replicas"},

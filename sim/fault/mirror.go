@@ -103,9 +103,10 @@ func (p *Plan) AddMirror() {
 	}
 	p.spreadForMirror(g.Seq)
 	first := len(p.Ops)
-	p.Ops = append(p.Ops, drawMirrorOps(h, g.Seq)...)
+	diverges := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Family == StaleLeader })
+	p.Ops = append(p.Ops, drawMirrorOps(h, diverges, g.Seq)...)
 	slices.SortStableFunc(p.Ops[first:], func(a, b Op) int { return cmp.Compare(a.NotBefore, b.NotBefore) })
-	g.addMirrorFaults(h.Mirror.Nodes, p.Ops[first:])
+	g.addMirrorFaults(h, p.Ops[first:])
 	p.Faults = g.faults
 }
 
@@ -124,11 +125,11 @@ func (p *Plan) spreadForMirror(s *Seq) {
 			op.Pause = max(op.Pause, event.Time(s.Below(2*int(mirrorSpan)/counts[op.Client])))
 		}
 	}
-	if s.OneIn(2) {
+	if s.OneIn(2) && h.Transactions == nil {
 		return
 	}
 	admin := h.Clients[slices.IndexFunc(h.Clients, func(c Client) bool { return c.Role == Admin })]
-	n := s.Between(2, 8)
+	n := s.Between(4, 12)
 	for range n {
 		p.Ops = append(p.Ops, Op{
 			Client: len(h.Clients), Do: "delete-records", Partition: int32(s.Below(int(h.Topics[0].Partitions))),
@@ -138,7 +139,8 @@ func (p *Plan) spreadForMirror(s *Seq) {
 	h.Clients = append(h.Clients, admin)
 }
 
-func drawMirrorOps(h *Header, s *Seq) (ops []Op) {
+// drawMirrorOps returns the operator's operations. If the source diverges, the operator waits for that.
+func drawMirrorOps(h *Header, diverges bool, s *Seq) (ops []Op) {
 	add := func(at event.Time, op Op) {
 		op.Target, op.NotBefore = true, at
 		ops = append(ops, op)
@@ -157,7 +159,7 @@ func drawMirrorOps(h *Header, s *Seq) (ops []Op) {
 		add(later(), commit)
 		add(later(), onPartition(DoInspect))
 	}
-	if s.OneIn(3) {
+	if s.OneIn(3) || h.Transactions != nil && s.OneIn(2) {
 		add(later(), Op{Do: DoConfigure, Key: metadata.MirrorSkipDeleted, Value: ".*"})
 	}
 	for range s.Below(3) {
@@ -166,16 +168,20 @@ func drawMirrorOps(h *Header, s *Seq) (ops []Op) {
 		add(at+drawMirrorTime(s)/3, Op{Do: DoSetState, Value: metadata.MirrorRunning})
 		add(later(), Op{Do: DoRepair})
 	}
-	switch at := mirrorSpan/2 + drawMirrorTime(s)/2; s.Below(4) { // otherwise the operator waits for the source
-	case 0:
-		add(at, Op{Do: DoSetState, Value: metadata.MirrorPromoting})
-	case 1:
+	switch at := mirrorSpan/2 + drawMirrorTime(s)/2; {
+	case diverges:
+	case h.Transactions != nil && s.OneIn(3): // while transactions are open
+		add(at-mirrorSpan/3, Op{Do: DoForce})
+	case s.OneIn(8):
 		add(at, Op{Do: DoForce})
+	case s.OneIn(4):
+		add(at, Op{Do: DoSetState, Value: metadata.MirrorPromoting})
 	}
 	return ops
 }
 
-func (g *generator) addMirrorFaults(nodes int, ops []Op) {
+func (g *generator) addMirrorFaults(h *Header, ops []Op) {
+	nodes := h.Mirror.Nodes
 	millis := func(low, high int) event.Time { return event.Time(g.Between(low, high)) * event.Millisecond }
 	add := func(on Trigger, do string, length event.Time) *Fault {
 		on.Point, on.Node = AtEvent, g.Below(nodes)
@@ -190,7 +196,10 @@ func (g *generator) addMirrorFaults(nodes int, ops []Op) {
 			add(Trigger{After: f.ID}, DoKill, millis(50, 500)).All = true
 		}
 	}
-	for range g.Between(1, 3) {
+	if h.Transactions != nil { // the source may then delete a marker that the copy needs
+		add(Trigger{NotBefore: drawMirrorTime(g.Seq) / 3, Txn: true}, DoOutage, millis(1000, 3000))
+	}
+	for range g.Between(1, 2) {
 		add(Trigger{NotBefore: drawMirrorTime(g.Seq)}, DoOutage, millis(100, 2500))
 	}
 	for range g.Below(4) {

@@ -50,6 +50,7 @@ func drawMixed(seed uint64, name string) Profile {
 		Policies: s.OneIn(4),
 	}
 	p.Mirrored = name == Mirror || p.Replicated && s.OneIn(6)
+	p.Transactions = p.Transactions || p.Mirrored && s.OneIn(4) // much of a mirror deals with them
 	p.Plain = s.OneIn(2)
 	if p.Replicated && p.Nodes >= 3 {
 		p.LogDirs = s.OneIn(7)

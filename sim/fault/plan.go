@@ -275,6 +275,7 @@ type Fault struct {
 	Family Family  `json:"family,omitempty"`
 	On     Trigger `json:"on"`
 	// Target makes it a fault of the mirror's target, which fires on On.Node once On.NotBefore and On.After allow.
+	// With On.Txn, it also waits a few seconds for a copy to end within a transaction.
 	Target bool `json:"target,omitempty"`
 	// Do is the action. The comment on each field below lists the actions that use it.
 	Do string `json:"do"`

@@ -23,11 +23,13 @@ type gapChecker struct {
 // Appending implements event.Observer.
 func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	b := record.Batch(batch)
+	m, isMarker := b.Marker()
 	if !b.IsFiller() {
 		c.firstRecord[tp] = min(b.NextOffset(), cmp.Or(c.firstRecord[tp], b.NextOffset()))
-		return
 	}
-	if c.target.LatestImage() == nil {
+	// A skip begins with an abort marker for each open transaction.
+	maySkip := b.IsFiller() || isMarker && !m.Commit && c.mirror().SkipDeleted != ""
+	if !maySkip || c.target.LatestImage() == nil {
 		return
 	}
 	t := c.target.LatestImage().Topic(tp.Topic)
@@ -40,7 +42,7 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	if (leading || c.mirror().SkipDeleted != "") && b.BaseOffset() < l.deleted {
 		c.filled[tp] = max(c.filled[tp], min(b.NextOffset(), l.deleted))
 	}
-	if !l.compacted && b.NextOffset() > c.filled[tp] {
+	if b.IsFiller() && !l.compacted && b.NextOffset() > c.filled[tp] {
 		c.fail(property.MirrorSkips, "%s: the copy skips offsets [%d, %d)", at, b.BaseOffset(), b.NextOffset())
 	}
 }
@@ -148,7 +150,18 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker pr
 			open[e.producer] = at
 		}
 	}
+	if first := firstOpen(history[:got.end]); got.stable < first && !forced {
+		return property.MirrorTombstones, fmt.Sprintf(
+			"has last stable offset %d, but the source has ended every transaction before offset %d", got.stable, first)
+	}
 	return "", ""
+}
+
+// firstOpen returns the offset of the first record of prefix whose transaction has no marker there, or else its end.
+func firstOpen(prefix []entry) int64 {
+	open := make([]bool, len(prefix))
+	abortOpen(prefix, open)
+	return int64(slices.Index(append(open, true), true))
 }
 
 // classify reports for each offset whether its transaction was aborted, and whether its key was written again.

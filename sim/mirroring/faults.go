@@ -24,6 +24,9 @@ func (in *injector) start() {
 			a.await(func() bool {
 				return in.stopped || a.now >= f.On.NotBefore && (f.On.After == 0 || in.fired[f.On.After])
 			})
+			if f.On.Txn {
+				a.awaitOpenTransaction()
+			}
 			if !in.stopped {
 				in.inject(a, f)
 			}

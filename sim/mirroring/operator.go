@@ -40,6 +40,7 @@ func (o *operator) play() {
 			o.create()
 		}
 		if op.Do == fault.DoForce {
+			o.awaitOpenTransaction()
 			o.force()
 			return
 		}
@@ -126,6 +127,21 @@ func (r *run) places(c *cluster) (list []place) {
 	return list
 }
 
+// awaitOpenTransaction waits a few seconds for a copy to end within a transaction, if the plan has transactions.
+func (a *actor) awaitOpenTransaction() {
+	deadline := a.now + 3*event.Second
+	a.await(func() bool {
+		for node := range a.target.brokers {
+			for held := range a.target.Replicas(node) {
+				if end := held.Log.End(); held.Producers().LastStable(end) < end {
+					return true
+				}
+			}
+		}
+		return a.plan.Header.Transactions == nil || a.now >= deadline
+	})
+}
+
 // sourceEnds returns the committed end of each source partition.
 func (r *run) sourceEnds() map[place]int64 {
 	ends := map[place]int64{}
@@ -165,7 +181,10 @@ func (o *operator) checkMoved() {
 		if o.commit(o.target, movedGroup, first, movedOffset) {
 			o.moved = t.ID
 		}
-	} else if got, ok := o.offsets(o.target, movedGroup)[first]; ok && got.Offset != movedOffset {
+		return
+	}
+	got, ok := o.offsets(o.target, movedGroup)[first]
+	if now := o.target.topic(first.topic); ok && got.Offset != movedOffset && now != nil && now.ID == t.ID {
 		o.fail(property.MirrorOffsets, "%s: a local consumer committed offset %d, but its offset is now %d",
 			first, movedOffset, got.Offset)
 	}

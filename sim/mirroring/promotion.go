@@ -30,6 +30,7 @@ func (o *operator) finish() {
 	complete := o.reached == nil
 	if complete {
 		o.commitEnds()
+		o.checkMoved()
 	}
 	o.setState(metadata.MirrorPromoting)
 	limitedUntil := o.now + rateLimitFor
@@ -49,6 +50,7 @@ func (o *operator) finish() {
 	if complete {
 		o.checkConfigs()
 		o.checkGroups()
+		o.checkMoved()
 	}
 	o.checkWritable()
 }
@@ -104,6 +106,7 @@ func (o *operator) sourceGroups() (groups []string, ok bool) {
 func (o *operator) commitEnds() {
 	first := o.firstPlace()
 	o.commit(o.source, sourceGroup, first, o.sourceEnds()[first])
+	o.commit(o.source, movedGroup, first, 0)
 }
 
 // checkRecords checks that the copies reach where the source ended when the promotion was requested
