@@ -3,9 +3,11 @@
 //
 //	plan's header --> table of checkers --applies, attach--> world.Hooks --> world.Run --> verdict
 //
-// The table is in checkers.go. Each checker observes the run through world.Hooks and keeps its own state. The first
-// violation fails the run, with the name of the property and a description. If an assertion in the core fails, during
-// the run or while recovering a disk copy, it is reported under the core's own number.
+// The table is in checkers.go. Each checker observes the run through world.Hooks, and queries package ledger for what
+// happened to the logs. It reports every violation, with the scopes in which a loss would explain it (package waiver).
+// The first one that is not waived fails the run, with the name of the property and a description. No checker knows
+// which faults a run has. If an assertion in the core fails, during the run or while recovering a disk copy, it is
+// reported under the core's own number.
 //
 // Checkers never modify the run. They recover copies of disks, so the digest is the same with or without them.
 //

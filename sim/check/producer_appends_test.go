@@ -1,11 +1,14 @@
 package check
 
 import (
+	"encoding/binary"
 	"math"
+	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 func TestProducerAppends_OnlyDeletedAndDisplacedBatchesMayBeForgotten(t *testing.T) {
@@ -35,14 +38,28 @@ func TestProducerAppends_OnlyDeletedAndDisplacedBatchesMayBeForgotten(t *testing
 		{"an earlier batch there", []producer.Batch{{Producer: 7, Sequence: math.MaxInt32, Base: 5, End: 6}}, 1, true},
 		{"another producer's epoch", []producer.Batch{{Producer: 8, Epoch: 1, Base: 1, End: 2}}, 1, true},
 	} {
-		var appends producerAppends
-		appends.add(event.TP{}, first)
-		for _, b := range c.later {
-			appends.add(event.TP{}, b)
+		r := &ledger.Replica{State: ledger.State{Progress: ledger.Progress{Start: c.start}, Path: stored(first)}}
+		r.Truncated = stored(c.later...)
+		untruncated := &ledger.Replica{State: r.State}
+		untruncated.Path = slices.Concat(r.Path, r.Truncated)
+		if len(required(untruncated, []producer.Batch{first})) != 1 {
+			t.Errorf("%s: a replica may forget the batch without a truncation", c.name)
 		}
-		required := len(appends.required(event.TP{}, c.start, []producer.Batch{first})) == 1
+		required := len(required(r, []producer.Batch{first})) == 1
 		if required != c.required {
 			t.Errorf("%s: required is %t, want %t", c.name, required, c.required)
 		}
 	}
+}
+
+// stored returns the ledger's form of batches.
+func stored(batches ...producer.Batch) (path ledger.Path) {
+	for _, b := range batches {
+		header := make(record.Batch, record.HeaderSize)
+		binary.BigEndian.PutUint64(header[43:], uint64(b.Producer))
+		binary.BigEndian.PutUint16(header[51:], uint16(b.Epoch))
+		binary.BigEndian.PutUint32(header[53:], uint32(b.Sequence))
+		path = append(path, &ledger.Batch{Header: header, Base: b.Base, Next: b.End})
+	}
+	return path
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -49,6 +50,7 @@ func atLastBoot(t *testing.T, f func(w *world.World, b *recoveryHarness)) {
 		if boots == 2 {
 			f(w, &recoveryHarness{
 				disk: w.Disk(node), config: func(seed uint64) broker.Config { return w.Config(node, seed) }, seed: 1,
+				report: reporterOf(w),
 			})
 		}
 	}}})
@@ -89,28 +91,21 @@ func TestRecovery_SurvivesInterruption(t *testing.T) {
 
 // Damage and halts are violations unless an injected fault explains them.
 func TestRecovery_DetectsUnexplainedDamage(t *testing.T) {
-	damaged := with(contentOf(), func(l *logContent) { l.code = event.CodeKafkaStorageError })
+	damaged := with(contentOf(), func(l *logContent) { l.tp, l.code = testTP, event.CodeKafkaStorageError })
+	anything, other := waiver.Of(waiver.Damage|waiver.Halt), waiver.Of(waiver.Damage).In(event.TP{Partition: 1})
 	for c, want := range map[*content]property.Name{
 		damaged: property.LostRecord, {halted: "lost: x"}: property.UnexpectedHalt, {}: "",
 	} {
-		if f := (&recoveryHarness{}).evaluate("it", c, violation{}, ""); f.invariant != want {
-			t.Errorf("want violation %q, got %v", want, f)
-		}
-		if f := (&recoveryHarness{damage: world.UnboundedDamage()}).evaluate("it", c, violation{}, ""); f !=
-			(violation{}) {
-			t.Error(f)
-		}
-	}
-	other := &recoveryHarness{damage: world.LogDamage("another", 0, 0)}
-	for c, want := range map[*content]property.Name{
-		damaged: property.LostRecord, {halted: "lost: x"}: property.UnexpectedHalt,
-	} {
-		if f := other.evaluate("it", c, violation{}, ""); f.invariant != want {
-			t.Errorf("damage to another log: want violation %q, got %v", want, f)
+		for scope, want := range map[waiver.Scope]property.Name{{}: want, other: want, anything: ""} {
+			var f violation
+			(&recoveryHarness{report: recordFirst(&f, scope)}).evaluate("it", c, violation{}, "")
+			if f.invariant != want {
+				t.Errorf("with a waiver for %+v: want violation %q, got %v", scope, want, f)
+			}
 		}
 	}
-	if f := (&recoveryHarness{damage: world.UnboundedDamage()}).evaluate("it", damaged, violation{"J-1", "x"},
-		""); f.invariant != "J-1" {
+	b := &recoveryHarness{report: recordFirst(new(violation), anything)}
+	if f := b.evaluate("it", damaged, violation{"J-1", "x"}, ""); f.invariant != "J-1" {
 		t.Error(f)
 	}
 }

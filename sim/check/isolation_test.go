@@ -1,0 +1,72 @@
+package check
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A checker may read the configuration in a plan's header, but nothing that says which faults a run has. It reports a
+// violation with its scope, and only the world issues and matches waivers.
+func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	model, _ := filepath.Glob("../reference/*.go")
+	if len(files) == 0 || len(model) == 0 {
+		t.Fatal("found no source files")
+	}
+	for _, name := range slices.Concat(files, model) {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		for _, use := range faultKnowledge(t, name, nil) {
+			t.Errorf("%s: a checker must report the violation with a waiver.Scope instead", use)
+		}
+	}
+	const bad = `package p; func f() { g(w.Plan().Faults, r.plan.Ops, h.Label, waiver.Set{}, rand.Label("")) }`
+	if got := faultKnowledge(t, "bad.go", bad); len(got) != 4 {
+		t.Errorf("found %q, want four uses", got)
+	}
+}
+
+// faultKnowledge returns the places where a file selects something that reveals the faults.
+func faultKnowledge(t *testing.T, name string, source any) (uses []string) {
+	forbidden := []string{
+		"Faults", "FaultsUntil", "Label", "Skews", "BadDisk", "HasBadDisk", "MayLose", "Injected", "Excused", "Stale",
+		"OnFault", "fault.Fault", "waiver.Set", "waiver.Waiver",
+	}
+	positions := token.NewFileSet()
+	file, err := parser.ParseFile(positions, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for node := range ast.Preorder(file) {
+		x, ok := node.(*ast.SelectorExpr)
+		if !ok {
+			continue
+		}
+		owner := lastName(x.X)
+		ofPlan := (owner == "Plan" || owner == "plan") && x.Sel.Name != "Header"
+		if ofPlan || slices.Contains(forbidden, owner+"."+x.Sel.Name) ||
+			owner != "rand" && slices.Contains(forbidden, x.Sel.Name) {
+			uses = append(uses, positions.Position(x.Pos()).String()+": "+owner+"."+x.Sel.Name)
+		}
+	}
+	return uses
+}
+
+// lastName returns the variable, field or method that an expression ends with, or "".
+func lastName(x ast.Expr) string {
+	switch x := x.(type) {
+	case *ast.Ident:
+		return x.Name
+	case *ast.SelectorExpr:
+		return x.Sel.Name
+	case *ast.CallExpr:
+		return lastName(x.Fun)
+	}
+	return ""
+}
