@@ -81,10 +81,13 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
 		return e.offset < copied.start || e.offset >= copied.end
 	})
-	checker, text = compare(&copied, l.current().entries, l.compacted, limit < got.end)
-	for i := 0; i < len(l.branches)-1 && checker != ""; i++ {
-		if other, _ := compare(&copied, l.branches[i].entries, l.compacted, limit < got.end); other == "" {
-			checker = ""
+	for i, branch := range l.branches() {
+		violated, how := compare(&copied, branch, l.compacted, limit < got.end)
+		if i == 0 || violated == "" {
+			checker, text = violated, how
+		}
+		if violated == "" {
+			break
 		}
 	}
 	if len(copied.records) > 0 {

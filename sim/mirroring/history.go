@@ -5,11 +5,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
-	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -50,117 +49,71 @@ func entries(b record.Batch, from int64) (list []entry) {
 	return list
 }
 
-// history records what the source's leaders have committed. Its maps are never iterated.
+// history adds the contents of batches to the source's ledger. Its maps are never iterated.
 type history struct {
-	world.NopObserver
-	appended map[appendedBatch]record.Batch
+	contents map[*ledger.Batch][]entry
 	logs     map[event.TP]*committedLog
 }
 
-type appendedBatch struct {
-	tp    event.TP
-	epoch int32
-	base  int64
-}
-
-// committedLog is the history of one partition.
+// committedLog is the history of one partition of the source.
 type committedLog struct {
-	branches  []*branch // the current one is last; a leader that lacks committed records starts another
-	epoch     int32     // of the newest leader
-	deleted   int64     // the highest log start offset of any leader
-	compacted bool      // at some time
-}
-
-// branch is what the leaders from one epoch on have committed. An entry's offset is its index.
-type branch struct {
-	firstEpoch int32
-	entries    []entry
-	epochs     []int32 // of the entries
+	history   *history
+	partition *ledger.Partition // nil until it has a replica
+	deleted   int64             // the highest log start offset of any leader
+	compacted bool              // at some time
 }
 
 func newHistory() *history {
-	return &history{appended: map[appendedBatch]record.Batch{}, logs: map[event.TP]*committedLog{}}
+	return &history{contents: map[*ledger.Batch][]entry{}, logs: map[event.TP]*committedLog{}}
 }
 
 func (h *history) log(tp event.TP) *committedLog {
 	if h.logs[tp] == nil {
-		h.logs[tp] = &committedLog{branches: []*branch{{}}}
+		h.logs[tp] = &committedLog{history: h}
 	}
 	return h.logs[tp]
 }
 
-// Appending implements event.Observer. It ignores the compacted batches that followers append.
-func (h *history) Appending(tp event.TP, batch []byte) {
-	if b := record.Batch(batch); b.Count() > b.LastOffsetDelta() {
-		h.appended[appendedBatch{tp, b.LeaderEpoch(), b.BaseOffset()}] = slices.Clone(b)
+func (h *history) onAppend(_ *world.World, a ledger.Append) {
+	if a.Batch != nil && h.contents[a.Batch] == nil && !metadata.InternalTopic(a.Replica.Partition.Name) {
+		h.contents[a.Batch] = entries(a.Data, 0)
 	}
 }
 
-func (h *history) onStepped(w *world.World, node int) {
-	for held := range w.Replicas(node) {
-		if held.Replica.Role() == replica.Leader && !metadata.InternalTopic(held.Replica.Assignment().Name) {
-			h.observeLeader(&held)
+func (h *history) onChange(_ *world.World, c ledger.Change) {
+	l := h.log(c.Replica.Partition.TP)
+	l.partition = c.Replica.Partition
+	l.compacted = l.compacted || c.Replica.Limits.Compacted
+	if c.Replica.Role == replica.Leader {
+		l.deleted = max(l.deleted, c.Replica.Visible)
+	}
+}
+
+// branches returns the committed entries of each branch, the current one first. An entry's offset is its index.
+func (l *committedLog) branches() (all [][]entry) {
+	if l.partition == nil {
+		return [][]entry{nil}
+	}
+	for _, b := range slices.Backward(l.partition.Branches) {
+		var list []entry
+		for _, batch := range b.Committed {
+			list = append(list, l.history.contents[batch]...)
 		}
+		all = append(all, list)
 	}
+	return all
 }
 
-func (h *history) observeLeader(held *shard.ReplicaView) {
-	l, a := h.log(held.TP), held.Replica.Assignment()
-	l.deleted = max(l.deleted, held.LogStart())
-	l.compacted = l.compacted || a.Limits.Compacted
-	if a.LeaderEpoch > l.epoch {
-		l.epoch = a.LeaderEpoch
-		l.forkUnlessIn(held.Log)
+// end returns the committed end of the current branch.
+func (l *committedLog) end() int64 {
+	if l.partition == nil {
+		return 0
 	}
-	b := l.branchOf(a.LeaderEpoch)
-	for b.end() < held.Replica.HighWatermark() {
-		epoch := epochAt(held.Log, b.end())
-		list := h.appended[appendedBatch{held.TP, epoch, b.end()}]
-		if list == nil {
-			return
-		}
-		b.entries = append(b.entries, entries(list, 0)...)
-		b.epochs = append(b.epochs, slices.Repeat([]int32{epoch}, int(list.Count()))...)
-	}
+	return l.partition.Branches[len(l.partition.Branches)-1].Committed.End()
 }
 
-// forkUnlessIn starts a new branch if the log of a new leader lacks part of the current one.
-func (l *committedLog) forkUnlessIn(leader *log.Log) {
-	b := l.current()
-	shared := min(b.end(), leader.End())
-	for shared > leader.Start() && epochAt(leader, shared-1) != b.epochs[shared-1] {
-		shared--
-	}
-	if shared < b.end() {
-		l.branches = append(l.branches,
-			&branch{l.epoch, slices.Clone(b.entries[:shared]), slices.Clone(b.epochs[:shared])})
-	}
-}
-
-// epochAt returns the leader epoch of an offset of l, or -1.
-func epochAt(l *log.Log, offset int64) int32 {
-	for _, e := range slices.Backward(l.Epochs()) {
-		if e.Start <= offset {
-			return e.Epoch
-		}
-	}
-	return -1
-}
-
-// branchOf returns the branch of a leader. A deposed one may still extend an abandoned branch.
-func (l *committedLog) branchOf(epoch int32) *branch {
-	at := len(l.branches) - 1
-	for at > 0 && l.branches[at].firstEpoch > epoch {
-		at--
-	}
-	return l.branches[at]
-}
-
-func (l *committedLog) current() *branch { return l.branches[len(l.branches)-1] }
-
-func (l *committedLog) forked() bool { return len(l.branches) > 1 }
-
-func (b *branch) end() int64 { return int64(len(b.entries)) }
+// forked reports whether the partition has had an unclean election.
+func (l *committedLog) forked() bool { return l.partition != nil && len(l.partition.Branches) > 1 }
 
 // sourceLog returns the history of the partition that the target's topic copies, or nil.
 func (r *run) sourceLog(at place) *committedLog {

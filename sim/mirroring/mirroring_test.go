@@ -1,24 +1,71 @@
 package mirroring_test
 
 import (
-	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/sim/mirroring"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-func TestRun_EveryScenarioPasses(t *testing.T) {
-	for seed := range uint64(testsize.Pick(1, mirroring.Scenarios, mirroring.Scenarios)) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			t.Parallel()
-			r := mirroring.Run(seed, world.Options{})
-			if r.Verdict != world.VerdictOK {
-				t.Errorf("%s: %s\nreplay: highwater sim run --seed %d --profile mirror", r.Line(), r.Text, seed)
-			} else if r.Records == 0 {
-				t.Errorf("seed %d (%s) compared no records", seed, r.Scenario)
+const ms = event.Millisecond
+
+// mirrored returns a plan whose client writes a record every 100 ms for three seconds, with the given further lines.
+func mirrored(ops []fault.Op, faults ...fault.Fault) *fault.Plan {
+	p := fault.Cluster(3)
+	p.Header.Mirror = &fault.MirrorSetup{Nodes: 1, Topics: "events"}
+	p.Header.NoFinalRestart = true
+	p.Ops = slices.Repeat([]fault.Op{{Do: workload.DoProduce, Acks: -1, Records: 1, Bytes: 20, Pause: 100 * ms}}, 30)
+	p.Ops = append(append(p.Ops, fault.Op{Target: true, Do: fault.DoInspect}), ops...)
+	p.AddFaults(faults...)
+	return p
+}
+
+func TestRun_FollowsTheLinesOfThePlan(t *testing.T) {
+	outage := fault.Fault{Target: true, Do: fault.DoOutage, For: 60_000 * ms, On: fault.Trigger{NotBefore: 2500 * ms}}
+	deletion := fault.Op{Client: 2, Do: workload.DoDeleteRecords, Percent: 100, NotBefore: 3500 * ms}
+	for name, c := range map[string]struct {
+		plan         *fault.Plan
+		want, absent string
+	}{
+		"promoted":  {mirrored(nil), "mirroring/promoted", "mirroring/overtaken"},
+		"overtaken": {mirrored([]fault.Op{deletion}, outage), "mirroring/overtaken", "mirroring/forced"},
+		"forced": {
+			mirrored([]fault.Op{{Target: true, Do: fault.DoForce, NotBefore: 2500 * ms}}),
+			"mirroring/forced", "mirroring/promoted",
+		},
+	} {
+		r := check.Run(c.plan, world.Options{Probes: true}, check.Options{})
+		if r.Verdict != world.VerdictOK {
+			t.Fatalf("%s: %s: %s", name, r.Line(), r.Text)
+		}
+		for probe, want := range map[string]bool{c.want: true, "mirroring/records-compared": true, c.absent: false} {
+			if got := slices.Contains(r.Probes, probe); got != want {
+				t.Errorf("%s: reached %s: %t, want %t", name, probe, got, want)
 			}
-		})
+		}
+	}
+}
+
+func TestRun_PinnedPlanRepeatsTheRun(t *testing.T) {
+	testsize.Require(t, testsize.CI, "simulates two clusters twice")
+	p := mirrored(nil, fault.Fault{Target: true, Do: fault.DoKill, For: 100 * ms, On: fault.Trigger{NotBefore: 2000 * ms}})
+	first := check.Run(p, world.Options{Pin: true}, check.Options{})
+	again := check.Run(first.Pinned, world.Options{}, check.Options{})
+	if first.Verdict != world.VerdictOK || again.Digest != first.Digest || again.Crashes != 1 {
+		t.Errorf("the pinned plan gave %s with %d crashes, want %s", again.Line(), again.Crashes, first.Line())
+	}
+}
+
+func TestRun_RejectsTargetLinesWithoutAMirror(t *testing.T) {
+	p := mirrored(nil)
+	p.Header.Mirror = nil
+	if r := check.Run(p, world.Options{}, check.Options{}); r.Checker != property.InvalidPlan {
+		t.Errorf("got %s, want %s", r.Line(), property.InvalidPlan)
 	}
 }

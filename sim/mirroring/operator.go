@@ -146,7 +146,7 @@ func (a *actor) awaitOpenTransaction() {
 func (r *run) sourceEnds() map[place]int64 {
 	ends := map[place]int64{}
 	for _, at := range r.places(r.source) {
-		ends[at] = r.history.log(event.TP{Topic: r.source.topic(at.topic).ID, Partition: at.partition}).current().end()
+		ends[at] = r.history.log(event.TP{Topic: r.source.topic(at.topic).ID, Partition: at.partition}).end()
 	}
 	return ends
 }

@@ -63,7 +63,7 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	r.began = r.target.Now()
 	opt.Companion = r
 	opt.Hooks = opt.Hooks.Then(world.Hooks{
-		Observer: r.history, OnStepped: r.history.onStepped, OnFault: r.faults.onSourceFault,
+		OnAppend: r.history.onAppend, OnChange: r.history.onChange, OnFault: r.faults.onSourceFault,
 	})
 	result := world.Run(source, opt)
 	for _, a := range r.actors {
@@ -81,7 +81,7 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 func (r *run) newTarget(opt world.Options, hooks world.Hooks) *cluster {
 	h := r.plan.Header.TargetHeader()
 	cfg := world.ExternalConfig{
-		Header: &h, WallMs: h.WallMs, CallMirror: r.callMirror, Probes: opt.Probes, Hooks: hooks,
+		Header: &h, WallMs: h.WallMs, CallMirror: r.callMirror, Probes: opt.Probes, Lenient: opt.Lenient, Hooks: hooks,
 	}
 	if opt.Trace != nil {
 		cfg.Trace = prefixWriter{opt.Trace, "target "}

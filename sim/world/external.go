@@ -29,6 +29,7 @@ type ExternalConfig struct {
 	Hooks   Hooks
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
+	Lenient bool      // likewise
 	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node closes the
 	// connection instead.
 	DropResponse func(node int, apiKey int16) bool
@@ -71,7 +72,7 @@ func NewExternal(cfg ExternalConfig) *External {
 		plan.Header.WallMs = max(0, wallMs)
 	}
 	x := &External{
-		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes}),
+		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes, Lenient: cfg.Lenient}),
 		cfg:   cfg, cutUntil: make([]event.Time, plan.Header.NodeCount()),
 		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
@@ -128,7 +129,7 @@ func (x *External) Failure() (checker property.Name, text string) {
 	return x.result.Checker, x.result.Text
 }
 
-// AddTo ends the trace, and adds the world's digest, events, step costs and probes to r.
+// AddTo ends the trace, and adds the world's digest, events, step costs, warnings and probes to r.
 func (x *External) AddTo(r *Result) {
 	x.trace.Close()
 	r.Digest, r.Events = rand.Mix2(r.Digest, x.trace.Digest()), r.Events+x.event
@@ -137,6 +138,11 @@ func (x *External) AddTo(r *Result) {
 			r.Costs = append(r.Costs, 0)
 		}
 		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for _, warning := range x.result.Warnings {
+		if !slices.ContainsFunc(r.Warnings, func(old Warning) bool { return old.Checker == warning.Checker }) {
+			r.Warnings = append(r.Warnings, warning)
+		}
 	}
 	for _, name := range x.result.Probes {
 		if !slices.Contains(r.Probes, name) {

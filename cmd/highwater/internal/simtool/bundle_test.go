@@ -62,15 +62,15 @@ func TestMutant_LeavesBundle(t *testing.T) {
 	runSim(t, "replay "+f.Bundle, cli.ExitUsage, "shrunk.plan has SHA-256")
 }
 
-func TestMutant_MirrorFailureNamesItsReplay(t *testing.T) {
+func TestMutant_MirrorFailureLeavesABundle(t *testing.T) {
 	t.Chdir(t.TempDir())
-	f := sweepMutant(t, "mirror-writable", "--profile mirror --seeds 7").Failures[0]
-	if f.Checker != property.MirrorReadOnly || f.CheckerID != f.Checker.ID() || f.Bundle != "" {
-		t.Errorf("got %+v, want a violation of mirror-read-only and no bundle", f)
+	f := sweepMutant(t, "mirror-writable", "--profile mirror --seeds 1-4 --fail-fast --jobs 1 --shrink-for 1s").Failures[0]
+	if f.Checker != property.MirrorReadOnly || f.CheckerID != f.Checker.ID() || f.Bundle == "" {
+		t.Errorf("got %+v, want a violation of mirror-read-only and a bundle", f)
 	}
 	runSim(t, strings.TrimPrefix(f.Replay, "highwater sim")+" --plan p --trace t", cli.ExitIncorrect, f.Digest)
 	runSim(t, "replay p --match-digest", cli.ExitIncorrect, "checker="+string(f.Checker))
-	if trace := readText(t, "t"); !strings.HasPrefix(trace, "source ") || !strings.Contains(trace, "\ntarget ") {
+	if trace := readText(t, "t"); !strings.Contains(trace, "\n ") || !strings.Contains(trace, "\ntarget ") {
 		t.Errorf("the trace lacks a cluster: %.200s", trace)
 	}
 }
