@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // autoCreatedTopic returns the definition with which a topic is created on demand.
@@ -53,6 +54,11 @@ func (c *Controller) ReplicateInternalTopics(im *metadata.Image) (records []meta
 	moves := 0
 	for _, name := range []string{metadata.SchemasTopic, metadata.OffsetsTopic, metadata.TransactionsTopic} {
 		t := im.TopicNamed(name)
+		if mutant.Enabled(mutant.GrowthSkipsTransactions) {
+			if name == metadata.TransactionsTopic {
+				continue
+			}
+		}
 		if t == nil || !im.ReplicatesAutomatically(name) {
 			continue
 		}

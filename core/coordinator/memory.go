@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/fair"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Account is the memory of one object of a State. It counts against the principal that last changed the object, its
@@ -110,6 +111,9 @@ func (p *Partition) CanAddKey(limit int) bool {
 
 // room returns how much more of pool a principal that holds held may take.
 func (r *Runtime) room(pool *fair.Pool, principal string, held int64) int64 {
+	if mutant.Enabled(mutant.PoolShareIgnored) {
+		return pool.Limit - pool.Used()
+	}
 	return r.share.RoomWithUnowned(principal, pool.Limit, pool.Used(), held, pool.Held(""))
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 )
 
@@ -34,7 +35,12 @@ func (p *Partition) WriteTxn(producer event.Producer, a *Account, key, value []b
 }
 
 // RestoreOwner gives a the owner that the record being replayed names, if it names one.
-func (p *Partition) RestoreOwner(a *Account) { p.charge(a, a.bytes, a.isKey) }
+func (p *Partition) RestoreOwner(a *Account) {
+	if mutant.Enabled(mutant.PoolOwnerForgotten) {
+		return
+	}
+	p.charge(a, a.bytes, a.isKey)
+}
 
 // replayAsOwner calls replay for each record of a batch, with the owner that the record names as the actor.
 func (p *Partition) replayAsOwner(batch record.Batch, replay func(key, value []byte) error) error {

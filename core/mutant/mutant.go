@@ -83,6 +83,10 @@ const (
 	FinalizeIgnoresBrokers    // a level is finalized although a broker lacks it
 	LevelUnsaved              // shards use a level before the data directory records it
 
+	PoolShareIgnored        // one principal may create all groups and transactional IDs
+	PoolOwnerForgotten      // a new coordinator does not read the owners from the log
+	GrowthSkipsTransactions // the controller adds no replicas to __transaction_state
+
 	// Replication. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
 	ActiveProducerExpires   // a batch does not reset its producer's idle time

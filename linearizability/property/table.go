@@ -80,6 +80,8 @@ const (
 	PartitionHandover Name = "partition-handover"
 	StaticFencing     Name = "static-fencing"
 	GroupConvergence  Name = "group-convergence"
+	PoolShare         Name = "pool-share"
+	InternalGrowth    Name = "internal-growth"
 
 	// Compaction.
 	CompactionSubsequence Name = "compaction-subsequence"
@@ -305,6 +307,12 @@ var table = []Property{
 		Statement: "A static member is fenced only after another process has joined with its instance ID."},
 	{Name: GroupConvergence, Was: "O77", KillsMutants: true,
 		Statement: "After faults end, a group's members reach one generation, with one owner for each partition."},
+	{Name: PoolShare, KillsMutants: true,
+		Statement: "A principal holds at most its share of a coordinator's groups or transactional IDs, also after " +
+			"a failover."},
+	{Name: InternalGrowth, KillsMutants: true,
+		Statement: "After faults end, the internal topics have all the replicas that the controller would create " +
+			"them with."},
 
 	{Name: CompactionSubsequence, Was: "O55", KillsMutants: true,
 		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +

@@ -108,6 +108,7 @@ func NewHeader(seed uint64, p Profile) Header {
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
 		fitGroupSession(&h)
 	}
+	drawPools(&h, &p, NewRand(seed, StreamKnobs, 168).Seq())
 	return h
 }
 

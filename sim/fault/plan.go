@@ -78,6 +78,11 @@ type Header struct {
 	Tier *TierLimits `json:"tier,omitempty"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
+	// Pools is set if principals have shares of the groups and transactional IDs, and a hoarder tries to exceed its own.
+	Pools bool `json:"pools,omitempty"`
+	// GrowAt, if not zero, is the simulated time at which an operator raises the replication factor of the internal
+	// topics from 1 to the default, with a rolling restart.
+	GrowAt event.Time `json:"grow_at_ns,omitempty"`
 	// ACLs makes the brokers enforce ACLs.
 	ACLs bool `json:"acls,omitempty"`
 	// Transactions is set if the run has transactional clients.

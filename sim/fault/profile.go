@@ -80,6 +80,7 @@ const (
 	TierCluster         = "tier-clusters"
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
+	Growth              = "growth"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -281,6 +282,16 @@ var profiles = []Profile{
 	{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
+	},
+	{
+		// No family destroys data, because the internal topics start with one replica.
+		Name: Growth, summary: "a cluster whose internal topics gain replicas, and a tenant that fills its shares",
+		Cluster: true, Nodes: 3, Replicated: true, LargeJournal: true,
+		Features: Features{Groups: true, Transactions: true},
+		Families: []Chance{
+			{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Leader, 1, 2}, {Stop, 1, 4}, {Pause, 1, 4},
+			{PeerNet, 1, 4}, {RarePath, 1, 2},
+		},
 	},
 	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // request is a client request that awaits its response.
@@ -37,7 +38,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 			body: ev.Body, conn: ev.RequestID.Conn, clock: m.clock, arrived: m.now, wall: m.wall,
 			image: len(w.images) - 1, latest: max(0, len(m.images)-1),
 		}
-		if ev.Client != nil && ev.Client.Principal != event.Anonymous {
+		if ev.Client != nil && ev.Client.Principal != event.Anonymous && ev.Client.Principal != fault.Hoarder {
 			q.restricted, q.aclFloor = ev.Client.Principal, n.aclFloor
 		}
 		n.requests[ev.RequestID] = q

@@ -19,6 +19,7 @@
 //	admin      Creates and deletes topics, and runs the other admin operations.
 //	explorer   Sends every API in every version, with boundary and invalid values.
 //	transactor Consumes, transforms and produces in transactions, and reads with read_committed (txn_client.go).
+//	hoarder    Creates groups or transactional IDs until its share is full.
 //	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.
 //
 // A record's value repeats its producer and serial number to fill its length, so any wrong byte is detected.

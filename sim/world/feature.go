@@ -29,7 +29,9 @@ var allFeatures = []struct {
 	applies func(h *fault.Header) bool
 	create  func() feature
 }{
-	// The liveness phase comes first, because the others measure the time since the last fault.
+	// The rolling restart of a growth must end before the liveness phase breaks a broker.
+	{func(h *fault.Header) bool { return h.GrowAt > 0 }, func() feature { return &growthFeature{} }},
+	// The liveness phase comes next, because the others measure the time since the last fault.
 	{func(h *fault.Header) bool { return h.Outage != nil }, func() feature { return &outageFeature{} }},
 	// Clients can turn on compaction and the topic policies in any run.
 	{always, func() feature { return &compactionFeature{rewritten: map[event.TP]int64{}} }},
@@ -40,6 +42,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Tier != nil }, func() feature { return &tierFeature{} }},
 	{func(h *fault.Header) bool { return h.ACLs }, func() feature { return &aclFeature{} }},
 	{func(h *fault.Header) bool { return h.UpgradeBy > 0 }, func() feature { return &upgradeFeature{} }},
+	{func(h *fault.Header) bool { return h.Pools }, func() feature { return &poolFeature{} }},
 }
 
 func always(*fault.Header) bool { return true }

@@ -1,0 +1,89 @@
+package workload
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	coremetadata "github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+const (
+	// coordinatorPartitions is the partition count of both internal topics in a run.
+	coordinatorPartitions = 2
+	// A hoarder stops after this many refusals, or requests of any outcome.
+	hoarderRefusals = 2
+	hoarderRequests = 70
+)
+
+// hoarder is the role of a client that creates groups or transactional IDs in partition 0 until it is refused. It asks
+// one broker after another for the coordinator.
+type hoarder struct {
+	admin
+	transactional      bool
+	number             int // of the current key
+	requests, refusals int
+	created            int
+}
+
+// NewHoarder returns a client of the principal fault.Hoarder, which creates transactional IDs or else groups.
+func NewHoarder(id int, h *fault.Header, transactional bool) *Client {
+	c := newClient(id, h, memberSpec(h, ""))
+	c.spec.Backoff = 20 * event.Millisecond
+	c.name, c.role = fault.Hoarder, &hoarder{transactional: transactional}
+	return c
+}
+
+// Hoarded returns the number of groups or transactional IDs that a client from NewHoarder has created.
+func (c *Client) Hoarded() int { return c.role.(*hoarder).created }
+
+func (h *hoarder) done(*Client) bool {
+	return !h.busy && (h.refusals >= hoarderRefusals || h.requests >= hoarderRequests)
+}
+
+func (h *hoarder) deadline(*Client) event.Time {
+	if h.busy {
+		return event.Never
+	}
+	return h.backoff
+}
+
+func (h *hoarder) pump(c *Client, m Moment) {
+	if h.busy || h.done(c) || m.Now < h.backoff {
+		return
+	}
+	h.requests++
+	h.sendRequest(c, m, h.request(c), func(_ Moment, response kmsg.Response) {
+		var code int16
+		switch r := response.(type) {
+		case *kmsg.InitProducerIDResponse:
+			code = r.ErrorCode
+		case *kmsg.OffsetCommitResponse:
+			code = r.Topics[0].Partitions[0].ErrorCode
+		}
+		switch event.Code(code) {
+		case event.CodeNone:
+			h.created++
+			h.number++
+		case event.CodePolicyViolation:
+			h.refusals++
+		case event.CodeNotCoordinator:
+			c.defaultBroker = (c.defaultBroker + 1) % len(c.conns)
+		}
+	})
+}
+
+func (h *hoarder) request(c *Client) kmsg.Request {
+	key := func() string { return fmt.Sprintf("%s-%d-%d", fault.Hoarder, c.id, h.number) }
+	for coremetadata.PartitionOfKey(key(), coordinatorPartitions) != 0 {
+		h.number++
+	}
+	if h.transactional {
+		return &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: new(key()), TransactionTimeoutMillis: 1000}
+	}
+	return &kmsg.OffsetCommitRequest{Version: 8, Group: key(), Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+		Topic: c.topics[0].Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}},
+	}}}
+}
