@@ -5,13 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -69,40 +67,14 @@ func TestReplicaChecker(t *testing.T) {
 		"diverged, committed in steps": {{at(n0, 1, true, 7), same, ""}, {at(n1, 1, false, 5), other, ""},
 			{at(n1, 1, false, 7), other, property.ReplicaAgreement}},
 	} {
-		r := &replicaChecker{
-			views: make([][]view, 2), leaders: map[epochKey]world.Process{}, marks: map[mark]committed{},
-		}
+		r, views := newReplicaChecker(), map[world.Process]view{}
 		for i, s := range steps {
-			prev := r.find(s.process, 0, event.TP{})
+			prev := new(views[s.process])
 			if f := r.checkTransition(prev, &s.view, &shard.ReplicaView{Log: s.log}); f.invariant != s.want {
 				t.Errorf("%s, step %d: got %+v, want %q", name, i, f, s.want)
 			}
-			*prev = s.view
+			views[s.process] = s.view
 		}
-	}
-}
-
-// Partitions may be added or removed at any index.
-func TestReplicaChecker_TracksChangingPartitions(t *testing.T) {
-	r, by := &replicaChecker{views: make([][]view, 1)}, world.Process{Incarnation: 1}
-	look := func(partitions ...int32) {
-		t.Helper()
-		for at, p := range partitions {
-			v := r.find(by, at, event.TP{Partition: p})
-			if v.tp.Partition != p || v.hw != 0 && v.hw != int64(p)+1 {
-				t.Fatalf("partition %d: got the wrong view %+v", p, *v)
-			}
-			v.hw = int64(p) + 1
-		}
-	}
-	look(3, 5, 7)
-	look(1, 3, 4, 5, 7, 9)
-	look(5, 9)
-	if v := r.find(by, 1, event.TP{Partition: 9}); v.hw != 10 {
-		t.Fatalf("got view %+v, want high watermark 10", *v)
-	}
-	if v := r.find(world.Process{Incarnation: 2}, 0, event.TP{Partition: 5}); v.hw != 0 {
-		t.Fatalf("got view %+v, want an empty one for a new incarnation", *v)
 	}
 }
 
@@ -131,15 +103,12 @@ func TestDiffBatches(t *testing.T) {
 // After a leader change, an acks=1 batch may be lost but may not move. An acks=all batch must survive.
 func TestRelaxLeaderAcks(t *testing.T) {
 	v := func(n uint64) history.Value { return history.NewValue(0, n) }
-	p := &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "t", Partitions: 1, Replicas: 3}}}}
 	checked := func(steady bool, ops ...*history.Op) property.Name {
-		h := convergenceChecker{stable: map[partitionKey]bool{{"t", 0}: steady}}
-		outcomes := partitionOutcomes{leaderChanged: h.leaderChanges(p)}
-		r, f := relaxLeaderAcks(&world.Result{History: ops}, outcomes.leaderChanged)
-		if f != (violation{}) {
-			return f.invariant
-		}
-		return checkHistory(p, r, outcomes).invariant
+		var f violation
+		c := newHistoryChecker(recordFirst(&f))
+		c.header.Topics[0].Replicas, c.stable = 3, map[partitionKey]bool{{"t", 0}: steady}
+		c.check(ops)
+		return f.invariant
 	}
 	leaderOnly := produceOp(1, 3, 1)
 	leaderOnly.Acks = 1

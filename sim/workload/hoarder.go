@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -34,6 +35,21 @@ func NewHoarder(id int, h *fault.Header, transactional bool) *Client {
 	c.spec.Backoff = 20 * event.Millisecond
 	c.name, c.role = fault.Hoarder, &hoarder{transactional: transactional}
 	return c
+}
+
+// FitPools turns the shares of a plan off if its ordinary clients could exceed theirs. Half of that is left for the
+// transactional IDs that no operation names, such as a client's own.
+func FitPools(p *fault.Plan) {
+	const share = fault.PoolKeys * (100 - fault.PoolShare) / 100 * fault.PoolShare / 100
+	var ids [coordinatorPartitions]int
+	seen := map[string]bool{"": true}
+	for _, op := range p.Ops {
+		if p.Header.Clients[op.Client].Role == fault.Transactor && !seen[op.Key] {
+			seen[op.Key] = true
+			ids[coremetadata.PartitionOfKey(op.Key, coordinatorPartitions)]++
+		}
+	}
+	p.Header.Pools = p.Header.Pools && slices.Max(ids[:]) <= share/2
 }
 
 // Hoarded returns the number of groups or transactional IDs that a client from NewHoarder has created.

@@ -1,0 +1,68 @@
+package ledger
+
+import (
+	"math"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// allowBranches is a Listener that allows unclean elections if it is true.
+type allowBranches bool
+
+func (allowBranches) Changed(Change) {}
+
+func (a allowBranches) Branching(*Partition, int64) bool { return bool(a) }
+
+// grow returns p with n more batches of one record.
+func grow(p Path, n int) Path {
+	for range n {
+		b := &Batch{Base: p.End(), Next: p.End() + 1}
+		p.extend(b)
+		p = b.Path
+	}
+	return p
+}
+
+// lead makes a node the leader of an epoch, with all of path flushed and below its high watermark.
+func lead(l *Ledger, p *Partition, node int, epoch int32, path Path) {
+	r := &p.Replicas[node]
+	prev := r.Progress
+	r.Role, r.Epoch, r.Flushed, r.HW, r.Path, r.Known = replica.Leader, epoch, path.End(), path.End(), path, true
+	l.event++
+	l.observeLeader(r, &prev, false)
+	r.commit(&prev)
+}
+
+func TestPath_SiblingsDoNotShareBatches(t *testing.T) {
+	root := grow(nil, 3)
+	a, b := grow(root, 2), grow(root, 1)
+	if a.HasPrefix(b) || !a.HasPrefix(root) || !b.HasPrefix(root) || a.common(b).End() != 3 || a[3] == b[3] {
+		t.Errorf("paths %v and %v do not fork after %v", a, b, root)
+	}
+}
+
+func TestLedger_BranchesOnlyAfterUncleanElection(t *testing.T) {
+	for _, allowed := range []bool{false, true} {
+		l := New(2, nil, allowBranches(allowed))
+		p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
+		lead(l, p, 0, 0, old)
+		replaced := grow(old.Below(2), 1)
+		lead(l, p, 1, 1, replaced)
+		lead(l, p, 0, 0, grow(old, 1)) // The deposed leader still commits.
+		if got := p.BranchAt(0).Committed.End(); got != 6 {
+			t.Errorf("the first branch ends at %d, want 6", got)
+		}
+		if at, ok := p.ReplacedAt(0); !ok || at != 2 {
+			t.Errorf("node 0 was replaced at event %d (%t), want 2", at, ok)
+		}
+		b := p.BranchWith(replaced)
+		if (b != nil) != allowed {
+			t.Fatalf("allowed=%t: the new leader's log is committed on %+v", allowed, b)
+		}
+		if allowed && (b != p.BranchAt(1) || b.Offset != 2 || b.Opened != 2 || b.Settled != math.MaxUint64) {
+			t.Errorf("got branch %+v, want an unsettled one from offset 2 and event 2", b)
+		}
+	}
+}
