@@ -1,0 +1,112 @@
+package timeline
+
+import (
+	"slices"
+	"sort"
+	"strings"
+)
+
+// Ranks of entries. A short timeline keeps the higher ones.
+const (
+	rankBackground = iota // final reads, and requests that concern no partition
+	rankRoutine           // produce, fetch and the progress of replicas
+	rankMinor             // what followers and the cluster do
+	rankState             // a change of leadership, or of the state that the verdict is about
+	rankContext           // just before an event that the verdict names
+	rankFault
+	rankOffset // about an offset or key that the verdict names
+	rankNamed
+)
+
+// The entries that get rankContext are those nearest to the anchors, and the last restarts, elections and loads between
+// the anchors.
+const (
+	contextEntries = 16
+	changesBetween = 8
+)
+
+// prioritize sets the Priority of every entry: by rank, and then by the distance from the events that the verdict
+// names.
+func (f *focus) prioritize(entries []Entry) {
+	anchors := f.anchors(entries)
+	order, rank, distance := make([]int, len(entries)), make([]int, len(entries)), make([]int, len(entries))
+	for i := range entries {
+		order[i], rank[i], distance[i] = i, f.rank(&entries[i]), len(entries)
+		for _, a := range anchors {
+			// Causes come first, so later entries count as more distant.
+			distance[i] = min(distance[i], max(a-i, 3*(i-a)))
+		}
+	}
+	for i, changes := anchors[len(anchors)-1], changesBetween; i > max(0, anchors[0]) && changes > 0; i-- {
+		if kind := entries[i].Kind; rank[i] == rankState && (kind == KindChange || kind == KindUp) {
+			rank[i] = rankContext
+			changes--
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return distance[a] - distance[b] })
+	context := contextEntries
+	for _, i := range order {
+		if context > 0 && (rank[i] > rankBackground || distance[i] == 0) {
+			rank[i] = max(rank[i], rankContext)
+			context--
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return rank[b] - rank[a] })
+	for priority, i := range order {
+		entries[i].Priority = priority
+	}
+}
+
+// anchors returns, in ascending order, the indexes of the entries at which the reader should look first.
+func (f *focus) anchors(entries []Entry) (anchors []int) {
+	for _, s := range f.events {
+		for _, number := range []int64{s.from, s.to - 1} {
+			after := sort.Search(len(entries), func(i int) bool { return int64(entries[i].Event) > number })
+			anchors = append(anchors, after-1)
+		}
+	}
+	for i := range entries {
+		if f.rank(&entries[i]) == rankOffset {
+			anchors = append(anchors, i)
+		}
+	}
+	// The failure itself is an anchor, unless the final reads found it.
+	last := len(entries) - 1
+	if last >= 0 && !entries[last].final || len(anchors) == 0 {
+		for last > 0 && entries[last].final && f.rank(&entries[last]) <= rankRoutine {
+			last--
+		}
+		anchors = append(anchors, last)
+	}
+	slices.Sort(anchors)
+	return anchors
+}
+
+func (f *focus) rank(e *Entry) int {
+	during := slices.ContainsFunc(f.events, func(s span) bool { return s.has(int64(e.Event)) })
+	plainRequest := e.Kind == KindClient && e.Key == ""
+	switch {
+	case e.Involved:
+		return rankNamed
+	case e.Kind == KindFault:
+		return rankFault
+	case plainRequest && e.final && !during:
+		return rankBackground
+	case f.touches(e) && !plainRequest:
+		return rankOffset
+	case !f.audits && (e.Kind == KindAudit || plainRequest && e.Partition == ""):
+		return rankBackground
+	case f.touches(e), during && e.Kind != KindProgress, e.Key != "", e.Kind == KindAudit, e.Kind == KindStorage,
+		e.Kind == KindChange && !strings.HasPrefix(e.Text, "follows"), e.Kind == KindRecord && e.records == nil,
+		e.Kind == KindUp, e.Kind == KindDown:
+		return rankState
+	case plainRequest, e.Kind == KindProgress, e.Kind == KindRecord:
+		return rankRoutine
+	}
+	return rankMinor
+}
+
+// brief returns the limit most important entries, in order.
+func (t *Timeline) brief(limit int) []Entry {
+	return slices.DeleteFunc(slices.Clone(t.Entries), func(e Entry) bool { return e.Priority >= limit })
+}
