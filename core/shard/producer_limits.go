@@ -30,7 +30,8 @@ func (l *producerLimits) refusal(p *partition, w *pendingProduce, id int64) stri
 	if room, held := p.owners.Room(table, l.perPartition, w.share, w.principal); room < 1 {
 		l.shortage.Record(w.principal, int64(l.perPartition), int64(table.Len()), held)
 		if table.Len() >= l.perPartition {
-			return fmt.Sprintf("the partition has reached max.producer.ids.per.partition (%d): %s", l.perPartition, remedy)
+			return fmt.Sprintf("the partition has reached max.producer.ids.per.partition (%d): %s",
+				l.perPartition, remedy)
 		}
 		return fmt.Sprintf("%s has reached its share (%s) of max.producer.ids.per.partition (%d): %s",
 			w.principal, fair.ShareConfig, l.perPartition, remedy)

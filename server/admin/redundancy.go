@@ -70,7 +70,8 @@ func parseRedundancy(resources []kmsg.DescribeConfigsResponseResource) redundanc
 	r := redundancy{factors: map[string]int{}, manual: map[string]bool{}}
 	for _, resource := range resources {
 		if resource.ResourceType == kmsg.ConfigResourceTypeTopic && resource.ErrorCode == 0 {
-			r.manual[resource.ResourceName] = len(resource.Configs) == 0 // a release without the config adds no replicas
+			// A release that lacks the config adds no replicas.
+			r.manual[resource.ResourceName] = len(resource.Configs) == 0
 		}
 		for _, config := range resource.Configs {
 			switch {

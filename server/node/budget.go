@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/fair"
 )
 
-// budget limits the bytes of requests being processed, or of listings, across all connections. A principal that holds little may have
-// a request of any size, so that long polls cannot block an oversized request forever.
+// budget limits the bytes of requests being processed, or of listings, across all connections. A principal that holds
+// little may have a request of any size, so that long polls cannot block an oversized request forever.
 type budget struct {
 	share func() fair.Share
 

@@ -137,7 +137,8 @@ func (s *jsonSchema) validateWithin(p Payload, depth int, work steps, errorBytes
 		return err
 	}
 	reason := errInvalidPayload
-	_ = catch(func() { reason = s.apply(s.root, v, &work, detailedErrors(errorBytes, depth)) }) // the reason is optional
+	detailed := detailedErrors(errorBytes, depth)
+	_ = catch(func() { reason = s.apply(s.root, v, &work, detailed) }) // the payload is invalid either way
 	return reason
 }
 

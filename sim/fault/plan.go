@@ -78,7 +78,7 @@ type Header struct {
 	Tier *TierLimits `json:"tier,omitempty"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
-	// Pools is set if principals have shares of the groups and transactional IDs, and a hoarder tries to exceed its own.
+	// Pools is set if principals have shares of the groups and transactional IDs, and hoarders try to exceed theirs.
 	Pools bool `json:"pools,omitempty"`
 	// GrowAt, if not zero, is the simulated time at which an operator raises the replication factor of the internal
 	// topics from 1 to the default, with a rolling restart.
