@@ -83,6 +83,10 @@ const (
 	FinalizeIgnoresBrokers    // a level is finalized although a broker lacks it
 	LevelUnsaved              // shards use a level before the data directory records it
 
+	PoolShareIgnored        // one principal may create all groups and transactional IDs
+	PoolOwnerForgotten      // a new coordinator does not read the owners from the log
+	GrowthSkipsTransactions // the controller adds no replicas to __transaction_state
+
 	// Replication. More are listed below for core/replica.
 	ProducersUncopied       // a follower keeps no producer state
 	ActiveProducerExpires   // a batch does not reset its producer's idle time
@@ -243,7 +247,7 @@ const (
 	ControllerStaleMember     // a replica joins the ISR with a stale broker epoch (KIP-903)
 	ControllerStaleProposal   // an ISR proposal with a stale partition epoch is accepted
 
-	// Mirror mutants, detected by the two-cluster simulation in sim/mirroring.
+	// Mirror mutants.
 	MirrorWritable          // a client may write to a mirrored topic
 	MirrorKeepsProducers    // a mirror keeps the producer IDs of the source
 	MirrorForgetsEpoch      // a new leader does not know the source's epoch at the end of its log

@@ -51,6 +51,7 @@ type Features struct {
 	Transactions bool // clients include transactional ones
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
+	Mirrored     bool // a second cluster mirrors the topics
 }
 
 // Chance enables a family with probability Num/Den.
@@ -80,6 +81,8 @@ const (
 	TierCluster         = "tier-clusters"
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
+	Growth              = "growth"
+	Mirror              = "mirror"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -282,7 +285,17 @@ var profiles = []Profile{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
 	},
-	{Name: Mirror, summary: "two clusters, mirroring and promotion; a run cannot be shrunk"},
+	{
+		// No family destroys data, because the internal topics start with one replica.
+		Name: Growth, summary: "a cluster whose internal topics gain replicas, and a tenant that fills its shares",
+		Cluster: true, Nodes: 3, Replicated: true, LargeJournal: true,
+		Features: Features{Groups: true, Transactions: true},
+		Families: []Chance{
+			{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Leader, 1, 2}, {Stop, 1, 4}, {Pause, 1, 4},
+			{PeerNet, 1, 4}, {RarePath, 1, 2},
+		},
+	},
+	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }
 
 // Profiles returns the profile names, the default first.
@@ -319,7 +332,7 @@ func ProfileOf(seed uint64, name string) (Profile, bool) {
 	case ownFaults:
 		return *row, true
 	case anyOfMix:
-		return drawMixed(seed), true
+		return drawMixed(seed, row.Name), true
 	case singleBroker:
 		p = drawProfile(seed, false)
 	case anyCluster:

@@ -30,6 +30,7 @@ const (
 	dueSweep                        // incarnation a looks for clients that keep memory from others
 	dueObjectEffect                 // object request a takes effect
 	dueObjectResult                 // its result reaches the node
+	dueCompanion                    // only advances the clock; see companionFeature
 )
 
 // item is a scheduled simulator event. Items with equal times are ordered by a random tie-break.
