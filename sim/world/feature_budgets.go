@@ -91,6 +91,7 @@ func (f *budgetFeature) afterEvent(w *World) {
 	if f.stage != abuseActive {
 		return
 	}
+	w.renewPhaseLimits()
 	for _, k := range f.canaries {
 		if max(k.Since, w.pausesEnd) < w.now-abuseBound {
 			w.Failf(property.ClientIsolation, "the %s of client %d has not finished after %v, while another "+

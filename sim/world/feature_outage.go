@@ -115,6 +115,14 @@ func (r topicRoom) fits(w *World, topics, partitions int) bool {
 	return topics <= r.topics && partitions <= r.partitions
 }
 
+// renewPhaseLimits restarts the limits of the phase every second. Canaries have tighter limits on time, and the events
+// of a busy cluster say nothing about their progress.
+func (w *World) renewPhaseLimits() {
+	if w.now > w.phaseAt+event.Second {
+		w.restartPhaseLimits()
+	}
+}
+
 // resetSilentPeers ends the last faults of the chaos phase: an idle connection stays silent until it is used.
 func (w *World) resetSilentPeers() {
 	for _, n := range w.nodes {
@@ -355,6 +363,7 @@ func (f *outageFeature) fail(w *World, what string) {
 
 // checkProgress fails the run if an operation takes too long.
 func (f *outageFeature) checkProgress(w *World) {
+	w.renewPhaseLimits()
 	overdue := w.now - f.bound(w)
 	for _, k := range f.canaries {
 		if max(k.Since, f.begins) < overdue {
