@@ -36,3 +36,13 @@ func TestLimits_NameTheirConfig(t *testing.T) {
 		}
 	}
 }
+
+func TestOffsetDelete_DoesNotFindShareGroup(t *testing.T) {
+	h := newHarness(t)
+	join := &event.ShareHeartbeat{GroupID: "g", MemberID: "a", Topics: []string{"t"}}
+	remove := &event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")}
+	h.is("join", h.code(join), event.CodeNone)
+	h.is("with a member", h.code(remove), event.CodeGroupIDNotFound)
+	h.is("leave", h.code(&event.ShareHeartbeat{GroupID: "g", MemberID: "a", Epoch: event.EpochLeave}), event.CodeNone)
+	h.is("without members", h.code(remove), event.CodeGroupIDNotFound)
+}

@@ -193,6 +193,9 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 	if g == nil {
 		return &event.GroupReply{Code: code}
 	}
+	if _, isShare := g.membership.(*shareGroup); isShare { // as in Kafka; DeleteShareGroupOffsets is for such a group
+		return &event.GroupReply{Code: event.CodeGroupIDNotFound}
+	}
 	if !g.membership.empty() && g.membership.listing().ProtocolType != consumerProtocolType {
 		return &event.GroupReply{Code: event.CodeNonEmptyGroup}
 	}
