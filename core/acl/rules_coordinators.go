@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 func (a access) findCoordinator(req *event.FindCoordinator) Decision {
@@ -132,7 +133,11 @@ func (a access) commitOffsets(part event.KeyedRequest, topics *[]event.TopicOffs
 }
 
 func (a access) deleteOffsets(req *event.OffsetDelete) Decision {
-	if code := a.group(event.ACLDelete, string(req.GroupID)); code != event.CodeNone {
+	op := event.ACLDelete
+	if mutant.Enabled(mutant.ACLOffsetDeleteReads) {
+		op = event.ACLRead
+	}
+	if code := a.group(op, string(req.GroupID)); code != event.CodeNone {
 		return whole(req, code)
 	}
 	allowed, codes := splitTopics(req.Topics, func(t *event.TopicPartitions) (event.Code, int) {

@@ -35,6 +35,9 @@ func Plan(l *log.Log, policy event.CompactionPolicy, committed, wall int64, mayP
 			due = due || isOverdue(s, policy, wall) || c.Clean > s.Base
 		}
 	}
+	if mutant.Enabled(mutant.CompactPurgesEarly) {
+		policy.DeleteRetentionMs = 0
+	}
 	if mayPurge && 0 < c.Tombstones && c.Tombstones <= r.End && wall-c.TombstonesSince >= policy.DeleteRetentionMs {
 		r.Purge, r.Purged, due = c.Tombstones, c.Purged, true
 	}

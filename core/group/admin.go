@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // listGroups returns the groups that pass the filters of req, which are sorted and in lower case.
@@ -14,6 +15,10 @@ func (c *Coordinator) listGroups(req *event.ListGroups) *event.ListGroupsReply {
 	passes := func(filter []string, value string) bool {
 		_, found := slices.BinarySearch(filter, strings.ToLower(value))
 		return found || len(filter) == 0
+	}
+
+	if mutant.Enabled(mutant.GroupListIgnoresStates) {
+		req = &event.ListGroups{Types: req.Types}
 	}
 
 	reply := &event.ListGroupsReply{}

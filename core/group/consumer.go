@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // States that only KIP-848 groups have.
@@ -342,6 +343,9 @@ func (g *consumerGroup) checkCommit(req *event.OffsetCommit, _ bool) event.Code 
 				continue // the partition fails with its own error
 			}
 			since, held := m.since[event.TP{Topic: topic.ID, Partition: p.Partition}]
+			if mutant.Enabled(mutant.GroupCommitPredatesOwner) {
+				since = 0
+			}
 			if !held || req.Generation < since || req.Generation > m.epoch {
 				return m.staleEpochCode()
 			}

@@ -260,6 +260,15 @@ const (
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
+	// Outdated participants, lifetimes and administrative requests.
+	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
+	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
+	GroupListIgnoresStates   // ListGroups ignores its filter of states
+	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
+	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
+	ShareAcksAnyLock         // a member may acknowledge records that another one holds
+	CompactPurgesEarly       // tombstones are removed without waiting for delete.retention.ms
+
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact
 	BrokenLinksIgnored      // a broker that others cannot reach keeps its leaderships

@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // lock is a session's claim on the offsets of one response or renewal.
@@ -25,7 +26,11 @@ func (p *partition) checkAcks(from *session, acks []event.Ack) event.Failure {
 		}
 		for first, s := range p.window.between(ack.First, ack.Last+1) {
 			knownGap := ack.Type == event.AckGap && s.state == finished
-			if !s.heldBy(from) && !knownGap {
+			held := s.heldBy(from)
+			if mutant.Enabled(mutant.ShareAcksAnyLock) {
+				held = s.lock != nil && s.lock.delivered()
+			}
+			if !held && !knownGap {
 				return failure(event.CodeInvalidRecordState, "The member does not hold the lock on offset %d. "+
 					"If the lock has expired, acknowledge sooner or raise %s, which is %d.",
 					first, metadata.ShareLockDuration, p.group.config.lockMs)

@@ -127,6 +127,11 @@ func (c *Coordinator) initProducer(call *coordinator.Call, t *transaction, req *
 	}
 
 	caller := event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	if mutant.Enabled(mutant.TxnInitIgnoresEpoch) {
+		if caller.ID == t.producer.ID && !t.wasProducer(caller) {
+			caller = t.producer
+		}
+	}
 	switch {
 	case t.wasProducer(caller) && t.state != event.TxnOngoing:
 		// The epoch has already been increased for this client, which has not learned of it yet.
@@ -252,6 +257,9 @@ func (t *transaction) bump(previous event.Producer) {
 func (t *transaction) scheduleTimeout() {
 	since := t.updatedAt
 	limitMs := int64(t.coordinator.cfg.expirationMs)
+	if mutant.Enabled(mutant.TxnIDExpiresEarly) {
+		limitMs /= 2
+	}
 	if t.state == event.TxnOngoing {
 		since = t.startedAt
 		limitMs = int64(t.timeoutMs)

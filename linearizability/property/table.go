@@ -73,6 +73,18 @@ const (
 	FeatureLevel        Name = "feature-level"
 	DiskIsolation       Name = "disk-isolation"
 
+	// The steps of coordinators and share managers.
+	GroupFencing           Name = "group-fencing"
+	GroupAssignment        Name = "group-assignment"
+	GroupDescription       Name = "group-description"
+	MemberLifetime         Name = "member-lifetime"
+	OffsetLifetime         Name = "offset-lifetime"
+	TransactionFencing     Name = "transaction-fencing"
+	TransactionLifetime    Name = "transaction-lifetime"
+	TransactionDescription Name = "transaction-description"
+	ShareFencing           Name = "share-fencing"
+	CoordinatorLoading     Name = "coordinator-loading"
+
 	// Consumer groups.
 	SingleOwner       Name = "single-owner"
 	CommitFencing     Name = "commit-fencing"
@@ -86,6 +98,7 @@ const (
 	// Compaction.
 	CompactionSubsequence Name = "compaction-subsequence"
 	LatestValue           Name = "latest-value"
+	CompactionDelay       Name = "compaction-delay"
 	CompactedReads        Name = "compacted-reads"
 
 	// Transactions.
@@ -292,6 +305,36 @@ var table = []Property{
 	{Name: DiskIsolation, Was: "O106", KillsMutants: true,
 		Statement: "Replicas on a replaced disk are not electable, and directories are described correctly."},
 
+	{Name: GroupFencing, KillsMutants: true,
+		Statement: "A group rejects a request exactly if its member ID, instance ID, generation, epoch or partitions " +
+			"are outdated, or its state forbids the request. A rejected request changes nothing."},
+	{Name: GroupAssignment, KillsMutants: true,
+		Statement: "Only the leader of a classic group assigns partitions, once per generation. A member of a " +
+			"KIP-848 group keeps a partition, as its only owner, until it has released it."},
+	{Name: GroupDescription, KillsMutants: true,
+		Statement: "The responses that store, read, list, describe or delete groups and offsets agree with the " +
+			"coordinator's state."},
+	{Name: MemberLifetime, KillsMutants: true,
+		Statement: "A member stays until it leaves, is replaced, or misses its session or rebalance timeout, and no " +
+			"longer."},
+	{Name: OffsetLifetime, KillsMutants: true,
+		Statement: "An offset stays until it is deleted, or until its retention time has passed while the group has " +
+			"no subscriber and no open transaction for it."},
+	{Name: TransactionFencing, KillsMutants: true,
+		Statement: "A transactional ID changes only as a request of its current producer demands. A request with " +
+			"another producer ID or epoch, or for an earlier transaction, is rejected and changes nothing."},
+	{Name: TransactionLifetime, KillsMutants: true,
+		Statement: "A transaction is aborted, and an idle transactional ID expires, when its timeout ends and not " +
+			"before."},
+	{Name: TransactionDescription, KillsMutants: true,
+		Statement: "ListTransactions and DescribeTransactions agree with the coordinator's state."},
+	{Name: ShareFencing, KillsMutants: true,
+		Statement: "A share request needs the epoch of its session, and an acknowledgement the locks of its records. " +
+			"A rejected one changes nothing."},
+	{Name: CoordinatorLoading, KillsMutants: true,
+		Statement: "A coordinator or share partition loads a state that its predecessor had at or after its last " +
+			"committed write."},
+
 	{Name: SingleOwner, Was: "O50", KillsMutants: true,
 		Statement: "A partition has one owner per group generation or member epoch."},
 	{Name: CommitFencing, Was: "O51", KillsMutants: true,
@@ -320,6 +363,9 @@ var table = []Property{
 	{Name: LatestValue, Was: "O56", KillsMutants: true,
 		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
 			"value as the uncompacted history, and has the last record."},
+	{Name: CompactionDelay, KillsMutants: true,
+		Statement: "A record is not compacted within min.compaction.lag.ms, and a tombstone or marker stays for " +
+			"delete.retention.ms after the pass that first covers it."},
 	{Name: CompactedReads, Was: "O57", KillsMutants: true,
 		Statement: "A fetch skips only tombstones and records whose key was written again, and has no empty batch."},
 
@@ -346,7 +392,8 @@ var table = []Property{
 	{Name: ShareRedelivery, Was: "O120", KillsMutants: true,
 		Statement: "A share group does not receive a record after its acceptance or rejection was confirmed."},
 	{Name: ShareLock, Was: "O121", KillsMutants: true,
-		Statement: "A leader does not deliver a record that is locked."},
+		Statement: "A record stays locked until it is acknowledged, its session closes or the lock duration ends. It " +
+			"is not delivered meanwhile, and afterwards only up to the delivery limit."},
 	{Name: ShareResponse, Was: "O122", KillsMutants: true,
 		Statement: "Acquired records are in the response, committed, and within the record and delivery limits."},
 	{Name: ShareOutcome, Was: "O123", KillsMutants: true,
@@ -360,7 +407,8 @@ var table = []Property{
 	{Name: ReferencedObjects, Was: "O131", KillsMutants: true,
 		Statement: "No object is overwritten, or deleted while the committed manifest names it."},
 	{Name: LocalRetention, Was: "O132", KillsMutants: true,
-		Statement: "A leader deletes local records only below the committed end of remote storage."},
+		Statement: "A leader deletes local records only below the committed end of remote storage, and only as local " +
+			"retention allows."},
 	{Name: TieredRetention, Was: "O133", KillsMutants: true,
 		Statement: "The start of a tiered log advances only as total retention or DeleteRecords allows."},
 	{Name: TieredReads, Was: "O134", KillsMutants: true,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/coordinators"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/reference"
@@ -38,6 +39,8 @@ var checkers = []struct {
 	{always, func(r *run) world.Hooks { return reference.New(r.plan.Header.NodeCount()).Hooks() }},
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
+	{always, attachCompactionTimes},
+	{(*fault.Header).UsesCoordinators, func(r *run) world.Hooks { return coordinators.Hooks(&r.plan.Header) }},
 }
 
 func always(*fault.Header) bool { return true }

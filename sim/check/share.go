@@ -118,7 +118,7 @@ func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
 	}
 	switch m := ev.Body.(type) {
 	case *event.CoordinatorCall:
-		if req, ok := m.Request.(*event.ShareFetch); ok {
+		if req, ok := m.Request.(*event.ShareFetch); ok && req.Group == workload.ShareGroup {
 			c.onRequest(ev.RequestID, req)
 		}
 	case *event.CancelRequest:
@@ -130,8 +130,8 @@ func (c *shareChecker) Stepped(ev *event.Event, effects []event.Effect) {
 	}
 	for i := range effects {
 		if result, ok := effects[i].Body.(*event.CoordinatorResult); ok {
-			if reply, ok := result.Reply.(*event.ShareFetchReply); ok {
-				key := request{c.node, effects[i].RequestID}
+			key := request{c.node, effects[i].RequestID}
+			if reply, ok := result.Reply.(*event.ShareFetchReply); ok && c.requests[key].ShareFetch != nil {
 				c.onResponse(ev.Now, c.requests[key], reply)
 				delete(c.requests, key)
 			}

@@ -33,7 +33,7 @@ func drawCompaction(h *Header, s *Seq) {
 		t.Partitions = 1
 		t.Compacted = &CompactedTopic{
 			Policy: Pick(s, "compact", "compact,delete"), DirtyRatio: Pick(s, "0.0", "0.1", "0.5"),
-			MinLagMs: Pick[int64](s, 0, 0, 0, 10), MaxLagMs: Pick[int64](s, 0, 10, 10, 100),
+			MinLagMs: Pick[int64](s, 0, 0, 10, 200), MaxLagMs: Pick[int64](s, 0, 10, 10, 100),
 			DeleteRetentionMs: Pick[int64](s, 1, 1, 50, 1000),
 		}
 	}

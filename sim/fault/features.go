@@ -17,6 +17,7 @@ var features = []struct {
 	{"large-batches", func(h *Header) bool { return h.Store.LargestBatch > 0 }},
 	{"unclean-elections", anyTopic(func(t Topic) bool { return t.Unclean })},
 	{"throttles", anyTopic(func(t Topic) bool { return t.Throttled })},
+	{"erratic-clients", func(h *Header) bool { return h.Erratic != nil }},
 	{"acls", func(h *Header) bool { return h.ACLs }},
 	{"several-disks", func(h *Header) bool { return h.LogDirs }},
 	{"mirroring", func(h *Header) bool { return h.Mirror != nil }},

@@ -60,6 +60,7 @@ func drawMixed(seed uint64, name string) Profile {
 	// Only the files of stopped brokers show whether compaction has kept every latest value.
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
 	p.drawFamilies(s)
+	p.Erratic = s.OneIn(2)
 	return p
 }
 

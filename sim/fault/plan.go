@@ -81,6 +81,8 @@ type Header struct {
 	MirrorTarget bool         `json:"-"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
+	// Erratic is set if the run has erratic clients.
+	Erratic *ErraticLimits `json:"erratic,omitempty"`
 	// Pools is set if principals have shares of the groups and transactional IDs, and hoarders try to exceed theirs.
 	Pools bool `json:"pools,omitempty"`
 	// GrowAt, if not zero, is the simulated time at which an operator raises the replication factor of the internal
@@ -183,7 +185,7 @@ func (t *Topic) RetainsAll() bool {
 type Client struct {
 	Group       string `json:"group,omitempty"`       // of a Member or Processor
 	Static      bool   `json:"static,omitempty"`      // the member has an instance ID
-	Cooperative bool   `json:"cooperative,omitempty"` // it keeps its partitions during a classic rebalance
+	Cooperative bool   `json:"cooperative,omitempty"` // it keeps partitions in a rebalance; Erratic: uses KIP-848
 
 	Role       string     `json:"role"` // producer, consumer or admin
 	Idempotent bool       `json:"idempotent,omitempty"`

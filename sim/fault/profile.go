@@ -51,6 +51,7 @@ type Features struct {
 	Transactions bool // clients include transactional ones
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
+	Erratic      bool // clients include erratic ones
 	Mirrored     bool // a second cluster mirrors the topics
 }
 
@@ -81,6 +82,7 @@ const (
 	TierCluster         = "tier-clusters"
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
+	ErraticCluster      = "erratic-clusters"
 	Growth              = "growth"
 	Mirror              = "mirror"
 )
@@ -284,6 +286,14 @@ var profiles = []Profile{
 	{
 		Name: GroupsShare, summary: "a cluster, consumer groups and a share group",
 		base: replicatedCluster, Features: Features{Groups: true, Share: true}, vary: varyShare,
+	},
+	{
+		Name: Erratic, summary: "one broker, outdated participants, short lifetimes and ACLs",
+		base: singleBroker, Features: Features{Erratic: true},
+	},
+	{
+		Name: ErraticCluster, summary: "a cluster, outdated participants, short lifetimes and ACLs",
+		base: replicatedCluster, Features: Features{Erratic: true},
 	},
 	{
 		// No family destroys data, because the internal topics start with one replica.

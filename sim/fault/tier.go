@@ -69,7 +69,9 @@ func DrawTiering(h *Header) {
 		if t.Compacted != nil {
 			continue
 		}
-		t.Tiered = &TieredTopic{LocalBytes: Pick(s, "0", "1024", "1024", "-2"), LocalMs: Pick(s, "-2", "-2", "1")}
+		t.Tiered = &TieredTopic{
+			LocalBytes: Pick(s, "0", "1024", "1024", "-2"), LocalMs: Pick(s, "-2", "-2", "1", "200"),
+		}
 		t.Tiered.Toggled = i == 1 && !t.ToDelete && s.OneIn(3)
 		t.Tiered.Lagged = t.Tiered.LocalBytes != "-2" && limits.OneIn(6)
 		if h.Store.LargestBatch == 0 {

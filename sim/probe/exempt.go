@@ -28,6 +28,8 @@ var Exempt = map[string]string{
 		"see TestIndex_WrongLegacyEntriesFallBackToScan",
 	"store/staged-copy-corrupt": "no damage is injected during resharding; see TestReshard_OneStagedCopyIsEnough",
 
+	"fencing/share-leader-epoch": "needs a replaced leader to load a share partition after its successor has",
+
 	"shard/marker-lookahead":        needsTransactions,
 	"shard/producer-page-inherited": needsTransactions,
 	"shard/txn-verified-again":      needsTransactions,

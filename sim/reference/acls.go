@@ -3,74 +3,11 @@ package reference
 import (
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
-
-// permits evaluates the ACLs on a topic for a client at 127.0.0.1, without package acl or the image's indexes.
-func permits(im *metadata.Image, principal string, op event.ACLOperation, topic string) (allowed bool) {
-	for a := range im.ACLs() {
-		covers := a.Name == topic || a.Name == "*"
-		if a.Pattern == event.ACLPrefixed {
-			covers = strings.HasPrefix(topic, a.Name)
-		}
-		if !covers || a.Principal != principal && a.Principal != "User:*" || strings.HasPrefix(a.Host, "10.") {
-			continue
-		}
-		named := a.Operation == op || a.Operation == event.ACLAll
-		if a.Permission == event.ACLAllow {
-			allowed = allowed || named || op == event.ACLDescribe && a.Operation != event.ACLCreate
-		} else if named {
-			return false
-		}
-	}
-	return allowed
-}
-
-// checkAuthorization checks the response to a restricted principal against the committed ACLs. A broker may lag, but
-// not behind its own start, a revocation that it acknowledged, or an image that it has adopted. The controller may
-// not lag.
-func (m *Model) checkAuthorization(q *request, reply event.Body) {
-	arrival := m.node.workers[m.worker].images[q.image]
-	if m.routerImage() == nil {
-		return
-	}
-	from := q.aclFloor
-	for arrival != nil && from+1 < len(m.images) && m.images[from].Offset() < arrival.Offset() {
-		from++
-	}
-	var op event.ACLOperation
-	var at target
-	var code event.Code
-	switch req := q.body.(type) {
-	case *event.Fetch:
-		op, code = event.ACLRead, reply.(*event.FetchReply).Partitions[0].Code
-		at.name, at.id = req.Partitions[0].Name, req.Partitions[0].ID
-	case *event.Produce:
-		op, code = event.ACLWrite, reply.(*event.ProduceReply).Partitions[0].Code
-		at.name, at.id = req.Partitions[0].Name, req.Partitions[0].ID
-	case *event.DescribeTopicPartitions:
-		op, at.name, code = event.ACLDescribe, req.Names[0], reply.(*event.DescribeTopicPartitionsReply).Topics[0].Code
-	case *event.CreatePartitions:
-		op, at.name, code = event.ACLAlter, req.Topics[0].Name, reply.(*event.CreatePartitionsReply).Topics[0].Code
-		if code == event.CodeInvalidPartitions { // the controller has accepted the principal
-			from = max(from, q.latest)
-		}
-	}
-	if code != event.CodeUnknownTopicID && !slices.ContainsFunc(m.images[from:], func(im *metadata.Image) bool {
-		if t := im.Topic(at.id); t != nil {
-			at.name = t.Name
-		}
-		return permits(im, q.restricted, op, at.name) == (code != event.CodeTopicAuthorizationFailed)
-	}) {
-		m.failf(property.Authorization,
-			"%s on topic %s by %s got code %s, which contradicts the ACLs from metadata offset %d on", op, at.name,
-			q.restricted, code, m.images[from].Offset())
-	}
-}
 
 // checkACLChange checks that an acknowledged change held in an image committed while the request was in progress.
 func (m *Model) checkACLChange(q *request, code event.Code, holds func(*metadata.Image) bool) {
@@ -93,12 +30,19 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 				return im.HasACL(a)
 			})
 		}
-	case *event.DeleteACLs: // the explorer filters only by permission
+	case *event.DeleteACLs:
 		m.checkACLChange(q, reply.(*event.DeleteACLsReply).Filters[0].Code, func(im *metadata.Image) bool {
 			return !slices.ContainsFunc(slices.Collect(im.ACLs()), func(a *metadata.ACLRecord) bool {
-				return req.Filters[0].Permission == event.ACLAny || req.Filters[0].Permission == a.Permission
+				return selects(&req.Filters[0], &a.ACL)
 			})
 		})
+		for _, a := range reply.(*event.DeleteACLsReply).Filters[0].ACLs {
+			if !selects(&req.Filters[0], &a) {
+				m.failf(property.ACLChanges, "the filter %+v deletes %+v", req.Filters[0], a)
+			}
+		}
+	case *event.DescribeACLs:
+		m.checkACLDescription(req, reply.(*event.MatchedACLs))
 	case *event.AlterQuotas: // the explorer uses one quota
 		m.checkACLChange(q, reply.(*event.ItemsReply).Items[0].Code, func(im *metadata.Image) bool {
 			return req.Entries[0].Values[0].Remove == (im.QuotaCount() == 0)

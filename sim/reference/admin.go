@@ -82,7 +82,7 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
 			expect(*req, got, func(im *metadata.Image) bool { return isElected(im, req, &got) })
 		}
-	case *event.CreateACLs, *event.DeleteACLs, *event.AlterQuotas:
+	case *event.CreateACLs, *event.DeleteACLs, *event.DescribeACLs, *event.AlterQuotas:
 		if m.w.Plan().Header.ACLs {
 			m.checkAccessChange(q, reply)
 		}

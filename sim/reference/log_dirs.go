@@ -2,6 +2,7 @@ package reference
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -66,6 +67,33 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 			slices.ContainsFunc(d.Replicas, stray) {
 			m.failf(property.DiskIsolation, "describes directory %d as %+v, expected offline=%t and %v", i, d, offline,
 				want[i])
+		}
+	}
+}
+
+// checkReplicaMoves checks that AlterReplicaLogDirs accepts exactly the directory of each replica's shard.
+func (m *Model) checkReplicaMoves(req *event.AlterReplicaLogDirs, reply *event.AlterReplicaLogDirsReply) {
+	im, shards := m.routerImage(), len(m.node.workers)
+	for i := 0; im != nil && i < len(req.Replicas); i++ {
+		r, got, want := &req.Replicas[i], reply.Codes[i], event.CodeLogDirNotFound
+		p, _ := targetReplicas(im, r.PartitionNamed)
+		for dir := range shards {
+			switch {
+			case strings.TrimSuffix(r.Path, "/") != world.LogDirPath(dir):
+			case p == nil || !slices.Contains(p.Replicas, m.node.id):
+				want = event.CodeReplicaNotAvailable
+			case int(metadata.ShardOf(im.TopicNamed(r.Name).TP(r.Partition), shards)) != dir:
+				want = event.CodePolicyViolation
+			default:
+				want = event.CodeNone
+			}
+		}
+		var missing []waiver.Scope
+		if got == event.CodeKafkaStorageError {
+			missing = append(missing, m.local(waiver.Files).During(m.w.Event(), m.w.Event()))
+		}
+		if got != want {
+			m.unless(missing...).failf(property.DiskIsolation, "moving %+v got %s, expected %s", *r, got, want)
 		}
 	}
 }

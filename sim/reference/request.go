@@ -24,8 +24,9 @@ type request struct {
 	watched event.Time             // when a fetch reached the shards
 	parts   []event.FetchPartition // of a fetch, including those in its session
 
-	restricted string // the principal, if ACLs restrict it
-	aclFloor   int    // of the node, on arrival
+	restricted string   // the principal, if ACLs restrict it
+	aclFloor   int      // of the node, on arrival
+	listed     []string // by the coordinators, for a restricted principal
 }
 
 func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
@@ -48,13 +49,18 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 			q.parts = n.sessions[q.conn].partitionsOf(f)
 		}
 	}
+	if result, ok := ev.Body.(*event.CoordinatorResult); ok && n.requests[ev.RequestID] != nil {
+		n.requests[ev.RequestID].noteListed(result.Reply)
+	}
 	for i := range effects {
 		e := &effects[i]
 		q := n.requests[e.RequestID]
 		if q == nil {
 			continue
 		}
-		switch e.Body.(type) {
+		switch body := e.Body.(type) {
+		case *event.CoordinatorCall:
+			m.checkForwarded(q, body)
 		case *event.ShardWatch:
 			q.watched = m.now
 		case *event.ShardRead:
@@ -87,6 +93,8 @@ func (m *Model) checkResponse(q *request, reply event.Body) {
 		m.checkFetch(q, req, reply.(*event.FetchReply))
 	case *event.DescribeLogDirs:
 		m.checkLogDirs(q, req, reply.(*event.DescribeLogDirsReply))
+	case *event.AlterReplicaLogDirs:
+		m.checkReplicaMoves(req, reply.(*event.AlterReplicaLogDirsReply))
 	case *event.ListOffsets:
 		m.checkListOffsets(q, req, reply.(*event.ListOffsetsReply))
 	case *event.OffsetForLeaderEpoch:

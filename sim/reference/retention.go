@@ -27,6 +27,9 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 	if s.Role != replica.Leader {
 		return
 	}
+	if s.Tier.Active {
+		m.checkLocalRetention(r, start)
+	}
 	requested := slices.Contains(r.deletions, start) ||
 		start == min(s.HW, s.Flushed) && slices.Contains(r.deletions, event.HighWatermark)
 	// Package check covers tiered logs. A request accepted while tiering was on may trim after it is off.
@@ -40,6 +43,25 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 				"retention.ms=%d allow only %d: %s", r, start, s.Limits.RetentionBytes, s.Limits.RetentionMs,
 			m.retentionStart(s, m.mayBeExpired), s)
 	}
+}
+
+// checkLocalRetention checks that the leader of a tiered log keeps local records as long as its local limits demand,
+// unless they are no longer part of the log or a damaged segment must go.
+func (m *Model) checkLocalRetention(r *replicaModel, start int64) {
+	s := *r.current()
+	s.Limits.Deleted = true
+	s.Limits.RetentionBytes, s.Limits.RetentionMs = s.Limits.Tier.LocalBytes, s.Limits.Tier.LocalMs
+	allowed := m.retentionStart(&s, m.mayBeExpired)
+	if s.Damaged || start <= max(s.Tier.Start, allowed) || start > s.End {
+		return
+	}
+	var clock []waiver.Scope
+	if start <= m.retentionStart(&s, m.mayBeExpiredByWrongClock) {
+		clock = append(clock, waiver.Of(waiver.Clock))
+	}
+	m.unless(clock...).failf(property.LocalRetention, "%s: leader deletes its local records below offset %d, but "+
+		"local.retention.bytes=%d and local.retention.ms=%d allow only %d: %s", r, start, s.Limits.RetentionBytes,
+		s.Limits.RetentionMs, allowed, &s)
 }
 
 // retentionStart returns the end of the oldest committed segments that are expired or not needed for

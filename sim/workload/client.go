@@ -90,6 +90,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newTransactor(c, h)
 	case fault.Processor:
 		c.role = newProcessor(c, h)
+	case fault.Erratic:
+		c.role = newErratic(c, h)
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:

@@ -18,6 +18,7 @@
 //	consumer   Finds its position with ListOffsets, then long-polls.
 //	admin      Creates and deletes topics, and runs the other admin operations.
 //	explorer   Sends every API in every version, with boundary and invalid values.
+//	erratic    Takes part in groups, transactions and share groups, often with one outdated field (erratic.go).
 //	transactor Consumes, transforms and produces in transactions, and reads with read_committed (txn_client.go).
 //	hoarder    Creates groups or transactional IDs until its share is full.
 //	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.

@@ -16,6 +16,9 @@ func Operations() map[string][]string {
 			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
 			DoDeleteGroup,
 		},
+		fault.Erratic: {
+			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs,
+		},
 		fault.Processor:  {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
 		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
 		fault.Transactor: {DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay},

@@ -70,7 +70,7 @@ func NewTxnReader(id int, h *fault.Header, damaged bool) *Client {
 		case spec.Role == fault.Processor:
 			processors = spec.Group
 			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: processorID(client)})
-		case spec.Role != fault.Member && spec.Group != "":
+		case spec.Role != fault.Member && spec.Role != fault.Erratic && spec.Group != "":
 			c.ops = append(c.ops, fault.Op{Do: doFinalTxn, Key: spec.Group})
 		}
 	}

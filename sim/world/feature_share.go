@@ -15,12 +15,17 @@ type shareFeature struct {
 
 func (*shareFeature) configure(c *brokerSetup) {
 	c.configureGroupCoordinator()
+	c.configureShareGroups()
 	limits := c.header.Share
-	c.setInt("group."+metadata.ShareDeliveryLimit, int64(limits.Deliveries))
 	c.setInt("group."+metadata.ShareMaxLocks, int64(limits.Locks))
-	c.setInt("group."+metadata.ShareLockDuration, workload.ShareLockMs)
-	c.setInt("group."+metadata.ShareSessionTimeout, 2000)
 	c.ShareBytes = limits.Memory * int64(len(c.Shards))
+}
+
+// configureShareGroups sets short locks and sessions, and a low delivery limit.
+func (c *brokerSetup) configureShareGroups() {
+	c.setInt("group."+metadata.ShareDeliveryLimit, int64(c.header.ShareDeliveries()))
+	c.setInt("group."+metadata.ShareLockDuration, workload.ShareLockMs)
+	c.setInt("group."+metadata.ShareSessionTimeout, int64(c.header.ShareSession()))
 }
 
 // startFinalClients adds a consumer that drains the group and reads its dead letters.

@@ -15,13 +15,17 @@ type transactionFeature struct{ featureDefaults }
 // configure gives the broker small internal topics, whose markers expire quickly, and the plan's limits.
 func (*transactionFeature) configure(c *brokerSetup) {
 	c.configureGroupCoordinator()
-	c.set("transaction.state.log.num.partitions", "2")
-	c.set("transaction.state.log.segment.bytes", "4096")
-	c.set("log.cleaner.delete.retention.ms", "20")
+	c.configureTransactionCoordinator()
 	limits := c.header.Transactions
 	c.AbortedIndex = limits.AbortedIndex
 	c.ProducerPageBytes = limits.PageBytes
 	c.FirstProducerEpoch = limits.FirstEpoch
+}
+
+func (c *brokerSetup) configureTransactionCoordinator() {
+	c.set("transaction.state.log.num.partitions", "2")
+	c.set("transaction.state.log.segment.bytes", "4096")
+	c.set("log.cleaner.delete.retention.ms", "20")
 }
 
 // startFinalClients adds a client that reads the logs of the transactional clients with read_committed.

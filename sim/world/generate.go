@@ -25,7 +25,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
-	if p.Groups || p.Transactions || p.Share {
+	if p.Groups || p.Transactions || p.Share || p.Erratic {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
@@ -80,6 +80,9 @@ func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
 	}
 	if f.Groups && f.Transactions {
 		aimAt(workload.AddProcessors(plan))
+	}
+	if f.Erratic {
+		aimAt(workload.AddErraticClients(plan))
 	}
 	if len(targets) > 0 {
 		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()

@@ -1,0 +1,103 @@
+package check
+
+import (
+	"math"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// compactionTimeChecker checks that compaction waits for min.compaction.lag.ms and delete.retention.ms. It judges the
+// first replica to compact an offset, because the others may inherit its state. Its maps are never iterated.
+type compactionTimeChecker struct {
+	clocks   []wallClock // by node
+	replicas map[*ledger.Replica]*compactedReplica
+	furthest map[event.TP]event.Compaction
+}
+
+// wallClock summarizes the readings of a clock that can jump, in milliseconds.
+type wallClock struct {
+	now, highest int64
+	setBack      int64 // sum of its backward jumps
+}
+
+// compactedReplica is a replica as of its last change.
+type compactedReplica struct {
+	log   *log.Log
+	state log.Compaction
+	clock wallClock // when state last changed
+	// The lowest values that the configs have had. A pass may have begun before they changed.
+	minLagMs, deleteRetentionMs int64
+}
+
+func attachCompactionTimes(r *run) world.Hooks {
+	c := &compactionTimeChecker{
+		replicas: map[*ledger.Replica]*compactedReplica{}, furthest: map[event.TP]event.Compaction{},
+	}
+	for range r.plan.Header.NodeCount() {
+		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64})
+	}
+	return world.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}
+}
+
+func (c *compactionTimeChecker) onEvent(_ *world.World, node int, ev *event.Event) {
+	clock := &c.clocks[node]
+	if ev.Wall < clock.now {
+		clock.setBack += clock.now - ev.Wall
+	}
+	clock.now, clock.highest = ev.Wall, max(clock.highest, ev.Wall)
+}
+
+func (c *compactionTimeChecker) onChange(w *world.World, change ledger.Change) {
+	r := change.Replica
+	if change.View == nil || !r.Limits.Compacted && c.replicas[r] == nil {
+		return
+	}
+	last := c.replicas[r]
+	if last == nil {
+		last = &compactedReplica{minLagMs: math.MaxInt64, deleteRetentionMs: math.MaxInt64}
+		c.replicas[r] = last
+	}
+	last.minLagMs = min(last.minLagMs, r.Limits.Compaction.MinLagMs)
+	last.deleteRetentionMs = min(last.deleteRetentionMs, r.Limits.Compaction.DeleteRetentionMs)
+
+	state := r.Log.Compaction()
+	if last.log == r.Log && last.state == state {
+		return
+	}
+	if last.log == r.Log {
+		report(w, c.checkPass(r, last, state))
+	}
+	last.log, last.state, last.clock = r.Log, state, c.clocks[r.Node]
+	furthest := c.furthest[r.Partition.TP]
+	furthest.Purged, furthest.Clean = max(furthest.Purged, state.Purged), max(furthest.Clean, state.Clean)
+	c.furthest[r.Partition.TP] = furthest
+}
+
+// checkPass checks the change of a log's compaction state to next.
+func (c *compactionTimeChecker) checkPass(r *ledger.Replica, last *compactedReplica, next log.Compaction) violation {
+	clock, furthest, prev := c.clocks[r.Node], c.furthest[r.Partition.TP], last.state
+	if next.Clean > furthest.Clean && last.minLagMs > 0 {
+		dirty := r.Path.Below(next.Clean).From(max(prev.Clean, prev.Rewritten, r.Start))
+		if _, newest := dirty.Measure(); len(dirty) > 0 && newest >= 0 && newest > clock.highest-last.minLagMs {
+			return violated(property.CompactionDelay, "node %d compacts %s up to offset %d at %d, although a record "+
+				"has timestamp %d and min.compaction.lag.ms is %d", r.Node, r.Partition, next.Clean, clock.highest,
+				newest, last.minLagMs)
+		}
+	}
+	if next.Purged > furthest.Purged &&
+		(next.Purged > prev.Tombstones || clock.highest-prev.TombstonesSince < last.deleteRetentionMs) {
+		return violated(property.CompactionDelay, "node %d removes tombstones or markers of %s below offset %d at %d, "+
+			"although those below %d have waited since %d and delete.retention.ms is %d", r.Node, r.Partition,
+			next.Purged, clock.highest, prev.Tombstones, prev.TombstonesSince, last.deleteRetentionMs)
+	}
+	earliest := last.clock.now - (clock.setBack - last.clock.setBack)
+	if next.Tombstones > prev.Tombstones && next.TombstonesSince < earliest {
+		return violated(property.CompactionDelay, "node %d lets the tombstones of %s below offset %d wait since %d, "+
+			"but their pass ended after %d", r.Node, r.Partition, next.Tombstones, next.TombstonesSince, earliest)
+	}
+	return violation{}
+}

@@ -1,0 +1,265 @@
+package coordinators
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+)
+
+// partitionsOf yields each partition of req with its topic, which is nil if the partition does not exist.
+func (s *groupStep) partitionsOf(req *event.OffsetCommit) iter.Seq2[*metadata.Topic, event.PartitionOffset] {
+	return func(yield func(*metadata.Topic, event.PartitionOffset) bool) {
+		for _, requested := range req.Topics {
+			for _, p := range requested.Partitions {
+				t := s.findTopic(requested.MetadataTopic)
+				if t != nil && t.Partition(p.Partition) == nil {
+					t = nil
+				}
+				if !yield(t, p) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// findOffset returns the first offset of a partition in list, or nil.
+func findOffset(list []group.OffsetView, topic string, partition int32) *group.OffsetView {
+	for i := range list {
+		if list[i].Topic == topic && list[i].Partition == partition {
+			return &list[i]
+		}
+	}
+	return nil
+}
+
+// isCurrent reports whether o was committed for a topic that still exists.
+func (s *groupStep) isCurrent(o *group.OffsetView) bool {
+	t := s.image.TopicNamed(o.Topic)
+	return t != nil && (o.TopicID == t.ID || o.TopicID.IsZero())
+}
+
+// commits reports whether o is what req stores in this step.
+func (s *groupStep) commits(req *event.OffsetCommit, o *group.OffsetView) bool {
+	expiresAt := int64(-1)
+	if req.RetentionMs != -1 {
+		expiresAt = s.wall + req.RetentionMs
+	}
+	for t, p := range s.partitionsOf(req) {
+		if t != nil && t.Name == o.Topic && t.ID == o.TopicID && p == o.PartitionOffset {
+			return o.ExpiresAt == expiresAt && o.CommittedAt == s.wall
+		}
+	}
+	return false
+}
+
+// checkCommitted checks the result of each partition of an OffsetCommit. The views are those of the request's step.
+func (s *groupStep) checkCommitted(req *event.OffsetCommit, reply *event.GroupReply) {
+	i := 0
+	for t, p := range s.partitionsOf(req) {
+		got := reply.Items[i]
+		i++
+		if t == nil && got == event.CodeNone || t != nil && !agrees(got, s.rejection) {
+			s.failf(property.GroupFencing, "OffsetCommit %+v got %s for partition %d, expected %s", *req, got,
+				p.Partition, s.rejection)
+		} else if got == event.CodeNone {
+			if o := findOffset(s.after.Offsets, t.Name, p.Partition); o == nil || o.PartitionOffset != p {
+				s.failf(property.GroupDescription, "OffsetCommit %+v succeeds, but does not store %+v", *req, p)
+			}
+		}
+	}
+}
+
+// checkOffsets checks that a committed offset changes only by a commit, and lasts until it is deleted or expires.
+func (s *groupStep) checkOffsets() {
+	commit, isCommit := s.request.(*event.OffsetCommit)
+	if isCommit {
+		if _, mirrored := metadata.MirrorOfMember(commit.MemberID); mirrored {
+			return
+		}
+	}
+	marker, isMarker := s.request.(*event.WriteMarker)
+	for i := range s.after.Offsets {
+		o := &s.after.Offsets[i]
+		staged := *o
+		if isMarker {
+			staged.ProducerID = marker.Producer.ID
+		}
+		if !slices.Contains(s.before.Offsets, *o) && (!isCommit || !s.commits(commit, o)) &&
+			(!isMarker || !marker.Commit || !slices.Contains(s.before.Staged, staged)) {
+			s.failf(property.GroupFencing, "%T %+[1]v stores the offset %+v at %d", s.request, *o, s.wall)
+		}
+	}
+	for i := range s.before.Offsets {
+		o := &s.before.Offsets[i]
+		if findOffset(s.after.Offsets, o.Topic, o.Partition) == nil && !s.isDeleted(o) && (!s.tick || !s.mayExpire(o)) {
+			s.failf(property.OffsetLifetime, "the offset %+v is removed at %d by %T", *o, s.wall, s.request)
+		}
+	}
+}
+
+// isDeleted reports whether the request of the step may delete o.
+func (s *groupStep) isDeleted(o *group.OffsetView) bool {
+	switch req := s.request.(type) {
+	case *event.DeleteGroup:
+		return true
+	case *event.OffsetDelete:
+		return !subscribes(s.before, o.Topic) && slices.ContainsFunc(req.Topics, func(t event.TopicPartitions) bool {
+			return t.Name == o.Topic && slices.Contains(t.Partitions, o.Partition)
+		})
+	}
+	return false
+}
+
+// mayExpire applies KIP-211. Members may have timed out earlier in the step.
+func (s *groupStep) mayExpire(o *group.OffsetView) bool {
+	idleSince := o.CommittedAt
+	if s.before.Type == classicType && s.before.State == stateEmpty {
+		idleSince = max(idleSince, s.before.StateChangedAt)
+	}
+	rebalancing := func(v *group.View) bool { return v.State == statePreparing || v.State == stateCompleting }
+	switch {
+	case findOffset(s.before.Staged, o.Topic, o.Partition) != nil:
+		return false
+	case !s.isCurrent(o):
+		return true
+	case subscribes(s.before, o.Topic) && subscribes(s.after, o.Topic), rebalancing(s.before) && rebalancing(s.after):
+		return false
+	case o.ExpiresAt >= 0:
+		return s.wall >= o.ExpiresAt
+	}
+	s.w.Hit("lifetime/offset")
+	return s.wall-idleSince >= s.header.OffsetsRetention()
+}
+
+// parseSubscription decodes the metadata of a classic member. If that is malformed, the result has no topics.
+func parseSubscription(data []byte) (subscription kmsg.ConsumerMemberMetadata) {
+	if subscription.ReadFrom(data) != nil {
+		return kmsg.ConsumerMemberMetadata{}
+	}
+	return subscription
+}
+
+// subscribes reports whether a member of v has named topic in its subscription.
+func subscribes(v *group.View, topic string) bool {
+	return slices.ContainsFunc(v.Members, func(m group.MemberView) bool {
+		return slices.Contains(m.Topics, topic) || slices.Contains(parseSubscription(m.Metadata).Topics, topic)
+	})
+}
+
+// checkOffsetsDeleted checks the result of each partition of an OffsetDelete (KIP-496).
+func (s *groupStep) checkOffsetsDeleted(req *event.OffsetDelete, reply *event.GroupReply) {
+	// The coordinator may not know the subscriptions yet.
+	unknown := s.before.Type == classicType && s.before.State != stateStable && s.before.State != stateEmpty ||
+		slices.ContainsFunc(s.before.Members, func(m group.MemberView) bool { return m.Regex != "" })
+	codes := reply.Items
+	for _, requested := range req.Topics {
+		t := s.findTopic(requested.MetadataTopic)
+		for _, partition := range requested.Partitions {
+			got, want := codes[0], event.CodeNone
+			codes = codes[1:]
+			switch {
+			case t == nil || t.Partition(partition) == nil:
+				want = event.CodeUnknownTopicOrPartition
+			case subscribes(s.before, t.Name), unknown && got != event.CodeNone:
+				s.w.Hit("fencing/topic-subscribed")
+				want = event.CodeGroupSubscribedToTopic
+			}
+			if got != want || got == event.CodeNone &&
+				findOffset(slices.Concat(s.after.Offsets, s.after.Staged), t.Name, partition) != nil {
+				s.failf(property.GroupFencing, "OffsetDelete of %s-%d got %s, expected %s and its effect",
+					requested.Name, partition, got, want)
+			}
+		}
+	}
+}
+
+func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetchReply) {
+	missing := 0 // offsets that a request for all of them must still return
+	for i := range s.before.Offsets {
+		if req.All && s.isCurrent(&s.before.Offsets[i]) {
+			missing++
+		}
+	}
+	for _, fetched := range reply.Topics {
+		t := s.findTopic(fetched.MetadataTopic)
+		for _, got := range fetched.Partitions {
+			want := event.PartitionOffset{Partition: got.Partition, LeaderEpoch: -1, Offset: -1}
+			if t == nil {
+				want.Code = got.Code
+			} else if req.RequireStable && findOffset(s.before.Staged, t.Name, got.Partition) != nil {
+				want.Code = event.CodeUnstableOffsetCommit
+			} else if o := findOffset(s.before.Offsets, t.Name, got.Partition); o != nil && s.isCurrent(o) {
+				want = o.PartitionOffset
+			}
+			missing--
+			if got != want {
+				s.failf(property.GroupDescription, "OffsetFetch %+v returns %+v, expected %+v", *req, got, want)
+			}
+		}
+	}
+	if req.All && missing != 0 {
+		s.failf(property.GroupDescription, "OffsetFetch of all offsets returns %+v", reply.Topics)
+	}
+}
+
+// awaitTxnCommit remembers req until its response. It may take effect in any step until then.
+func (s *groupStep) awaitTxnCommit(ev *event.Event, req *event.TxnOffsetCommit) {
+	g := s.tracked
+	g.txnCommits = append(g.txnCommits, req)
+	s.await(ev, func(event.Body) {
+		i := slices.Index(g.txnCommits, req)
+		g.txnCommits = slices.Delete(g.txnCommits, i, i+1)
+	})
+	if req.Producer.Epoch < s.partition.markers[req.Producer.ID] {
+		s.w.Hit("fencing/txn-commit-producer-epoch")
+	}
+}
+
+// checkStaged checks that only a current member and producer stage an offset, and that it lasts until its marker.
+func (s *groupStep) checkStaged() {
+	for i := range s.after.Staged {
+		o := &s.after.Staged[i]
+		if slices.Contains(s.before.Staged, *o) {
+			continue
+		}
+		if !slices.ContainsFunc(s.tracked.txnCommits, func(req *event.TxnOffsetCommit) bool {
+			_, code := s.committer(&req.OffsetCommit, true)
+			return code == event.CodeNone && req.Producer.ID == o.ProducerID && s.commits(&req.OffsetCommit, o) &&
+				req.Producer.Epoch >= s.partition.markers[o.ProducerID]
+		}) {
+			s.failf(property.GroupFencing, "no current member and producer has asked to stage %+v", *o)
+		}
+	}
+	marker, isMarker := s.request.(*event.WriteMarker)
+	for i := range s.before.Staged {
+		o := &s.before.Staged[i]
+		remains := slices.ContainsFunc(s.after.Staged, func(other group.OffsetView) bool {
+			return other.Topic == o.Topic && other.Partition == o.Partition && other.ProducerID == o.ProducerID
+		})
+		if !remains && !s.isDeleted(o) && (!isMarker || marker.Producer.ID != o.ProducerID) {
+			s.failf(property.OffsetLifetime, "the staged offset %+v is removed by %T", *o, s.request)
+		}
+	}
+}
+
+// checkMarker checks that a marker of an earlier producer epoch is rejected, and notes the epoch of any other.
+func (c *checker) checkMarker(gp *groupPartition, ev *event.Event, marker *event.WriteMarker) {
+	id := marker.Producer.ID
+	outdated := marker.Producer.Epoch < gp.markers[id]
+	c.await(ev, func(reply event.Body) {
+		if firstError(reply) != event.CodeNone {
+			return
+		}
+		if outdated {
+			c.failf(property.TransactionFencing, "the marker %+v is written after one of a later epoch", *marker)
+		}
+		gp.markers[id] = max(gp.markers[id], marker.Producer.Epoch)
+	})
+}

@@ -1,0 +1,197 @@
+package coordinators
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+)
+
+// The types and states of groups, as clients see them.
+const (
+	classicType  = "classic"
+	consumerType = "consumer"
+	shareType    = "share"
+
+	stateEmpty      = "Empty"
+	statePreparing  = "PreparingRebalance"
+	stateCompleting = "CompletingRebalance"
+	stateStable     = "Stable"
+)
+
+// groupPartition follows one partition of __consumer_offsets during one leader epoch.
+type groupPartition struct {
+	runtime    *coordinator.Partition
+	operations int64
+	writable   bool // before the step
+	groups     map[string]*trackedGroup
+	// markers has the producer epoch of the last marker of each producer ID. It is never iterated.
+	markers map[int64]int16
+}
+
+// trackedGroup is a group as of the last step, with what its view does not show.
+type trackedGroup struct {
+	view   group.View
+	timers map[string]*memberTimers // by member ID; never iterated
+	// The join or sync phase of a classic group does not time out before phaseEnd.
+	phaseEnd event.Time
+	// txnCommits are the requests that have no response yet.
+	txnCommits []*event.TxnOffsetCommit
+}
+
+// groupStep is what one step did to one group.
+type groupStep struct {
+	*checker
+	id            string
+	partition     *groupPartition
+	tracked       *trackedGroup
+	image         *metadata.Image
+	before, after *group.View
+	tick          bool
+	request       event.Rejectable // nil unless the step serves a request for this group, or a marker
+	rejection     event.Code       // of the whole request, according to the rules
+}
+
+func (c *checker) groupsStepped(p *coordinator.Partition, ev *event.Event) {
+	state, gp := p.State().(*group.Coordinator), c.process.groups[p.TP()]
+	if gp == nil || gp.runtime != p {
+		gp = c.loadGroups(p, state)
+	}
+	if operations := p.Progress().Operations; operations != gp.operations {
+		gp.operations = operations
+		c.checkGroups(gp, state, ev)
+	}
+	gp.writable = p.Unwritable().Code == event.CodeNone
+	c.groupLogs[p.TP()].advance(p)
+}
+
+// loadGroups starts to follow a partition that has just been loaded.
+func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator) *groupPartition {
+	gp := &groupPartition{
+		runtime: p, operations: p.Progress().Operations, groups: map[string]*trackedGroup{}, markers: map[int64]int16{},
+	}
+	views := map[string]group.View{}
+	for _, id := range state.IDs() {
+		views[id] = state.View(id)
+		s := c.newGroupStep(gp, id, views[id])
+		s.updateTimers()
+		s.tracked.view = views[id]
+	}
+	if c.groupLogs[p.TP()] == nil {
+		c.groupLogs[p.TP()] = &storedViews[group.View]{}
+	}
+	c.groupLogs[p.TP()].load(c, p, views, offsetFacts, membershipFacts)
+	c.process.groups[p.TP()] = gp
+	return gp
+}
+
+func (c *checker) newGroupStep(gp *groupPartition, id string, after group.View) *groupStep {
+	tracked := gp.groups[id]
+	if tracked == nil {
+		tracked = &trackedGroup{timers: map[string]*memberTimers{}}
+		gp.groups[id] = tracked
+	}
+	return &groupStep{
+		checker: c, id: id, partition: gp, tracked: tracked, image: gp.runtime.Image(), before: new(tracked.view),
+		after: &after,
+	}
+}
+
+// checkGroups checks a step in which the coordinator has handled a request, a timer or a response.
+func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *event.Event) {
+	req := requestFor(ev, gp.runtime.TP())
+	if keyed, ok := req.(event.KeyedRequest); ok {
+		s := c.newGroupStep(gp, keyed.CoordinatorKey(), state.View(keyed.CoordinatorKey()))
+		s.checkRequest(ev, keyed)
+		s.checkChanges()
+		return
+	}
+	if list, ok := req.(*event.ListGroups); ok {
+		c.awaitGroupList(gp, ev, list)
+	}
+	marker, isMarker := req.(*event.WriteMarker)
+	if isMarker && gp.writable {
+		c.checkMarker(gp, ev, marker)
+	}
+	for _, id := range slices.Sorted(maps.Keys(gp.groups)) {
+		s := c.newGroupStep(gp, id, state.View(id))
+		s.tick = ev.Kind == event.KindTick
+		s.request = req
+		s.checkChanges()
+	}
+}
+
+// checkChanges checks how the step has changed the group, and adopts its new state.
+func (s *groupStep) checkChanges() {
+	if !reflect.DeepEqual(s.before, s.after) {
+		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") {
+			s.failf(property.GroupFencing, "%T %+[1]v must fail with %s, but changes the group", s.request, s.rejection)
+		}
+		s.checkDepartures()
+		s.checkAssignments()
+		s.checkOffsets()
+		s.checkStaged()
+		s.checkShareStates()
+		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.after)
+	}
+	s.checkOverdue()
+	s.updateTimers()
+	s.tracked.view = *s.after
+}
+
+func (s *groupStep) failf(name property.Name, format string, args ...any) {
+	s.checker.failf(name, "group %q: %s; it went from %+v to %+v", s.id, fmt.Sprintf(format, args...), *s.before,
+		*s.after)
+}
+
+func memberByID(v *group.View, id string) *group.MemberView {
+	for i := range v.Members {
+		if v.Members[i].MemberID == id {
+			return &v.Members[i]
+		}
+	}
+	return nil
+}
+
+func memberByInstance(v *group.View, instance string) *group.MemberView {
+	for i := range v.Members {
+		if instance != "" && v.Members[i].InstanceID == instance {
+			return &v.Members[i]
+		}
+	}
+	return nil
+}
+
+// counterpart returns the member of v that is m, or another process of the same static member, or nil.
+func counterpart(v *group.View, m *group.MemberView) *group.MemberView {
+	if same := memberByID(v, m.MemberID); same != nil {
+		return same
+	}
+	return memberByInstance(v, m.InstanceID)
+}
+
+// holds reports whether m may still be consuming tp.
+func holds(m *group.MemberView, tp event.TP) bool {
+	return slices.Contains(m.Assigned, tp) || slices.Contains(m.Revoking, tp)
+}
+
+func isEmpty(v *group.View) bool { return v.Type == "" || v.State == stateEmpty }
+
+// isUnused reports whether v has nothing to remember, so that the coordinator may forget it at any time.
+func isUnused(v *group.View) bool {
+	return v.Type == classicType && v.Epoch == 0 && len(v.Members)+len(v.Pending)+len(v.Offsets)+len(v.Staged) == 0
+}
+
+// findTopic returns the topic that a request names, or nil.
+func (s *groupStep) findTopic(t event.MetadataTopic) *metadata.Topic {
+	if t.ID.IsZero() {
+		return s.image.TopicNamed(t.Name)
+	}
+	return s.image.Topic(t.ID)
+}

@@ -1,0 +1,274 @@
+package coordinators
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/share"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/workload"
+)
+
+// shareManager follows the share manager of one worker.
+type shareManager struct {
+	views    []share.View // after the last step
+	sessions []*shareSession
+	expiries map[lockKey]*lockExpiry // never iterated
+}
+
+// shareSession is a share session as the requests so far imply it.
+type shareSession struct {
+	group, member string
+	conn          event.ConnID
+	nextEpoch     int32
+}
+
+type lockKey struct {
+	token  int64
+	offset int64
+}
+
+// snapshotKey identifies the content of a saved state.
+type snapshotKey struct {
+	start int64
+	spans string
+}
+
+// segment is a run of offsets that has one status in each of two views.
+type segment struct {
+	first, end    int64
+	before, after share.SpanView // End is 0
+}
+
+// shareStep is one step of a share manager.
+type shareStep struct {
+	*checker
+	manager *shareManager
+	ev      *event.Event
+	request *event.ShareFetch // nil unless the step serves one in a valid session
+	closed  []*shareSession
+	// acknowledged has the partitions for which the request has acknowledgements. It is never iterated.
+	acknowledged map[event.TP]*acknowledgements
+}
+
+// lockExpiry bounds the end of a lock. The bounds differ while it is unknown whether a renewal has succeeded.
+type lockExpiry struct{ earliest, latest event.Time }
+
+// acknowledgements is what a request acknowledges in one partition.
+type acknowledgements struct {
+	acks        []event.Ack
+	valid       bool // the sender holds all their offsets
+	ineffective bool // some offset did not get its status
+	renewed     []*lockExpiry
+}
+
+const lockDuration = workload.ShareLockMs * event.Millisecond
+
+func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects []event.Effect) {
+	m := c.process.managers[ev.To.Index]
+	if m == nil {
+		m = &shareManager{expiries: map[lockKey]*lockExpiry{}}
+		c.process.managers[ev.To.Index] = m
+	}
+	s := &shareStep{checker: c, manager: m, ev: ev}
+	switch body := ev.Body.(type) {
+	case *event.CoordinatorCall:
+		if req, ok := body.Request.(*event.ShareFetch); ok {
+			s.checkSession(req, effects)
+		}
+	case *event.CancelRequest:
+		s.closeSessions(func(session *shareSession) bool { return session.conn == ev.RequestID.Conn })
+	}
+
+	views := state.Views()
+	for i := range views {
+		v := &views[i]
+		if before := findView(m.views, v.Group, v.TP); before != nil && before.Token == v.Token {
+			s.checkWindow(before, v)
+		} else {
+			s.checkLoaded(v)
+		}
+	}
+	for i := range effects {
+		if op, ok := effects[i].Body.(*event.ShareOp); ok && op.Kind == event.ShareSave {
+			if v := findView(views, string(op.GroupID), op.TP); v != nil {
+				c.snapshots[snapshotKey{op.State.Start, string(op.State.Spans)}] = stored(v)
+			}
+		}
+	}
+	m.views = views
+}
+
+func findView(views []share.View, group string, tp event.TP) *share.View {
+	for i := range views {
+		if views[i].Group == group && views[i].TP == tp {
+			return &views[i]
+		}
+	}
+	return nil
+}
+
+func (s *shareStep) closeSessions(match func(*shareSession) bool) {
+	for _, session := range s.manager.sessions {
+		if match(session) {
+			s.closed = append(s.closed, session)
+		}
+	}
+	s.manager.sessions = slices.DeleteFunc(s.manager.sessions, match)
+}
+
+// checkSession checks that req is refused exactly if its session or epoch is wrong, and otherwise advances the session.
+func (s *shareStep) checkSession(req *event.ShareFetch, effects []event.Effect) {
+	got := event.CodeNone
+	for i := range effects {
+		if result, ok := effects[i].Body.(*event.CoordinatorResult); ok && effects[i].RequestID == s.ev.RequestID {
+			got = result.Reply.(*event.ShareFetchReply).Code
+		}
+	}
+	m := s.manager
+	isOwn := func(session *shareSession) bool { return session.group == req.Group && session.member == req.Member }
+	i, opening := slices.IndexFunc(m.sessions, isOwn), req.Epoch == event.EpochJoin
+	want := event.CodeInvalidShareSessionEpoch
+	switch {
+	case opening && req.AcknowledgeOnly:
+	case opening && got != event.CodeInvalidShareSessionEpoch: // the broker may be starting or at a limit
+		want = got
+	case i < 0 && !opening:
+		s.w.Hit("fencing/share-session")
+		want = event.CodeShareSessionNotFound
+	case req.Epoch > 0 && req.Epoch < m.sessions[i].nextEpoch:
+		s.w.Hit("fencing/share-session-epoch-older")
+	case req.Epoch > 0 && req.Epoch > m.sessions[i].nextEpoch:
+		s.w.Hit("fencing/share-session-epoch-newer")
+	case got == event.CodeShareSessionLimitReached:
+		want = got
+	default:
+		want = event.CodeNone
+	}
+	if got != want {
+		s.failf(property.ShareFencing, "the share request %+v got %s, expected %s", *req, got, want)
+	}
+	if got != event.CodeNone || want != event.CodeNone {
+		return
+	}
+
+	if i < 0 {
+		i = len(m.sessions)
+		m.sessions = append(m.sessions, &shareSession{group: req.Group, member: req.Member})
+	}
+	m.sessions[i].nextEpoch = req.Epoch%math.MaxInt32 + 1
+	if !req.AcknowledgeOnly {
+		m.sessions[i].conn = s.ev.RequestID.Conn
+	}
+	if req.Epoch == event.EpochLeave {
+		s.closeSessions(isOwn)
+	}
+	s.request = req
+	s.awaitAcknowledged(req)
+}
+
+// awaitAcknowledged checks that the acknowledgements of a partition fail unless the sender holds all their offsets.
+func (s *shareStep) awaitAcknowledged(req *event.ShareFetch) {
+	s.acknowledged = map[event.TP]*acknowledgements{}
+	for i := range req.Partitions {
+		if p := &req.Partitions[i]; len(p.Acks) > 0 {
+			valid := s.mayAcknowledge(findView(s.manager.views, req.Group, p.TP), p.Acks)
+			s.acknowledged[p.TP] = &acknowledgements{acks: p.Acks, valid: valid}
+		}
+	}
+	renewedUntil := s.now + lockDuration
+	s.await(s.ev, func(reply event.Body) {
+		for _, p := range reply.(*event.ShareFetchReply).Partitions {
+			a, succeeded := s.acknowledged[p.TP], p.Ack.Code == event.CodeNone
+			if a == nil {
+				continue
+			}
+			if succeeded && (!a.valid || a.ineffective) || a.valid && p.Ack.Code == event.CodeInvalidRecordState {
+				s.failf(property.ShareFencing, "member %s got %s for its acknowledgements of %s, which were %+v",
+					req.Member, p.Ack.Code, p.TP, *a)
+			}
+			for i := 0; succeeded && i < len(a.renewed); i++ {
+				a.renewed[i].earliest = max(a.renewed[i].earliest, renewedUntil)
+			}
+		}
+	})
+}
+
+// mayAcknowledge reports whether the sender holds all offsets of acks in v, which may be nil. As in Kafka, offsets
+// below the start are ignored.
+func (s *shareStep) mayAcknowledge(v *share.View, acks []event.Ack) bool {
+	if v == nil {
+		return false
+	}
+	for g := range segments(v, v) {
+		for _, ack := range acks {
+			switch span := &g.before; {
+			case ack.Last < g.first || ack.First >= g.end || span.Holder == s.request.Member:
+				continue
+			case span.State == share.Finished && ack.Type == event.AckGap:
+				continue
+			case span.Holder != "":
+				s.w.Hit("fencing/share-lock-of-other")
+			case span.State == share.Available && span.Deliveries > 0:
+				s.w.Hit("fencing/share-lock-ended")
+			case span.State == share.Available:
+				s.w.Hit("fencing/share-never-delivered")
+			case span.State == share.Finished:
+				s.w.Hit("fencing/share-finished")
+			}
+			return false
+		}
+	}
+	return true
+}
+
+// segments yields the offsets from the lower of two starts, divided wherever a status changes.
+func segments(before, after *share.View) iter.Seq[segment] {
+	at := func(v *share.View, offset int64) share.SpanView {
+		if offset < v.Start {
+			return share.SpanView{End: v.Start, State: share.Finished}
+		}
+		return v.Spans[slices.IndexFunc(v.Spans, func(s share.SpanView) bool { return s.End > offset })]
+	}
+	return func(yield func(segment) bool) {
+		for first := min(before.Start, after.Start); first < math.MaxInt64; {
+			g := segment{first: first, before: at(before, first), after: at(after, first)}
+			g.end = min(g.before.End, g.after.End)
+			g.before.End, g.after.End = 0, 0
+			if !yield(g) {
+				return
+			}
+			first = g.end
+		}
+	}
+}
+
+// stored returns the statuses that v has once it is saved and loaded: locks end, and their deliveries do not count.
+func stored(v *share.View) (list []segment) {
+	for g := range segments(v, v) {
+		if g.before.State == share.Acquired {
+			g.before = share.SpanView{State: share.Available, Deliveries: g.before.Deliveries - 1}
+		}
+		if n := len(list); n > 0 && list[n-1].before == g.before {
+			list[n-1].end = g.end
+		} else {
+			list = append(list, segment{first: g.first, end: g.end, before: g.before})
+		}
+	}
+	return list
+}
+
+// checkLoaded checks that a partition continues with the statuses that were saved.
+func (s *shareStep) checkLoaded(v *share.View) {
+	result, ok := s.ev.Body.(*event.ShareResult)
+	if !ok {
+		return
+	}
+	want := s.snapshots[snapshotKey{result.State.Start, string(result.State.Spans)}]
+	if got := stored(v); v.Start != result.State.Start || want != nil && !slices.Equal(got, want) {
+		s.failf(property.CoordinatorLoading, "share group %q loads %+v in %s, but has saved %+v", v.Group, got, v.TP,
+			want)
+	}
+}

@@ -1,0 +1,219 @@
+package workload
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// Operations of erratic clients. Each sends one request of its subject, which Op.Variant selects.
+const (
+	DoUseGroup       = "use-group"
+	DoUseTransaction = "use-transaction"
+	DoUseShareGroup  = "use-share-group"
+	DoUseCluster     = "use-cluster"  // any other request
+	DoMoveReplica    = "move-replica" // to a log directory
+	DoChangeACLs     = "change-acls"
+)
+
+// The names that erratic clients use. Their groups consume the first topic.
+const (
+	erraticGroup      = "erratic.group"
+	erraticOtherGroup = "erratic.other" // has offsets, but no members
+	erraticShareGroup = "erratic.share"
+	erraticID         = "erratic.id"
+	erraticOtherID    = "erratic.other"
+	erraticTopic      = "erratic.topic" // may or may not exist, and never has records
+	missingTopic      = "missing"
+)
+
+// erraticOps is the number of operations of an erratic client.
+const erraticOps = 60
+
+// AddErraticClients adds erratic clients to p, and returns their IDs. They share their groups and transactional IDs, so
+// each keeps making the others' knowledge outdated. A run uses only some subjects, so that it reaches deep states.
+func AddErraticClients(p *fault.Plan) (ids []int) {
+	h := &p.Header
+	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
+	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
+	h.ACLs = h.ACLs || s.OneIn(4)
+	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4)}
+	// Other clients rely on their offsets and transactional IDs until the end of the run.
+	if h.Transactions == nil {
+		h.Erratic.IDExpirationMs = int64(s.LogBetween(50, 1000) * h.NodeCount())
+		h.Erratic.FirstEpoch = fault.Pick(s, 0, int16(math.MaxInt16-s.Between(1, 8)))
+	}
+	if h.Transactions == nil && !h.Groups {
+		h.Erratic.OffsetsRetentionMs = int64(s.LogBetween(100, 1000))
+	}
+
+	subjects := fault.Pick(s,
+		[]string{DoUseGroup}, []string{DoUseGroup}, []string{DoUseGroup, DoUseTransaction},
+		[]string{DoUseGroup, DoUseTransaction, DoUseTransaction}, []string{DoUseShareGroup}, []string{DoUseShareGroup})
+	protocols := s.Below(3)
+	for i := range 3 {
+		id, spec := len(h.Clients), memberSpec(h, erraticGroup)
+		if subjects[0] == DoUseShareGroup {
+			spec.Group = erraticShareGroup
+		}
+		spec.Role, spec.Static, spec.TxnVersion = fault.Erratic, s.OneIn(2), s.Between(1, 2)
+		spec.Cooperative = protocols == 0 || protocols == 1 && i > 0
+		h.Clients, ids = append(h.Clients, spec), append(ids, id)
+		for range erraticOps {
+			op := fault.Op{Client: id, Do: fault.Pick(s, subjects...), Variant: uint32(s.Next())}
+			op.Pause = event.Time(s.LogBetween(1, 30*h.NodeCount())) * event.Millisecond
+			if s.OneIn(40) {
+				op.Pause = event.Time(s.Between(100, 600)) * event.Millisecond
+			}
+			p.Ops = append(p.Ops, op)
+			if h.LogDirs && s.OneIn(20) {
+				p.Ops = append(p.Ops, fault.Op{Client: id, Do: DoMoveReplica, Variant: uint32(s.Next())})
+			}
+			if h.ACLs && i == 0 {
+				do := fault.Pick(s, DoChangeACLs, DoUseCluster, DoUseCluster, DoUseCluster, DoUseCluster, DoUseCluster)
+				p.Ops = append(p.Ops, fault.Op{Client: id, Do: do, Variant: uint32(s.Next())})
+			}
+		}
+	}
+	return ids
+}
+
+// erratic is the role of a client that follows a protocol well enough to be a current participant, but often makes one
+// field of a request outdated. It has one request in flight, never retries, and accepts any error: packages
+// coordinators and reference check the responses. If ACLs are enforced, it sends some requests as Tenant.
+type erratic struct {
+	metadata
+	*fault.Seq // choices of the current operation
+	c          *Client
+	h          *fault.Header
+	now        Moment
+	busy       bool
+	notBefore  event.Time
+	restricted bool // the current operation is the tenant's
+
+	coordinators map[destination]int // never iterated
+	group        erraticMember
+	producer     erraticProducer
+	share        erraticShareMember
+}
+
+func newErratic(c *Client, h *fault.Header) *erratic {
+	e := &erratic{c: c, h: h, coordinators: map[destination]int{}}
+	e.group.classic = !c.spec.Cooperative
+	e.producer.current = event.Producer{ID: -1, Epoch: -1}
+	e.share.sessions = make([]int32, len(c.conns))
+	return e
+}
+
+func (e *erratic) done(c *Client) bool { return !e.busy && c.next == len(c.ops) }
+
+func (e *erratic) deadline(c *Client) event.Time {
+	switch {
+	case e.busy:
+		return event.Never
+	case e.needsRefresh(c):
+		return max(e.notBefore, e.metadata.deadline())
+	}
+	return max(e.notBefore, c.pauseUntil)
+}
+
+func (e *erratic) pump(c *Client, m Moment) {
+	e.now = m
+	if e.done(c) || m.Now < e.deadline(c) || !e.ensureFresh(c, m) {
+		return
+	}
+	op := &c.ops[c.next]
+	c.advance(m)
+	e.Seq = choices(op.Variant)
+	e.restricted = e.h.ACLs && op.Do != DoChangeACLs && (op.Do == DoUseCluster || e.OneIn(4))
+	switch op.Do {
+	case DoUseGroup:
+		e.useGroup()
+	case DoUseTransaction:
+		e.useTransaction()
+	case DoUseShareGroup:
+		e.useShareGroup()
+	case DoUseCluster:
+		e.useCluster()
+	case DoMoveReplica:
+		e.moveReplica()
+	default:
+		e.changeACLs()
+	}
+}
+
+// anyVersion gives req a served version that is at least oldest.
+func (e *erratic) anyVersion(req kmsg.Request, oldest int16) kmsg.Request {
+	api, _ := kafka.Lookup(kafka.Key(req.Key()))
+	req.SetVersion(int16(e.Between(int(max(oldest, api.Served)), int(api.Max))))
+	return req
+}
+
+// sendTo sends req to a broker, or drops it if that is not connected. then receives the response, if there is one.
+func sendTo[R kmsg.Response](e *erratic, broker int, req kmsg.Request, then func(R)) {
+	c := e.c
+	if !c.ensureConnected(broker) {
+		e.notBefore = c.retryTime(e.now)
+		clear(e.coordinators)
+		return
+	}
+	if e.restricted {
+		defer func(name string) { c.name = name }(c.name)
+		c.name = Tenant
+	}
+	e.busy = true
+	c.callAt(e.now, broker, req, func(m Moment, response kmsg.Response) {
+		e.now, e.busy = m, false
+		if r, ok := response.(R); ok {
+			then(r)
+		}
+	})
+}
+
+// sendToCoordinator is sendTo for the coordinator of a key, which it first looks up if necessary. then returns the
+// error code of the response.
+func sendToCoordinator[R kmsg.Response](e *erratic, to destination, req kmsg.Request, then func(R) int16) {
+	send := func(broker int) {
+		sendTo(e, broker, req, func(r R) {
+			if code := event.Code(then(r)); code == event.CodeNotCoordinator {
+				delete(e.coordinators, to)
+			} else if code == event.CodeCoordinatorNotAvailable || code == event.CodeCoordinatorLoadInProgress {
+				e.notBefore = e.c.retryTime(e.now)
+			}
+		})
+	}
+	if broker, known := e.coordinators[to]; known {
+		send(broker)
+		return
+	}
+	find := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: to.key, CoordinatorType: to.keyType}
+	sendTo(e, e.c.defaultBroker, find, func(r *kmsg.FindCoordinatorResponse) {
+		if r.ErrorCode != 0 {
+			e.notBefore = e.c.retryTime(e.now)
+			return
+		}
+		e.coordinators[to] = int(r.NodeID)
+		if e.c.ensureConnected(int(r.NodeID)) {
+			send(int(r.NodeID))
+		}
+	})
+}
+
+// tell sends req to the coordinator of a key, and ignores the response.
+func (e *erratic) tell(to destination, req kmsg.Request) {
+	sendToCoordinator(e, to, req, func(kmsg.Response) int16 { return 0 })
+}
+
+// anyTopic returns the name of the first topic, or sometimes of another that may not exist.
+func (e *erratic) anyTopic() string {
+	topics := e.c.topics
+	return fault.Pick(e.Seq, topics[0].Name, topics[0].Name, topics[0].Name, topics[len(topics)-1].Name, missingTopic)
+}
+
+// anyPartition returns a partition of the first topic.
+func (e *erratic) anyPartition() int32 { return int32(e.Below(int(e.c.topics[0].Partitions))) }
