@@ -229,8 +229,9 @@ func (s *stream) applyResults(sent *sentFetch, results []event.FetchPartitionRep
 		case result.Code != event.CodeNone:
 			s.retryLater(p, describe(result.Code))
 		case result.Diverging:
-			p.onTruncated(fmt.Sprintf("the source was truncated: its leader epoch %d ends at offset %d, but the copy has "+
-				"epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.lastEpoch, p.position))
+			p.onTruncated(fmt.Sprintf("the source was truncated: its leader epoch %d ends at offset %d, but the "+
+				"copy has epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.lastEpoch,
+				p.position))
 		default:
 			p.onFetched(sent, result)
 			hadRecords[p] = len(result.Records) > 0

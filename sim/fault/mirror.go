@@ -69,7 +69,8 @@ func (h *Header) TargetHeader() Header {
 	t := Header{
 		Seed: h.Seed + 1, Label: LabelSurvive, Nodes: h.Mirror.Nodes, Shards: h.Shards, MessageDelay: h.MessageDelay,
 		Turn: h.Turn, WallMs: h.WallMs, Disk: h.Disk, Net: h.Net, PeerNet: h.Net, Store: h.Store, Cleaner: h.Cleaner,
-		MirrorTarget: true, Topics: []Topic{{Replicas: int16(h.Mirror.Nodes)}}, // stands for the topics that the mirror creates
+		MirrorTarget: true,
+		Topics:       []Topic{{Replicas: int16(h.Mirror.Nodes)}}, // stands for the topics that the mirror creates
 	}
 	t.Net.Buffer, t.Net.Split = 1<<20, 0
 	t.PeerNet = t.Net
@@ -231,8 +232,9 @@ func (op *Op) validateForTarget(h *Header) error {
 			return err
 		}
 	}
+	names := []string{DoConfigure, DoSetState, DoCommitOffset, DoInspect, DoRepair, DoForce}
 	return cmp.Or(
-		oneOf("mirror operation", op.Do, []string{DoConfigure, DoSetState, DoCommitOffset, DoInspect, DoRepair, DoForce}),
+		oneOf("mirror operation", op.Do, names),
 		within("topic", 0, len(h.Topics)-1, op.Topic),
 		within("partition", 0, maxPartitions, op.Partition),
 		within("percent", 0, 100, op.Percent),

@@ -37,7 +37,8 @@ func (a *actor) produceLocal(at place) (base int64, code event.Code) {
 	w.Add(a.wallMs(), []byte(localKey), []byte(localKey))
 	resp := request[*kmsg.ProduceResponse](a, a.target, a.target.leader(at.topic, at.partition), &kmsg.ProduceRequest{
 		Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
-			TopicID: t.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: at.partition, Records: w.Build()}},
+			TopicID:    t.ID,
+			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: at.partition, Records: w.Build()}},
 		}},
 	})
 	if resp == nil {

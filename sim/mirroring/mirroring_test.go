@@ -54,7 +54,8 @@ func TestRun_FollowsTheLinesOfThePlan(t *testing.T) {
 
 func TestRun_PinnedPlanRepeatsTheRun(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates two clusters twice")
-	p := mirrored(nil, fault.Fault{Target: true, Do: fault.DoKill, For: 100 * ms, On: fault.Trigger{NotBefore: 2000 * ms}})
+	kill := fault.Fault{Target: true, Do: fault.DoKill, For: 100 * ms, On: fault.Trigger{NotBefore: 2000 * ms}}
+	p := mirrored(nil, kill)
 	first := check.Run(p, world.Options{Pin: true}, check.Options{})
 	again := check.Run(first.Pinned, world.Options{}, check.Options{})
 	if first.Verdict != world.VerdictOK || again.Digest != first.Digest || again.Crashes != 1 {

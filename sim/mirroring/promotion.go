@@ -237,7 +237,8 @@ func (o *operator) force() {
 		if slices.ContainsFunc(o.mustCheckCopy(at, end).records, func(e entry) bool {
 			return e.offset >= end && e.key != localKey && (!e.marker || e.commit)
 		}) {
-			o.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at, end)
+			o.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at,
+				end)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type run struct {
 	began          event.Time // the target's clock when the source's was 0
 	actors         []*actor
 	history        *history
-	filled         map[event.TP]int64 // in the target: the end of the deleted offsets that a copy has skipped; never iterated
+	filled         map[event.TP]int64 // the end of the deleted offsets that a copy has skipped; never iterated
 	faults         *injector
 	outageUntil    event.Time // the link is down until then
 	settled        bool       // the source's clients have finished, and its faults have ended

@@ -92,8 +92,7 @@ func AddMembers(p *fault.Plan) (ids []int) {
 	h.GroupExpiry = s.OneIn(3)
 	// A clock that is wrong by more than the default retention expires current offsets. Transactional clients would
 	// then be right to process their input again.
-	const dayMs = 86_400_000
-	if h.Transactions != nil && slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > dayMs }) {
+	if h.Transactions != nil && h.HasLargeSkew() {
 		h.GroupExpiry = false
 	}
 	for _, group := range Groups() {

@@ -30,15 +30,15 @@ type ExternalConfig struct {
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
 	Lenient bool      // likewise
-	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node closes the
-	// connection instead.
+	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node
+	// closes the connection instead.
 	DropResponse func(node int, apiKey int16) bool
 	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
 	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
 
-// External is a world whose caller supplies the clock, the clients and the faults. By default its brokers have production
-// limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
+// External is a world whose caller supplies the clock, the clients and the faults. By default its brokers have
+// production limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
 type External struct {
 	*World
 	cfg      ExternalConfig

@@ -64,7 +64,8 @@ func TestMutant_LeavesBundle(t *testing.T) {
 
 func TestMutant_MirrorFailureLeavesABundle(t *testing.T) {
 	t.Chdir(t.TempDir())
-	f := sweepMutant(t, "mirror-writable", "--profile mirror --seeds 1-4 --fail-fast --jobs 1 --shrink-for 1s").Failures[0]
+	const flags = "--profile mirror --seeds 1-4 --fail-fast --jobs 1 --shrink-for 1s"
+	f := sweepMutant(t, "mirror-writable", flags).Failures[0]
 	if f.Checker != property.MirrorReadOnly || f.CheckerID != f.Checker.ID() || f.Bundle == "" {
 		t.Errorf("got %+v, want a violation of mirror-read-only and a bundle", f)
 	}
