@@ -89,6 +89,7 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 	f.findKeys(r, groupPattern.MatchString(subject), transactionPattern.MatchString(subject))
 	if len(f.partitions) == 0 {
 		f.partitions = []string{f.guessPartition(known)}
+		f.addRecentKeys(r)
 	}
 	f.related = slices.DeleteFunc(f.related, func(name string) bool { return slices.Contains(f.partitions, name) })
 	return f
@@ -179,6 +180,18 @@ func (f *focus) addWriters(r *Recorder) {
 		if e := &r.entries[i]; e.writer != "" && slices.Contains(f.keys, e.Key) && f.concerns(e) {
 			f.keys = appendNew(f.keys, e.writer)
 		}
+	}
+}
+
+// addRecentKeys selects the groups and transactional IDs that were active just before a verdict that names nothing,
+// such as a crash.
+func (f *focus) addRecentKeys(r *Recorder) {
+	if len(f.keys) > 0 || f.verdict == "" {
+		return
+	}
+	for _, e := range r.entries[max(0, len(r.entries)-contextEntries):] {
+		f.keys = appendNew(f.keys, e.Key)
+		f.related = appendNew(f.related, r.coordinators.homes[e.Key])
 	}
 }
 

@@ -58,7 +58,8 @@ func misbehave(what *string, c *Call) int {
 		retained = append(retained, make([]byte, 1<<20))
 		time.Sleep(time.Millisecond)
 	}
-	for spin := *what == "loop"; spin; {
+	for *what == "loop" {
+		c.SetProgress(7)
 	}
 	return os.Getpid()
 }

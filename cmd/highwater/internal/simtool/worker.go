@@ -101,8 +101,8 @@ func (j *job) countSteps(call *simproc.Call) world.Hooks {
 		if ev.Body != nil {
 			what += fmt.Sprintf(" %T", ev.Body)
 		}
-		w.Failf(j.Stop.Checker, "%s; the last step began at event %d, on broker %d: %s for %s",
-			j.Stop.Text, w.Event(), node, what, ev.To)
+		w.Failf(j.Stop.Checker, "%s; the last step began at event %d, on broker %d: %s",
+			j.Stop.Text, w.Event(), node, what)
 		panic("the step must not run") // the world recovers, and keeps the first failure
 	}}
 }

@@ -34,7 +34,8 @@ func triggerBug(w *world.World, node int, ev *event.Event) {
 	case "recursion":
 		triggerBug(w, node, ev)
 	case "loop":
-		for w != nil {
+		for {
+			w.Hit("endless")
 		}
 	case "prediction":
 		w.Fail(property.BytesRead, "a read was larger than predicted")
