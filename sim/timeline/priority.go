@@ -25,6 +25,9 @@ const (
 	changesBetween = 8
 )
 
+// nearestFaults is the number of faults that get rankFault. A plan that was not shrunk may have dozens.
+const nearestFaults = 10
+
 // prioritize sets the Priority of every entry: by rank, and then by the distance from the events that the verdict
 // names.
 func (f *focus) prioritize(entries []Entry) {
@@ -44,8 +47,14 @@ func (f *focus) prioritize(entries []Entry) {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return distance[a] - distance[b] })
-	context := contextEntries
+	context, faults := contextEntries, nearestFaults
 	for _, i := range order {
+		if rank[i] == rankFault {
+			faults--
+			if faults < 0 {
+				rank[i] = rankState
+			}
+		}
 		if context > 0 && (rank[i] > rankBackground || distance[i] == 0) {
 			rank[i] = max(rank[i], rankContext)
 			context--
