@@ -58,6 +58,15 @@ const (
 	ExcuseReplaced     = "replaced"      // a broker halted on its bad disk and got an empty one; no loss is allowed
 )
 
+// AddFault counts a fault that has fired outside the world.
+func (r *Result) AddFault(f *fault.Fault) {
+	r.Faults++
+	r.countInjected(f.Do)
+	if f.Do == fault.DoKill || f.Do == fault.DoPowerLoss {
+		r.Crashes++
+	}
+}
+
 func (r *Result) countInjected(do string) { count(&r.Injected, do, 1) }
 
 func (r *Result) excuse(kind string) { count(&r.Excused, kind, 1) }

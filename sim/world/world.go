@@ -35,6 +35,8 @@ type Options struct {
 	Trace  io.Writer // receives one line per step; may be nil
 	Probes bool      // collect coverage probes
 	Pin    bool      // compute Result.Pinned
+	// Companion is nil unless the plan has a mirror. Unlike the other options, it takes part in the run.
+	Companion Companion
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool
@@ -101,7 +103,7 @@ type World struct {
 // Run executes a plan until it completes or fails. A plan that Validate rejects violates property.InvalidPlan.
 func Run(plan *fault.Plan, opt Options) *Result {
 	err := Validate(plan)
-	if plan.IsMirror() {
+	if err == nil && plan.IsMirror() && opt.Companion == nil {
 		err = errors.New("the plan has two clusters: run it with package mirroring")
 	}
 	if err != nil {
@@ -136,6 +138,9 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.deletesData = plan.DeletesData()
 	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
 	w.features = newFeatures(h)
+	if opt.Companion != nil {
+		w.features = append(w.features, &companionFeature{companion: opt.Companion})
+	}
 	w.recorder.w = w
 	w.ledger = ledger.New(h.NodeCount(), kafka.NewCodec(kafka.Limits{}), &w.recorder)
 	w.observer = chainObservers(&w.recorder, opt.Hooks.Observer)
