@@ -296,7 +296,7 @@ var table = []Property{
 		Statement: "A commit is rejected once another member owns the partition in a later generation."},
 	{Name: CommittedOffsets, Was: "O52", KillsMutants: true,
 		Statement: "The committed offset of each group and partition is a linearizable register, which only deletion " +
-			"and the end of the retention time reset. A replaced coordinator may return an earlier value, but not " +
+			"and the end of the retention time reset. A replaced coordinator may return its last value, but not " +
 			"with RequireStable."},
 	{Name: PartitionHandover, Was: "O75", KillsMutants: true,
 		Statement: "A commit is rejected once the partition has moved to another member, also if the group is " +

@@ -133,7 +133,8 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 	if replaced {
 		g.deposed[node] = append(g.deposed[node], staleResponse{w.Event(), replacedAt})
 	}
-	if _, ok := req.(*event.ConsumerHeartbeat); ok && w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
+	if _, ok := req.(*event.ConsumerHeartbeat); ok && !replaced &&
+		w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
 		g.unresolvedAt = w.Event()
 		if id == workload.MigratingGroup {
 			w.Hit("check/assigned-before-topic")
