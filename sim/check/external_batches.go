@@ -19,8 +19,8 @@ import (
 // maxSeen is the number of batches after which seenBatches records no more.
 const maxSeen = 1 << 20
 
-// seenBatches records the batches that were acknowledged with acks=all or fetched. They must never change (stable-offsets),
-// and must be in the final logs (lost-record).
+// seenBatches records the batches that were acknowledged with acks=all or fetched. They must never change
+// (stable-offsets), and must be in the final logs (lost-record).
 type seenBatches struct {
 	batches map[event.TP]map[int64]seenBatch // by base offset
 	size    int

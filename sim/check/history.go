@@ -166,7 +166,8 @@ func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalPro
 // a follower or former leader may have served.
 func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool) {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
-		return (op.Follower || leaderChanged) && !op.Final && (op.Kind == history.ListOffsets || op.Kind == history.Fetch)
+		isRead := op.Kind == history.ListOffsets || op.Kind == history.Fetch
+		return isRead && !op.Final && (op.Follower || leaderChanged)
 	})
 	f, note := checkWindows(model.Check(ops, model.Options{}))
 	c.report(f)

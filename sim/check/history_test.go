@@ -17,7 +17,11 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-var testTP = event.TP{Topic: event.UUID{1}}
+// The only partition of the topic t, and the ID of t as histories have it.
+var (
+	testTP = event.TP{Topic: event.UUID{1}}
+	tID    = testTP.Topic.String()
+)
 
 // recordFirst returns a reporter that keeps the first violation that no waiver for the given scopes covers.
 func recordFirst(first *violation, waived ...waiver.Scope) reporter {
@@ -45,7 +49,7 @@ func newHistoryChecker(report reporter, branches ...*ledger.Branch) *historyChec
 // produceOp returns a produce of client 0's n-th value, acknowledged at offset.
 func produceOp(n uint64, invoke uint64, offset int64) *history.Op {
 	return &history.Op{
-		Kind: history.Produce, Topic: "t", TopicID: testTP.Topic.String(), Invoke: invoke, Return: invoke + 1, Outcome: history.OK,
+		Kind: history.Produce, Topic: "t", TopicID: tID, Invoke: invoke, Return: invoke + 1, Outcome: history.OK,
 		Acks:     -1,
 		Attempts: 1, Values: []history.Value{history.NewValue(0, n)}, Offset: offset, PID: -1,
 	}
@@ -54,7 +58,7 @@ func produceOp(n uint64, invoke uint64, offset int64) *history.Op {
 // finalRead returns a final fetch that sees values from offset 0 and high watermark hw.
 func finalRead(hw int64, values ...history.Value) *history.Op {
 	op := &history.Op{
-		Client: 1, Kind: history.Fetch, Topic: "t", TopicID: testTP.Topic.String(), Invoke: 100, Return: 101, Outcome: history.OK,
+		Client: 1, Kind: history.Fetch, Topic: "t", TopicID: tID, Invoke: 100, Return: 101, Outcome: history.OK,
 		HighWatermark: hw, Final: true,
 	}
 	for i, v := range values {
@@ -69,7 +73,7 @@ func topicOp(kind history.Kind, invoke uint64, outcome history.Outcome) *history
 
 func deleteRecordsOp(invoke, returned uint64, start int64) *history.Op {
 	return &history.Op{
-		Client: 2, Kind: history.DeleteRecords, Topic: "t", TopicID: testTP.Topic.String(), Invoke: invoke, Return: returned,
+		Client: 2, Kind: history.DeleteRecords, Topic: "t", TopicID: tID, Invoke: invoke, Return: returned,
 		Outcome: history.OK, Offset: start, LogStart: start,
 	}
 }
@@ -205,7 +209,9 @@ func TestCheckHistory_ContinuesAfterUncleanElection(t *testing.T) {
 		"replaced record":       {[]*history.Op{kept, lost, produceOp(2, 40, 1), finalRead(2, v(0), v(2))}, ""},
 		"deposed leader":        {[]*history.Op{kept, produceOp(1, 25, 1), finalRead(1, v(0))}, ""},
 		"loss below the branch": {[]*history.Op{kept, lost, finalRead(0)}, property.CommittedReads},
-		"loss on the branch":    {[]*history.Op{kept, produceOp(2, 40, 1), finalRead(1, v(0))}, property.CommittedReads},
+		"loss on the branch": {
+			[]*history.Op{kept, produceOp(2, 40, 1), finalRead(1, v(0))}, property.CommittedReads,
+		},
 		"conflict before it": {
 			[]*history.Op{kept, lost, produceOp(2, 5, 1), finalRead(1, v(0))}, property.StableOffsets,
 		},

@@ -225,8 +225,8 @@ func (c *shareChecker) onLetter(letter *record.Record) error {
 	r := c.record(at)
 	r.lettered = true
 	if !r.rejected && h[event.DeadLetterDeliveries] != strconv.Itoa(limits.Deliveries) {
-		c.failf(property.DeadLetter, at, 0, "has the dead letter %v, but was neither rejected nor at the delivery limit",
-			h)
+		c.failf(property.DeadLetter, at, 0,
+			"has the dead letter %v, but was neither rejected nor at the delivery limit", h)
 	}
 	if limits.Copy && h[event.DeadLetterOmitted] == "" {
 		r.copied = new(history.ParseValue(letter.Value))

@@ -73,8 +73,8 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 
 func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
 	if r := a.Replica; r.Role == replica.Leader && r.Tier.Active && a.Data.BaseOffset() < r.Tier.End {
-		c.failf(property.TieredOffsets, r.Partition.TP, "the leader appends at offset %d, but remote storage ends at %d",
-			a.Data.BaseOffset(), r.Tier.End)
+		c.failf(property.TieredOffsets, r.Partition.TP,
+			"the leader appends at offset %d, but remote storage ends at %d", a.Data.BaseOffset(), r.Tier.End)
 	}
 }
 

@@ -105,7 +105,8 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 		}
 	}
 	if stable < low || stable > high {
-		return fmt.Sprintf("%s has last stable offset %d with log start offset %d and high watermark %d, expected %d to %d",
+		return fmt.Sprintf(
+			"%s has last stable offset %d with log start offset %d and high watermark %d, expected %d to %d",
 			r.Partition, stable, start, hw, low, high)
 	}
 	return ""

@@ -135,7 +135,8 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			}
 			if rule != "" {
 				m.unless(causes...).failf(property.ElectionRules,
-					"%s at metadata offset %d: %s: it changed from %+v to %+v", part.String(), im.Offset(), rule, old, p)
+					"%s at metadata offset %d: %s: it changed from %+v to %+v",
+					part.String(), im.Offset(), rule, old, p)
 			}
 		}
 	}

@@ -87,7 +87,9 @@ func (m *Model) resolve(got *event.ListOffsetsPartitionReply, timestamp int64) l
 	found := path{{Base: b.BaseOffset(), Epoch: got.Epoch, Timestamps: ledger.Timestamps(m.codec, b)}}
 	b = got.Next
 	if b != nil {
-		found = append(found, &batch{Base: b.BaseOffset(), Epoch: b.LeaderEpoch(), Timestamps: ledger.Timestamps(m.codec, b)})
+		found = append(found, &batch{
+			Base: b.BaseOffset(), Epoch: b.LeaderEpoch(), Timestamps: ledger.Timestamps(m.codec, b),
+		})
 	}
 	return search(found, got.Offset, timestamp)
 }

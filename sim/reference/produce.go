@@ -137,7 +137,8 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 			if got.Code == event.CodeNone {
 				return w.spans(got.LogStart, logStart) && isAcknowledged(w, req.Acks, p.Batch, got)
 			}
-			return got.BaseOffset == -1 && w.any(func(s *state) bool { return m.mayReject(q, r, w, s, p.Batch, got.Code) })
+			return got.BaseOffset == -1 &&
+				w.any(func(s *state) bool { return m.mayReject(q, r, w, s, p.Batch, got.Code) })
 		})
 		if b := record.Batch(p.Batch); !ok {
 			m.failf(property.ProduceResponse,

@@ -172,8 +172,8 @@ func (w window) interrupted() bool {
 	})
 }
 
-// explain reports whether routing, a failed disk operation or valid accounts for the result of one partition. If not, it also
-// describes the replica's states.
+// explain reports whether routing, a failed disk operation or valid accounts for the result of one partition. If
+// not, it also describes the replica's states.
 func (m *Model) explain(
 	q *request, at target, code event.Code, valid func(*replicaModel, window) bool,
 ) (states mismatch, ok bool) {

@@ -69,7 +69,8 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 	}
 	d := m.w.Disk(int(m.node.id))
 	if size, _ := d.Size(s.checkpoint); !d.IsDurable(s.checkpoint, 0, size) {
-		m.unless(m.local(waiver.Disk)).failf(property.WriteOrder, "publishes %s before it is durable", s.checkpoint.Path())
+		m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
+			"publishes %s before it is durable", s.checkpoint.Path())
 	}
 	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
 }
@@ -92,7 +93,8 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		// Formatting treats nil and empty lists alike.
 		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
 			m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
-				"hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v", slot, owner, got, err, want)
+				"hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
+				slot, owner, got, err, want)
 		}
 	}
 }

@@ -64,7 +64,8 @@ func (n *node) waiveDamage(h *damage) {
 	}
 	n.w.waive(waiver.Damaged, n.scope(allowed&nodeWide))
 	for _, l := range h.logs {
-		n.w.waive(waiver.Damaged, n.scope(allowed&(waiver.Copy|waiver.Damage)).In(l.tp).Offsets(l.from, waiver.Unbounded))
+		lost := n.scope(allowed & (waiver.Copy | waiver.Damage))
+		n.w.waive(waiver.Damaged, lost.In(l.tp).Offsets(l.from, waiver.Unbounded))
 	}
 }
 
