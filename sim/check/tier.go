@@ -159,6 +159,9 @@ func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 	visit := func(base, end, newest, fallback int64) {
 		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.wall) {
 			since = min(since, fallback)
+			if newest > c.wall && base < r.Visible && b.Header.MaxTimestamp() <= c.wall {
+				c.w.Hit("check/future-timestamp-deleted")
+			}
 		}
 	}
 	for _, s := range r.Log.Segments() {

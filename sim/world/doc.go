@@ -40,9 +40,11 @@
 // Optional parts of a run, such as consumer groups or tiered storage, implement the interface in feature.go. Each has
 // its own feature_*.go file and state.
 //
-// Checkers attach through Hooks and end the run with World.Fail. The world itself checks for panics and failed
-// assertions, protocol violations, liveness and unexpected halts. It also checks that, when a produce response is sent,
-// the acknowledged batch is durable on the leader and, for acks=all, on min.insync.replicas disks.
+// The world records what happens to the partitions in a ledger (facts.go), and each fault issues waivers when it takes
+// effect (waivers.go). Checkers attach through Hooks and pass their violations to World.Report, which ends the run
+// unless a waiver matches. The world itself checks for panics and failed assertions, protocol violations, liveness and
+// unexpected halts. It also checks that, when a produce response is sent, the acknowledged batch is durable on the
+// leader and, for acks=all, on min.insync.replicas disks.
 //
 // Every random value is a hash of the plan's seed and the value's purpose. A run does not depend on the real clock,
 // the environment or map order, so a plan always produces the same digest.
