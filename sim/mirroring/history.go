@@ -8,25 +8,28 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // entry is a record or a transaction marker, in a form that is the same in both clusters.
 type entry struct {
-	offset, timestamp   int64
-	key, value, headers string
-	tombstone           bool
-	producer            int64 // of a transaction, or -1
-	marker, commit      bool
+	offset, timestamp int64
+	key, headers      string
+	value             uint32 // a checksum
+	tombstone         bool
+	producer          int64 // of a transaction, or -1
+	marker, commit    bool
 }
 
-// entries returns the records of an uncompressed batch, from the given offset.
+// entries returns the records of a batch, from the given offset.
 func entries(b record.Batch, from int64) (list []entry) {
 	m, isMarker := b.Marker()
-	_ = b.WalkStored(b.Records(), func(r *record.Record) error { // a malformed record then counts as missing
+	_ = b.WalkStored(workload.RecordsOf(b), func(r *record.Record) error { // a malformed record then counts as missing
 		e := entry{
 			offset: b.BaseOffset() + int64(r.Index), timestamp: b.BaseTimestamp() + r.TimestampDelta,
-			key: string(r.Key), value: string(r.Value), tombstone: r.Value == nil,
+			key: string(r.Key), value: record.Checksum(r.Value), tombstone: r.Value == nil,
 			producer: -1, marker: isMarker, commit: m.Commit,
 		}
 		if b.LogAppendTime() {
@@ -36,7 +39,7 @@ func entries(b record.Batch, from int64) (list []entry) {
 			e.producer = b.ProducerID() & (1<<48 - 1) // a mirror changes the upper bits
 		}
 		for key, value := range r.Headers() {
-			e.headers += fmt.Sprintf("%q=%q ", key, value)
+			e.headers += fmt.Sprintf("%q=%08x ", key, record.Checksum(value))
 		}
 		if e.offset >= from {
 			list = append(list, e)
@@ -46,86 +49,71 @@ func entries(b record.Batch, from int64) (list []entry) {
 	return list
 }
 
-// history records what the source's leaders have committed. Its maps are never iterated.
+// history adds the contents of batches to the source's ledger. Its maps are never iterated.
 type history struct {
-	node     int // that is being stepped
-	appended map[appendedBatch]record.Batch
+	contents map[*ledger.Batch][]entry
 	logs     map[event.TP]*committedLog
 }
 
-type appendedBatch struct {
-	node int
-	tp   event.TP
-	base int64
-}
-
-// committedLog is the history of one partition. An entry's offset is its index.
+// committedLog is the history of one partition of the source.
 type committedLog struct {
-	entries   []entry
-	abandoned [][]entry // what it was before each unclean election
-	epoch     int32
-	deleted   int64 // the highest offset below which a leader has deleted records
+	history   *history
+	partition *ledger.Partition // nil until it has a replica
+	deleted   int64             // the highest log start offset of any leader
+	compacted bool              // at some time
 }
 
 func newHistory() *history {
-	return &history{appended: map[appendedBatch]record.Batch{}, logs: map[event.TP]*committedLog{}}
-}
-
-func (h *history) hooks() world.Hooks {
-	return world.Hooks{
-		Observer: h, OnEvent: func(_ *world.World, node int, _ *event.Event) { h.node = node }, OnStepped: h.onStepped,
-	}
+	return &history{contents: map[*ledger.Batch][]entry{}, logs: map[event.TP]*committedLog{}}
 }
 
 func (h *history) log(tp event.TP) *committedLog {
 	if h.logs[tp] == nil {
-		h.logs[tp] = &committedLog{}
+		h.logs[tp] = &committedLog{history: h}
 	}
 	return h.logs[tp]
 }
 
-// Stepped implements event.Observer.
-func (*history) Stepped(*event.Event, []event.Effect) {}
-
-// Applying implements event.Observer.
-func (*history) Applying([]byte) {}
-
-// Saved implements event.Observer.
-func (*history) Saved(event.Machine, any) {}
-
-// Expiring implements event.Observer.
-func (*history) Expiring(event.TP, int64) {}
-
-// Trimming implements event.Observer.
-func (h *history) Trimming(tp event.TP, start int64) {
-	h.log(tp).deleted = max(h.log(tp).deleted, start)
-}
-
-// Appending implements event.Observer.
-func (h *history) Appending(tp event.TP, batch []byte) {
-	h.appended[appendedBatch{h.node, tp, record.Batch(batch).BaseOffset()}] = slices.Clone(batch)
-}
-
-func (h *history) onStepped(w *world.World, node int) {
-	for held := range w.Replicas(node) {
-		a := held.Replica.Assignment()
-		if held.Replica.Role() != replica.Leader || metadata.InternalTopic(a.Name) {
-			continue
-		}
-		l := h.log(held.TP)
-		if a.LeaderEpoch < l.epoch {
-			continue
-		}
-		if _, start, _ := held.Replica.EpochStart(); a.LeaderEpoch > l.epoch && a.Recovering && start < l.end() {
-			l.abandoned, l.entries = append(l.abandoned, l.entries), slices.Clone(l.entries[:start])
-		}
-		for l.epoch = a.LeaderEpoch; l.end() < held.Replica.HighWatermark(); {
-			l.entries = append(l.entries, entries(h.appended[appendedBatch{node, held.TP, l.end()}], 0)...)
-		}
+func (h *history) onAppend(_ *world.World, a ledger.Append) {
+	if a.Batch != nil && h.contents[a.Batch] == nil && !metadata.InternalTopic(a.Replica.Partition.Name) {
+		h.contents[a.Batch] = entries(a.Data, 0)
 	}
 }
 
-func (l *committedLog) end() int64 { return int64(len(l.entries)) }
+func (h *history) onChange(_ *world.World, c ledger.Change) {
+	l := h.log(c.Replica.Partition.TP)
+	l.partition = c.Replica.Partition
+	l.compacted = l.compacted || c.Replica.Limits.Compacted
+	if c.Replica.Role == replica.Leader {
+		l.deleted = max(l.deleted, c.Replica.Visible)
+	}
+}
+
+// branches returns the committed entries of each branch, the current one first. An entry's offset is its index.
+func (l *committedLog) branches() (all [][]entry) {
+	if l.partition == nil {
+		return [][]entry{nil}
+	}
+	for _, b := range slices.Backward(l.partition.Branches) {
+		var list []entry
+		for _, batch := range b.Committed {
+			list = append(list, l.history.contents[batch]...)
+		}
+		all = append(all, list)
+	}
+	return all
+}
+
+// end returns the committed end of the current branch.
+func (l *committedLog) end() int64 {
+	if l.partition == nil {
+		return 0
+	}
+	return l.partition.Branches[len(l.partition.Branches)-1].Committed.End()
+}
+
+// forked reports whether the partition has had an unclean election.
+func (l *committedLog) forked() bool { return l.partition != nil && len(l.partition.Branches) > 1 }
 
 // sourceLog returns the history of the partition that the target's topic copies, or nil.
 func (r *run) sourceLog(at place) *committedLog {

@@ -19,6 +19,9 @@ import (
 
 // ExternalConfig configures an External.
 type ExternalConfig struct {
+	// Header, if not nil, gives the cluster the topology, limits and timeouts of a plan, in place of Seed, Addrs and
+	// Configs.
+	Header  *fault.Header
 	Seed    uint64
 	WallMs  int64               // roughly the time that SetWall will set, in Unix milliseconds
 	Addrs   []string            // advertised HOST:PORT of each node
@@ -26,15 +29,16 @@ type ExternalConfig struct {
 	Hooks   Hooks
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
-	// DropResponse is called for each response of the core to a client. If it returns true, the node closes the
+	Lenient bool      // likewise
+	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node closes the
 	// connection instead.
 	DropResponse func(node int, apiKey int16) bool
 	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
 	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
 
-// External is a world whose caller supplies the clock, the clients and the faults. Its brokers have production limits
-// and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
+// External is a world whose caller supplies the clock, the clients and the faults. By default its brokers have production
+// limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
 type External struct {
 	*World
 	cfg      ExternalConfig
@@ -62,9 +66,14 @@ func NewExternal(cfg ExternalConfig) *External {
 		Store:  fault.Store{IndexInterval: externalIndexInterval},
 		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
 	}}
+	if cfg.Header != nil {
+		wallMs := plan.Header.WallMs
+		plan.Header = *cfg.Header
+		plan.Header.WallMs = max(0, wallMs)
+	}
 	x := &External{
-		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes}),
-		cfg:   cfg, cutUntil: make([]event.Time, len(cfg.Addrs)),
+		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes, Lenient: cfg.Lenient}),
+		cfg:   cfg, cutUntil: make([]event.Time, plan.Header.NodeCount()),
 		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
@@ -120,7 +129,7 @@ func (x *External) Failure() (checker property.Name, text string) {
 	return x.result.Checker, x.result.Text
 }
 
-// AddTo ends the trace, and adds the world's digest, events, step costs and probes to r.
+// AddTo ends the trace, and adds the world's digest, events, step costs, warnings and probes to r.
 func (x *External) AddTo(r *Result) {
 	x.trace.Close()
 	r.Digest, r.Events = rand.Mix2(r.Digest, x.trace.Digest()), r.Events+x.event
@@ -129,6 +138,11 @@ func (x *External) AddTo(r *Result) {
 			r.Costs = append(r.Costs, 0)
 		}
 		r.Costs[kind] = max(r.Costs[kind], cost)
+	}
+	for _, warning := range x.result.Warnings {
+		if !slices.ContainsFunc(r.Warnings, func(old Warning) bool { return old.Checker == warning.Checker }) {
+			r.Warnings = append(r.Warnings, warning)
+		}
 	}
 	for _, name := range x.result.Probes {
 		if !slices.Contains(r.Probes, name) {
