@@ -73,8 +73,8 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 
 func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
 	if r := a.Replica; r.Role == replica.Leader && r.Tier.Active && a.Data.BaseOffset() < r.Tier.End {
-		c.failf(property.TieredOffsets, r.Partition.TP, "the leader appends at offset %d, but remote storage ends at %d",
-			a.Data.BaseOffset(), r.Tier.End)
+		c.failf(property.TieredOffsets, r.Partition.TP,
+			"the leader appends at offset %d, but remote storage ends at %d", a.Data.BaseOffset(), r.Tier.End)
 	}
 }
 
@@ -159,6 +159,9 @@ func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 	visit := func(base, end, newest, fallback int64) {
 		if base < b.Next && b.Next <= end && (newest < 0 || newest > c.wall) {
 			since = min(since, fallback)
+			if newest > c.wall && base < r.Visible && b.Header.MaxTimestamp() <= c.wall {
+				c.w.Hit("check/future-timestamp-deleted")
+			}
 		}
 	}
 	for _, s := range r.Log.Segments() {
