@@ -391,7 +391,8 @@ func (f *outageFeature) checkLeaders(w *World) {
 	}
 	f.nextSearch = w.now + 100*event.Millisecond
 	f.unserved = slices.DeleteFunc(f.unserved, func(tp event.TP) bool {
-		return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		deleted := w.ledger.Image().Topic(tp.Topic) == nil
+		return deleted || slices.ContainsFunc(w.nodes, func(n *node) bool {
 			held, ok := w.Replica(event.NodeID(n.id), tp)
 			return ok && held.Replica.Role() == replica.Leader && !slices.Contains(f.broken, n.id)
 		})

@@ -39,6 +39,9 @@ func (*tierFeature) configure(c *brokerSetup) {
 // pending waits until tiered storage has nothing left to do, and checks that once per interval. It fails the run if
 // the wait exceeds two full sweeps.
 func (f *tierFeature) pending(w *World) string {
+	if w.plan.Header.NoFinalRestart && w.now < w.healedAt+event.Second {
+		return "brokers may still remember a failed read of the object store"
+	}
 	if w.now < f.checkAt {
 		return f.lag
 	}
