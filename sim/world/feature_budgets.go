@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/admission"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -14,6 +15,9 @@ const (
 	// abuseBound is how long an operation may take while another principal abuses the broker. An upload is found slow
 	// within two windows. A request may wait for two such uploads, each of the two times that its buffer grows.
 	abuseBound = 4 * 2 * (admission.SlowWindow + admission.SweepInterval)
+	// readerBound replaces it while clients do not read. Each is closed within about a second once a fetch waits, and
+	// the write timeout alone must not be enough.
+	readerBound = 15 * event.Second
 	// abuseLead is how long the abusers run before the canaries start.
 	abuseLead = 300 * event.Millisecond
 )
@@ -92,10 +96,14 @@ func (f *budgetFeature) afterEvent(w *World) {
 		return
 	}
 	w.renewPhaseLimits()
+	bound := abuseBound
+	if w.plan.Header.Budgets.Abuse == fault.AbuseNoReading {
+		bound = readerBound
+	}
 	for _, k := range f.canaries {
-		if max(k.Since, w.pausesEnd) < w.now-abuseBound {
+		if max(k.Since, w.pausesEnd) < w.now-bound {
 			w.Failf(property.ClientIsolation, "the %s of client %d has not finished after %v, while another "+
-				"principal abuses the broker (%s): %s", k.Op, k.client, time.Duration(abuseBound),
+				"principal abuses the broker (%s): %s", k.Op, k.client, time.Duration(bound),
 				w.plan.Header.Budgets.Abuse, k.Problem)
 		}
 	}

@@ -190,7 +190,10 @@ func (f *outageFeature) startCanaries(w *World) {
 			available = append(available, k.partition)
 		}
 	}
-	if len(available) == 0 {
+	// On a slow network, a transactional ID that expires quickly does so before its first batch, even without a fault.
+	expiresFirst := h.Erratic != nil && h.Erratic.IDExpirationMs > 0 &&
+		event.Time(h.Erratic.IDExpirationMs)*event.Millisecond < 10*w.peerRoundTrip()
+	if len(available) == 0 || expiresFirst {
 		f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool { return k.Op == workload.CanaryTransaction })
 	}
 	f.findAffected(w)
