@@ -32,7 +32,8 @@ func TestRun_CallsEveryHookOfTheCaller(t *testing.T) {
 	observer := &stepCounter{}
 	hooks.Observer = observer
 	p := fault.Cluster(3)
-	fault.DrawTiering(&p.Header) // for OnObject
+	fault.DrawTiering(&p.Header)                              // for OnObject
+	p.Ops = []fault.Op{{Do: "produce", Acks: -1, Records: 1}} // for OnAppend
 	p.AddFaults(fault.Fault{Do: fault.DoKill, On: fault.Trigger{Point: fault.AtEvent, Nth: 5}})
 	if r := Run(p, world.Options{Hooks: hooks}, Options{}); r.Verdict != world.VerdictOK {
 		t.Fatal(r.Text)

@@ -36,7 +36,7 @@ func (h *Header) TxnTopics() int {
 // HasPlainTopic reports whether the run has a topic for plain producers and consumers.
 func (h *Header) HasPlainTopic() bool { return h.Transactions == nil || h.Transactions.PlainTopics > 0 }
 
-// TopicsOf returns the indexes [from, to) of the topics that a client with the given role may use.
+// TopicsOf returns the indexes [from, to) of the topics that generated clients with the given role use.
 func (h *Header) TopicsOf(role string) (from, to int) {
 	switch role {
 	case Producer, Consumer:

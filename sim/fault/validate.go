@@ -129,14 +129,13 @@ func (op *Op) validate(h *Header, operations map[string][]string) error {
 	if err := within("client", 0, len(h.Clients)-1, op.Client); err != nil {
 		return err
 	}
-	role := h.Clients[op.Client].Role
-	firstTopic, endTopic := h.TopicsOf(role)
+	role, firstTopic := h.Clients[op.Client].Role, 0
 	if strings.HasSuffix(op.Do, "-config") || op.Key != "" {
 		firstTopic = -1
 	}
 	return cmp.Or(
 		oneOf(role+" operation", op.Do, operations[role]),
-		within("topic", firstTopic, endTopic-1, op.Topic),
+		within("topic", firstTopic, len(h.Topics)-1, op.Topic),
 		within("partition", 0, maxPartitions, op.Partition),
 		within("wide", 0, maxPartitions, op.Extra),
 		within("acks", -1, 1, op.Acks),

@@ -114,7 +114,10 @@ func NewReader(id int, h *fault.Header) *Client {
 func newClient(id int, h *fault.Header, spec fault.Client) *Client {
 	c := &Client{
 		id: id, name: fmt.Sprintf("c%d", id), spec: spec, wallMs: h.WallMs, conns: make([]conn, h.NodeCount()),
-		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(), plain: h.TxnTopics(),
+		bootstrap: spec.Bootstrap, groupSessionMs: h.GroupSession(),
+	}
+	if h.HasPlainTopic() {
+		c.plain = h.TxnTopics()
 	}
 	if len(c.bootstrap) == 0 {
 		c.bootstrap = []int{0}
