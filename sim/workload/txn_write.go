@@ -104,7 +104,7 @@ func (x *transactor) write(batches int) {
 		x.commitOffsets(func() { x.endTxn(x.op.Do == DoCommitTxn) })
 		return
 	}
-	to := destination{topic: &x.c.topics[x.rand.Below(x.h.TxnTopics())]}
+	to := destination{topic: &x.c.topics[x.rand.Below(cmp.Or(x.h.TxnTopics(), len(x.c.topics)))]}
 	to.partition = int32(x.rand.Below(int(to.topic.Partitions)))
 	x.addPartition(to, func() {
 		x.produce(to, true, x.orAbort(func() { x.write(batches - 1) }))
