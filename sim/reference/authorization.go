@@ -165,6 +165,10 @@ func (a *authorization) checkDenials(req, reply event.Body) {
 		a.m.failf(property.Authorization, "%T %+[1]v gets %d results for %d items", req, len(items), count)
 		return
 	}
+	_, isShare := req.(*event.ShareFetch)
+	if isShare { // the router decides about the group, and the share manager later about the topics
+		a.expect("it gets", whole, func(p *principal) bool { return p.denials(req).whole == event.CodeNone })
+	}
 	for i, got := range items {
 		item := *a
 		if got == event.CodeInvalidPartitions { // the controller has accepted the principal, and it may not lag
@@ -173,6 +177,9 @@ func (a *authorization) checkDenials(req, reply event.Body) {
 		if got != event.CodeUnknownTopicID {
 			item.expect("its items get", items, func(p *principal) bool {
 				d := p.denials(req)
+				if isShare {
+					return d.items[i] == denial(got)
+				}
 				return cmp.Or(d.whole, d.items[i]) == denial(got)
 			})
 		}

@@ -63,6 +63,8 @@ func (e *erratic) useTransaction() {
 	switch n := e.Below(20); {
 	case n < 3:
 		e.tell(coordinatorOf(e.transactionalID()), e.txnAdminRequest())
+	case n < 5 && e.producer.open && e.producer.former.ID >= 0:
+		e.initProducer(e.producer.former, false)
 	case n < 5 || as.ID < 0:
 		e.initProducer(as, current)
 	case n < 7 || n < 11 && e.producer.open:
