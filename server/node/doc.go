@@ -33,7 +33,7 @@
 //	SH-2  All events of a turn carry the same Now and Wall. Now never decreases, even from the sender of a
 //	      message to its receiver, because all workers share one clock.
 //	SH-3  A request's network frame is not modified until its reply is encoded. (by construction)
-//	SH-4  Client resources are bounded: memory by net/conn's limits and the global budgets; time by the
+//	SH-4  Client resources are bounded: memory by the limits of net/conn and net/admission; time by the
 //	      first-request, idle and write timeouts; connections by total and per-address limits. The broker
 //	      stops reading from a client that does not read its replies.
 //	SH-5  An invariant violation dumps the recent events and effects, then ends the process. (by construction)

@@ -60,15 +60,15 @@ func (l *listings) countEncoded(r *reply) {
 // reserveListings adjusts the connection's part of the pool to what it holds. It returns false if that does not fit, or
 // if the connection has closed. The caller holds mu.
 func (c *connection) reserveListings() bool {
-	l, pool := &c.listings, c.server.listingBudget
+	l, pool := &c.listings, &c.server.listingBudget
 	needed := max(l.unencoded+l.encoded-unreservedListingBytes, 0)
 	if c.closed || c.broker {
 		needed = 0
 	}
 	switch {
 	case needed < l.reserved:
-		pool.release(c.principalName(), l.reserved-needed)
-	case needed > l.reserved && !pool.tryAcquire(c.principalName(), needed-l.reserved):
+		pool.release(c.Principal(), l.reserved-needed)
+	case needed > l.reserved && !pool.tryReserve(c.Principal(), needed-l.reserved):
 		c.server.listingRefused.Store(true)
 		return false
 	}

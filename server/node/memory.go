@@ -53,9 +53,9 @@ func (s *Server) fitMemory(shards int) error {
 		s.config.Memory = config.MemoryBudget(available / 10 * 9)
 		return s.fitMemory(shards)
 	}
-	s.receiveBudget.pool.Limit = s.config.QueuedBytes
-	s.requestBudget.pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
-	s.listingBudget.pool.Limit = s.config.Memory.Of(config.MemoryListings)
+	s.receiveBudget.Pool.Limit = s.config.QueuedBytes
+	s.requestBudget.Pool.Limit = min(requestBytes, s.config.Memory.Of(config.MemoryRequests))
+	s.listingBudget.Pool.Limit = s.config.Memory.Of(config.MemoryListings)
 	limitDecompression(&s.apiConfig, s.config.Memory)
 	return nil
 }

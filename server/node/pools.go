@@ -46,7 +46,10 @@ func (seen shortagePoller) poll(s *Server) {
 			s.ReportShortage(pool.name, shortage)
 		}
 	}
-	check(polledPool{name: "bytes of requests being received"}, s.receiveBudget.shortage())
+	s.receiveBudget.Lock()
+	receiving := s.receiveBudget.Pool.Shortage
+	s.receiveBudget.Unlock()
+	check(polledPool{name: "bytes of requests being received"}, receiving)
 	check(polledPool{name: "bytes of requests being processed"}, s.requestBudget.shortage())
 	check(polledPool{name: "bytes of responses without records"}, s.listingBudget.shortage())
 	for worker, counters := range s.counters.Workers {
@@ -54,14 +57,6 @@ func (seen shortagePoller) poll(s *Server) {
 			check(polledPool{broker.Pool(pool).String(), worker}, shortage)
 		}
 	}
-}
-
-// principalName returns the principal that the connection's use of a pool counts against, or "" for a broker.
-func (c *connection) principalName() string {
-	if c.identity == nil {
-		return ""
-	}
-	return c.identity.Principal
 }
 
 // connectionShares counts the identified client connections of each principal.
@@ -75,7 +70,7 @@ const connectionPool = "connections"
 // joinConnectionPool counts an identified connection against its principal's share of max.connections. Unless it fails,
 // the caller must call leave when the connection ends.
 func (c *connection) joinConnectionPool() (leave func(), err error) {
-	s, principal := c.server, c.principalName()
+	s, principal := c.server, c.Principal()
 	if principal == "" || principal == event.BrokerPrincipal {
 		return func() {}, nil
 	}

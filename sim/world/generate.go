@@ -57,6 +57,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	addCoordinatedClients(plan, p.Features)
 	workload.FitPools(plan)
 	fault.DrawOutage(&plan.Header)
+	fault.DrawBudgets(&plan.Header)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	if p.Mirrored {
 		plan.AddMirror()
