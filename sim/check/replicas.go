@@ -105,7 +105,8 @@ func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.Re
 		report(w, f)
 		return
 	}
-	scopes := []waiver.Scope{waiver.Of(waiver.Records).In(p.TP).Offsets(got.hw, prev.hw).During(w.Event(), w.Event())}
+	// After an unclean election, a follower that diverges discards its whole log, including what the leader shares.
+	scopes := []waiver.Scope{waiver.Of(waiver.Records).In(p.TP).During(w.Event(), w.Event())}
 	if replaced {
 		scopes = append(scopes, waiver.Of(waiver.Files).On(s.Node).In(p.TP))
 	}

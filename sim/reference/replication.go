@@ -70,7 +70,11 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 	}
 	lost := m.local(waiver.Copy).In(r.TP)
 	if s.Start < old.Start || !s.Path.HasPrefix(old.Path.Below(old.Flushed)) {
-		m.unless(lost).failf(property.ReplicationRules,
+		causes := []waiver.Scope{lost}
+		if s.mayRestartAtTier() || old.mayRestartAtTier() { // The restart happened, or was not durable yet.
+			causes = append(causes, waiver.Of(waiver.Records).In(r.TP))
+		}
+		m.unless(causes...).failf(property.ReplicationRules,
 			"%s: recovered %s, expected the log start offset and flushed records of %s", r, s, old)
 	}
 	if m.node.wasClean && len(old.isr) > 1 && old.Stopping && s.HW < r.savedHW {
