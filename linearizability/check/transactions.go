@@ -74,7 +74,10 @@ func (c *txnChecker) log(topic string, partition int32) *txnLog {
 }
 
 func (c *txnChecker) violated(name property.Name, log string, op *history.Op, format string, args ...any) {
-	v := Violation{Invariant: name, Log: log, Op: op, Text: fmt.Sprintf(format, args...)}
+	c.add(Violation{Invariant: name, Log: log, Op: op, Text: fmt.Sprintf(format, args...)})
+}
+
+func (c *txnChecker) add(v Violation) {
 	if c.notify != nil {
 		c.notify(v)
 	}
@@ -156,7 +159,7 @@ func (c *txnChecker) checkComplete(l *txnLog) {
 				return cmp.Compare(r.Offset, at)
 			})
 			if !found || op.Records[i].Value != w.Value {
-				c.missing(l, w, fmt.Sprintf("a read of [%d, %d) by client %d", op.Offset, op.End, op.Client))
+				c.missing(l, w, op, fmt.Sprintf("a read of [%d, %d) by client %d", op.Offset, op.End, op.Client))
 			}
 		}
 		if op.Final {
@@ -165,18 +168,19 @@ func (c *txnChecker) checkComplete(l *txnLog) {
 	}
 	for _, w := range list {
 		if finalEnd >= 0 && w.Offset >= finalEnd || finalStart == 0 && w.Offset < 0 {
-			c.missing(l, w, fmt.Sprintf("the final read of [%d, %d)", finalStart, finalEnd))
+			c.missing(l, w, nil, fmt.Sprintf("the final read of [%d, %d)", finalStart, finalEnd))
 		}
 	}
 }
 
-func (c *txnChecker) missing(l *txnLog, w *txnWrite, where string) {
+// missing reports that read lacks w. read is nil for the final reads as a whole.
+func (c *txnChecker) missing(l *txnLog, w *txnWrite, read *history.Op, where string) {
 	violation, anomaly := property.LostTransaction, "lost write"
 	if c.visible[w.txn] {
 		violation, anomaly = property.PartialTransaction, "partial transaction"
 	}
-	c.violated(violation, l.name, w.txn, "%s: %s lacks %s (offset %d) of %s",
-		anomaly, where, w.Value, w.Offset, txnName(w.txn))
+	text := fmt.Sprintf("%s: %s lacks %s (offset %d) of %s", anomaly, where, w.Value, w.Offset, txnName(w.txn))
+	c.add(Violation{Invariant: violation, Log: l.name, Op: w.txn, Other: read, Text: text})
 }
 
 // txnInput is a range that a transaction consumed.

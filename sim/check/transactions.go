@@ -203,11 +203,15 @@ func txnLoss(w *world.World, v *direct.Violation) (scopes []waiver.Scope) {
 	case v.Op.Kind == history.ReadCommitted:
 		return []waiver.Scope{lost.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return)}
 	}
+	since := v.Op.Invoke
+	if v.Other != nil {
+		since = min(since, v.Other.Invoke) // The read may have been of an earlier branch.
+	}
 	for _, p := range w.Ledger().Partitions() {
 		if slices.ContainsFunc(v.Op.Writes, func(x history.TxnWrite) bool {
 			return x.Topic == p.Name && x.Partition == p.TP.Partition
 		}) {
-			scopes = append(scopes, lost.In(p.TP).During(v.Op.Invoke, w.Event()))
+			scopes = append(scopes, lost.In(p.TP).During(since, w.Event()))
 		}
 	}
 	return scopes
