@@ -125,10 +125,7 @@ func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violati
 	}
 	for i := range l.last.logs {
 		prev := &l.last.logs[i]
-		deleted := false
-		for _, t := range h.Topics {
-			deleted = deleted || t.ToDelete && t.Name == prev.name
-		}
+		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic
 		if _, ok := now.find(prev.tp); !ok && !deleted {
 			return violation{property.RepeatableRecovery,
 				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}

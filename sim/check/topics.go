@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 // topicChecker checks topic visibility on one broker (topic-visibility; see K-3). A topic acknowledged by CreateTopics
@@ -42,7 +43,7 @@ func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
 func (t *topicChecker) recordTopic(
 	h *fault.Header, eventNum uint64, worker int, name string, id event.UUID, partitions int,
 ) {
-	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) {
+	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) || name == workload.ErraticTopic {
 		return
 	}
 	for _, key := range []topicKey{{worker: worker, name: name}, {worker: worker, id: id}} {

@@ -28,9 +28,11 @@ const (
 	erraticShareGroup = "erratic.share"
 	erraticID         = "erratic.id"
 	erraticOtherID    = "erratic.other"
-	erraticTopic      = "erratic.topic" // may or may not exist, and never has records
 	missingTopic      = "missing"
 )
+
+// ErraticTopic is the topic that erratic clients create and delete. It never has records.
+const ErraticTopic = "erratic.topic"
 
 // erraticOps is the number of operations of an erratic client.
 const erraticOps = 60

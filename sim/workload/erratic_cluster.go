@@ -99,7 +99,7 @@ func (e *erratic) topicRequest() kmsg.Request {
 			return req
 		}
 		if e.OneIn(2) {
-			names, req.AllowAutoTopicCreation = []string{erraticTopic}, true
+			names, req.AllowAutoTopicCreation = []string{ErraticTopic}, true
 		}
 		for _, name := range names {
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
@@ -114,13 +114,13 @@ func (e *erratic) topicRequest() kmsg.Request {
 	case 3:
 		return &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 500, ValidateOnly: e.OneIn(2), Topics: []kmsg.CreateTopicsRequestTopic{
-				{Topic: erraticTopic, NumPartitions: 1, ReplicationFactor: max(e.c.topics[0].Replicas, 1)},
+				{Topic: ErraticTopic, NumPartitions: 1, ReplicationFactor: max(e.c.topics[0].Replicas, 1)},
 				{Topic: missingTopic, NumPartitions: 1, ReplicationFactor: absentNode},
 			},
 		}
 	case 4:
 		return &kmsg.DeleteTopicsRequest{
-			Version: 5, TimeoutMillis: 500, TopicNames: []string{missingTopic, erraticTopic},
+			Version: 5, TimeoutMillis: 500, TopicNames: []string{missingTopic, ErraticTopic},
 		}
 	case 5:
 		req := &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 500}
@@ -140,7 +140,7 @@ func (e *erratic) configRequest() kmsg.Request {
 	alter := &kmsg.IncrementalAlterConfigsRequest{ValidateOnly: true}
 	replace := &kmsg.AlterConfigsRequest{ValidateOnly: true}
 	for _, r := range []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: fault.Pick(e.Seq, erraticTopic, missingTopic)},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: fault.Pick(e.Seq, ErraticTopic, missingTopic)},
 		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: erraticOtherGroup},
 		{ResourceType: kmsg.ConfigResourceTypeBroker},
 	} {
@@ -271,7 +271,7 @@ func (e *erratic) drawACL() kmsg.CreateACLsRequestCreation {
 	switch topic := e.anyTopic(); e.Below(7) {
 	case 0, 1, 2:
 		a.ResourceType = kmsg.ACLResourceTypeTopic
-		a.ResourceName = fault.Pick(e.Seq, topic, topic, topic[:1], erraticTopic, "*")
+		a.ResourceName = fault.Pick(e.Seq, topic, topic, topic[:1], ErraticTopic, "*")
 		operations = append(operations, event.ACLWrite, event.ACLWrite, event.ACLCreate, event.ACLAlter)
 	case 3, 4:
 		a.ResourceType = kmsg.ACLResourceTypeGroup
