@@ -72,6 +72,9 @@ func DrawTiering(h *Header) {
 		t.Tiered = &TieredTopic{
 			LocalBytes: Pick(s, "0", "1024", "1024", "-2"), LocalMs: Pick(s, "-2", "-2", "1", "200"),
 		}
+		if t.Tiered.LocalMs == "200" && t.RetentionMs > 0 { // local retention must not exceed the total
+			t.RetentionMs = max(t.RetentionMs, 200)
+		}
 		t.Tiered.Toggled = i == 1 && !t.ToDelete && s.OneIn(3)
 		t.Tiered.Lagged = t.Tiered.LocalBytes != "-2" && limits.OneIn(6)
 		if h.Store.LargestBatch == 0 {
