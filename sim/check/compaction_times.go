@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// compactionTimeChecker checks that compaction waits for min.compaction.lag.ms and delete.retention.ms. It judges the
+// compactionTimeChecker checks that compaction waits for min.compaction.lag.ms and delete.retention.ms. It checks the
 // first replica to compact an offset, because the others may inherit its state. Its maps are never iterated.
 type compactionTimeChecker struct {
 	clocks   []wallClock // by node
