@@ -29,6 +29,7 @@ var Names = []string{
 	"check/displaced-batch-forgotten",
 	"check/divergence-awaits-manifest",
 	"check/follower-starts-above-leader",
+	"check/future-timestamp-deleted",
 	"check/halt-cleared-by-power-loss",
 	"check/producer-page-awaited",
 	"fencing/commit-before-assignment",

@@ -30,7 +30,7 @@
 //	        (with fault.Header.Outage, the liveness phase follows, and then the heal phase again: a minority of the
 //	        brokers stays broken while canary clients must progress; see feature_outage.go)
 //	stop    clean shutdown, then a power loss that drops all unflushed data (there must be none)
-//	rejoin  clusters only: the restarted nodes converge again
+//	rejoin  clusters only: the restarted nodes converge again; Header.NoFinalRestart skips stop and rejoin
 //	read    a final client reads every log
 //
 // A crash happens at the injection point named by the fault's trigger, and the node's next action is not executed.
