@@ -450,8 +450,8 @@ var table = []Property{
 		Statement: "While a minority of the brokers stays broken, a produce, an offset commit, a transaction and a " +
 			"rebalance each finish within 10 s, if their partitions keep min.insync.replicas working replicas."},
 	{Name: ClientIsolation, KillsMutants: true,
-		Statement: "A principal that uploads slowly, never reads, holds long polls or exceeds its quota does not keep " +
-			"another from producing and fetching."},
+		Statement: "A principal that uploads slowly, never reads, holds long polls or exceeds its quota does not " +
+			"keep another from producing and fetching."},
 	{Name: ClientBudgets, KillsMutants: true,
 		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
 			"request each, and a producer stays within its quota."},

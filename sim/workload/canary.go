@@ -411,7 +411,9 @@ func (k *Canary) join() {
 		if r.ErrorCode == 0 {
 			canaryRequest(k, coordinator, &kmsg.SyncGroupRequest{
 				Version: 4, Group: k.Key, MemberID: k.memberID, Generation: r.Generation,
-				GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: k.memberID, MemberAssignment: version}},
+				GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{
+					{MemberID: k.memberID, MemberAssignment: version},
+				},
 			}, func(r *kmsg.SyncGroupResponse) int16 { return rejoinIfNeeded(r.ErrorCode) })
 		}
 		return rejoinIfNeeded(r.ErrorCode)

@@ -291,7 +291,8 @@ func (f *outageFeature) afterEvent(w *World) {
 		f.checkProgress(w)
 		f.checkLeaders(w)
 		// The first success may have been on its way before the fault.
-		recovered := len(f.unserved) == 0 && !slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 })
+		waiting := slices.ContainsFunc(f.canaries, func(k canary) bool { return k.Successes < 3 })
+		recovered := !waiting && len(f.unserved) == 0
 		if recovered && w.now >= f.begins+w.plan.Header.Outage.For {
 			f.stage = outageEnding
 			for _, k := range f.canaries {
