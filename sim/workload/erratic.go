@@ -47,7 +47,9 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4)}
 	// Other clients rely on their offsets and transactional IDs until the end of the run.
 	if h.Transactions == nil {
-		h.Erratic.IDExpirationMs = int64(s.LogBetween(50, 1000) * h.NodeCount())
+		// A producer whose ID expires between two of its requests could never finish a transaction.
+		shortest := int64(24 * (h.PeerNet.Min + h.PeerNet.Tail + h.MessageDelay) / event.Millisecond)
+		h.Erratic.IDExpirationMs = max(shortest, int64(s.LogBetween(50, 1000)*h.NodeCount()))
 		h.Erratic.FirstEpoch = fault.Pick(s, 0, int16(math.MaxInt16-s.Between(1, 8)))
 	}
 	if h.Transactions == nil && !h.Groups {
