@@ -251,7 +251,9 @@ func (f *outageFeature) chooseBroken(w *World, first int) []int {
 	log, _ := w.nodes[w.activeController()].broker.Quorum()
 	var voters []event.NodeID
 	for _, v := range log.Voters() {
-		if !slices.Contains(log.RejoiningVoters(), v.Node) {
+		// A broker that has lost its metadata store cannot vote until the controller has replaced its directory.
+		lost := !v.Directory.IsZero() && v.Directory != MetadataHardState(w.nodes[v.Node].disk).Directory
+		if !lost && !slices.Contains(log.RejoiningVoters(), v.Node) {
 			voters = append(voters, v.Node)
 		}
 	}
