@@ -39,6 +39,7 @@ func TestLimits_NameTheirConfig(t *testing.T) {
 
 func TestOffsetDelete_DoesNotFindShareGroup(t *testing.T) {
 	h := newHarness(t)
+	h.Apply(metadata.LevelRecord(event.Level2))
 	join := &event.ShareHeartbeat{GroupID: "g", MemberID: "a", Topics: []string{"t"}}
 	remove := &event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")}
 	h.is("join", h.code(join), event.CodeNone)

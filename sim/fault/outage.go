@@ -57,6 +57,9 @@ func DrawOutage(h *Header) {
 		Refuse:  s.OneIn(2),
 		For:     3 * event.Second, // longer than it takes to fence or demote a broker
 	}
+	if h.Erratic != nil {
+		h.Erratic.IDExpirationMs = 0 // the transactional ID of a canary must outlast its retries
+	}
 	if s.OneIn(8) && h.NodeCount() == 3 { // long enough for a demotion to expire, and for a leader rebalance
 		h.Outage.For = 20 * event.Second
 	}
