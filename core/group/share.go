@@ -225,13 +225,14 @@ func (g *shareGroup) renewSession(m *shareMember) {
 	g.runtime.Schedule(&m.session, millis(g.sessionMs()), func() { g.remove(m) })
 }
 
-// renewShareMember keeps the sender in its group while the coordinator cannot serve its heartbeats.
+// renewShareMember keeps the sender in its group while the coordinator cannot serve its heartbeats. A heartbeat that
+// would be fenced does not count.
 func (c *Coordinator) renewShareMember(req *event.ShareHeartbeat) {
 	g, _ := c.findShareGroup(req.GroupID, false)
 	if g == nil {
 		return
 	}
-	if m := g.members[req.MemberID]; m != nil {
+	if m := g.members[req.MemberID]; m != nil && req.Epoch <= g.epoch {
 		g.renewSession(m)
 	}
 }

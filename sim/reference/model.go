@@ -104,6 +104,9 @@ func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
 		m.node.ioFailed = true
 	}
+	if f, ok := ev.Body.(*event.ReplicaFetched); ok && ev.Kind == event.KindResponse {
+		m.noteReceived(ev, f)
+	}
 }
 
 // Stepped implements event.Observer.

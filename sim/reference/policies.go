@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -36,6 +37,7 @@ func (m *Model) storedSize(l *event.TopicLimits, b record.Batch) int {
 type throttleModel struct {
 	followers map[event.RequestID]event.NodeID // senders of the replica fetches in progress
 	copies    map[copyKey]copyState
+	received  map[event.TP]event.Time // when records last arrived; a large batch may be appended much later
 }
 
 // copyKey identifies the copying of a partition to a follower while the ISR stays the same.
@@ -56,7 +58,7 @@ const throttleSlack = 101 * event.Millisecond
 func (m *Model) noteReplicaFetch(ev *event.Event) {
 	t := &m.node.workers[m.worker].throttles
 	if h := &m.w.Plan().Header; t.copies == nil && h.LeaderRate+h.FollowerRate > 0 {
-		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}}
+		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}, map[event.TP]event.Time{}}
 	}
 	if f, ok := ev.Body.(*event.ReplicaFetch); ok && t.followers != nil {
 		t.followers[ev.RequestID] = f.Node
@@ -74,9 +76,9 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 		m.w.Plan().Header.TopicNamed(r.Name).Throttled
 }
 
-func (m *Model) chargeCopy(key copyKey, offset int64, bytes int, rate int64) {
+func (m *Model) chargeCopy(key copyKey, at event.Time, offset int64, bytes int, rate int64) {
 	copies := m.node.workers[m.worker].throttles.copies
-	copies[key] = copyState{offset, max(copies[key].until, m.now) + event.Time(bytes)*event.Second/event.Time(rate)}
+	copies[key] = copyState{offset, max(copies[key].until, at) + event.Time(bytes)*event.Second/event.Time(rate)}
 }
 
 func (m *Model) checkCopy(key copyKey, rate int64) {
@@ -96,17 +98,27 @@ func (m *Model) checkLeaderThrottle(id event.RequestID, f *event.ReplicaFetched)
 		key, ok := m.throttledCopy(got.TP, t.followers[id])
 		if last, known := t.copies[key]; ok && len(got.Records) > 0 && (!known || got.Offset > last.offset) {
 			m.checkCopy(key, rate)
-			m.chargeCopy(key, got.Offset, len(slices.Concat(got.Records...)), rate)
+			m.chargeCopy(key, m.now, got.Offset, len(slices.Concat(got.Records...)), rate)
 		}
 	}
 	delete(t.followers, id)
 }
 
-// noteCopied records a batch that a follower appends.
+// noteReceived records the arrival of a leader's response at a follower, before the follower handles it.
+func (m *Model) noteReceived(ev *event.Event, f *event.ReplicaFetched) {
+	t := &m.node.workers[broker.WorkerOf(ev.RequestID.Sender())].throttles
+	for i := 0; t.received != nil && i < len(f.Partitions); i++ {
+		if got := &f.Partitions[i]; len(got.Records) > 0 {
+			t.received[got.TP] = ev.Now
+		}
+	}
+}
+
+// noteCopied records a batch that a follower appends. Its transfer counts from its arrival.
 func (m *Model) noteCopied(tp event.TP, b record.Batch) {
 	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
 		if key, ok := m.throttledCopy(tp, m.node.id); ok {
-			m.chargeCopy(key, b.BaseOffset(), len(b), rate)
+			m.chargeCopy(key, m.node.workers[m.worker].throttles.received[tp], b.BaseOffset(), len(b), rate)
 		}
 	}
 }
