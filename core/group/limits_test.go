@@ -47,3 +47,23 @@ func TestOffsetDelete_DoesNotFindShareGroup(t *testing.T) {
 	h.is("leave", h.code(&event.ShareHeartbeat{GroupID: "g", MemberID: "a", Epoch: event.EpochLeave}), event.CodeNone)
 	h.is("without members", h.code(remove), event.CodeGroupIDNotFound)
 }
+
+func TestShareHeartbeat_RenewsDuringFailedWritesUnlessFenced(t *testing.T) {
+	for epoch, want := range map[int32]event.Code{1: event.CodeNone, 99: event.CodeUnknownMemberID} {
+		h := newHarness(t)
+		h.Apply(metadata.LevelRecord(event.Level2))
+		beat := func(member string, epoch int32) event.Code {
+			return h.code(&event.ShareHeartbeat{GroupID: "g", MemberID: member, Epoch: epoch, Topics: []string{"t"}})
+		}
+		h.is("join", beat("a", event.EpochJoin), event.CodeNone)
+		h.Failure = event.CodeNotEnoughReplicas
+		h.is("another join", beat("b", event.EpochJoin), event.CodeCoordinatorNotAvailable)
+		for range 6 {
+			h.wait(10)
+			beat("a", epoch)
+		}
+		h.Failure = 0
+		h.wait(1)
+		h.is("after the session timeout", beat("a", 1), want)
+	}
+}
