@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
-	"log"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -40,17 +39,21 @@ func main() {
 	flag.DurationVar(&o.budget, "for", 0, "start no mutant after this long (default: no limit)")
 	flag.StringVar(&o.results, "results", "out/mutation.json", "file for the results, which a later run continues")
 	flag.Parse()
-	log.SetFlags(0)
 	if flag.NArg() > 0 || o.sample < 1 || o.jobs < 0 || o.budget < 0 {
-		log.Fatal("mutate takes no arguments, and -sample, -jobs and -for must be positive")
+		progressf("mutate takes no arguments, and -sample, -jobs and -for must be positive")
+		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := o.run(ctx)
 	stop()
 	if err != nil {
-		log.Fatal("mutate: ", err)
+		progressf("mutate: %v", err)
+		os.Exit(1)
 	}
 }
+
+// progressf writes a line to standard error.
+func progressf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
 func (o *options) run(ctx context.Context) error {
 	began := time.Now()
@@ -63,7 +66,7 @@ func (o *options) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // best effort
-	log.Printf("%d possible mutants; sweeping seeds %s without one", len(edits), o.seeds)
+	progressf("%d possible mutants; sweeping seeds %s without one", len(edits), o.seeds)
 	t, err := newTester(ctx, dir, o.seeds, o.jobs)
 	if err != nil {
 		return err
@@ -80,7 +83,7 @@ func (o *options) run(ctx context.Context) error {
 	for i, edit := range sample(edits, o.key, o.sample) {
 		trial, ok := done[edit]
 		if !ok && o.budget > 0 && time.Since(began) > o.budget {
-			log.Printf("stopped after %s: run the command again to continue", o.budget)
+			progressf("stopped after %s: run the command again to continue", o.budget)
 			break
 		}
 		if !ok {
@@ -90,7 +93,7 @@ func (o *options) run(ctx context.Context) error {
 			}
 		}
 		score.Trials = append(score.Trials, trial)
-		log.Printf("%d/%d %s after %d seeds: %s", i+1, o.sample,
+		progressf("%d/%d %s after %d seeds: %s", i+1, o.sample,
 			strings.TrimSpace(string(trial.Status)+" "+trial.Checker), trial.Seeds, edit)
 		if !ok {
 			if err := writeScore(o.results, score); err != nil {
@@ -98,7 +101,7 @@ func (o *options) run(ctx context.Context) error {
 			}
 		}
 	}
-	log.Print(score)
+	progressf("%s", score)
 	return writeScore(o.results, score)
 }
 
@@ -170,7 +173,7 @@ func readTrials(name string, current *mutation.Score) (map[mutation.Edit]mutatio
 		return nil, fmt.Errorf("read %s: %w; remove it or choose another -results", name, err)
 	}
 	if old.Commit != current.Commit || old.Seeds != current.Seeds {
-		log.Printf("starting again: %s is of commit %s and seeds %s", name, old.Commit, old.Seeds)
+		progressf("starting again: %s is of commit %s and seeds %s", name, old.Commit, old.Seeds)
 		return trials, nil
 	}
 	for _, t := range old.Trials {

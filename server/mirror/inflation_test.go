@@ -11,7 +11,7 @@ import (
 
 func TestInflationLimit_StopsBeforeLargeBatch(t *testing.T) {
 	const limit, attributesAt = 100_000, 21
-	for codec := int8(record.CodecGzip); codec <= record.CodecZstd; codec++ {
+	for codec := record.CodecGzip; codec <= record.CodecZstd; codec++ {
 		batch := func(size int) []byte {
 			builder := record.NewBuilder()
 			builder.Add(0, nil, make([]byte, size))

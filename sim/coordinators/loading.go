@@ -1,6 +1,7 @@
 package coordinators
 
 import (
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"slices"
@@ -142,7 +143,7 @@ func membershipFacts(v group.View) facts {
 	for i := range v.Members {
 		m := &v.Members[i]
 		f["member "+m.MemberID] = fmt.Sprintln(m.InstanceID, m.Classic, m.SessionMs, m.RebalanceMs, m.Topics, m.Regex,
-			m.Assignor, m.Metadata, m.Assignment)
+			m.Assignor, hex.EncodeToString(m.Metadata), hex.EncodeToString(m.Assignment))
 		if v.Type == consumerType {
 			f["target of "+m.MemberID] = fmt.Sprint(m.Target)
 			f["assignment of "+m.MemberID] = fmt.Sprintln(m.Epoch, m.PreviousEpoch, m.Assigned, m.Revoking, m.Since)

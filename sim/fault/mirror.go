@@ -91,9 +91,9 @@ func (p *Plan) AddMirror() {
 	h := &p.Header
 	g := &generator{Seq: NewRand(h.Seed, StreamKnobs, 140).Seq(), faults: p.Faults}
 	g.spec = &familySpec{family: MirrorFaults, base: 14_000}
-	names := make([]string, len(h.Topics))
+	var names []string
 	for i := range h.Topics {
-		names[i] = h.Topics[i].Name
+		names = append(names, h.Topics[i].Name)
 		if c := h.Topics[i].Compacted; c != nil {
 			c.DeleteRetentionMs = Pick(g.Seq, c.DeleteRetentionMs, 1000, LongRetentionMs)
 		}

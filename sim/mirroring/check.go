@@ -164,7 +164,10 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker pr
 func firstOpen(prefix []entry) int64 {
 	open := make([]bool, len(prefix))
 	abortOpen(prefix, open)
-	return int64(slices.Index(append(open, true), true))
+	if first := slices.Index(open, true); first >= 0 {
+		return int64(first)
+	}
+	return int64(len(prefix))
 }
 
 // classify reports for each offset whether its transaction was aborted, and whether its key was written again.

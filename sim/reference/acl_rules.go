@@ -263,9 +263,10 @@ func (p *principal) coordinatorDenials(req event.KeyedRequest) (d denials) {
 		d = denials{p.group(event.ACLDelete, key), p.partitionDenials(event.ACLRead, req.Topics)}
 	case *event.ShareOffsets:
 		onGroup, onTopic := event.ACLRead, event.ACLRead
-		if req.Action == event.DescribeOffsets {
+		switch req.Action {
+		case event.DescribeOffsets:
 			onGroup, onTopic = event.ACLDescribe, event.ACLDescribe
-		} else if req.Action == event.DeleteOffsets {
+		case event.DeleteOffsets:
 			onGroup = event.ACLDelete
 		}
 		d.whole = p.group(onGroup, key)

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// AbuserName is the user of all abusers, and AbuserQuota its produce quota in bytes per second.
-	AbuserName  = "abuser"
+	// AbuserName is the user of all abusers.
+	AbuserName = "abuser"
+	// AbuserQuota is that user's produce quota, in bytes per second.
 	AbuserQuota = 8 << 10
 
 	trickleInterval = 2 * event.Second

@@ -103,7 +103,7 @@ func (p *Pool) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.idle {
-		c.stop(Limits{})
+		_ = c.stop(Limits{}) // an idle child has no call whose failure could be reported
 	}
 	p.idle = nil
 }

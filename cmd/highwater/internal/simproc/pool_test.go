@@ -42,7 +42,7 @@ func misbehave(what *string, c *Call) int {
 	fmt.Fprint(c, "started")
 	switch *what {
 	case "recurse":
-		recurse(0)
+		return recurse(0)
 	case "panic":
 		panic("on purpose")
 	case "kill":
