@@ -234,6 +234,7 @@ func (mm *metadataManager) decideOne(
 		case reply.Code == event.CodeNone:
 			s.lastSeen, s.contacted, s.gone = mm.now, true, false
 			s.unreachable, s.linksCountFrom = nil, mm.now+mm.times.linkGrace
+			s.metadata = metadataProgress{}
 		case reply.Code == event.CodeDuplicateBrokerRegistration && !mm.confirmDuplicate(s, req.Incarnation):
 			reply.Code = event.CodeBrokerIDNotRegistered
 		}

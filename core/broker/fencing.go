@@ -30,6 +30,7 @@ type brokerSession struct {
 
 	diskFailure *event.BrokerHeartbeat // reports offline shards that the next round must record
 
+	metadata       metadataProgress
 	unreachable    []event.NodeID // from its last heartbeat
 	linksCountFrom event.Time     // reports by and about the broker are ignored until then
 	demotedUntil   event.Time     // it gets no leaderships back until then
@@ -76,6 +77,7 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 		return &event.BrokerHeartbeatReply{Code: event.CodeStaleBrokerEpoch, Fenced: true}
 	}
 	s := mm.active.session(b.Broker, mm.now)
+	s.metadata.observe(b.Offset, mm.image.Offset(), mm.now-s.lastSeen >= mm.times.heartbeat/2)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
 	s.unreachable = b.Unreachable
 	if len(b.Offline) > len(known.Offline) {

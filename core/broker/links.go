@@ -120,15 +120,16 @@ func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) 
 	return links
 }
 
-// avoidBrokenLinks returns the records that move leaderships off broken links. It repeats the search for every new
-// image, because topic creation and other elections do not consider links.
+// avoidBrokenLinks returns the records that move leaderships off broken links and stuck brokers. It repeats the search
+// for every new image, because topic creation and other elections consider neither.
 func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) []metadata.Record {
 	if mm.standalone() {
 		return nil
 	}
 	l := &mm.active.links
-	if broken := mm.brokenLinks(im); !slices.Equal(broken, l.Broken) {
-		*l = linkState{Links: controller.NewLinks(im, broken, mm.recentlyDemoted())}
+	broken, stuck := mm.brokenLinks(im), mm.stuckBrokers(im)
+	if !slices.Equal(broken, l.Broken) || !slices.Equal(stuck, l.Stuck) {
+		*l = linkState{Links: controller.NewLinks(im, broken, stuck, mm.recentlyDemoted())}
 	}
 	for _, n := range l.Demoted {
 		mm.active.session(n, mm.now).demotedUntil = mm.now + mm.times.demotion

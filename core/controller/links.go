@@ -11,23 +11,25 @@ import (
 // Links describes the broken links between active brokers. The zero value means that all links work.
 type Links struct {
 	Broken []event.Link
+	// Stuck are the brokers that send heartbeats but apply no metadata, so they learn of no new leader or ISR.
+	Stuck []event.NodeID
 	// Demoted are the brokers that should lead nothing. Leaders send each other markers, verifications and share state,
 	// so at least one end of each broken link is demoted. A demoted broker still follows the leaders that it can reach.
 	Demoted []event.NodeID
 }
 
-// NewLinks chooses the brokers to demote, a vertex cover of broken. It repeatedly takes the broker with the most links
-// that are not covered yet. Among equals it prefers one of previous, so that leaderships move once, and then the one
-// that cannot be reached, which can still follow.
+// NewLinks chooses the brokers to demote: stuck, and a vertex cover of broken. It repeatedly takes the broker with the
+// most links that are not covered yet. Among equals it prefers one of previous, so that leaderships move once, and then
+// the one that cannot be reached, which can still follow.
 //
 // If more than half of the active brokers would be demoted, the cause is more likely overload than the network, and
 // moving leaderships would add to it. NewLinks then demotes none.
-func NewLinks(im *metadata.Image, broken []event.Link, previous []event.NodeID) Links {
-	var demoted []event.NodeID
-	for rest := slices.Clone(broken); len(rest) > 0; {
-		n := nextToDemote(rest, previous)
-		demoted = append(demoted, n)
-		rest = slices.DeleteFunc(rest, func(l event.Link) bool { return l.From == n || l.To == n })
+func NewLinks(im *metadata.Image, broken []event.Link, stuck, previous []event.NodeID) Links {
+	demoted := slices.Clone(stuck)
+	covered := func(l event.Link) bool { return slices.Contains(demoted, l.From) || slices.Contains(demoted, l.To) }
+	for rest := slices.DeleteFunc(slices.Clone(broken), covered); len(rest) > 0; {
+		demoted = append(demoted, nextToDemote(rest, previous))
+		rest = slices.DeleteFunc(rest, covered)
 	}
 	active := 0
 	for b := range im.Brokers() {
@@ -36,9 +38,9 @@ func NewLinks(im *metadata.Image, broken []event.Link, previous []event.NodeID) 
 		}
 	}
 	if 2*len(demoted) > active {
-		return Links{Broken: broken}
+		return Links{Broken: broken, Stuck: stuck}
 	}
-	return Links{Broken: broken, Demoted: demoted}
+	return Links{Broken: broken, Stuck: stuck, Demoted: demoted}
 }
 
 func nextToDemote(broken []event.Link, previous []event.NodeID) event.NodeID {
@@ -93,7 +95,7 @@ func (l Links) canLead(im *metadata.Image, s *partitionChange, n event.NodeID) b
 
 // AvoidBrokenLinks moves each leadership that links do not allow to an ISR or ELR member that they do allow (C-15). A
 // partition without such a replica keeps its leader, unless only a demoted replica can commit. Replicas that cannot
-// reach the new leader leave the ISR at once, because commits would otherwise wait for them.
+// reach the new leader, or will not learn of it, leave the ISR at once, because commits would otherwise wait for them.
 func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records []metadata.Record) {
 	minISR := im.MinISR()
 	for t := range im.Topics() {
@@ -112,7 +114,7 @@ func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records 
 				continue
 			}
 			for _, n := range p.ISR {
-				if links.isBroken(n, s.leader) {
+				if links.isBroken(n, s.leader) || n != s.leader && slices.Contains(links.Stuck, n) {
 					s.shrinkISR(n)
 				}
 			}

@@ -34,7 +34,8 @@ func TestNewLinks_DemotesOneEndOfEachLink(t *testing.T) {
 		{"two links", "1>2 3>4", 5, nil, "[4 2]"},
 		{"too many", "1>2 2>3 3>1", 3, nil, "[]"},
 	} {
-		if got := fmt.Sprint(NewLinks(cluster(c.brokers), parseLinks(c.broken), c.previous).Demoted); got != c.want {
+		got := fmt.Sprint(NewLinks(cluster(c.brokers), parseLinks(c.broken), nil, c.previous).Demoted)
+		if got != c.want {
 			t.Errorf("%s: demoted %s, want %s", c.name, got, c.want)
 		}
 	}
