@@ -40,6 +40,7 @@ type harness struct {
 	near             []event.NodeID // brokers in the client's rack, if it has one
 	lastFetchedEpoch int32          // the client's last fetched epoch, or -1
 	stalled          bool           // cluster tests only: the disk is stalled
+	segmentsHang     bool           // operations on segments never complete, while the journal still works
 	probes           map[string]bool
 	requestIDs       []event.RequestID            // all requests so far
 	limits           event.TopicLimits            // applies to every topic
@@ -100,6 +101,9 @@ func (r *harness) step(ev event.Event) {
 		e := &r.out.Effects()[i]
 		if e.Op == event.OpRelease {
 			poison(e.Memory)
+			continue
+		}
+		if r.segmentsHang && e.File.Kind == event.FileSegment {
 			continue
 		}
 		if done, ok := r.disk.apply(e); ok {

@@ -1,0 +1,65 @@
+package shard
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// fillJournal hangs the segments of r, so that no checkpoint frees journal space, and produces to topic 1 until r
+// cannot append. Everything that r has appended by then is flushed.
+func (c *cluster) fillJournal(r *harness) {
+	r.segmentsHang = true
+	leader, log := c.node(1), r.s.partitions[partitionOf(1)].log.Log()
+	for seq := uint64(1); log.End() == int64(seq-1); seq++ {
+		if seq > 1000 {
+			c.t.Fatal("the journal never filled up")
+		}
+		leader.now = c.now
+		leader.produce(1, seq, 1, batch(1, 16<<10, -1, 0), 1)
+		c.collect(leader)
+		c.run(5 * event.Millisecond)
+	}
+	if log.Flushed() != log.End() {
+		c.t.Fatalf("flushed %d of %d records, want all", log.Flushed(), log.End())
+	}
+}
+
+// A disk can hang while no append waits for a flush, if it keeps appends out of the journal. The shard then hands over
+// its leaderships too, including the idle ones.
+func TestHungDisk_AFullJournalMovesLeaderships(t *testing.T) {
+	c := newIdleCluster(t, 2)
+	c.fillJournal(c.node(1))
+	idle := c.topics[1]
+	c.run(stalledFlush - event.Second)
+	if idle.leader != 1 {
+		t.Fatalf("broker %d leads the idle partition before the disk counts as hung, want 1", idle.leader)
+	}
+	c.run(2 * event.Second)
+	for _, x := range c.topics {
+		if x.leader != 2 {
+			t.Errorf("broker %d leads topic %d, want 2", x.leader, x.topic)
+		}
+	}
+}
+
+// Every fetch of a follower that cannot append downloads the same batches again, so it must fetch rarely.
+func TestHungDisk_AFollowerBacksOff(t *testing.T) {
+	c := newIdleCluster(t, 1)
+	follower := c.node(2)
+	c.fillJournal(follower)
+	c.run(2 * event.Second)
+	const period = 2 * event.Second
+	downloads := 0
+	for end := c.now + period; c.now < end; c.run(c.latency) {
+		for _, l := range c.packets {
+			m, ok := l.body.(*event.ReplicaFetched)
+			if ok && len(m.Partitions) > 0 && len(m.Partitions[0].Records) > 0 {
+				downloads++
+			}
+		}
+	}
+	if most := int(period/fetchMaxWait) + 1; downloads == 0 || downloads > most {
+		t.Errorf("got %d downloads in %s, want 1 to %d", downloads, period, most)
+	}
+}
