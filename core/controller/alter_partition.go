@@ -134,9 +134,10 @@ func bumpPartitionEpoch(im *metadata.Image, q *event.ISRProposal) metadata.Recor
 	}
 }
 
-// acceptProposal returns the record for a valid proposal. A proposer that omits itself may have lost records, so it
-// also leaves the ELR. If it is the leader, another replica is elected; otherwise the leader epoch is bumped to reset
-// its progress. A record is produced even for an unchanged ISR, because the leader waits for a new partition epoch.
+// acceptProposal returns the record for a valid proposal. A proposer that omits itself also leaves the ELR, unless it
+// states that its log is intact. If it is the leader, another replica is elected; otherwise the leader epoch is bumped
+// to reset its progress. A record is produced even for an unchanged ISR, because the leader waits for a new partition
+// epoch.
 func acceptProposal(
 	im *metadata.Image, minISR metadata.MinISR, proposer event.NodeID, q *event.ISRProposal,
 ) metadata.Record {
@@ -148,9 +149,12 @@ func acceptProposal(
 	}
 	s.setISR(isr)
 	if !slices.Contains(isr, proposer) {
-		s.elr, s.bumpLeaderEpoch = without(s.elr, proposer), true
+		s.bumpLeaderEpoch = true
+		if !q.Intact {
+			s.elr = without(s.elr, proposer)
+		}
 		if proposer == p.Leader {
-			s.electLeader(im, s.placement.replicas)
+			s.electLeader(im, without(s.placement.replicas, proposer))
 		}
 	}
 	s.maybeCompleteReassignment(im)

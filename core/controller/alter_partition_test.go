@@ -136,6 +136,28 @@ func TestAlterPartition_FollowerLeavesISR(t *testing.T) {
 	}
 }
 
+// A leader with an intact log stays eligible when it hands over, so the partition survives the loss of its successor.
+func TestAlterPartition_IntactLeaderEntersELR(t *testing.T) {
+	im := replicatedCluster(t, "2")
+	for _, c := range []struct {
+		q    event.ISRProposal
+		want string
+	}{
+		{event.ISRProposal{ISR: []event.ISRMember{{Node: 1, BrokerEpoch: -1}}}, "1 [1] [2 3]"},
+		{event.ISRProposal{Intact: true}, "2 [2] [1 3]"},
+	} {
+		topic, q := im.TopicNamed("t"), c.q
+		q.TP, q.LeaderEpoch, q.PartitionEpoch = topic.TP(0), topic.Partition(0).LeaderEpoch,
+			topic.Partition(0).PartitionEpoch
+		records, _ := controller().AlterPartition(im,
+			&event.AlterPartition{Broker: 1, Epoch: im.Broker(1).Epoch, Partitions: []event.ISRProposal{q}})
+		im = Draft(im, records)
+		if got := formatLeadership(im); got != c.want {
+			t.Fatalf("after %+v: got %s, want %s", q, got, c.want)
+		}
+	}
+}
+
 // If the last ISR member loses records, it hands the partition over to an active ELR member.
 func TestAlterPartition_LastISRMemberYieldsToELR(t *testing.T) {
 	im := replicatedCluster(t, "2")

@@ -98,6 +98,9 @@ type ISRProposal struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	ISR            []ISRMember // in node order
+	// Intact is set by a leader that leaves the ISR only because its disk is slow. It has lost no records, so it stays
+	// eligible like any other replica that leaves.
+	Intact bool
 }
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a

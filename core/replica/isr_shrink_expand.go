@@ -33,8 +33,8 @@ func (c *isrChange) has(n event.NodeID) bool {
 //
 //   - ISR shrink: a member that has lagged for Config.Lag is removed.
 //   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
-//   - A leader that is unfit, or whose own flushes lag, removes itself if another replica can take over, because it
-//     would otherwise block all commits.
+//   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
+//     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
 func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
@@ -42,8 +42,9 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	next := r.pendingISR.p.ISR[:0]
 	changed := false
 	inSync := func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && now < r.shrinkISRDeadline(&p) }
-	stepDown := (r.unfit || now >= r.lagDeadline(r.log.Flushed())) && slices.ContainsFunc(r.peers, inSync)
-	if !stepDown && r.unfit && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
+	blocked := r.unfit || r.stalled
+	stepDown := (blocked || now >= r.lagDeadline(r.log.Flushed())) && slices.ContainsFunc(r.peers, inSync)
+	if !stepDown && blocked && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
 		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
 	}
 	for _, n := range r.sortedReplicas() {
@@ -65,7 +66,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	}
 	r.pendingISR.p = event.ISRProposal{
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
-		ISR: next,
+		ISR: next, Intact: stepDown && !r.unfit,
 	}
 	if !changed {
 		return event.ISRProposal{}, false
@@ -77,7 +78,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 // FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
 // the common case in which there is nothing to propose.
 func (r *Replica) FullyReplicated() bool {
-	if r.unfit || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
+	if r.unfit || r.stalled || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
 		r.log.Flushed() < r.log.End() {
 		return false
 	}
@@ -92,6 +93,10 @@ func (r *Replica) FullyReplicated() bool {
 // SetUnfitToLead records whether this replica has a failed disk or has lost part of its log. An unfit leader proposes
 // an ISR without itself, so that the controller elects another ISR or ELR member.
 func (r *Replica) SetUnfitToLead(yes bool) { r.unfit = yes }
+
+// SetStalled records whether this replica's disk has stopped completing writes. A stalled leader hands over like an
+// unfit one, but still has every committed record.
+func (r *Replica) SetStalled(yes bool) { r.stalled = yes }
 
 // ProposeLeavingISR returns the proposal with which a follower that lost records leaves the ISR and ELR, and whether
 // to send it. The controller also bumps the leader epoch, so the leader discards this follower's progress. reported

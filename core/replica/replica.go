@@ -61,7 +61,9 @@ type Replica struct {
 	reason string     // reason for that transition
 	fatal  bool       // stopped by R-7: offline for the rest of this incarnation
 	unfit  bool       // see SetUnfitToLead
-	// offeredAt is when this replica, as the unfit sole ISR member, last offered leadership to the ELR.
+	// stalled is set while the disk hangs; see SetStalled.
+	stalled bool
+	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
 	offeredAt  event.Time
 	assignment event.Assignment
 	hw         int64

@@ -70,7 +70,8 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		hung = false
 	}
 	for _, p := range s.isr.led {
-		p.replica.SetUnfitToLead(hung || s.readOnly || len(p.log.Damaged()) > 0)
+		p.replica.SetUnfitToLead(s.readOnly || len(p.log.Damaged()) > 0)
+		p.replica.SetStalled(hung)
 		if p.replica.FullyReplicated() {
 			continue
 		}

@@ -41,6 +41,9 @@ func alterPartitionRequest(sent event.Body) kmsg.Request {
 			member.BrokerID, member.BrokerEpoch = int32(m.Node), m.BrokerEpoch
 			part.NewEpochISR = append(part.NewEpochISR, member)
 		}
+		if from.Intact {
+			part.UnknownTags.Set(tagIntact, nil)
+		}
 		n := len(req.Topics) - 1
 		if n < 0 || req.Topics[n].TopicID != from.TP.Topic {
 			topic := kmsg.NewAlterPartitionRequestTopic()
@@ -64,6 +67,7 @@ func decodeAlterPartition(_ *API, p *Pending) (event.Body, kmsg.Response) {
 				TP:          event.TP{Topic: topic.TopicID, Partition: from.Partition},
 				LeaderEpoch: from.LeaderEpoch, PartitionEpoch: from.PartitionEpoch,
 			}
+			_, to.Intact = tagged(&from.UnknownTags, tagIntact, 0)
 			for k := range from.NewEpochISR {
 				m := &from.NewEpochISR[k]
 				to.ISR = append(to.ISR, event.ISRMember{Node: event.NodeID(m.BrokerID), BrokerEpoch: m.BrokerEpoch})

@@ -135,6 +135,7 @@ func (d generator) proposals() *event.AlterPartition {
 	b := &event.AlterPartition{Broker: event.NodeID(d.IntN(9)), Epoch: d.Int64N(99)}
 	for _, tp := range d.partitions() {
 		p := event.ISRProposal{TP: tp, LeaderEpoch: int32(d.IntN(9)), PartitionEpoch: int32(d.IntN(9))}
+		p.Intact = p.LeaderEpoch%3 == 0
 		for _, n := range d.nodes() {
 			p.ISR = append(p.ISR, event.ISRMember{Node: n, BrokerEpoch: d.Int64N(99) - 1})
 		}

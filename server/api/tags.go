@@ -32,6 +32,7 @@ const (
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
 	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
 	tagBrokenLinks = 10_062 // pairs of int32 without a count: a broker, and one that it cannot reach
+	tagIntact      = 10_063 // empty, per partition: the leader that leaves the ISR has lost no records
 )
 
 // tagged returns the field with the given number if it has exactly n bytes.
