@@ -112,7 +112,8 @@ func (g *classicGroup) issueMemberID(call *coordinator.Call, id string, sessionM
 		g.group.dropIfUnused()
 		g.group.recharge()
 	})
-	g.runtime.Reply(call, &event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: id})
+	// The join phase now waits for this ID, so a failed write must not replace the response with an error.
+	g.runtime.ReplyNow(call, &event.JoinGroupReply{Code: event.CodeMemberIDRequired, Generation: -1, MemberID: id})
 	return event.CodeNone
 }
 

@@ -168,3 +168,18 @@ func TestClassic_StaticRestartBetweenCooperativeRounds(t *testing.T) {
 		h.is("state after a restart of the owner of "+owned, h.state(), want)
 	}
 }
+
+// The join phase waits for every member ID that was issued. If a write that times out replaced the response with an
+// error, the group would wait a whole session for an ID that no client has.
+func TestClassic_MemberIDDoesNotWaitForWrites(t *testing.T) {
+	h := newHarness(t)
+	a, b := h.stable("")[0], h.classic("")
+	b.RequireMemberID = true
+	h.Paused = true
+	a.commit("t", 1)
+	h.is("first join", b.join(), event.CodeMemberIDRequired)
+	h.Paused = false
+	h.wait(1)
+	b.join()
+	h.is("join of the last member", a.join(), event.CodeNone)
+}
