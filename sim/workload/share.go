@@ -37,6 +37,9 @@ func AddShareConsumers(p *fault.Plan) (ids []int) {
 		Deliveries: s.Between(2, 5), Locks: fault.Pick(s, 20, 100, 2000), Copy: !s.OneIn(4),
 		Memory: fault.Pick[int64](s, 0, 0, 16<<10),
 	}
+	if h.Pools { // The consumers are one principal, and keep their sessions to the end. Its share must hold them all.
+		h.Share.Memory = h.Share.Memory * 100 / fault.PoolShare
+	}
 	for range 3 {
 		id, spec := len(h.Clients), memberSpec(h, ShareGroup)
 		spec.Role = fault.ShareConsumer
