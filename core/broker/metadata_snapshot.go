@@ -74,7 +74,7 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	}
 	mm.damaged = damaged
 	if s.image == nil {
-		if !damaged && !mm.snapshotDue() || mm.store.Full() ||
+		if !damaged && !mm.snapshotDue(out) || mm.store.Full() ||
 			!mm.log.BeginSnapshot(event.SnapshotID{End: mm.image.Offset() + 1, Epoch: mm.image.Epoch()}, out) {
 			return
 		}
@@ -101,10 +101,19 @@ func (mm *metadataManager) maybeSnapshot(out *event.Buf) {
 	}
 }
 
+// downloadGrowth is the factor by which the log may exceed its usual size while a replica downloads the snapshot.
+const downloadGrowth = 8
+
 // snapshotDue reports whether the log is large enough, relative to the last snapshot, to justify writing another.
-func (mm *metadataManager) snapshotDue() bool {
+func (mm *metadataManager) snapshotDue(out *event.Buf) bool {
 	log, before := mm.log.Sizes()
-	return log >= max(mm.snapshotBytes, 2*before)
+	limit := max(mm.snapshotBytes, 2*before)
+	if log >= limit && log/downloadGrowth < limit && mm.log.ServingDownload() {
+		// Otherwise, a download that takes longer than the interval between snapshots would never finish.
+		out.Hit("broker/snapshot-postponed")
+		return false
+	}
+	return log >= limit
 }
 
 // snapshotCanRepair reports whether every corrupt range of the log has already been applied, so that a snapshot can

@@ -40,17 +40,19 @@ type Log struct {
 	now   event.Time
 	wall  int64 // milliseconds, for timestamps
 
-	base          event.SnapshotID // the snapshot that precedes the log; zero if the log starts at 0
-	latest        snapshot         // the latest durable snapshot
-	draft         *draft           // the snapshot being written or downloaded
-	cache         *snapshotCache   // latest, loaded for serving
-	trimming      int64            // the log start offset last requested
-	control       controlState
-	resetPending  bool           // the log was reset to a snapshot, and that is not durable yet
-	votersChanged bool           // Raft has not been notified yet
-	votersOffset  int64          // of the voters record last passed to Raft, or -1
-	joining       []event.Voter  // during AddVoter: the new voter and its address
-	replacing     []event.NodeID // during RemoveVoter: the node that will rejoin
+	base   event.SnapshotID // the snapshot that precedes the log; zero if the log starts at 0
+	latest snapshot         // the latest durable snapshot
+	draft  *draft           // the snapshot being written or downloaded
+	cache  *snapshotCache   // latest, loaded for serving
+	// downloadedUntil is when the last replica to fetch a snapshot piece is presumed to have finished or failed.
+	downloadedUntil event.Time
+	trimming        int64 // the log start offset last requested
+	control         controlState
+	resetPending    bool           // the log was reset to a snapshot, and that is not durable yet
+	votersChanged   bool           // Raft has not been notified yet
+	votersOffset    int64          // of the voters record last passed to Raft, or -1
+	joining         []event.Voter  // during AddVoter: the new voter and its address
+	replacing       []event.NodeID // during RemoveVoter: the node that will rejoin
 
 	logChanged     bool          // Raft has not been notified yet
 	saves          []pendingSave // hard state writes in flight

@@ -352,13 +352,19 @@ type snapshotCache struct {
 // cacheCookie identifies the store reads of the snapshot cache.
 const cacheCookie = ^uint64(0)
 
+// ServingDownload reports whether a replica has asked for a snapshot piece within the fetch timeout. A new snapshot
+// would restart its download, or delete the records that it needs next.
+func (l *Log) ServingDownload() bool { return l.now < l.downloadedUntil }
+
 // sendPiece completes and sends a FetchSnapshot response.
 func (l *Log) sendPiece(p event.Packet, out *event.Buf) {
 	m := p.Message.(event.FetchSnapshotReply)
-	switch {
-	case m.ErrorCode != event.CodeNone:
+	if m.ErrorCode != event.CodeNone {
 		out.Reply(p.RequestID, &p)
 		return
+	}
+	l.downloadedUntil = l.now + l.cfg.FetchTimeout
+	switch {
 	case m.Snapshot != l.latest.id || l.latest.part == nil:
 		m.ErrorCode = event.CodeSnapshotNotFound
 		p.Message = m

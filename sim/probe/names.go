@@ -22,6 +22,7 @@ var Names = []string{
 	"broker/refusals-committed",
 	"broker/shard-offline",
 	"broker/shutdown-unconfirmed",
+	"broker/snapshot-postponed",
 	"broker/unclean-election",
 	"broker/voter-back",
 	"broker/voter-replaced",
