@@ -29,6 +29,7 @@ type Relay struct {
 
 	links  map[linkKey]*link
 	ready  []*link                      // have requests to send at the end of the turn
+	sent   []*sentBatch                 // in flight on all links, oldest first
 	latest map[source]event.RelayOrigin // the last markers accepted from each remote relay (RL-2)
 
 	// The current step.
@@ -92,7 +93,9 @@ func (r *Relay) Step(ev *event.Event, out *event.Buf) {
 func (r *Relay) onMessage(from event.Machine, id event.RequestID, body event.Body) {
 	switch m := body.(type) {
 	case *event.ImageUpdate:
+		previous := r.image
 		r.image = m.Image.(*metadata.Image)
+		r.abandonFenced(previous)
 	case *event.VerifyTxn, *event.WriteMarker, *event.ShareOp:
 		respond := func(result event.Body) { r.out.SendMachine(from, id, result) }
 		r.route(request{m.(event.Rejectable), respond}, anyBroker)

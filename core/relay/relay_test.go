@@ -64,3 +64,25 @@ func TestFullWindow_BatchesRequestsAndFailsThemTogether(t *testing.T) {
 		t.Fatalf("got %d results, want %d", len(got), maxBatch+1)
 	}
 }
+
+func TestFencedLeader_FailsItsRequestsOnce(t *testing.T) {
+	a := newRelay(t, 1)
+	fence := func() []event.Effect {
+		change := &metadata.BrokerRegistrationChangeRecord{Broker: 2, Epoch: 1, Fenced: 1}
+		e := a.image.Edit()
+		if err := e.Apply(a.image.Offset()+1, 1, change); err != nil {
+			t.Fatal(err)
+		}
+		return step(a, event.KindMessage, event.RequestID{}, &event.ImageUpdate{Image: e.Image()})
+	}
+	first := send(a)[0]
+	send(a) // waits for the window
+	got := fence()
+	if len(got) != 2 || got[0].Body.(*event.TxnResult).Code != event.CodeNotLeaderOrFollower {
+		t.Fatalf("got %v, want two errors", got)
+	}
+	got = step(a, event.KindResponse, first.RequestID, &event.RelayTxnReply{Results: make([]event.TxnResult, 1)})
+	if len(got) != 0 {
+		t.Fatalf("the late response caused %v, want nothing", got)
+	}
+}

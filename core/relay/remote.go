@@ -2,6 +2,7 @@ package relay
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -20,6 +21,12 @@ type link struct {
 	key      linkKey
 	queue    []request
 	inFlight int // batches
+}
+
+// sentBatch is a batch in flight.
+type sentBatch struct {
+	link     *link
+	requests []request // nil if they have failed already
 }
 
 // source identifies a relay on another broker.
@@ -99,7 +106,9 @@ func (r *Relay) send(l *link, batch []request) {
 	}
 
 	l.inFlight++
-	id := r.calls.Expect(func(reply event.Body) { r.onResponse(l, batch, reply) })
+	sent := &sentBatch{l, batch}
+	r.sent = append(r.sent, sent)
+	id := r.calls.Expect(func(reply event.Body) { r.onResponse(sent, reply) })
 	var body event.Body
 	if l.key.share {
 		body = newRelayShare(self.Node, batch)
@@ -140,9 +149,27 @@ func failAll(requests []request) {
 	}
 }
 
+// abandonFenced fails the requests for fenced brokers, as a failed connection would. Their partitions have new leaders,
+// and a broker that is cut off or paused may take seconds to respond.
+func (r *Relay) abandonFenced(previous *metadata.Image) {
+	for _, sent := range r.sent {
+		node := sent.link.key.node
+		before, now := previous.Broker(node), r.image.Broker(node)
+		if before == nil || before.Fenced || now == nil || !now.Fenced {
+			continue
+		}
+		failAll(sent.requests)
+		sent.requests = nil
+		failAll(sent.link.queue)
+		sent.link.queue = nil
+	}
+}
+
 // onResponse ends the requests of a batch. reply is nil if the connection has failed, and otherwise has one result for
 // each of them.
-func (r *Relay) onResponse(l *link, batch []request, reply event.Body) {
+func (r *Relay) onResponse(sent *sentBatch, reply event.Body) {
+	l, batch := sent.link, sent.requests
+	r.sent = slices.DeleteFunc(r.sent, func(other *sentBatch) bool { return other == sent })
 	l.inFlight--
 	if reply == nil {
 		// The queued requests fail too, because their partitions may have new leaders by now.
