@@ -72,7 +72,7 @@ shards the same random range, add a key that they share, such as the CI run's ID
 	f.IntVar(&s.maxFailures, "max-failures", 25, "stop starting new seeds after this many failures")
 	f.StringVar(&s.keep, "keep", "sim-failures", `directory for the bundles of failing seeds ("" for none)`)
 	f.DurationVar(&s.shrinkFor, "shrink-for", time.Minute,
-		"time limit for shrinking the first failure of a group; the others get a tenth")
+		"time limit for shrinking the first failure of a group; the others get a tenth (0 turns shrinking off)")
 	f.BoolVar(&s.digests, "digests", false, "print the digest of every seed, to compare two sweeps")
 	f.BoolVar(&s.noCold, "no-cold", false, "fail if any probe is never reached, unless sim/probe exempts it")
 	return cmd
@@ -87,7 +87,7 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 		s.maxFailures = 1
 	}
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
-		return cli.Usagef("--jobs, --max-failures, --for and --shrink-for must be positive")
+		return cli.Usagef("--jobs and --max-failures must be positive, and --for and --shrink-for not negative")
 	}
 	if err := s.clearFiles(); err != nil {
 		return err
