@@ -26,17 +26,18 @@ func (w *World) checkConverged() bool {
 	}
 	lag := w.describeReplicaLag()
 	if lag == "" {
+		w.caughtUp = true
 		return true
 	}
 	if w.pausesEnd > w.now+catchUpDeadline {
 		w.hit("world/pause-outlasts-catch-up")
 	}
 	late := w.now > w.quietSince+catchUpDeadline
-	if w.quietSince == 0 || w.now < w.pausesEnd || late && w.totalFlushed() > w.lastFlushed {
+	if w.quietSince == 0 || w.now < w.pausesEnd || late && (w.caughtUp || w.totalFlushed() > w.lastFlushed) {
 		if late && w.quietSince != 0 && w.now >= w.pausesEnd {
 			w.hit("world/slow-catch-up")
 		}
-		w.quietSince, w.lastFlushed = w.now, w.totalFlushed()
+		w.quietSince, w.lastFlushed, w.caughtUp = w.now, w.totalFlushed(), false
 	} else if late {
 		w.Failf(property.ReplicaConvergence,
 			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes", lag,

@@ -71,6 +71,7 @@ type World struct {
 	leaderSeen   bool       // the quorum has had a leader since then
 	quietSince   event.Time // start of the current catch-up period; 0 if none
 	lastFlushed  int64      // totalFlushed at quietSince
+	caughtUp     bool       // the replicas have converged since then, so any lag is that of a later write
 
 	reserve        int64             // bytes that each store reserves for a full disk
 	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
