@@ -79,6 +79,7 @@ const (
 	GroupDescription       Name = "group-description"
 	MemberLifetime         Name = "member-lifetime"
 	OffsetLifetime         Name = "offset-lifetime"
+	OffsetOrder            Name = "offset-order"
 	TransactionFencing     Name = "transaction-fencing"
 	TransactionLifetime    Name = "transaction-lifetime"
 	TransactionDescription Name = "transaction-description"
@@ -114,6 +115,7 @@ const (
 	// Share groups.
 	ShareRedelivery Name = "share-redelivery"
 	ShareLock       Name = "share-lock"
+	ShareSaving     Name = "share-saving"
 	ShareResponse   Name = "share-response"
 	ShareOutcome    Name = "share-outcome"
 	DeadLetter      Name = "dead-letter"
@@ -134,6 +136,7 @@ const (
 	MirrorReadOnly    Name = "mirror-read-only"
 	MirrorOffsets     Name = "mirror-offsets"
 	PromotionComplete Name = "promotion-complete"
+	PromotionQuiet    Name = "promotion-quiet"
 	PromotionWritable Name = "promotion-writable"
 	MirrorProgress    Name = "mirror-progress"
 
@@ -322,6 +325,8 @@ var table = []Property{
 	{Name: OffsetLifetime, KillsMutants: true,
 		Statement: "An offset stays until it is deleted, or until its retention time has passed while the group has " +
 			"no subscriber and no open transaction for it."},
+	{Name: OffsetOrder, KillsMutants: true,
+		Statement: "A committed transaction's offset takes effect unless one that was written later already has."},
 	{Name: TransactionFencing, KillsMutants: true,
 		Statement: "A transactional ID changes only as a request of its current producer demands. A request with " +
 			"another producer ID or epoch, or for an earlier transaction, is rejected and changes nothing."},
@@ -361,7 +366,7 @@ var table = []Property{
 
 	{Name: CompactionSubsequence, Was: "O55", KillsMutants: true,
 		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +
-			"appended."},
+			"appended, in batches whose headers agree with their records."},
 	{Name: LatestValue, Was: "O56", KillsMutants: true,
 		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
 			"value as the uncompacted history, and has the last record."},
@@ -396,6 +401,9 @@ var table = []Property{
 	{Name: ShareLock, Was: "O121", KillsMutants: true,
 		Statement: "A record stays locked until it is acknowledged, its session closes or the lock duration ends. It " +
 			"is not delivered meanwhile, and afterwards only up to the delivery limit."},
+	{Name: ShareSaving, KillsMutants: true,
+		Statement: "A share partition saves every change of its delivery counts and outcomes without further " +
+			"requests."},
 	{Name: ShareResponse, Was: "O122", KillsMutants: true,
 		Statement: "Acquired records are in the response, committed, and within the record and delivery limits."},
 	{Name: ShareOutcome, Was: "O123", KillsMutants: true,
@@ -438,6 +446,9 @@ var table = []Property{
 	{Name: PromotionComplete, Was: "O145", KillsMutants: true,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
 			"configs."},
+	{Name: PromotionQuiet, KillsMutants: true,
+		Statement: "A promotion without force waits until the source's groups have not committed for the quiet " +
+			"period."},
 	{Name: PromotionWritable, Was: "O146", KillsMutants: true,
 		Statement: "After any promotion, the topics take writes and have no open transaction."},
 	{Name: MirrorProgress, Was: "O147", KillsMutants: true,

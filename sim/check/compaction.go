@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -25,6 +26,7 @@ import (
 type compactionChecker struct {
 	codec      *kafka.Codec
 	partitions map[event.TP]*keyedHistory // never iterated
+	topicIDs   map[string]event.UUID      // of the latest topic with each name; never iterated
 }
 
 // keyedHistory is what was appended to one partition. Its maps are never iterated.
@@ -55,11 +57,43 @@ type keyedRecord struct {
 	tombstone         bool
 	checksum          uint32
 	value             history.Value
+	batch             batchIdentity
 	previous          *keyedRecord // nil at the start of the leader's log
 }
 
+// batchIdentity is the part of a batch's header that compaction preserves.
+type batchIdentity struct {
+	base                   int64
+	producer               event.Producer
+	sequence               int32
+	transactional, control bool
+}
+
+func identityOf(b record.Batch) batchIdentity {
+	return batchIdentity{
+		base: b.BaseOffset(), producer: event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()},
+		sequence: b.BaseSequence(), transactional: b.Transactional(), control: b.Control(),
+	}
+}
+
+// checkHeader checks that the header of b agrees with its records, which lookups by time and retention rely on.
+func checkHeader(b record.Batch, records []keyedRecord) error {
+	if len(records) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(records, func(x, y keyedRecord) int { return cmp.Compare(x.timestamp, y.timestamp) })
+	if newest.timestamp != b.MaxTimestamp() {
+		return fmt.Errorf("has a batch at offset %d with maximum timestamp %d, but its newest record has %d",
+			b.BaseOffset(), b.MaxTimestamp(), newest.timestamp)
+	}
+	return nil
+}
+
 func newCompactionChecker() *compactionChecker {
-	return &compactionChecker{codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{}}
+	return &compactionChecker{
+		codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{},
+		topicIDs: map[string]event.UUID{},
+	}
 }
 
 // decode returns the records of b.
@@ -79,6 +113,7 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 		list = append(list, keyedRecord{
 			offset: b.BaseOffset() + int64(r.Index), timestamp: timestamp, key: string(r.Key),
 			tombstone: r.Value == nil, checksum: record.Checksum(r.Encoded), value: workload.KeyedValue(r),
+			batch: identityOf(b),
 		})
 		return nil
 	})
@@ -98,6 +133,7 @@ func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 			byOffset: map[int64][]*keyedRecord{},
 		}
 		c.partitions[p.TP] = h
+		c.topicIDs[p.Name] = p.TP.Topic
 	}
 	h.transactional = h.transactional || b.Transactional()
 	list, err := c.decode(b)
@@ -151,11 +187,18 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 		if err != nil {
 			return nil, nil, err
 		}
+		if err := checkHeader(b, list); err != nil {
+			return nil, nil, err
+		}
 		for _, got := range list {
 			want := h.records[recordID{b.LeaderEpoch(), got.offset}]
 			if want == nil || want.checksum != got.checksum || want.timestamp != got.timestamp ||
 				last != nil && got.offset <= last.offset {
 				return nil, nil, fmt.Errorf("has record %+v, expected %+v in offset order", got, want)
+			}
+			if got.batch != want.batch {
+				return nil, nil, fmt.Errorf("has offset %d in a batch with the header %+v, expected %+v", got.offset,
+					got.batch, want.batch)
 			}
 			present[got.offset], last = want, want
 		}
@@ -176,6 +219,8 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 		tp := event.TP{Topic: about[i].ID, Partition: about[i].Partition}
 		if t := w.Image(node).TopicNamed(about[i].Name); tp.Topic.IsZero() && t != nil {
 			tp.Topic = t.ID
+		} else if tp.Topic.IsZero() { // the topic was deleted after the records were read
+			tp.Topic = c.topicIDs[about[i].Name]
 		}
 		if h := c.partitions[tp]; h != nil {
 			data := slices.Concat(resp.Partitions[i].Records...)

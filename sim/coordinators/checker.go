@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -124,7 +125,7 @@ func requestFor(ev *event.Event, tp event.TP) event.Rejectable {
 }
 
 func (c *checker) failf(name property.Name, format string, args ...any) {
-	c.w.Fail(name, fmt.Sprintf("broker %d: ", c.node)+fmt.Sprintf(format, args...))
+	c.w.Fail(name, fmt.Sprintf("broker %d: ", c.node)+pretty.Sprintf(format, args...))
 }
 
 // codeList collects the codes of a response.

@@ -6,12 +6,14 @@
 //
 // A coordinator handles one request at a time, so its state before a step decides whether the sender is current. The
 // checks therefore hold whether or not the request is late, the clocks are right or the coordinator has been replaced.
-// They are of four kinds:
+// They are of six kinds:
 //
 //	fencing       A request that is outdated in any one operand is rejected and changes nothing. No other is.
 //	lifetimes     A member, offset, transaction, transactional ID or lock lasts for its configured time.
 //	descriptions  A response that describes or lists the state agrees with it.
 //	loading       A new coordinator starts from a state that its predecessor had at or after its last commit.
+//	order         Of the offsets committed for a partition, with or without transactions, the last one written counts.
+//	saving        A share partition sends every change to its coordinator without waiting for another request.
 //
 // Each operand of a fencing rule has a probe named fencing/*, which shows that it was the reason for a rejection. The
 // erratic clients of package workload provoke them.

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // expectAdmin is the rule for the requests that renew no session. It returns the error of the whole request, and the
@@ -81,7 +82,7 @@ func (s *groupStep) checkLeft(req *event.LeaveGroup, reply *event.GroupReply) {
 	for i, got := range reply.Items {
 		m, want := s.leaver(req.Members[i])
 		if got != want || m != nil && memberByID(s.after, m.MemberID) != nil {
-			s.failf(property.GroupFencing, "LeaveGroup of %+v got %s, expected %s", req.Members[i], got, want)
+			s.failf(property.GroupFencing, "LeaveGroup of %v got %s, expected %s", req.Members[i], got, want)
 		}
 	}
 }
@@ -111,7 +112,7 @@ func (s *groupStep) checkClassicDescription(reply event.Body) {
 			stable && (!bytes.Equal(got.Metadata, m.Metadata) || !bytes.Equal(got.Assignment, m.Assignment))
 	}
 	if differs {
-		s.failf(property.GroupDescription, "DescribeGroups returns %+v", *r)
+		s.failf(property.GroupDescription, "DescribeGroups returns %v", *r)
 	}
 }
 
@@ -127,7 +128,7 @@ func (s *groupStep) checkDescription(reply event.Body) {
 			!s.lists(got.Assignment, slices.Concat(m.Assigned, m.Revoking))
 	}
 	if differs {
-		s.failf(property.GroupDescription, "%T returns %+v", s.request, *r)
+		s.failf(property.GroupDescription, "%s returns %v", s.cause(), *r)
 	}
 }
 
@@ -158,7 +159,7 @@ func (c *checker) awaitGroupList(gp *groupPartition, ev *event.Event, req *event
 	}
 	c.await(ev, func(reply event.Body) {
 		if r := reply.(*event.ListGroupsReply); !undecided(r.Code) && !slices.Equal(r.Groups, want) {
-			c.failf(property.GroupDescription, "ListGroups %+v returns %+v, expected %+v", *req, *r, want)
+			c.failf(property.GroupDescription, "ListGroups %v returns %v, expected %v", *req, *r, want)
 		}
 	})
 }
@@ -199,7 +200,7 @@ func (s *groupStep) checkShareOffsets(req *event.ShareOffsets, reply *event.Shar
 			}
 		}
 		if differs {
-			s.failf(property.GroupDescription, "the request %+v for share offsets returns %+v", *req, t)
+			s.failf(property.GroupDescription, "the request %v for share offsets returns %v", *req, t)
 		}
 	}
 }
@@ -230,14 +231,15 @@ func (s *groupStep) checkShareResult(op *event.ShareOp, result *event.ShareResul
 			want = *old
 		}
 		if want.Token == result.State.Token || !reflect.DeepEqual(*state, result.State) {
-			s.failf(property.GroupFencing, "a load of %s returns %+v", op.TP, result.State)
+			s.failf(property.GroupFencing, "a load of %s returns %v", op.TP, result.State)
 		}
 		want.LeaderEpoch, want.Token, want.Version = op.State.LeaderEpoch, result.State.Token, 0
 	case op.State.Version <= old.Version:
 		want = *old
 	}
 	if !reflect.DeepEqual(*state, want) {
-		s.failf(property.GroupFencing, "the operation %+v should leave the state %+v", *op, want)
+		s.failf(property.GroupFencing, "an operation on %s leaves a wrong state (expected -> stored): %s", op.TP,
+			pretty.Diff(want, *state))
 	}
 }
 

@@ -70,8 +70,8 @@ func (s *groupStep) checkDepartures() {
 	for i := range s.before.Members {
 		m := &s.before.Members[i]
 		if memberByID(s.after, m.MemberID) == nil && !s.isRemovedByRequest(m) && (!s.tick || !s.mayTimeOut(m)) {
-			s.failf(property.MemberLifetime, "member %s is removed at %d ns by %T, with the timeouts %+v and a phase "+
-				"that ends at %d", m.MemberID, s.now, s.request, *s.tracked.timers[m.MemberID], s.tracked.phaseEnd)
+			s.failf(property.MemberLifetime, "%s removes member %s at %d ns, with the timeouts %v and a phase "+
+				"that ends at %d", s.cause(), m.MemberID, s.now, *s.tracked.timers[m.MemberID], s.tracked.phaseEnd)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (s *groupStep) checkOverdue() {
 		}
 		t := s.tracked.timers[m.MemberID]
 		if t.touched+s.session(s.after, m) < s.ticked || t.revokeBy != 0 && t.revokeBy < s.ticked {
-			s.failf(property.MemberLifetime, "member %s remains at %d ns, with the timeouts %+v", m.MemberID, s.ticked,
+			s.failf(property.MemberLifetime, "member %s remains at %d ns, with the timeouts %v", m.MemberID, s.ticked,
 				*t)
 		}
 	}

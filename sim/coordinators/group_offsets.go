@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // partitionsOf yields each partition of req with its topic, which is nil if the partition does not exist.
@@ -66,11 +67,11 @@ func (s *groupStep) checkCommitted(req *event.OffsetCommit, reply *event.GroupRe
 		got := reply.Items[i]
 		i++
 		if t == nil && got == event.CodeNone || t != nil && !agrees(got, s.rejection) {
-			s.failf(property.GroupFencing, "OffsetCommit %+v got %s for partition %d, expected %s", *req, got,
+			s.failf(property.GroupFencing, "OffsetCommit %v got %s for partition %d, expected %s", *req, got,
 				p.Partition, s.rejection)
 		} else if got == event.CodeNone {
 			if o := findOffset(s.after.Offsets, t.Name, p.Partition); o == nil || o.PartitionOffset != p {
-				s.failf(property.GroupDescription, "OffsetCommit %+v succeeds, but does not store %+v", *req, p)
+				s.failf(property.GroupDescription, "OffsetCommit %v succeeds, but does not store %v", *req, p)
 			}
 		}
 	}
@@ -93,13 +94,15 @@ func (s *groupStep) checkOffsets() {
 		}
 		if !slices.Contains(s.before.Offsets, *o) && (!isCommit || !s.commits(commit, o)) &&
 			(!isMarker || !marker.Commit || !slices.Contains(s.before.Staged, staged)) {
-			s.failf(property.GroupFencing, "%T %+[1]v stores the offset %+v at %d", s.request, *o, s.wall)
+			s.failf(property.GroupFencing, "%s stores an offset of %s-%d at %d without a matching commit", s.cause(),
+				o.Topic, o.Partition, s.wall)
 		}
 	}
 	for i := range s.before.Offsets {
 		o := &s.before.Offsets[i]
 		if findOffset(s.after.Offsets, o.Topic, o.Partition) == nil && !s.isDeleted(o) && (!s.tick || !s.mayExpire(o)) {
-			s.failf(property.OffsetLifetime, "the offset %+v is removed at %d by %T", *o, s.wall, s.request)
+			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d, %d ms after its commit", s.cause(),
+				o.Topic, o.Partition, s.wall-o.CommittedAt)
 		}
 	}
 }
@@ -200,12 +203,13 @@ func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetc
 			}
 			missing--
 			if got != want {
-				s.failf(property.GroupDescription, "OffsetFetch %+v returns %+v, expected %+v", *req, got, want)
+				s.failf(property.GroupDescription, "OffsetFetch of %s-%d is wrong (expected -> returned): %s",
+					fetched.Name, got.Partition, pretty.Diff(want, got))
 			}
 		}
 	}
 	if req.All && missing != 0 {
-		s.failf(property.GroupDescription, "OffsetFetch of all offsets returns %+v", reply.Topics)
+		s.failf(property.GroupDescription, "OffsetFetch of all offsets returns %v", reply.Topics)
 	}
 }
 
@@ -234,7 +238,7 @@ func (s *groupStep) checkStaged() {
 			return code == event.CodeNone && req.Producer.ID == o.ProducerID && s.commits(&req.OffsetCommit, o) &&
 				req.Producer.Epoch >= s.partition.markers[o.ProducerID]
 		}) {
-			s.failf(property.GroupFencing, "no current member and producer has asked to stage %+v", *o)
+			s.failf(property.GroupFencing, "no current member and producer has asked to stage %v", *o)
 		}
 	}
 	marker, isMarker := s.request.(*event.WriteMarker)
@@ -244,7 +248,8 @@ func (s *groupStep) checkStaged() {
 			return other.Topic == o.Topic && other.Partition == o.Partition && other.ProducerID == o.ProducerID
 		})
 		if !remains && !s.isDeleted(o) && (!isMarker || marker.Producer.ID != o.ProducerID) {
-			s.failf(property.OffsetLifetime, "the staged offset %+v is removed by %T", *o, s.request)
+			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d that producer %d has staged", s.cause(),
+				o.Topic, o.Partition, o.ProducerID)
 		}
 	}
 }
@@ -258,7 +263,7 @@ func (c *checker) checkMarker(gp *groupPartition, ev *event.Event, marker *event
 			return
 		}
 		if outdated {
-			c.failf(property.TransactionFencing, "the marker %+v is written after one of a later epoch", *marker)
+			c.failf(property.TransactionFencing, "the marker %v is written after one of a later epoch", *marker)
 		}
 		gp.markers[id] = max(gp.markers[id], marker.Producer.Epoch)
 	})

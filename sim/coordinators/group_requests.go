@@ -70,7 +70,7 @@ func (s *groupStep) awaitReply(ev *event.Event, sender *group.MemberView, renews
 		case perItem && len(r.Items) > 0:
 			checkReply(reply)
 		case !waits && !agrees(code, s.rejection):
-			s.failf(property.GroupFencing, "%T %+[1]v got %s, expected %s", s.request, code, s.rejection)
+			s.failf(property.GroupFencing, "%v got %s, expected %s", s.request, code, s.rejection)
 		case checkReply != nil && topLevelError(reply) == event.CodeNone:
 			checkReply(reply)
 		}

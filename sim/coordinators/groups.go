@@ -11,6 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // The types and states of groups, as clients see them.
@@ -43,6 +44,7 @@ type trackedGroup struct {
 	phaseEnd event.Time
 	// txnCommits are the requests that have no response yet.
 	txnCommits []*event.TxnOffsetCommit
+	staged     map[group.OffsetView]precedence // never iterated
 }
 
 // groupStep is what one step did to one group.
@@ -94,7 +96,7 @@ func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator)
 func (c *checker) newGroupStep(gp *groupPartition, id string, after group.View) *groupStep {
 	tracked := gp.groups[id]
 	if tracked == nil {
-		tracked = &trackedGroup{timers: map[string]*memberTimers{}}
+		tracked = &trackedGroup{timers: map[string]*memberTimers{}, staged: map[group.OffsetView]precedence{}}
 		gp.groups[id] = tracked
 	}
 	return &groupStep{
@@ -131,7 +133,7 @@ func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *
 func (s *groupStep) checkChanges() {
 	if !reflect.DeepEqual(s.before, s.after) {
 		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") {
-			s.failf(property.GroupFencing, "%T %+[1]v must fail with %s, but changes the group", s.request, s.rejection)
+			s.failf(property.GroupFencing, "%v must fail with %s, but changes the group", s.request, s.rejection)
 		}
 		s.checkDepartures()
 		s.checkAssignments()
@@ -140,14 +142,37 @@ func (s *groupStep) checkChanges() {
 		s.checkShareStates()
 		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.after)
 	}
+	s.checkOffsetOrder()
 	s.checkOverdue()
 	s.updateTimers()
 	s.tracked.view = *s.after
 }
 
 func (s *groupStep) failf(name property.Name, format string, args ...any) {
-	s.checker.failf(name, "group %q: %s; it went from %+v to %+v", s.id, fmt.Sprintf(format, args...), *s.before,
-		*s.after)
+	s.checker.failf(name, "group %q: %s; %s", s.id, pretty.Sprintf(format, args...), s.summary())
+}
+
+// summary describes the group before the step, and what the step has changed.
+func (s *groupStep) summary() string {
+	if s.before.Type == "" {
+		return "it did not exist before the step"
+	}
+	was := fmt.Sprintf("it was a %s group in state %s and epoch %d", s.before.Type, s.before.State, s.before.Epoch)
+	if s.after.Type == "" {
+		return was + ", and the step deletes it"
+	}
+	return was + ", and the step changes " + pretty.Diff(*s.before, *s.after)
+}
+
+// cause names what the step handles.
+func (s *groupStep) cause() string {
+	switch {
+	case s.request != nil:
+		return pretty.Name(s.request)
+	case s.tick:
+		return "a timer"
+	}
+	return "a step without a request"
 }
 
 func memberByID(v *group.View, id string) *group.MemberView {

@@ -86,8 +86,12 @@ func (s *storedViews[V]) load(c *checker, p *coordinator.Partition, views map[st
 				candidates = append(candidates, part(v.view))
 			}
 			if name, ok := unexplained(part(views[key]), candidates); ok {
+				var stored []string
+				for _, f := range candidates {
+					stored = append(stored, f[name])
+				}
 				text := fmt.Sprintf("broker %d, %s in leader epoch %d: %q is loaded with %s %q, but was stored as one "+
-					"of %v", c.node, p.TP(), p.Epoch(), key, name, part(views[key])[name], candidates)
+					"of %q", c.node, p.TP(), p.Epoch(), key, name, part(views[key])[name], slices.Compact(stored))
 				c.w.Report(property.CoordinatorLoading, text, waiver.Of(waiver.Metadata),
 					waiver.Of(waiver.Records|waiver.Damage).In(p.TP()).During(s.loadedAt, c.w.Event()))
 			}

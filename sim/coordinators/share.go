@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -16,6 +17,10 @@ type shareManager struct {
 	views    []share.View // after the last step
 	sessions []*shareSession
 	expiries map[lockKey]*lockExpiry // never iterated
+	saved    map[loadKey]*savedState // never iterated
+	// The calls that have no response yet. They are never iterated.
+	saves map[event.RequestID]*savedState
+	reads map[event.RequestID]bool
 }
 
 // shareSession is a share session as the requests so far imply it.
@@ -69,7 +74,10 @@ const lockDuration = workload.ShareLockMs * event.Millisecond
 func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects []event.Effect) {
 	m := c.process.managers[ev.To.Index]
 	if m == nil {
-		m = &shareManager{expiries: map[lockKey]*lockExpiry{}}
+		m = &shareManager{
+			expiries: map[lockKey]*lockExpiry{}, saved: map[loadKey]*savedState{},
+			saves: map[event.RequestID]*savedState{}, reads: map[event.RequestID]bool{},
+		}
 		c.process.managers[ev.To.Index] = m
 	}
 	s := &shareStep{checker: c, manager: m, ev: ev}
@@ -98,6 +106,7 @@ func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects [
 			}
 		}
 	}
+	s.checkSaving(views, effects, !ev.More && !state.HasWork())
 	m.views = views
 }
 
@@ -148,7 +157,8 @@ func (s *shareStep) checkSession(req *event.ShareFetch, effects []event.Effect) 
 		want = event.CodeNone
 	}
 	if got != want {
-		s.failf(property.ShareFencing, "the share request %+v got %s, expected %s", *req, got, want)
+		s.failf(property.ShareFencing, "the request of member %s of share group %q with epoch %d got %s, expected %s",
+			req.Member, req.Group, req.Epoch, got, want)
 	}
 	if got != event.CodeNone || want != event.CodeNone {
 		return
@@ -186,7 +196,7 @@ func (s *shareStep) awaitAcknowledged(req *event.ShareFetch) {
 				continue
 			}
 			if succeeded && (!a.valid || a.ineffective) || a.valid && p.Ack.Code == event.CodeInvalidRecordState {
-				s.failf(property.ShareFencing, "member %s got %s for its acknowledgements of %s, which were %+v",
+				s.failf(property.ShareFencing, "member %s got %s for its acknowledgements of %s, which were %v",
 					req.Member, p.Ack.Code, p.TP, *a)
 			}
 			for i := 0; succeeded && i < len(a.renewed); i++ {
@@ -267,8 +277,29 @@ func (s *shareStep) checkLoaded(v *share.View) {
 		return
 	}
 	want := s.snapshots[snapshotKey{result.State.Start, string(result.State.Spans)}]
-	if got := stored(v); v.Start != result.State.Start || want != nil && !slices.Equal(got, want) {
-		s.failf(property.CoordinatorLoading, "share group %q loads %+v in %s, but has saved %+v", v.Group, got, v.TP,
-			want)
+	if got := stored(v); v.Start != result.State.Start {
+		s.failf(property.CoordinatorLoading, "share group %q loads %s with start offset %d, but has saved %d", v.Group,
+			v.TP, v.Start, result.State.Start)
+	} else if want != nil && !slices.Equal(got, want) {
+		s.failf(property.CoordinatorLoading, "share group %q loads %s: %s", v.Group, v.TP, firstDifference(got, want))
 	}
+}
+
+// firstDifference describes the first offset whose status differs in two results of stored.
+func firstDifference(got, saved []segment) string {
+	if got[0].first != saved[0].first {
+		return pretty.Sprintf("the start offset is %d, but was saved as %d", got[0].first, saved[0].first)
+	}
+	for i := range min(len(got), len(saved)) {
+		if a, b := got[i], saved[i]; a.before != b.before || a.first != b.first {
+			if a.first < b.first {
+				b = saved[i-1]
+			} else if b.first < a.first {
+				a = got[i-1]
+			}
+			return pretty.Sprintf("offset %d is %s after %d deliveries, but was saved as %s after %d",
+				max(a.first, b.first), a.before.State, a.before.Deliveries, b.before.State, b.before.Deliveries)
+		}
+	}
+	return "the statuses end at different offsets"
 }

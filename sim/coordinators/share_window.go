@@ -1,12 +1,12 @@
 package coordinators
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // checkWindow checks what the step did to each offset of a partition.
@@ -38,8 +38,16 @@ func endOf(v *share.View) int64 {
 }
 
 func (s *shareStep) failAt(name property.Name, v *share.View, g *segment, offset int64, why string) {
-	s.failf(name, "share group %q: offset %d of %s goes from %+v to %+v at %d ns, in a step for %T, %s", v.Group,
-		offset, v.TP, g.before, g.after, s.now, s.ev.Body, why)
+	s.failf(name, "share group %q: offset %d of %s goes from %v to %v at %d ns, in a step for %s, %s", v.Group,
+		offset, v.TP, g.before, g.after, s.now, s.cause(), why)
+}
+
+// cause names what the step handles.
+func (s *shareStep) cause() string {
+	if s.ev.Body == nil {
+		return "a timer"
+	}
+	return pretty.Name(s.ev.Body)
 }
 
 // validAcks returns the acknowledgements of the step's request that may take effect in v.
@@ -110,7 +118,7 @@ func (s *shareStep) checkLocked(v *share.View, g *segment, offset int64, acks []
 	case reaches(g, unacknowledged): // valid acknowledgements can fail for another reason, such as an ACL
 		s.acknowledged[v.TP].ineffective = true
 	default:
-		s.failAt(property.ShareLock, v, g, offset, fmt.Sprintf("but should become %+v; its lock ends at %+v", want,
+		s.failAt(property.ShareLock, v, g, offset, pretty.Sprintf("but should become %v; its lock ends at %v", want,
 			*expiry))
 	}
 }

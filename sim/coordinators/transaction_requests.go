@@ -2,7 +2,6 @@ package coordinators
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"slices"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // txnStep is what one step did to one transactional ID.
@@ -21,8 +21,8 @@ type txnStep struct {
 }
 
 func (s *txnStep) failf(name property.Name, format string, args ...any) {
-	s.checker.failf(name, "transactional ID %q: %s; it went from %+v to %+v", s.id, fmt.Sprintf(format, args...),
-		*s.before, *s.after)
+	s.checker.failf(name, "transactional ID %q: %s; it was %s with producer %v, and the step changes %s", s.id,
+		pretty.Sprintf(format, args...), s.before.State, s.before.Producer, pretty.Diff(*s.before, *s.after))
 }
 
 // is reports whether the state after the step is want, apart from the time of its record.
@@ -50,7 +50,8 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 		}
 	}
 	if !s.is(want) {
-		s.failf(property.TransactionFencing, "%T %+[1]v should give %s and the state %+v", req, code, want)
+		s.failf(property.TransactionFencing, "%v should give %s and change %s", req, code,
+			pretty.Diff(*s.before, want))
 	}
 	if !s.is(*s.before) && s.after.UpdatedAt != s.wall {
 		s.failf(property.TransactionLifetime, "it changes at %d, and records another time", s.wall)
@@ -66,11 +67,11 @@ func (s *txnStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 	s.await(ev, func(reply event.Body) {
 		got := firstError(reply)
 		if !agrees(got, code) {
-			s.failf(property.TransactionFencing, "%T %+[1]v got %s, expected %s", req, got, code)
+			s.failf(property.TransactionFencing, "%v got %s, expected %s", req, got, code)
 		}
 		r, ok := reply.(*event.InitProducerIDReply)
 		if ok && got == event.CodeNone && next != (event.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}) {
-			s.failf(property.TransactionFencing, "%T %+[1]v returns the producer %+v, expected %+v", req, *r, next)
+			s.failf(property.TransactionFencing, "%v returns the producer %v, expected %v", req, *r, next)
 		}
 	})
 }
@@ -244,6 +245,6 @@ func (s *txnStep) checkDescription(reply event.Body) {
 	case undecided(r.Code), !v.Exists && r.Code == event.CodeTransactionalIDNotFound:
 	case !v.Exists || r.Code != event.CodeNone || r.State != v.State.String() || r.Producer != v.Producer ||
 		r.TimeoutMs != v.TimeoutMs || r.StartedAt != v.StartedAt || !slices.Equal(partitions, v.Partitions):
-		s.failf(property.TransactionDescription, "DescribeTransactions returns %+v", *r)
+		s.failf(property.TransactionDescription, "DescribeTransactions returns %v", *r)
 	}
 }

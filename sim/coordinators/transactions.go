@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // txnPartition follows one partition of __transaction_state during one leader epoch.
@@ -149,8 +150,8 @@ func (s *txnStep) checkTimeout(t *trackedTxn) {
 		s.w.Hit("lifetime/transactional-id")
 	}
 	if s.now < t.earliest || !s.is(want) {
-		s.failf(property.TransactionLifetime, "a timer changes it at %d ns; expected %+v, not before %d", s.now, want,
-			t.earliest)
+		s.failf(property.TransactionLifetime, "a timer fires at %d ns; it should change %s, not before %d", s.now,
+			pretty.Diff(*s.before, want), t.earliest)
 	}
 }
 
@@ -184,7 +185,7 @@ func (c *checker) awaitTxnList(tp *txnPartition, ev *event.Event, req *event.Lis
 	}
 	c.await(ev, func(reply event.Body) {
 		if r := reply.(*event.ListTransactionsReply); !undecided(r.Code) && !slices.Equal(r.Transactions, want) {
-			c.failf(property.TransactionDescription, "ListTransactions %+v returns %+v, expected %+v", *req, *r, want)
+			c.failf(property.TransactionDescription, "ListTransactions %v returns %v, expected %v", *req, *r, want)
 		}
 	})
 }

@@ -14,6 +14,8 @@ type CompactedTopic struct {
 	MinLagMs          int64  `json:"min_lag_ms,omitempty"`
 	MaxLagMs          int64  `json:"max_lag_ms,omitempty"`
 	DeleteRetentionMs int64  `json:"delete_retention_ms,omitempty"`
+	// DisorderMs is not a config: producers move each timestamp back by up to this much.
+	DisorderMs int64 `json:"disorder_ms,omitempty"`
 }
 
 // drawCompaction makes all topics but the third compacted, with limits that give many passes in a short run.

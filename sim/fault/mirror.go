@@ -19,6 +19,8 @@ type MirrorSetup struct {
 	Nodes  int    `json:"nodes"`
 	Topics string `json:"topics"`           // a regular expression for the names of the mirrored topics
 	Tiered bool   `json:"tiered,omitempty"` // the target has an object store too
+	// LateCommits is how long a group of the source keeps committing after the last promotion has been requested.
+	LateCommits event.Time `json:"late_commits_ns,omitempty"`
 }
 
 // Operations of the mirror's operator. The first one of a plan also creates the mirror.
@@ -109,6 +111,7 @@ func (p *Plan) AddMirror() {
 	slices.SortStableFunc(p.Ops[first:], func(a, b Op) int { return cmp.Compare(a.NotBefore, b.NotBefore) })
 	g.addMirrorFaults(h, p.Ops[first:])
 	p.Faults = g.faults
+	h.Mirror.LateCommits = Pick(g.Seq, 0, 3*event.Second)
 }
 
 // drawMirrorTime returns a time within mirrorSpan, after the clusters have started.
@@ -217,7 +220,10 @@ func (m *MirrorSetup) validate() error {
 	if _, err := regexp.Compile(m.Topics); err != nil {
 		return fmt.Errorf("mirror.topics: %w", err)
 	}
-	return within("mirror.nodes", 1, maxNodes, m.Nodes)
+	return cmp.Or(
+		within("mirror.nodes", 1, maxNodes, m.Nodes),
+		within("mirror.late_commits_ns", 0, 10*event.Second, m.LateCommits),
+	)
 }
 
 var errNoMirror = errors.New("it is for the target, but the header has no mirror")

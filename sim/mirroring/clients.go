@@ -58,10 +58,14 @@ func ask[R event.Body](a *actor, c *cluster, node int, req event.Body) (reply R)
 
 // commit commits an offset of a group without members, and reports whether that was acknowledged.
 func (a *actor) commit(c *cluster, group string, at place, offset int64) bool {
+	return a.commitOffset(c, group, at.topic, event.PartitionOffset{Partition: at.partition, Offset: offset})
+}
+
+func (a *actor) commitOffset(c *cluster, group, topic string, offset event.PartitionOffset) bool {
 	r := ask[*event.GroupReply](a, c, a.coordinator(c, group), &event.OffsetCommit{
 		GroupID: event.GroupID(group), Generation: -1, Topics: []event.TopicOffsets{{
-			MetadataTopic: event.MetadataTopic{Name: at.topic},
-			Partitions:    []event.PartitionOffset{{Partition: at.partition, Offset: offset}},
+			MetadataTopic: event.MetadataTopic{Name: topic},
+			Partitions:    []event.PartitionOffset{offset},
 		}},
 	})
 	return r != nil && r.Code == event.CodeNone && r.Items[0] == event.CodeNone

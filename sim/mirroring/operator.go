@@ -78,8 +78,9 @@ func (o *operator) firstPlace() place { return place{o.plan.Header.Topics[0].Nam
 func (o *operator) create() {
 	o.state = metadata.MirrorRunning
 	o.configureMirror(metadata.MirrorServers, "node-0:9092", metadata.MirrorTopics, o.plan.Header.Mirror.Topics,
-		metadata.MirrorRefresh, "300", metadata.MirrorQuietPeriod, "1000", metadata.MirrorState, o.state,
-		metadata.MirrorGroups, ".*", metadata.MirrorReplicas, strconv.Itoa(min(3, o.target.brokers)))
+		metadata.MirrorRefresh, "300", metadata.MirrorQuietPeriod, strconv.Itoa(int(quietPeriod/ms)),
+		metadata.MirrorState, o.state, metadata.MirrorGroups, ".*",
+		metadata.MirrorReplicas, strconv.Itoa(min(3, o.target.brokers)))
 }
 
 func (o *operator) configureMirror(configs ...string) {

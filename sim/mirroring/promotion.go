@@ -32,6 +32,10 @@ func (o *operator) finish() {
 		o.commitEnds()
 		o.checkMoved()
 	}
+	late := complete && o.plan.Header.Mirror.LateCommits > 0
+	if late {
+		o.startLateCommits()
+	}
 	o.setState(metadata.MirrorPromoting)
 	limitedUntil := o.now + rateLimitFor
 	o.retry(property.MirrorProgress, func() string {
@@ -46,6 +50,9 @@ func (o *operator) finish() {
 		return fmt.Sprint("the mirror has not been promoted: ", o.configs(o.target, event.ResourceMirror, mirrorName))
 	})
 	o.source.Hit("mirroring/promoted")
+	if late {
+		o.checkQuiet()
+	}
 	o.checkRecords(complete)
 	if complete {
 		o.checkConfigs()
@@ -180,10 +187,13 @@ func (o *operator) checkGroups() {
 			if want == nil || got == nil {
 				return "the offsets of group " + id + " cannot be read"
 			}
+			ends := o.sourceEnds() // a copy also has what was appended during the promotion, such as a marker
 			for _, at := range o.places(o.source) {
 				source, committed := want[at]
-				if end := o.reached[at]; committed && id != movedGroup && end > 0 &&
-					(got[at].Offset != min(source.Offset, end) || got[at].Metadata != source.Metadata) {
+				if end := o.reached[at]; committed && id != movedGroup && id != lateGroup && end > 0 &&
+					(got[at].Offset < min(source.Offset, end) ||
+						got[at].Offset > min(source.Offset, max(end, ends[at])) ||
+						got[at].Metadata != source.Metadata) {
 					o.fail(property.PromotionComplete,
 						"%s ends at %d, and the offset of group %s is %+v, but %+v in the source", at, end, id, got[at],
 						source)

@@ -61,6 +61,7 @@ var Exempt = map[string]string{
 	"world/object-lost":              needsTiering,
 
 	"mirroring/forced":             needsMirror,
+	"mirroring/late-commits":       needsMirror,
 	"mirroring/overtaken":          needsMirror,
 	"mirroring/promoted":           needsMirror,
 	"mirroring/records-compared":   needsMirror,

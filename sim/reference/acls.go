@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // checkACLChange checks that an acknowledged change held in an image committed while the request was in progress.
@@ -38,7 +39,7 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 		})
 		for _, a := range reply.(*event.DeleteACLsReply).Filters[0].ACLs {
 			if !selects(&req.Filters[0], &a) {
-				m.failf(property.ACLChanges, "the filter %+v deletes %+v", req.Filters[0], a)
+				m.failf(property.ACLChanges, "the filter %s deletes %+v", pretty.Value(req.Filters[0]), a)
 			}
 		}
 	case *event.DescribeACLs:

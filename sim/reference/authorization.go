@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // authorization checks what a restricted principal gets for one request against the committed ACLs. A broker may lag,
@@ -18,15 +19,20 @@ type authorization struct {
 }
 
 func (m *Model) authorizationOf(q *request) *authorization {
-	from := q.aclFloor
+	images := m.images[q.aclFloor:]
 	// The partitions of a share request are checked by another worker, whose image may be older.
 	if _, isShare := q.body.(*event.ShareFetch); !isShare {
-		arrival := m.node.workers[m.worker].images[q.image]
-		for arrival != nil && from+1 < len(m.images) && m.images[from].Offset() < arrival.Offset() {
-			from++
-		}
+		images = imagesFrom(images, m.node.workers[m.worker].images[q.image])
 	}
-	return &authorization{m, q, m.images[from:]}
+	return &authorization{m, q, images}
+}
+
+// imagesFrom returns the images that are not older than adopted, which may be nil, but at least the last one.
+func imagesFrom(images []*metadata.Image, adopted *metadata.Image) []*metadata.Image {
+	for adopted != nil && len(images) > 1 && images[0].Offset() < adopted.Offset() {
+		images = images[1:]
+	}
+	return images
 }
 
 // expect fails the run unless holds is true under the ACLs of some image.
@@ -40,8 +46,8 @@ func (a *authorization) expect(what string, got any, holds func(*principal) bool
 			return
 		}
 	}
-	a.m.failf(property.Authorization, "%T %+[1]v by %s: %s %+v, which contradicts the ACLs from metadata offset %d on",
-		a.q.body, a.q.restricted, what, got, a.images[0].Offset())
+	a.m.failf(property.Authorization, "%s by %s: %s %s, which contradicts the ACLs from metadata offset %d on",
+		pretty.Value(a.q.body), a.q.restricted, what, pretty.Value(got), a.images[0].Offset())
 }
 
 // topicName returns the name of a topic that exists or has existed, or "".
@@ -162,7 +168,7 @@ func (a *authorization) checkDenials(req, reply event.Body) {
 		return
 	}
 	if len(items) != count {
-		a.m.failf(property.Authorization, "%T %+[1]v gets %d results for %d items", req, len(items), count)
+		a.m.failf(property.Authorization, "%s gets %d results for %d items", pretty.Value(req), len(items), count)
 		return
 	}
 	_, isShare := req.(*event.ShareFetch)
@@ -173,6 +179,9 @@ func (a *authorization) checkDenials(req, reply event.Body) {
 		item := *a
 		if got == event.CodeInvalidPartitions { // the controller has accepted the principal, and it may not lag
 			item.images = a.m.images[max(a.q.latest, len(a.m.images)-len(a.images)):]
+		}
+		if _, isFetch := req.(*event.Fetch); isFetch && got == event.CodeNone { // a long poll ends with its permission
+			item.images = imagesFrom(a.images, a.m.routerImage())
 		}
 		if got != event.CodeUnknownTopicID {
 			item.expect("its items get", items, func(p *principal) bool {
@@ -314,6 +323,7 @@ func (m *Model) checkACLDescription(req *event.DescribeACLs, reply *event.Matche
 		}
 	}
 	if reply.Code == event.CodeNone && !slices.Equal(reply.ACLs, want) {
-		m.failf(property.ACLChanges, "the filter %+v selects %+v, expected %+v", req.Filter, reply.ACLs, want)
+		m.failf(property.ACLChanges, "the filter %s selects %+v, expected %+v", pretty.Value(req.Filter),
+			reply.ACLs, want)
 	}
 }

@@ -23,6 +23,8 @@ type request struct {
 	latest  int                    // index of the latest committed image on arrival
 	watched event.Time             // when a fetch reached the shards
 	parts   []event.FetchPartition // of a fetch, including those in its session
+	// starved means that a shard had no response memory left for a fetch, while a share fetch could be holding it.
+	starved bool
 
 	restricted string   // the principal, if ACLs restrict it
 	aclFloor   int      // of the node, on arrival
@@ -52,6 +54,9 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	if result, ok := ev.Body.(*event.CoordinatorResult); ok && n.requests[ev.RequestID] != nil {
 		n.requests[ev.RequestID].noteListed(result.Reply)
 	}
+	if data, ok := ev.Body.(*event.ShardData); ok && data.MemoryExhausted && n.requests[ev.RequestID] != nil {
+		n.requests[ev.RequestID].starved = m.servesShareFetch()
+	}
 	for i := range effects {
 		e := &effects[i]
 		q := n.requests[e.RequestID]
@@ -73,6 +78,16 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 			m.checkResponse(q, e.Body)
 		}
 	}
+}
+
+// servesShareFetch reports whether a share fetch is in progress on the node.
+func (m *Model) servesShareFetch() bool {
+	for _, q := range m.node.requests {
+		if _, ok := q.body.(*event.ShareFetch); ok {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *Model) checkResponse(q *request, reply event.Body) {

@@ -84,6 +84,12 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 			}
 		}
 	}
+	if subjects[0] != DoUseShareGroup {
+		addContention(p, s, ids)
+	}
+	if h.ACLs {
+		addRevocations(p, s)
+	}
 	return ids
 }
 
@@ -98,7 +104,8 @@ type erratic struct {
 	now        Moment
 	busy       bool
 	notBefore  event.Time
-	restricted bool // the current operation is the tenant's
+	restricted bool  // the current operation is the tenant's
+	pollOffset int64 // of the next long poll
 
 	coordinators map[destination]int // never iterated
 	group        erraticMember
@@ -134,8 +141,14 @@ func (e *erratic) pump(c *Client, m Moment) {
 	op := &c.ops[c.next]
 	c.advance(m)
 	e.Seq = choices(op.Variant)
-	e.restricted = e.h.ACLs && op.Do != DoChangeACLs && (op.Do == DoUseCluster || e.OneIn(4))
+	e.restricted = e.h.ACLs && e.sendsAsTenant(op.Do)
 	switch op.Do {
+	case DoContendOffset:
+		e.contendOffset()
+	case DoLongPoll:
+		e.longPoll()
+	case DoGrantRead, DoRevokeRead:
+		e.setRead(op.Do == DoGrantRead)
 	case DoUseGroup:
 		e.useGroup()
 	case DoUseTransaction:
@@ -149,6 +162,17 @@ func (e *erratic) pump(c *Client, m Moment) {
 	default:
 		e.changeACLs()
 	}
+}
+
+// sendsAsTenant decides whether an operation is the restricted principal's.
+func (e *erratic) sendsAsTenant(do string) bool {
+	switch do {
+	case DoChangeACLs, DoGrantRead, DoRevokeRead, DoContendOffset:
+		return false
+	case DoUseCluster, DoLongPoll:
+		return true
+	}
+	return e.OneIn(4)
 }
 
 // anyVersion gives req a served version that is at least oldest.

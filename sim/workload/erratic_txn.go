@@ -12,6 +12,7 @@ import (
 type erraticProducer struct {
 	current, former event.Producer // current has ID -1 until it is initialized
 	open            bool           // the client has started a transaction
+	step            int            // of contendOffset
 }
 
 func (p *erraticProducer) adopt(id int64, epoch int16) {
@@ -68,7 +69,7 @@ func (e *erratic) useTransaction() {
 	case n < 5 || as.ID < 0:
 		e.initProducer(as, current)
 	case n < 7 || n < 11 && e.producer.open:
-		e.endTxn(as, current)
+		e.endTxn(as, current, e.OneIn(2))
 	case n < 15:
 		e.addToTxn(as, current)
 	default:
@@ -113,10 +114,10 @@ func (e *erratic) txnVersion() int16 {
 	return 5
 }
 
-func (e *erratic) endTxn(as event.Producer, current bool) {
+func (e *erratic) endTxn(as event.Producer, current, commit bool) {
 	id := e.transactionalID()
 	sendToCoordinator(e, coordinatorOf(id), &kmsg.EndTxnRequest{
-		Version: e.txnVersion(), TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch, Commit: e.OneIn(2),
+		Version: e.txnVersion(), TransactionalID: id, ProducerID: as.ID, ProducerEpoch: as.Epoch, Commit: commit,
 	}, func(r *kmsg.EndTxnResponse) int16 {
 		if r.ErrorCode == 0 && r.Version >= 5 {
 			e.producer.adopt(r.ProducerID, r.ProducerEpoch)

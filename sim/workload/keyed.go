@@ -24,15 +24,16 @@ func keyOf(v history.Value) (key []byte, tombstone bool) {
 }
 
 // keyedBatch is appendBatch for a compacted topic. A tombstone carries its history value in a header. One batch in
-// four is compressed.
-func keyedBatch(id identity, timestamp int64, values []history.Value, size int) []byte {
+// four is compressed. Each record's timestamp is up to disorderMs earlier than it would be in order.
+func keyedBatch(id identity, now, disorderMs int64, values []history.Value, size int) []byte {
 	w := record.NewBuilder()
 	w.ProducerID, w.ProducerEpoch, w.BaseSequence = id.pid, id.epoch, id.sequence
 	for i, v := range values {
+		timestamp := now + int64(i) - int64(rand.Mix2(v.Number(), uint64(v.Client()))%uint64(disorderMs+1))
 		if key, tombstone := keyOf(v); tombstone {
-			w.Add(timestamp+int64(i), key, nil, record.Header{Key: "v", Value: v.Append(nil, size)})
+			w.Add(timestamp, key, nil, record.Header{Key: "v", Value: v.Append(nil, size)})
 		} else {
-			w.Add(timestamp+int64(i), key, v.Append(nil, size))
+			w.Add(timestamp, key, v.Append(nil, size))
 		}
 	}
 	b := w.Build()

@@ -17,7 +17,8 @@ func Operations() map[string][]string {
 			DoDeleteGroup,
 		},
 		fault.Erratic: {
-			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs,
+			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs, DoContendOffset,
+			DoLongPoll, DoGrantRead, DoRevokeRead,
 		},
 		fault.Processor:  {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
 		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},

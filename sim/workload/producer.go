@@ -196,8 +196,8 @@ func (p *producer) newBatch(c *Client, m Moment, plan *fault.Op, s partitionRef)
 	}
 	op.PID, op.Epoch, op.Sequence = id.pid, id.epoch, id.sequence
 	b := &batch{op: op, plan: plan, partitionRef: s, number: number, startedAt: m.Now}
-	if c.topics[s.topic].Compacted != nil {
-		b.bytes = keyedBatch(id, c.wallMs+int64(m.Now/event.Millisecond), op.Values, plan.Bytes)
+	if topic := c.topics[s.topic].Compacted; topic != nil {
+		b.bytes = keyedBatch(id, c.wallMs+int64(m.Now/event.Millisecond), topic.DisorderMs, op.Values, plan.Bytes)
 		return b
 	}
 	if plan.Variant != 0 {

@@ -59,6 +59,11 @@ func AddVariety(p *fault.Plan) {
 		})
 	}
 	h.Clients = append(h.Clients, spec)
+	for i := range h.Topics {
+		if c := h.Topics[i].Compacted; c != nil {
+			c.DisorderMs = fault.Pick[int64](s, 0, 5, 20, 50)
+		}
+	}
 }
 
 // SpreadProduces aims most batches at the first partition, and paces them so that several successive leaders get

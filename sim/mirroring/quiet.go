@@ -1,0 +1,46 @@
+package mirroring
+
+import (
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+)
+
+const (
+	quietPeriod = event.Second
+	// lateGroup keeps committing at the source after the promotion has been requested. The metadata of each of its
+	// offsets is the time at which the commit was sent.
+	lateGroup = "late"
+)
+
+// startLateCommits starts the commits of lateGroup. They follow each other faster than the mirror's rounds, and
+// end for good if one fails.
+func (o *operator) startLateCommits() {
+	until := o.now + o.plan.Header.Mirror.LateCommits
+	commit := func(a *actor) bool {
+		return a.now < until && a.commitOffset(a.source, lateGroup, o.firstPlace().topic,
+			event.PartitionOffset{Metadata: strconv.FormatInt(int64(a.now), 10)})
+	}
+	o.spawn(func(a *actor) {
+		for !a.isPromoted() && commit(a) {
+			a.sleep(60 * ms)
+		}
+	})
+}
+
+// checkQuiet checks that the offset with which lateGroup continues in the target, which has just been promoted, is at
+// least as old as the quiet period.
+func (o *operator) checkQuiet() {
+	promoted := o.now
+	copied := o.offsets(o.target, lateGroup)[o.firstPlace()]
+	sent, err := strconv.ParseInt(copied.Metadata, 10, 64)
+	if err != nil {
+		return // no commit has succeeded, or the target's coordinator is unavailable
+	}
+	o.source.Hit("mirroring/late-commits")
+	if age := promoted - event.Time(sent); age < quietPeriod {
+		o.fail(property.PromotionQuiet, "the mirror is promoted %d ms after group %s committed an offset at the "+
+			"source, although the quiet period is %d ms", age/ms, lateGroup, quietPeriod/ms)
+	}
+}
