@@ -200,6 +200,9 @@ func (l *Log) NextDeadline() event.Time {
 			next = min(next, l.fetches[i].deadline)
 		}
 	}
+	if l.ServingDownload() { // A snapshot that was postponed may start then.
+		next = min(next, l.downloadedUntil)
+	}
 	return next
 }
 
