@@ -40,3 +40,24 @@ func TestCluster_ADeadBrokerIsFencedAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// A ping that the controller postponed during an outage must not fence the broker again when it has returned.
+func TestCluster_AHeartbeatCancelsAPostponedPing(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	lead := c.controller()
+	mm := lead.broker.manager
+	id, _ := c.others()
+	c.run(func() bool { return mm.active.session(id, lead.now).contacted })
+	heartbeat := c.at(id).broker.manager.newHeartbeat()
+	c.kill(c.at(id), false)
+	c.run(func() bool { return mm.image.Broker(id).Fenced && !mm.active.round.open })
+	c.hangUp(c.at(id)) // schedules a ping, which would fail
+
+	c.deliver(packet{from: id, to: mm.node, isRequest: true, address: mm.address, body: heartbeat})
+	c.run(func() bool { return !mm.image.Broker(id).Fenced })
+	c.wait(100 * event.Millisecond)
+	if mm.image.Broker(id).Fenced {
+		t.Error("the broker was fenced again 100ms after its heartbeat")
+	}
+}
