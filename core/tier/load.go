@@ -205,9 +205,16 @@ func (p *Partition) blockEntry(s *Segment, blocks []Block, i int, prefetch bool)
 	m.send(get, func(result *event.ObjectResult) {
 		m.stats.LentBuffers--
 		e.data = get.Data[:result.N]
-		failure := m.badObject(get.Key, result, nil)
+		// A reader's block is verified now, because the reader may leave and the next one come much later.
+		var corrupt error
+		if !prefetch && result.Error == "" && !p.verifyBlock(e, blocks, i) {
+			corrupt = fmt.Errorf("the checksum of its %d bytes at position %d does not match", size, blocks[i].Pos)
+		}
+		failure := m.badObject(get.Key, result, corrupt)
 		if failure != "" {
 			p.noteFailedLoad(from, to, failure, result)
+		} else if !prefetch {
+			p.noteRead(from, to, "")
 		}
 		p.endLoad(e, failure)
 	})
@@ -227,31 +234,35 @@ func (p *Partition) block(s *Segment, blocks []Block, i int) ([]byte, *entry, Av
 		return nil, nil, availability
 	}
 
-	b := &blocks[i]
-	position := int(b.Pos - blocks[e.key.block].Pos)
-	data := e.data[min(position, len(e.data)):] // a truncated object yields too few bytes, which fail verification
 	if e.verified[i-e.key.block] {
-		return data[:b.Length()], e, Ready
+		return e.blockData(blocks, i)[:blocks[i].Length()], e, Ready
 	}
 
-	m := p.manager
+	// Only a prefetch leaves blocks unverified.
+	if !p.verifyBlock(e, blocks, i) {
+		// The download may have been corrupted by a fault that has long ended. Only a fresh one can fail the reader.
+		p.manager.out.Hit("tier/prefetched-block-reloaded")
+		p.manager.cache.remove(p.manager, e)
+		return p.block(s, blocks, i)
+	}
+	p.noteRead(blockBase(s, blocks, i), blocks[i].End, "")
+	return e.blockData(blocks, i)[:blocks[i].Length()], e, Ready
+}
+
+// blockData returns the bytes of e from the start of block i. A truncated object yields too few of them.
+func (e *entry) blockData(blocks []Block, i int) []byte {
+	position := int(blocks[i].Pos - blocks[e.key.block].Pos)
+	return e.data[min(position, len(e.data)):]
+}
+
+// verifyBlock reports whether block i of e is intact, and remembers that.
+func (p *Partition) verifyBlock(e *entry, blocks []Block, i int) bool {
+	b, data := &blocks[i], e.blockData(blocks, i)
 	intact := b.Verify(data)
 	if mutant.Enabled(mutant.TierReadUnverified) {
 		intact = int64(len(data)) >= b.Length()
 	}
-	m.out.Touch(int(b.Length() / event.BlockSize))
-	if !intact {
-		err := fmt.Errorf("the checksum of its %d bytes at position %d does not match", b.Length(), b.Pos)
-		failure := m.badObject(DataKey(p.tp, s.Index.ID, b.Part), &event.ObjectResult{}, err)
-		p.noteRead(blockBase(s, blocks, i), b.End, failure)
-		m.cache.fail(m, e)
-		if e.count > 1 {
-			m.cache.remove(m, e) // the other blocks may be intact, so readers load them one by one
-		}
-		return nil, nil, Failed
-	}
-
-	e.verified[i-e.key.block] = true
-	p.noteRead(blockBase(s, blocks, i), b.End, "")
-	return data[:b.Length()], e, Ready
+	p.manager.out.Touch(int(b.Length() / event.BlockSize))
+	e.verified[i-e.key.block] = intact
+	return intact
 }

@@ -308,6 +308,7 @@ var Names = []string{
 	"tier/manifest-unloaded",
 	"tier/object-corrupt",
 	"tier/objects-deleted",
+	"tier/prefetched-block-reloaded",
 	"tier/prefix-claimed",
 	"tier/topic-purged",
 	"tier/upload-abandoned",

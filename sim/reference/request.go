@@ -229,9 +229,6 @@ func (m *Model) explain(
 	switch code {
 	case event.CodeKafkaStorageError:
 		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP))
-		if w.any((*state).hasRemote) {
-			states.causes = append(states.causes, m.local(waiver.Download))
-		}
 	case event.CodeNotLeaderOrFollower:
 		if w.any((*state).mayRestartAtTier) {
 			states.causes = append(states.causes, waiver.Of(waiver.Records).In(tried.TP))

@@ -22,7 +22,6 @@ const (
 	Halt                         // the broker may refuse to run
 	Disk                         // a disk has failed an operation or changed a file, even if no data is lost
 	Clock                        // the wall clock has jumped or stood still
-	Download                     // a downloaded object is corrupt, which shows when a client first reads it
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.
@@ -87,7 +86,6 @@ const (
 	Wiped           Kind = "wiped"            // a disk was replaced with an empty one
 	DiskFault       Kind = "disk-fault"       // any other fault of a disk
 	ClockFault      Kind = "clock-fault"
-	CorruptDownload Kind = "corrupt-download"
 )
 
 // Waiver permits the violations whose scope overlaps its own.

@@ -33,8 +33,8 @@ type outageFeature struct {
 	stage      outageStage
 	room       topicRoom
 	canaries   []canary
-	unserved   []event.TP // partitions that must get a working leader, and have yet to
-	nextSearch event.Time // for their leaders
+	unserved   []leadership // partitions that must get a working leader, and have yet to
+	nextSearch event.Time   // for their leaders
 	rand       *fault.Seq
 	broken     []int      // for fault.OutageLink, the two ends
 	begins     event.Time // when the fault is due or was injected
@@ -392,7 +392,7 @@ func (f *outageFeature) findAffected(w *World) {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
 			if slices.Contains(f.broken, int(p.Leader)) && f.survives(w, p.ISR, im.MinISR().Of(t, p)) &&
 				(kind != fault.OutageHungDisk || f.writesBeside(w, tp, p.Leader)) {
-				f.unserved = append(f.unserved, tp)
+				f.unserved = append(f.unserved, leadership{tp, p.Leader})
 			}
 		}
 	}
@@ -408,13 +408,39 @@ func (f *outageFeature) writesBeside(w *World, tp event.TP, leader event.NodeID)
 	})
 }
 
+// leadership is a partition and its leader when the outage began.
+type leadership struct {
+	tp     event.TP
+	leader event.NodeID
+}
+
+// movedToIdleHungShard reports whether l has moved to another broker whose disk hangs, and no write to that shard has
+// yet waited for the promised time. As for the first leader, only a write shows that the disk hangs.
+func (f *outageFeature) movedToIdleHungShard(w *World, l leadership) bool {
+	_, p := w.ledger.Image().Partition(l.tp)
+	if w.plan.Header.Outage.Kind != fault.OutageHungDisk || p == nil || p.Leader == l.leader ||
+		!slices.Contains(f.broken, int(p.Leader)) {
+		return false
+	}
+	n := w.nodes[p.Leader]
+	if !n.up || !n.ready {
+		return false
+	}
+	shard := n.broker.Shard(int(metadata.ShardOf(l.tp, w.Shards(n.id))))
+	return shard.Store().StalledSince() > n.now()-promisedStall
+}
+
 // checkLeaders fails the run if no working broker takes over a partition in time.
 func (f *outageFeature) checkLeaders(w *World) {
 	if w.now < f.nextSearch {
 		return
 	}
 	f.nextSearch = w.now + 100*event.Millisecond
-	f.unserved = slices.DeleteFunc(f.unserved, func(tp event.TP) bool {
+	f.unserved = slices.DeleteFunc(f.unserved, func(l leadership) bool {
+		tp := l.tp
+		if w.now > f.begins+f.bound(w) && f.movedToIdleHungShard(w, l) {
+			return true
+		}
 		deleted := w.ledger.Image().Topic(tp.Topic) == nil
 		return deleted || slices.ContainsFunc(w.nodes, func(n *node) bool {
 			held, ok := w.Replica(event.NodeID(n.id), tp)
@@ -422,6 +448,6 @@ func (f *outageFeature) checkLeaders(w *World) {
 		})
 	})
 	if len(f.unserved) > 0 && w.now > f.begins+f.bound(w) {
-		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0]))
+		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0].tp))
 	}
 }

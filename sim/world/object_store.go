@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // objectStore simulates the object store that all brokers share. A request takes effect and is answered at different
@@ -115,7 +114,6 @@ func (n *node) dispatchObject(x *item) {
 	}
 	if result.N > 0 && c.has(w, w.plan.Header.Tier.Corrupt) {
 		w.hit("world/object-corrupted")
-		w.waive(waiver.CorruptDownload, waiver.Of(waiver.Download).On(event.NodeID(n.id)))
 		if at := c.draw.LogBetween(1, result.N) - 1; c.draw.OneIn(4) {
 			result.N = at
 		} else {
