@@ -13,5 +13,5 @@
 // The world gives the ledger each append and trim, each new metadata image, and a shard after each of its steps. From
 // those it derives commits, truncations and elections, and tells its Listener which replicas changed.
 //
-// The ledger judges nothing and knows no faults. Start with ledger.go.
+// The ledger checks no property and knows no faults. Start with ledger.go.
 package ledger
