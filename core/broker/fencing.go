@@ -80,8 +80,8 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	s.metadata.observe(b.Offset, mm.image.Offset(), mm.now-s.lastSeen >= mm.times.heartbeat/2)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
 	s.unreachable = b.Unreachable
-	// A ping that was postponed while the broker was fenced is obsolete now. It could wait for a connection attempt that
-	// began during the outage, and fail with it.
+	// A ping that was postponed while the broker was fenced is obsolete now. It could wait for a connection attempt
+	// that began during the outage, and fail with it.
 	if known.Fenced {
 		s.needsPing = false
 	}
