@@ -129,8 +129,7 @@ func (im *Image) NextProducerID() int64 { return im.nextPID }
 
 // Broker returns the registered broker with the given ID, or nil.
 func (im *Image) Broker(id event.NodeID) *Broker {
-	b, _ := im.brokers.get(id)
-	return b
+	return getNumbered(&im.brokers, id)
 }
 
 // Brokers yields the registered brokers by id.
@@ -189,8 +188,7 @@ func (im *Image) FeatureLevel(name string) int16 {
 
 // Partition returns partition n, or nil.
 func (t *Topic) Partition(n int32) *Partition {
-	p, _ := t.partitions.get(n)
-	return p
+	return getNumbered(&t.partitions, n)
 }
 
 // Partitions yields the partitions by number.

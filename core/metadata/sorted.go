@@ -34,10 +34,10 @@ type leaf[K, V any] struct {
 
 // find returns the index of the leaf for k, and k's position or insertion point in it.
 func (s *sorted[K, V]) find(k K) (at, i int, found bool) {
-	at = sort.Search(len(s.spine), func(i int) bool { return s.cmp(s.spine[i].keys[0], k) > 0 }) - 1
-	if at < 0 {
+	if len(s.spine) == 0 {
 		return 0, 0, false
 	}
+	at = sort.Search(len(s.spine)-1, func(i int) bool { return s.cmp(s.spine[i+1].keys[0], k) > 0 })
 	i, found = slices.BinarySearchFunc(s.spine[at].keys, k, s.cmp)
 	return at, i, found
 }
@@ -48,6 +48,19 @@ func (s *sorted[K, V]) get(k K) (v V, ok bool) {
 		return v, false
 	}
 	return s.spine[at].vals[i], true
+}
+
+// getNumbered returns the value of k, or the zero value. It needs no search if the keys are consecutive, as partition
+// numbers always are and broker IDs usually are.
+func getNumbered[K ~int32, V any](s *sorted[K, V], k K) V {
+	if at := int(k / leafMax); k >= 0 && at < len(s.spine) {
+		l := s.spine[at]
+		if i := int(k) - int(l.keys[0]); i >= 0 && i < len(l.keys) && l.keys[i] == k {
+			return l.vals[i]
+		}
+	}
+	v, _ := s.get(k)
+	return v
 }
 
 // all yields the values in key order.

@@ -143,7 +143,7 @@ func (t *storeTrial) neededFrames() (frames []journal.ScannedFrame, durable uint
 	x := world.Examine(t.disk, t.cfg.Machine)
 	var chunks []journal.ChunkImage
 	for n := range x.Hard.Super.Chunks {
-		data, _ := t.disk.Image(event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: n})
+		data := t.disk.View(event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: n})
 		chunks = append(chunks, journal.ChunkImage{Number: n, Data: data})
 	}
 	t.from, durable = max(x.ReplayFrom, x.Hard.Super.First), x.Hard.Super.Durable
@@ -213,7 +213,7 @@ func (t *storeTrial) directBlock(e *journal.Entry) (file event.File, at int64, o
 	}
 	g := &p.Log().Segments()[p.Log().Find(e.Base)]
 	file, at = t.segmentFile(e.TP, g.Base), (e.Pos+event.BlockSize-1)&^(event.BlockSize-1)
-	data, _ := t.intact.disk.Image(file)
+	data := t.intact.disk.View(file)
 	return file, at, g.Revision == 0 && t.disk.Written(file, at) && at+event.BlockSize <= entryEnd(data, e)
 }
 
@@ -291,7 +291,7 @@ func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
 	segments := p.Log().Segments()
 	for i := max(0, len(segments)-2); i < len(segments); i++ {
 		g := &segments[i]
-		data, _ := d.Image(t.segmentFile(p.TP(), g.Base))
+		data := d.View(t.segmentFile(p.TP(), g.Base))
 		for next := g.Base; next < g.End && g.Revision == 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || b.BaseOffset() != next || b.ComputeCRC() != b.CRC() {

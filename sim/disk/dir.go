@@ -160,7 +160,12 @@ func (d *Disk) remove(f event.File) {
 	d.removeChildren(ino, func() bool { return true })
 	d.seq++
 	d.index[f.Dir()].change(entryOp{at: d.seq, removed: baseName(f)})
-	d.reindex()
+	if ino.dir {
+		d.reindex()
+		return
+	}
+	delete(d.index, f)
+	d.used -= blocks(ino.size())
 }
 
 // removeChildren removes entries of dir while more returns true. The order is random, because a real disk loop uses

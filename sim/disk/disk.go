@@ -29,6 +29,7 @@ type Disk struct {
 	keepHistory       bool
 	history           [][]byte // all durable writes and removed segments, for EverHeld; aliased by pages
 	scratch           []byte   // buffer for HoldsDurably
+	copies            *copies
 }
 
 // span records a write to a file range.
@@ -48,7 +49,7 @@ type op struct {
 
 // New returns an empty disk.
 func New() *Disk {
-	d := &Disk{root: newInode("", true)}
+	d := &Disk{root: newInode("", true), copies: &copies{}}
 	d.reindex()
 	return d
 }
@@ -70,7 +71,7 @@ func (d *Disk) Submit(e *event.Effect) {
 	}
 	*o = op{Effect: *e, at: d.seq, ino: d.index[e.File]}
 	if e.Op == event.OpWriteFile {
-		o.snapshot = bytes.Clone(e.Data)
+		o.snapshot = d.copies.clone(e.Data)
 	}
 	d.pending = append(d.pending, o)
 }
@@ -245,7 +246,11 @@ func (d *Disk) read(o *op, ev *event.Event) {
 	case d.consumeReadError(ino, o.Offset, o.Length):
 		ev.Status = event.StatusIOError
 	default:
-		ev.Data = ino.read(o.Data, o.Offset, o.Length)
+		if o.Data == nil {
+			ev.Data = d.copies.read(ino, o.Offset, o.Length)
+		} else {
+			ev.Data = ino.read(o.Data, o.Offset, o.Length)
+		}
 		ev.N = int64(len(ev.Data))
 		if ev.N < o.Length {
 			ev.Status = event.StatusShort

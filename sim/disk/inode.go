@@ -117,27 +117,17 @@ func (ino *inode) zeroFrom(length int64, at uint64) {
 	}
 }
 
-// read returns up to n bytes of the volatile image at off. It reads into into; if that is nil, the result may alias
-// the image.
+// read copies up to n bytes of the volatile image at off into into, and returns them.
 func (ino *inode) read(into []byte, off, n int64) []byte {
 	n = min(n, ino.size()-off)
 	if n <= 0 {
 		return nil
 	}
-	if into == nil && n <= event.BlockSize {
-		if p := ino.at(off); p != nil {
-			return p[:n:n]
-		}
-	}
-	zeroed := into == nil
-	if zeroed {
-		into = make([]byte, n)
-	}
 	out := into[:min(n, int64(len(into)))]
 	for i := 0; i < len(out); i += event.BlockSize {
 		if p := ino.at(off + int64(i)); p != nil {
 			copy(out[i:], p[:])
-		} else if !zeroed {
+		} else {
 			clear(out[i:min(i+event.BlockSize, len(out))])
 		}
 	}

@@ -97,6 +97,29 @@ func (d *Disk) Image(f event.File) ([]byte, bool) {
 	return ino.image(), true
 }
 
+// View returns the visible contents of f, or nil if it does not exist. The caller must not modify them.
+func (d *Disk) View(f event.File) []byte {
+	ino := d.index[f]
+	if ino == nil {
+		return nil
+	}
+	return d.copies.read(ino, 0, ino.size())
+}
+
+// DurableBlock returns the block of f at off as it would be after a power loss with KeepNone, and whether f would
+// exist. The result is nil for a hole or beyond the end of the file. The caller must not modify it.
+func (d *Disk) DurableBlock(f event.File, off int64) ([]byte, bool) {
+	ino := d.durableInode(f)
+	if ino == nil {
+		return nil, false
+	}
+	i, n := int(off/event.BlockSize), min(ino.sizes[0].size-off, event.BlockSize)
+	if n <= 0 || i >= len(ino.content) || ino.content[i].durable == nil {
+		return nil, true
+	}
+	return ino.content[i].durable[:n], true
+}
+
 // image returns a copy of the volatile contents.
 func (ino *inode) image() []byte {
 	out := make([]byte, ino.size())
@@ -185,10 +208,13 @@ func (d *Disk) hasUnsyncedEntry(f event.File) bool {
 
 // Clone returns an independent copy of d without the in-flight operations. The two share immutable pages.
 func (d *Disk) Clone() *Disk {
-	copies := map[*inode]*inode{}
-	c := &Disk{root: d.root.clone(copies), seq: d.seq, limit: d.limit, hasCrossDirRename: d.hasCrossDirRename}
+	clones := map[*inode]*inode{}
+	c := &Disk{
+		root: d.root.clone(clones), seq: d.seq, limit: d.limit, hasCrossDirRename: d.hasCrossDirRename,
+		copies: d.copies,
+	}
 	for _, b := range d.latent {
-		if ino := copies[b.ino]; ino != nil {
+		if ino := clones[b.ino]; ino != nil {
 			c.latent = append(c.latent, badBlock{ino: ino, block: b.block, left: b.left})
 		}
 	}
@@ -196,11 +222,11 @@ func (d *Disk) Clone() *Disk {
 	return c
 }
 
-func (ino *inode) clone(copies map[*inode]*inode) *inode {
+func (ino *inode) clone(clones map[*inode]*inode) *inode {
 	if ino == nil {
 		return nil
 	}
-	if c := copies[ino]; c != nil {
+	if c := clones[ino]; c != nil {
 		return c
 	}
 	c := &inode{
@@ -212,7 +238,7 @@ func (ino *inode) clone(copies map[*inode]*inode) *inode {
 		durable: append([]entry(nil), ino.durable...),
 		changes: append([]entryOp(nil), ino.changes...),
 	}
-	copies[ino] = c
+	clones[ino] = c
 	for _, i := range c.dirty {
 		c.content[i].versions = append([]version(nil), c.content[i].versions...)
 	}
@@ -222,13 +248,13 @@ func (ino *inode) clone(copies map[*inode]*inode) *inode {
 		}
 	}
 	for i := range c.entries {
-		c.entries[i].ino = c.entries[i].ino.clone(copies)
+		c.entries[i].ino = c.entries[i].ino.clone(clones)
 	}
 	for i := range c.durable {
-		c.durable[i].ino = c.durable[i].ino.clone(copies)
+		c.durable[i].ino = c.durable[i].ino.clone(clones)
 	}
 	for i := range c.changes {
-		c.changes[i].added.ino = c.changes[i].added.ino.clone(copies)
+		c.changes[i].added.ino = c.changes[i].added.ino.clone(clones)
 	}
 	return c
 }

@@ -25,35 +25,50 @@ var brokerKeys = map[string]string{
 }
 
 func override(im *metadata.Image, kind int8, name, key string) (string, bool) {
-	for _, c := range im.Configs(kind, name) {
-		if c.Key == key {
-			return c.Value, true
+	return valueIn(im.Configs(kind, name), key)
+}
+
+func valueIn(set []event.ConfigEntry, key string) (string, bool) {
+	for i := range set {
+		if set[i].Key == key {
+			return set[i].Value, true
 		}
 	}
 	return "", false
 }
 
-// brokerConfig returns the dynamic value of a broker config and its source, which is SourceDefault if there is none.
-func brokerConfig(im *metadata.Image, id event.NodeID, key string) (string, int8) {
-	if v, ok := override(im, event.ResourceBroker, strconv.Itoa(int(id)), key); ok {
+// dynamicConfigs holds the dynamic configs that apply to a topic on a broker.
+type dynamicConfigs struct{ topic, broker, cluster []event.ConfigEntry }
+
+func configsOf(im *metadata.Image, id event.NodeID, topic string) dynamicConfigs {
+	return dynamicConfigs{
+		topic:   im.Configs(event.ResourceTopic, topic),
+		broker:  im.Configs(event.ResourceBroker, strconv.Itoa(int(id))),
+		cluster: im.Configs(event.ResourceBroker, ""),
+	}
+}
+
+// ofBroker returns the value of a broker config and its source, which is SourceDefault if there is none.
+func (c dynamicConfigs) ofBroker(key string) (string, int8) {
+	if v, ok := valueIn(c.broker, key); ok {
 		return v, event.SourceBroker
 	}
-	if v, ok := override(im, event.ResourceBroker, "", key); ok {
+	if v, ok := valueIn(c.cluster, key); ok {
 		return v, event.SourceAllBrokers
 	}
 	return "", event.SourceDefault
 }
 
-// topicConfig is brokerConfig for a topic config.
-func topicConfig(im *metadata.Image, id event.NodeID, topic, key string) (string, int8) {
-	if v, ok := override(im, event.ResourceTopic, topic, key); ok {
+// get is ofBroker for a topic config.
+func (c dynamicConfigs) get(key string) (string, int8) {
+	if v, ok := valueIn(c.topic, key); ok {
 		return v, event.SourceTopic
 	}
-	return brokerConfig(im, id, brokerKeys[key])
+	return c.ofBroker(brokerKeys[key])
 }
 
-func configNumber(im *metadata.Image, id event.NodeID, topic, key string, otherwise int64) int64 {
-	v, source := topicConfig(im, id, topic, key)
+func (c dynamicConfigs) number(key string, otherwise int64) int64 {
+	v, source := c.get(key)
 	if source == event.SourceDefault {
 		return otherwise
 	}
@@ -66,7 +81,8 @@ func (m *Model) limitsOf(
 	im *metadata.Image, topic string, p *metadata.Partition, l event.TopicLimits,
 ) event.TopicLimits {
 	const week = 7 * 24 * 3_600_000
-	number := func(key string, otherwise int64) int64 { return configNumber(im, m.node.id, topic, key, otherwise) }
+	configs := configsOf(im, m.node.id, topic)
+	number := configs.number
 	// The default sizes depend on the store's settings.
 	l.MaxMessageBytes = int32(number("max.message.bytes", int64(l.MaxMessageBytes)))
 	l.SegmentBytes, l.SegmentMs = number("segment.bytes", l.SegmentBytes), number("segment.ms", week)
@@ -77,8 +93,8 @@ func (m *Model) limitsOf(
 	if len(p.Adding) > 0 {
 		l.MinInsyncReplicas = min(l.MinInsyncReplicas, int32(len(p.Replicas)-len(p.Adding)))
 	}
-	kind, _ := topicConfig(im, m.node.id, topic, "message.timestamp.type")
-	_, policy := topicConfig(im, m.node.id, topic, "cleanup.policy")
+	kind, _ := configs.get("message.timestamp.type")
+	_, policy := configs.get("cleanup.policy")
 	l.LogAppendTime, l.Deleted = kind == "LogAppendTime", l.Deleted || policy == event.SourceDefault
 	return l
 }
@@ -104,9 +120,9 @@ func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got 
 	}
 	for i := range got.Configs {
 		c := &got.Configs[i]
-		value, source := brokerConfig(im, m.node.id, c.Key)
+		value, source := configsOf(im, m.node.id, "").ofBroker(c.Key)
 		if req.Type == event.ResourceTopic {
-			value, source = topicConfig(im, m.node.id, req.Name, c.Key)
+			value, source = configsOf(im, m.node.id, req.Name).get(c.Key)
 		} else if req.Name == "" {
 			value, _ = override(im, event.ResourceBroker, "", c.Key)
 			source = event.SourceAllBrokers

@@ -3,7 +3,6 @@ package reference
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strconv"
 
@@ -69,7 +68,7 @@ func diffImages(a, b *metadata.Image) string {
 		return "topic count, broker count, next producer ID, default configs or feature level"
 	}
 	for x := range a.Brokers() {
-		if y := b.Broker(x.Node); !reflect.DeepEqual(x, y) ||
+		if y := b.Broker(x.Node); !sameBroker(x, y) ||
 			!sameConfigs(event.ResourceBroker, strconv.Itoa(int(x.Node))) {
 			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
@@ -86,6 +85,13 @@ func diffImages(a, b *metadata.Image) string {
 		}
 	}
 	return ""
+}
+
+func sameBroker(a, b *metadata.Broker) bool {
+	return b != nil && a.Node == b.Node && a.Epoch == b.Epoch && a.Incarnation == b.Incarnation && a.Rack == b.Rack &&
+		a.Fenced == b.Fenced && a.InControlledShutdown == b.InControlledShutdown &&
+		slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features) &&
+		slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Offline, b.Offline)
 }
 
 func samePartition(p, q *metadata.Partition) bool {
@@ -116,7 +122,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 				m.failf(property.AdminResponse, "topic %s has config %s, but no request could set it", t.Name, c.Key)
 			}
 		}
-		minISR := int(configNumber(im, m.node.id, t.Name, "min.insync.replicas", 1))
+		minISR := int(configsOf(im, m.node.id, t.Name).number("min.insync.replicas", 1))
 		for p := range t.Partitions() {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
 			_, old := before.Partition(part.TP)

@@ -1,8 +1,8 @@
 package reference
 
 import (
-	"fmt"
-	"reflect"
+	"bytes"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
@@ -84,17 +84,30 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		m.failf(property.WriteOrder, "hard state of %s went back from %+v to %+v", owner, *old, want)
 	}
 	s.saved = want
-	data, exists := m.w.Disk(int(m.node.id)).DurableImage(event.File{Kind: event.FileHardState, Store: owner})
-	if !exists && want.Generation == 0 {
-		return // the store is being formatted
-	}
-	for slot := range 2 {
-		got, err := store.DecodeHardState(data[min(len(data), slot*event.BlockSize):])
-		// Formatting treats nil and empty lists alike.
-		if err != nil || !reflect.DeepEqual(got, want) && fmt.Sprint(got) != fmt.Sprint(want) {
+	file := event.File{Kind: event.FileHardState, Store: owner}
+	var checked []byte
+	for slot := range int64(2) {
+		data, exists := m.w.Disk(int(m.node.id)).DurableBlock(file, slot*event.BlockSize)
+		if !exists && want.Generation == 0 {
+			return // the store is being formatted
+		}
+		if checked != nil && bytes.Equal(data, checked) {
+			return
+		}
+		checked = data
+		got, err := store.DecodeHardState(data)
+		if err != nil || !sameHardState(&got, &want) {
 			m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
 				"hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
 				slot, owner, got, err, want)
 		}
 	}
+}
+
+func sameHardState(a, b *store.HardState) bool {
+	return a.Directory == b.Directory && a.Cluster == b.Cluster && a.Node == b.Node && a.Term == b.Term &&
+		a.Vote == b.Vote && a.Super == b.Super && a.Generation == b.Generation && a.HasJournal == b.HasJournal &&
+		a.Clean == b.Clean && a.Shards == b.Shards && a.Set == b.Set && a.ReshardTo == b.ReshardTo &&
+		a.VoteDirectory == b.VoteDirectory && a.LostHardState == b.LostHardState && a.Level == b.Level &&
+		slices.Equal(a.ShardIncarnations, b.ShardIncarnations) && slices.Equal(a.BootstrapVoters, b.BootstrapVoters)
 }

@@ -1,6 +1,8 @@
 package world
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
@@ -190,9 +192,10 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 func readControlFiles(d *disk.Disk, m event.Machine) *store.Files {
 	image := func(kind event.FileKind, base int64) []byte {
 		f := event.File{Kind: kind, Store: m, Base: base}
-		p, _ := d.Image(f)
+		p := d.View(f)
 		for at := 0; at < len(p); at += event.BlockSize {
 			if d.PermanentlyUnreadable(f, int64(at)) {
+				p = slices.Clone(p)
 				clear(p[at:min(at+event.BlockSize, len(p))])
 			}
 		}

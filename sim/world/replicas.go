@@ -74,9 +74,16 @@ func (w *World) describeReplicaLag() string {
 			return fmt.Sprintf("%s is still corrupt on node %d", file, n.id)
 		}
 	}
+	// This runs after every event, and the partition that lagged before usually still does.
+	if t, p := im.Partition(w.lagging); p != nil {
+		if reason := w.describePartitionLag(t, p); reason != "" {
+			return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
+		}
+	}
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
 			if reason := w.describePartitionLag(t, p); reason != "" {
+				w.lagging = t.TP(p.Number)
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
 			}
 		}

@@ -70,6 +70,7 @@ type World struct {
 	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
 	leaderSeen   bool       // the quorum has had a leader since then
 	quietSince   event.Time // start of the current catch-up period; 0 if none
+	lagging      event.TP   // the partition that describeReplicaLag last described
 	lastFlushed  int64      // totalFlushed at quietSince
 	caughtUp     bool       // the replicas have converged since then, so any lag is that of a later write
 

@@ -1,0 +1,69 @@
+package disk
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// copies avoids copying the same bytes twice, which would otherwise take half of a run's allocations: the broker
+// writes control files twice, and checkers recover several clones of one disk. A disk shares it with its clones. All
+// slices that it returns are immutable.
+type copies struct {
+	written   [4][]byte // recent results of clone, newest first
+	assembled []assembly
+	pages     []*page // scratch for read
+}
+
+// assembly is the concatenation of pages.
+type assembly struct {
+	pages []*page
+	data  []byte
+}
+
+// maxAssemblies is the number of reads that are remembered. It exceeds the number of files of a simulated journal.
+const maxAssemblies = 64
+
+// clone returns a copy of data.
+func (c *copies) clone(data []byte) []byte {
+	for _, earlier := range c.written {
+		if bytes.Equal(earlier, data) {
+			return earlier
+		}
+	}
+	copy(c.written[1:], c.written[:])
+	c.written[0] = bytes.Clone(data)
+	return c.written[0]
+}
+
+// read returns up to n bytes of the volatile image of ino at the block boundary off.
+func (c *copies) read(ino *inode, off, n int64) []byte {
+	n = min(n, ino.size()-off)
+	if n <= 0 {
+		return nil
+	}
+	c.pages = c.pages[:0]
+	for at := off; at < off+n; at += event.BlockSize {
+		c.pages = append(c.pages, ino.at(at))
+	}
+	if len(c.pages) == 1 && c.pages[0] != nil {
+		return c.pages[0][:n:n]
+	}
+	for i := range c.assembled {
+		if a := &c.assembled[i]; slices.Equal(a.pages, c.pages) {
+			return a.data[:n:n]
+		}
+	}
+	data := make([]byte, len(c.pages)*event.BlockSize)
+	for i, p := range c.pages {
+		if p != nil {
+			copy(data[i*event.BlockSize:], p[:])
+		}
+	}
+	if len(c.assembled) == maxAssemblies {
+		c.assembled = slices.Delete(c.assembled, 0, maxAssemblies/2)
+	}
+	c.assembled = append(c.assembled, assembly{slices.Clone(c.pages), data})
+	return data[:n:n]
+}
