@@ -51,13 +51,14 @@ func formats() map[string]event.Level {
 
 // Every format has a feature level, and the formats of a released level never change.
 func TestLevels(t *testing.T) {
-	const file, level1Checksum = "testdata/levels.txt", 0x910c85b1
+	const file = "testdata/levels.txt"
+	checksums := map[event.Level]uint32{event.Level1: 0x910c85b1, event.Level2: 0x9f86f2}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	unlisted := formats()
-	var released []string
+	byLevel := map[event.Level][]string{}
 	for line := range strings.Lines(string(text)) {
 		var name string
 		var level event.Level
@@ -71,15 +72,15 @@ func TestLevels(t *testing.T) {
 			t.Errorf("%s is listed at level %d, but the controller allows it from level %d", name, level, enforced)
 		}
 		delete(unlisted, name)
-		if level == event.Level1 {
-			released = append(released, name)
-		}
+		byLevel[level] = append(byLevel[level], name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
 		t.Errorf("no feature level: gate its use, then add to %s: %s %d", file, name, event.MaxLevel)
 	}
-	slices.Sort(released)
-	if sum := crc32.ChecksumIEEE([]byte(strings.Join(released, " "))); sum != level1Checksum {
-		t.Errorf("level 1 is released and must not change: its checksum is now %#x", sum)
+	for level, want := range checksums {
+		slices.Sort(byLevel[level])
+		if sum := crc32.ChecksumIEEE([]byte(strings.Join(byLevel[level], " "))); sum != want {
+			t.Errorf("level %d is released and must not change: its checksum is now %#x", level, sum)
+		}
 	}
 }

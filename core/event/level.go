@@ -13,7 +13,8 @@ const LevelFeature = "highwater.version"
 const (
 	Level1   Level = 1 // also the level of a cluster or broker that states none
 	Level2   Level = 2
-	MaxLevel       = Level2 // the newest level that this release supports
+	Level3   Level = 3
+	MaxLevel       = Level3 // the newest level that this release supports
 )
 
 // Required returns the error message for using what, such as "tiered storage", before l is finalized.

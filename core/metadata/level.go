@@ -30,7 +30,9 @@ func RequiredLevel(r Record) event.Level {
 	extended := false
 	switch r := r.(type) {
 	case *ConfigRecord:
-		extended = !r.Null && !isLevel1Config(r.Key, r.Value)
+		if !r.Null {
+			return configLevel(r.Key, r.Value)
+		}
 	case *RegisterBrokerRecord:
 		extended = r.Offline != nil
 	case *BrokerRegistrationChangeRecord:
@@ -54,31 +56,67 @@ func SchemaLevel(key, version int16) event.Level {
 		keyCredential, keyRemoveCredential, keyACL, keyRemoveACL, keyQuota:
 		newest = 0
 	}
-	if version <= newest {
+	switch {
+	case version <= newest:
 		return event.Level1
+	case key == keyFeatureLevel && version == 1, (key == keyTier || key == keyPurge) && version == 0:
+		return event.Level2
 	}
-	return event.Level2
+	return event.Level3
+}
+
+// configLevel returns the feature level that introduced a dynamic config with the given canonical value.
+func configLevel(key, value string) event.Level {
+	switch known, implemented := level1Config(key, value); {
+	case implemented:
+		return event.Level1
+	case known || isLevel2Config(key):
+		return event.Level2
+	}
+	return event.Level3
+}
+
+// isLevel2Config reports whether level 2 added a dynamic config. The list describes a past release and must not grow.
+func isLevel2Config(key string) bool {
+	switch key {
+	case "auto.replication.enable", "background.threads", "confluent.key.schema.validation",
+		"confluent.key.subject.name.strategy", "confluent.value.schema.validation",
+		"confluent.value.subject.name.strategy", "errors.deadletterqueue.auto.create.topics.enable",
+		"errors.deadletterqueue.copy.record.enable", "errors.deadletterqueue.group.enable",
+		"errors.deadletterqueue.topic.name", "errors.deadletterqueue.topic.name.prefix",
+		"follower.replication.throttled.rate", "leader.replication.throttled.rate", "log.cleaner.threads",
+		"log.remote.copy.lag.bytes", "log.remote.copy.lag.ms", "log.roll.jitter.hours", "logging.level",
+		"max.decompressed.message.bytes", "num.io.threads", "num.network.threads",
+		"num.recovery.threads.per.data.dir", "num.replica.fetchers", "remote.copy.lag.bytes",
+		"remote.copy.lag.ms", "replica.alter.log.dirs.io.max.bytes.per.second", "schema.validation.mode",
+		"share.assignment.interval.ms", "share.assignor.offload.enable", "share.auto.offset.reset",
+		"share.delivery.count.limit", "share.heartbeat.interval.ms", "share.isolation.level",
+		"share.partition.max.record.locks", "share.record.lock.duration.ms", "share.renew.acknowledge.enable",
+		"share.session.timeout.ms":
+		return true
+	}
+	return false
 }
 
 // level1MaxBatch is the size in bytes of the largest batch that a follower at level 1 can append.
 const level1MaxBatch = 3_137_536
 
-// isLevel1Config reports whether level 1 implements a dynamic config with the given canonical value. The list
-// describes a past release and must not grow.
-func isLevel1Config(key, value string) bool {
+// level1Config reports whether level 1 knows a dynamic config, and whether it implements the given canonical value.
+// The list describes a past release and must not grow.
+func level1Config(key, value string) (known, implemented bool) {
 	switch key {
 	case "follower.replication.throttled.replicas", "leader.replication.throttled.replicas":
-		return value == ""
+		return true, value == ""
 	case "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable",
 		"unclean.leader.election.enable":
-		return value == "false"
+		return true, value == "false"
 	case "max.message.bytes", "message.max.bytes":
 		n, _ := strconv.Atoi(value)
-		return n <= level1MaxBatch
+		return true, n <= level1MaxBatch
 	case "compression.type":
-		return value == "producer"
+		return true, value == "producer"
 	case "log.retention.hours", "log.retention.minutes", "log.roll.hours": // unit synonyms
-		return true
+		return true, true
 	case "cleanup.policy", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
 		"consumer.assignment.interval.ms", "consumer.assignor.offload.enable", "consumer.heartbeat.interval.ms",
 		"consumer.session.timeout.ms", "delete.retention.ms", "file.delete.delay.ms", "flush.messages",
@@ -94,9 +132,9 @@ func isLevel1Config(key, value string) bool {
 		"message.timestamp.before.max.ms", "message.timestamp.type", "min.cleanable.dirty.ratio",
 		"min.compaction.lag.ms", "min.insync.replicas", "preallocate", "retention.bytes", "retention.ms",
 		"segment.bytes", "segment.index.bytes", "segment.jitter.ms", "segment.ms":
-		return true
+		return true, true
 	}
-	return false
+	return false, false
 }
 
 // DynamicConfigs returns the topic, group and broker configs that the metadata log can hold.

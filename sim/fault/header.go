@@ -1,6 +1,10 @@
 package fault
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // NewHeader generates the topics, clients, sizes and delays of a run from its seed.
 func NewHeader(seed uint64, p Profile) Header {
@@ -74,7 +78,10 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.LogDirs {
 		drawLogDirs(&h, NewRand(seed, StreamDiskLoss, 1).Seq())
 	}
-	h.Upgrade = p.Upgrade
+	h.Level, h.Upgrade = event.MaxLevel, p.Upgrade
+	if p.Upgrade {
+		h.UpgradeFrom = Pick(NewRand(seed, StreamRolling, 46).Seq(), event.Level1, event.Level2)
+	}
 	if p.Upgrade && (p.Share || p.Tiered || p.Policies || p.Enabled(seed, StaleLeader)) { // these need the new level
 		h.UpgradeBy = event.Time(NewRand(seed, StreamRolling, 1).Seq().Between(500, 3000)) * event.Millisecond
 	}
@@ -224,3 +231,10 @@ func (k *Store) scaleForShards(s *Seq) {
 	k.ChunkSize, k.MaxChunks, k.MaxFrame = 32<<10, 3, 32<<10
 	k.CheckpointAge = event.Second
 }
+
+// NewLevel returns the newest feature level that the brokers support. A plan that states none runs at level 2, so a
+// saved plan keeps its schedule when a later level adds behavior.
+func (h *Header) NewLevel() event.Level { return cmp.Or(h.Level, event.Level2) }
+
+// OldLevel returns the feature level of the older release in a plan with Upgrade.
+func (h *Header) OldLevel() event.Level { return cmp.Or(h.UpgradeFrom, event.Level1) }

@@ -72,6 +72,7 @@ func (h *Header) TargetHeader() Header {
 		Seed: h.Seed + 1, Label: LabelSurvive, Nodes: h.Mirror.Nodes, Shards: h.Shards, MessageDelay: h.MessageDelay,
 		Turn: h.Turn, WallMs: h.WallMs, Disk: h.Disk, Net: h.Net, PeerNet: h.Net, Store: h.Store, Cleaner: h.Cleaner,
 		MirrorTarget: true,
+		Level:        h.Level,
 		Topics:       []Topic{{Replicas: int16(h.Mirror.Nodes)}}, // stands for the topics that the mirror creates
 	}
 	t.Net.Buffer, t.Net.Split = 1<<20, 0

@@ -56,8 +56,12 @@ type Header struct {
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// LogDirs puts each store on a disk of its own.
 	LogDirs bool `json:"log_dirs,omitempty"`
-	// Upgrade makes the brokers start as a release of feature level 1. Each restart may upgrade or roll back.
+	// Level is the newest feature level that the brokers support. Use NewLevel to read it.
+	Level event.Level `json:"level,omitempty"`
+	// Upgrade makes the brokers start as an older release. Each restart may upgrade or roll back.
 	Upgrade bool `json:"upgrade,omitempty"`
+	// UpgradeFrom is the feature level of that older release. Use OldLevel to read it.
+	UpgradeFrom event.Level `json:"upgrade_from,omitempty"`
 	// UpgradeBy, if not zero, is the simulated time at which an operator completes that upgrade and finalizes it.
 	UpgradeBy event.Time `json:"upgrade_by_ns,omitempty"`
 	// NoFinalRestart leaves out the clean stop and power cycle before the final reads.

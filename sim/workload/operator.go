@@ -38,16 +38,16 @@ func (e *explorer) operate(op *fault.Op, t *topic) experiment {
 		return experiment{req: &kmsg.DescribeLogDirsRequest{Topics: fault.Pick(e.Seq, nil, one)}}
 	}
 	return experiment{
-		req:     finalizeRequest(),
+		req:     finalizeRequest(e.header.NewLevel()),
 		want:    codes(event.CodeNone, event.CodeInvalidUpdateVersion),
 		outcome: func(r kmsg.Response) int16 { return r.(*kmsg.UpdateFeaturesResponse).ErrorCode },
 	}
 }
 
-func finalizeRequest() *kmsg.UpdateFeaturesRequest {
+func finalizeRequest(level event.Level) *kmsg.UpdateFeaturesRequest {
 	return &kmsg.UpdateFeaturesRequest{
 		Version: 1, TimeoutMillis: 500, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
-			Feature: event.LevelFeature, MaxVersionLevel: int16(event.MaxLevel), UpgradeType: event.FeatureUpgrade,
+			Feature: event.LevelFeature, MaxVersionLevel: int16(level), UpgradeType: event.FeatureUpgrade,
 		}},
 	}
 }
@@ -55,13 +55,14 @@ func finalizeRequest() *kmsg.UpdateFeaturesRequest {
 // finalizer is the role of a client that requests the newest feature level until that succeeds.
 type finalizer struct {
 	admin
+	level     event.Level
 	finalized bool
 }
 
 // NewFinalizer returns a client that finalizes the newest feature level once all brokers support it.
 func NewFinalizer(id int, h *fault.Header) *Client {
 	c := newClient(id, h, memberSpec(h, ""))
-	c.role = &finalizer{}
+	c.role = &finalizer{level: h.NewLevel()}
 	return c
 }
 
@@ -78,7 +79,7 @@ func (f *finalizer) pump(c *Client, m Moment) {
 	if f.busy || f.finalized || m.Now < f.backoff {
 		return
 	}
-	f.sendRequest(c, m, finalizeRequest(), func(_ Moment, response kmsg.Response) {
+	f.sendRequest(c, m, finalizeRequest(f.level), func(_ Moment, response kmsg.Response) {
 		r := response.(*kmsg.UpdateFeaturesResponse)
 		f.finalized = r.ErrorCode == 0 && (len(r.Results) == 0 || r.Results[0].ErrorCode == 0)
 	})

@@ -32,7 +32,7 @@ func (f *upgradeFeature) afterEvent(w *World) {
 		w.startClient(workload.NewFinalizer(len(w.clients), &w.plan.Header))
 	}
 	for _, n := range w.nodes {
-		if w.Release(n.id) < event.MaxLevel {
+		if w.Release(n.id) < w.plan.Header.NewLevel() {
 			if n.up && n.ready {
 				n.requestStop(&fault.Fault{For: 50 * event.Millisecond})
 			}
@@ -46,12 +46,12 @@ func (f *upgradeFeature) afterEvent(w *World) {
 func (w *World) Release(node int) event.Level {
 	n, h := w.nodes[node], &w.plan.Header
 	if h.UpgradeBy > 0 && featureOf[*upgradeFeature](w).hasUpgraded(n) {
-		return event.MaxLevel
+		return h.NewLevel()
 	}
 	if h.Upgrade && (n.incarnation == 1 || rand.Mix3(h.Seed, uint64(node), uint64(n.incarnation))%5 == 0) {
-		return event.Level1
+		return h.OldLevel()
 	}
-	return event.MaxLevel
+	return h.NewLevel()
 }
 
 // restartIfTooOld restarts a broker that has refused a level above its release's, and reports whether it did.

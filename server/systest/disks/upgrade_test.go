@@ -42,8 +42,8 @@ func TestUpgradeAndRollback(t *testing.T) {
 	b.SetBinary(highwater)
 	b.Start(t)
 	b.Stop(t)
-	c.await("cluster finalize", 0, "is finalized at level 2")
-	c.await("cluster features", 0, "finalized at level 2")
+	c.await("cluster finalize", 0, "is finalized at level 3")
+	c.await("cluster features", 0, "finalized at level 3")
 	c.await("cluster finalize --level 1", 1, "cannot be lowered")
 
 	// The older binary first learns of the level from the quorum, and the second time from its directory.
