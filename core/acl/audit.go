@@ -115,7 +115,12 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 	case *metadata.TopicRecord:
 		return "topic " + r.Name
 	case *metadata.RemoveTopicRecord:
-		return "topic " + im.Topic(r.Topic).Name
+		return "topic " + im.StoredTopic(r.Topic).Name
+	case *metadata.TopicNameRecord:
+		if r.DeletedMs != 0 {
+			return "topic " + r.Name
+		}
+		return "undelete topic " + im.StoredTopic(r.Topic).Name + " as " + r.Name
 	case *metadata.PartitionRecord:
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.PartitionChangeRecord:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 func (a access) produce(req *event.Produce) Decision {
@@ -27,7 +28,8 @@ func (a access) listOffsets(req *event.ListOffsets) Decision {
 		func(q *event.ListOffsets) *[]event.ListOffsetsPartition { return &q.Partitions },
 		func(p *event.ListOffsetsReply) *[]event.ListOffsetsPartitionReply { return &p.Partitions },
 		func(item *event.ListOffsetsPartition) event.Code {
-			return a.topicOrID(event.ACLDescribe, item.Name, item.ID)
+			name, _ := metadata.SplitTrashName(item.Name)
+			return a.topicOrID(event.ACLDescribe, name, item.ID)
 		},
 		func(_ *event.ListOffsetsPartition, code event.Code) event.ListOffsetsPartitionReply {
 			return event.NewListOffsetsReply(1, code).Partitions[0]
@@ -208,15 +210,19 @@ func (a access) config(op event.ACLOperation, kind int8, name string) event.Code
 }
 
 func (a access) describeConfigs(req *event.DescribeConfigs) Decision {
-	return PerItem(req,
+	d := PerItem(req,
 		func(q *event.DescribeConfigs) *[]event.ConfigResource { return &q.Resources },
 		func(p *event.DescribeConfigsReply) *[]event.ConfigResourceReply { return &p.Resources },
 		func(item *event.ConfigResource) event.Code {
+			if item.Type == event.ResourceDeletedTopic { // filterTrash removes what the client may not see
+				return event.CodeNone
+			}
 			return a.config(event.ACLDescribeConfigs, item.Type, item.Name)
 		},
 		func(item *event.ConfigResource, code event.Code) event.ConfigResourceReply {
 			return event.ConfigResourceReply{Code: code, Reason: reason(code), Type: item.Type, Name: item.Name}
 		})
+	return then(d, a.filterTrash)
 }
 
 func (a access) alterConfigs(req *event.AlterConfigs) Decision {
@@ -224,6 +230,9 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
 		func(item *event.ConfigAlteration) event.Code {
+			if item.Type == event.ResourceDeletedTopic {
+				return a.alterDeletedTopic(item)
+			}
 			return a.config(event.ACLAlterConfigs, item.Type, item.Name)
 		},
 		func(item *event.ConfigAlteration, code event.Code) event.ConfigAlterationReply {

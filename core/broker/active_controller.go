@@ -30,18 +30,21 @@ type activeController struct {
 	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
 	rebalancer     rebalancer
 	links          linkState
+	trash trashExpiry
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }
 
 func (ac *activeController) nextDeadline() event.Time {
-	if ac.nextExpiry == 0 {
+	switch {
+	case ac.nextExpiry == 0 && ac.round.open:
 		return event.Never
-	}
-	if ac.round.open {
+	case ac.nextExpiry == 0:
+		return ac.trash.deadline()
+	case ac.round.open:
 		return ac.nextExpiry
 	}
-	return min(ac.nextExpiry, ac.graceEnds, ac.rebalancer.next)
+	return min(ac.nextExpiry, ac.graceEnds, ac.rebalancer.next, ac.trash.deadline())
 }
 
 // request is a request queued at the active controller.
@@ -104,6 +107,9 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	stage := func(records []metadata.Record) {
 		draft = controller.Draft(draft, records)
 		r.waiting = append(r.waiting, mm.buildBatches(records)...)
+	}
+	if records := mm.expireTrash(out); len(records) > 0 {
+		stage(records)
 	}
 	for _, change := range mm.checkSessions(out) {
 		stage(d.controller.Fence(draft, change.node, change.fence))
@@ -188,7 +194,7 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 		mm.rejectNotController(&q, out)
 	}
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
-	d.shutdowns, d.rebalancer, d.links = nil, rebalancer{}, linkState{}
+	d.shutdowns, d.rebalancer, d.links, d.trash = nil, rebalancer{}, linkState{}, trashExpiry{}
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}
@@ -275,8 +281,8 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 // respond sends the response to a request whose last record is at offset (-1 if none or unknown). A remote broker
 // gets it immediately; a local router gets it once that offset is published.
 func (mm *metadataManager) respond(a *response, offset int64, out *event.Buf) {
-	switch {
-	case a.from == mm.node && a.origin == event.MetadataManager: // this broker's own registration
+	switch _, registration := a.body.(*event.RegisterBroker); {
+	case a.from == mm.node && registration:
 		mm.onRegistered(asRegistrationReply(a.reply, offset), out)
 	case a.from == mm.node:
 		mm.held = append(mm.held, heldResponse{
@@ -304,7 +310,7 @@ func asRegistrationReply(reply event.Body, offset int64) *event.RegisterBrokerRe
 // Local requests are queued for retry; remote ones get NOT_CONTROLLER.
 func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
 	if q.from == mm.node {
-		if q.origin != event.MetadataManager { // registration has its own retry
+		if q.origin != event.MetadataManager { // registration and eviction have their own retries
 			mm.submit(q.origin, q.requestID, q.client, q.body.(event.Request))
 		}
 		return

@@ -84,13 +84,15 @@ type metadataManager struct {
 	active           activeController   // used only while this broker leads the quorum
 	held             []heldResponse     // responses waiting for their records to be published
 	publisher        publisher
+	eviction trashEviction
 }
 
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
 	s := cfg.Metadata
 	s.Machine, s.NewDerived = event.MetadataManager, metalog.NewControlState
 	limit := int(maxBatch(&s))
-	return &metadataManager{
+	var mm *metadataManager
+	mm = &metadataManager{
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
@@ -104,7 +106,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		}),
 		active: activeController{previous: event.NoNode, controller: controller.New(controller.Config{
 			Node: cfg.Node, Settings: settings, Rand: cfg.Rand, MaxBytes: limit - record.HeaderSize,
-			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser,
+			MaxPartitions: cfg.MaxPartitions, FirstUser: cfg.FirstUser, Wall: func() int64 { return mm.wall },
 			MaxTopics: cfg.MaxTopics, MinISR: cfg.minISR(), Voters: len(cfg.Quorum),
 		}), guard: acl.NewGuard(settings)},
 		registration: registration{next: event.Never}, heartbeats: heartbeatTimer{next: event.Never},
@@ -112,6 +114,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		ready:   make([]*event.ShardReady, len(cfg.Shards)),
 		stopped: make([]bool, len(cfg.Shards)),
 	}
+	return mm
 }
 
 // standalone reports whether the broker runs without an inter-broker listener, so that no other broker can join.
@@ -161,6 +164,9 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.ready[ev.From.Index] = m
 	case *event.ShardFailed:
 		mm.onShardFailed(int(ev.From.Index))
+	case *event.DiskFull:
+		mm.evictTrash(int(ev.From.Index), out)
+	case *event.AlterConfigsReply: // of an eviction, which is repeated if the disk stays full
 	case *event.PeerFailed:
 		mm.onPeerFailed(m.Peer)
 	case *event.ShardStopped:
@@ -278,6 +284,7 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 	case mm.shutdownDeadline == 0:
 		mm.confirmImage()
 		mm.maybeHeartbeat(out)
+		mm.checkMetadataSpace(out)
 	case mm.phase == serving && mm.advanceControlledShutdown(out):
 		return true
 	}

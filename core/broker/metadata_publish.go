@@ -95,7 +95,7 @@ func (mm *metadataManager) publish(out *event.Buf) bool {
 // publishAll starts a publication that sends every shard its full assignment.
 func (mm *metadataManager) publishAll(out *event.Buf) {
 	var all []event.TP
-	for t := range mm.image.Topics() {
+	for t := range mm.image.StoredTopics() {
 		for p := range t.Partitions() {
 			all = append(all, event.TP{Topic: t.ID, Partition: p.Number})
 		}
@@ -147,7 +147,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),
 					metadata.ShardOf(tp, lifecycle.Shards(leader))
 			}
-			t, p := mm.image.Partition(tp)
+			t, p := mm.image.StoredPartition(tp)
 			a.Throttled = mm.image.Throttled(t, p, mm.node)
 			m := at(tp)
 			m.Assign = append(m.Assign, a)
@@ -186,6 +186,6 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 
 // hasReplica reports whether broker n has a replica of tp in im.
 func hasReplica(im *metadata.Image, tp event.TP, n event.NodeID) bool {
-	_, p := im.Partition(tp)
+	_, p := im.StoredPartition(tp)
 	return p != nil && slices.Contains(p.Replicas, n)
 }

@@ -102,7 +102,7 @@ func (mm *metadataManager) isWiped(me *metadata.Broker) bool {
 // controller treats the broker as wiped, so only an unclean election can make such a copy the leader.
 func (mm *metadataManager) isReturning(me *metadata.Broker) bool {
 	registered := func(id event.UUID) bool { return slices.Contains(me.Directories, id) }
-	known := func(found event.FoundLog) bool { return mm.image.Topic(found.TP.Topic) != nil }
+	known := func(found event.FoundLog) bool { return mm.image.StoredTopic(found.TP.Topic) != nil }
 	foreign := func(ready *event.ShardReady) bool {
 		return ready.Directory.IsZero() || len(ready.Found) > 0 && !slices.ContainsFunc(ready.Found, known)
 	}
@@ -157,7 +157,7 @@ func (mm *metadataManager) checkLogEpochs() string {
 // CheckStaleMetadata returns an error message if a log found in shard i has a later leader epoch than im, and ""
 // otherwise (K-7). Stale metadata would reuse leader epochs and delete all topics created since.
 func CheckStaleMetadata(im *metadata.Image, i int, found event.FoundLog) string {
-	t, p := im.Partition(found.TP)
+	t, p := im.StoredPartition(found.TP)
 	if p == nil || found.Epoch <= p.LeaderEpoch {
 		return ""
 	}

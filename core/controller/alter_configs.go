@@ -29,7 +29,8 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		if len(changes) > 0 && r.Type == event.ResourceTopic {
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
-		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror {
+		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror &&
+			r.Type != event.ResourceDeletedTopic {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -69,7 +70,7 @@ func countResource(resources []event.ConfigAlteration, r *event.ConfigAlteration
 // clearStaleELRs empties the ELR of partitions whose ISR satisfies min.insync.replicas after the change r. Those
 // partitions resume committing, so their ELR members would fall behind.
 func clearStaleELRs(im *metadata.Image, r *event.ConfigAlteration) (records []metadata.Record) {
-	minISR, topics := im.MinISR(), im.Topics()
+	minISR, topics := im.MinISR(), im.StoredTopics()
 	if r.Type == event.ResourceTopic {
 		topics = slices.Values([]*metadata.Topic{im.TopicNamed(r.Name)})
 	}
@@ -103,6 +104,9 @@ func (c *Controller) alterResource(
 	}
 	if r.Type == event.ResourceMirror && !replace {
 		return alterMirror(im, r)
+	}
+	if r.Type == event.ResourceDeletedTopic && !replace {
+		return c.alterDeletedTopic(im, r)
 	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej

@@ -61,7 +61,7 @@ func partitionsOf(req *event.AlterPartition) []event.TP {
 // validateProposal returns the error code for a proposal. An epoch newer than the image's means that this node is no
 // longer the active controller.
 func validateProposal(im *metadata.Image, req *event.AlterPartition, q *event.ISRProposal) event.Code {
-	t, p := im.Partition(q.TP)
+	t, p := im.StoredPartition(q.TP)
 	switch {
 	case t == nil:
 		return event.CodeUnknownTopicID
@@ -127,7 +127,7 @@ func validateISR(im *metadata.Image, tp event.TP, p *metadata.Partition, isr []e
 // duplicates of the proposal. Otherwise one could be accepted when the rejected replica returns, after the leader has
 // committed records without it.
 func bumpPartitionEpoch(im *metadata.Image, q *event.ISRProposal) metadata.Record {
-	_, p := im.Partition(q.TP)
+	_, p := im.StoredPartition(q.TP)
 	return &metadata.PartitionChangeRecord{
 		Partition: q.TP.Partition, Topic: q.TP.Topic, Leader: metadata.LeaderUnchanged,
 		Recovering: metadata.RecoveringUnchanged, ISR: p.ISR,
@@ -141,7 +141,7 @@ func bumpPartitionEpoch(im *metadata.Image, q *event.ISRProposal) metadata.Recor
 func acceptProposal(
 	im *metadata.Image, minISR metadata.MinISR, proposer event.NodeID, q *event.ISRProposal,
 ) metadata.Record {
-	t, p := im.Partition(q.TP)
+	t, p := im.StoredPartition(q.TP)
 	s := newPartitionChange(minISR, t, p)
 	isr := make([]event.NodeID, len(q.ISR))
 	for i, m := range q.ISR {

@@ -16,6 +16,8 @@ type Config struct {
 	Node     event.NodeID       // this broker
 	Settings *metadata.Settings // static broker settings
 	Rand     Rand
+	// Wall returns the time in Unix milliseconds. If it is nil, the clock stands still.
+	Wall func() int64
 	// MaxBytes limits the size of one request's records, which are committed as a single batch.
 	MaxBytes int
 	// MaxPartitions limits the partitions that one request may create.
@@ -32,7 +34,12 @@ type Config struct {
 type Controller struct{ cfg Config }
 
 // New returns a Controller.
-func New(cfg Config) *Controller { return &Controller{cfg: cfg} }
+func New(cfg Config) *Controller {
+	if cfg.Wall == nil {
+		cfg.Wall = func() int64 { return 0 }
+	}
+	return &Controller{cfg: cfg}
+}
 
 // PIDBlockSize is the number of producer IDs allocated to a broker at a time, as in Kafka.
 const PIDBlockSize = 1000
@@ -77,7 +84,7 @@ func (c *Controller) newTopicID(im *metadata.Image) event.UUID {
 		}
 		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 		// An ID whose base64 form starts with '-' would look like a command-line flag.
-		if !metadata.ReservedID(id) && metadata.IDString(id)[0] != '-' && im.Topic(id) == nil {
+		if !metadata.ReservedID(id) && metadata.IDString(id)[0] != '-' && im.StoredTopic(id) == nil {
 			return id
 		}
 	}

@@ -97,23 +97,28 @@ func countTopic(topics []event.CreateTopic, name string) int {
 
 // planTopic validates a topic and returns the replicas of each partition. On success, no list is empty.
 func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
-	if reason := metadata.BadTopicName(t.Name); reason != "" {
-		return nil, reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", t.Name, reason)
-	}
-	if t.Name == metadata.LogName {
-		return nil, reject(event.CodeInvalidRequest, "Topic %q is reserved for the cluster's own metadata log.", t.Name)
-	}
-	if im.TopicNamed(t.Name) != nil {
-		return nil, reject(event.CodeTopicAlreadyExists, "Topic %q already exists.", t.Name)
-	}
-	if other := im.Colliding(t.Name); other != "" {
-		return nil, reject(event.CodeInvalidTopic,
-			"Topic %q collides with topic %q: metric names do not distinguish '.' from '_'.", t.Name, other)
-	}
-	if rej := cmp.Or(checkOrigin(im, t.Configs), c.checkConfigs(t.Configs)); rej != nil {
+	if rej := cmp.Or(checkNewName(im, t.Name), checkOrigin(im, t.Configs), c.checkConfigs(t.Configs)); rej != nil {
 		return nil, rej
 	}
 	return c.placeTopic(im, t, budget)
+}
+
+// checkNewName rejects a topic name that is illegal or in use.
+func checkNewName(im *metadata.Image, name string) *rejection {
+	if reason := metadata.BadTopicName(name); reason != "" {
+		return reject(event.CodeInvalidTopic, "Topic %q is illegal: %s.", name, reason)
+	}
+	if name == metadata.LogName {
+		return reject(event.CodeInvalidRequest, "Topic %q is reserved for the cluster's own metadata log.", name)
+	}
+	if im.TopicNamed(name) != nil {
+		return reject(event.CodeTopicAlreadyExists, "Topic %q already exists.", name)
+	}
+	if other := im.Colliding(name); other != "" {
+		return reject(event.CodeInvalidTopic,
+			"Topic %q collides with topic %q: metric names do not distinguish '.' from '_'.", name, other)
+	}
+	return nil
 }
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {

@@ -1,8 +1,11 @@
 package controller
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // DeleteTopics deletes topics by name or ID (KIP-4, KIP-516). It returns the records to commit and the response.
@@ -10,29 +13,58 @@ func (c *Controller) DeleteTopics(im *metadata.Image, req *event.DeleteTopics) (
 	*event.DeleteTopicsReply) {
 	draft, records := im, []metadata.Record(nil)
 	reply := &event.DeleteTopicsReply{Topics: make([]event.DeleteTopicReply, len(req.Topics))}
-	limit := min(c.cfg.MaxTopics, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveTopicRecord{}}))
+	bytes := c.cfg.MaxBytes
 	for i, t := range req.Topics {
 		out := &reply.Topics[i]
 		*out = event.DeleteTopicReply{Name: t.Name, ID: t.ID}
 		topic, rej := lookupTopic(im, t)
+		rej = cmp.Or(c.checkDeletable(im, topic), rej)
+		var deletion []metadata.Record
+		if rej == nil {
+			deletion = []metadata.Record{c.deletionRecord(im, topic)}
+		}
 		switch {
-		case !c.cfg.Settings.Bool(metadata.DeleteTopicEnable):
-			rej = reject(event.CodeTopicDeletionDisabled, "Topic deletion is disabled by delete.topic.enable=false.")
 		case rej == nil && draft.Topic(topic.ID) == nil:
 			rej = reject(event.CodeInvalidRequest, "Topic %q is named more than once in the request.", topic.Name)
-		case rej == nil && len(records) >= limit:
-			rej = reject(event.CodePolicyViolation, "A request may delete at most %d topics.", limit)
+		case rej == nil && (len(records) >= c.cfg.MaxTopics || encodedSize(deletion) > bytes):
+			rej = reject(event.CodePolicyViolation, "A request may delete at most %d topics.", len(records))
 		}
 		if rej != nil {
 			out.Code, out.Reason = rej.code, rej.reason
 			continue
 		}
 		out.Name, out.ID = topic.Name, topic.ID
-		r := &metadata.RemoveTopicRecord{Topic: topic.ID}
-		draft = Draft(draft, []metadata.Record{r})
-		records = append(records, r)
+		bytes -= encodedSize(deletion)
+		draft = Draft(draft, deletion)
+		records = append(records, deletion...)
 	}
 	return records, reply
+}
+
+// checkDeletable returns why the configs forbid deleting t, which may be nil.
+func (c *Controller) checkDeletable(im *metadata.Image, t *metadata.Topic) *rejection {
+	if !c.cfg.Settings.Bool(metadata.DeleteTopicEnable) {
+		return reject(event.CodeTopicDeletionDisabled, "Topic deletion is disabled by delete.topic.enable=false.")
+	}
+	protected := t != nil && im.IsProtected(t.Name)
+	if mutant.Enabled(mutant.ProtectionIgnored) {
+		protected = false
+	}
+	if protected {
+		return reject(event.CodePolicyViolation, "Topic %q has %s=true: set that to false to delete it.", t.Name,
+			metadata.DeletionProtection)
+	}
+	return nil
+}
+
+// deletionRecord returns the record that moves t to the trash or, if it cannot be kept there, erases it. The markers of
+// a coordinator's topic pass through that coordinator, so they could not reach it in the trash.
+func (c *Controller) deletionRecord(im *metadata.Image, t *metadata.Topic) metadata.Record {
+	retention := c.cfg.Settings.At(im, c.cfg.Node).Int64(metadata.TrashRetention)
+	if im.Level() < event.Level3 || retention == 0 || metadata.IsCoordinatorTopic(t.Name) {
+		return &metadata.RemoveTopicRecord{Topic: t.ID}
+	}
+	return t.NameRecord(t.Name, max(c.cfg.Wall(), 1))
 }
 
 func lookupTopic(im *metadata.Image, t event.MetadataTopic) (*metadata.Topic, *rejection) {

@@ -146,7 +146,7 @@ func (c *Controller) Rebalance(im, before *metadata.Image, links Links, limit in
 // AlterPartition request follows in that case to complete them.
 func (c *Controller) CompleteReassignments(im *metadata.Image) (records []metadata.Record) {
 	minISR := im.MinISR()
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if p.IsReassigning() {
 				s := newPartitionChange(minISR, t, p)

@@ -28,7 +28,7 @@ func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) []
 func deactivateBroker(im *metadata.Image, n event.NodeID, change ...metadata.Record) []metadata.Record {
 	var withLeader, leaderless []metadata.Record
 	minISR := im.MinISR()
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if p.Leader != n && !slices.Contains(p.ISR, n) || canHost(im, n, t.TP(p.Number)) {
 				continue

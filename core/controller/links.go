@@ -98,7 +98,7 @@ func (l Links) canLead(im *metadata.Image, s *partitionChange, n event.NodeID) b
 // reach the new leader, or will not learn of it, leave the ISR at once, because commits would otherwise wait for them.
 func (c *Controller) AvoidBrokenLinks(im *metadata.Image, links Links) (records []metadata.Record) {
 	minISR := im.MinISR()
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			s := newPartitionChange(minISR, t, p)
 			if p.Leader == metadata.NoLeader || links.canLead(im, s, p.Leader) {

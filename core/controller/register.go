@@ -92,7 +92,7 @@ func (c *Controller) Register(
 // granted to its previous incarnation.
 func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
 	b, minISR, candidates := im.Broker(n), im.MinISR(), []event.NodeID{n}
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			switch {
 			case !canHost(im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
@@ -116,7 +116,7 @@ func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Reco
 // leaderless, so that the loss of acknowledged records is not hidden (WAL8).
 func removeFromISRAndELR(im *metadata.Image, n event.NodeID, lost func(event.TP) bool) (records []metadata.Record) {
 	minISR := im.MinISR()
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if !slices.Contains(p.ISR, n) && !slices.Contains(p.ELR, n) || !lost(t.TP(p.Number)) {
 				continue

@@ -16,7 +16,7 @@ func checkRoles(im *metadata.Image, r *event.RegisterBroker) string {
 	if im.BrokerCount() > 0 && im.Level() < event.Level2 {
 		return event.Level2.Required("process.roles=controller")
 	}
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if slices.Contains(p.Replicas, r.Broker) {
 				return fmt.Sprintf("node %d has process.roles=controller, but hosts a replica of %s-%d. Start it with "+

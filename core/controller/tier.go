@@ -23,7 +23,7 @@ func (c *Controller) CommitTier(im *metadata.Image, req *event.CommitTier) ([]me
 	}
 	seen := map[event.TP]bool{}
 	for _, q := range req.Commits {
-		if _, p := im.Partition(q.TP); p != nil && !seen[q.TP] && acceptsTier(p, req.Broker, &q) {
+		if _, p := im.StoredPartition(q.TP); p != nil && !seen[q.TP] && acceptsTier(p, req.Broker, &q) {
 			seen[q.TP] = true
 			add(&metadata.TierRecord{TP: q.TP, State: q.State})
 		}
@@ -63,9 +63,9 @@ func checkRestore(im *metadata.Image, t *event.CreateTopic, partitions int) *rej
 	})
 	switch r := t.Restore; {
 	case r == nil:
-	case im.Topic(r.ID) != nil:
+	case im.StoredTopic(r.ID) != nil:
 		return reject(event.CodeTopicAlreadyExists, "Topic ID %s is in use by topic %q.", metadata.IDString(r.ID),
-			im.Topic(r.ID).Name)
+			im.StoredTopic(r.ID).Name)
 	case im.IsPurging(r.ID):
 		return reject(event.CodeInvalidRequest, "Topic ID %s was deleted, and its objects are being removed.",
 			metadata.IDString(r.ID))

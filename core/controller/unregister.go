@@ -41,7 +41,7 @@ func (c *Controller) UnregisterBroker(
 func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 	alone, name, number := 0, "", int32(0)
 	another := func(m event.NodeID) bool { return m != n }
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if !slices.Contains(p.Replicas, n) || slices.ContainsFunc(p.ISR, another) ||
 				slices.ContainsFunc(p.ELR, another) {
@@ -57,7 +57,7 @@ func checkNotSoleReplica(im *metadata.Image, n event.NodeID) *rejection {
 		return nil
 	}
 	return reject(event.CodeInvalidRequest,
-		"Broker %d is the only eligible replica of %d partition(s), including %s-%d: restart it, or delete those "+
-			"topics first.",
+		"Broker %d is the only eligible replica of %d partition(s), including %s-%d: restart it, or delete and "+
+			"purge those topics first.",
 		n, alone, name, number)
 }

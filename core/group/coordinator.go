@@ -33,6 +33,8 @@ type group struct {
 	staged     stagedOffsets
 	membership membership
 	charged    coordinator.Account // see recharge
+	// namesChecked is the offset of the last image that followRenames has applied.
+	namesChecked int64
 }
 
 // membership is the part of a group that depends on its rebalance protocol. The methods that take a call either

@@ -73,6 +73,7 @@
 //	G-13  Only the current membership of an existing group writes its records, and a deleted group has no staged
 //	      offsets.
 //	G-14  The lookup tables and totals of a group cover exactly its members and offsets.
+//	G-15  An offset follows its topic into the trash and out of it, and never replaces that of another stored topic.
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups (core/share).

@@ -44,16 +44,17 @@ func (c *Coordinator) expireGroups(ids []string) {
 	c.scheduleExpiry()
 }
 
-// expire deletes expired offsets (KIP-211) and those of deleted topics, and then the group if nothing is left of it. It
+// expire deletes expired offsets (KIP-211) and those of purged topics, and then the group if nothing is left of it. It
 // returns the number of offsets examined.
 func (g *group) expire() (examined int) {
 	image := g.runtime.Image()
 	// As in Kafka, a share group lasts until it is deleted.
 	if share, ok := g.membership.(*shareGroup); ok {
-		share.deleteStatesIf(func(tp event.TP) bool { return image.Topic(tp.Topic) == nil })
+		share.deleteStatesIf(func(tp event.TP) bool { return image.StoredTopic(tp.Topic) == nil })
 		return len(share.states)
 	}
 
+	g.followRenames()
 	subscribed, known := g.membership.subscriptions()
 	emptySince := int64(-1)
 	joining := false
@@ -75,7 +76,7 @@ func (g *group) expire() (examined int) {
 		case g.staged.has(topic, o.partition): // a tombstone would delete the staged offset too
 			return false
 		case !o.belongsTo(image.TopicNamed(topic)):
-			return true
+			return !o.isInTrash(image)
 		case !known || subscribed[topic]:
 			return false
 		case o.attrs.expiresAt >= 0:

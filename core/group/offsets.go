@@ -21,6 +21,9 @@ func (c *Coordinator) topic(t event.MetadataTopic) *metadata.Topic {
 // commitOffsets stores the valid offsets of req. As in Kafka, an unknown partition takes precedence over group errors.
 // If txn is set, the offsets are part of that producer's transaction.
 func (c *Coordinator) commitOffsets(req *event.OffsetCommit, txn *event.Producer) *event.GroupReply {
+	if g := c.groups[string(req.GroupID)]; g != nil {
+		g.followRenames()
+	}
 	if name, ok := metadata.MirrorOfMember(req.MemberID); ok && txn == nil {
 		return c.commitMirrored(name, req)
 	}
@@ -111,7 +114,7 @@ func (g *group) commit(
 	attrs := offsetAttrs{topicID: topic.ID, metadata: p.Metadata, expiresAt: expiresAt}
 
 	key := appendOffsetKey(c.buf[:0], g.id, topic.Name, p.Partition)
-	c.buf = appendOffsetValue(key, &o, &attrs)
+	c.buf = appendOffsetValue(key, &o, &attrs, g.runtime.Image().Level())
 	value := c.buf[len(key):]
 	if len(key)+len(value) > g.runtime.MaxRecord() {
 		return event.CodeInvalidCommitOffsetSize
@@ -125,16 +128,21 @@ func (g *group) commit(
 		g.offsets.put(topic.Name, o, attrs)
 		return event.CodeNone
 	}
+	g.storeOffset(key, value, txn)
+	g.putOffset(topic.Name, o, attrs, txn)
+	return event.CodeNone
+}
+
+// storeOffset writes an offset record, as part of a transaction if txn is set.
+func (g *group) storeOffset(key, value []byte, txn *event.Producer) {
 	if txn != nil {
 		g.runtime.WriteTxn(*txn, &g.charged, key, value)
 	} else {
 		g.write(key, value)
 	}
-	g.putOffset(topic.Name, o, attrs, txn)
-	return event.CodeNone
 }
 
-// fetchOffsets reads offsets. Those of deleted topics are hidden until the next expiry pass removes them.
+// fetchOffsets reads offsets. Those of deleted topics are hidden, and removed by the first expiry pass after a purge.
 func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchReply {
 	var table offsetTable // an unknown group has no offsets, which is not an error
 	if g := c.groups[string(req.GroupID)]; g != nil {
@@ -143,6 +151,7 @@ func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchRep
 				return &event.OffsetFetchReply{Code: code}
 			}
 		}
+		g.followRenames()
 		table = g.offsets
 	}
 	if req.All {
@@ -200,6 +209,7 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 		return &event.GroupReply{Code: event.CodeNonEmptyGroup}
 	}
 
+	g.followRenames()
 	subscribed, known := g.membership.subscriptions()
 	reply := &event.GroupReply{}
 	for _, requested := range req.Topics {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -14,6 +15,9 @@ const (
 	keyOffset       int16 = 1 // OffsetCommitKey
 	keyClassicGroup int16 = 2 // GroupMetadataKey
 )
+
+// tagExpiresAt is a field of OffsetCommitValue that is specific to Highwater.
+const tagExpiresAt = 10_000
 
 // Replay implements coordinator.State. Like Kafka, it skips records of unknown types.
 func (c *Coordinator) Replay(key, value []byte) error { return c.replay(key, value, nil) }
@@ -82,9 +86,10 @@ func appendOffsetKey(dst []byte, groupID, topic string, partition int32) []byte 
 }
 
 // appendOffsetValue encodes an OffsetCommitValue in version 4, or in version 1, which alone has an expiry time.
-func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
+// Version 1 lacks the topic ID, so from feature level 3 the expiry time is a tagged field of version 4 instead.
+func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs, level event.Level) []byte {
 	w := wire.NewWriter(dst)
-	if attrs.expiresAt >= 0 {
+	if attrs.expiresAt >= 0 && level < event.Level3 {
 		w.Int16(1)
 		w.Int64(o.offset)
 		putString(w, attrs.metadata)
@@ -98,7 +103,12 @@ func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 	w.Int32(o.leaderEpoch)
 	w.CompactString(attrs.metadata)
 	w.Int64(o.committedAt)
-	putTag(w, attrs.topicID[:])
+	if attrs.expiresAt < 0 {
+		putTag(w, attrs.topicID[:])
+	} else {
+		expiry := binary.BigEndian.AppendUint64(nil, uint64(attrs.expiresAt))
+		w.Tags(wire.Tag{Data: attrs.topicID[:]}, wire.Tag{Number: tagExpiresAt, Data: expiry})
+	}
 	return w.Bytes()
 }
 
@@ -125,8 +135,11 @@ func (g *group) replayOffset(topic string, partition int32, value []byte, txn *e
 	}
 	if d.flexible {
 		for tag, field := range d.Tags() {
-			if tag == 0 {
+			switch tag {
+			case 0:
 				attrs.topicID = field.UUID()
+			case tagExpiresAt:
+				attrs.expiresAt = field.Int64()
 			}
 		}
 	}

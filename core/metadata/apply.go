@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,10 +34,10 @@ func (e *Edit) Touched() []event.TP {
 	tps := slices.Clone(e.touched)
 	slices.SortFunc(tps, event.TP.Compare)
 	tps = slices.Compact(tps)
-	return slices.DeleteFunc(tps, func(tp event.TP) bool { return e.im.Topic(tp.Topic) == nil })
+	return slices.DeleteFunc(tps, func(tp event.TP) bool { return e.im.StoredTopic(tp.Topic) == nil })
 }
 
-// Removed returns the partitions of deleted topics, sorted.
+// Removed returns the partitions of the topics that are no longer stored, sorted.
 func (e *Edit) Removed() []event.TP {
 	tps := slices.Clone(e.removed)
 	slices.SortFunc(tps, event.TP.Compare)
@@ -80,6 +81,8 @@ func (e *Edit) apply(r Record) error {
 		return e.createTopic(r)
 	case *RemoveTopicRecord:
 		return e.removeTopic(r)
+	case *TopicNameRecord:
+		return e.renameTopic(r)
 	case *PartitionRecord:
 		return e.createPartition(r)
 	case *PartitionChangeRecord:
@@ -115,7 +118,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	switch r.Type {
 	case event.ResourceTopic:
 		table = topicConfigs
-		t := e.im.TopicNamed(r.Name)
+		t := cmp.Or(e.im.TopicNamed(r.Name), e.im.DeletedTopic(r.Name))
 		if t == nil {
 			return fmt.Errorf("configuration %q refers to unknown topic %q", r.Key, r.Name)
 		}
@@ -127,7 +130,7 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 		}
 	case event.ResourceBroker: // broker configs are topic defaults
 		table = brokerTable
-		for t := range e.im.Topics() {
+		for t := range e.im.StoredTopics() {
 			e.touch(t)
 		}
 	default:
@@ -177,7 +180,7 @@ func (e *Edit) setFeature(r *FeatureLevelRecord) error {
 		return fmt.Errorf("feature %q has negative level %d", r.Name, r.Level)
 	}
 	if r.Name == event.LevelFeature { // assignments carry the level
-		for t := range e.im.Topics() {
+		for t := range e.im.StoredTopics() {
 			e.touch(t)
 		}
 	}

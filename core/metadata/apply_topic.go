@@ -9,7 +9,7 @@ import (
 )
 
 func (e *Edit) createTopic(r *TopicRecord) error {
-	if e.im.Topic(r.ID) != nil {
+	if e.im.StoredTopic(r.ID) != nil {
 		return fmt.Errorf("topic ID %s already exists", r.ID)
 	}
 	if e.im.TopicNamed(r.Name) != nil {
@@ -26,7 +26,11 @@ func (e *Edit) createTopic(r *TopicRecord) error {
 // putTopic indexes t by ID and by name.
 func (e *Edit) putTopic(t *Topic) {
 	e.im.topics.put(e.token, t.ID, t)
-	e.im.names.put(e.token, t.Name, t)
+	if t.IsDeleted() {
+		e.im.trash.put(e.token, t.Name, t)
+	} else {
+		e.im.names.put(e.token, t.Name, t)
+	}
 }
 
 // putPartition stores p in a copy of t.
@@ -38,7 +42,7 @@ func (e *Edit) putPartition(t *Topic, p *Partition) {
 }
 
 func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
-	t := e.im.Topic(r.Topic)
+	t := e.im.StoredTopic(r.Topic)
 	if t == nil {
 		return fmt.Errorf("topic ID %s does not exist", r.Topic)
 	}
@@ -49,16 +53,22 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 		}
 	}
 	e.im.topics.remove(e.token, t.ID)
+	e.releaseName(t)
+	return nil
+}
+
+// releaseName removes everything that is indexed by the name of t.
+func (e *Edit) releaseName(t *Topic) {
 	e.im.names.remove(e.token, t.Name)
+	e.im.trash.remove(e.token, t.Name)
 	if other, _ := e.im.normalized.get(normalizeName(t.Name)); other == t.Name {
 		e.im.normalized.remove(e.token, normalizeName(t.Name))
 	}
 	e.im.configs.remove(e.token, resource{event.ResourceTopic, t.Name})
-	return nil
 }
 
 func (e *Edit) createPartition(r *PartitionRecord) error {
-	t := e.im.Topic(r.Topic)
+	t := e.im.StoredTopic(r.Topic)
 	if t == nil {
 		return fmt.Errorf("partition %d refers to unknown topic ID %s", r.Partition, r.Topic)
 	}
@@ -89,7 +99,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 }
 
 func (e *Edit) changePartition(r *PartitionChangeRecord) error {
-	t, old := e.im.Partition(event.TP{Topic: r.Topic, Partition: r.Partition})
+	t, old := e.im.StoredPartition(event.TP{Topic: r.Topic, Partition: r.Partition})
 	if old == nil {
 		return fmt.Errorf("change refers to unknown partition %d of topic ID %s", r.Partition, r.Topic)
 	}

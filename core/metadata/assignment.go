@@ -1,16 +1,26 @@
 package metadata
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // Assignment returns the replication state and limits that a shard needs for tp. ok is false if tp does not exist.
 func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bool) {
-	t, p := im.Partition(tp)
+	t, p := im.StoredPartition(tp)
 	if p == nil {
 		return event.Assignment{}, false
 	}
 	limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
 	if InternalTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
+	}
+	suspended := t.IsDeleted() // retention would empty the trash early
+	if mutant.Enabled(mutant.TrashKeepsRetention) {
+		suspended = false
+	}
+	if suspended {
+		limits.Deleted = false
 	}
 	var tier event.TierAssignment
 	if limits.Tier.Enabled || p.Tier.Version > 0 {
@@ -32,6 +42,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	return event.Assignment{
 		TP:                tp,
 		Mirror:            mirror,
+		Deleted: t.IsDeleted(),
 		Level:             im.Level(),
 		Name:              t.Name,
 		Leader:            p.Leader,

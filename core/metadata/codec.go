@@ -63,6 +63,8 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &TierRecord{}, 0
 	case keyPurge:
 		return &PurgeRecord{}, 0
+	case keyTopicName:
+		return &TopicNameRecord{}, 0
 	case keyNoOp:
 		return &NoOpRecord{}, 0
 	}

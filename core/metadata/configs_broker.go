@@ -103,4 +103,14 @@ var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant 
 		Name: SuperUsers, Type: event.ConfigTypeString,
 		Doc: "Principals that ACLs do not restrict, separated by semicolons: User:admin;User:backup.",
 	},
+	{
+		Name: TrashMaxPartitions, Type: event.ConfigTypeInt, Default: "10000", Rule: atLeast(1), NotInKafka: true,
+		Doc: "Number of partitions of deleted topics above which the oldest topics are purged. The topic that was " +
+			"deleted last stays. The active controller's value applies.",
+	},
+	{
+		Name: TrashRetention, Type: event.ConfigTypeLong, Default: "86400000", Rule: atLeast(0), NotInKafka: true,
+		Doc: "Milliseconds for which a deleted topic keeps its data and can be undeleted; 0 erases it at once. The " +
+			"active controller's value applies.",
+	},
 }

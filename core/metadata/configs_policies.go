@@ -135,7 +135,7 @@ func (im *Image) ThrottleRates(s *Settings, node event.NodeID, shards int) event
 		return event.ThrottleRates{}
 	}
 	sending, fetching := map[uint8]bool{}, map[uint8]bool{}
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			busy := sending
 			switch {

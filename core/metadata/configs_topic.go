@@ -47,6 +47,10 @@ var topicConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant s
 		Doc: "How long a compacted topic retains tombstones, in milliseconds.",
 	},
 	{
+		Name: DeletionProtection, Type: event.ConfigTypeBoolean, Default: "false",
+		Doc: "Whether requests to delete the topic or its records are refused. Retention and compaction still apply.",
+	},
+	{
 		Name: DeadLetterEnable, Type: event.ConfigTypeBoolean, Default: "false",
 		Doc: "Whether share groups may write their dead letters to the topic.",
 	},

@@ -23,6 +23,8 @@
 //	M-5  A topic's partitions are numbered consecutively from 0. The leader and all ISR and ELR members are
 //	     replicas, and the ISR and ELR are disjoint. (by construction)
 //	M-6  The core reads only broker configs that it defines, so a misspelt name cannot select a zero value.
+//	M-7  A topic in the trash has a name that is illegal for clients, and only the Stored methods, DeletedTopic and
+//	     Trash return it. (by construction)
 //
 // Start with record.go, image.go and apply.go. configs.go can be read on its own.
 package metadata

@@ -16,6 +16,7 @@ type Image struct {
 	brokers    sorted[event.NodeID, *Broker]
 	topics     sorted[event.UUID, *Topic]
 	names      sorted[string, *Topic]
+	trash      sorted[string, *Topic] // the deleted ones among topics, by TrashName
 	normalized sorted[string, string] // normalized name to topic name, for collision checks
 	configs    sorted[resource, []event.ConfigEntry]
 	features   sorted[string, int16]
@@ -65,7 +66,9 @@ func (b *Broker) PeerAddress() string {
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
 type Topic struct {
 	ID         event.UUID
-	Name       string
+	Name       string // a TrashName if the topic is deleted
+	DeletedMs  int64 // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	firstName string // empty if the topic has never been deleted
 	partitions sorted[int32, *Partition]
 }
 
@@ -103,6 +106,7 @@ func New(cluster event.UUID) *Image {
 		brokers:    sorted[event.NodeID, *Broker]{cmp: cmp.Compare[event.NodeID]},
 		topics:     sorted[event.UUID, *Topic]{cmp: event.UUID.Compare},
 		names:      sorted[string, *Topic]{cmp: strings.Compare},
+		trash:      sorted[string, *Topic]{cmp: strings.Compare},
 		normalized: sorted[string, string]{cmp: strings.Compare},
 		configs:    sorted[resource, []event.ConfigEntry]{cmp: compareResources},
 		features:   sorted[string, int16]{cmp: strings.Compare},
@@ -138,10 +142,12 @@ func (im *Image) Brokers() iter.Seq[*Broker] { return im.brokers.all() }
 // BrokerCount counts the registered brokers.
 func (im *Image) BrokerCount() int { return im.brokers.count }
 
-// Topic returns the topic with the given ID, or nil.
+// Topic returns the topic with the given ID, or nil if there is none or it is deleted.
 func (im *Image) Topic(id event.UUID) *Topic {
-	t, _ := im.topics.get(id)
-	return t
+	if t := im.StoredTopic(id); t != nil && !t.IsDeleted() {
+		return t
+	}
+	return nil
 }
 
 // TopicNamed returns the topic with the given name, or nil.
@@ -163,7 +169,7 @@ func (im *Image) Colliding(name string) string {
 func (im *Image) Topics() iter.Seq[*Topic] { return im.names.all() }
 
 // TopicCount counts the topics.
-func (im *Image) TopicCount() int { return im.topics.count }
+func (im *Image) TopicCount() int { return im.names.count }
 
 // Partition returns tp's topic and partition. Each is nil if it does not exist.
 func (im *Image) Partition(tp event.TP) (*Topic, *Partition) {

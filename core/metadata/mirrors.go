@@ -265,7 +265,7 @@ func (im *Image) DescribeMirror(m *Mirror, keys []string, all bool) (out []event
 
 // touchMirrored marks the partitions of every topic that has an origin as changed.
 func (e *Edit) touchMirrored() {
-	for t := range e.im.Topics() {
+	for t := range e.im.StoredTopics() {
 		if _, found := valueOf(e.im.Configs(event.ResourceTopic, t.Name), OriginConfig); found {
 			e.touch(t)
 		}

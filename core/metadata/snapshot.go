@@ -81,7 +81,7 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 			return nil, next, false
 		case !at.inside:
 			next.inside = true
-			return []Record{&TopicRecord{Name: t.Name, ID: t.ID}}, next, true
+			return t.records(), next, true
 		}
 		_, p, more, ok := t.partitions.entry(at.partition)
 		if !ok {
@@ -129,6 +129,14 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 	next.item.at++
 	ok = im.nextPID > 0 && at.item.at == 0
 	return []Record{&ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: im.nextPID}}, next, ok
+}
+
+func (t *Topic) records() []Record {
+	records := []Record{&TopicRecord{Name: t.Name, ID: t.ID}}
+	if t.firstName != "" {
+		records = append(records, t.NameRecord(t.ClientName(), t.DeletedMs))
+	}
+	return records
 }
 
 func (b *Broker) record() Record {

@@ -40,7 +40,7 @@ func (im *Image) IsPurging(id event.UUID) bool {
 
 // HasRemoteRecords reports whether any partition has records in remote storage. It visits all partitions.
 func (im *Image) HasRemoteRecords() bool {
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.partitions.all() {
 			if p.Tier.Start < p.Tier.End {
 				return true
@@ -61,7 +61,7 @@ func (im *Image) Purger() event.NodeID {
 }
 
 func (e *Edit) setTier(r *TierRecord) error {
-	t, old := e.im.Partition(r.TP)
+	t, old := e.im.StoredPartition(r.TP)
 	if old == nil || r.State.Version <= old.Tier.Version {
 		return fmt.Errorf("tiered state %d is for an unknown partition %s, or is not its newest", r.State.Version, r.TP)
 	}
@@ -72,7 +72,7 @@ func (e *Edit) setTier(r *TierRecord) error {
 }
 
 func (e *Edit) setPurge(r *PurgeRecord) error {
-	if e.im.Topic(r.Topic) != nil {
+	if e.im.StoredTopic(r.Topic) != nil {
 		return fmt.Errorf("topic ID %s is purged, but still exists", r.Topic)
 	}
 	if r.Pending {

@@ -52,7 +52,7 @@ func (c *configSync) override(key string) (value string, isSet bool) {
 func describesCluster(key string) bool {
 	switch key {
 	case metadata.MinInsyncReplicas, metadata.UncleanElection, metadata.LeaderThrottledReplicas,
-		metadata.FollowerThrottledReplicas, metadata.OriginConfig:
+		metadata.FollowerThrottledReplicas, metadata.OriginConfig, metadata.DeletionProtection:
 		return true
 	}
 	return strings.HasPrefix(key, remoteConfigPrefix) || strings.HasPrefix(key, localRetentionPrefix)

@@ -269,6 +269,12 @@ const (
 	ShareAcksAnyLock         // a member may acknowledge records that another one holds
 	CompactPurgesEarly       // tombstones are removed without waiting for delete.retention.ms
 
+	// Deleted topics.
+	TrashGetsNoMarkers  // a transaction ends without markers in its deleted topics
+	TrashLosesOffsets   // group offsets stay under the name that a deleted topic had
+	TrashKeepsRetention // retention continues in the trash
+	ProtectionIgnored   // a topic with deletion.protection=true can be deleted
+
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact
 	BrokenLinksIgnored      // a broker that others cannot reach keeps its leaderships

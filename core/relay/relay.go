@@ -145,7 +145,7 @@ func (r *Relay) destination(body event.Rejectable) (*metadata.Topic, *metadata.P
 	}
 	switch body := body.(type) {
 	case *event.WriteMarker:
-		return r.image.Partition(body.TP)
+		return r.image.StoredPartition(body.TP)
 	case *event.ShareOp:
 		return r.shareDestination(body)
 	default:

@@ -15,8 +15,8 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 	parts := make([]*event.ShardDeleteRecords, rt.cfg.Shards)
 	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
-		if f := checkWriter(rt.image, rt.identity(t), p.Name); f.Code != event.CodeNone {
-			reply.Partitions[i].Code = f.Code
+		if code := checkRecordDeleter(rt.image, rt.identity(t), p.Name); code != event.CodeNone {
+			reply.Partitions[i].Code = code
 			continue
 		}
 		at := rt.locate(p.Name, event.UUID{}, p.Partition)

@@ -65,6 +65,8 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 		}
 	case event.ResourceMirror:
 		describeMirror(rt.image, r, &out)
+	case event.ResourceDeletedTopic:
+		out.Configs = settings.DescribeTrash(rt.image, r.Name)
 	case event.ResourceGroup:
 		if r.Name == "" {
 			out.Code, out.Reason = event.CodeInvalidRequest, "Group name must not be empty."

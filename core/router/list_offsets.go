@@ -27,6 +27,9 @@ func (rt *Router) listOffsets(t event.RequestID, req *event.ListOffsets, out *ev
 		if req.DebugReplica {
 			at = rt.locateReplica(p.Name, p.ID, p.Partition)
 		}
+		if deleted, ok := rt.locateDeleted(p.Name, p.Partition); ok {
+			at = deleted
+		}
 		if at.code != event.CodeNone {
 			reply.Partitions[i].Code = at.code
 			continue

@@ -20,7 +20,11 @@ func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs,
 		parts[i] = &event.ShardDescribeSizes{All: req.All}
 	}
 	for _, p := range req.Partitions {
-		if at := rt.locateReplica(p.Name, event.UUID{}, p.Partition); at.code == event.CodeNone {
+		at, deleted := rt.locateDeleted(p.Name, p.Partition)
+		if !deleted {
+			at = rt.locateReplica(p.Name, event.UUID{}, p.Partition)
+		}
+		if at.code == event.CodeNone {
 			parts[at.shard].TP = append(parts[at.shard].TP, at.tp)
 		}
 	}

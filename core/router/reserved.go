@@ -26,6 +26,15 @@ func checkWriter(im *metadata.Image, client *event.Identity, topic string) event
 	return checkNotMirrored(im, topic)
 }
 
+// checkRecordDeleter returns why client must not delete records of topic, or CodeNone.
+func checkRecordDeleter(im *metadata.Image, client *event.Identity, topic string) event.Code {
+	code := checkWriter(im, client, topic).Code
+	if code == event.CodeNone && im.TopicNamed(topic) != nil && im.IsProtected(topic) {
+		return event.CodePolicyViolation
+	}
+	return code
+}
+
 // checkNotMirrored returns the error for a change to a topic that must stay a copy of its source, or the zero Failure.
 func checkNotMirrored(im *metadata.Image, topic string) event.Failure {
 	mirrored := im.IsMirrored(topic)

@@ -109,3 +109,18 @@ func (rt *Router) locate(name string, id event.UUID, partition int32) location {
 	shard := int(metadata.ShardOf(tp, rt.cfg.Shards))
 	return location{topic: t.Name, tp: tp, shard: shard, leader: event.UnknownLeader()}
 }
+
+// locateDeleted resolves a replica that this broker has of a topic in the trash. Only the requests that measure a topic
+// accept its metadata.TrashName. ok is false for any other name.
+func (rt *Router) locateDeleted(trashName string, partition int32) (at location, ok bool) {
+	t := rt.image.DeletedTopic(trashName)
+	if t == nil || t.Partition(partition) == nil {
+		return at, false
+	}
+	tp := t.TP(partition)
+	at = location{topic: t.Name, tp: tp, shard: int(metadata.ShardOf(tp, rt.cfg.Shards)), leader: event.UnknownLeader()}
+	if !slices.Contains(t.Partition(partition).Replicas, rt.cfg.Node) {
+		at.code = event.CodeNotLeaderOrFollower
+	}
+	return at, true
+}

@@ -80,7 +80,9 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, sp.Log(), sp.HighWater())
 		s.partitions[a.TP] = p
 	}
-	p.name, p.throttled = a.Name, a.Throttled
+	wasDeleted := p.deleted
+	p.name, p.throttled, p.deleted = a.Name, a.Throttled, a.Deleted
+	s.space.enabled = a.Level >= event.Level3
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
@@ -95,6 +97,10 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	}
 	if p.replica.Epoch() != epoch || p.replica.Role() != replica.Leader {
 		s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
+	}
+	if p.deleted && !wasDeleted { // clients get the same responses as from removePartition
+		s.failPending(p, notLeaderReply(unknownLeader()), out)
+		s.refreshWatches(p)
 	}
 	s.addToFetcher(p)
 	s.isr.led, s.damage.valid = nil, false

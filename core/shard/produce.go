@@ -130,6 +130,9 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	item := &w.response.Items[i]
 	batch := record.Batch(item.Batch)
 	p := s.partitions[item.TP]
+	if p != nil && p.deleted && (!batch.Control() || item.Mirrored) { // only open transactions may still end
+		p = nil
+	}
 	if rejection, ok := s.produceRejection(p, w.acks); ok {
 		s.completeProduceItem(w, i, rejection, out)
 		return true

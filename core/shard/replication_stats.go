@@ -31,7 +31,7 @@ func (s *Shard) countRoles() {
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
 		switch {
-		case p == nil:
+		case p == nil || p.deleted:
 		case p.replica.Role() == replica.Follower:
 			s.replication.Followed++
 		case p.replica.Role() == replica.Leader:

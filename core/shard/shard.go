@@ -60,6 +60,7 @@ type Shard struct {
 	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims       []*pendingTrim
 	retention          retention
+	space spaceMonitor
 	expiry             producerExpiry
 	producerLimits     producerLimits
 	verifier           verifier
@@ -107,6 +108,7 @@ type partition struct {
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
+	deleted   bool // see event.Assignment.Deleted
 	throttled bool               // see event.Assignment.Throttled
 	positions []followerPosition // leader: followers waiting for an update
 	updated   bool               // leader: listed in Shard.updated
@@ -174,6 +176,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		invariant.Violated("H-2: shard received unexpected event kind %d", ev.Kind)
 	}
 	s.pollStore(out)
+	s.space.run(s.now, s.store, out)
 	s.cleaner.step(ev, out)
 	if !s.terminated {
 		s.resumeReads(out)

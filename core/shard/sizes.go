@@ -14,7 +14,7 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 	out.Touch(len(s.partitions))
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
-		if p == nil || !m.All && !wanted[p.tp] {
+		if p == nil || (!m.All || p.deleted) && !wanted[p.tp] {
 			continue
 		}
 		size := event.ReplicaSize{PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}}

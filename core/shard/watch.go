@@ -57,7 +57,7 @@ func (s *Shard) fetchState(p *partition, item *event.ShardFetchItem, known *meas
 	st := event.ShardFetchState{
 		Index: item.Index, HighWatermark: -1, LastStable: -1, LogStart: -1, Leader: unknownLeader(),
 	}
-	if p == nil {
+	if p == nil || p.deleted {
 		st.Code = codeNotHosted
 		return st
 	}

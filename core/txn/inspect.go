@@ -39,7 +39,7 @@ func (c *Coordinator) View(id string) View {
 		Exists: true, Producer: t.producer, Previous: t.previous, NextID: t.nextID, State: t.state, Bumped: t.bumped,
 		TimeoutMs: t.timeoutMs, UpdatedAt: t.updatedAt, StartedAt: t.startedAt,
 	}
-	for _, p := range t.partitions {
+	for _, p := range t.partitions.names() {
 		v.Partitions = append(v.Partitions, event.PartitionNamed{Name: p.topic, Partition: p.number})
 	}
 	return v

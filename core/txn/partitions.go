@@ -10,14 +10,26 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// partition names a partition as the record format does. A topic that is re-created during a transaction gets a marker
-// without data, which is harmless.
+// partition is a partition of a transaction. The topic ID lets the marker follow a topic into the trash and out of it.
+// Without one, a topic that is re-created during the transaction gets a marker without data, which is harmless.
 type partition struct {
-	topic  string
+	topic  string // the name when it was added
 	number int32
+	id     event.UUID // zero below feature level 3, and for __consumer_offsets
 }
 
-func (p partition) compare(q partition) int {
+// newPartition returns the partition that the name refers to now.
+func (c *Coordinator) newPartition(topic string, number int32) partition {
+	p, image := partition{topic: topic, number: number}, c.runtime.Image()
+	if t := image.TopicNamed(topic); t != nil && image.Level() >= event.Level3 && topic != metadata.OffsetsTopic {
+		p.id = t.ID
+	}
+	return p
+}
+
+func (p partition) compare(q partition) int { return cmp.Or(p.compareNames(q), p.id.Compare(q.id)) }
+
+func (p partition) compareNames(q partition) int {
 	return cmp.Or(strings.Compare(p.topic, q.topic), cmp.Compare(p.number, q.number))
 }
 
@@ -27,6 +39,21 @@ type partitionSet []partition
 func (s partitionSet) contains(p partition) bool {
 	_, found := slices.BinarySearchFunc(s, p, partition.compare)
 	return found
+}
+
+// containsName reports whether s has p, or that partition of an earlier topic with the same name.
+func (s partitionSet) containsName(p partition) bool {
+	_, found := slices.BinarySearchFunc(s, p, partition.compareNames)
+	return found
+}
+
+// names returns a copy of s without topic IDs, as clients see it.
+func (s partitionSet) names() partitionSet {
+	named := slices.Clone(s)
+	for i := range named {
+		named[i].id = event.UUID{}
+	}
+	return slices.Compact(named)
 }
 
 func (s *partitionSet) remove(p partition) {
@@ -40,6 +67,9 @@ func (s partitionSet) footprint() (bytes int) {
 	const partitionBytes = 24
 	for _, p := range s {
 		bytes += partitionBytes + len(p.topic)
+		if !p.id.IsZero() {
+			bytes += len(p.id)
+		}
 	}
 	return bytes
 }
@@ -51,11 +81,17 @@ func (s partitionSet) union(more []partition) partitionSet {
 	return slices.Compact(all)
 }
 
+// startsTopic reports whether s[i] needs a new entry in a list of topics.
+func (s partitionSet) startsTopic(i int) bool {
+	return i == 0 || s[i].topic != s[i-1].topic || s[i].id != s[i-1].id
+}
+
 // byTopic returns the set in the form that records and responses use.
 func (s partitionSet) byTopic() (topics []event.TopicPartitions) {
 	for i, p := range s {
-		if i == 0 || p.topic != s[i-1].topic {
-			topics = append(topics, event.TopicPartitions{MetadataTopic: event.MetadataTopic{Name: p.topic}})
+		if s.startsTopic(i) {
+			topic := event.MetadataTopic{Name: p.topic, ID: p.id}
+			topics = append(topics, event.TopicPartitions{MetadataTopic: topic})
 		}
 		last := &topics[len(topics)-1]
 		last.Partitions = append(last.Partitions, p.number)
@@ -65,6 +101,9 @@ func (s partitionSet) byTopic() (topics []event.TopicPartitions) {
 
 // lookup returns the metadata of p. The partition is nil if it does not exist.
 func (c *Coordinator) lookup(p partition) (*metadata.Topic, *metadata.Partition) {
+	if !p.id.IsZero() {
+		return c.runtime.Image().StoredPartition(event.TP{Topic: p.id, Partition: p.number})
+	}
 	if t := c.runtime.Image().TopicNamed(p.topic); t != nil {
 		return t, t.Partition(p.number)
 	}
@@ -98,7 +137,7 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 	allValid := true
 	for _, topic := range req.Topics {
 		for _, number := range topic.Partitions {
-			p := partition{topic.Name, number}
+			p := c.newPartition(topic.Name, number)
 			code := c.checkAddable(p)
 			if code == event.CodeNone {
 				code = event.CodeOperationNotAttempted // its result if another partition is invalid
@@ -119,7 +158,7 @@ func (c *Coordinator) addPartitions(t *transaction, req *event.AddPartitionsToTx
 	}
 	for i, p := range partitions {
 		reply.Items[i] = code
-		if code == event.CodeNone && !t.partitions.contains(p) {
+		if code == event.CodeNone && !t.partitions.containsName(p) {
 			reply.Items[i] = event.CodeTransactionAbortable
 		}
 		c.confirmRejection(reply.Items[i])
@@ -155,7 +194,7 @@ func (c *Coordinator) addOffsets(t *transaction, req *event.AddOffsetsToTxn) eve
 	if topic := c.runtime.Image().TopicNamed(metadata.OffsetsTopic); topic != nil {
 		count = topic.Count()
 	}
-	return t.add(partition{metadata.OffsetsTopic, metadata.PartitionOfKey(req.Group, count)})
+	return t.add(c.newPartition(metadata.OffsetsTopic, metadata.PartitionOfKey(req.Group, count)))
 }
 
 // manyPartitions is the number of partitions from which a transaction uses deferAdd.
@@ -190,7 +229,8 @@ func (c *Coordinator) verify(t *transaction, calls ...*coordinator.Call) {
 	for _, call := range calls {
 		req := call.Request.(*event.VerifyTxn)
 		p, code := c.checkPartition(t, req)
-		if code == event.CodeTransactionAbortable && req.Add {
+		// A client that adds partitions itself does so by name, and need not know that the topic has been replaced.
+		if code == event.CodeTransactionAbortable && (req.Add || t.partitions.containsName(p)) {
 			missing = append(missing, p)
 		}
 	}
@@ -216,7 +256,7 @@ func (c *Coordinator) checkPartition(t *transaction, req *event.VerifyTxn) (part
 	if current == nil || c.runtime.Image().IsMirrored(topic.Name) {
 		return partition{}, event.CodeCoordinatorNotAvailable
 	}
-	p := partition{topic.Name, current.Number}
+	p := c.newPartition(topic.Name, current.Number)
 	if !t.partitions.contains(p) {
 		return p, event.CodeTransactionAbortable
 	}

@@ -20,6 +20,8 @@ const (
 	tagClientVersion = 2
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
+	// tagTopicID is a field of a topic entry, from feature level 3. Kafka does not store it either.
+	tagTopicID = 10_000
 
 	// bumpingVersion is the transaction version from which the prepare record increases the epoch (KIP-890).
 	bumpingVersion = 2
@@ -29,10 +31,15 @@ const (
 func maxRecordSize(id event.TransactionalID, partitions partitionSet) int {
 	const fixedFields = 80
 	const perTopic = 8
+	const perTopicID = 20
 	size := fixedFields + len(id) + 4*len(partitions)
 	for i, p := range partitions {
-		if i == 0 || p.topic != partitions[i-1].topic {
-			size += perTopic + len(p.topic)
+		if !partitions.startsTopic(i) {
+			continue
+		}
+		size += perTopic + len(p.topic)
+		if !p.id.IsZero() {
+			size += perTopicID
 		}
 	}
 	return size
@@ -84,7 +91,11 @@ func (t *transaction) appendValue(dst []byte) []byte {
 		for _, number := range topic.Partitions {
 			w.Int32(number)
 		}
-		w.Tags()
+		if topic.ID.IsZero() {
+			w.Tags()
+		} else {
+			w.Tags(wire.Tag{Number: tagTopicID, Data: topic.ID[:]})
+		}
 	}
 
 	w.Int64(t.updatedAt)
@@ -155,10 +166,18 @@ func (t *transaction) decode(r *wire.Reader) error {
 	topics, _ := r.CompactNullableArray(3) // null reads as empty
 	for range topics {
 		name := r.CompactString()
+		first := len(partitions)
 		for range r.CompactArray(4) {
-			partitions = append(partitions, partition{name, r.Int32()})
+			partitions = append(partitions, partition{topic: name, number: r.Int32()})
 		}
-		r.SkipTags()
+		for tag, field := range r.Tags() {
+			if tag == tagTopicID {
+				id := field.UUID()
+				for i := first; i < len(partitions); i++ {
+					partitions[i].id = id
+				}
+			}
+		}
 	}
 	t.partitions = t.partitions.union(partitions)
 

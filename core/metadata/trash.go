@@ -1,0 +1,181 @@
+package metadata
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/wire"
+)
+
+// A deleted topic keeps its ID, replicas and configs in the trash, under a name that is illegal for clients (ADR 0080).
+// Topic, TopicNamed, Topics and Partition omit it. Code that replicates or ends transactions uses the Stored methods.
+
+// Configs of the trash.
+const (
+	DeletionProtection = "deletion.protection"
+	TrashMaxPartitions = "topic.trash.max.partitions"
+	TrashRetention     = "topic.trash.retention.ms"
+)
+
+// The keys of an AlterConfigs request for an event.ResourceDeletedTopic, whose name is a TrashName.
+const (
+	// UndeleteKey restores the topic under the name in its value. Other keys of the request change the topic's configs.
+	UndeleteKey = "undelete.as"
+	// PurgeKey erases the topic. Its value is PurgeDeleted or PurgeLive, so a purge never hits a topic that was
+	// undeleted meanwhile.
+	PurgeKey     = "purge"
+	PurgeDeleted = "deleted"
+	PurgeLive    = "live"
+)
+
+// keyTopicName is the API key of TopicNameRecord, far above Kafka's.
+const keyTopicName = 10_020
+
+// TopicNameRecord moves a topic with its configs into or out of the trash.
+type TopicNameRecord struct {
+	Topic     event.UUID
+	Name      string // as clients know it, or last knew it
+	FirstName string // with which the topic was created
+	DeletedMs int64  // Unix milliseconds; 0 if the topic is not deleted
+}
+
+// TrashName returns the name of a topic while it is in the trash.
+func TrashName(name string, id event.UUID) string { return name + "@" + IDString(id) }
+
+// SplitTrashName returns the parts of a TrashName. For any other name, it returns that name and an empty ID.
+func SplitTrashName(trashName string) (name, id string) {
+	name, id, _ = strings.Cut(trashName, "@")
+	return name, id
+}
+
+// IsDeleted reports whether t is in the trash.
+func (t *Topic) IsDeleted() bool { return t.DeletedMs != 0 }
+
+// ClientName returns the name by which clients know t, or knew it before it was deleted.
+func (t *Topic) ClientName() string {
+	name, _ := SplitTrashName(t.Name)
+	return name
+}
+
+// FirstName returns the name with which t was created.
+func (t *Topic) FirstName() string { return cmp.Or(t.firstName, t.Name) }
+
+// NameRecord returns the record that gives t a name, and moves it into the trash unless deletedMs is 0.
+func (t *Topic) NameRecord(name string, deletedMs int64) *TopicNameRecord {
+	return &TopicNameRecord{Topic: t.ID, Name: name, FirstName: t.FirstName(), DeletedMs: deletedMs}
+}
+
+// StoredTopic is like Topic, but includes the trash.
+func (im *Image) StoredTopic(id event.UUID) *Topic {
+	t, _ := im.topics.get(id)
+	return t
+}
+
+// StoredPartition is like Partition, but includes the trash.
+func (im *Image) StoredPartition(tp event.TP) (*Topic, *Partition) {
+	t := im.StoredTopic(tp.Topic)
+	if t == nil {
+		return nil, nil
+	}
+	return t, t.Partition(tp.Partition)
+}
+
+// StoredTopics yields Topics, and then the topics in the trash.
+func (im *Image) StoredTopics() iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		for t := range im.names.all() {
+			if !yield(t) {
+				return
+			}
+		}
+		im.trash.all()(yield)
+	}
+}
+
+// DeletedTopic returns the topic in the trash with the given TrashName, or nil.
+func (im *Image) DeletedTopic(trashName string) *Topic {
+	t, _ := im.trash.get(trashName)
+	return t
+}
+
+// Trash returns the deleted topics that are still stored, oldest first.
+func (im *Image) Trash() []*Topic {
+	return slices.SortedStableFunc(im.trash.all(), func(a, b *Topic) int {
+		return cmp.Compare(a.DeletedMs, b.DeletedMs)
+	})
+}
+
+// IsProtected reports whether the named topic has deletion.protection=true.
+func (im *Image) IsProtected(topic string) bool {
+	return im.Override(event.ResourceTopic, topic, DeletionProtection) == "true"
+}
+
+// PurgeTime returns when the deleted topic t expires, in Unix milliseconds.
+func (s *Settings) PurgeTime(t *Topic) int64 {
+	return t.DeletedMs + min(s.Int64(TrashRetention), maxInt64-t.DeletedMs)
+}
+
+// DescribeTrash returns one entry for each deleted topic that had the given name, or for all if it is empty, oldest
+// first. The key is the TrashName. The value has these numbers, separated by spaces: the times of deletion and expiry
+// in Unix milliseconds, the replication factor, and the leader of each partition.
+func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
+	for _, t := range im.Trash() {
+		if name != "" && name != t.ClientName() {
+			continue
+		}
+		value := fmt.Appendf(nil, "%d %d %d", t.DeletedMs, s.PurgeTime(t), t.ReplicationFactor())
+		for p := range t.Partitions() {
+			value = strconv.AppendInt(append(value, ' '), int64(p.Leader), 10)
+		}
+		out = append(out, event.Config{Key: t.Name, Value: string(value), ReadOnly: true, Type: event.ConfigTypeString})
+	}
+	return out
+}
+
+func (e *Edit) renameTopic(r *TopicNameRecord) error {
+	old := e.im.StoredTopic(r.Topic)
+	if old == nil || r.DeletedMs < 0 || BadTopicName(r.Name) != "" {
+		return fmt.Errorf("topic ID %s does not exist, or its name %q or deletion time %d is invalid", r.Topic, r.Name,
+			r.DeletedMs)
+	}
+	t := *old
+	t.Name, t.firstName, t.DeletedMs = r.Name, r.FirstName, r.DeletedMs
+	if t.IsDeleted() {
+		t.Name = TrashName(r.Name, t.ID)
+	} else if other := e.im.TopicNamed(t.Name); other != nil && other.ID != t.ID {
+		return fmt.Errorf("topic %q already exists", t.Name)
+	}
+
+	configs := e.im.Configs(event.ResourceTopic, old.Name)
+	e.releaseName(old)
+	if !t.IsDeleted() {
+		e.im.normalized.put(e.token, normalizeName(t.Name), t.Name)
+	}
+	if len(configs) > 0 {
+		e.im.configs.put(e.token, resource{event.ResourceTopic, t.Name}, configs)
+	}
+	e.putTopic(&t)
+	e.touch(&t)
+	return nil
+}
+
+func (*TopicNameRecord) apiKey() int16  { return keyTopicName }
+func (*TopicNameRecord) version() int16 { return 0 }
+
+func (t *TopicNameRecord) encode(w *wire.Writer, _ int16) {
+	w.UUID(t.Topic)
+	w.CompactString(t.Name)
+	w.CompactString(t.FirstName)
+	w.Int64(t.DeletedMs)
+	w.Tags()
+}
+
+func (t *TopicNameRecord) decode(r *wire.Reader, _ int16) {
+	t.Topic, t.Name, t.FirstName, t.DeletedMs = r.UUID(), r.CompactString(), r.CompactString(), r.Int64()
+	r.SkipTags()
+}
