@@ -30,7 +30,7 @@ type activeController struct {
 	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
 	rebalancer     rebalancer
 	links          linkState
-	trash trashExpiry
+	trash          trashExpiry
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }

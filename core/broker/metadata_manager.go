@@ -84,7 +84,7 @@ type metadataManager struct {
 	active           activeController   // used only while this broker leads the quorum
 	held             []heldResponse     // responses waiting for their records to be published
 	publisher        publisher
-	eviction trashEviction
+	eviction         trashEviction
 }
 
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {

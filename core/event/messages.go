@@ -241,7 +241,7 @@ type Assignment struct {
 	LeaderShard   uint8
 	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
 	Throttled bool
-	Deleted bool // the topic is in the trash: the replica serves no client and appends only markers
+	Deleted   bool // the topic is in the trash: the replica serves no client and appends only markers
 	Mirror    MirrorRole
 	Level     Level // the finalized feature level
 	Tier      TierAssignment

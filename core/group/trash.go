@@ -88,7 +88,8 @@ func (g *group) move(m offsetMove) {
 	if committed == nil && len(staged) == 0 {
 		return
 	}
-	if committed != nil && committed.attrs.topicID == m.topicID {
+	// Writing a copy again would supersede the staged offsets of the original.
+	if committed != nil && committed.attrs.topicID == m.topicID && !committed.equal(g.offsets.get(m.to, m.partition)) {
 		g.rewriteOffset(m.to, *committed, nil)
 	}
 	for _, s := range staged {
@@ -113,6 +114,12 @@ func (g *group) rewriteOffset(topic string, o offset, txn *event.Producer) {
 	g.storeOffset(key, c.buf[len(key):], txn)
 	o.attrs = nil
 	g.putOffset(topic, o, attrs, txn)
+}
+
+// equal reports whether other, which may be nil, is a copy of o.
+func (o *offset) equal(other *offset) bool {
+	return other != nil && o.describe() == other.describe() && o.committedAt == other.committedAt &&
+		*o.attrs == *other.attrs
 }
 
 // isInTrash reports whether the topic of o is deleted, but can still be undeleted.

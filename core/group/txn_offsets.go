@@ -210,6 +210,9 @@ func (c *Coordinator) writeMarker(req *event.WriteMarker) event.Code {
 		return event.CodeTxnCoordinatorFenced
 	}
 
+	for _, key := range p.staged { // the marker must not change one of the two copies that an interrupted move has left
+		key.group.followRenames()
+	}
 	c.runtime.WriteMarker(req.Marker)
 	c.ReplayMarker(req.Marker)
 	return event.CodeNone

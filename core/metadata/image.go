@@ -67,8 +67,8 @@ func (b *Broker) PeerAddress() string {
 type Topic struct {
 	ID         event.UUID
 	Name       string // a TrashName if the topic is deleted
-	DeletedMs  int64 // when it was moved to the trash, in Unix milliseconds; otherwise 0
-	firstName string // empty if the topic has never been deleted
+	DeletedMs  int64  // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	firstName  string // empty if the topic has never been deleted
 	partitions sorted[int32, *Partition]
 }
 

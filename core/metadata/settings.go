@@ -20,7 +20,7 @@ type Settings struct {
 	maxBatch int64 // bytes; 0 for no limit
 	// broker and cluster are the dynamic per-broker and cluster-wide configs, sorted by key.
 	broker, cluster []event.ConfigEntry
-	belowLevel3 bool // the cluster cannot use the configs of that level yet, so they are not described
+	belowLevel3     bool // the cluster cannot use the configs of that level yet, so they are not described
 }
 
 // At returns s combined with the dynamic configs that im holds for node.

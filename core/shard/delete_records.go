@@ -119,7 +119,7 @@ func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 // may lie after a damaged range: this is how an operator gives up lost records.
 func (s *Shard) resolveTrimOffset(p *partition, offset int64, mirrored bool) (int64, event.Code) {
 	switch {
-	case p == nil:
+	case p == nil || p.deleted:
 		return -1, codeNotHosted
 	case s.readOnly:
 		return -1, event.CodeKafkaStorageError

@@ -60,7 +60,7 @@ type Shard struct {
 	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims       []*pendingTrim
 	retention          retention
-	space spaceMonitor
+	space              spaceMonitor
 	expiry             producerExpiry
 	producerLimits     producerLimits
 	verifier           verifier
@@ -108,7 +108,7 @@ type partition struct {
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
-	deleted   bool // see event.Assignment.Deleted
+	deleted   bool               // see event.Assignment.Deleted
 	throttled bool               // see event.Assignment.Throttled
 	positions []followerPosition // leader: followers waiting for an update
 	updated   bool               // leader: listed in Shard.updated

@@ -96,6 +96,11 @@ const (
 	PoolShare         Name = "pool-share"
 	InternalGrowth    Name = "internal-growth"
 
+	// Deleted topics.
+	TrashLifetime     Name = "trash-lifetime"
+	TrashRecords      Name = "trash-records"
+	TrashTransactions Name = "trash-transactions"
+
 	// Compaction.
 	CompactionSubsequence Name = "compaction-subsequence"
 	LatestValue           Name = "latest-value"
@@ -363,6 +368,16 @@ var table = []Property{
 	{Name: InternalGrowth, KillsMutants: true,
 		Statement: "After faults end, the internal topics have all the replicas that the controller would create " +
 			"them with."},
+
+	{Name: TrashLifetime, KillsMutants: true,
+		Statement: "A protected topic is not deleted. Any other keeps its configs in the trash, until a request, a " +
+			"limit or a full disk removes it."},
+	{Name: TrashRecords, KillsMutants: true,
+		Statement: "A topic in the trash takes no records and loses none, and its leader has all that were " +
+			"acknowledged, also after it is undeleted."},
+	{Name: TrashTransactions, KillsMutants: true,
+		Statement: "A transaction that has ended has its marker in every topic that it wrote to and that is not " +
+			"purged."},
 
 	{Name: CompactionSubsequence, Was: "O55", KillsMutants: true,
 		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 )
@@ -96,12 +97,23 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 				})
 		}
 	case *event.AlterConfigs:
+		s.noteUndeletions(req)
 		s.clock++
 		if s.requestedAt == nil {
 			s.requestedAt = map[event.RequestID]uint64{}
 		}
 		s.requestedAt[t] = s.clock
 		s.addPending(t.Conn, nil, req)
+	}
+}
+
+// noteUndeletions records the names that req may give to a topic with one partition.
+func (s *configChecker) noteUndeletions(req *event.AlterConfigs) {
+	for _, r := range req.Resources {
+		if r.Type == event.ResourceDeletedTopic && r.Ops[0].Key == metadata.UndeleteKey {
+			c := s.topic(r.Ops[0].Value)
+			c.upper = max(c.upper, 1)
+		}
 	}
 }
 
@@ -139,6 +151,7 @@ func (s *configChecker) onRemoteRequest(by request, body event.Body) {
 	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics, *event.DeleteTopics:
 		s.onRequest(event.RequestID{}, body)
 	case *event.AlterConfigs:
+		s.noteUndeletions(req)
 		s.clock++
 		s.addPending(0, new(by), req)
 	case *event.Produce:

@@ -100,7 +100,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 	}
 	if im := c.w.Ledger().Image(); im != c.image {
 		c.image = im
-		for t := range im.Topics() {
+		for t := range im.StoredTopics() {
 			for p := range t.Partitions() {
 				if tp := (event.TP{Topic: t.ID, Partition: p.Number}); p.Tier != c.log(tp).state {
 					c.checkCommitted(tp, p.Tier)
@@ -256,7 +256,7 @@ func (c *tierChecker) onObject(w *world.World, node int, r *event.ObjectRequest)
 		w.Failf(property.ReferencedObjects, "broker %d overwrites the object %s", node, r.Key)
 	}
 	for _, key := range r.Keys {
-		if tp, referenced := c.referenced[key]; referenced && c.image.Topic(tp.Topic) != nil {
+		if tp, referenced := c.referenced[key]; referenced && c.image.StoredTopic(tp.Topic) != nil {
 			c.failf(property.ReferencedObjects, tp, "the object %s is deleted, but the committed manifest names it",
 				key)
 		}

@@ -43,7 +43,8 @@ func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
 func (t *topicChecker) recordTopic(
 	h *fault.Header, eventNum uint64, worker int, name string, id event.UUID, partitions int,
 ) {
-	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) || name == workload.ErraticTopic {
+	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) || name == workload.ErraticTopic ||
+		fault.IsUndoTopic(name) {
 		return
 	}
 	for _, key := range []topicKey{{worker: worker, name: name}, {worker: worker, id: id}} {

@@ -107,8 +107,11 @@ func (s *groupStep) checkOffsets() {
 	}
 }
 
-// isDeleted reports whether the request of the step may delete o.
+// isDeleted reports whether a purge or the request of the step may delete o.
 func (s *groupStep) isDeleted(o *group.OffsetView) bool {
+	if s.isPurged(o) {
+		return true
+	}
 	switch req := s.request.(type) {
 	case *event.DeleteGroup:
 		return true
@@ -131,7 +134,7 @@ func (s *groupStep) mayExpire(o *group.OffsetView) bool {
 	case findOffset(s.before.Staged, o.Topic, o.Partition) != nil:
 		return false
 	case !s.isCurrent(o):
-		return true
+		return s.image.DeletedTopic(o.Topic) == nil
 	case subscribes(s.before, o.Topic) && subscribes(s.after, o.Topic), rebalancing(s.before) && rebalancing(s.after):
 		return false
 	case o.ExpiresAt >= 0:
@@ -196,7 +199,7 @@ func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetc
 			want := event.PartitionOffset{Partition: got.Partition, LeaderEpoch: -1, Offset: -1}
 			if t == nil {
 				want.Code = got.Code
-			} else if req.RequireStable && findOffset(s.before.Staged, t.Name, got.Partition) != nil {
+			} else if req.RequireStable && s.isUnstable(t, got.Partition) {
 				want.Code = event.CodeUnstableOffsetCommit
 			} else if o := findOffset(s.before.Offsets, t.Name, got.Partition); o != nil && s.isCurrent(o) {
 				want = o.PartitionOffset
@@ -211,6 +214,13 @@ func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetc
 	if req.All && missing != 0 {
 		s.failf(property.GroupDescription, "OffsetFetch of all offsets returns %v", reply.Topics)
 	}
+}
+
+// isUnstable reports whether an open transaction has an offset for a partition, or for that of a purged topic with the
+// same name.
+func (s *groupStep) isUnstable(t *metadata.Topic, partition int32) bool {
+	return findOffset(s.after.Staged, t.Name, partition) != nil ||
+		findOffset(s.stored.after.Staged, t.Name, partition) != nil
 }
 
 // awaitTxnCommit remembers req until its response. It may take effect in any step until then.
@@ -247,7 +257,7 @@ func (s *groupStep) checkStaged() {
 		remains := slices.ContainsFunc(s.after.Staged, func(other group.OffsetView) bool {
 			return other.Topic == o.Topic && other.Partition == o.Partition && other.ProducerID == o.ProducerID
 		})
-		if !remains && !s.isDeleted(o) && (!isMarker || marker.Producer.ID != o.ProducerID) {
+		if !remains && !s.isDeleted(o) && !s.mayDropStaged(o) && (!isMarker || marker.Producer.ID != o.ProducerID) {
 			s.failf(property.OffsetLifetime, "%s removes the offset of %s-%d that producer %d has staged", s.cause(),
 				o.Topic, o.Partition, o.ProducerID)
 		}

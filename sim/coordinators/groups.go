@@ -55,6 +55,7 @@ type groupStep struct {
 	tracked       *trackedGroup
 	image         *metadata.Image
 	before, after *group.View
+	stored        struct{ before, after *group.View } // as the coordinator has them; see byCurrentName
 	tick          bool
 	request       event.Rejectable // nil unless the step serves a request for this group, or a marker
 	rejection     event.Code       // of the whole request, according to the rules
@@ -88,7 +89,11 @@ func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator)
 	if c.groupLogs[p.TP()] == nil {
 		c.groupLogs[p.TP()] = &storedViews[group.View]{}
 	}
-	c.groupLogs[p.TP()].load(c, p, views, offsetFacts, membershipFacts)
+	offsets := offsetFacts
+	if c.header.Trash != nil {
+		offsets = c.offsetFactsByID
+	}
+	c.groupLogs[p.TP()].load(c, p, views, offsets, membershipFacts)
 	c.process.groups[p.TP()] = gp
 	return gp
 }
@@ -99,10 +104,15 @@ func (c *checker) newGroupStep(gp *groupPartition, id string, after group.View) 
 		tracked = &trackedGroup{timers: map[string]*memberTimers{}, staged: map[group.OffsetView]precedence{}}
 		gp.groups[id] = tracked
 	}
-	return &groupStep{
+	s := &groupStep{
 		checker: c, id: id, partition: gp, tracked: tracked, image: gp.runtime.Image(), before: new(tracked.view),
 		after: &after,
 	}
+	s.stored.before, s.stored.after = s.before, s.after
+	if c.header.Trash != nil {
+		s.before, s.after = byCurrentName(*s.before, s.image), byCurrentName(after, s.image)
+	}
+	return s
 }
 
 // checkGroups checks a step in which the coordinator has handled a request, a timer or a response.
@@ -140,12 +150,12 @@ func (s *groupStep) checkChanges() {
 		s.checkOffsets()
 		s.checkStaged()
 		s.checkShareStates()
-		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.after)
+		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.stored.after)
 	}
 	s.checkOffsetOrder()
 	s.checkOverdue()
 	s.updateTimers()
-	s.tracked.view = *s.after
+	s.tracked.view = *s.stored.after
 }
 
 func (s *groupStep) failf(name property.Name, format string, args ...any) {

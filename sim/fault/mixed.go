@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// drawMixed returns the profile that a seed has under Mixed or Mirror.
+// drawMixed returns the profile that a seed has under Mixed, Mirror or Trash.
 func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
@@ -61,6 +61,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
+	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
 }
 

@@ -52,6 +52,7 @@ type Features struct {
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
 	Erratic      bool // clients include erratic ones
+	Trash        bool // deleted topics are kept, and a client undeletes some
 	Mirrored     bool // a second cluster mirrors the topics
 }
 
@@ -304,6 +305,10 @@ var profiles = []Profile{
 			{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Leader, 1, 2}, {Stop, 1, 4}, {Pause, 1, 4},
 			{PeerNet, 1, 4}, {RarePath, 1, 2},
 		},
+	},
+	{
+		Name: Trash, summary: "like mixed, always with a client that deletes, undeletes and purges topics",
+		base: anyOfMix,
 	},
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }

@@ -110,9 +110,9 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 		return false
 	}
 	l.image = im
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for meta := range t.Partitions() {
-			p := l.Declare(t.TP(meta.Number), t.Name)
+			p := l.Declare(t.TP(meta.Number), t.FirstName())
 			changed := p.assigned != nil && !slices.Equal(p.assigned, meta.Replicas)
 			p.Reassigned = p.Reassigned || changed || meta.IsReassigning()
 			p.assigned = meta.Replicas

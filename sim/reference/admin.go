@@ -24,6 +24,9 @@ func (m *Model) noteCreations(body event.Body) {
 		for _, r := range req.Resources {
 			for _, op := range r.Ops {
 				key := [2]string{r.Name, op.Key}
+				if op.Key == metadata.UndeleteKey {
+					m.creatable[op.Value] = true
+				}
 				m.settable[key] = m.settable[key] || !req.ValidateOnly
 			}
 		}
@@ -145,6 +148,9 @@ func isGrown(im *metadata.Image, req *event.CreatePartitionsTopic) bool {
 }
 
 func isAltered(im *metadata.Image, r *event.ConfigAlteration, replace bool) bool {
+	if r.Type == event.ResourceDeletedTopic {
+		return hasLeftTrash(im, r)
+	}
 	for _, op := range r.Ops {
 		value, set := override(im, r.Type, r.Name, op.Key)
 		listed := slices.Contains(strings.Split(value, ","), op.Value)

@@ -78,10 +78,10 @@ func (c dynamicConfigs) number(key string, otherwise int64) int64 {
 
 // limitsOf returns l with the limits that the dynamic configs and the defaults determine.
 func (m *Model) limitsOf(
-	im *metadata.Image, topic string, p *metadata.Partition, l event.TopicLimits,
+	im *metadata.Image, t *metadata.Topic, p *metadata.Partition, l event.TopicLimits,
 ) event.TopicLimits {
 	const week = 7 * 24 * 3_600_000
-	configs := configsOf(im, m.node.id, topic)
+	configs := configsOf(im, m.node.id, t.Name)
 	number := configs.number
 	// The default sizes depend on the store's settings.
 	l.MaxMessageBytes = int32(number("max.message.bytes", int64(l.MaxMessageBytes)))
@@ -96,10 +96,15 @@ func (m *Model) limitsOf(
 	kind, _ := configs.get("message.timestamp.type")
 	_, policy := configs.get("cleanup.policy")
 	l.LogAppendTime, l.Deleted = kind == "LogAppendTime", l.Deleted || policy == event.SourceDefault
+	l.Deleted = l.Deleted && !t.IsDeleted() // retention stops in the trash
 	return l
 }
 
 func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got *event.ConfigResourceReply) {
+	if req.Type == event.ResourceDeletedTopic {
+		m.checkTrashList(im, got)
+		return
+	}
 	want := event.CodeNone
 	switch {
 	case req.Type == event.ResourceTopic && im.TopicNamed(req.Name) == nil:

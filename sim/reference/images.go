@@ -73,10 +73,16 @@ func diffImages(a, b *metadata.Image) string {
 			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
 	}
-	for t := range a.Topics() {
-		o := b.TopicNamed(t.Name)
-		if o == nil || o.ID != t.ID || o.Count() != t.Count() || !sameConfigs(event.ResourceTopic, t.Name) {
-			return "ID, partition count or configs of topic " + t.Name
+	if len(a.Trash()) != len(b.Trash()) {
+		return "number of deleted topics"
+	}
+	for t := range a.StoredTopics() {
+		o := cmp.Or(b.TopicNamed(t.Name), b.DeletedTopic(t.Name))
+		if o == nil || *o.NameRecord(o.Name, o.DeletedMs) != *t.NameRecord(t.Name, t.DeletedMs) {
+			return "ID, first name or deletion time of topic " + t.Name
+		}
+		if o.Count() != t.Count() || !sameConfigs(event.ResourceTopic, t.Name) {
+			return "partition count or configs of topic " + t.Name
 		}
 		for p := range t.Partitions() {
 			if q := o.Partition(p.Number); !samePartition(p, q) {
@@ -113,19 +119,21 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			m.failf(property.ElectionRules, "deleted topic %s still has configs", t.Name)
 		}
 	}
-	for t := range im.Topics() {
-		if !m.creatable[t.Name] && !metadata.InternalTopic(t.Name) {
+	m.checkTrashChange(before, im)
+	for t := range im.StoredTopics() {
+		if !m.creatable[t.ClientName()] && !metadata.InternalTopic(t.Name) {
 			m.failf(property.AdminResponse, "topic %s exists, but no request could create it", t.Name)
 		}
 		for _, c := range im.Configs(event.ResourceTopic, t.Name) {
-			if !m.settable[[2]string{t.Name, c.Key}] && !metadata.InternalTopic(t.Name) {
+			kept := slices.Contains(configsByID(before, t.ID), c)
+			if !kept && !m.settable[[2]string{t.ClientName(), c.Key}] && !metadata.InternalTopic(t.Name) {
 				m.failf(property.AdminResponse, "topic %s has config %s, but no request could set it", t.Name, c.Key)
 			}
 		}
 		minISR := int(configsOf(im, m.node.id, t.Name).number("min.insync.replicas", 1))
 		for p := range t.Partitions() {
-			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.Name)
-			_, old := before.Partition(part.TP)
+			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.FirstName())
+			_, old := before.StoredPartition(part.TP)
 			need := min(minISR, len(p.Replicas)-len(p.Adding))
 			m.checkStoreChanges(before, im, part.TP)
 			var causes []waiver.Scope
@@ -227,11 +235,11 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 		if s.Role == replica.Offline || s.Stopping || r.excluded {
 			continue
 		}
-		_, p := im.Partition(r.TP)
+		t, p := im.StoredPartition(r.TP)
 		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.Epoch != p.LeaderEpoch ||
 			s.PartitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
 			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %+v", r, s, p)
-		} else if want := m.limitsOf(im, r.Name, p, s.Limits); want != s.Limits {
+		} else if want := m.limitsOf(im, t, p, s.Limits); want != s.Limits {
 			m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, s.Limits, want)
 		}
 	}

@@ -37,7 +37,7 @@ func (m *Model) checkHighWatermark(r *replicaModel, prev, s *state) {
 // checkElectable checks that every ISR and ELR member has flushed all committed records. local, if not nil, is a
 // new state of the current node.
 func (m *Model) checkElectable(p *partition, local *state) {
-	_, meta := m.latestImage().Partition(p.TP)
+	_, meta := m.latestImage().StoredPartition(p.TP)
 	if meta == nil {
 		return
 	}

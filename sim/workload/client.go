@@ -92,6 +92,8 @@ func New(id int, h *fault.Header, ops []fault.Op) *Client {
 		c.role = newProcessor(c, h)
 	case fault.Erratic:
 		c.role = newErratic(c, h)
+	case fault.Undeleter:
+		c.role = newUndeleter(c, h)
 	case fault.Explorer:
 		c.role = newExplorer(c, h)
 	default:

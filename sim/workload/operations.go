@@ -20,6 +20,10 @@ func Operations() map[string][]string {
 			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs, DoContendOffset,
 			DoLongPoll, DoGrantRead, DoRevokeRead,
 		},
+		fault.Undeleter: {
+			DoCreateTopic, DoDeleteTopic, DoUndeleteTopic, DoPurgeTopic, DoProtectTopic, DoDeleteRecords, DoProduce,
+			DoFetch, DoCommit, DoFetchOffsets, DoInitProducer, DoProduceInTxn, DoCommitInTxn, DoCommitTxn, DoAbortTxn,
+		},
 		fault.Processor:  {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
 		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
 		fault.Transactor: {DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay},

@@ -115,7 +115,7 @@ func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*n
 // isUploaded reports whether the upload of the batch at offset is committed. A retry of it can reach a new replica that
 // never had it on disk. Package check covers the copy in the object store.
 func (n *node) isUploaded(tp event.TP, offset int64) bool {
-	_, p := n.w.Image(n.id).Partition(tp)
+	_, p := n.w.Image(n.id).StoredPartition(tp)
 	return p != nil && p.Tier.Start <= offset && offset < p.Tier.End
 }
 

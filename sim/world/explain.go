@@ -16,7 +16,7 @@ func Validate(p *fault.Plan) error { return p.Validate(workload.Operations()) }
 func (w *World) nameTopics(text string) string {
 	for node := range w.nodes {
 		if im := w.Image(node); im != nil {
-			for t := range im.Topics() {
+			for t := range im.StoredTopics() {
 				text = strings.ReplaceAll(text, t.ID.String(), t.Name)
 			}
 		}

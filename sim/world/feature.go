@@ -38,6 +38,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Transactions != nil }, func() feature { return &transactionFeature{} }},
 	{func(h *fault.Header) bool { return h.Share != nil }, func() feature { return &shareFeature{} }},
 	{func(h *fault.Header) bool { return h.Groups }, newGroupFeature},
+	{always, func() feature { return &trashFeature{} }}, // before tiering, which must then delete objects
 	{func(h *fault.Header) bool { return h.Tier != nil }, func() feature { return &tierFeature{} }},
 	{func(h *fault.Header) bool { return h.ACLs }, func() feature { return &aclFeature{} }},
 	{func(h *fault.Header) bool { return h.Erratic != nil }, func() feature { return &erraticFeature{} }},

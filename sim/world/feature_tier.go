@@ -70,7 +70,7 @@ func (w *World) describeTierLag() string {
 		}
 	}
 	unclaimed := maps.Clone(s.objects)
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
 			excused := p.Leader == metadata.NoLeader || w.isDamaged(tp)

@@ -55,6 +55,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.AddOperator(plan)
 	}
 	addCoordinatedClients(plan, p.Features)
+	if p.Trash {
+		workload.AddUndeleter(plan)
+	}
 	workload.FitPools(plan)
 	fault.DrawOutage(&plan.Header)
 	fault.DrawBudgets(&plan.Header)

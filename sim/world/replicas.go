@@ -75,12 +75,12 @@ func (w *World) describeReplicaLag() string {
 		}
 	}
 	// This runs after every event, and the partition that lagged before usually still does.
-	if t, p := im.Partition(w.lagging); p != nil {
+	if t, p := im.StoredPartition(w.lagging); p != nil {
 		if reason := w.describePartitionLag(t, p); reason != "" {
 			return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
 		}
 	}
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if reason := w.describePartitionLag(t, p); reason != "" {
 				w.lagging = t.TP(p.Number)
@@ -165,7 +165,7 @@ func (w *World) mayLose(t *metadata.Topic, p *metadata.Partition) bool {
 
 // partitionLost reports whether tp has no leader because its replicas lost their data.
 func (w *World) partitionLost(tp event.TP) bool {
-	t, p := w.Image(0).Partition(tp)
+	t, p := w.Image(0).StoredPartition(tp)
 	return p != nil && p.Leader == metadata.NoLeader && w.mayLose(t, p)
 }
 

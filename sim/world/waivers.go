@@ -96,7 +96,7 @@ func (w *World) waiveRecords(tp event.TP, offset int64) bool {
 // settleElections closes the waivers of the partitions whose replicas all follow the new leader.
 func (w *World) settleElections() {
 	w.elections = slices.DeleteFunc(w.elections, func(e uncleanElection) bool {
-		_, p := w.ledger.Image().Partition(e.tp)
+		_, p := w.ledger.Image().StoredPartition(e.tp)
 		if p == nil || p.Leader == metadata.NoLeader || p.Recovering ||
 			!w.ledger.Partition(e.tp).Settle(p.LeaderEpoch, w.event) {
 			return false

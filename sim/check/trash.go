@@ -1,0 +1,94 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// trashChecker checks the logs of topics that are deleted and undeleted. Package reference checks their metadata, and
+// package coordinators their group offsets.
+type trashChecker struct {
+	deleted map[event.TP]bool // partitions that have been in the trash; never iterated
+}
+
+func attachTrash(*run) world.Hooks {
+	c := &trashChecker{deleted: map[event.TP]bool{}}
+	return world.Hooks{OnChange: c.onChange, OnAppend: c.onAppend, OnReply: c.onReply, OnEnd: c.onEnd}
+}
+
+func (c *trashChecker) onChange(_ *world.World, change ledger.Change) {
+	if change.View != nil && change.View.Replica.Assignment().Deleted {
+		c.deleted[change.View.TP] = true
+	}
+}
+
+// onAppend checks that a leader appends only markers in the trash (trash-records).
+func (c *trashChecker) onAppend(w *world.World, a ledger.Append) {
+	held, ok := w.Replica(a.Replica.Node, a.Replica.Partition.TP)
+	if !ok || a.Replica.Role != replica.Leader || !held.Replica.Assignment().Deleted {
+		return
+	}
+	if !a.Data.Control() {
+		w.Failf(property.TrashRecords, "broker %d appends records to %s in the trash", a.Replica.Node,
+			a.Replica.Partition)
+	}
+	w.Hit("trash/marker-appended")
+}
+
+// onReply checks that no earlier transaction of a producer is open once it has a new epoch (trash-transactions).
+func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, _, reply event.Body) {
+	r, ok := reply.(*event.InitProducerIDReply)
+	if !ok || r.Code != event.CodeNone {
+		return
+	}
+	for _, p := range w.Ledger().Partitions() {
+		if !fault.IsUndoTopic(p.Name) || w.Ledger().Image().StoredTopic(p.TP.Topic) == nil {
+			continue
+		}
+		last := lastBatchOf(p, r.ProducerID)
+		if last != nil && last.Transactional() && !last.Control() && last.ProducerEpoch() < r.ProducerEpoch {
+			scopes := lossIn(w, waiver.Records|waiver.Damage|waiver.Copy, 0, metadata.TransactionsTopic)
+			report(w, violated(property.TrashTransactions,
+				"producer %d has reached epoch %d, but its transaction of epoch %d has no marker in %s", r.ProducerID,
+				r.ProducerEpoch, last.ProducerEpoch(), p), append(scopes, lossOf(p))...)
+		}
+	}
+}
+
+// lastBatchOf returns the header of the last committed batch of a producer, or nil.
+func lastBatchOf(p *ledger.Partition, producerID int64) (last record.Batch) {
+	for _, b := range p.Branches[len(p.Branches)-1].Committed {
+		if b.Header.ProducerID() == producerID {
+			last = b.Header
+		}
+	}
+	return last
+}
+
+// lossOf returns the scope of a loss of committed records in p.
+func lossOf(p *ledger.Partition) waiver.Scope {
+	return waiver.Of(waiver.Records | waiver.Damage).In(p.TP)
+}
+
+// onEnd checks that the leader of each partition that has been in the trash has every committed batch, unless
+// retention may have deleted it (trash-records).
+func (c *trashChecker) onEnd(w *world.World, _ *world.Result) {
+	for _, p := range w.Ledger().Partitions() {
+		_, meta := w.Ledger().Image().StoredPartition(p.TP)
+		if !c.deleted[p.TP] || meta == nil || meta.Leader == metadata.NoLeader {
+			continue
+		}
+		leader, committed := &p.Replicas[meta.Leader], p.Branches[len(p.Branches)-1].Committed
+		if leader.Known && !leader.Path.HasPrefix(committed) {
+			report(w, violated(property.TrashRecords, "%s was committed up to offset %d, but its leader %d ends at %d",
+				p, committed.End(), meta.Leader, leader.End), lossOf(p))
+		}
+	}
+}

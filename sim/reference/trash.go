@@ -1,0 +1,90 @@
+package reference
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// configsByID returns the overrides of a topic, which may be in the trash.
+func configsByID(im *metadata.Image, id event.UUID) []event.ConfigEntry {
+	if t := im.StoredTopic(id); t != nil {
+		return im.Configs(event.ResourceTopic, t.Name)
+	}
+	return nil
+}
+
+// checkTrashChange checks the topics that one batch has moved into the trash, out of it, or has erased
+// (trash-lifetime).
+func (m *Model) checkTrashChange(before, im *metadata.Image) {
+	for old := range before.StoredTopics() {
+		t := im.StoredTopic(old.ID)
+		if t != nil && t.Name == old.Name {
+			continue
+		}
+		protection, _ := override(before, event.ResourceTopic, old.Name, metadata.DeletionProtection)
+		switch {
+		case protection == "true" && !old.IsDeleted():
+			m.failf(property.TrashLifetime, "topic %s is deleted although it is protected", old.Name)
+		case t == nil:
+			m.checkErased(before, old)
+		case !slices.Equal(configsByID(before, t.ID), configsByID(im, t.ID)):
+			m.failf(property.TrashLifetime, "topic %s has other configs as %s", old.Name, t.Name)
+		case t.IsDeleted():
+			m.w.Hit("trash/deleted")
+		case !m.settable[[2]string{old.Name, metadata.UndeleteKey}]:
+			m.failf(property.TrashLifetime, "topic %s is undeleted without a request", old.Name)
+		case t.Name == old.ClientName():
+			m.w.Hit("trash/undeleted")
+		default:
+			m.w.Hit("trash/undeleted-as")
+		}
+	}
+}
+
+// checkErased checks that a request, a limit or a full disk explains why t is no longer stored.
+func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
+	limits := m.w.Plan().Header.Trash
+	if limits == nil || before.Level() < event.Level3 || metadata.IsCoordinatorTopic(t.Name) ||
+		m.settable[[2]string{metadata.TrashName(t.ClientName(), t.ID), metadata.PurgeKey}] {
+		return
+	}
+	if !t.IsDeleted() {
+		m.failf(property.TrashLifetime, "topic %s is erased instead of being moved to the trash", t.Name)
+		return
+	}
+
+	trash, partitions := before.Trash(), int64(0)
+	for _, other := range trash[slices.Index(trash, t):] {
+		partitions += int64(other.Count())
+	}
+	displaced := partitions > limits.MaxPartitions && t != trash[len(trash)-1]
+	// The broker that applies the batch first need not be the controller, and their clocks drift.
+	const clockSlackMs = 100
+	if age := m.wall - t.DeletedMs; !displaced && age+clockSlackMs < limits.RetentionMs {
+		m.unless(waiver.Of(waiver.Clock|waiver.Disk)).failf(property.TrashLifetime,
+			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
+	}
+}
+
+// hasLeftTrash reports whether im shows the result of an undeletion or a purge.
+func hasLeftTrash(im *metadata.Image, r *event.ConfigAlteration) bool {
+	name, _ := metadata.SplitTrashName(r.Name)
+	if op := r.Ops[0]; op.Key == metadata.UndeleteKey {
+		t := im.TopicNamed(op.Value)
+		return t != nil && metadata.TrashName(name, t.ID) == r.Name
+	}
+	return im.DeletedTopic(r.Name) == nil
+}
+
+// checkTrashList checks the response to a request for all deleted topics.
+func (m *Model) checkTrashList(im *metadata.Image, got *event.ConfigResourceReply) {
+	same := func(t *metadata.Topic, c event.Config) bool { return t.Name == c.Key }
+	if !slices.EqualFunc(im.Trash(), got.Configs, same) {
+		m.failf(property.AdminResponse, "the list of deleted topics is %+v, but the trash has %d", got.Configs,
+			len(im.Trash()))
+	}
+}

@@ -1,0 +1,38 @@
+package world
+
+import (
+	"fmt"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// trashFeature configures the trash of deleted topics, and waits until that is within its limits.
+type trashFeature struct{ featureDefaults }
+
+func (*trashFeature) configure(c *brokerSetup) {
+	if limits := c.header.Trash; limits != nil {
+		c.setInt(metadata.TrashRetention, limits.RetentionMs)
+		c.setInt(metadata.TrashMaxPartitions, limits.MaxPartitions)
+	} else if c.header.NewLevel() >= event.Level3 {
+		c.setInt(metadata.TrashRetention, 0)
+	}
+}
+
+func (*trashFeature) pending(w *World) string {
+	limits := w.plan.Header.Trash
+	if limits == nil {
+		return ""
+	}
+	trash, partitions := w.Image(0).Trash(), int64(0)
+	for _, t := range trash {
+		partitions += int64(t.Count())
+	}
+	expires := limits.RetentionMs < fault.TrashDayMs && !w.waivers.Covers(waiver.Of(waiver.Clock))
+	if len(trash) > 0 && expires || len(trash) > 1 && partitions > limits.MaxPartitions {
+		return fmt.Sprintf("deleted topic %s is not purged", trash[0].Name)
+	}
+	return ""
+}
