@@ -247,7 +247,7 @@ func (s *groupStep) checkShareResult(op *event.ShareOp, result *event.ShareResul
 func (s *groupStep) checkShareStates() {
 	for i := range s.before.Shares {
 		tp := s.before.Shares[i].TP
-		t := s.image.Topic(tp.Topic)
+		t := s.image.StoredTopic(tp.Topic)
 		if t == nil || shareState(s.after, tp) != nil {
 			continue
 		}

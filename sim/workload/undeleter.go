@@ -26,7 +26,7 @@ type undeleter struct {
 	*erratic
 	attempts  int                  // of the last operation; 0 once that has ended
 	sequences map[event.UUID]int32 // by topic, in the current producer epoch; never iterated
-	values    int
+	values    uint64
 }
 
 func newUndeleter(c *Client, h *fault.Header) *undeleter {
