@@ -121,9 +121,11 @@ func appliesTo(a *event.ACL, client *event.Identity) bool {
 	return host.Unmap().WithZone("") == source
 }
 
+// unlisted makes a name for which no literal ACL is expected.
+const unlisted = "\x00"
+
 // writesSomeTopic reports whether client may write to any topic, existing or not (KIP-679).
 func (p *Policy) writesSomeTopic(im *metadata.Image, client *event.Identity) bool {
-	const unlisted = "\x00" // makes a name for which no literal ACL is expected
 	writes := func(name string) bool { return p.Operations(im, client, event.ACLTopic, name).Has(event.ACLWrite) }
 	for r := range im.ACLs() {
 		if r.Resource == event.ACLTopic && operationsOf(&r.ACL).Has(event.ACLWrite) && appliesTo(&r.ACL, client) &&

@@ -48,6 +48,10 @@ func (a access) screen(req event.Request) Decision {
 		return a.listGroups(req)
 	case *event.ListTransactions:
 		return a.listTransactions(req)
+	case *event.DescribeCredentials:
+		if req.Export {
+			return whole(req, a.cluster(event.ACLAlter))
+		}
 	case event.KeyedRequest:
 		return a.screenKeyed(req)
 	}

@@ -8,6 +8,11 @@ import (
 )
 
 func (a access) produce(req *event.Produce) Decision {
+	if req.Restore {
+		if code := a.cluster(event.ACLAlter); code != event.CodeNone {
+			return whole(req, code)
+		}
+	}
 	if req.Txn != nil {
 		if code := a.transaction(event.ACLWrite, string(req.Txn.ID)); code != event.CodeNone {
 			return whole(req, code)
@@ -203,8 +208,27 @@ func (a access) config(op event.ACLOperation, kind int8, name string) event.Code
 		return a.topic(op, name)
 	case event.ResourceGroup:
 		return a.group(op, name)
+	case event.ResourceBackup:
+		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
+			a.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
 	}
 	return a.cluster(op)
+}
+
+// describesAll returns code unless the client may describe every resource of a kind, existing or not. Listings omit
+// the others without an error, which would leave a backup incomplete.
+func (a access) describesAll(kind event.ACLResource, code event.Code) event.Code {
+	for r := range a.image.ACLs() {
+		if r.Resource != kind {
+			continue
+		}
+		for _, name := range [...]string{r.Name, r.Name + unlisted} {
+			if a.require(event.ACLDescribe, kind, name, code) != event.CodeNone {
+				return code
+			}
+		}
+	}
+	return a.require(event.ACLDescribe, kind, unlisted, code)
 }
 
 func (a access) describeConfigs(req *event.DescribeConfigs) Decision {

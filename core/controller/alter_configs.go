@@ -29,7 +29,8 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		if len(changes) > 0 && r.Type == event.ResourceTopic {
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
-		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror {
+		if len(changes) > 0 && (r.Type == event.ResourceTopic || r.Type == event.ResourceBroker ||
+			r.Type == event.ResourceBrokerLogger) {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -103,6 +104,9 @@ func (c *Controller) alterResource(
 	}
 	if r.Type == event.ResourceMirror && !replace {
 		return alterMirror(im, r)
+	}
+	if r.Type == event.ResourceBackup && !replace {
+		return alterBackup(im, r)
 	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej

@@ -77,6 +77,9 @@ func alterUser(
 		if rej := checkCredential(c, exists); rej != nil {
 			return nil, 0, rej
 		}
+		if c.Keys != "" && im.Level() < event.Level3 {
+			return nil, 0, reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("imported credentials"))
+		}
 		if c.Delete {
 			records = append(records, &metadata.RemoveCredentialRecord{User: c.User, Mechanism: c.Mechanism})
 			continue
@@ -101,7 +104,10 @@ func checkCredential(c *event.CredentialChange, exists bool) *rejection {
 	case c.Iterations < metadata.MinIterations || c.Iterations > metadata.MaxIterations:
 		return reject(event.CodeUnacceptableCredential, "Iterations must be %d to %d, not %d.",
 			metadata.MinIterations, metadata.MaxIterations, c.Iterations)
-	case len(c.Salt) > maxCredentialField || c.SaltedPassword == "":
+	case c.Keys != "" && len(c.Keys) != 2*metadata.ScramHash(c.Mechanism)().Size():
+		return reject(event.CodeUnacceptableCredential, "%d bytes are not two keys of SCRAM mechanism %d.",
+			len(c.Keys), c.Mechanism)
+	case len(c.Salt) > maxCredentialField || c.SaltedPassword == "" && c.Keys == "":
 		return reject(event.CodeUnacceptableCredential,
 			"A credential needs a salted password and a salt of at most %d bytes.", maxCredentialField)
 	}

@@ -55,6 +55,8 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 		return nil, reject(event.CodePolicyViolation, "Mirror %q has been promoted, and can only be deleted.", r.Name)
 	case !exists && len(im.Configured(event.ResourceMirror)) >= metadata.MaxMirrors:
 		return nil, reject(event.CodePolicyViolation, "A cluster may have at most %d mirrors.", metadata.MaxMirrors)
+	case old.State == metadata.MirrorRestoring || next.State == metadata.MirrorRestoring:
+		return a.records, checkRestoring(im, &old, &next)
 	case redirectsSecret(&old.Source, &next.Source, r.Ops):
 		return nil, reject(event.CodeInvalidConfig,
 			"The credentials of mirror %q must be given again to change where or how it connects.", r.Name)

@@ -25,9 +25,11 @@ type Secret string
 // String hides the value.
 func (Secret) String() string { return "[hidden]" }
 
-// DescribeCredentials lists users' SCRAM credentials, without their secrets (KIP-554).
+// DescribeCredentials lists users' SCRAM credentials (KIP-554).
 type DescribeCredentials struct {
 	Users []string // empty for all
+	// Export asks for the salts and keys too, with which another cluster can verify the same passwords.
+	Export bool
 }
 
 // Descriptor implements Request.
@@ -48,10 +50,13 @@ type UserCredentials struct {
 	Credentials []CredentialInfo
 }
 
-// CredentialInfo is the public part of a credential.
+// CredentialInfo describes a credential.
 type CredentialInfo struct {
 	Mechanism  ScramMechanism
 	Iterations int32
+	// Salt and Keys are set only for an export. Keys is the stored key followed by the server key (RFC 5802).
+	Salt string
+	Keys Secret
 }
 
 // UserResult is the outcome of a request for one user.
@@ -81,6 +86,7 @@ type CredentialChange struct {
 	Iterations     int32
 	Salt           string
 	SaltedPassword Secret
+	Keys           Secret // an exported CredentialInfo.Keys, in place of SaltedPassword
 }
 
 // ByUser splits the changes into one non-empty slice for each user.

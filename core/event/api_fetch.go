@@ -117,6 +117,9 @@ type FetchPartitionReply struct {
 	// HasPreferred redirects the consumer to Preferred, which is a replica in its rack or the leader (KIP-392).
 	HasPreferred bool
 	Preferred    NodeID
+	// Clean is the log's Compaction.Clean before the records were read, and Purged its Compaction.Purged afterwards.
+	// They are sent only to a client that asks for them.
+	Clean, Purged int64
 }
 
 // AbortedTxn tells a consumer to discard a producer's transactional batches from offset First to its next abort marker.

@@ -6,6 +6,9 @@ type Produce struct {
 	TimeoutMs  int32
 	Partitions []ProducePartition
 	Txn        *ProduceTxn // nil if the request has no transactional ID
+	// Restore is set if the batches come from a backup. Each is appended only at its own base offset, and a partition
+	// may be listed once for each of its batches (ADR 0081).
+	Restore bool
 }
 
 // ProduceTxn describes the transaction of a Produce request.

@@ -3,6 +3,10 @@ package event
 // ResourceMirror is the config resource type of mirrors, a Highwater extension (ADR 0060).
 const ResourceMirror int8 = 96
 
+// ResourceBackup is the config resource type with which a backup reports to its cluster, a Highwater extension
+// (ADR 0081).
+const ResourceBackup int8 = 97
+
 // MirrorRole tells whether a mirror writes a partition.
 type MirrorRole uint8
 

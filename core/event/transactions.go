@@ -61,6 +61,9 @@ type Marker struct {
 	// Bumped is set if the transaction's batches have a lower epoch than the marker (transaction version 2). An open
 	// transaction with the marker's epoch is then a later one, which the marker must not end.
 	Bumped bool
+	// CommittedMs, unless it is 0, is the timestamp of a commit marker in Unix milliseconds. It is the same in every
+	// partition, and increases within a producer epoch, so that a backup can match the markers of a transaction.
+	CommittedMs int64
 }
 
 // WriteMarker appends a marker and waits until it is committed. The results CodeInvalidProducerEpoch and

@@ -109,7 +109,38 @@ func (g *group) replayOffset(topic string, partition int32, value []byte, txn *e
 		g.staged.set(topic, partition, nil)
 		return nil
 	}
+	o, attrs, err := decodeOffsetValue(partition, value)
+	g.putOffset(topic, o, attrs, txn)
+	return err
+}
 
+// OffsetRecord is a record of __consumer_offsets that commits or deletes an offset.
+type OffsetRecord struct {
+	Group, Topic string
+	TopicID      event.UUID // zero if the record names none
+	Partition    int32
+	Offset       int64
+	Metadata     string
+	Deleted      bool
+}
+
+// DecodeOffsetRecord decodes a record of __consumer_offsets. ok is false for a record of another type.
+func DecodeOffsetRecord(key, value []byte) (r OffsetRecord, ok bool, err error) {
+	d := newDecoder(key)
+	if kind := d.Int16(); kind != keyLegacyOffset && kind != keyOffset {
+		return r, false, nil
+	}
+	r = OffsetRecord{Group: d.string(), Topic: d.string(), Partition: d.Int32(), Deleted: value == nil}
+	if r.Deleted {
+		return r, true, d.Err()
+	}
+	o, attrs, err := decodeOffsetValue(r.Partition, value)
+	r.TopicID, r.Offset, r.Metadata = attrs.topicID, o.offset, attrs.metadata
+	return r, true, cmp.Or(d.Err(), err)
+}
+
+// decodeOffsetValue decodes an OffsetCommitValue of any version.
+func decodeOffsetValue(partition int32, value []byte) (offset, offsetAttrs, error) {
 	d := newDecoder(value)
 	version := d.version(4, 4)
 	o := offset{partition: partition, leaderEpoch: -1}
@@ -130,9 +161,7 @@ func (g *group) replayOffset(topic string, partition int32, value []byte, txn *e
 			}
 		}
 	}
-
-	g.putOffset(topic, o, attrs, txn)
-	return d.Err()
+	return o, attrs, d.Err()
 }
 
 // encode returns the group's GroupMetadataValue, in version 3. Only a stable group is stored with a leader, so that

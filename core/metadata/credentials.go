@@ -59,8 +59,15 @@ func ScramHash(m event.ScramMechanism) func() hash.Hash {
 	return nil
 }
 
-// NewCredential derives the keys from a salted password (RFC 5802, section 3). The mechanism must be known.
+// NewCredential derives the keys from a salted password (RFC 5802, section 3), unless c has exported keys. The
+// mechanism must be known.
 func NewCredential(c *event.CredentialChange) *CredentialRecord {
+	if half := len(c.Keys) / 2; half > 0 {
+		return &CredentialRecord{
+			User: c.User, Mechanism: c.Mechanism, Salt: c.Salt, Iterations: c.Iterations,
+			StoredKey: c.Keys[:half], ServerKey: c.Keys[half:],
+		}
+	}
 	newHash := ScramHash(c.Mechanism)
 	key := func(label string) []byte {
 		mac := hmac.New(newHash, []byte(c.SaltedPassword))

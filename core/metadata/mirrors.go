@@ -58,6 +58,8 @@ const (
 	MirrorPaused    = "paused"
 	MirrorPromoting = "promoting" // running, until the target has everything
 	MirrorPromoted  = "promoted"  // final
+	// MirrorRestoring is the state of a mirror without a source, whose topics a client fills from a backup (ADR 0081).
+	MirrorRestoring = "restoring"
 )
 
 // MaxMirrors limits the mirrors of a cluster, and MaxMirrorValue the bytes of each of their configs.
@@ -83,7 +85,10 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorReplicas, Type: number, Rule: between(1, 1<<15-1)},
 		{Name: MirrorRefresh, Type: number, Rule: between(100, hourMs)},
 		{Name: MirrorQuietPeriod, Type: number, Rule: between(1000, hourMs)},
-		{Name: MirrorState, Type: text, Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted)},
+		{
+			Name: MirrorState, Type: text,
+			Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted, MirrorRestoring),
+		},
 		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
 		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
 	}

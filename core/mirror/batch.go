@@ -44,26 +44,10 @@ func parseBatch(records []byte) (batch record.Batch, rest []byte, code event.Cod
 	if errors.Is(err, record.ErrShort) {
 		return nil, nil, event.CodeNone
 	}
-	if err != nil || record.Verify(batch) != nil || !isCoherent(batch) {
+	if err != nil || record.Verify(batch) != nil || !batch.IsCoherent() {
 		return nil, nil, event.CodeCorruptMessage
 	}
 	return batch, rest, event.CodeNone
-}
-
-// isCoherent reports whether the producer table can interpret b.
-func isCoherent(b record.Batch) bool {
-	if b.Count() == 0 {
-		return true
-	}
-	_, isMarker := b.Marker()
-	switch {
-	case b.Control() != isMarker:
-		return false
-	case b.Transactional():
-		return b.ProducerID() >= 0
-	default:
-		return !isMarker
-	}
 }
 
 // hop is added to a producer ID by each mirror, because a source can have both its own producers and mirrored ones.

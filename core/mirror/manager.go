@@ -91,7 +91,7 @@ func (m *Manager) onImage(image *metadata.Image) {
 	m.links = nil
 	for _, name := range image.Configured(event.ResourceMirror) {
 		def, _ := image.Mirror(name)
-		if def.State == metadata.MirrorPromoted {
+		if def.State == metadata.MirrorPromoted || def.State == metadata.MirrorRestoring {
 			continue
 		}
 		var l *link

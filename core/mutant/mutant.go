@@ -260,6 +260,14 @@ const (
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
+	// Backups.
+	BackupMarkersUnstamped  // each partition's leader chooses the timestamp of a commit marker
+	BackupSkipsMarkerWait   // a backup does not wait for the markers of prepared transactions
+	BackupKeepsLateCommits  // a backup keeps every transaction whose marker it has copied
+	BackupIgnoresInput      // a transaction is kept without the transactions that it has read
+	BackupIgnoresCompaction // a cut is accepted although later records have displaced earlier ones
+	BackupMissesTombstones  // a copy continues although the tombstones after it have expired
+
 	// Outdated participants, lifetimes and administrative requests.
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition

@@ -1,13 +1,14 @@
 package record
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/highwater-log/highwater/core/event"
 )
 
 // NewMarker builds the control batch for m, whose one record is a version 0 EndTxnMarker (KIP-98). ms is the timestamp
-// in milliseconds.
+// in milliseconds, unless m has its own.
 func NewMarker(m event.Marker, ms int64) Batch {
 	var key [4]byte
 	var value [6]byte
@@ -17,12 +18,12 @@ func NewMarker(m event.Marker, ms int64) Batch {
 	binary.BigEndian.PutUint32(value[2:], uint32(m.CoordinatorEpoch))
 	w := NewBuilder()
 	w.ProducerID, w.ProducerEpoch, w.Transactional, w.Control = m.Producer.ID, m.Producer.Epoch, true, true
-	w.Add(ms, key[:], value[:])
+	w.Add(cmp.Or(m.CommittedMs, ms), key[:], value[:])
 	return w.Build()
 }
 
 // Marker decodes a whole batch as a transaction marker. ok is false for any other batch, including a marker whose
-// record compaction has removed. Marker.Bumped is not stored.
+// record compaction has removed. Marker.Bumped and Marker.CommittedMs are left unset.
 func (b Batch) Marker() (m event.Marker, ok bool) {
 	if !b.Control() || b.Codec() != 0 || b.Count() != 1 {
 		return m, false
@@ -36,4 +37,20 @@ func (b Batch) Marker() (m event.Marker, ok bool) {
 	})
 	m.Producer = event.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}
 	return m, ok && err == nil
+}
+
+// IsCoherent reports whether the producer table can interpret b, a whole batch from another cluster's log.
+func (b Batch) IsCoherent() bool {
+	if b.Count() == 0 {
+		return true
+	}
+	_, isMarker := b.Marker()
+	switch {
+	case b.Control() != isMarker:
+		return false
+	case b.Transactional():
+		return b.ProducerID() >= 0
+	default:
+		return !isMarker
+	}
 }

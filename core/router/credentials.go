@@ -24,7 +24,11 @@ func (rt *Router) describeCredentials(req *event.DescribeCredentials) *event.Des
 		}
 		for m := event.ScramSHA256; m <= event.ScramSHA512; m++ {
 			if c := rt.image.Credential(user, m); c != nil {
-				u.Credentials = append(u.Credentials, event.CredentialInfo{Mechanism: m, Iterations: c.Iterations})
+				info := event.CredentialInfo{Mechanism: m, Iterations: c.Iterations}
+				if req.Export {
+					info.Salt, info.Keys = c.Salt, c.StoredKey+c.ServerKey
+				}
+				u.Credentials = append(u.Credentials, info)
 			}
 		}
 		if u.Credentials == nil {

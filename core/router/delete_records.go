@@ -15,7 +15,9 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 	parts := make([]*event.ShardDeleteRecords, rt.cfg.Shards)
 	deadline := now + req.Descriptor().Timeout
 	for i, p := range req.Partitions {
-		if f := checkWriter(rt.image, rt.identity(t), p.Name); f.Code != event.CodeNone {
+		// A restore sets the log start offsets of its topics. It names no other topic in the same request.
+		restoring := rt.image.IsRestoring(p.Name)
+		if f := checkWriter(rt.image, rt.identity(t), p.Name); f.Code != event.CodeNone && !restoring {
 			reply.Partitions[i].Code = f.Code
 			continue
 		}
@@ -25,7 +27,7 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 			continue
 		}
 		if parts[at.shard] == nil {
-			parts[at.shard] = &event.ShardDeleteRecords{Deadline: deadline}
+			parts[at.shard] = &event.ShardDeleteRecords{Deadline: deadline, Mirrored: restoring}
 			sentTo[at.shard] = true
 		}
 		m := parts[at.shard]

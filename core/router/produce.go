@@ -115,13 +115,23 @@ func (rt *Router) routeBatch(
 		return item, 0, false
 	}
 	at := rt.locate(p.Name, p.ID, p.Partition)
-	if f := checkWriter(rt.image, client, at.topic); f.Code != event.CodeNone {
+	f := checkWriter(rt.image, client, at.topic)
+	if req.Restore {
+		f = checkRestoring(rt.image, at.topic)
+	}
+	if f.Code != event.CodeNone {
 		r.Code, r.Reason = f.Code, f.Reason
 		return item, 0, false
 	}
 	if at.code != event.CodeNone {
 		r.Code, r.Leader = at.code, at.leader
 		return item, 0, false
+	}
+	if req.Restore {
+		epoch := rt.image.Topic(at.tp.Topic).Partition(at.tp.Partition).LeaderEpoch
+		return event.ShardProduceItem{
+			Index: i, TP: at.tp, Batch: p.Batch, Internal: true, Mirrored: true, LeaderEpoch: epoch,
+		}, at.shard, true
 	}
 	return event.ShardProduceItem{
 		Index: i, TP: at.tp, Batch: p.Batch, Earliest: p.Earliest, NullKey: p.NullKey, LargestRecord: p.LargestRecord,

@@ -35,14 +35,30 @@ func checkNotMirrored(im *metadata.Image, topic string) event.Failure {
 	if !mirrored {
 		return event.Failure{}
 	}
+	if im.IsRestoring(topic) {
+		reason := fmt.Sprintf("topic %s is read-only until highwater backup restore has finished", topic)
+		return event.Failure{Code: event.CodePolicyViolation, Reason: reason}
+	}
 	reason := fmt.Sprintf("topic %s is a read-only mirror: change its source, or run highwater mirror promote", topic)
 	return event.Failure{Code: event.CodePolicyViolation, Reason: reason}
 }
 
-// checkNoOrigin returns the error for a new topic that claims to be written by a mirror, or the zero Failure.
-func checkNoOrigin(topic *event.CreateTopic) event.Failure {
+// checkRestoring returns the error for a batch from a backup, or the zero Failure. topic is "" if it is unknown.
+func checkRestoring(im *metadata.Image, topic string) event.Failure {
+	if topic == "" || im.IsRestoring(topic) {
+		return event.Failure{}
+	}
+	return event.Failure{Code: event.CodePolicyViolation, Reason: "topic " + topic + " is not being restored"}
+}
+
+// checkNoOrigin returns the error for a new topic that claims to be written by a mirror, or the zero Failure. A restore
+// is the exception, because a client runs it.
+func checkNoOrigin(im *metadata.Image, topic *event.CreateTopic) event.Failure {
 	for _, c := range topic.Configs {
-		if c.Key == metadata.OriginConfig {
+		if c.Key != metadata.OriginConfig {
+			continue
+		}
+		if o, _ := metadata.ParseOrigin(c.Value); !im.IsRestore(o) {
 			return event.Failure{Code: event.CodeInvalidConfig, Reason: "Only a mirror can set " + c.Key + "."}
 		}
 	}
@@ -75,9 +91,9 @@ func screenReserved(im *metadata.Image, client *event.Identity, req event.Reques
 		return acl.PerItem(req,
 			func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
 			func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
-			func(topic *event.CreateTopic) event.Code { return checkNoOrigin(topic).Code },
+			func(topic *event.CreateTopic) event.Code { return checkNoOrigin(im, topic).Code },
 			func(topic *event.CreateTopic, code event.Code) event.CreateTopicReply {
-				return event.CreateTopicReply{Code: code, Reason: checkNoOrigin(topic).Reason, Name: topic.Name}
+				return event.CreateTopicReply{Code: code, Reason: checkNoOrigin(im, topic).Reason, Name: topic.Name}
 			})
 	case *event.CreatePartitions:
 		return acl.PerItem(req,

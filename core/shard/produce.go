@@ -189,7 +189,8 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	maxTimestamp := batch.MaxTimestamp()
-	appendTime := limits.LogAppendTime && !item.Mirrored
+	hasCommitTime := item.Marker != nil && item.Marker.CommittedMs != 0
+	appendTime := limits.LogAppendTime && !item.Mirrored && !hasCommitTime
 	if appendTime {
 		maxTimestamp = s.wall
 	}

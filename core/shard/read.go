@@ -103,6 +103,10 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		LogStart: st.LogStart, Leader: st.Leader, Diverging: st.Diverging, DivergingEpoch: st.DivergingEpoch,
 		DivergingEnd: st.DivergingEnd, HasPreferred: st.HasPreferred, Preferred: st.Preferred,
 	}
+	if st.Code == event.CodeNone {
+		c := p.log.Log().Compaction()
+		w.data.Results[i].Clean, w.data.Results[i].Purged = c.Clean, c.Purged
+	}
 	remote := st.Code == event.CodeNone && !st.Diverging && p.replica.Role() == replica.Leader &&
 		p.isRemote(g.Item.Offset)
 	readable := remote || st.Code == event.CodeNone && st.Bytes > 0
@@ -171,7 +175,8 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 	r.Code = done.Code
 	if done.Code == event.CodeNone {
 		r.Records = done.Batches
-		w.data.Purged = max(w.data.Purged, w.contexts[i].log.Log().Compaction().Purged)
+		r.Purged = w.contexts[i].log.Log().Compaction().Purged
+		w.data.Purged = max(w.data.Purged, r.Purged)
 	}
 	w.data.Held = append(w.data.Held, done.Held...)
 	s.responseMemory.pin(done.Held)

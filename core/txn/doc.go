@@ -42,6 +42,8 @@
 //	TX-7  Every new producer ID comes from a block that the controller has allocated, and is taken once.
 //	TX-8  A transactional ID expires only while it is idle, and is not stored afterwards.
 //	TX-9  The size that is checked when partitions are added bounds the record in every later state.
+//	TX-10 From feature level 3, all commit markers of a transaction have one timestamp, which is above that of the
+//	      earlier commits in the same producer epoch. (by construction)
 //
 // The package does not write markers to a log or track the last stable offset (core/shard, core/producer), stage
 // offsets (core/group), or replicate and retry its own writes (core/coordinator).

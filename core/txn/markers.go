@@ -22,6 +22,9 @@ func (t *transaction) prepare(outcome event.TxnState) {
 		t.startedAt = t.runtime.Wall()
 	}
 	t.setState(outcome)
+	if outcome == event.TxnPrepareCommit {
+		t.stampCommit()
+	}
 	t.preparedAt = t.runtime.Now()
 	t.runtime.Cancel(&t.timer)
 	t.store()
@@ -31,6 +34,15 @@ func (t *transaction) prepare(outcome event.TxnState) {
 		return
 	}
 	t.runtime.AfterCommit(t.sendMarkers)
+}
+
+// stampCommit chooses the timestamp of the commit markers (TX-10).
+func (t *transaction) stampCommit() {
+	if t.runtime.Image().Level() < event.Level3 {
+		t.committedAt = 0
+		return
+	}
+	t.committedAt = max(t.runtime.Wall(), t.committedAt+1)
 }
 
 // awaitMarkers holds a call until the prepared transaction completes. A verification fails at once if the markers are
@@ -60,6 +72,12 @@ func (t *transaction) sendUnsent() {
 	marker := event.Marker{
 		Producer: t.producer, Commit: t.state == event.TxnPrepareCommit, CoordinatorEpoch: t.runtime.Epoch(),
 		Bumped: t.bumped,
+	}
+	if marker.Commit {
+		marker.CommittedMs = t.committedAt
+	}
+	if mutant.Enabled(mutant.BackupMarkersUnstamped) {
+		marker.CommittedMs = 0
 	}
 
 	for _, p := range t.unsent {

@@ -20,6 +20,7 @@ const (
 	tagClientVersion = 2
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
+	tagCommittedAt   = 10_001
 
 	// bumpingVersion is the transaction version from which the prepare record increases the epoch (KIP-890).
 	bumpingVersion = 2
@@ -27,7 +28,7 @@ const (
 
 // maxRecordSize bounds the bytes of the key and the value, in any state.
 func maxRecordSize(id event.TransactionalID, partitions partitionSet) int {
-	const fixedFields = 80
+	const fixedFields = 92
 	const perTopic = 8
 	size := fixedFields + len(id) + 4*len(partitions)
 	for i, p := range partitions {
@@ -95,7 +96,7 @@ func (t *transaction) appendValue(dst []byte) []byte {
 
 // tags returns the tagged fields that differ from their defaults.
 func (t *transaction) tags() []wire.Tag {
-	tags := make([]wire.Tag, 0, 4)
+	tags := make([]wire.Tag, 0, 5)
 	// put adds a field of size bytes, unless the value is negative, which stands for none.
 	put := func(number uint32, value int64, size int) {
 		if value >= 0 {
@@ -110,6 +111,9 @@ func (t *transaction) tags() []wire.Tag {
 		put(tagClientVersion, bumpingVersion, 2)
 	}
 	put(tagPreviousEpoch, int64(t.previous.Epoch), 2)
+	if t.committedAt != 0 {
+		put(tagCommittedAt, t.committedAt, 8)
+	}
 	return tags
 }
 
@@ -172,6 +176,8 @@ func (t *transaction) decode(r *wire.Reader) error {
 			t.nextID = field.Int64()
 		case tagClientVersion:
 			t.bumped = field.Int16() >= bumpingVersion
+		case tagCommittedAt:
+			t.committedAt = field.Int64()
 		case tagPreviousEpoch:
 			t.previous.Epoch = field.Int16()
 		}

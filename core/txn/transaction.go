@@ -27,6 +27,8 @@ type transaction struct {
 	bumped               bool // the prepare record increased the epoch
 	partitions           partitionSet
 	updatedAt, startedAt int64 // Unix milliseconds
+	// committedAt is the event.Marker.CommittedMs of the last commit in the producer's epoch, or 0.
+	committedAt int64
 
 	timer           coordinator.Timer   // by state: the transaction timeout, the marker retry or the ID's expiry
 	awaitingMarkers waitList            // calls that arrived while it is prepared
@@ -173,6 +175,7 @@ func (t *transaction) grant(call *coordinator.Call, req *event.InitProducerID, p
 	t.previous = event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	t.timeoutMs = req.TimeoutMs
 	t.startedAt = -1
+	t.committedAt = 0
 	t.store()
 
 	t.scheduleTimeout()
@@ -250,6 +253,7 @@ func (t *transaction) bump(previous event.Producer) {
 	t.producer.Epoch++
 	t.previous = previous
 	t.bumped = true
+	t.committedAt = 0
 }
 
 // scheduleTimeout starts the timer of a transaction that is not prepared. A stored time that is in the future, by

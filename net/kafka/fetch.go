@@ -12,7 +12,7 @@ import (
 const (
 	fetchTop       = responseHeader + 4 + 2 + 4 + 5 + 1
 	fetchTopic     = 16 + 5 + 5 + 1
-	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + maxDivergingTag + maxLeaderTag
+	fetchPartition = 4 + 2 + 8 + 8 + 8 + 4 + 4 + 5 + 1 + maxDivergingTag + maxLeaderTag + maxCompactionTag
 )
 
 // endpointsVersion is the first Fetch version with NodeEndpoints (KIP-951).
@@ -68,6 +68,7 @@ func groupByTopic(parts []event.FetchPartition) []kmsg.FetchRequestTopic {
 type fetchEncoder struct {
 	encoder
 	committed bool // the client asked for read_committed
+	copying   bool // the client asked for TagCompaction
 	flushed   int  // buf[:flushed] is already in out
 	out       [][]byte
 	size      int // total bytes in out
@@ -88,6 +89,7 @@ func newFetchEncoder(
 		}
 	}
 	e := &fetchEncoder{encoder: encoder{version: h.Version, flexible: h.Flexible}, committed: req.IsolationLevel == 1}
+	_, e.copying = Tag(&req.UnknownTags, TagCompaction)
 	e.buf = h.appendHeader(make([]byte, 0, size))
 	e.out = make([][]byte, 0, pieces)
 	return e
@@ -171,7 +173,7 @@ func (e *fetchEncoder) flush() {
 	}
 }
 
-// partitionTags writes the DivergingEpoch and CurrentLeader fields, where they apply.
+// partitionTags writes DivergingEpoch, CurrentLeader and TagCompaction, where they apply.
 func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	if !e.flexible {
 		return
@@ -184,6 +186,10 @@ func (e *fetchEncoder) partitionTags(p *event.FetchPartitionReply) {
 	}
 	if p.Leader.Node >= 0 && p.Code.WrongLeader() {
 		e.leader(p.Leader)
+		e.buf[tags]++
+	}
+	if e.copying && (p.Clean > 0 || p.Purged > 0) {
+		e.compaction(p)
 		e.buf[tags]++
 	}
 }

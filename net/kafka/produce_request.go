@@ -70,7 +70,7 @@ func (r *ProduceRequest) scan(h Header, body []byte, names *Interner) (topics, p
 	for i := 0; i < topics && w.err == nil; i++ {
 		partitions += r.readTopic(&w, names)
 	}
-	w.skipTags()
+	r.Restore = w.readProduceTags()
 	return topics, partitions, w.err
 }
 

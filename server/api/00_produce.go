@@ -77,8 +77,29 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 		c.request.Topics = nil
 		return Outcome{Response: a.produceResponse(c, &event.ProduceReply{})}
 	}
-	a.validateProduce(c, a.limits.MaxInflatedPerRequest(len(body)))
+	if c.request.Restore {
+		validateRestore(&c.request.Produce)
+	} else {
+		a.validateProduce(c, a.limits.MaxInflatedPerRequest(len(body)))
+	}
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
+}
+
+// validateRestore marks the invalid batches of a restore. Like a mirror's, they may be compacted or markers, their
+// records are not decoded, and their producers cannot be this cluster's.
+func validateRestore(req *event.Produce) {
+	for i := range req.Partitions {
+		item := &req.Partitions[i]
+		b, rest, err := record.Parse(item.Batch)
+		switch {
+		case req.Acks != -1 || req.Txn != nil:
+			item.Rejected, item.Reason = event.CodeInvalidRequest, "a restore needs acks=-1 and no transactional ID"
+		case err != nil || len(rest) > 0 || record.Verify(b) != nil || !b.IsCoherent():
+			item.Rejected, item.Reason = event.CodeCorruptMessage, "the data is not one intact batch"
+		case b.ProducerID() >= 0 && b.ProducerID()&event.MirroredProducers == 0 || b.BaseSequence() >= 0:
+			item.Rejected, item.Reason = event.CodeInvalidRecord, "the batch has not been converted for a restore"
+		}
+	}
 }
 
 // validateProduce marks the invalid batches of a request. inflated is the decompression budget in bytes. Once it is

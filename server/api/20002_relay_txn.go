@@ -1,6 +1,8 @@
 package api
 
 import (
+	"encoding/binary"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -16,7 +18,8 @@ import (
 //	  target => producer_id producer_epoch topic_id partition
 //	response => [error_code coordinator_epoch]
 //
-// Each message and array element ends with a tagged field section, currently empty.
+// Each message and array element ends with a tagged field section. From feature level 3, a commit marker has the
+// field 0, an int64 with its timestamp.
 func relayTxn() handler {
 	return handler{
 		key:     kafka.KeyRelayTxn,
@@ -76,7 +79,11 @@ func (m *relayRequest) AppendTo(dst []byte) []byte {
 		w.Int32(k.CoordinatorEpoch)
 		w.Bool(k.Commit)
 		w.Bool(k.Bumped)
-		w.Tags()
+		if k.CommittedMs == 0 {
+			w.Tags()
+		} else {
+			w.Tags(wire.Tag{Number: tagCommittedMs, Data: binary.BigEndian.AppendUint64(nil, uint64(k.CommittedMs))})
+		}
 	}
 	w.Tags()
 	return w.Bytes()
@@ -100,11 +107,18 @@ func (m *relayRequest) ReadFrom(p []byte) error {
 		k := &m.Markers[i]
 		k.Producer, k.TP = readTarget(r)
 		k.LeaderEpoch, k.CoordinatorEpoch, k.Commit, k.Bumped = r.Int32(), r.Int32(), r.Bool(), r.Bool()
-		r.SkipTags()
+		for tag, field := range r.Tags() {
+			if tag == tagCommittedMs {
+				k.CommittedMs = field.Int64()
+			}
+		}
 	}
 	r.SkipTags()
 	return r.Err()
 }
+
+// tagCommittedMs is the tagged field of a marker for event.Marker.CommittedMs.
+const tagCommittedMs = 0
 
 // Minimum encoded sizes, in bytes.
 const (

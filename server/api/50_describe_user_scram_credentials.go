@@ -23,6 +23,7 @@ func decodeDescribeCredentials(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	for i := range req.Users {
 		body.Users[i] = req.Users[i].Name
 	}
+	_, body.Export = kafka.Tag(&req.UnknownTags, kafka.TagKeys)
 	return body, nil
 }
 
@@ -37,6 +38,7 @@ func encodeDescribeCredentials(_ *API, p *Pending, reply event.Body) (bufs [][]b
 		for _, c := range u.Credentials {
 			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
 			info.Mechanism, info.Iterations = int8(c.Mechanism), c.Iterations
+			setString(&info.UnknownTags, kafka.TagKeys, string(c.Keys)+c.Salt)
 			to.CredentialInfos = append(to.CredentialInfos, info)
 		}
 	}

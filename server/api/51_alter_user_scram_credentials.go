@@ -37,6 +37,7 @@ func decodeAlterCredentials(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		changes = append(changes, event.CredentialChange{
 			User: u.Name, Mechanism: event.ScramMechanism(u.Mechanism), Iterations: u.Iterations,
 			Salt: string(u.Salt), SaltedPassword: event.Secret(u.SaltedPassword),
+			Keys: event.Secret(taggedString(&u.UnknownTags, kafka.TagKeys)),
 		})
 	}
 	slices.SortStableFunc(changes, func(a, b event.CredentialChange) int { return strings.Compare(a.User, b.User) })
@@ -62,10 +63,12 @@ func alterCredentialsRequest(sent event.Body) kmsg.Request {
 			})
 			continue
 		}
-		req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 			Name: c.User, Mechanism: int8(c.Mechanism), Iterations: c.Iterations,
 			Salt: []byte(c.Salt), SaltedPassword: []byte(c.SaltedPassword),
-		})
+		}
+		setString(&u.UnknownTags, kafka.TagKeys, string(c.Keys))
+		req.Upsertions = append(req.Upsertions, u)
 	}
 	return req
 }

@@ -34,6 +34,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauges.collect(to)
 	gauges.GroupLag.collect(to)
 	collectMirrors(to, b.Workers[0].Read().Mirrors)
+	collectBackups(to, b.Workers[0].Read().Image)
 	b.Principals.collect(to)
 	for i, worker := range b.Workers {
 		worker.collect(to, i)

@@ -30,6 +30,10 @@ var (
 	sentBytes     = metric("sent_bytes_total", "Bytes sent to clients.")
 )
 
+// backupAge is the same on every broker.
+var backupAge = metric("backup_age_seconds",
+	"Age of the state that the last complete backup holds. Absent until the cluster has had one.")
+
 // Mirror metrics. Each broker reports the partitions that it leads.
 var (
 	mirrorLagRecords = metric("mirror_lag_records",

@@ -37,7 +37,7 @@ func newConverters(settings *metadata.Settings, node event.NodeID, slots int) *c
 
 // convert replaces the batches of req whose topics need another codec. im is nil during startup.
 func (c *converters) convert(req *event.Produce, im *metadata.Image) {
-	if im == nil {
+	if im == nil || req.Restore {
 		return
 	}
 	for i := range req.Partitions {

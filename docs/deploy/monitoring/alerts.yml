@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot measure the lag of every group"
           description: Check for unavailable partitions, or raise group.lag.max.series.
+      - alert: HighwaterBackupOld
+        expr: min by (job) (highwater_backup_age_seconds) > 26 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last complete backup is {{ $value | humanizeDuration }} old"
+          description: Run `highwater backup create` and read its error. The threshold suits a daily backup.
       - alert: HighwaterMirrorLagging
         expr: max by (job, mirror, topic) (highwater_mirror_lag_seconds) > 300
         for: 5m
