@@ -1,5 +1,5 @@
-// Package protocol converts the requests of core/mirror to Kafka's wire format, and the responses back. It does no I/O,
-// so the simulator uses it too.
+// Package protocol converts the requests of core/mirror and core/backup to Kafka's wire format, and the responses back.
+// It does no I/O, so the simulator uses it too.
 //
 // A response has one item for each item of the request, in the same order, whatever the broker sent.
 package protocol
@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/net/kafka"
 )
 
 // minFetchVersion is the first version that names topics by ID, so that a fetch cannot read a recreated topic.
@@ -160,6 +161,7 @@ func decodeMetadata(r *kmsg.MetadataResponse) event.Body {
 		for _, p := range from.Partitions {
 			t.Partitions = append(t.Partitions, event.MetadataPartition{
 				Partition: p.Partition, Leader: event.Leader{Node: event.NodeID(p.Leader), Epoch: p.LeaderEpoch},
+				Replicas: nodeIDs(p.Replicas),
 			})
 		}
 		slices.SortFunc(t.Partitions, func(a, b event.MetadataPartition) int {
@@ -174,6 +176,14 @@ func decodeMetadata(r *kmsg.MetadataResponse) event.Body {
 	}
 	slices.SortFunc(reply.Topics, func(a, b event.MetadataTopicReply) int { return cmp.Compare(a.Name, b.Name) })
 	return reply
+}
+
+func nodeIDs(ids []int32) []event.NodeID {
+	nodes := make([]event.NodeID, len(ids))
+	for i, id := range ids {
+		nodes[i] = event.NodeID(id)
+	}
+	return nodes
 }
 
 func decodeConfigs(sent *event.DescribeConfigs, r *kmsg.DescribeConfigsResponse) event.Body {
@@ -228,6 +238,7 @@ func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse) event.Body {
 				LastStable: p.LastStableOffset, LogStart: p.LogStartOffset, Diverging: p.DivergingEpoch.EndOffset >= 0,
 				DivergingEpoch: p.DivergingEpoch.Epoch, DivergingEnd: p.DivergingEpoch.EndOffset,
 			}
+			reply.Partitions[i].Clean, reply.Partitions[i].Purged = kafka.Compaction(&p.UnknownTags)
 		}
 	}
 	return reply

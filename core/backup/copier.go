@@ -1,0 +1,295 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// Call is a request to the cluster.
+type Call struct {
+	Broker event.NodeID // event.NoNode for any
+	// Request is a *Metadata, *DescribeConfigs, *ListOffsets, *Fetch, *ListTransactions or *AlterConfigs.
+	Request event.Body
+}
+
+// Environment is the outside world of a Copier. An error from any method ends the backup.
+type Environment interface {
+	// Call sends requests in parallel, and returns when each has a response, has failed or has timed out.
+	Call(calls []Call) ([]event.MirrorResult, error)
+	// Store appends batches to an object. They need not be durable yet.
+	Store(batches [][]byte) (Location, error)
+	// Report tells how many offsets remain to be copied. If resumable is set, a later Copier can continue from the
+	// Snapshot as it is during the call, provided that everything stored is made durable.
+	Report(remaining int64, resumable bool) error
+	// Now returns the time since any fixed moment, and WallMs the Unix time in milliseconds.
+	Now() event.Time
+	WallMs() int64
+	// Sleep waits. cause is the failure that is about to be retried, or nil.
+	Sleep(d event.Time, cause error) error
+}
+
+// Config configures a Copier.
+type Config struct {
+	FetchBytes int32 // limit on each response
+	// Patience is how long failures may outweigh progress before the backup is given up.
+	Patience event.Time
+}
+
+// Limits on the steps of an attempt.
+const (
+	maxCatchUps  = 8            // passes over the logs before the cut
+	caughtUp     = event.Second // a pass that is this short is the last
+	maxCutRounds = 3
+	markerPoll   = 2 * event.Millisecond
+	markerWait   = 5 * event.Second
+	minBackoff   = 20 * event.Millisecond
+	maxBackoff   = event.Second
+)
+
+// A compacted log is copied again once its chunks exceed regrowthFactor times their first size, plus regrowthBytes.
+// The copy would otherwise keep every value that was ever written.
+const (
+	regrowthFactor = 4
+	regrowthBytes  = 256 << 20
+)
+
+// ErrUnavailable is wrapped by the error of a backup that gave up after failures which may be temporary.
+var ErrUnavailable = errors.New("the cluster is unavailable")
+
+// temporary is a failure after which a Copier starts another attempt.
+type temporary struct{ reason string }
+
+func (t *temporary) Error() string { return t.reason }
+
+func retryf(format string, args ...any) error { return &temporary{fmt.Sprintf(format, args...)} }
+
+// Copier makes one backup.
+type Copier struct {
+	env      Environment
+	cfg      Config
+	snapshot *Snapshot
+	cutter   *cutter
+
+	view    *event.MetadataReply // the cluster as of the current attempt
+	contact event.NodeID         // the broker for requests that any can serve
+	sources map[*Log]*source     // never iterated
+	copying event.Time           // spent on fetches that returned records, in the current attempt
+}
+
+// NewCopier returns a Copier that brings s up to date. s is empty, from an earlier backup of the same cluster, or
+// from a resumable report. A log whose chunks are lost must have been set to the zero value.
+func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
+	if s.Commits == nil {
+		s.Commits = map[int64]Stamp{}
+	}
+	for _, t := range s.Topics {
+		compacted := strings.Contains(t.Configs[cleanupPolicy]+t.Inherited[cleanupPolicy], "compact")
+		for _, l := range t.Logs {
+			if compacted && l.FirstBytes > 0 && l.Bytes() > regrowthFactor*l.FirstBytes+regrowthBytes {
+				*l = Log{}
+			}
+		}
+	}
+	return &Copier{
+		env: env, cfg: cfg, snapshot: s, cutter: newCutter(s, s.Commits), contact: event.NoNode,
+		sources: map[*Log]*source{},
+	}
+}
+
+// Run copies the cluster until the snapshot has a consistent cut. After an error the snapshot has no valid cut, but
+// another Copier can continue from it if everything stored is durable.
+func (c *Copier) Run() error {
+	wasted, backoff := event.Time(0), minBackoff
+	for {
+		began := c.env.Now()
+		c.copying = 0
+		err := c.attempt()
+		c.cutter.includeAll()
+		if _, again := errors.AsType[*temporary](err); !again {
+			return err
+		}
+
+		failing := c.env.Now() - began - c.copying + backoff
+		wasted = max(wasted-c.copying, 0) + failing
+		if wasted > c.cfg.Patience {
+			return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+		if err := c.env.Sleep(backoff, err); err != nil {
+			return err
+		}
+		backoff = min(2*backoff, maxBackoff)
+		c.changeContact()
+	}
+}
+
+// changeContact picks the next broker, because the last one may be down or have outdated metadata.
+func (c *Copier) changeContact() {
+	if c.view == nil {
+		return
+	}
+	next := 1 + slices.IndexFunc(c.view.Brokers, func(b event.Broker) bool { return b.Node == c.contact })
+	c.contact = event.NoNode
+	if next < len(c.view.Brokers) {
+		c.contact = c.view.Brokers[next].Node
+	}
+}
+
+// attempt catches up with the logs, and tries to cut them.
+func (c *Copier) attempt() error {
+	if err := c.refresh(); err != nil {
+		return err
+	}
+	previous := event.Never
+	for range maxCatchUps {
+		began := c.env.Now()
+		if err := c.catchUp(); err != nil {
+			return err
+		}
+		if err := c.refresh(); err != nil {
+			return err
+		}
+		took := c.env.Now() - began
+		if took < caughtUp || took > previous/2 {
+			break
+		}
+		previous = took
+	}
+	if err := c.readConfigs(); err != nil {
+		return err
+	}
+	return c.cut()
+}
+
+// catchUp drops what the cluster has deleted, and copies what it has now. The log start offsets change only here, so
+// that no record is dropped because a transaction after the cut has consumed it.
+func (c *Copier) catchUp() error {
+	starts, err := c.listOffsets(event.TimestampEarliest)
+	if err != nil {
+		return err
+	}
+	for i, s := range c.cutter.scans {
+		s.log.trim(starts[i])
+	}
+	ends, err := c.listOffsets(event.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	return c.copyTo(ends, nil)
+}
+
+// cut chooses the cut, and copies the rest of it.
+func (c *Copier) cut() error {
+	timeMs := c.env.WallMs()
+	if err := c.awaitMarkers(); err != nil {
+		return err
+	}
+	seeds, err := c.listOffsets(event.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	for range maxCutRounds {
+		if err := c.copyDecided(seeds); err != nil {
+			return err
+		}
+		closed := c.cutter.addDependencies()
+		if closed {
+			break
+		}
+	}
+
+	for i, s := range c.cutter.scans {
+		l := s.log
+		l.Cut = s.cut(s.limit)
+		if n := len(l.Gaps); n > 0 && l.Gaps[n-1].Below == 0 {
+			l.Gaps[n-1].Below = seeds[i]
+		}
+		if l.FirstBytes == 0 {
+			l.FirstBytes = l.Bytes()
+		}
+	}
+	c.snapshot.TimeMs = timeMs
+	c.snapshot.Offsets = c.cutter.offsets()
+	c.snapshot.Commits = c.cutter.commits(func(*scan, *ending) bool { return true })
+	return nil
+}
+
+// copyDecided copies the logs so far that every transaction which has a marker now is complete.
+func (c *Copier) copyDecided(seeds []int64) error {
+	decided, err := c.listOffsets(event.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	if err := c.awaitMarkers(); err != nil {
+		return err
+	}
+	ends, err := c.listOffsets(event.TimestampLatest)
+	if err != nil {
+		return err
+	}
+	if err := c.confirmLeaders(); err != nil {
+		return err
+	}
+
+	for i, s := range c.cutter.scans {
+		if s.log.Next > ends[i] {
+			return c.restart(s, "has been truncated")
+		}
+		s.decided, s.limit = decided[i], ends[i]
+	}
+	return c.copyTo(ends, seeds)
+}
+
+// awaitMarkers waits until each transaction that is being committed now has all its markers.
+func (c *Copier) awaitMarkers() error {
+	if mutant.Enabled(mutant.BackupSkipsMarkerWait) {
+		return nil
+	}
+	waiting, err := c.listCommitting()
+	deadline := c.env.Now() + markerWait
+	for pause := markerPoll; err == nil && len(waiting) > 0; pause = min(pause+pause/4, maxBackoff) {
+		if c.env.Now() > deadline {
+			return retryf("the transaction of %q has not written its commit markers: see highwater txn describe",
+				waiting[0])
+		}
+		if err := c.env.Sleep(pause, nil); err != nil {
+			return err
+		}
+		var committing []string
+		committing, err = c.listCommitting()
+		waiting = slices.DeleteFunc(waiting, func(id string) bool {
+			_, still := slices.BinarySearch(committing, id)
+			return !still
+		})
+	}
+	return err
+}
+
+// listCommitting returns the transactional IDs in the state PrepareCommit, in order.
+func (c *Copier) listCommitting() (ids []string, err error) {
+	var calls []Call
+	if t := topicIn(c.view, metadata.TransactionsTopic); t != nil {
+		req := &event.ListTransactions{States: []string{event.TxnPrepareCommit.String()}, MinDurationMs: -1}
+		for _, p := range t.Partitions {
+			if !slices.Contains(calls, Call{p.Leader.Node, req}) {
+				calls = append(calls, Call{p.Leader.Node, req})
+			}
+		}
+	}
+	replies, err := callAll[*event.ListTransactionsReply](c, "list transactions", calls)
+	for i, reply := range replies {
+		if reply.Code != event.CodeNone {
+			return nil, failure(reply.Code, "cannot list the transactions of broker %d", calls[i].Broker)
+		}
+		for _, t := range reply.Transactions {
+			ids = append(ids, t.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids, err
+}

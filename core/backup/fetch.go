@@ -1,0 +1,231 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+const (
+	fetchWaitMs = 100
+	// maxStall is how long the leaders may return no records, for example while they read from remote storage.
+	maxStall = 10 * event.Second
+)
+
+// source is what a Copier knows about the partition behind a Log.
+type source struct {
+	leader event.Leader
+	// fetchedEpoch is the leader's epoch in the last successful fetch, or -1. purged is its purged offset then.
+	fetchedEpoch int32
+	purged       int64
+}
+
+// trim drops the chunks below a log start offset.
+func (l *Log) trim(start int64) {
+	if start > l.Next || len(l.Chunks) == 0 {
+		*l = Log{Start: start, Next: start, Epoch: -1}
+		return
+	}
+	l.Start = max(l.Start, start)
+	l.Chunks = slices.DeleteFunc(l.Chunks, func(c Chunk) bool { return c.Next <= l.Start })
+	l.Gaps = slices.DeleteFunc(l.Gaps, func(g Gap) bool { return g.Below != 0 && g.Below <= l.Start })
+}
+
+// restart discards the copy of a log, and ends the attempt.
+func (c *Copier) restart(s *scan, condition string) error {
+	*s.log = Log{}
+	s.pending, s.late = nil, nil
+	return retryf("%s %s, and is copied again", s, condition)
+}
+
+// copyTo copies each log up to its offset in ends. seeds is nil before the cut, when every batch is a seed.
+func (c *Copier) copyTo(ends, seeds []int64) error {
+	// A log is fetched even if it has not grown, because only a fetch shows that the leader has the copied records.
+	isDone := func(i int) bool {
+		l := c.cutter.scans[i].log
+		return l.Next >= ends[i] && (len(l.Chunks) == 0 || c.sources[l].fetchedEpoch == c.sources[l].leader.Epoch)
+	}
+	queue := slices.DeleteFunc(c.allScans(), isDone)
+	for movedAt := c.env.Now(); len(queue) > 0; {
+		began := c.env.Now()
+		moved, err := c.fetch(queue, ends, seeds)
+		if len(moved) > 0 {
+			movedAt = c.env.Now()
+			c.copying += movedAt - began
+		}
+		if err != nil {
+			return err
+		}
+
+		// The logs that have had records go last, so that they do not fill every response.
+		queue = slices.DeleteFunc(queue, func(i int) bool { return slices.Contains(moved, i) })
+		queue = slices.DeleteFunc(append(queue, moved...), isDone)
+		if len(queue) > 0 && c.env.Now() > movedAt+maxStall {
+			s := c.cutter.scans[queue[0]]
+			return retryf("the leader of %s returns no records at offset %d", s, s.log.Next)
+		}
+
+		remaining := int64(0)
+		for _, i := range queue {
+			remaining += max(ends[i]-c.cutter.scans[i].log.Next, 0)
+		}
+		if err := c.env.Report(remaining, seeds == nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fetch sends one request to each leader of the logs in queue, and returns those that have advanced.
+func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error) {
+	var shares []*share
+	var calls []Call
+	for _, share := range c.byLeader(queue) {
+		if !slices.ContainsFunc(calls, func(call Call) bool { return call.Broker == share.broker }) {
+			shares = append(shares, share)
+			calls = append(calls, Call{share.broker, c.fetchRequest(share)})
+		}
+	}
+	replies, err := callAll[*event.FetchReply](c, "fetch", calls)
+	for n, reply := range replies {
+		for j, i := range shares[n].scans {
+			s, result := c.cutter.scans[i], &reply.Partitions[j]
+			result.Code = cmp.Or(reply.Code, result.Code)
+			seedEnd := ends[i]
+			if seeds != nil {
+				seedEnd = seeds[i]
+			}
+			before := s.log.Next
+			if err := c.accept(s, result, ends[i], seedEnd, seeds != nil); err != nil {
+				return moved, err
+			}
+			if s.log.Next > before {
+				moved = append(moved, i)
+			}
+		}
+	}
+	return moved, err
+}
+
+func (c *Copier) fetchRequest(share *share) *event.Fetch {
+	req := &event.Fetch{MaxWaitMs: fetchWaitMs, MinBytes: 1, MaxBytes: c.cfg.FetchBytes}
+	for _, i := range share.scans {
+		s := c.cutter.scans[i]
+		req.Partitions = append(req.Partitions, event.FetchPartition{
+			Name: s.topic.Name, ID: s.topic.ID, Partition: s.partition, CurrentEpoch: c.sources[s.log].leader.Epoch,
+			LastFetchedEpoch: s.log.Epoch, Offset: s.log.Next, MaxBytes: c.cfg.FetchBytes,
+		})
+	}
+	return req
+}
+
+// accept stores the batches of a response that begin below end. Those below seedEnd are seeds.
+func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd int64, cutting bool) error {
+	l := s.log
+	switch {
+	case result.Code == event.CodeThrottlingQuotaExceeded:
+		return nil
+	case result.Code != event.CodeNone:
+		return failure(result.Code, "cannot fetch offset %d of %s", l.Next, s)
+	case result.Diverging:
+		return c.restart(s, "has been truncated")
+	case c.hasMissedRemovals(l, result):
+		return c.restart(s, "has lost tombstones or markers to compaction since it was last copied")
+	}
+	source := c.sources[l]
+	source.fetchedEpoch, source.purged = source.leader.Epoch, result.Purged
+
+	batches, next, epoch, gap := selectBatches(l, result.Records, end)
+	if len(batches) > 0 && len(l.Chunks) > 0 && record.Batch(batches[0]).BaseOffset() < l.Next {
+		return c.restart(s, "has other batches than before")
+	}
+	overtaken := gap >= 0 && cutting
+	if mutant.Enabled(mutant.BackupIgnoresCompaction) {
+		overtaken = false
+	}
+	if overtaken { // BA-4
+		return retryf("%s was compacted during the cut", s)
+	}
+	if len(batches) > 0 {
+		if len(l.Chunks) == 0 || result.Clean < l.Clean {
+			l.Clean = result.Clean
+		}
+		if err := c.store(s, batches, seedEnd); err != nil {
+			return err
+		}
+	}
+	if n := len(l.Gaps); gap >= 0 && (n == 0 || l.Gaps[n-1].Below != 0) {
+		l.Gaps = append(l.Gaps, Gap{First: gap})
+	}
+	l.Next, l.Epoch = next, epoch
+	return nil
+}
+
+// hasMissedRemovals reports whether the leader may have removed a tombstone for a copied record, or the marker of a
+// transaction that is open in the copy. A follower applies the same rules (ADR 0035, ADR 0040).
+func (c *Copier) hasMissedRemovals(l *Log, result *event.FetchPartitionReply) bool {
+	if mutant.Enabled(mutant.BackupMissesTombstones) {
+		return false
+	}
+	if len(l.Chunks) == 0 || result.Purged <= l.Next {
+		return false
+	}
+	source := c.sources[l]
+	unchanged := source.fetchedEpoch == source.leader.Epoch && source.purged == result.Purged
+	return result.Purged > l.Clean || len(l.Open) > 0 && !unchanged
+}
+
+// selectBatches returns the batches with records that continue l and begin below end, and the position and leader epoch
+// after them. gap is the first offset at which records may have been removed, or -1.
+func selectBatches(l *Log, fetched [][]byte, end int64) (batches [][]byte, next int64, epoch int32, gap int64) {
+	next, epoch, gap = l.Next, l.Epoch, -1
+	for _, data := range fetched {
+		b := record.Batch(data)
+		if next >= end {
+			break
+		}
+		if b.NextOffset() <= next {
+			continue
+		}
+		if gap < 0 && (b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta()) {
+			gap = next
+		}
+		if b.BaseOffset() >= end {
+			return batches, end, epoch, gap
+		}
+		next, epoch = b.NextOffset(), b.LeaderEpoch()
+		if b.Count() > 0 {
+			batches = append(batches, b)
+		}
+	}
+	return batches, next, epoch, gap
+}
+
+// store adds batches to the chunks of a log, and shows them to the cutter.
+func (c *Copier) store(s *scan, batches [][]byte, seedEnd int64) error {
+	at, err := c.env.Store(batches)
+	if err != nil {
+		return err
+	}
+	l := s.log
+	if n := len(l.Chunks); n == 0 || l.Chunks[n-1].Object != at.Object || l.Chunks[n-1].At+l.Chunks[n-1].Size != at.At {
+		l.Chunks = append(l.Chunks, Chunk{Location: at})
+	}
+	chunk := &l.Chunks[len(l.Chunks)-1]
+	for _, data := range batches {
+		b := record.Batch(data)
+		if chunk.Size > 0 && b.BaseOffset() < chunk.Next {
+			invariant.Violated("BA-5: %s stores a batch at offset %d after offset %d", s, b.BaseOffset(), chunk.Next)
+		}
+		chunk.add(b)
+		if err := c.cutter.observe(s, b, b.BaseOffset() < seedEnd); err != nil {
+			*l = Log{}
+			return err
+		}
+	}
+	return nil
+}

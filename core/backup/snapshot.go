@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// Snapshot describes the records and group offsets of a backup. It is also the state from which the next backup
+// continues. docs/internals/formats/backup.md describes its encoding.
+type Snapshot struct {
+	Cluster string `json:"cluster"`
+	// TimeMs is when the cut began, in Unix milliseconds. The cut has everything that was acknowledged before.
+	TimeMs int64    `json:"time_ms"`
+	Topics []*Topic `json:"topics"` // by name
+	// Offsets are those of the cut, by group, topic and partition. Replay.Clamp must limit them.
+	Offsets []Offset `json:"offsets"`
+	// Commits has each producer's last copied commit, if other markers of that transaction may still be missing.
+	Commits map[int64]Stamp `json:"commits,omitempty"`
+}
+
+// Topic is a topic in a Snapshot.
+type Topic struct {
+	Name     string            `json:"name"`
+	ID       event.UUID        `json:"id"`
+	Replicas int               `json:"replicas"`
+	Configs  map[string]string `json:"configs"` // those that were set on the topic
+	// Inherited has the cluster's defaults for the other configs that decide which records the topic keeps.
+	Inherited map[string]string `json:"inherited"`
+	Logs      []*Log            `json:"logs"` // by partition
+}
+
+// IsRestored reports whether a restore creates the topic. The offsets topic is kept only for Until.
+func (t *Topic) IsRestored() bool { return t.Name != metadata.OffsetsTopic }
+
+// Log is the copy of one partition. Its batches have passed through mirror.Convert.
+type Log struct {
+	Start  int64   `json:"start"` // the log start offset; the first chunk may begin below it
+	Next   int64   `json:"next"`  // where the copy continues
+	Epoch  int32   `json:"epoch"` // the leader epoch before Next, or -1
+	Chunks []Chunk `json:"chunks,omitempty"`
+	Cut    Cut     `json:"cut"`
+
+	// Clean is the lowest event.Compaction.Clean of the replicas that the chunks came from.
+	Clean int64 `json:"clean,omitempty"`
+	// Gaps has one entry for each backup that found the log compacted.
+	Gaps []Gap `json:"gaps,omitempty"`
+	// FirstBytes is the size of the chunks when the first backup with them was complete.
+	FirstBytes int64 `json:"first_bytes,omitempty"`
+
+	// Open has the transactions without a marker below Next, by producer.
+	Open map[int64]*Txn `json:"open,omitempty"`
+	// Offsets is the content of a partition of the offsets topic, by the record's key in hexadecimal.
+	Offsets map[string]Offset `json:"offsets,omitempty"`
+}
+
+// Bytes returns the size of the chunks.
+func (l *Log) Bytes() (n int64) {
+	for i := range l.Chunks {
+		n += l.Chunks[i].Size
+	}
+	return n
+}
+
+// Location is where an Environment has stored some bytes.
+type Location struct {
+	Object string `json:"object"`
+	At     int64  `json:"at"`
+}
+
+// Chunk is a run of batches of one log, which lie next to each other in an object.
+type Chunk struct {
+	Location
+	Size         int64  `json:"size"`
+	Checksum     uint32 `json:"crc32c"`
+	Base         int64  `json:"base"`
+	Next         int64  `json:"next"`
+	Records      int64  `json:"records"` // without markers
+	MaxTimestamp int64  `json:"max_timestamp"`
+	// Transactional is set if any of the batches belongs to a transaction.
+	Transactional bool `json:"transactional,omitempty"`
+}
+
+// add extends c by the next batch.
+func (c *Chunk) add(b record.Batch) {
+	if c.Size == 0 {
+		c.Base, c.MaxTimestamp = b.BaseOffset(), b.MaxTimestamp()
+	}
+	c.Size += int64(len(b))
+	c.Checksum = record.ChecksumUpdate(c.Checksum, b)
+	c.Next = b.NextOffset()
+	c.MaxTimestamp = max(c.MaxTimestamp, b.MaxTimestamp())
+	c.Transactional = c.Transactional || b.Transactional()
+	if !b.Control() {
+		c.Records += int64(b.Count())
+	}
+}
+
+// Cut selects the batches of a log that are restored.
+type Cut struct {
+	End int64 `json:"end"` // batches from this offset on are left out
+	// Omit has, by producer, the offset from which its transactional batches and markers are left out.
+	Omit map[int64]int64 `json:"omit,omitempty"`
+}
+
+// keeps reports whether b is in the cut.
+func (c *Cut) keeps(b record.Batch) bool {
+	from, omits := c.Omit[b.ProducerID()]
+	omitted := omits && b.Transactional() && b.BaseOffset() >= from
+	return b.BaseOffset() < c.End && !omitted
+}
+
+// Gap records that compaction had removed records from offset First on, which records below offset Below displaced.
+type Gap struct {
+	First int64 `json:"first"`
+	Below int64 `json:"below"` // 0 until the backup is complete
+}
+
+// Stamp orders the commits of one producer. All markers of a transaction have the same.
+type Stamp struct {
+	Epoch int16 `json:"epoch"`
+	Ms    int64 `json:"ms"`
+}
+
+func (s Stamp) after(o Stamp) bool { return s.Epoch > o.Epoch || s.Epoch == o.Epoch && s.Ms > o.Ms }
+
+// Txn is the part of a transaction in one partition.
+type Txn struct {
+	First   int64             `json:"first"`             // the offset of its first batch
+	Offsets map[string]Offset `json:"offsets,omitempty"` // like Log.Offsets
+}
+
+// Offset is a group's committed offset.
+type Offset struct {
+	Group     string     `json:"group"`
+	Topic     string     `json:"topic"`
+	TopicID   event.UUID `json:"topic_id"` // zero if unknown
+	Partition int32      `json:"partition"`
+	Offset    int64      `json:"offset"`
+	Metadata  []byte     `json:"metadata,omitempty"`
+	Position  int64      `json:"position"` // of its record in the offsets topic
+	Deleted   bool       `json:"deleted,omitempty"`
+}
+
+// Topic returns the topic with the given name, or nil.
+func (s *Snapshot) Topic(name string) *Topic {
+	i, found := slices.BinarySearchFunc(s.Topics, name, func(t *Topic, name string) int {
+		return cmp.Compare(t.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return s.Topics[i]
+}
+
+// logOf returns the log that o refers to, or nil if that has been deleted.
+func (s *Snapshot) logOf(o *Offset) *Log {
+	t := s.Topic(o.Topic)
+	if t == nil || !o.TopicID.IsZero() && o.TopicID != t.ID || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
+		return nil
+	}
+	return t.Logs[o.Partition]
+}
