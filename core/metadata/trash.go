@@ -122,13 +122,17 @@ func (s *Settings) PurgeTime(t *Topic) int64 {
 
 // DescribeTrash returns one entry for each deleted topic that had the given name, or for all if it is empty, oldest
 // first. The key is the TrashName. The value has these numbers, separated by spaces: the times of deletion and expiry
-// in Unix milliseconds, the replication factor, and the leader of each partition.
+// in Unix milliseconds, the retention.ms that will apply again or -1, and the leader of each partition.
 func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
 	for _, t := range im.Trash() {
 		if name != "" && name != t.ClientName() {
 			continue
 		}
-		value := fmt.Appendf(nil, "%d %d %d", t.DeletedMs, s.PurgeTime(t), t.ReplicationFactor())
+		limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
+		if !limits.Deleted {
+			limits.RetentionMs = -1
+		}
+		value := fmt.Appendf(nil, "%d %d %d", t.DeletedMs, s.PurgeTime(t), limits.RetentionMs)
 		for p := range t.Partitions() {
 			value = strconv.AppendInt(append(value, ' '), int64(p.Leader), 10)
 		}

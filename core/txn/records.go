@@ -20,6 +20,7 @@ const (
 	tagClientVersion = 2
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
+	tagCommittedAt   = 10_001
 	// tagTopicID is a field of a topic entry, from feature level 3. Kafka does not store it either.
 	tagTopicID = 10_000
 
@@ -29,7 +30,7 @@ const (
 
 // maxRecordSize bounds the bytes of the key and the value, in any state.
 func maxRecordSize(id event.TransactionalID, partitions partitionSet) int {
-	const fixedFields = 80
+	const fixedFields = 92
 	const perTopic = 8
 	const perTopicID = 20
 	size := fixedFields + len(id) + 4*len(partitions)
@@ -106,7 +107,7 @@ func (t *transaction) appendValue(dst []byte) []byte {
 
 // tags returns the tagged fields that differ from their defaults.
 func (t *transaction) tags() []wire.Tag {
-	tags := make([]wire.Tag, 0, 4)
+	tags := make([]wire.Tag, 0, 5)
 	// put adds a field of size bytes, unless the value is negative, which stands for none.
 	put := func(number uint32, value int64, size int) {
 		if value >= 0 {
@@ -121,6 +122,9 @@ func (t *transaction) tags() []wire.Tag {
 		put(tagClientVersion, bumpingVersion, 2)
 	}
 	put(tagPreviousEpoch, int64(t.previous.Epoch), 2)
+	if t.committedAt != 0 {
+		put(tagCommittedAt, t.committedAt, 8)
+	}
 	return tags
 }
 
@@ -191,6 +195,8 @@ func (t *transaction) decode(r *wire.Reader) error {
 			t.nextID = field.Int64()
 		case tagClientVersion:
 			t.bumped = field.Int16() >= bumpingVersion
+		case tagCommittedAt:
+			t.committedAt = field.Int64()
 		case tagPreviousEpoch:
 			t.previous.Epoch = field.Int16()
 		}

@@ -30,6 +30,10 @@ var (
 	sentBytes     = metric("sent_bytes_total", "Bytes sent to clients.")
 )
 
+// backupAge is the same on every broker.
+var backupAge = metric("backup_age_seconds",
+	"Age of the state that the last complete backup holds. Absent until the cluster has had one.")
+
 // Mirror metrics. Each broker reports the partitions that it leads.
 var (
 	mirrorLagRecords = metric("mirror_lag_records",
@@ -127,6 +131,11 @@ var (
 		"Partitions led by this broker that are below min.insync.replicas and cannot commit records.", "shard")
 	partitionsLeaderless = metric("partitions_without_leader",
 		"Partitions in the cluster without a leader. Reported by the active controller; 0 on other brokers.")
+	trashTopics = metric("trash_topics",
+		"Deleted topics that can be undeleted. Reported by the active controller; 0 on other brokers.")
+	trashPartitions = metric("trash_partitions",
+		"Partitions of those topics. Reported by the active controller; 0 on other brokers.")
+	trashBytes  = metric("trash_bytes", "Bytes of this broker's replicas of deleted topics.", "shard")
 	followerLag = metric("follower_lag_records",
 		"Records not yet flushed by the slowest follower of any partition led by this broker.", "shard")
 	isrChanges = metric("isr_changes_total",

@@ -24,15 +24,14 @@ func attachTrash(*run) world.Hooks {
 }
 
 func (c *trashChecker) onChange(_ *world.World, change ledger.Change) {
-	if change.View != nil && change.View.Replica.Assignment().Deleted {
-		c.deleted[change.View.TP] = true
+	if r := change.Replica; r.Deleted {
+		c.deleted[r.Partition.TP] = true
 	}
 }
 
 // onAppend checks that a leader appends only markers in the trash (trash-records).
 func (c *trashChecker) onAppend(w *world.World, a ledger.Append) {
-	held, ok := w.Replica(a.Replica.Node, a.Replica.Partition.TP)
-	if !ok || a.Replica.Role != replica.Leader || !held.Replica.Assignment().Deleted {
+	if a.Replica.Role != replica.Leader || !a.Replica.Deleted {
 		return
 	}
 	if !a.Data.Control() {
@@ -43,9 +42,12 @@ func (c *trashChecker) onAppend(w *world.World, a ledger.Append) {
 }
 
 // onReply checks that no earlier transaction of a producer is open once it has a new epoch (trash-transactions).
-func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, _, reply event.Body) {
-	r, ok := reply.(*event.InitProducerIDReply)
-	if !ok || r.Code != event.CodeNone {
+func (c *trashChecker) onReply(w *world.World, _ int, _ event.RequestID, request, reply event.Body) {
+	if _, ok := request.(*event.InitProducerID); !ok {
+		return
+	}
+	r := reply.(*event.InitProducerIDReply)
+	if r.Code != event.CodeNone {
 		return
 	}
 	for _, p := range w.Ledger().Partitions() {

@@ -216,6 +216,7 @@ func (m *Model) explain(
 		w := window(r.statesSince(q.clock))
 		if r.excluded || code == event.CodeKafkaStorageError && m.node.ioFailed ||
 			code == event.CodeKafkaStorageError && w.any(m.storeMayFail) ||
+			code == event.CodeNotLeaderOrFollower && w.any(func(s *state) bool { return s.Deleted }) ||
 			w.any(func(s *state) bool { return s.Damaged }) || valid(r, w) {
 			return mismatch{}, true
 		}

@@ -88,3 +88,21 @@ func (m *Model) checkTrashList(im *metadata.Image, got *event.ConfigResourceRepl
 			len(im.Trash()))
 	}
 }
+
+// checkProtection checks that DeleteRecords fails for a protected topic (trash-lifetime). It reports whether that
+// explains code.
+func (m *Model) checkProtection(q *request, topic string, code event.Code) bool {
+	images, protected := m.node.workers[m.worker].images[q.image:], 0
+	for _, im := range images {
+		if im == nil {
+			continue
+		}
+		if value, _ := override(im, event.ResourceTopic, topic, metadata.DeletionProtection); value == "true" {
+			protected++
+		}
+	}
+	if protected == len(images) && code == event.CodeNone {
+		m.failf(property.TrashLifetime, "DeleteRecords succeeds for the protected topic %s", topic)
+	}
+	return protected > 0 && code == event.CodePolicyViolation
+}

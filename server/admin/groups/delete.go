@@ -12,18 +12,29 @@ import (
 // DeleteResult is the outcome of deleting one group.
 type DeleteResult struct {
 	Group string `json:"group"`
+	// Partitions are those in which the group has offsets. Only a dry run sets them.
+	Partitions []TopicPartition `json:"partitions,omitempty"`
 	Failure
 }
 
 // Delete deletes groups without members, and their offsets. It returns one result per name. A dry run only checks
-// that each group exists and is empty.
+// that each group exists and is empty, and lists its offsets.
 func Delete(ctx context.Context, cl *kgo.Client, names []string, dryRun bool) []DeleteResult {
 	results := make([]DeleteResult, len(names))
 	var empty []string
 	byName := map[string]*DeleteResult{}
-	for i, d := range describeMembers(ctx, cl, names) {
+	described := describeMembers(ctx, cl, names)
+	if dryRun {
+		fetchOffsets(ctx, cl, described)
+	}
+	for i, d := range described {
 		d.requireEmpty()
-		results[i] = (DeleteResult{d.Group, d.Failure})
+		results[i] = DeleteResult{Group: d.Group, Failure: d.Failure}
+		for _, p := range d.Partitions {
+			if dryRun && p.Committed != nil {
+				results[i].Partitions = append(results[i].Partitions, p.TopicPartition)
+			}
+		}
 		if d.Err == nil && !dryRun {
 			empty, byName[d.Group] = append(empty, d.Group), &results[i]
 		}

@@ -63,11 +63,17 @@ func newACLSubcommand(
 	f.BoolVar(&o.deny, "deny", false, "ACLs that deny, which override those that allow")
 	o.AddClientFlags(cmd)
 	o.AddOutputFlag(cmd)
+	if cmd.Name() == "delete" {
+		o.AddDryRunFlag(cmd, "print the ACLs that would be deleted")
+	}
 	cmd.Args = cli.ExactArgs(0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		acls, err := o.parse(cmd)
 		if err != nil {
 			return cli.Usagef("acl %s: %w", cmd.Name(), err)
+		}
+		if o.IsDryRun() {
+			do = admin.ACLs
 		}
 		return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 			acls, err = do(ctx, cl, acls...)

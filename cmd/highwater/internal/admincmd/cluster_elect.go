@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -40,6 +41,9 @@ and compare their logs with 'topic describe'.`,
 				return cli.Usagef("--unclean-leader requires a broker ID and explicit topics or partitions")
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if out.IsDryRun() {
+					return previewElections(ctx, cl, cmd.OutOrStdout(), &out, list, unclean)
+				}
 				leader := "its preferred replica"
 				if unclean >= 0 {
 					leader = fmt.Sprintf("broker %d", unclean)
@@ -62,7 +66,34 @@ and compare their logs with 'topic describe'.`,
 	}
 	c.AddClientFlags(cmd)
 	out.AddOutputFlag(cmd)
+	out.AddDryRunFlag(cmd, "show the changes of leader and, for an unclean election, where each replica's log ends")
 	cmd.Flags().Int32Var(&unclean, "unclean-leader", -1,
 		"make `BROKER` the leader of offline partitions, even if committed records are lost")
 	return cmd
+}
+
+func previewElections(
+	ctx context.Context, cl *kgo.Client, w io.Writer, out *cli.Output, list []admin.Selector, unclean int32,
+) error {
+	previews, err := admin.PreviewElections(ctx, cl, list, unclean)
+	if err != nil {
+		return err
+	}
+	var results []admin.PartitionResult
+	for _, e := range previews {
+		results = append(results, e.PartitionResult)
+	}
+	return cmp.Or(out.Print(w, previews, func(w io.Writer) {
+		cli.Linef(w, "%d partition(s) need an election", len(previews))
+		for _, e := range previews {
+			cli.Linef(w, "%s-%d: leader %d, then %d", e.Topic, e.Partition, e.From, e.To)
+			for _, l := range e.Logs {
+				if l.Error != "" {
+					cli.Linef(w, "  broker %d may have more records: %s", l.Node, l.Error)
+				} else {
+					cli.Linef(w, "  broker %d has the offsets below %d, up to leader epoch %d", l.Node, l.End, l.Epoch)
+				}
+			}
+		}
+	}), admin.ResultsError(results, "would not get that leader"))
 }

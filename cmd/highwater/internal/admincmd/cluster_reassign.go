@@ -86,6 +86,7 @@ started; --wait waits for completion.
 	}
 	r.AddClientFlags(cmd)
 	r.out.AddOutputFlag(cmd)
+	r.out.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
 	cmd.Flags().StringVar(&r.plan, "plan", "", "read target assignments from a JSON `FILE`")
 	cmd.Flags().BoolVar(&r.list, "list", false, "list reassignments in progress")
 	cmd.Flags().BoolVar(&r.cancel, "cancel", false,
@@ -159,6 +160,9 @@ func (r *reassigner) runCancel(cmd *cobra.Command, args []string) error {
 
 // submit starts the reassignments and prints the results.
 func (r *reassigner) submit(cmd *cobra.Command, ctx context.Context, cl *kgo.Client, moves []admin.Assignment) error {
+	if r.out.IsDryRun() {
+		return r.preview(ctx, cl, cmd.OutOrStdout(), moves)
+	}
 	results, err := admin.Reassign(ctx, cl, r.Timeout, moves)
 	if err != nil {
 		return err
@@ -179,6 +183,21 @@ func (r *reassigner) submit(cmd *cobra.Command, ctx context.Context, cl *kgo.Cli
 	}
 	r.submitted = moves
 	return err
+}
+
+func (r *reassigner) preview(ctx context.Context, cl *kgo.Client, w io.Writer, moves []admin.Assignment) error {
+	previews, err := admin.PreviewReassign(ctx, cl, moves)
+	if err != nil {
+		return err
+	}
+	return r.out.Print(w, previews, func(w io.Writer) {
+		cli.Table(w, func(row func(columns ...any)) {
+			row("PARTITION", "REPLICAS", "NEW REPLICAS", "DELETED FROM")
+			for _, p := range previews {
+				row(p.String(), p.Before, p.Replicas, p.Deleted)
+			}
+		})
+	})
 }
 
 // awaitCompletion polls until the submitted reassignments complete, if --wait is set.

@@ -249,7 +249,11 @@ A promotion cannot be undone.`,
 		}
 		return nil
 	}
+	o.AddDryRunFlag(cmd, "show where each copy ends now, and how many records it is known to lack")
 	return o.command(cmd, func(c mirrors.Client, name string) (err error) {
+		if o.IsDryRun() {
+			return o.previewPromotion(cmd, c, name, topic, force)
+		}
 		var s *mirrors.Status
 		outcome := "mirror " + name + " is promoted: its topics are writable"
 		switch {
@@ -302,7 +306,11 @@ func newMirrorDelete() *cobra.Command {
 running mirror, promote it first. To discard them, pause it and delete them first.`,
 		Example: "  highwater mirror delete east",
 	}
+	o.AddDryRunFlag(cmd, "check that the mirror can be deleted, and show its status")
 	return o.command(cmd, func(c mirrors.Client, name string) error {
+		if o.IsDryRun() {
+			return o.previewDeletion(cmd, c, name)
+		}
 		if err := c.Delete(cmd.Context(), name); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 func newTopic() *cobra.Command {
 	return cli.Group("topic", "Manage topics and delete old records",
 		newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete(),
-		newTopicDeleteRecords(), newTopicHot())
+		newTopicUndelete(), newTopicPurge(), newTopicDeleteRecords(), newTopicHot())
 }
 
 func newTopicCreate() *cobra.Command {
@@ -68,13 +68,16 @@ func parseConfigs(pairs []string) (map[string]*string, error) {
 func newTopicList() *cobra.Command {
 	var c cli.Client
 	var out cli.Output
-	var internal bool
+	var internal, deleted bool
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List the topics",
 		Args:  cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if deleted {
+					return listDeleted(ctx, cl, cmd.OutOrStdout(), &out)
+				}
 				topics, err := admin.ListTopics(ctx, cl, internal)
 				if err != nil {
 					return err
@@ -84,6 +87,7 @@ func newTopicList() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "also list internal topics, such as __consumer_offsets")
+	cmd.Flags().BoolVar(&deleted, "deleted", false, "list the deleted topics that can be undeleted instead")
 	c.AddClientFlags(cmd)
 	out.AddOutputFlag(cmd)
 	return cmd
@@ -100,24 +104,4 @@ func printTopics(w io.Writer, topics []admin.Topic) {
 			row(t.Name, len(t.Partitions), t.ReplicationFactor)
 		}
 	})
-}
-
-func newTopicDelete() *cobra.Command {
-	var c cli.Client
-	cmd := &cobra.Command{
-		Use:   "delete TOPIC",
-		Short: "Delete a topic and all its records",
-		Args:  cli.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if err := admin.DeleteTopic(ctx, cl, args[0]); err != nil {
-					return cli.TopicError(err, args[0])
-				}
-				cli.Linef(cmd.OutOrStdout(), "deleted %s", args[0])
-				return nil
-			})
-		},
-	}
-	c.AddClientFlags(cmd)
-	return cmd
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,6 +21,7 @@ type alterOptions struct {
 	partitions   int32
 	set          []string
 	remove       []string
+	out          cli.Output
 	validateOnly bool
 }
 
@@ -42,20 +45,70 @@ Configuration changes apply to every batch sent after the command returns.`,
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
 				change := admin.TopicChange{Partitions: a.partitions, Configs: changes, ValidateOnly: a.validateOnly}
+				change.ValidateOnly = change.ValidateOnly || a.out.IsDryRun()
 				if err := admin.AlterTopic(ctx, cl, args[0], change); err != nil {
 					return cli.TopicError(err, args[0])
 				}
-				printTopicChange(cmd.OutOrStdout(), args[0], change)
-				return nil
+				report := alteration{Name: args[0], Partitions: a.partitions, Applied: !change.ValidateOnly}
+				if a.out.IsDryRun() {
+					if err := report.preview(ctx, cl, changes); err != nil {
+						return err
+					}
+				}
+				return a.out.Print(cmd.OutOrStdout(), report, func(w io.Writer) {
+					report.printPreview(w)
+					printTopicChange(w, args[0], change)
+				})
 			})
 		},
 	}
 	c.AddClientFlags(cmd)
+	a.out.AddOutputFlag(cmd)
+	a.out.AddDryRunFlag(cmd, "like --validate-only; also show the present values, and what a new retention.ms expires")
 	cmd.Flags().Int32VarP(&a.partitions, "partitions", "p", 0, "new total number of partitions")
 	cmd.Flags().StringArrayVar(&a.set, "config", nil, "`KEY=VALUE` to set; may be repeated")
 	cmd.Flags().StringArrayVar(&a.remove, "delete-config", nil, "`KEY` to reset to the broker default; may be repeated")
 	cmd.Flags().BoolVar(&a.validateOnly, "validate-only", false, "validate the changes without applying them")
 	return cmd
+}
+
+// alteration is the result of `topic alter`.
+type alteration struct {
+	Name       string `json:"name"`
+	Partitions int32  `json:"partitions,omitempty"`
+	Applied    bool   `json:"applied"`
+	// Only a dry run sets these: the present values of the changed configs, and the offsets that are older than a new
+	// retention.ms. Retention deletes those as soon as their whole segment is that old.
+	Before  map[string]string `json:"configs_before,omitempty"`
+	Expired *int64            `json:"expired_offsets,omitempty"`
+}
+
+func (a *alteration) preview(ctx context.Context, cl *kgo.Client, changes []kadm.AlterConfig) error {
+	t, err := admin.FindTopic(ctx, cl, a.Name)
+	if err != nil {
+		return err
+	}
+	configs, err := admin.TopicConfigs(ctx, cl, a.Name)
+	a.Before = map[string]string{}
+	for _, c := range changes {
+		a.Before[c.Name] = configs[c.Name]
+		if c.Name != "retention.ms" || c.Value == nil {
+			continue
+		}
+		if ms, invalid := strconv.ParseInt(*c.Value, 10, 64); invalid == nil && ms >= 0 {
+			a.Expired = new(admin.OffsetsBefore(ctx, cl, t, time.Now().UnixMilli()-ms))
+		}
+	}
+	return err
+}
+
+func (a *alteration) printPreview(w io.Writer) {
+	for _, key := range cli.SortedKeys(a.Before) {
+		cli.Linef(w, "%s: %s is %s now", a.Name, key, a.Before[key])
+	}
+	if a.Expired != nil {
+		cli.Linef(w, "%s: %d offset(s) are older than the new retention.ms", a.Name, *a.Expired)
+	}
 }
 
 // parseChanges validates the flags and returns the configuration changes: sets in key order, then deletions.

@@ -166,19 +166,31 @@ refuses to do that to a transaction that a coordinator still knows.`,
 				return cli.Usagef("txn abort: give --topic, --partition and --start-offset together")
 			case at.Topic != "":
 				return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Open, error) {
-					return transactions.AbortHanging(ctx, cl, at.Topic, at.Partition, at.StartOffset)
+					return transactions.AbortHanging(ctx, cl, at.Topic, at.Partition, at.StartOffset, o.IsDryRun())
 				}, func(w io.Writer, t transactions.Open) {
-					cli.Linef(w, "Aborted the transaction of producer %d in %s-%d.", t.ProducerID, t.Topic, t.Partition)
+					verb := "Aborted"
+					if o.IsDryRun() {
+						verb = "Would abort"
+					}
+					cli.Linef(w, "%s the transaction of producer %d in %s-%d.", verb, t.ProducerID, t.Topic, t.Partition)
 				})
 			}
 			return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {
-				return transactions.Abort(ctx, cl, args[0])
+				return transactions.Abort(ctx, cl, args[0], o.IsDryRun())
 			}, func(w io.Writer, t transactions.Transaction) {
-				cli.Linef(w, "Fenced the producer of %q and aborted its uncommitted records.", t.ID)
+				if !o.IsDryRun() {
+					cli.Linef(w, "Fenced the producer of %q and aborted its uncommitted records.", t.ID)
+					return
+				}
+				cli.Linef(w, "Would fence the producer of %q and abort its uncommitted records in:", t.ID)
+				for _, topic := range cli.SortedKeys(t.Partitions) {
+					cli.Linef(w, "  %s %v", topic, t.Partitions[topic])
+				}
 			})
 		},
 	}
 	o.addFlags(cmd)
+	o.AddDryRunFlag(cmd, "show the transaction that would be aborted")
 	cmd.Flags().StringVar(&at.Topic, "topic", "", "`TOPIC` of a hanging transaction")
 	cmd.Flags().Int32Var(&at.Partition, "partition", -1, "its partition")
 	cmd.Flags().Int64Var(&at.StartOffset, "start-offset", -1, "its first offset")
