@@ -11,8 +11,10 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -27,15 +29,6 @@ type Violation struct {
 
 func (v *Violation) Error() string {
 	return fmt.Sprintf("the brokers violated %s, which is a bug in Highwater: %s", v.Invariant, v.Detail)
-}
-
-// TB is the part of *testing.T, *testing.B and *rapid.T that New uses.
-type TB interface {
-	Helper()
-	Cleanup(func())
-	Logf(format string, args ...any)
-	Failed() bool
-	Fatalf(format string, args ...any)
 }
 
 // Cluster is a running cluster. It is safe for concurrent use.
@@ -53,33 +46,15 @@ type Cluster struct {
 	world     *world.External
 	checkers  *check.External
 	faults    injector
+	network   network
+	instances []*Instance
+	records   recordStore
+	history   history
 	timer     *time.Timer
 	wakeAt    event.Time // when timer fires
 	violation error
 	closed    bool
-}
-
-// New starts a cluster that is closed when the test ends. An error from Start or Close fails the test.
-func New(t TB, cfg Config) *Cluster {
-	t.Helper()
-	if cfg.OnEvent == nil {
-		cfg.OnEvent = func(e Event) { t.Logf("highwatertest: %s", e) }
-	}
-	c, err := Start(cfg)
-	if err != nil {
-		t.Fatalf("highwatertest: %v", err)
-	}
-	t.Cleanup(func() {
-		t.Helper()
-		report := t.Fatalf // rapid may miss an Errorf in a cleanup function
-		if t.Failed() {
-			report = t.Logf // keep the first failure as the one that rapid shrinks
-		}
-		if err := c.Close(); err != nil {
-			report("highwatertest: seed %d: %v", cfg.Seed, err)
-		}
-	})
-	return c
+	closedAt  time.Duration
 }
 
 // Start returns a cluster whose brokers and topics are ready. It takes no virtual time. The caller must call Close.
@@ -91,6 +66,7 @@ func Start(cfg Config) (*Cluster, error) {
 	}
 	c.began, c.origin, c.timer, c.closeOnce = time.Now(), c.world.Now(), time.NewTimer(0), sync.OnceValue(c.close)
 	c.world.SetWall(c.began.UnixMilli())
+	c.history.recording = true
 	c.watchdog.start()
 	c.goroutines.Go(c.run)
 	for _, l := range cfg.Listeners {
@@ -112,14 +88,15 @@ func (c *Cluster) boot() (err error) {
 	const century = 100 * 365 * 24 * 60 // in minutes; avoids overflow
 	retention := min(settings.Int64(metadata.OffsetsRetention), century)
 	c.checkers = check.NewExternal(event.Time(retention) * 60 * event.Second)
+	c.network.cluster, c.history.cluster = c, c
 	c.world = world.NewExternal(world.ExternalConfig{
-		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs, Hooks: c.checkers.Hooks(),
-		DropResponse: c.faults.dropResponse,
+		Seed: c.cfg.Seed, WallMs: time.Now().UnixMilli(), Addrs: c.addrs, Configs: configs,
+		Hooks: c.checkers.Hooks().Then(world.Hooks{OnAppend: c.onAppend, OnChange: c.onChange}),
 	})
 	if checker, text := c.world.Failure(); checker == property.InvalidPlan {
 		return errors.New(text)
 	}
-	c.faults = injector{world: c.world, seed: c.cfg.Seed, emit: c.emit, next: event.Never}
+	c.faults = injector{cluster: c, world: c.world, seed: c.cfg.Seed, next: event.Never}
 	for _, name := range slices.Sorted(maps.Keys(c.cfg.Topics)) {
 		err = errors.Join(err, createTopic(c.world, name, c.cfg.Topics[name]))
 	}
@@ -150,10 +127,42 @@ func (c *Cluster) Inject(faults ...Fault) {
 	}
 }
 
-// Close ends all faults and connections, lets the cluster recover, restarts it from its durable data and stops it. It
-// takes no virtual time. Further calls return the same result.
+// Validate returns why Inject would reject f, or an error that wraps ErrUnknownClient and lists the clients if f names
+// one that has not connected yet. Inject accepts such a fault, which waits for the client.
+func (c *Cluster) Validate(f Fault) error {
+	c.lock()
+	defer c.unlock()
+	err := c.faults.admit(f)
+	if err == nil {
+		err = c.network.checkClientsOf(f)
+	}
+	if err != nil {
+		return fmt.Errorf("fault %q: %w", f, err)
+	}
+	return nil
+}
+
+// Faults returns the state of the injected faults, in the order of Inject. Of those that are over, at least the last
+// thousand are listed.
+func (c *Cluster) Faults() []FaultStatus {
+	c.lock()
+	defer c.unlock()
+	return c.faults.statuses()
+}
+
+// Clients returns the sorted names of the instances, and of the first thousand clients that have connected.
+func (c *Cluster) Clients() []string {
+	c.lock()
+	defer c.unlock()
+	return slices.Clone(c.network.clients)
+}
+
+// Close kills all instances, ends all faults and connections, lets the cluster recover, restarts it from its durable
+// data and stops it. It takes no virtual time, except to wait for the instances to return. Further calls return the
+// same result. Faults, Timeline, Records and Check still work afterwards.
 //
-// The error wraps ErrNotFired for faults that never fired, and a *Violation unless all of the following held:
+// The error reports instances that panicked or did not return. It wraps ErrNotFired for faults that never fired, and a
+// *Violation unless all of the following held:
 //
 //   - Batches were durable on enough disks when they were acknowledged.
 //   - Batches that were fetched or acknowledged with acks=all never changed, and are on every replica unless they were
@@ -167,15 +176,26 @@ func (c *Cluster) Inject(faults ...Fault) {
 func (c *Cluster) Close() error { return c.closeOnce() }
 
 func (c *Cluster) close() error {
-	defer c.goroutines.Wait()
+	defer c.watchdog.stop()
+	err := c.shutDown()
+	c.goroutines.Wait()
+	return errors.Join(err, c.awaitInstances())
+}
+
+func (c *Cluster) shutDown() error {
 	c.lock()
 	defer c.mu.Unlock()
-	c.closed = true
-	c.watchdog.stop()
+	c.closed, c.closedAt = true, c.elapsed()
 	c.timer.Stop()
 	close(c.done)
 	c.closeListeners()
+	c.history.recording = false
+	for _, instance := range c.instances {
+		instance.kill()
+		instance.stop()
+	}
 	err := c.faults.stop()
+	c.network.close()
 	c.world.Settle()
 	for _, group := range c.checkers.Groups() {
 		fetchOffsets(c.world, group)
@@ -206,27 +226,57 @@ func (c *Cluster) lock() {
 		return
 	}
 	now := c.now()
-	for c.faults.next <= now {
-		c.world.AdvanceTo(c.faults.next)
-		c.faults.poll()
+	c.network.flush(now)
+	for next := c.next(); next <= now; next = c.next() {
+		c.world.AdvanceTo(next)
+		if c.faults.next <= next {
+			c.faults.poll()
+		}
 	}
 	c.world.AdvanceTo(now)
+	c.network.wakeReader(now)
 	c.noteViolation()
 }
+
+// next returns the time of the next event of the world or the injector.
+func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) }
 
 // timerSlack delays each wake-up, so that it handles many events.
 const timerSlack = event.Millisecond
 
 // unlock sets the timer for the next event and releases the world.
 func (c *Cluster) unlock() {
-	if next := min(c.world.Next(), c.faults.next); next < c.wakeAt-timerSlack && !c.closed {
-		c.wakeAt = next + timerSlack
-		c.timer.Reset(time.Duration(c.wakeAt - c.now()))
+	at := min(c.next(), event.Never-timerSlack) + timerSlack
+	if len(c.network.written) > 0 {
+		at = min(at, c.network.writtenAt+timerSlack)
+	}
+	if len(c.network.arrived) > 0 {
+		at = min(at, c.world.Now()+event.Microsecond)
+	}
+	if at < c.wakeAt && !c.closed {
+		c.wakeAt = at
+		c.timer.Reset(time.Duration(at - c.now()))
 	}
 	c.mu.Unlock()
 }
 
 func (c *Cluster) now() event.Time { return c.origin + event.Time(time.Since(c.began)) }
+
+// elapsed returns the world's time since the cluster became ready.
+func (c *Cluster) elapsed() time.Duration { return time.Duration(c.world.Now() - c.origin) }
+
+func (c *Cluster) onAppend(_ *world.World, a ledger.Append) {
+	if a.Replica.Role == replica.Leader {
+		c.records.add(a, c.history.onAppend(a))
+	}
+}
+
+func (c *Cluster) onChange(_ *world.World, change ledger.Change) {
+	if change.Commits {
+		c.records.version++
+	}
+	c.history.onChange(change)
+}
 
 func (c *Cluster) noteViolation() {
 	if checker, text := c.world.Failure(); checker != "" && c.violation == nil {
@@ -236,7 +286,8 @@ func (c *Cluster) noteViolation() {
 }
 
 func (c *Cluster) emit(e Event) {
-	e.At = time.Duration(c.world.Now() - c.origin)
+	e.At = c.elapsed()
+	c.history.onEvent(e)
 	if c.cfg.OnEvent != nil {
 		c.cfg.OnEvent(e)
 	}

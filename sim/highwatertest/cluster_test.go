@@ -247,7 +247,12 @@ func TestStart_RejectsBadConfig(t *testing.T) {
 }
 
 func TestParseFault(t *testing.T) {
+	worker := ht.Client("worker*")
 	for _, f := range []ht.Fault{
+		ht.Kill(worker).On(ht.Response(kmsg.EndTxn)).Nth(3), ht.Isolate(worker).On(ht.Rebalance("a:b")),
+		ht.Disconnect(worker).On(ht.Request(kmsg.Fetch)).From("other"), ht.Latency(leader, time.Second),
+		ht.Throttle(worker, time.Second), ht.Restart(ht.AllBrokers()), ht.MoveLeader(leader), ht.ForceRebalance("g"),
+		ht.ReturnError(kmsg.Produce, "REQUEST_TIMED_OUT").Nth(2).From("worker"),
 		ht.Kill(leader).After(time.Second).For(time.Minute).Optional(), ht.PowerLoss(ht.AllBrokers()), ht.Heal(),
 		ht.Pause(ht.Controller()), ht.Partition(ht.TransactionCoordinator("a:b")), ht.Wipe(ht.Broker(2)),
 		ht.PartitionClients(ht.GroupCoordinator("g")), ht.Corrupt(ht.Follower("t", 4)), ht.DropResponse(kmsg.EndTxn),
@@ -261,6 +266,12 @@ func TestParseFault(t *testing.T) {
 		"kill leader:t": "unknown target", "kill leader::0": "not a valid partition", "kill broker:3": "no broker 3",
 		"drop-response Prodce": "unknown API", "heal at=1s": "option", "heal after=1s after=2s": "repeated",
 		"heal after=1": "missing unit", "heal after=-1s": "between", "heal for=1s": "no duration", "wipe all": "single",
+		"isolat client:a": "isolate, disconnect", "isolate all": "client:NAME", "wipe client:a": "needs a broker",
+		"kill all on=request:Prodce": "OffsetFetch, ", "kill all on=x": "rebalance:GROUP", "kill all nth=2": "trigger",
+		"kill all on=rebalance:": "empty", "drop-response Produce nth=0": "at least 1", "latency all": "such as 200ms",
+		"drop-response Produce on=rebalance:g": "no trigger", "move-leader all": "needs a leader",
+		"return-error EndTxn PRODUCER_FENCED": "use one of NOT_COORDINATOR", "force-rebalance": "empty",
+		"return-error Metadata NOT_COORDINATOR": "use one of AddOffsetsToTxn", "restart all for=1s": "no duration",
 	} {
 		if _, err := ht.ParseFault(text, 3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

@@ -32,7 +32,7 @@ type Config struct {
 	// Listeners, if not empty, has a listener for each broker, for clients that cannot use Cluster.Dial. The cluster
 	// closes them, even if it fails to start. They do not work in a synctest bubble.
 	Listeners []net.Listener
-	// OnEvent, if not nil, is called for one event at a time. It must not use the cluster. New logs events by default.
+	// OnEvent, if not nil, is called for one event at a time. It must not use the cluster.
 	OnEvent func(Event)
 }
 
@@ -72,13 +72,14 @@ type EventKind string
 
 // Kinds of events.
 const (
+	Pending  EventKind = "pending"  // a fault has yet to fire; only in a FaultStatus
 	Fired    EventKind = "fired"    // a fault began
 	Ended    EventKind = "ended"    // a fault ended
 	Skipped  EventKind = "skipped"  // a fault will never fire
 	Violated EventKind = "violated" // the brokers violated an invariant
 )
 
-// Event reports what happened to a cluster.
+// Event reports a change of a fault, or a violation. [Cluster.Timeline] has these and what the clients did.
 type Event struct {
 	At      time.Duration // since the cluster became ready
 	Kind    EventKind

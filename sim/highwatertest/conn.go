@@ -12,12 +12,19 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
 // Dial connects to the broker at addr, which must be one of Addrs. It has the signature of net.Dialer.DialContext, as
-// kgo.Dialer expects. A broker that is down refuses the connection.
+// kgo.Dialer expects. A broker that is down refuses the connection. The Kafka client ID of the first request
+// names the connection; see [Client].
 func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	return c.dial(ctx, network, addr, nil)
+}
+
+// dial is Dial for a process of an instance, or for nil.
+func (c *Cluster) dial(ctx context.Context, network, addr string, p *Process) (net.Conn, error) {
 	fail := func(err error) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: network, Addr: address(addr), Err: err}
 	}
@@ -30,13 +37,18 @@ func (c *Cluster) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	}
 	c.lock()
 	defer c.unlock()
-	k := &conn{cluster: c, remote: address(addr), changed: sync.NewCond((*worldLock)(c))}
-	if !c.closed {
-		k.end = c.world.Dial(id, k.changed.Broadcast)
+	if p != nil && p.ended {
+		return nil, errProcessEnded // not a network error, so that the client does not retry
 	}
-	if k.end == nil {
+	if c.closed || !c.world.Up(id) {
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
+	k := &conn{cluster: c, broker: id, process: p, changed: sync.NewCond((*worldLock)(c))}
+	if p != nil {
+		k.client, k.named = p.Name(), true
+	}
+	k.conditions = c.faults.conditionsOf(k)
+	c.network.conns = append(c.network.conns, k)
 	return k, nil
 }
 
@@ -55,12 +67,58 @@ func (a address) String() string { return string(a) }
 // Its errors have the types of a socket's, because clients use them to decide whether to retry.
 type conn struct {
 	cluster *Cluster
-	remote  address
-	end     *world.Conn
+	broker  int
+	process *Process // nil unless an instance dialed
+	client  string
+	named   bool        // client is known
+	end     *world.Conn // nil until the network has passed on the first bytes
 	changed *sync.Cond
+
+	out      []byte // written, and not yet passed to the world
+	scanned  int    // bytes of out that requests has seen
+	requests requestScanner
+
+	conditions       conditions
+	mutedUntil       event.Time // the broker reads nothing until then
+	written, arrived bool       // it is in the network's list of that name
+	cut              bool       // disconnect was called
 
 	readBy, writeBy time.Time
 	writing, closed bool
+}
+
+// sendBuffer bounds conn.out, in bytes.
+const sendBuffer = 256 << 10
+
+func (k *conn) isEnded() bool { return k.cut || k.end != nil && k.end.Ended() }
+
+// disconnect ends the connection. Bytes that the world already has still arrive.
+func (k *conn) disconnect() {
+	k.cut, k.out, k.scanned = true, nil, 0
+	if k.end != nil {
+		k.end.Close()
+	}
+	k.cluster.network.noteArrived(k)
+}
+
+// shape applies the conditions to the simulated connection.
+func (k *conn) shape() {
+	switch {
+	case k.end == nil:
+	case k.conditions.blocked:
+		k.end.Shape(k.conditions.latency, event.Never, event.Never)
+	default:
+		k.end.Shape(k.conditions.latency, k.mutedUntil, 0)
+	}
+}
+
+// awaitResume blocks while the client is paused, and reports whether it was.
+func (k *conn) awaitResume() (waited bool) {
+	for k.conditions.paused && !k.closed && !k.cluster.closed && (k.process == nil || !k.process.ended) {
+		waited = true
+		k.changed.Wait()
+	}
+	return waited
 }
 
 // wait waits for a change or until the given time, unless that is zero.
@@ -90,39 +148,49 @@ func (k *conn) check(op string, deadline time.Time) error {
 		err = net.ErrClosed
 	case !deadline.IsZero() && time.Until(deadline) <= 0:
 		err = os.ErrDeadlineExceeded
-	case op == "write" && k.end.Ended():
+	case op == "write" && k.isEnded():
 		err = os.NewSyscallError(op, syscall.EPIPE)
 	default:
 		return nil
 	}
-	return &net.OpError{Op: op, Net: "tcp", Addr: k.remote, Err: err}
+	return &net.OpError{Op: op, Net: "tcp", Addr: k.RemoteAddr(), Err: err}
 }
 
 func (k *conn) Read(p []byte) (int, error) {
 	k.cluster.lock()
 	defer k.cluster.unlock()
 	for {
-		if err := k.check("read", k.readBy); err != nil {
+		resumed := k.awaitResume() // a response that has arrived then takes precedence over the deadline
+		if err := k.check("read", k.readBy); err != nil && (!resumed || k.closed) {
 			return 0, err
 		}
-		if n := k.end.Receive(p); n > 0 || len(p) == 0 {
-			return n, nil
+		if len(p) == 0 {
+			return 0, nil
 		}
-		if k.end.Ended() {
-			return 0, io.EOF
+		if !k.arrived || resumed {
+			if n := k.receive(p); n > 0 {
+				return n, nil
+			}
+			if k.isEnded() {
+				return 0, io.EOF
+			}
 		}
 		k.wait(k.readBy)
 	}
 }
 
-// sendRetry is how often a Write tries again while the send buffer is full.
-const sendRetry = time.Millisecond
+func (k *conn) receive(p []byte) int {
+	if k.end == nil || k.process != nil && k.process.ended {
+		return 0
+	}
+	return k.end.Receive(p)
+}
 
 func (k *conn) Write(p []byte) (n int, err error) {
 	k.cluster.lock()
 	defer k.cluster.unlock()
 	for k.writing {
-		k.wait(time.Now().Add(sendRetry))
+		k.wait(time.Now().Add(time.Millisecond))
 	}
 	k.writing = true
 	defer func() { k.writing = false }()
@@ -130,20 +198,29 @@ func (k *conn) Write(p []byte) (n int, err error) {
 		if err := k.check("write", k.writeBy); err != nil {
 			return n, err
 		}
-		n += k.end.Send(p[n:])
+		more := min(len(p)-n, sendBuffer-len(k.out))
+		k.out, n = append(k.out, p[n:n+more]...), n+more
+		k.cluster.network.noteWritten(k)
+		k.awaitResume()
 		if n == len(p) {
 			return n, nil
 		}
-		k.wait(time.Now().Add(sendRetry))
+		k.wait(k.writeBy)
 	}
 }
 
-func (k *conn) Close() error                       { return k.update(func() { k.closed = true; k.end.Close() }) }
+func (k *conn) Close() error {
+	return k.update(func() {
+		k.closed = true
+		k.cluster.network.noteWritten(k)
+	})
+}
+
 func (k *conn) SetDeadline(t time.Time) error      { return k.update(func() { k.readBy, k.writeBy = t, t }) }
 func (k *conn) SetReadDeadline(t time.Time) error  { return k.update(func() { k.readBy = t }) }
 func (k *conn) SetWriteDeadline(t time.Time) error { return k.update(func() { k.writeBy = t }) }
 func (k *conn) LocalAddr() net.Addr                { return address("client.invalid:0") }
-func (k *conn) RemoteAddr() net.Addr               { return k.remote }
+func (k *conn) RemoteAddr() net.Addr               { return address(k.cluster.addrs[k.broker]) }
 
 // serve forwards the connections of a listener to its broker.
 func (c *Cluster) serve(l net.Listener) {

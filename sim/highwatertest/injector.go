@@ -1,9 +1,11 @@
 package highwatertest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
@@ -16,16 +18,29 @@ const (
 	pollInterval = 20 * event.Millisecond
 	// optionalWait is how long an optional fault waits to fire.
 	optionalWait = 10 * event.Second
+	// maxFaults bounds the faults that are pending or in effect, and separately those that are remembered afterwards.
+	maxFaults = 1000
 )
+
+// FaultStatus is the state of an injected fault.
+type FaultStatus struct {
+	Fault   Fault
+	State   EventKind     // Pending, or the kind of the fault's last event; Fired means that it is in effect
+	FiredAt time.Duration // since the cluster became ready; for Fired and Ended
+	Brokers []int         // the affected brokers; for Fired and Ended
+	Reason  string        // why it has not fired; for Pending and Skipped
+}
 
 // injector fires and ends faults.
 type injector struct {
+	cluster *Cluster
 	world   *world.External
 	seed    uint64
-	emit    func(Event)
+	all     []*injection // in the order of Inject
 	pending []*injection
 	active  []*injection
 	next    event.Time // when poll must be called
+	lastEnd event.Time // when a fault last fired or ended; 0 if none has
 	errs    []error    // of faults that never fired
 	unknown []Fault    // skipped optional faults whose target did not exist yet
 }
@@ -33,27 +48,63 @@ type injector struct {
 // injection is one use of a Fault.
 type injection struct {
 	Fault
-	seed       uint64
-	due, until event.Time
-	brokers    []int
-	obstacle   error // why it has not fired
+	seed                uint64
+	state               EventKind
+	due, firedAt, until event.Time
+	seen                int // occurrences of its trigger or API
+	brokers             []int
+	instances           []*Instance // that it has killed
+	failure             *injectableError
+	operation           operation
+	obstacle            error // why it could not fire when it was last tried
+}
+
+// awaitsOccurrence reports whether j has a trigger or API that has yet to occur often enough.
+func (j *injection) awaitsOccurrence() bool {
+	return (j.trigger.kind != "" || j.isRequestFault()) && j.seen < max(1, j.nth)
+}
+
+// expiry returns when j is skipped if it has not fired.
+func (j *injection) expiry() event.Time {
+	if !j.optional || j.awaitsOccurrence() && (j.trigger.kind != "" || j.nth != 0) {
+		return event.Never
+	}
+	return j.due + optionalWait
 }
 
 func (in *injector) add(faults []Fault) {
 	for _, f := range faults {
 		in.seed = rand.Mix2(in.seed, 1)
-		j := &injection{
-			Fault: f, seed: in.seed, due: in.world.Now() + event.Time(f.delay),
-			obstacle: errors.New("the cluster was closed before it was due"),
-		}
-		if err := f.validate(in.world.Plan().Header.NodeCount()); err != nil {
-			j.obstacle, j.optional = err, false
-			in.skip(j)
+		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.world.Now() + event.Time(f.delay)}
+		in.remember(j)
+		j.obstacle = in.admit(f)
+		if j.obstacle != nil {
+			in.skip(j, true)
 			continue
+		}
+		if f.kind == kindError {
+			j.failure, _ = findErrorCode(f.api, f.code) // f is valid
 		}
 		in.pending = append(in.pending, j)
 	}
 	in.poll()
+}
+
+// admit returns why f cannot be injected, or nil.
+func (in *injector) admit(f Fault) error {
+	if len(in.pending)+len(in.active) >= maxFaults {
+		return fmt.Errorf("%d faults are already pending or in effect, which is the limit", maxFaults)
+	}
+	return f.validate(len(in.cluster.addrs))
+}
+
+// remember adds j to the list for Cluster.Faults, from which it drops the oldest finished fault if it is full.
+func (in *injector) remember(j *injection) {
+	if len(in.all) > 2*maxFaults {
+		i := slices.IndexFunc(in.all, func(old *injection) bool { return old.state == Ended || old.state == Skipped })
+		in.all = slices.Delete(in.all, i, i+1)
+	}
+	in.all = append(in.all, j)
 }
 
 // poll does all that is due at the world's time.
@@ -63,17 +114,8 @@ func (in *injector) poll() {
 	in.endBy(now)
 	var waiting []*injection
 	for _, j := range in.pending {
-		if now < j.due {
-			waiting, in.next = append(waiting, j), min(in.next, j.due)
-		} else {
-			j.obstacle = in.fire(j)
-			if j.obstacle == nil {
-				in.begin(j)
-			} else if j.optional && now >= j.due+optionalWait {
-				in.skip(j)
-			} else {
-				waiting, in.next = append(waiting, j), min(in.next, now+pollInterval)
-			}
+		if retry, waits := in.try(j, now); waits {
+			waiting, in.next = append(waiting, j), min(in.next, retry)
 		}
 	}
 	in.pending = waiting
@@ -82,14 +124,43 @@ func (in *injector) poll() {
 	}
 }
 
-// fire selects the brokers of j and applies its immediate effect, or returns why it cannot.
+// try fires or skips j, or else returns when to try again.
+func (in *injector) try(j *injection, now event.Time) (retry event.Time, waits bool) {
+	if now < j.due {
+		return j.due, true
+	}
+	retry = j.expiry()
+	if !j.awaitsOccurrence() {
+		retry = now + pollInterval
+		j.obstacle = in.fire(j)
+		if j.obstacle == nil {
+			in.begin(j)
+			return 0, false
+		}
+	}
+	if now >= j.expiry() {
+		in.skip(j, false)
+		return 0, false
+	}
+	return retry, true
+}
+
+// fire selects the targets of j and applies its immediate effect, or returns why it cannot.
 func (in *injector) fire(j *injection) (err error) {
-	switch j.kind {
-	case kindHeal:
+	switch {
+	case j.kind == kindHeal:
 		in.endBy(event.Never)
 		return nil
-	case kindDrop: // fires in dropResponse
-		return fmt.Errorf("there was no %s response to drop", j.api.Name())
+	case j.target.isClient():
+		return in.fireAtClient(j)
+	case j.kind == kindMoveLeader:
+		return j.moveLeader(in.world)
+	case j.kind == kindRebalance:
+		return j.joinGroup(in.world)
+	case j.kind == kindRestart:
+		if err := in.world.CheckRedundant(); err != nil {
+			return err
+		}
 	}
 	j.brokers, err = j.target.resolve(in.world)
 	if err != nil {
@@ -112,30 +183,61 @@ func (in *injector) fire(j *injection) (err error) {
 	return nil
 }
 
+func (in *injector) fireAtClient(j *injection) (err error) {
+	if err := in.cluster.network.checkClient(j.target.name); err != nil {
+		return err
+	}
+	switch j.kind {
+	case kindKill:
+		j.instances, err = in.cluster.killInstances(j.target.name)
+	case kindDisconnect:
+		in.cluster.network.disconnect(j.affects)
+	}
+	return err
+}
+
+// affects reports whether k belongs to the clients or brokers that j has selected.
+func (j *injection) affects(k *conn) bool {
+	if j.target.isClient() {
+		return k.named && matchesClient(j.target.name, k.client)
+	}
+	return slices.Contains(j.brokers, k.broker)
+}
+
 // begin records that j has fired.
 func (in *injector) begin(j *injection) {
-	in.emit(Event{Kind: Fired, Fault: j.Fault, Brokers: slices.Clone(j.brokers)})
-	switch {
-	case j.duration > 0:
-		j.until = in.world.Now() + event.Time(j.duration)
-	case j.kind == kindHeal, j.kind == kindCorrupt, j.kind == kindDrop:
+	now, duration := in.world.Now(), j.duration
+	j.state, j.firedAt, in.lastEnd = Fired, now, now
+	in.emit(j, "")
+	if j.kind == kindRebalance {
+		duration = cmp.Or(duration, rebalanceTime)
+	}
+	switch lifetime := j.describe().lifetime; {
+	case duration > 0:
+		j.until = now + event.Time(duration)
+	case lifetime == once, lifetime == instant:
+		j.state = Ended
 		return
 	default:
 		j.until = event.Never
 	}
-	in.active = append(in.active, j)
+	in.active, in.next = append(in.active, j), min(in.next, j.until)
+	in.cluster.network.applyFaults()
 }
 
 // extend keeps j in effect, and returns when it must next be extended or ended.
 func (in *injector) extend(j *injection) event.Time {
 	var apply func(int, event.Time)
-	switch j.kind {
-	case kindPause:
+	switch {
+	case j.kind == kindRestart:
+		if done := j.continueRestart(in.world); done {
+			j.until = in.world.Now()
+		}
+		return min(j.until, in.world.Now()+pollInterval)
+	case j.kind == kindPause && !j.target.isClient():
 		apply = in.world.Pause
-	case kindPartition:
+	case j.kind == kindPartition:
 		apply = in.world.PartitionBrokers
-	case kindPartitionClients:
-		apply = in.world.PartitionClients
 	default:
 		return j.until
 	}
@@ -148,39 +250,91 @@ func (in *injector) extend(j *injection) event.Time {
 
 // endBy ends the faults that last until t at most.
 func (in *injector) endBy(t event.Time) {
-	var rest []*injection
-	for _, j := range in.active {
-		if j.until > t {
-			rest = append(rest, j)
-			continue
+	for {
+		i := slices.IndexFunc(in.active, func(j *injection) bool { return j.until <= t })
+		if i < 0 {
+			return
 		}
-		if j.kind == kindKill || j.kind == kindPowerLoss || j.kind == kindWipe {
-			for _, id := range j.brokers {
-				in.world.Boot(id)
-			}
-		}
-		in.emit(Event{Kind: Ended, Fault: j.Fault, Brokers: j.brokers})
+		j := in.active[i]
+		in.active = slices.Delete(in.active, i, i+1)
+		j.state, in.lastEnd = Ended, in.world.Now()
+		in.emit(j, "")
+		in.undo(j)
+		in.cluster.network.applyFaults()
 	}
-	in.active = rest
 }
 
-// dropResponse reports whether a broker must drop the response that it is about to send.
-func (in *injector) dropResponse(broker int, api int16) bool {
-	matches := func(j *injection) bool { return j.kind == kindDrop && int16(j.api) == api && j.due <= in.world.Now() }
-	if i := slices.IndexFunc(in.pending, matches); i >= 0 {
-		j := in.pending[i]
-		in.pending, j.brokers = slices.Delete(in.pending, i, i+1), []int{broker}
-		in.begin(j)
-		return true
+func (in *injector) undo(j *injection) {
+	switch j.kind {
+	case kindKill, kindPowerLoss, kindWipe:
+		for _, id := range j.brokers {
+			in.world.Boot(id)
+		}
+		for _, instance := range j.instances {
+			instance.start()
+		}
+	case kindRebalance:
+		j.leaveGroup(in.world)
 	}
-	return slices.ContainsFunc(in.active, matches)
 }
 
-func (in *injector) skip(j *injection) {
-	in.emit(Event{Kind: Skipped, Fault: j.Fault, Reason: j.obstacle.Error()})
-	if !j.optional {
+func (in *injector) emit(j *injection, reason string) {
+	e := Event{Kind: j.state, Fault: j.Fault, Reason: reason}
+	if j.state != Skipped {
+		e.Brokers = slices.Clone(j.brokers)
+	}
+	in.cluster.emit(e)
+}
+
+// explain returns why j has not fired.
+func (in *injector) explain(j *injection) error {
+	switch {
+	case j.obstacle != nil:
+		return j.obstacle
+	case in.world.Now() < j.due && in.cluster.closed:
+		return errors.New("the cluster was closed before it was due")
+	case in.world.Now() < j.due:
+		return errors.New("it is not due yet")
+	}
+	if err := in.checkNames(j.Fault); err != nil {
+		return err
+	}
+	awaited := j.api.Name() + " response"
+	switch t := j.trigger; {
+	case t.kind == onRebalance:
+		awaited = "rebalance of group " + t.group
+	case t.kind != "":
+		awaited = t.api.Name() + " " + t.kind
+	case j.kind == kindError:
+		awaited = fmt.Sprintf("%s request that can fail with %s", j.api.Name(), j.code)
+	}
+	if j.sender() != "" && j.trigger.kind != onRebalance {
+		awaited += " of client " + j.sender()
+	}
+	if j.seen == 0 {
+		return fmt.Errorf("there was no %s", awaited)
+	}
+	return fmt.Errorf("it waits for number %d, and the last %s was number %d", j.nth, awaited, j.seen)
+}
+
+// checkNames returns an error if f names a client, partition, group or transactional ID that has never existed.
+func (in *injector) checkNames(f Fault) error {
+	if !f.target.existed(in.world) || !GroupCoordinator(f.trigger.group).existed(in.world) {
+		return errors.New("its target or group never existed: check the name")
+	}
+	return in.cluster.network.checkClientsOf(f)
+}
+
+// skip records that j will never fire. That is an error unless j is valid and optional.
+func (in *injector) skip(j *injection, invalid bool) {
+	j.obstacle, j.state = in.explain(j), Skipped
+	j.operation.abandon()
+	in.emit(j, j.obstacle.Error())
+	switch {
+	case len(in.errs)+len(in.unknown) >= maxFaults:
+	case invalid || !j.optional:
 		in.errs = append(in.errs, fmt.Errorf("fault %q %w: %w", j.Fault, ErrNotFired, j.obstacle))
-	} else if !j.target.existed(in.world) {
+	case in.checkNames(j.Fault) != nil:
 		in.unknown = append(in.unknown, j.Fault)
 	}
 }
@@ -189,14 +343,95 @@ func (in *injector) skip(j *injection) {
 func (in *injector) stop() error {
 	in.endBy(event.Never)
 	for _, j := range in.pending {
-		in.skip(j)
+		in.skip(j, false)
 	}
 	in.pending = nil
 	for _, f := range in.unknown {
-		if !f.target.existed(in.world) {
-			in.errs = append(in.errs, fmt.Errorf("fault %q %w: its target never existed: check the name",
-				f, ErrNotFired))
+		if err := in.checkNames(f); err != nil {
+			in.errs = append(in.errs, fmt.Errorf("fault %q %w: %w", f, ErrNotFired, err))
 		}
 	}
 	return errors.Join(in.errs...)
+}
+
+func (in *injector) statuses() (list []FaultStatus) {
+	for _, j := range in.all {
+		s := FaultStatus{Fault: j.Fault, State: j.state}
+		if j.state == Fired || j.state == Ended {
+			s.FiredAt, s.Brokers = time.Duration(j.firedAt-in.cluster.origin), slices.Clone(j.brokers)
+		} else {
+			s.Reason = in.explain(j).Error()
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+// occurred counts an occurrence of a trigger, and makes the faults that waited for it due. They fire at the next poll,
+// because the world may be in the middle of a step. k is nil for a rebalance.
+func (in *injector) occurred(t Trigger, k *conn) {
+	now := in.world.Now()
+	for _, j := range in.pending {
+		if j.trigger != t || now < j.due || !j.awaitsOccurrence() || k != nil && !matchesClient(j.sender(), k.client) {
+			continue
+		}
+		j.seen++
+		if !j.awaitsOccurrence() {
+			j.due, in.next = now, now
+		}
+	}
+}
+
+// claim counts a request of k for the request faults that accept it, and returns one that acts on it, or nil.
+func (in *injector) claim(k *conn, accepts func(*injection) bool) *injection {
+	matches := func(j *injection) bool {
+		return j.isRequestFault() && j.due <= in.world.Now() && matchesClient(j.from, k.client) && accepts(j)
+	}
+	for _, j := range in.pending {
+		if matches(j) {
+			j.seen++
+		}
+	}
+	if i := slices.IndexFunc(in.pending, func(j *injection) bool { return matches(j) && !j.awaitsOccurrence() }); i >= 0 {
+		j := in.pending[i]
+		in.pending, j.brokers = slices.Delete(in.pending, i, i+1), []int{k.broker}
+		for _, other := range in.pending {
+			if other.isRequestFault() {
+				other.seen = min(other.seen, max(1, other.nth)-1) // one that chose the same request takes the next
+			}
+		}
+		in.begin(j)
+		return j
+	}
+	if i := slices.IndexFunc(in.active, matches); i >= 0 {
+		return in.active[i]
+	}
+	return nil
+}
+
+// conditions are the combined effect of the active faults on one connection.
+type conditions struct {
+	blocked, paused, refused bool
+	latency, throttle        event.Time
+}
+
+func (in *injector) conditionsOf(k *conn) (c conditions) {
+	for _, j := range in.active {
+		if !j.affects(k) {
+			continue
+		}
+		switch j.kind {
+		case kindIsolate, kindPartitionClients:
+			c.blocked = true
+		case kindPause:
+			c.paused = c.paused || j.target.isClient()
+		case kindDisconnect:
+			c.refused = true
+		case kindLatency:
+			c.latency += event.Time(j.amount)
+		case kindThrottle:
+			c.throttle = max(c.throttle, event.Time(j.amount))
+		}
+	}
+	return c
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/highwater-log/highwater/sim/world"
 )
 
-// Target selects the brokers that a fault affects. It is resolved when the fault fires.
+// Target selects the brokers or clients that a fault affects. It is resolved when the fault fires.
 type Target struct {
 	role   string
-	name   string // topic, group or transactional ID
+	name   string // topic, group, transactional ID or client
 	number int    // broker ID or partition
 }
 
@@ -25,6 +25,7 @@ const (
 	roleFollower    = "follower"
 	roleGroup       = "group-coordinator"
 	roleTransaction = "transaction-coordinator"
+	roleClient      = "client"
 )
 
 // Broker is the broker with the given ID.
@@ -48,6 +49,19 @@ func GroupCoordinator(group string) Target { return Target{roleGroup, group, 0} 
 // TransactionCoordinator is the coordinator of a transactional ID. There is none until a client has used the ID.
 func TransactionCoordinator(id string) Target { return Target{roleTransaction, id, 0} }
 
+// Client is the clients with the given name. The name of an [Instance] is the one passed to [Cluster.Run]. Any other
+// connection is named by the Kafka client ID of its first request. A final "*" matches any suffix, for applications
+// that have several client IDs.
+func Client(name string) Target { return Target{roleClient, name, 0} }
+
+// matchesClient reports whether the name or pattern of a Client matches a client. An empty pattern matches all.
+func matchesClient(pattern, client string) bool {
+	if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
+		return strings.HasPrefix(client, prefix)
+	}
+	return pattern == "" || pattern == client
+}
+
 // String formats t as ParseFault reads it.
 func (t Target) String() string {
 	switch t.role {
@@ -55,7 +69,7 @@ func (t Target) String() string {
 		return fmt.Sprintf("%s:%d", t.role, t.number)
 	case roleLeader, roleFollower:
 		return fmt.Sprintf("%s:%s:%d", t.role, t.name, t.number)
-	case roleGroup, roleTransaction:
+	case roleGroup, roleTransaction, roleClient:
 		return t.role + ":" + t.name
 	}
 	return t.role
@@ -71,7 +85,7 @@ func parseTarget(text string) (t Target, err error) {
 	switch role {
 	case roleAll, roleController:
 		valid = rest == ""
-	case roleGroup, roleTransaction:
+	case roleGroup, roleTransaction, roleClient:
 		t.name, valid = rest, rest != ""
 	case roleLeader, roleFollower:
 		t.name, rest, _ = strings.Cut(rest, ":")
@@ -82,17 +96,26 @@ func parseTarget(text string) (t Target, err error) {
 	}
 	if !valid {
 		return t, fmt.Errorf("unknown target %q: use broker:ID, all, controller, leader:TOPIC:PARTITION, "+
-			"follower:TOPIC:PARTITION, group-coordinator:GROUP or transaction-coordinator:ID", text)
+			"follower:TOPIC:PARTITION, group-coordinator:GROUP, transaction-coordinator:ID or client:NAME", text)
 	}
 	return t, nil
 }
 
 func (t Target) isReplica() bool { return t.role == roleLeader || t.role == roleFollower }
 
+func (t Target) isClient() bool { return t.role == roleClient }
+
+// isLeader reports whether t is the leader of a partition, which may be one of an internal topic.
+func (t Target) isLeader() bool {
+	return t.role == roleLeader || t.role == roleGroup || t.role == roleTransaction
+}
+
 func (t Target) validate(brokers int) error {
 	switch {
 	case t.role == "":
 		return errors.New("the target is the zero value")
+	case t.isClient() && t.name == "":
+		return errors.New("the client name is empty")
 	case t.role == roleBroker && (t.number < 0 || t.number >= brokers):
 		return fmt.Errorf("there is no broker %d: IDs are 0 to %d", t.number, brokers-1)
 	case t.isReplica() && (t.number < 0 || metadata.BadTopicName(t.name) != ""):
@@ -106,7 +129,7 @@ func (t Target) existed(w *world.External) bool {
 	if t.isReplica() {
 		return w.HadPartition(t.name, t.number)
 	}
-	return t.name == "" || w.KeyUsed(t.name)
+	return t.name == "" || t.isClient() || w.KeyUsed(t.name)
 }
 
 // resolve returns at least one broker ID, or an error.
@@ -116,6 +139,8 @@ func (t Target) resolve(w *world.External) (ids []int, err error) {
 		return nil, err
 	}
 	switch t.role {
+	case roleClient:
+		return nil, fmt.Errorf("%s is not a broker", t)
 	case roleBroker:
 		ids = []int{t.number}
 	case roleAll:
@@ -135,7 +160,7 @@ func (t Target) resolve(w *world.External) (ids []int, err error) {
 		if !t.isReplica() && !w.KeyUsed(t.name) {
 			return nil, fmt.Errorf("no client has used the ID %q", t.name)
 		}
-		p, err := t.partition(w.LatestImage())
+		_, p, err := t.partition(w.LatestImage())
 		if err != nil {
 			return nil, err
 		}
@@ -152,9 +177,9 @@ func (t Target) resolve(w *world.External) (ids []int, err error) {
 }
 
 // partition returns the partition whose leader or follower t is.
-func (t Target) partition(im *metadata.Image) (*metadata.Partition, error) {
+func (t Target) partition(im *metadata.Image) (*metadata.Topic, *metadata.Partition, error) {
 	if im == nil {
-		return nil, errors.New("no broker is ready")
+		return nil, nil, errors.New("no broker is ready")
 	}
 	name := t.name
 	switch t.role {
@@ -165,12 +190,12 @@ func (t Target) partition(im *metadata.Image) (*metadata.Partition, error) {
 	}
 	switch topic := im.TopicNamed(name); {
 	case topic == nil:
-		return nil, fmt.Errorf("topic %q does not exist", name)
+		return nil, nil, fmt.Errorf("topic %q does not exist", name)
 	case !t.isReplica():
-		return topic.PartitionFor(t.name), nil
+		return topic, topic.PartitionFor(t.name), nil
 	case t.number >= int(topic.Count()):
-		return nil, fmt.Errorf("topic %q has no partition %d", name, t.number)
+		return nil, nil, fmt.Errorf("topic %q has no partition %d", name, t.number)
 	default:
-		return topic.Partition(int32(t.number)), nil
+		return topic, topic.Partition(int32(t.number)), nil
 	}
 }

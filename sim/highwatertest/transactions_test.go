@@ -4,6 +4,7 @@ package highwatertest_test
 
 import (
 	"context"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -58,10 +59,16 @@ func TestTransactions_CopyExactlyOnce(t *testing.T) {
 	}
 }
 
+// dialer is a Cluster or a Process.
+type dialer interface {
+	Addrs() []string
+	Dial(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
 // copyRecords copies one record per transaction until an error occurs.
-func copyRecords(ctx context.Context, c *ht.Cluster, commit func() kgo.TransactionEndTry) error {
-	s := must(kgo.NewGroupTransactSession(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial),
-		kgo.TransactionalID("copier"), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("orders")))
+func copyRecords(ctx context.Context, c dialer, commit func() kgo.TransactionEndTry, opts ...kgo.Opt) error {
+	s := must(kgo.NewGroupTransactSession(append(opts, kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial),
+		kgo.TransactionalID("copier"), kgo.ConsumerGroup("copiers"), kgo.ConsumeTopics("orders"))...))
 	defer s.Close()
 	if _, _, err := s.Client().ProducerID(ctx); err != nil { // ends the previous instance's transaction
 		return err

@@ -37,8 +37,9 @@ type Config struct {
 
 // Conn is a simulated TCP connection.
 type Conn struct {
-	cfg   *Config
-	pipes [2]pipe
+	cfg     *Config
+	pipes   [2]pipe
+	latency event.Time // added to the delay of each segment
 }
 
 // pipe is one direction of a connection. Bytes are buffered, travel on the wire in segments, and are then read.
@@ -123,6 +124,9 @@ func (c *Conn) Clog(d Direction, until event.Time) {
 	q.clogged = max(q.clogged, until)
 }
 
+// SetLatency adds d to the delay of the bytes that are sent from now on, in both directions.
+func (c *Conn) SetLatency(d event.Time) { c.latency = d }
+
 // Unclog resumes delivery in both directions.
 func (c *Conn) Unclog() {
 	for d := range c.pipes {
@@ -196,7 +200,7 @@ func (c *Conn) load(q *pipe, now event.Time) {
 // push queues a segment with a random delay, preserving order.
 func (c *Conn) push(q *pipe, now event.Time, n int, end End) {
 	q.segments++
-	q.last = max(q.last, now+c.cfg.Delay.draw(q.delay, q.segments))
+	q.last = max(q.last, now+c.latency+c.cfg.Delay.draw(q.delay, q.segments))
 	q.queue = append(q.queue, segment{n: n, at: q.last, end: end})
 	q.ended = q.ended || end != Open
 }

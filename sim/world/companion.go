@@ -31,7 +31,7 @@ func (f *companionFeature) afterEvent(w *World) {
 		return
 	}
 	if f.stepAt == 0 {
-		f.companion.Start(&External{World: w, cutUntil: make([]event.Time, len(w.nodes))})
+		f.companion.Start(&External{World: w})
 	}
 	f.done = f.companion.Step()
 	f.stepAt = w.now + companionStep

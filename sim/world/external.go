@@ -30,9 +30,6 @@ type ExternalConfig struct {
 	Trace   io.Writer // as in Options
 	Probes  bool      // likewise
 	Lenient bool      // likewise
-	// DropResponse, if not nil, is called for each response of the core to a client. If it returns true, the node
-	// closes the connection instead.
-	DropResponse func(node int, apiKey int16) bool
 	// CallMirror executes a request of a mirror. It must call respond once, at any later time.
 	CallMirror func(call *event.MirrorCall, respond func(*event.MirrorResult))
 }
@@ -44,7 +41,6 @@ type External struct {
 	cfg      ExternalConfig
 	conns    []*Conn
 	dials    uint64
-	cutUntil []event.Time     // by node: traffic with clients is blocked until then
 	minISR   map[event.TP]int // see lowestMinISR; never iterated
 	keys     map[string]bool  // see KeyUsed; never iterated
 	topics   map[string]int32 // see HadPartition; never iterated
@@ -74,8 +70,7 @@ func NewExternal(cfg ExternalConfig) *External {
 	}
 	x := &External{
 		World: newWorld(plan, Options{Hooks: cfg.Hooks, Trace: cfg.Trace, Probes: cfg.Probes, Lenient: cfg.Lenient}),
-		cfg:   cfg, cutUntil: make([]event.Time, plan.Header.NodeCount()),
-		minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
+		cfg:   cfg, minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
 	x.ledger = ledger.New(len(x.nodes), nil, &x.recorder) // no checker needs the timestamps of every record

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/sim/netsim"
 )
 
@@ -16,6 +17,9 @@ const connBuffer = 1 << 20
 
 // Conn is an external client's end of a connection. Its methods never block.
 type Conn struct {
+	// Interceptor, if not nil, sees the connection's requests at the node.
+	Interceptor Interceptor
+
 	x      *External
 	link   *link
 	in     bytes.Buffer
@@ -32,7 +36,6 @@ func (x *External) Dial(node int, notify func()) *Conn {
 	x.dials++
 	c := &Conn{x: x, notify: notify}
 	c.link = x.nodes[node].accept(c, x.dials)
-	c.applyCut()
 	x.conns = append(x.conns, c)
 	return c
 }
@@ -75,15 +78,63 @@ func (x *External) closeConns(match func(*Conn) bool) {
 	}
 }
 
-func (c *Conn) applyCut() {
-	until := c.x.cutUntil[c.link.node.id]
-	c.link.wire.Clog(netsim.ToNode, until)
-	c.link.wire.Clog(netsim.ToClient, until)
+// Shape sets the conditions of the network, until the next call. It delays the bytes that are sent from now on by
+// latency, and delivers nothing in a direction before the given time, which may be event.Never. It also applies to a
+// closed connection, whose last bytes may still be in transit.
+func (c *Conn) Shape(latency, toNodeAt, toClientAt event.Time) {
+	wire := c.link.wire
+	wire.SetLatency(latency)
+	wire.Unclog()
+	wire.Clog(netsim.ToNode, toNodeAt)
+	wire.Clog(netsim.ToClient, toClientAt)
+	c.x.scheduleArrivals(c.link)
 }
 
-func (c *Conn) dropsResponse(apiKey int16) bool {
-	drop := c.x.cfg.DropResponse
-	return drop != nil && drop(c.link.node.id, apiKey)
+// Call is a request of an external client. It is valid during a call of an Interceptor.
+type Call struct {
+	API, Version int16
+	Request      event.Body
+}
+
+// Interceptor observes and changes the exchanges of a Conn, except those that the protocol layer answers alone. Its
+// methods run in the middle of a step, so they may use only Conn.Shape and the methods that read the world.
+type Interceptor interface {
+	// OnRequest returns a response that the node sends without executing the request, or else nil.
+	OnRequest(call Call) event.Body
+	// OnResponse returns the response to send in place of reply, and its throttle time. If it returns nil, the node
+	// closes the connection. The checkers have already seen reply.
+	OnResponse(call Call, reply event.Body) (_ event.Body, throttleMs int32)
+}
+
+// interceptor returns the Interceptor of l, or nil.
+func (l *link) interceptor() Interceptor {
+	if c, ok := l.caller.(*Conn); ok {
+		return c.Interceptor
+	}
+	return nil
+}
+
+// interceptRequest replaces a decoded request with the response of the link's Interceptor, if it has one.
+func (l *link) interceptRequest(out *api.Outcome) {
+	in := l.interceptor()
+	if in == nil || out.Body == nil {
+		return
+	}
+	if reply := in.OnRequest(Call{int16(out.Pending.Key()), out.Pending.Version(), out.Body}); reply != nil {
+		bufs, closing := l.api.Encode(out.Pending, reply)
+		*out = api.Outcome{Response: bufs, Close: closing}
+	}
+}
+
+// interceptResponse returns the response to send for r, or nil if the connection must be closed.
+func (l *link) interceptResponse(r *request, reply event.Body) event.Body {
+	in := l.interceptor()
+	if in == nil {
+		return reply
+	}
+	reply, throttleMs := in.OnResponse(Call{int16(r.pending.Key()), r.pending.Version(), r.body}, reply)
+	r.pending.SetThrottle(throttleMs)
+	return reply
 }
 
 func (c *Conn) callerID() int { return 0 }
@@ -105,25 +156,62 @@ func (c *Conn) receive(_ *link, p []byte, end netsim.End) {
 	c.notify()
 }
 
+// Exchange is one request on a connection of its own, which closes when the response has arrived.
+type Exchange struct {
+	conn    *Conn // nil if the node refused it
+	out, in []byte
+}
+
+// Begin sends req to a node without running the world. clientID may be empty.
+func (x *External) Begin(node int, clientID string, req kmsg.Request) *Exchange {
+	formatter := kmsg.NewRequestFormatter()
+	if clientID != "" {
+		formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
+	}
+	e := &Exchange{out: formatter.AppendRequest(nil, req, 0)}
+	e.conn = x.Dial(node, e.transfer)
+	e.Done()
+	return e
+}
+
+func (e *Exchange) transfer() {
+	e.in = append(e.in, e.conn.in.Next(e.conn.in.Len())...)
+	e.out = e.out[e.conn.Send(e.out):]
+	if e.complete() {
+		e.conn.Close()
+	}
+}
+
+func (e *Exchange) complete() bool {
+	return len(e.in) >= 4 && len(e.in)-4 >= int(binary.BigEndian.Uint32(e.in))
+}
+
+// Done reports whether the exchange has ended. It also sends more of a request that is larger than the send buffer.
+func (e *Exchange) Done() bool {
+	if e.conn == nil {
+		return true
+	}
+	e.transfer()
+	return e.conn.ended
+}
+
+// Close abandons the exchange. The request may still take effect.
+func (e *Exchange) Close() {
+	if e.conn != nil {
+		e.conn.Close()
+	}
+}
+
 // Request sends req to a node and runs the world until the response arrives. It returns nil if none does.
 func (x *External) Request(node int, req kmsg.Request) kmsg.Response {
-	c := x.Dial(node, func() {})
-	if c == nil {
-		return nil
-	}
-	defer c.Close()
-	out, in := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0), []byte(nil)
-	complete := func() bool { return len(in) >= 4 && len(in)-4 >= int(binary.BigEndian.Uint32(in)) }
-	x.RunUntil("a response to "+kmsg.NameForKey(req.Key()), func() bool {
-		in = append(in, c.in.Next(c.in.Len())...)
-		out = out[c.Send(out):]
-		return c.ended || complete()
-	})
+	e := x.Begin(node, "", req)
+	defer e.Close()
+	x.RunUntil("a response to "+kmsg.NameForKey(req.Key()), e.Done)
 	resp, header := req.ResponseKind(), 8
 	if resp.IsFlexible() {
 		header++
 	}
-	if !complete() || resp.ReadFrom(in[header:]) != nil {
+	if !e.complete() || resp.ReadFrom(e.in[header:]) != nil {
 		return nil
 	}
 	return resp

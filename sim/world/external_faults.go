@@ -28,7 +28,7 @@ func (x *External) Boot(node int) {
 	x.nodes[node].boot()
 }
 
-// Pause suspends a node for d. Like the two partitions below, it can be extended by another call.
+// Pause suspends a node for d. Like the partition below, it can be extended by another call.
 func (x *External) Pause(node int, d event.Time) { x.nodes[node].pause(&fault.Fault{For: d}) }
 
 // PartitionBrokers blocks traffic between a node and all other nodes for d.
@@ -36,16 +36,13 @@ func (x *External) PartitionBrokers(node int, d event.Time) {
 	x.partitionNetwork(x.nodes[node].resolveSides(&fault.Fault{Isolate: true, For: d}))
 }
 
-// PartitionClients blocks traffic between a node and all clients for d.
-func (x *External) PartitionClients(node int, d event.Time) {
-	x.cutUntil[node] = x.now + d
-	for _, c := range x.conns {
-		c.applyCut()
-	}
+// Restart begins a controlled shutdown of a running node, which boots again after the given downtime.
+func (x *External) Restart(node int, downtime event.Time) {
+	x.nodes[node].requestStop(&fault.Fault{For: downtime})
 }
 
-// checkRedundant returns an error unless every replica is intact and in sync.
-func (x *External) checkRedundant() error {
+// CheckRedundant returns an error unless every replica is intact and in sync.
+func (x *External) CheckRedundant() error {
 	if !x.allWritable() || !x.metadataConverged() || x.anyCorruption() {
 		return errors.New("the cluster has not recovered from an earlier fault")
 	}
@@ -62,7 +59,7 @@ func (x *External) checkRedundant() error {
 // Wipe kills a node and gives it an empty disk. It stays down until Boot. If the cluster could lose data or its
 // quorum, Wipe does nothing and returns the reason.
 func (x *External) Wipe(node int) error {
-	if err := x.checkRedundant(); err != nil {
+	if err := x.CheckRedundant(); err != nil {
 		return err
 	}
 	n, im, wiped := x.nodes[node], x.Image(0), 0
@@ -89,7 +86,7 @@ func (x *External) Wipe(node int) error {
 // Corrupt flips a bit in a committed batch on a node's disk, in a partition for which match is true. If no such batch
 // is intact on another replica, it does nothing and returns the reason.
 func (x *External) Corrupt(node int, seed uint64, match func(topic string, partition int32) bool) error {
-	if err := x.checkRedundant(); err != nil {
+	if err := x.CheckRedundant(); err != nil {
 		return err
 	}
 	n := x.nodes[node]

@@ -176,6 +176,7 @@ func (n *node) decodeRequests(l *link) {
 func (n *node) dispatchRequest(l *link, seq uint64, frame []byte) {
 	t := event.RequestID{Conn: l.id, Seq: seq}
 	out := l.api.Decode(t, frame)
+	l.interceptRequest(&out)
 	l.gate.onDecoded(&out)
 	switch {
 	case out.Close:
@@ -224,13 +225,14 @@ func (n *node) reply(t event.RequestID, body event.Body) bool {
 	if l.api == n.api {
 		n.w.checkReply(n, t, r.body, body)
 	}
-	if c, ok := l.caller.(*Conn); ok && c.dropsResponse(int16(r.pending.Key())) {
+	sent := l.interceptResponse(&r, body)
+	if sent == nil {
 		n.returnBuffers(event.HeldBy(body))
 		n.closeLink(l)
 		return true
 	}
 	l.gate.onReply(t.Seq, r.pending, body)
-	bufs, closing := l.api.Encode(r.pending, body)
+	bufs, closing := l.api.Encode(r.pending, sent)
 	l.server.Respond(t.Seq, bufs, event.HeldBy(body))
 	n.flush(l)
 	if closing {

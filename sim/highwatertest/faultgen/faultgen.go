@@ -1,23 +1,22 @@
-// Package faultgen generates highwatertest faults for the property-testing library rapid.
+// Package faultgen searches for faults that break an application, with the property-testing library rapid.
 //
-//	rapid.Check(t, func(t *rapid.T) {
-//		faults := faultgen.Schedule(10*time.Second,
-//			faultgen.Outage(highwatertest.Leader("orders", 0), highwatertest.GroupCoordinator("billing")),
-//			faultgen.DropResponse(kmsg.Produce, kmsg.OffsetCommit),
-//		).Draw(t, "faults")
-//		rapid.SyncTest(t, func(t *rapid.T) {
-//			c := highwatertest.New(t, highwatertest.Config{Topics: map[string]int{"orders": 1}})
-//			c.Inject(faults...)
-//			// Run the application and check its results.
-//		})
+//	schedule := faultgen.Schedule(10*time.Second,
+//		faultgen.Outage(ht.Leader("orders", 0), ht.Client("worker")),
+//		faultgen.On(faultgen.Outage(ht.Client("worker")), ht.Response(kmsg.EndTxn)),
+//		faultgen.DropResponse(kmsg.Produce, kmsg.OffsetCommit),
+//	)
+//	faultgen.Check(t, ht.Config{Topics: topics}, schedule, func(t testing.TB, c *ht.Cluster) {
+//		// Run the application and check its results.
 //	})
 //
-// rapid shrinks a failure only while it repeats with the same message. Log details that vary between runs, such as
-// offsets, and keep them out of the message.
+// A test that draws values of its own calls rapid.Check and rapid.SyncTest itself, and draws from [Seed] and
+// [Schedule]. rapid then shrinks a failure only while it repeats with the same message. Log details that vary between
+// runs, such as offsets, and keep them out of the message.
 package faultgen
 
 import (
 	"math/bits"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +24,11 @@ import (
 
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
+
+// Seed generates the seed of a cluster, which decides the placement of replicas and coordinators. It shrinks toward 0.
+func Seed() *rapid.Generator[uint64] {
+	return rapid.Custom(func(t *rapid.T) uint64 { return uint64(index(t, 1024)) })
+}
 
 // Schedule generates up to five optional faults that are due within the given time. Each comes from one of the
 // generators, of which there must be at least one. A schedule shrinks toward fewer faults.
@@ -57,21 +61,92 @@ func index(t *rapid.T, n int) (i int) {
 
 func oneOf[T any](choices []T) *rapid.Generator[T] {
 	if len(choices) == 0 {
-		panic("faultgen: a generator needs at least one fault, target or API")
+		panic("faultgen: a generator has nothing to choose from: pass a fault, target, trigger, group or valid API")
 	}
 	return rapid.Custom(func(t *rapid.T) T { return choices[index(t, len(choices))] })
 }
 
-// Outage generates a kill, power loss, pause or either partition of one of the targets. It lasts up to a minute.
+// durations outlast a leader election, nothing, a typical request timeout and a typical session timeout.
+func durations() *rapid.Generator[time.Duration] {
+	return oneOf([]time.Duration{5 * time.Second, time.Second / 5, 15 * time.Second, time.Minute})
+}
+
+// Outage generates an outage of one of the targets, which lasts up to a minute: a kill, power loss, pause or either
+// partition of a broker, or a kill, pause, isolation or disconnection of a client.
 func Outage(targets ...ht.Target) *rapid.Generator[ht.Fault] {
-	kind := oneOf([]func(ht.Target) ht.Fault{
-		ht.Kill, ht.PowerLoss, ht.Pause, ht.Partition, ht.PartitionClients,
-	})
-	target := oneOf(targets)
-	// These outlast a leader election, nothing, a typical request timeout and a typical session timeout.
-	duration := oneOf([]time.Duration{5 * time.Second, time.Second / 5, 15 * time.Second, time.Minute})
+	type constructor = func(ht.Target) ht.Fault
+	ofBroker := []constructor{ht.Kill, ht.PowerLoss, ht.Pause, ht.Partition, ht.PartitionClients}
+	ofClient := []constructor{ht.Kill, ht.Pause, ht.Isolate, ht.Disconnect}
+	target, duration := oneOf(targets), durations()
 	return rapid.Custom(func(t *rapid.T) ht.Fault {
-		return kind.Draw(t, "kind")(target.Draw(t, "target")).For(duration.Draw(t, "duration"))
+		kind, kinds, victim := index(t, 8), ofBroker, target.Draw(t, "target")
+		if strings.HasPrefix(victim.String(), "client:") {
+			kinds = ofClient
+		}
+		return kinds[kind%len(kinds)](victim).For(duration.Draw(t, "duration"))
+	})
+}
+
+// Slowdown generates latency or throttling of up to five seconds for one of the targets. It lasts up to a minute.
+func Slowdown(targets ...ht.Target) *rapid.Generator[ht.Fault] {
+	kind := oneOf([]func(ht.Target, time.Duration) ht.Fault{ht.Latency, ht.Throttle})
+	amount := oneOf([]time.Duration{time.Second, 20 * time.Millisecond, time.Second / 4, 5 * time.Second})
+	target, duration := oneOf(targets), durations()
+	return rapid.Custom(func(t *rapid.T) ht.Fault {
+		return kind.Draw(t, "kind")(target.Draw(t, "target"), amount.Draw(t, "amount")).For(duration.Draw(t, "duration"))
+	})
+}
+
+// Restart generates a controlled restart of one of the targets, which are brokers. AllBrokers gives a rolling restart.
+func Restart(targets ...ht.Target) *rapid.Generator[ht.Fault] {
+	return rapid.Map(oneOf(targets), ht.Restart)
+}
+
+// MoveLeader generates a move of one of the targets, which are leaders or coordinators.
+func MoveLeader(targets ...ht.Target) *rapid.Generator[ht.Fault] {
+	return rapid.Map(oneOf(targets), ht.MoveLeader)
+}
+
+// ForceRebalance generates a rebalance of one of the groups.
+func ForceRebalance(groups ...string) *rapid.Generator[ht.Fault] {
+	return rapid.Map(oneOf(groups), ht.ForceRebalance)
+}
+
+// ReturnError generates any error that highwatertest.ErrorCodes lists for one of the APIs.
+func ReturnError(apis ...kmsg.Key) *rapid.Generator[ht.Fault] { return errorsOf(apis, false) }
+
+// RetriableError is ReturnError without the errors on which clients give up.
+func RetriableError(apis ...kmsg.Key) *rapid.Generator[ht.Fault] { return errorsOf(apis, true) }
+
+func errorsOf(apis []kmsg.Key, onlyRetriable bool) *rapid.Generator[ht.Fault] {
+	var byAPI []*rapid.Generator[ht.Fault]
+	for _, api := range apis {
+		var faults []ht.Fault
+		for _, code := range ht.ErrorCodes(api) {
+			if code.Retriable || !onlyRetriable {
+				faults = append(faults, ht.ReturnError(api, code.Name))
+			}
+		}
+		if faults == nil {
+			_, err := ht.ParseFault("return-error "+api.Name(), 1) // the error lists the valid APIs
+			panic("faultgen: " + err.Error())
+		}
+		byAPI = append(byAPI, oneOf(faults))
+	}
+	api := oneOf(byAPI)
+	return rapid.Custom(func(t *rapid.T) ht.Fault { return api.Draw(t, "API").Draw(t, "error") })
+}
+
+// On generates faults that wait for one of the first four occurrences of one of the triggers. In a Schedule, they are
+// counted from the fault's delay. The faults must not be those of DropResponse or ReturnError, which take no trigger.
+func On(faults *rapid.Generator[ht.Fault], triggers ...ht.Trigger) *rapid.Generator[ht.Fault] {
+	trigger := oneOf(triggers)
+	return rapid.Custom(func(t *rapid.T) ht.Fault {
+		f := faults.Draw(t, "fault").On(trigger.Draw(t, "trigger"))
+		if n := index(t, 4); n > 0 {
+			return f.Nth(n + 1)
+		}
+		return f
 	})
 }
 

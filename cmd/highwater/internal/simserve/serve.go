@@ -27,14 +27,9 @@ reports a fault. On SIGINT, SIGTERM or after --duration, the cluster is checked 
 
 By default the seed chooses a fault every 10 seconds. To choose them yourself, use --fault:
 
-  kill|power-loss|pause|partition|partition-clients|wipe|corrupt TARGET [OPTION...]
-  drop-response API [OPTION...]
-  heal [OPTION...]
+` + ht.FaultSyntax + `
 
-  TARGET  broker:ID, all, controller, leader:TOPIC:PARTITION, follower:TOPIC:PARTITION,
-          group-coordinator:GROUP or transaction-coordinator:ID
-  API     a Kafka API name, such as Produce or OffsetCommit
-  OPTION  after=DURATION (from the first line of output), for=DURATION or optional
+A delay counts from the first line of output.
 
 Exit codes: 0 passed, 2 invalid flags, 10 a --fault never fired, 11 the brokers violated an
 invariant, 12 the brokers did not recover.`

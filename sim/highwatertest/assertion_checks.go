@@ -1,0 +1,247 @@
+package highwatertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/ledger"
+)
+
+// identified is the records of a topic, by identity.
+type identified struct {
+	topic   string
+	ids     []string // in the order of their first records
+	records map[string][]Record
+}
+
+// onRecords adapts a check of the records of an assertion's first and last topics, which may be the same.
+func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, Assertion) (*AssertionError, error) {
+	return func(c *Cluster, a Assertion) (*AssertionError, error) {
+		var topics []*identified
+		for _, name := range a.names {
+			records, err := c.records.ofTopic(c.world.Ledger(), name)
+			if err != nil {
+				return nil, err
+			}
+			topics = append(topics, identify(name, records, a.identify))
+		}
+		if len(topics[0].ids) == 0 {
+			return &AssertionError{Detail: topics[0].topic + " has no records"}, nil
+		}
+		return check(topics[0], topics[len(topics)-1]), nil
+	}
+}
+
+func identify(topic string, records []Record, identity func(Record) string) *identified {
+	t := &identified{topic: topic, records: map[string][]Record{}}
+	for _, r := range records {
+		id := string(r.Value)
+		if identity != nil {
+			id = identity(r)
+		}
+		if t.records[id] == nil {
+			t.ids = append(t.ids, id)
+		}
+		t.records[id] = append(t.records[id], r)
+	}
+	return t
+}
+
+// listed is the number of records, or of places, that a message names.
+const listed = 3
+
+// quote returns the start of a key or value, for a message.
+func quote(text string) string {
+	const limit = 32
+	if len(text) > limit {
+		return fmt.Sprintf("%q...", text[:limit])
+	}
+	return fmt.Sprintf("%q", text)
+}
+
+// places says where records are, and which clients wrote them.
+func places(records []Record) string {
+	var list []string
+	for _, r := range records[:min(len(records), listed)] {
+		text := fmt.Sprintf("%s at %d", partition{r.Topic, r.Partition}, r.Offset)
+		if r.Client != "" {
+			text += " by " + r.Client
+		}
+		list = append(list, text)
+	}
+	if len(records) > listed {
+		list = append(list, "...")
+	}
+	return strings.Join(list, ", ")
+}
+
+// findFault returns a failure for the first of ids that explain describes, or nil if it returns "" for all.
+func findFault(ids []string, in, out *identified, explain func(id string) string) (failure *AssertionError) {
+	more := 0
+	for _, id := range ids {
+		switch text := explain(id); {
+		case text == "":
+		case failure == nil:
+			failure = &AssertionError{Detail: text, records: slices.Concat(in.records[id], out.records[id])}
+		default:
+			more++
+		}
+	}
+	if more > 0 {
+		failure.Detail += fmt.Sprintf("; likewise %d more", more)
+	}
+	return failure
+}
+
+func checkAtLeastOnce(in, out *identified) *AssertionError {
+	return findFault(in.ids, in, out, func(id string) string {
+		if out.records[id] != nil {
+			return ""
+		}
+		return fmt.Sprintf("%s (%s) is missing from %s", quote(id), places(in.records[id]), out.topic)
+	})
+}
+
+func checkExactlyOnce(in, out *identified) *AssertionError {
+	compare := func(wrong func(inputs, outputs int) bool) func(string) string {
+		return func(id string) string {
+			inputs, outputs := in.records[id], out.records[id]
+			if !wrong(len(inputs), len(outputs)) {
+				return ""
+			}
+			return fmt.Sprintf("%s has %s, and %s has %s", in.topic, count(id, inputs), out.topic, count(id, outputs))
+		}
+	}
+	if surplus := findFault(out.ids, in, out, compare(func(i, o int) bool { return o > i })); surplus != nil {
+		surplus.final = true
+		return surplus
+	}
+	return findFault(in.ids, in, out, compare(func(i, o int) bool { return o < i }))
+}
+
+func count(id string, records []Record) string {
+	switch len(records) {
+	case 0:
+		return "no " + quote(id)
+	case 1:
+		return fmt.Sprintf("%s once (%s)", quote(id), places(records))
+	}
+	return fmt.Sprintf("%s %d times (%s)", quote(id), len(records), places(records))
+}
+
+func checkNoDuplicates(t, _ *identified) *AssertionError {
+	failure := findFault(t.ids, t, t, func(id string) string {
+		if len(t.records[id]) == 1 {
+			return ""
+		}
+		return fmt.Sprintf("%s has %s", t.topic, count(id, t.records[id]))
+	})
+	if failure != nil {
+		failure.final = true
+	}
+	return failure
+}
+
+func checkOrder(in, out *identified) *AssertionError {
+	type stream struct {
+		partition int32
+		key       string
+	}
+	previous := map[stream]string{} // the identity of the last input that has an output
+	for _, id := range in.ids {
+		input := in.records[id][0]
+		if input.Key == nil || out.records[id] == nil {
+			continue
+		}
+		s := stream{input.Partition, string(input.Key)}
+		before, ok := previous[s]
+		previous[s] = id
+		if !ok {
+			continue
+		}
+		first, second := out.records[before][:1], out.records[id][:1]
+		if first[0].Partition != second[0].Partition || first[0].Offset > second[0].Offset {
+			return &AssertionError{
+				Detail: fmt.Sprintf("for the key %s, %s has %s before %s, but their outputs are in %s and in %s",
+					quote(s.key), in.topic, quote(before), quote(id), places(first), places(second)),
+				final: true, records: slices.Concat(first, second, in.records[before], in.records[id]),
+			}
+		}
+	}
+	return nil
+}
+
+func checkNoOpenTransactions(c *Cluster, _ Assertion) (*AssertionError, error) {
+	l := c.world.Ledger()
+	for _, p := range l.Partitions() {
+		var first *ledger.Batch
+		walk(p, func(b, marker *ledger.Batch) {
+			if b.Header.Transactional() && marker == nil {
+				first = b
+			}
+		})
+		if first == nil || l.Image().Topic(p.TP.Topic) == nil {
+			continue
+		}
+		at := []Record{{
+			Topic: p.Name, Partition: p.TP.Partition, Offset: first.Base, Client: c.records.batches[first].client,
+		}}
+		return &AssertionError{
+			Detail:  fmt.Sprintf("producer %d has an open transaction in %s", first.Header.ProducerID(), places(at)),
+			records: at,
+		}, nil
+	}
+	return nil, nil
+}
+
+func checkCaughtUp(c *Cluster, a Assertion) (*AssertionError, error) {
+	group := a.names[0]
+	offsets, err := c.records.committedOffsets(c.world.Ledger(), group)
+	if err != nil {
+		return nil, err
+	}
+	var behind []Record
+	for _, topic := range a.names[1:] {
+		records, err := c.records.ofTopic(c.world.Ledger(), topic)
+		if err != nil {
+			return nil, err
+		}
+		behind = append(behind, slices.DeleteFunc(records, func(r Record) bool {
+			return r.Offset < offsets[partition{r.Topic, r.Partition}]
+		})...)
+	}
+	switch {
+	case len(offsets) == 0:
+		return &AssertionError{Detail: fmt.Sprintf("group %q has no committed offsets", group)}, nil
+	case len(behind) == 0:
+		return nil, nil
+	}
+	return &AssertionError{
+		Detail: fmt.Sprintf("group %q has not committed %d records, of which the first is in %s", group, len(behind),
+			places(behind[:1])),
+		records: behind[:1],
+	}, nil
+}
+
+// quietTime is how long after the last change of a fault FaultsEnded holds.
+const quietTime = 2 * event.Second
+
+func checkFaultsEnded(c *Cluster, _ Assertion) (*AssertionError, error) {
+	in, now := &c.faults, c.world.Now()
+	for _, j := range in.pending {
+		if now < j.due {
+			return &AssertionError{Detail: fmt.Sprintf("fault %q is not due yet", j.Fault)}, nil
+		}
+	}
+	for _, j := range in.active {
+		if j.until != event.Never || j.describe().lifetime == selfTimed {
+			return &AssertionError{Detail: fmt.Sprintf("fault %q is in effect", j.Fault)}, nil
+		}
+	}
+	if in.lastEnd != 0 && now < in.lastEnd+quietTime && !c.closed {
+		return &AssertionError{Detail: "a fault fired or ended less than two seconds ago"}, nil
+	}
+	return nil, nil
+}

@@ -1,0 +1,162 @@
+package faultgen
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"pgregory.net/rapid"
+
+	ht "github.com/highwater-log/highwater/sim/highwatertest"
+)
+
+// CaseEnv is the environment variable that makes Check run one case instead of searching. Its value is a seed and
+// faults, separated by semicolons, as in "seed=7; kill client:worker after=2s for=1s". A failing test logs it.
+const CaseEnv = "HIGHWATERTEST_CASE"
+
+// confirmations is how often a smaller case must fail to replace a larger one, so that shrinking does not end at a case
+// that depends on a race.
+const confirmations = 3
+
+// Check runs test for random cases, and shrinks the first that fails. A case is a [Seed], which replaces cfg.Seed, and
+// a schedule of faults. Each run has its own synctest bubble and a new cluster, into which the faults have been
+// injected. Only the output of the final case is logged. The flags of rapid apply, such as -rapid.checks (100 cases by
+// default), and so does its failure file.
+//
+// Two failures count as the same if the test reports them from the same place, whatever their messages.
+func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], test func(testing.TB, *ht.Cluster)) {
+	t.Helper()
+	s := &search{t: t, cfg: cfg, test: test, outcomes: map[string]*outcome{}}
+	if text := os.Getenv(CaseEnv); text != "" {
+		c, err := parseCase(text, cmp.Or(cfg.Brokers, 3))
+		if err != nil {
+			t.Fatalf("faultgen: %s: %v", CaseEnv, err)
+		}
+		o := s.run(c)
+		t.Logf("case %s\n%s", c, o.log)
+		if o.failed() {
+			t.FailNow()
+		}
+		return
+	}
+	defer s.report()
+	seeds := Seed()
+	rapid.Check(t, func(t *rapid.T) {
+		c := testCase{seeds.Draw(t, "seed"), schedule.Draw(t, "faults")}
+		if o := s.judge(c); o.failed() {
+			s.last = c
+			t.Fatalf("%s", o.message)
+		}
+	})
+}
+
+// testCase is everything that Check draws for a run.
+type testCase struct {
+	seed   uint64
+	faults []ht.Fault
+}
+
+func (c testCase) String() string {
+	parts := []string{fmt.Sprint("seed=", c.seed)}
+	for _, f := range c.faults {
+		parts = append(parts, f.String())
+	}
+	return strings.Join(parts, "; ")
+}
+
+func parseCase(text string, brokers int) (c testCase, err error) {
+	parts := strings.Split(text, ";")
+	seed, ok := strings.CutPrefix(strings.TrimSpace(parts[0]), "seed=")
+	c.seed, err = strconv.ParseUint(seed, 10, 64)
+	if !ok || err != nil {
+		return c, fmt.Errorf("the case starts with %q, expected seed=NUMBER", parts[0])
+	}
+	for _, part := range parts[1:] {
+		f, err := ht.ParseFault(strings.TrimSpace(part), brokers)
+		if err != nil {
+			return c, err
+		}
+		c.faults = append(c.faults, f)
+	}
+	return c, nil
+}
+
+// search is one call of Check.
+type search struct {
+	t    *testing.T
+	cfg  ht.Config
+	test func(testing.TB, *ht.Cluster)
+
+	// outcomes saves runs, because most of what rapid tries while it shrinks gives a case that it has tried before.
+	outcomes map[string]*outcome
+	first    *outcome // the failure that is being shrunk; nil before there is one
+	last     testCase // the last that rapid was told has failed
+}
+
+// judge returns the outcome of a case for rapid, which is always the same.
+func (s *search) judge(c testCase) *outcome {
+	o := s.outcomes[c.String()]
+	if o != nil {
+		return o
+	}
+	o = s.run(c)
+	if s.first == nil && o.failed() {
+		s.first = o
+	} else if o.failed() && (o.place != s.first.place || !s.repeats(c)) {
+		o = &outcome{}
+	}
+	if !o.failed() {
+		o.log = ""
+	}
+	s.outcomes[c.String()] = o
+	return o
+}
+
+func (s *search) repeats(c testCase) bool {
+	for range confirmations - 1 {
+		if s.run(c).place != s.first.place {
+			return false
+		}
+	}
+	return true
+}
+
+// report logs the final case. It runs that again, because other cases may have overwritten its page.
+func (s *search) report() {
+	s.t.Helper()
+	if s.first == nil {
+		return
+	}
+	for range confirmations {
+		if o := s.run(s.last); o.failed() {
+			s.t.Logf("case %s\n%s", s.last, o.log)
+			return
+		}
+	}
+	s.t.Logf("case %s\nIt has passed %d times since it failed, so it depends on a race. This is its earlier output.\n%s",
+		s.last, confirmations, s.outcomes[s.last.String()].log)
+}
+
+func (s *search) run(c testCase) (o *outcome) {
+	r := &recorder{testCase: c}
+	defer func() {
+		if v := recover(); v != nil { // for example, synctest has found goroutines that never end
+			r.failAt("bubble", fmt.Sprint(v))
+		}
+		o = r.outcome()
+	}()
+	synctest.Test(s.t, func(t *testing.T) {
+		r.run(t, func() {
+			cfg := s.cfg
+			cfg.Seed = c.seed
+			cluster := ht.New(r, cfg)
+			cluster.Inject(c.faults...)
+			s.test(r, cluster)
+		})
+	})
+	return nil
+}

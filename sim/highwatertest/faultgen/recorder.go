@@ -1,0 +1,137 @@
+package faultgen
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// outcome is the result of one run. The zero value is a pass.
+type outcome struct {
+	place   string // the call stack of the first failure
+	message string // of that failure
+	log     string
+}
+
+func (o *outcome) failed() bool { return o.place != "" }
+
+// recorder is the testing.TB of one run. It keeps failures and output from the real test, which would otherwise end
+// with the first case that fails.
+type recorder struct {
+	testing.TB
+	testCase testCase
+	ctx      context.Context
+
+	mu             sync.Mutex
+	log            strings.Builder
+	place, message string
+	skipped        bool
+	cleanups       []func()
+}
+
+// run calls f and then the cleanup functions.
+func (r *recorder) run(t *testing.T, f func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	r.TB, r.ctx = t, ctx
+	r.call(f)
+	cancel()
+	for f := r.nextCleanup(); f != nil; f = r.nextCleanup() {
+		r.call(f)
+	}
+}
+
+// call runs f in a goroutine that FailNow may end.
+func (r *recorder) call(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() {
+			if v := recover(); v != nil {
+				r.Errorf("panic: %v", v)
+				r.Logf("%s", debug.Stack())
+			}
+		}()
+		f()
+	}()
+	<-done
+}
+
+func (r *recorder) nextCleanup() (f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := len(r.cleanups) - 1; n >= 0 {
+		f, r.cleanups = r.cleanups[n], r.cleanups[:n]
+	}
+	return f
+}
+
+func (r *recorder) outcome() *outcome {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return &outcome{r.place, r.message, r.log.String()}
+}
+
+func (r *recorder) fail(message string) {
+	stack := make([]uintptr, 32)
+	r.failAt(fmt.Sprint(stack[:runtime.Callers(0, stack)]), message)
+}
+
+func (r *recorder) failAt(place, message string) {
+	message = cmp.Or(strings.TrimSuffix(message, "\n"), "the test failed")
+	r.Logf("FAIL: %s", message)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.place == "" {
+		r.place, r.message = place, message
+	}
+}
+
+// RepeatEnv implements highwatertest.Repeater.
+func (r *recorder) RepeatEnv() (key, value string) { return CaseEnv, r.testCase.String() }
+
+// The remaining methods replace those of testing.TB.
+
+func (r *recorder) Context() context.Context { return r.ctx }
+
+func (r *recorder) Cleanup(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.cleanups = append(r.cleanups, f)
+}
+
+func (r *recorder) Logf(format string, args ...any) {
+	line := strings.TrimSuffix(fmt.Sprintf(format, args...), "\n")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.log.WriteString(line + "\n")
+}
+
+func (r *recorder) Failed() bool { return r.outcome().failed() }
+
+func (r *recorder) Skipped() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.skipped
+}
+
+func (r *recorder) SkipNow() {
+	r.mu.Lock()
+	r.skipped = true
+	r.mu.Unlock()
+	runtime.Goexit()
+}
+
+func (r *recorder) Log(args ...any)                   { r.Logf("%s", fmt.Sprintln(args...)) }
+func (r *recorder) Fail()                             { r.fail("") }
+func (r *recorder) Error(args ...any)                 { r.fail(fmt.Sprintln(args...)) }
+func (r *recorder) Errorf(format string, args ...any) { r.fail(fmt.Sprintf(format, args...)) }
+func (r *recorder) FailNow()                          { r.Fail(); runtime.Goexit() }
+func (r *recorder) Fatal(args ...any)                 { r.Error(args...); runtime.Goexit() }
+func (r *recorder) Fatalf(format string, args ...any) { r.Errorf(format, args...); runtime.Goexit() }
+func (r *recorder) Skip(args ...any)                  { r.Log(args...); r.SkipNow() }
+func (r *recorder) Skipf(format string, args ...any)  { r.Logf(format, args...); r.SkipNow() }

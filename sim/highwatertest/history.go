@@ -1,0 +1,481 @@
+package highwatertest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/timeline"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+const (
+	maxEntries = 10_000 // of the timeline, and separately of the replica states for its page
+	maxText    = 500    // bytes of an entry
+	// maxTracked bounds each table of the history. A full one is cleared, which only makes some entries less specific.
+	maxTracked = 4096
+)
+
+// history turns what happens in a cluster into the entries of its timeline.
+type history struct {
+	cluster   *Cluster
+	recording bool // false during startup and shutdown
+	entries   ring[Entry]
+	states    ring[timeline.Entry]
+
+	writers      table[uint32, string]            // the client of each batch that has yet to be appended, by CRC
+	producers    table[int64, string]             // the client of each transactional producer ID
+	transactions table[openTransaction, span]     // what each has written
+	replicas     table[*ledger.Replica, position] // as last recorded
+	groups       table[string, groupState]
+	owners       table[groupPartition, string] // the client that was last assigned a partition
+	commits      table[groupPartition, int64]
+}
+
+type openTransaction struct {
+	partition
+	producer int64
+}
+
+type groupPartition struct {
+	group string
+	partition
+}
+
+type groupState struct {
+	joining bool // a classic group is in its join phase
+	epoch   int32
+}
+
+type position struct {
+	role          replica.Role
+	epoch         int32
+	highWatermark int64
+}
+
+// table is a map with a bounded size. Its zero value is ready to use.
+type table[K comparable, V any] map[K]V
+
+func (t *table[K, V]) set(key K, value V) {
+	if *t == nil || len(*t) >= maxTracked {
+		*t = table[K, V]{}
+	}
+	(*t)[key] = value
+}
+
+// ring keeps the last maxEntries items.
+type ring[T any] struct {
+	items []T
+	added int
+}
+
+func (r *ring[T]) add(item T) {
+	if len(r.items) < maxEntries {
+		r.items = append(r.items, item)
+	} else {
+		r.items[r.added%maxEntries] = item
+	}
+	r.added++
+}
+
+// recent returns the item that was added n items before the last.
+func (r *ring[T]) recent(n int) *T { return &r.items[(r.added-1-n)%maxEntries] }
+
+func (r *ring[T]) list() []T {
+	oldest := (r.added - len(r.items)) % maxEntries
+	return slices.Concat(r.items[oldest:], r.items[:oldest])
+}
+
+// add appends an entry, or counts it if it repeats a recent error.
+func (h *history) add(e Entry) {
+	const lookBack = 8
+	if !h.recording && e.Kind != EntryFailure {
+		return
+	}
+	if len(e.Text) > maxText {
+		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "..."
+	}
+	for n := 0; e.Kind == EntryError && n < min(lookBack, len(h.entries.items)); n++ {
+		old := h.entries.recent(n)
+		if old.Kind != EntryError {
+			break
+		}
+		if old.Client == e.Client && old.Text == e.Text {
+			old.Repeats++
+			return
+		}
+	}
+	e.At = cmp.Or(h.cluster.closedAt, h.cluster.elapsed())
+	h.entries.add(e)
+}
+
+// note adds an entry about a request of k.
+func (h *history) note(k *conn, kind EntryKind, spans []span, format string, args ...any) {
+	h.add(Entry{Kind: kind, Client: k.client, Broker: k.broker, Text: fmt.Sprintf(format, args...), spans: spans})
+}
+
+func (h *history) onEvent(e Event) {
+	entry := Entry{Kind: EntryFault, Broker: noBroker}
+	if len(e.Brokers) == 1 {
+		entry.Broker = e.Brokers[0]
+	}
+	e.Fault.optional = false
+	_, entry.Text, _ = strings.Cut(e.String(), " ") // without the time
+	switch e.Kind {
+	case Violated:
+		entry.Kind, entry.Text = EntryFailure, e.Reason
+	case Skipped:
+		return
+	}
+	h.add(entry)
+}
+
+func (h *history) onFailure(failure *AssertionError) {
+	e := Entry{Kind: EntryFailure, Broker: noBroker, Text: failure.Error()}
+	for _, r := range failure.records[:min(len(failure.records), 2*listed)] {
+		e.spans = append(e.spans, span{partition{r.Topic, r.Partition}, r.Offset, r.Offset + 1})
+	}
+	h.add(e)
+}
+
+func (h *history) onInjectedError(k *conn, api kmsg.Key, e *injectableError) {
+	effect := "the request had no effect"
+	if e.takesEffect {
+		effect = "the request took effect"
+	}
+	h.note(k, EntryError, nil, "gets the injected error %s for %s; %s", e.code, api.Name(), effect)
+}
+
+func (h *history) onDropped(k *conn, api kmsg.Key) {
+	h.note(k, EntryError, nil, "loses its connection before the %s response; the broker executed the request", api.Name())
+}
+
+// partition names a partition that a request identifies by topic name or ID.
+func (h *history) partition(topic string, id event.UUID, number int32) partition {
+	if t := h.cluster.world.Ledger().Image().Topic(id); t != nil {
+		topic = t.Name
+	}
+	return partition{cmp.Or(topic, id.String()), number}
+}
+
+// onRequest sees a request that a broker is about to execute.
+func (h *history) onRequest(k *conn, call world.Call) {
+	switch req := call.Request.(type) {
+	case *event.Produce:
+		for i := range req.Partitions {
+			if p := &req.Partitions[i]; p.Rejected == event.CodeNone && len(p.Batch) >= record.HeaderSize {
+				h.writers.set(record.Batch(p.Batch).CRC(), k.client)
+			}
+		}
+	case *event.TxnOffsetCommit:
+		h.producers.set(req.Producer.ID, k.client)
+	case *event.JoinGroup:
+		if g := h.groups[string(req.GroupID)]; !g.joining && (req.MemberID != "" || !req.RequireMemberID ||
+			req.InstanceID != "") {
+			h.groups.set(string(req.GroupID), groupState{joining: true, epoch: g.epoch})
+			h.onRebalance(k, string(req.GroupID))
+		}
+	}
+	switch api := kmsg.Key(call.API); api {
+	case kmsg.Produce, kmsg.OffsetCommit, kmsg.TxnOffsetCommit, kmsg.EndTxn:
+		if req, ok := call.Request.(*event.Produce); k.isEnded() && (!ok || req.Acks != 0) {
+			h.note(k, EntryError, nil, "has closed its connection, but its %s request arrives now", api.Name())
+		}
+	}
+}
+
+func (h *history) onRebalance(k *conn, group string) {
+	h.note(k, EntryRebalance, nil, "takes part in a new rebalance of group %s", group)
+	h.cluster.faults.occurred(Rebalance(group), nil)
+}
+
+// onResponse sees a broker's own response.
+func (h *history) onResponse(k *conn, call world.Call, reply event.Body) {
+	if req, ok := call.Request.(*event.GroupBatch); ok {
+		for i, item := range reply.(*event.GroupBatchReply).Items {
+			h.onResponse(k, world.Call{API: call.API, Request: req.Items[i]}, item)
+		}
+		return
+	}
+	if req, ok := call.Request.(*event.Fetch); ok {
+		h.onFetched(k, req, reply.(*event.FetchReply))
+	}
+	switch code := errorOf(reply); code {
+	case event.CodeNone:
+		h.onSuccess(k, call.Request, reply)
+	case event.CodeMemberIDRequired: // a normal step of joining
+	default:
+		h.note(k, EntryError, nil, "gets %s for %s%s", code, kmsg.Key(call.API).Name(), h.subject(call.Request))
+	}
+}
+
+// subject returns what a failed request was about, as a suffix of its name.
+func (h *history) subject(request event.Body) string {
+	switch req := request.(type) {
+	case *event.Produce:
+		if len(req.Partitions) == 1 {
+			return " to " + h.partition(req.Partitions[0].Name, req.Partitions[0].ID, req.Partitions[0].Partition).String()
+		}
+	case *event.OffsetCommit:
+		return " of " + formatOffsets(h.offsets(req.Topics))
+	case *event.TxnOffsetCommit:
+		return h.subject(&req.OffsetCommit)
+	}
+	return ""
+}
+
+func (h *history) onSuccess(k *conn, request, reply event.Body) {
+	switch req := request.(type) {
+	case *event.JoinGroup:
+		h.groups.set(string(req.GroupID), groupState{epoch: reply.(*event.JoinGroupReply).Generation})
+	case *event.SyncGroup:
+		h.onSynced(k, req, reply.(*event.SyncGroupReply))
+	case *event.ConsumerHeartbeat:
+		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply))
+	case *event.ShareHeartbeat:
+		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply))
+	case *event.LeaveGroup:
+		h.note(k, EntryRebalance, nil, "leaves group %s", req.GroupID)
+	case *event.OffsetCommit:
+		h.onCommitted(k, req, "commits")
+	case *event.TxnOffsetCommit:
+		h.onCommitted(k, &req.OffsetCommit, "adds to its transaction the commit of")
+	case *event.OffsetFetch:
+		offsets := h.offsets(reply.(*event.OffsetFetchReply).Topics)
+		h.note(k, EntryRebalance, nil, "gets the offsets of group %s: %s", req.GroupID, formatOffsets(offsets))
+	case *event.InitProducerID:
+		if resp := reply.(*event.InitProducerIDReply); req.Transactional {
+			h.note(k, EntryProducer, nil, "initializes the transactional ID %s as producer %d, epoch %d",
+				req.TransactionalID, resp.ProducerID, resp.ProducerEpoch)
+		}
+	case *event.EndTxn:
+		if !req.Commit {
+			h.note(k, EntryAbort, nil, "asks to abort its transaction")
+		}
+	}
+}
+
+func (h *history) onFetched(k *conn, req *event.Fetch, resp *event.FetchReply) {
+	named := resp.Named
+	if named == nil {
+		named = req.Partitions
+	}
+	for i := range min(len(named), len(resp.Partitions)) {
+		asked := &named[i]
+		end := asked.Offset
+		for b := range record.Batches(resp.Partitions[i].Records) {
+			end = b.NextOffset()
+		}
+		if end > asked.Offset {
+			s := span{h.partition(asked.Name, asked.ID, asked.Partition), asked.Offset, end}
+			h.note(k, EntryFetch, []span{s}, "fetches %s", s)
+		}
+	}
+}
+
+func (h *history) onSynced(k *conn, req *event.SyncGroup, resp *event.SyncGroupReply) {
+	var assignment kmsg.ConsumerMemberAssignment
+	if len(resp.Assignment) > 0 && assignment.ReadFrom(resp.Assignment) != nil {
+		h.note(k, EntryRebalance, nil, "gets its assignment in generation %d of group %s", req.Generation, req.GroupID)
+		return
+	}
+	var assigned []partition
+	for _, t := range assignment.Topics {
+		for _, number := range t.Partitions {
+			assigned = append(assigned, partition{t.Topic, number})
+		}
+	}
+	h.onAssigned(k, string(req.GroupID), assigned, fmt.Sprint("generation ", req.Generation))
+}
+
+func (h *history) onHeartbeat(k *conn, group string, resp *event.ConsumerHeartbeatReply) {
+	if resp.Epoch < 0 {
+		h.note(k, EntryRebalance, nil, "leaves group %s", group)
+		return
+	}
+	if resp.Epoch > h.groups[group].epoch {
+		h.groups.set(group, groupState{epoch: resp.Epoch})
+		h.onRebalance(k, group)
+	}
+	if resp.Assignment == nil {
+		return
+	}
+	var assigned []partition
+	for _, t := range resp.Assignment {
+		for _, number := range t.Partitions {
+			assigned = append(assigned, h.partition(t.Name, t.ID, number))
+		}
+	}
+	h.onAssigned(k, group, assigned, fmt.Sprint("epoch ", resp.Epoch))
+}
+
+func (h *history) onAssigned(k *conn, group string, assigned []partition, when string) {
+	slices.SortFunc(assigned, partition.compare)
+	for _, p := range assigned {
+		h.owners.set(groupPartition{group, p}, k.client)
+	}
+	h.note(k, EntryRebalance, nil, "is assigned %v in %s of group %s", assigned, when, group)
+}
+
+func (h *history) offsets(topics []event.TopicOffsets) map[partition]int64 {
+	offsets := map[partition]int64{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			offsets[h.partition(t.Name, t.ID, p.Partition)] = p.Offset
+		}
+	}
+	return offsets
+}
+
+func formatOffsets(offsets map[partition]int64) string {
+	var list []string
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), partition.compare) {
+		if offsets[p] < 0 {
+			list = append(list, fmt.Sprintf("%s=none", p))
+		} else {
+			list = append(list, fmt.Sprintf("%s=%d", p, offsets[p]))
+		}
+	}
+	return cmp.Or(strings.Join(list, " "), "none")
+}
+
+// onCommitted records a commit, and points out one that is suspect.
+func (h *history) onCommitted(k *conn, req *event.OffsetCommit, verb string) {
+	offsets, kind := h.offsets(req.Topics), EntryCommit
+	var spans []span
+	var remarks string
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), partition.compare) {
+		at := groupPartition{string(req.GroupID), p}
+		previous := h.commits[at]
+		h.commits.set(at, offsets[p])
+		spans = append(spans, span{p, min(previous, offsets[p]), max(previous, offsets[p])})
+		if owner, ok := h.owners[at]; ok && owner != k.client {
+			kind, remarks = EntryWarning, remarks+fmt.Sprintf("; %s was last assigned to %s", p, owner)
+		}
+		if offsets[p] < previous {
+			kind, remarks = EntryWarning, remarks+fmt.Sprintf("; %s goes back from %d", p, previous)
+		}
+	}
+	if req.Generation < 0 {
+		remarks = ", without a generation" + remarks
+	}
+	h.note(k, kind, spans, "%s %s for group %s%s", verb, formatOffsets(offsets), req.GroupID, remarks)
+}
+
+// onAppend records a batch that a leader appends, and returns the client that wrote it, or "".
+func (h *history) onAppend(a ledger.Append) (client string) {
+	b, p := a.Data, a.Replica.Partition
+	s := span{partition{p.Name, p.TP.Partition}, b.BaseOffset(), b.NextOffset()}
+	e := Entry{Kind: EntryProduce, Client: h.writers[b.CRC()], Broker: int(a.Replica.Node), spans: []span{s}}
+	delete(h.writers, b.CRC())
+	txn := openTransaction{s.partition, b.ProducerID()}
+	if m, ok := b.Marker(); ok {
+		h.onMarker(e.Broker, txn, m.Commit)
+		return ""
+	}
+	if b.Transactional() {
+		written := s
+		if earlier, ok := h.transactions[txn]; ok {
+			written.from = earlier.from
+		}
+		h.transactions.set(txn, written)
+	}
+	if isInternal(p.Name) {
+		return ""
+	}
+	e.Text = fmt.Sprintf("writes %s: %s", s, h.sample(a))
+	switch {
+	case b.Transactional():
+		h.producers.set(b.ProducerID(), e.Client)
+		e.Text += fmt.Sprintf(", in a transaction of producer %d", b.ProducerID())
+	case b.ProducerID() < 0:
+		e.Text += ", without idempotence"
+	default:
+		e.Text += fmt.Sprintf(", as producer %d", b.ProducerID())
+	}
+	h.add(e)
+	return e.Client
+}
+
+// sample shows the first records of a batch.
+func (h *history) sample(a ledger.Append) string {
+	records, _ := h.cluster.records.decode(a.Replica.Partition, storedBatch{data: a.Data}, listed) // only a hint
+	var list []string
+	for _, r := range records {
+		if r.Key != nil {
+			list = append(list, quote(string(r.Key))+"="+quote(string(r.Value)))
+		} else {
+			list = append(list, quote(string(r.Value)))
+		}
+	}
+	if int(a.Data.Count()) > len(records) {
+		list = append(list, "...")
+	}
+	return strings.Join(list, " ")
+}
+
+func (h *history) onMarker(broker int, txn openTransaction, commit bool) {
+	written, ok := h.transactions[txn]
+	if !ok {
+		return
+	}
+	delete(h.transactions, txn)
+	e, what := Entry{Client: h.producers[txn.producer], Broker: broker, spans: []span{written}}, written.String()
+	if txn.topic == metadata.OffsetsTopic {
+		what = "its offsets"
+	}
+	e.Kind, e.Text = EntryAbort, "has its transaction aborted, which discards "+what
+	if commit {
+		e.Kind, e.Text = EntryCommit, "has its transaction committed for "+what
+	}
+	h.add(e)
+}
+
+// onChange records elections, and the states of replicas for the page.
+func (h *history) onChange(c ledger.Change) {
+	r := c.Replica
+	if c.View == nil {
+		return
+	}
+	now := position{r.Role, r.Epoch, r.HW}
+	old, known := h.replicas[r]
+	if known && now == old {
+		return
+	}
+	h.replicas.set(r, now)
+	name := partition{r.Partition.Name, r.Partition.TP.Partition}
+	changed := old.role != now.role || old.epoch != now.epoch
+	if changed && r.Role == replica.Leader && len(r.Partition.Elections) > 1 {
+		h.add(Entry{
+			Kind: EntryElection, Broker: int(r.Node), Text: fmt.Sprintf("broker %d leads %s in epoch %d", r.Node, name, r.Epoch),
+			internal: isInternal(name.topic),
+		})
+	}
+	if isInternal(name.topic) || !changed && r.Role != replica.Leader || h.cluster.closed {
+		return
+	}
+	a := c.View.Replica.Assignment()
+	e := timeline.Entry{
+		Broker: int(r.Node), Partition: name.String(), Kind: timeline.KindProgress, Text: "commits",
+		State: &timeline.State{
+			Role: r.Role.String(), Leader: a.Leader, Epoch: r.Epoch, ISR: slices.Clone(a.ISR),
+			MinISR: int(a.Limits.MinInsyncReplicas), Start: r.Start, End: r.End, Flushed: r.Flushed, HighWatermark: r.HW,
+		},
+	}
+	if changed {
+		e.Kind, e.Text = timeline.KindChange, fmt.Sprintf("is %s in epoch %d", r.Role, r.Epoch)
+	}
+	if h.recording {
+		e.Time = event.Time(h.cluster.elapsed())
+	}
+	h.states.add(e)
+}

@@ -1,0 +1,232 @@
+package highwatertest
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/timeline"
+)
+
+// Timeline is what has happened in a cluster, in order.
+type Timeline struct {
+	Entries []Entry `json:"entries"` // the last 10,000
+	Dropped int     `json:"dropped"` // the number of earlier entries
+
+	brokers, faults int
+	states          []timeline.Entry
+}
+
+// EntryKind is the kind of an Entry.
+type EntryKind string
+
+// Kinds of entries.
+const (
+	EntryFault     EntryKind = "fault"     // a fault fired or ended
+	EntryFailure   EntryKind = "failure"   // an assertion failed, or the brokers violated an invariant
+	EntryProcess   EntryKind = "process"   // an instance started or returned
+	EntryLog       EntryKind = "log"       // from Logf
+	EntryElection  EntryKind = "election"  // a partition has a new leader
+	EntryRebalance EntryKind = "rebalance" // a member joined or left, or got its partitions or offsets
+	EntryProducer  EntryKind = "producer"  // a client initialized a transactional ID
+	EntryProduce   EntryKind = "produce"   // a leader appended a client's batch
+	EntryFetch     EntryKind = "fetch"     // a broker sent records to a consumer
+	EntryCommit    EntryKind = "commit"    // of offsets or of a transaction
+	EntryAbort     EntryKind = "abort"     // of a transaction
+	EntryWarning   EntryKind = "warning"   // a commit went backwards, or was for another member's partition
+	EntryError     EntryKind = "error"     // a broker sent an error, or a response was lost
+)
+
+// Entry is one thing that happened. It has the time at which the broker acted: the client may learn of it later, or
+// never.
+type Entry struct {
+	At      time.Duration `json:"at_ns"` // since the cluster became ready
+	Kind    EntryKind     `json:"kind"`
+	Client  string        `json:"client,omitempty"`
+	Broker  int           `json:"broker"` // -1 for none or several
+	Text    string        `json:"text"`   // for people; its wording may change
+	Repeats int           `json:"repeats,omitempty"`
+
+	spans    []span // the records that it concerns
+	internal bool   // it concerns an internal topic
+}
+
+const noBroker = -1
+
+// span is a range of offsets, without its end.
+type span struct {
+	partition
+	from, to int64
+}
+
+func (s span) String() string {
+	if s.to == s.from+1 {
+		return fmt.Sprintf("%s at %d", s.partition, s.from)
+	}
+	return fmt.Sprintf("%s at %d to %d", s.partition, s.from, s.to-1)
+}
+
+func (s span) overlaps(t span) bool {
+	return s.partition == t.partition && s.from < t.to && t.from < s.to
+}
+
+// Logf adds a line to the timeline.
+func (c *Cluster) Logf(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	c.lock()
+	defer c.unlock()
+	c.history.add(Entry{Kind: EntryLog, Broker: noBroker, Text: text})
+}
+
+// Timeline returns a copy of the timeline so far.
+func (c *Cluster) Timeline() *Timeline {
+	c.lock()
+	defer c.unlock()
+	h := &c.history
+	return &Timeline{
+		Entries: h.entries.list(), Dropped: h.entries.added - len(h.entries.items),
+		brokers: len(c.addrs), faults: len(c.faults.all), states: h.states.list(),
+	}
+}
+
+// label returns the text of e with its number of repetitions.
+func (e *Entry) label() string {
+	if e.Repeats > 0 {
+		return fmt.Sprintf("%s (%d times)", e.Text, e.Repeats+1)
+	}
+	return e.Text
+}
+
+// failure returns the last failure, or a zero entry.
+func (t *Timeline) failure() Entry {
+	for _, e := range slices.Backward(t.Entries) {
+		if e.Kind == EntryFailure {
+			return e
+		}
+	}
+	return Entry{}
+}
+
+// concerns reports whether e is about a record that a failure names.
+func (e *Entry) concerns(failure *Entry) bool {
+	return slices.ContainsFunc(e.spans, func(s span) bool { return slices.ContainsFunc(failure.spans, s.overlaps) })
+}
+
+// priorities ranks the entries from 0: by their kind, and their distance from a fault or the records of the failure.
+func (t *Timeline) priorities() []int {
+	failure, n := t.failure(), len(t.Entries)
+	distance := make([]int, n)
+	for i := range t.Entries {
+		distance[i] = n - i // the end matters too
+		if e := &t.Entries[i]; e.Kind == EntryFault || e.Kind == EntryWarning || e.concerns(&failure) {
+			distance[i] = 0
+		} else if i > 0 {
+			distance[i] = min(distance[i]+4, distance[i-1]+1)
+		}
+	}
+	for i := n - 2; i >= 0; i-- {
+		distance[i] = min(distance[i], distance[i+1]+1)
+	}
+	order, cost := make([]int, n), make([]int, n)
+	for i := range t.Entries {
+		order[i], cost[i] = i, t.Entries[i].cost(&failure, distance[i])
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Or(cost[a]-cost[b], b-a) })
+	priorities := make([]int, n)
+	for priority, i := range order {
+		priorities[i] = priority
+	}
+	return priorities
+}
+
+// cost is lower for an entry that is more likely to explain a failure.
+func (e *Entry) cost(failure *Entry, distance int) int {
+	switch {
+	case e.Kind == EntryFailure:
+		return 0
+	case e.concerns(failure):
+		return 1
+	case e.Kind == EntryFault, e.Kind == EntryWarning:
+		return 2
+	case e.internal:
+		return 20 + 4*distance
+	case e.Kind == EntryProduce, e.Kind == EntryFetch, e.Kind == EntryCommit, e.Kind == EntryLog:
+		return 3 + 4*distance
+	}
+	return 3 + distance/2
+}
+
+// Text formats at most limit entries, or all if limit is 0. It prefers faults, what concerns the records of the last
+// failed assertion, and the entries near those. Faults are marked with "!", and entries about those records with ">".
+func (t *Timeline) Text(limit int) string {
+	var b strings.Builder
+	failure, priorities, width := t.failure(), t.priorities(), len("client")
+	for _, e := range t.Entries {
+		width = max(width, min(len(e.Client), 24))
+	}
+	fmt.Fprintf(&b, "   seconds  %-*s  event\n", width, "client")
+	omitted := t.Dropped
+	for i, e := range t.Entries {
+		if limit > 0 && priorities[i] >= limit {
+			omitted++
+			continue
+		}
+		if omitted > 0 {
+			fmt.Fprintf(&b, "%*s(%d more)\n", width+14, "", omitted)
+			omitted = 0
+		}
+		mark := ' '
+		if e.Kind == EntryFault {
+			mark = '!'
+		} else if e.Kind == EntryFailure || e.concerns(&failure) {
+			mark = '>'
+		}
+		fmt.Fprintf(&b, "%c%9.3f  %-*s  %s\n", mark, e.At.Seconds(), width, e.Client, e.label())
+	}
+	if omitted > 0 {
+		fmt.Fprintf(&b, "%*s(%d more)\n", width+14, "", omitted)
+	}
+	return b.String()
+}
+
+var pageKinds = map[EntryKind]timeline.Kind{
+	EntryFault: timeline.KindFault, EntryProcess: timeline.KindCluster, EntryElection: timeline.KindChange,
+	EntryRebalance: timeline.KindChange, EntryProduce: timeline.KindRecord, EntryCommit: timeline.KindRecord,
+	EntryAbort: timeline.KindRecord,
+}
+
+// WriteHTML writes the timeline as one page that uses no scripts and loads nothing else. It has a column for each
+// broker, and a chart of the partition that the last failure names, or else of the first.
+func (t *Timeline) WriteHTML(w io.Writer) error {
+	failure, priorities := t.failure(), t.priorities()
+	page := timeline.Timeline{Profile: "application", Brokers: t.brokers, Operations: len(t.Entries), Faults: t.faults}
+	if len(failure.spans) > 0 {
+		page.Partition = failure.spans[0].partition.String()
+	}
+	for _, e := range t.states {
+		page.Partition = cmp.Or(page.Partition, e.Partition)
+		if e.Partition == page.Partition {
+			e.Priority = len(page.Entries)
+			page.Entries = append(page.Entries, e)
+		}
+	}
+	if failure.Kind != "" {
+		page.Checker = &timeline.Checker{Name: "test", Property: "The test's assertions hold."}
+		page.Verdict = failure.Text
+	}
+	for i, e := range t.Entries {
+		page.Entries = append(page.Entries, timeline.Entry{
+			Time: event.Time(e.At), Broker: e.Broker, Kind: cmp.Or(pageKinds[e.Kind], timeline.KindClient),
+			Text: strings.TrimSpace(e.Client + " " + e.label()), Involved: e.concerns(&failure), Priority: priorities[i],
+		})
+	}
+	slices.SortStableFunc(page.Entries, func(a, b timeline.Entry) int { return cmp.Compare(a.Time, b.Time) })
+	for i := range page.Entries {
+		page.Entries[i].Event = uint64(i)
+	}
+	return page.WriteHTML(w)
+}
