@@ -80,9 +80,7 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	s.metadata.observe(b.Offset, mm.image.Offset(), mm.now-s.lastSeen >= mm.times.heartbeat/2)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
 	s.unreachable = b.Unreachable
-	// A ping that was postponed while the broker was fenced is obsolete now. It could wait for a connection attempt
-	// that began during the outage, and fail with it.
-	if known.Fenced {
+	if known.Fenced { // A ping that was postponed during the outage is obsolete now.
 		s.needsPing = false
 	}
 	if len(b.Offline) > len(known.Offline) {

@@ -33,6 +33,7 @@ type Client struct {
 	retryAt      event.Time // down: earliest time of the next dial
 	backoff      event.Time // current reconnect delay
 	dialDeadline event.Time // dialing: when the attempt times out
+	dialedFor    int        // dialing: the number of requests that were pending when the attempt began
 	served       bool       // up: a response has arrived on this connection
 
 	pending []pendingRequest // unanswered requests, oldest first
@@ -109,6 +110,7 @@ func (c *Client) Send(now event.Time, t event.RequestID, q Request) {
 func (c *Client) dial(now event.Time) {
 	if c.state == down && len(c.pending) > 0 && now >= c.retryAt {
 		c.state, c.dialDeadline, c.actions.Dial = dialing, now+c.limits.Dial, true
+		c.dialedFor = len(c.pending)
 	}
 }
 
@@ -167,6 +169,15 @@ func (c *Client) failAll(now event.Time, reason string) {
 func (c *Client) disconnect(now event.Time, reason string) {
 	c.actions.Disconnect = c.actions.Disconnect || c.state != down
 	c.failAll(now, reason)
+}
+
+// abandonDial ends a connection attempt that has timed out. The attempt says nothing about the peer at any later time,
+// so the requests that have been queued since it began wait for another one.
+func (c *Client) abandonDial(now event.Time) {
+	later := c.pending[c.dialedFor:]
+	c.pending = c.pending[:c.dialedFor]
+	c.disconnect(now, "connection timed out")
+	c.pending = later
 }
 
 // finishRequest queues a request's only event (NP-1).
@@ -275,7 +286,7 @@ func (c *Client) Tick(now event.Time) (timedOut bool) {
 	switch {
 	case len(c.pending) == 0:
 	case c.state == dialing && now >= c.dialDeadline:
-		c.disconnect(now, "connection timed out")
+		c.abandonDial(now)
 	case now >= c.responseDeadline():
 		timedOut = c.state == up
 		c.disconnect(now, "response timed out")

@@ -266,6 +266,29 @@ func TestClient_Timeouts(t *testing.T) {
 	}
 }
 
+// A request that was queued during a dial gets a dial of its own if that one times out.
+func TestClient_DialTimeoutSparesLaterRequests(t *testing.T) {
+	l, server := New(3, Limits{}), newEchoServer()
+	l.Send(0, event.RequestID{Seq: 1}, echo(1))
+	l.Send(900*event.Millisecond, event.RequestID{Seq: 2}, echo(2))
+	l.TakeActions()
+	l.Tick(event.Second)
+	if ev := onlyEvent(t, l); ev.RequestID.Seq != 1 || ev.Status != event.StatusNotFound {
+		t.Fatalf("got %v, want StatusNotFound for request 1", &ev)
+	}
+	now := l.NextDeadline()
+	l.Tick(now)
+	if !l.TakeActions().Dial {
+		t.Fatalf("no dial at %s", now)
+	}
+	l.Connected()
+	server.receive(t, l.TakeActions().Send)
+	l.Received(now, server.respond(0))
+	if ev := onlyEvent(t, l); ev.RequestID.Seq != 2 || ev.Body == nil {
+		t.Errorf("got %v, want the response to request 2", &ev)
+	}
+}
+
 // FuzzClient feeds a fragmented byte stream to a client with pending requests.
 func FuzzClient(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 12, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1}, uint8(5))

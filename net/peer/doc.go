@@ -11,7 +11,8 @@
 //
 // The first request makes a Client dial. Requests wait until it is connected and are then pipelined; responses arrive
 // in order. If dialing fails, the connection breaks, or a response is invalid or late, all pending requests fail
-// immediately. The core decides whether and where to retry. The next request opens a new connection.
+// immediately. The core decides whether and where to retry. The next request opens a new connection. A dial that times
+// out fails only the requests that preceded it, because the core takes StatusNotFound as a sign that the peer is down.
 //
 // Invariants:
 //
