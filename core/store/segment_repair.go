@@ -138,9 +138,18 @@ func (pt *patcher) locateRange(p *Partition, x *patchJob, out *event.Buf) {
 			x.busy, x.impossible = false, reason != cursorInvalidated
 			return
 		}
+		outdated := func() bool {
+			return p.deleted || p.patch != x || p.log.Generation() != x.generation || p.file(f.base) != f
+		}
+		if f.busy || outdated() { // Loading the index may have taken several steps.
+			x.busy = false
+			return
+		}
+		end := pt.segments.beginOp(p, f) // The file must not be truncated or removed during the stat.
 		id := pt.disk.register(func(ev *event.Event, out *event.Buf) {
 			x.busy = false
-			if p.deleted || p.patch != x || p.log.Generation() != x.generation || p.file(f.base) != f {
+			end(out)
+			if outdated() {
 				return
 			}
 			x.from, x.to = p.segment(f).RepairRange(x.damage.From, event.BlockSize, x.minBytes)

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -136,4 +137,23 @@ func TestPatch_SurvivesCrashes(t *testing.T) {
 			t.Errorf("crash at step %d: %v", cut, err)
 		}
 	}
+}
+
+// The stat with which a repair begins keeps other operations off the file. A truncation could otherwise overlap it.
+func TestPatch_HoldsTheFileDuringItsStat(t *testing.T) {
+	w := newScrubWorld(t, segmentFaults()["zeros"])
+	w.runScrubRound()
+	p := w.store.Get(testTP(0))
+	for range 1000 {
+		w.store.Patch(p, &w.out)
+		if slices.ContainsFunc(w.out.Effects(), func(e event.Effect) bool { return e.Op == event.OpStatFile }) {
+			if !p.patch.file.busy {
+				t.Error("the segment is not busy during the stat")
+			}
+			return
+		}
+		w.turn()
+		w.step()
+	}
+	t.Fatal("the repair did not stat the segment")
 }
