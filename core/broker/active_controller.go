@@ -61,6 +61,7 @@ type round struct {
 	waiting     []record.Batch // batches not yet appended
 	end         int64          // log end offset after the last appended batch
 	responses   []response
+	progressAt  event.Time // when it began or last appended a batch
 }
 
 // response is held until its round is committed.
@@ -100,7 +101,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	if mm.image.Offset()+1 != mm.log.End() || mm.image.Epoch() != epoch {
 		return false
 	}
-	draft, r := mm.image, round{open: true, end: mm.log.End()}
+	draft, r := mm.image, round{open: true, end: mm.log.End(), progressAt: mm.now}
 	stage := func(records []metadata.Record) {
 		draft = controller.Draft(draft, records)
 		r.waiting = append(r.waiting, mm.buildBatches(records)...)
@@ -257,9 +258,10 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
 			out.Hit("broker/metadata-no-space")
-			return false
+			return mm.resignIfDiskHangs(out)
 		}
 		r.waiting, r.end = r.waiting[1:], mm.log.End()
+		r.progressAt = mm.now
 	}
 	if mm.image.Offset()+1 < r.end {
 		return false
@@ -269,6 +271,19 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	for i := range done.responses {
 		mm.respond(&done.responses[i], done.end-1, out)
 	}
+	return true
+}
+
+// resignIfDiskHangs lets another voter lead if the open round cannot be appended because the metadata disk hangs, and
+// reports whether it did. Until the journal fills up, the other voters commit without this one's disk.
+func (mm *metadataManager) resignIfDiskHangs(out *event.Buf) bool {
+	waitingSince := min(mm.active.round.progressAt, mm.store.StalledSince())
+	othersSuffice := len(mm.log.Voters()) >= 3
+	if mm.now < waitingSince+mm.times.stall || !othersSuffice || mm.store.Full() {
+		return false
+	}
+	out.Hit("broker/hung-controller-resigns")
+	mm.log.Resign(mm.now, out)
 	return true
 }
 

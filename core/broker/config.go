@@ -132,6 +132,9 @@ func Production(rng controller.Rand) Config {
 // IndexCacheBytes is the default size of a shard's cache of segment indexes.
 const IndexCacheBytes = 64 << 20
 
+// DiskProbeInterval is the default of store.Config.ProbeAfter.
+const DiskProbeInterval = 2 * event.Second
+
 // DiskReserve is the default number of bytes that a shard sets aside for when the file system fills up. It covers the
 // most that can be in flight to segments: 16 write-behind writes of 1 MiB, and as much again in direct writes.
 const DiskReserve = 32 << 20
@@ -146,7 +149,7 @@ func productionShard() store.Config {
 		LargestBatch: LargestBatch(),
 		WriteBehind:  1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
-		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, Alloc: alloc,
+		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,
 	}
 }
 
@@ -237,13 +240,14 @@ type quorumTimes struct {
 	rebalance              event.Time // interval between leader rebalance checks
 	linkGrace              event.Time // time after a registration or unfencing in which link reports are ignored
 	demotion               event.Time // time for which a broker gets no leaderships back after a demotion
+	stall                  event.Time // time for which the metadata disk may keep the controller from appending
 }
 
 func (c *Config) quorumTimes() quorumTimes {
 	const ms = event.Millisecond
 	return quorumTimes{
 		election: 1000 * ms, fetch: 1000 * ms, retry: 400 * ms, heartbeat: 500 * ms, session: 1500 * ms,
-		shutdown: 3000 * ms, rebalance: 5000 * ms, linkGrace: 3000 * ms, demotion: 10_000 * ms,
+		shutdown: 3000 * ms, rebalance: 5000 * ms, linkGrace: 3000 * ms, demotion: 10_000 * ms, stall: 2000 * ms,
 	}
 }
 

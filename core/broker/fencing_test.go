@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -60,4 +61,23 @@ func TestCluster_AHeartbeatCancelsAPostponedPing(t *testing.T) {
 	if mm.image.Broker(id).Fenced {
 		t.Error("the broker was fenced again 100ms after its heartbeat")
 	}
+}
+
+// A controller whose disk hangs commits through the other voters until its journal is full, and then lets them lead.
+func TestCluster_AControllerWithAHungDiskResigns(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	old := c.controller()
+	other := c.at(1 + old.broker.manager.node%3)
+	old.hold = true
+	for i := 0; c.controller() == old; i++ {
+		if i == 500 {
+			t.Fatal("the controller still leads after 500 requests")
+		}
+		topic := event.CreateTopic{Name: fmt.Sprintf("t%0200d", i), Partitions: 1, Replicas: -1}
+		other.send(&event.CreateTopics{TimeoutMs: 1000, Topics: []event.CreateTopic{topic}})
+		c.wait(50 * event.Millisecond)
+	}
+	c.run(func() bool { return c.controller() != nil })
+	c.create(other, "after", 1)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // fillJournal hangs the segments of r, so that no checkpoint frees journal space, and produces to topic 1 until r
@@ -40,6 +41,21 @@ func TestHungDisk_AFullJournalMovesLeaderships(t *testing.T) {
 		if x.leader != 2 {
 			t.Errorf("broker %d leads topic %d, want 2", x.leader, x.topic)
 		}
+	}
+}
+
+// A shard that no client writes to finds out with a probe that its disk hangs.
+func TestHungDisk_AnIdleShardMovesLeaderships(t *testing.T) {
+	const probeAfter = 2 * event.Second
+	c := newIdleCluster(t, 1, func(cfg *store.Config) { cfg.ProbeAfter = probeAfter })
+	c.run(probeAfter + stalledFlush + event.Second)
+	if x := c.topics[0]; x.leader != 1 {
+		t.Fatalf("broker %d leads while all disks work, want 1", x.leader)
+	}
+	c.node(1).stalled = true
+	c.run(probeAfter + stalledFlush + event.Second)
+	if x := c.topics[0]; x.leader != 2 {
+		t.Errorf("broker %d leads, want 2", x.leader)
 	}
 }
 

@@ -65,6 +65,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
 	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.
+	s.store.ProbeDisk(s.now, out)
 	hung := s.store.StalledSince() <= s.now-stalledFlush
 	if mutant.Enabled(mutant.HungDiskKeepsIdle) {
 		hung = false

@@ -40,6 +40,7 @@ type Config struct {
 	ImageStep     int                          // partitions that a checkpoint captures per tick; 0 for all at once
 	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
+	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
 	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil
 }

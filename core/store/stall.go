@@ -23,8 +23,29 @@ func (s *Store) expireRefusal() {
 	}
 }
 
-// StalledSince returns since when an append has waited for the disk, to be flushed or to get journal space. It returns
-// event.Never if none waits.
+// diskProbe is the state of ProbeDisk.
+type diskProbe struct {
+	at      event.Time // when the last probe began, or the journal was last seen to advance
+	durable uint64     // the journal's durable position then
+	writing bool       // the probe is not durable yet
+}
+
+// ProbeDisk lets StalledSince report a disk that hangs while nothing is appended. It saves the unchanged hard state
+// whenever neither it nor the journal has written for Config.ProbeAfter. The caller must call it more often than that.
+func (s *Store) ProbeDisk(now event.Time, out *event.Buf) {
+	switch {
+	case s.cfg.ProbeAfter == 0 || s.state != Ready || s.probe.writing:
+	case s.journal.Durable() != s.probe.durable:
+		s.probe = diskProbe{at: now, durable: s.journal.Durable()}
+	case now >= s.probe.at+s.cfg.ProbeAfter:
+		s.probe.at, s.probe.writing = now, true
+		out.Hit("store/disk-probed")
+		s.hard.save(func(*HardState) {}, func(*event.Buf) { s.probe.writing = false }, out)
+	}
+}
+
+// StalledSince returns since when a probe or an append has waited for the disk, to be flushed or to get journal space.
+// It returns event.Never if none waits.
 func (s *Store) StalledSince() event.Time {
 	since := event.Never
 	if len(s.writer.inFlight) > 0 {
@@ -32,6 +53,9 @@ func (s *Store) StalledSince() event.Time {
 	}
 	if s.refused.valid {
 		since = min(since, s.refused.at)
+	}
+	if s.probe.writing {
+		since = min(since, s.probe.at)
 	}
 	return since
 }

@@ -28,6 +28,7 @@ type Store struct {
 	patcher  patcher
 	rewriter Rewriter
 	refused  appendRefusal
+	probe    diskProbe
 	recovery *recovery // nil before Open and once recovery has ended
 }
 

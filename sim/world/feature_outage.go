@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/quorum"
@@ -33,8 +34,8 @@ type outageFeature struct {
 	stage      outageStage
 	room       topicRoom
 	canaries   []canary
-	unserved   []leadership // partitions that must get a working leader, and have yet to
-	nextSearch event.Time   // for their leaders
+	unserved   []event.TP // partitions that must get a working leader, and have yet to
+	nextSearch event.Time // for their leaders
 	rand       *fault.Seq
 	broken     []int      // for fault.OutageLink, the two ends
 	begins     event.Time // when the fault is due or was injected
@@ -63,6 +64,11 @@ type canary struct {
 func (f *outageFeature) configure(c *brokerSetup) {
 	c.configureGroupCoordinator()
 	c.set("transaction.state.log.num.partitions", "2")
+	if c.header.Outage.Kind == fault.OutageHungDisk {
+		for i := range c.Shards {
+			c.Shards[i].ProbeAfter = broker.DiskProbeInterval
+		}
+	}
 	f.room = topicRoom{c.MaxTopics, c.MaxPartitions}
 }
 
@@ -389,45 +395,11 @@ func (f *outageFeature) findAffected(w *World) {
 	}
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			if slices.Contains(f.broken, int(p.Leader)) && f.survives(w, p.ISR, im.MinISR().Of(t, p)) &&
-				(kind != fault.OutageHungDisk || f.writesBeside(w, tp, p.Leader)) {
-				f.unserved = append(f.unserved, leadership{tp, p.Leader})
+			if slices.Contains(f.broken, int(p.Leader)) && f.survives(w, p.ISR, im.MinISR().Of(t, p)) {
+				f.unserved = append(f.unserved, t.TP(p.Number))
 			}
 		}
 	}
-}
-
-// writesBeside reports whether a canary writes to the shard that leads tp. Only a write shows that its disk hangs.
-func (f *outageFeature) writesBeside(w *World, tp event.TP, leader event.NodeID) bool {
-	shards := w.Shards(int(leader))
-	return slices.ContainsFunc(f.canaries, func(k canary) bool {
-		t := w.Image(0).TopicNamed(k.topic)
-		return t.Partition(k.partition).Leader == leader &&
-			metadata.ShardOf(event.TP{Topic: t.ID, Partition: k.partition}, shards) == metadata.ShardOf(tp, shards)
-	})
-}
-
-// leadership is a partition and its leader when the outage began.
-type leadership struct {
-	tp     event.TP
-	leader event.NodeID
-}
-
-// movedToIdleHungShard reports whether l has moved to another broker whose disk hangs, and no write to that shard has
-// yet waited for the promised time. As for the first leader, only a write shows that the disk hangs.
-func (f *outageFeature) movedToIdleHungShard(w *World, l leadership) bool {
-	_, p := w.ledger.Image().Partition(l.tp)
-	if w.plan.Header.Outage.Kind != fault.OutageHungDisk || p == nil || p.Leader == l.leader ||
-		!slices.Contains(f.broken, int(p.Leader)) {
-		return false
-	}
-	n := w.nodes[p.Leader]
-	if !n.up || !n.ready {
-		return false
-	}
-	shard := n.broker.Shard(int(metadata.ShardOf(l.tp, w.Shards(n.id))))
-	return shard.Store().StalledSince() > n.now()-promisedStall
 }
 
 // checkLeaders fails the run if no working broker takes over a partition in time.
@@ -436,11 +408,7 @@ func (f *outageFeature) checkLeaders(w *World) {
 		return
 	}
 	f.nextSearch = w.now + 100*event.Millisecond
-	f.unserved = slices.DeleteFunc(f.unserved, func(l leadership) bool {
-		tp := l.tp
-		if w.now > f.begins+f.bound(w) && f.movedToIdleHungShard(w, l) {
-			return true
-		}
+	f.unserved = slices.DeleteFunc(f.unserved, func(tp event.TP) bool {
 		deleted := w.ledger.Image().Topic(tp.Topic) == nil
 		return deleted || slices.ContainsFunc(w.nodes, func(n *node) bool {
 			held, ok := w.Replica(event.NodeID(n.id), tp)
@@ -448,6 +416,6 @@ func (f *outageFeature) checkLeaders(w *World) {
 		})
 	})
 	if len(f.unserved) > 0 && w.now > f.begins+f.bound(w) {
-		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0].tp))
+		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0]))
 	}
 }
