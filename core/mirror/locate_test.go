@@ -40,3 +40,21 @@ func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
 		t.Errorf("the copy continues after %d reports of a truncation", truncatedAfter)
 	}
 }
+
+// A copy whose log is empty gets the source's leader epoch from its checkpoint. Without that epoch, it could not tell a
+// deposed leader from a truncation.
+func TestPartition_EmptiesItsLogOnlyAfterACheckpoint(t *testing.T) {
+	m := New(Config{Shards: 1})
+	m.out = &event.Buf{}
+	p := newPartition(newLink(m), "t", event.TP{}, 0, metadata.Origin{})
+	p.sourceStart, p.progress.End = 9, 9
+	p.trim()
+	if p.trimming {
+		t.Fatal("the log is emptied before the checkpoint has its end")
+	}
+	p.saved = p.progress
+	p.trim()
+	if !p.trimming {
+		t.Error("the log is not emptied after the checkpoint")
+	}
+}

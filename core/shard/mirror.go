@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // checkMirroring returns the error for a batch that must not be appended because of where it comes from: a mirrored log
@@ -53,6 +54,9 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 	default:
 		w.reply.Start, w.reply.End, w.reply.Open = p.logStart(), p.log.Log().End(), openMirrored(p)
 	}
+	if w.reply.Code == event.CodeNone && p.isRemote(w.reply.End-1) {
+		w.readRemote(p, out)
+	}
 	if w.reply.Code != event.CodeNone || p.log.Log().Start() == w.reply.End {
 		out.SendMachine(w.from, w.requestID, &w.reply)
 		return
@@ -61,6 +65,24 @@ func probeMirror(s *Shard, ev *event.Event, m *event.ProbeMirror, out *event.Buf
 	done, now := s.readLog(read, w, 0, out)
 	if now {
 		w.onRead(s, 0, &done, out)
+	}
+}
+
+// readRemote finds the last batch of p in remote storage. The mirror needs its leader epoch at the source to tell a
+// truncation from a deposed leader. If the read fails, the mirror continues without it.
+func (w *mirrorProbe) readRemote(p *partition, out *event.Buf) {
+	found, availability := tier.Records{}, tier.Loading
+	if p.tier.leader != nil {
+		found, availability = p.tier.leader.Read(w.reply.End-1, w.reply.End, 0, true)
+	}
+	if availability == tier.Loading {
+		w.reply.Code, w.reply.Reason = event.CodeOffsetNotAvailable, "the last batch is being read from remote storage"
+	} else if len(found.Batches) > 0 {
+		out.Hit("shard/mirror-probe-remote")
+		w.reply.Last = slices.Clone(found.Batches[0][:record.HeaderSize])
+	}
+	for _, memory := range found.Held {
+		out.Drop(memory)
 	}
 }
 
