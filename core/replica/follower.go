@@ -46,6 +46,13 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 	}}, true
 }
 
+// MayHaveStaleState reports whether the log is empty, and the records that it has deleted may be ones that an unclean
+// election has replaced. Unless the log has already matched or been reset in this epoch, the follower must then request
+// a reset instead of reporting its position.
+func (r *Replica) MayHaveStaleState() bool {
+	return r.mayDiscardCommitted() && r.log.End() == r.log.Start() && r.log.End() > 0
+}
+
 // lastFetchedEpoch returns the epoch of the last record, or -1 if the log is empty.
 func (r *Replica) lastFetchedEpoch() int32 {
 	if r.log.End() == r.log.Start() {

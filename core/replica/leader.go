@@ -34,7 +34,6 @@ type peer struct {
 	// fetches again after that: a dead follower of an idle partition looks caught up forever.
 	notAddedAt int32
 	silent     bool
-	toldReset  bool // it was told to restart its log at the leader's log start offset
 }
 
 // OnFollowerFetch validates a fetch, checks for log divergence and records the follower's progress. If Code is
@@ -59,7 +58,6 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 		return resp
 	}
 	if f.Offset < r.log.Start() || r.mayHaveDeletedOtherRecords(p, f) {
-		p.toldReset = true
 		resp.Code = event.CodeOffsetOutOfRange
 		return resp
 	}
@@ -93,13 +91,10 @@ func (r *Replica) OnFollowerFetch(f FetchState) FetchResponse {
 // mayHaveDeletedOtherRecords reports whether the follower's log is empty, and what it deleted may be records that an
 // unclean election has replaced. An empty log has no epoch to compare. If it were accepted, the follower would join the
 // ISR without this log's records below its offset, and with the producer state of the replaced ones.
+// At the log start offset, only the follower knows whether it has restarted its log there; see MayHaveStaleState.
 func (r *Replica) mayHaveDeletedOtherRecords(p *peer, f FetchState) bool {
 	electable := slices.Contains(r.assignment.ISR, p.node) || slices.Contains(r.assignment.ELR, p.node)
-	if !r.assignment.Recovering || electable || p.matched || f.LastEpoch >= 0 {
-		return false
-	}
-	// A follower that has restarted its log is empty at the log start offset too, so it is told only once there.
-	return f.Offset > r.log.Start() || f.Offset > 0 && !p.toldReset
+	return r.assignment.Recovering && !electable && !p.matched && f.LastEpoch < 0 && f.Offset > r.log.Start()
 }
 
 // recordProgress records the offsets of a follower whose log matches, and advances the high watermark.

@@ -19,7 +19,7 @@ func (l filledLog) Flushed() int64 { return l.end }
 // After an unclean election, a follower that has deleted all its records restarts at the leader's log start offset
 // before it may join the ISR.
 func TestReplica_EmptyFollowerResetsAfterUncleanElection(t *testing.T) {
-	for _, offset := range []int64{5, 15} {
+	for _, offset := range []int64{6, 15} {
 		a := event.Assignment{
 			Leader: 1, LeaderEpoch: 9, Replicas: []event.NodeID{1, 2}, ISR: []event.NodeID{1}, Recovering: true,
 		}

@@ -48,6 +48,7 @@ type followerState struct {
 	changed          bool               // listed in fetcher.changed
 	unflushed        bool               // counted in fetcher.unflushed
 	retryAt          event.Time         // left out of requests until this time
+	matchedIn        int32              // last leader epoch in which the log matched the leader's or was reset
 }
 
 // Fetcher limits.
@@ -236,6 +237,8 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 					p.retryAt = s.now + fetchBackoff/4 // can take seconds: direct writes wait for a checkpoint
 				}
 			}
+		} else if p.needsReset() {
+			next.ReplicaState = fullCopyRequest(&next.ReplicaState)
 		}
 		switch {
 		case !ok:
@@ -299,6 +302,8 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		case s.store.State() != store.Ready:
 		case len(p.log.Damaged()) > 0:
 			s.applyRepairResponse(p, a, out)
+		case p.needsReset():
+			s.applyRequestedReset(p, a, out)
 		case inheritPage(s.store, p, a, out):
 			out.Hit("shard/producer-page-inherited")
 		default:

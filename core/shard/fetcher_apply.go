@@ -21,6 +21,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	}
 	switch decision.Action {
 	case replica.Append:
+		p.matchedIn = p.replica.Epoch()
 		if len(batches) > 0 && !s.followCompaction(p, resp, out) {
 			return
 		}
@@ -66,6 +67,21 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 			p.retryAt = s.now + fetchBackoff
 		}
 	}
+}
+
+// needsReset reports whether follower p must restart its empty log with the leader's producer state. The follower asks
+// until it has done so, because a leader cannot know whether its response has arrived.
+func (p *partition) needsReset() bool {
+	return p.replica.MayHaveStaleState() && p.matchedIn != p.replica.Epoch()
+}
+
+// applyRequestedReset handles the leader's response for a partition that needs a reset.
+func (s *Shard) applyRequestedReset(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
+	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() {
+		p.retryAt = s.now + fetchBackoff
+		return
+	}
+	s.resetLog(p, resp.LogStart, resp.Producers, out)
 }
 
 // parseBatches splits response data into batches, which the protocol layer has already validated. The result is valid

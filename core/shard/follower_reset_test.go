@@ -62,3 +62,45 @@ func TestFollower_ReportsResetOnlyWhenDurable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// After an unclean election, an empty follower asks for a reset until one has arrived, even if its log already starts
+// where the leader's does. Its producer state may be that of replaced records.
+func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch = 2, "two:1", 7
+	a.Replicas, a.ISR = []event.NodeID{1, 2}, []event.NodeID{2}
+	assign := func() {
+		r.step(event.Event{
+			Kind: event.KindMessage, From: event.MetadataManager,
+			Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
+		})
+	}
+	// respond checks the offset of the next fetch, and then either loses the response or tells the follower to reset.
+	respond := func(wantOffset int64, lost bool) {
+		t.Helper()
+		r.drainIO()
+		r.wait(fetchMaxWait)
+		seq, states := r.takeLastFetch()
+		if len(states) != 1 || states[0].Offset != wantOffset {
+			t.Fatalf("the follower reported %+v, want offset %d", states, wantOffset)
+		}
+		ev := event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq}, Status: event.StatusIOError}
+		if !lost {
+			ev.Status, ev.Body = event.StatusOK, &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{{
+				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, Offset: wantOffset, LastEpoch: -1,
+				LogStart: 50,
+			}}}
+		}
+		r.step(ev)
+	}
+	assign()
+	respond(0, false)
+	respond(50, true)
+	a.LeaderEpoch, a.PartitionEpoch, a.Recovering = a.LeaderEpoch+1, a.PartitionEpoch+1, true
+	assign()
+	respond(-1, true)
+	respond(-1, false)
+	respond(50, true)
+}

@@ -47,7 +47,7 @@ func (s *Shard) resetLog(p *partition, start int64, snapshot []byte, out *event.
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, p.log.Log(), start)
 	p.replica.Assign(s.now, a, s.brokerEpoch)
-	p.retryAt = s.now + event.Millisecond
+	p.retryAt, p.matchedIn = s.now+event.Millisecond, a.LeaderEpoch
 	s.trackUnflushed(p)
 	return true
 }
