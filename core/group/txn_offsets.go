@@ -168,6 +168,9 @@ func (g *group) putOffset(topic string, o offset, attrs offsetAttrs, txn *event.
 		txn = nil
 	}
 	if txn == nil {
+		if mutant.Enabled(mutant.GroupLateTxnOverwrites) {
+			list = nil
+		}
 		supersede(list)
 		g.offsets.put(topic, o, attrs)
 		return

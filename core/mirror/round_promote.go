@@ -143,6 +143,9 @@ func (r *round) advancePromotion() (complete bool) {
 		return false
 	}
 
+	if mutant.Enabled(mutant.MirrorIgnoresCommits) {
+		r.movedGroup = ""
+	}
 	fromNow := quiet{started: true, since: now, endsDigest: r.endsDigest}
 	switch {
 	case !rs.quiet.started:

@@ -258,6 +258,7 @@ const (
 	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
+	MirrorIgnoresCommits    // a promotion does not wait for the source's groups to stop committing
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
 	// Backups.
@@ -271,6 +272,8 @@ const (
 	// Outdated participants, lifetimes and administrative requests.
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
+	GroupLateTxnOverwrites   // a transaction's offset replaces one that was committed after it
+	ShareSaveNotRepeated     // a share partition does not repeat a save that has failed
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
