@@ -10,8 +10,8 @@ import (
 const (
 	// holdTime is how long an entry is safe from eviction after its load or its last use, so that its reader gets it.
 	holdTime = event.Second
-	// failureMemory is how long readers get the error of a failed load before it is tried again.
-	failureMemory = 500 * event.Millisecond
+	// FailureMemory is how long readers get the error of a failed load before it is tried again.
+	FailureMemory = 500 * event.Millisecond
 	// idleTime is how long an unused entry stays, even if its memory is not needed.
 	idleTime   = 60 * event.Second
 	maxEntries = 2048
@@ -53,7 +53,7 @@ type entry struct {
 // capacity returns the bytes that the manifests leave for entries.
 func (c *cache) capacity() int64 { return c.limit - min(c.manifests, c.limit/2) }
 
-// get returns the entry for key, or nil. It forgets a failure that is older than failureMemory.
+// get returns the entry for key, or nil. It forgets a failure that is older than FailureMemory.
 func (c *cache) get(m *Manager, key cacheKey) *entry {
 	e := c.entries[key]
 	if e != nil && e.failed && m.now >= e.heldUntil {
@@ -125,11 +125,11 @@ func (c *cache) evictOldest(m *Manager) {
 
 func (e *entry) isHeld(now event.Time) bool { return e.loading || now < e.heldUntil }
 
-// fail releases the memory of e, and makes it report an error for failureMemory.
+// fail releases the memory of e, and makes it report an error for FailureMemory.
 func (c *cache) fail(m *Manager, e *entry) {
 	m.out.Drop(e.memory)
 	c.used -= e.size
-	*e = entry{key: e.key, count: e.count, failed: true, heldUntil: m.now + failureMemory}
+	*e = entry{key: e.key, count: e.count, failed: true, heldUntil: m.now + FailureMemory}
 }
 
 // remove drops e and releases its memory.

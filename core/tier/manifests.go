@@ -187,7 +187,7 @@ func (p *Partition) applyLoadedManifest(get *event.ObjectRequest, result *event.
 		p.setManifest(manifest)
 	case isOutage(result):
 		// The manifest may well be intact, so its summary remains valid.
-		p.reloadAt = m.now + failureMemory
+		p.reloadAt = m.now + FailureMemory
 	case p.state.Start == p.state.End:
 		// The manifest listed only deleted records, so nothing is lost.
 		m.out.Hit("tier/empty-manifest-unreadable")
@@ -195,7 +195,7 @@ func (p *Partition) applyLoadedManifest(get *event.ObjectRequest, result *event.
 		p.setManifest(emptyManifest())
 		return ""
 	default:
-		p.reloadAt = m.now + failureMemory
+		p.reloadAt = m.now + FailureMemory
 		p.setManifest(nil)
 	}
 	return problem

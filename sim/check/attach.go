@@ -54,7 +54,7 @@ func attachTimeouts(r *run) world.Hooks {
 func attachGroups(*run) world.Hooks {
 	c := newGroupChecker()
 	return world.Hooks{
-		OnEvent: c.onEvent,
+		Observer: c, OnEvent: c.onEvent,
 		OnReply: func(w *world.World, node int, _ event.RequestID, req, reply event.Body) {
 			c.onReply(w, node, req, reply)
 		},
@@ -96,14 +96,14 @@ func attachConfigs(r *run) world.Hooks {
 func attachTopics(r *run) world.Hooks {
 	nodes := make([]topicChecker, r.plan.Header.NodeCount())
 	return world.Hooks{
-		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Shards(node)) },
+		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Ledger(), w.Shards(node)) },
 		OnEvent: func(w *world.World, node int, ev *event.Event) {
 			if ev.Kind == event.KindRequest {
 				nodes[node].onRequest(w.Event(), ev.RequestID)
 			}
 		},
 		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
-			report(w, nodes[node].onReply(&r.plan.Header, w.Event(), id, req, reply))
+			report(w, nodes[node].onReply(w.Event(), id, req, reply), waiver.Of(waiver.Metadata))
 		},
 	}
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"math"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/model"
@@ -18,6 +19,9 @@ const offsetsRetentionMs = 7 * 86_400_000
 
 // groupChecker checks consumer groups.
 type groupChecker struct {
+	world.NopObserver
+	w      *world.World
+	node   int                       // the one being stepped
 	groups map[string]*observedGroup // never iterated
 	walls  []wallReading             // each change of a node's wall clock, if offsets can expire
 	wall   map[int]int64             // last reading, by node; never iterated
@@ -33,8 +37,8 @@ type wallReading struct {
 type observedGroup struct {
 	partition *ledger.Partition       // of __consumer_offsets; nil until a coordinator has responded
 	deposed   map[int][]staleResponse // by node
-	// unresolvedAt is the event number of the last KIP-848 response from a coordinator that did not have the topic. The
-	// simulated classic leader, unlike a real one, assigns partitions before they exist, and an upgrade drops those.
+	// unresolvedAt is the event number of the last step of a coordinator that did not know the topic. Like Kafka, it
+	// drops the assignments of unknown topics when it converts the group between the two protocols.
 	unresolvedAt uint64
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
 	latest map[string]admission
@@ -102,6 +106,7 @@ func membershipResult(reply event.Body) (code event.Code, memberID string) {
 }
 
 func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
+	c.w, c.node = w, node
 	if w.Plan().Header.GroupExpiry && (ev.Wall != c.wall[node] || ev.Kind == event.KindRequest) {
 		c.wall[node], c.walls = ev.Wall, append(c.walls, wallReading{w.Event(), node, ev.Wall})
 	}
@@ -113,6 +118,22 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 		if _, g := c.groupOf(req); g != nil {
 			g.joins[m.InstanceID] = req
 			delete(g.latest, m.InstanceID)
+		}
+	}
+}
+
+// Stepped implements event.Observer. It notes whether a coordinator of the group that changes type knows the topic.
+func (c *groupChecker) Stepped(ev *event.Event, _ []event.Effect) {
+	if ev.To.Role != event.RoleGroups {
+		return
+	}
+	runtime, _, _ := c.w.Broker(c.node).Coordinators(int(ev.To.Index))
+	for p := range runtime.Loaded() {
+		if p.Image().TopicNamed(c.w.Plan().Header.Topics[0].Name) != nil {
+			return
+		}
+		if tp, _ := world.GroupPartition(p.Image(), workload.MigratingGroup); tp == p.TP() {
+			c.groups[workload.MigratingGroup].unresolvedAt = c.w.Event()
 		}
 	}
 }
@@ -132,13 +153,6 @@ func (c *groupChecker) onReply(w *world.World, node int, req, reply event.Body) 
 	replacedAt, replaced := g.partition.ReplacedAt(event.NodeID(node))
 	if replaced {
 		g.deposed[node] = append(g.deposed[node], staleResponse{w.Event(), replacedAt})
-	}
-	if _, ok := req.(*event.ConsumerHeartbeat); ok && !replaced &&
-		w.Image(node).TopicNamed(w.Plan().Header.Topics[0].Name) == nil {
-		g.unresolvedAt = w.Event()
-		if id == workload.MigratingGroup {
-			w.Hit("check/assigned-before-topic")
-		}
 	}
 	m, isNew := senderOf(req)
 	latest := g.latest[m.InstanceID]
@@ -221,7 +235,9 @@ func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, gene
 				f = violated(property.SingleOwner, "a partition has two owners in one generation: %+v and %+v", a, b)
 			case generationsIncrease && laterCommit && b.Generation < a.Generation:
 				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
-			case laterCommit && g.unresolvedAt <= b.Assigned && b.Assigned < a.Invoke:
+			case laterCommit && b.Assigned < a.Invoke && g.mayHaveDropped(ops, b.Assigned):
+				w.Hit("check/assigned-before-topic")
+			case laterCommit && b.Assigned < a.Invoke:
 				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
 			}
 			if f.text != "" && !report(w, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
@@ -229,6 +245,14 @@ func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, gene
 			}
 		}
 	}
+}
+
+// mayHaveDropped reports whether the assignment that arrived at the given event number was requested before the
+// coordinator knew its topic.
+func (g *observedGroup) mayHaveDropped(ops []workload.GroupOp, assigned uint64) bool {
+	return assigned < g.unresolvedAt || slices.ContainsFunc(ops, func(op workload.GroupOp) bool {
+		return op.Do == workload.DoHeartbeat && op.Return == assigned && op.Invoke < g.unresolvedAt
+	})
 }
 
 func (c *groupChecker) checkOffsets(ops []workload.GroupOp) violation {

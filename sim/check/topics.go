@@ -1,21 +1,25 @@
 package check
 
 import (
-	"strings"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 // topicChecker checks topic visibility on one broker (topic-visibility; see K-3). A topic acknowledged by CreateTopics
 // must exist for later requests on every connection. A topic returned by Metadata must exist for later requests to the
-// same worker.
+// same worker. Both hold until its deletion is committed.
 type topicChecker struct {
-	known   map[topicKey][]uint64      // per partition, the event that first reported it; never iterated
+	ledger  *ledger.Ledger
+	known   map[topicKey]knownTopic    // never iterated
 	arrived map[event.RequestID]uint64 // event number of each request; never iterated
 	workers int                        // in the current incarnation
+}
+
+// knownTopic is a topic that responses have reported.
+type knownTopic struct {
+	id       event.UUID
+	reported []uint64 // by partition: the event number of the first report
 }
 
 // topicKey identifies a topic, by name or by ID, as seen through one worker.
@@ -26,9 +30,9 @@ type topicKey struct {
 }
 
 // onBoot resets the checker. A restart closes all connections and may lose unacknowledged topics.
-func (t *topicChecker) onBoot(workers int) {
-	t.workers = workers
-	t.known, t.arrived = map[topicKey][]uint64{}, map[event.RequestID]uint64{}
+func (t *topicChecker) onBoot(l *ledger.Ledger, workers int) {
+	t.ledger, t.workers = l, workers
+	t.known, t.arrived = map[topicKey]knownTopic{}, map[event.RequestID]uint64{}
 }
 
 func (t *topicChecker) workerOf(requestID event.RequestID) int {
@@ -39,24 +43,22 @@ func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
 	t.arrived[requestID] = eventNum
 }
 
-// recordTopic records that a response reported a topic. It ignores topics that the plan deletes.
-func (t *topicChecker) recordTopic(
-	h *fault.Header, eventNum uint64, worker int, name string, id event.UUID, partitions int,
-) {
-	if h.TopicNamed(name).ToDelete || strings.HasPrefix(name, fault.SharedPrefix) || name == workload.ErraticTopic {
-		return
-	}
+// recordTopic records that a response reported a topic.
+func (t *topicChecker) recordTopic(eventNum uint64, worker int, name string, id event.UUID, partitions int) {
 	for _, key := range []topicKey{{worker: worker, name: name}, {worker: worker, id: id}} {
-		for len(t.known[key]) < partitions {
-			t.known[key] = append(t.known[key], eventNum)
+		known := t.known[key]
+		if known.id != id {
+			known = knownTopic{id: id}
 		}
+		for len(known.reported) < partitions {
+			known.reported = append(known.reported, eventNum)
+		}
+		t.known[key] = known
 	}
 }
 
 // onReply records the topics that a response reports and checks its unknown-topic errors.
-func (t *topicChecker) onReply(
-	h *fault.Header, eventNum uint64, requestID event.RequestID, request, reply event.Body,
-) violation {
+func (t *topicChecker) onReply(eventNum uint64, requestID event.RequestID, request, reply event.Body) violation {
 	arrivedAt, worker := t.arrived[requestID], t.workerOf(requestID)
 	delete(t.arrived, requestID)
 	switch resp := reply.(type) {
@@ -64,14 +66,14 @@ func (t *topicChecker) onReply(
 		for i := range resp.Topics {
 			if r := &resp.Topics[i]; r.Code == event.CodeNone && !r.ID.IsZero() { // not only validated
 				for c := range t.workers {
-					t.recordTopic(h, eventNum, c, r.Name, r.ID, int(r.Partitions))
+					t.recordTopic(eventNum, c, r.Name, r.ID, int(r.Partitions))
 				}
 			}
 		}
 	case *event.MetadataReply:
 		for i := range resp.Topics {
 			if r := &resp.Topics[i]; r.Code == event.CodeNone {
-				t.recordTopic(h, eventNum, worker, r.Name, r.ID, len(r.Partitions))
+				t.recordTopic(eventNum, worker, r.Name, r.ID, len(r.Partitions))
 			} else if f := t.check(arrivedAt, worker, r.Name, r.ID, 0, r.Code); f != (violation{}) {
 				return f
 			}
@@ -110,8 +112,8 @@ func (t *topicChecker) check(
 	if !id.IsZero() {
 		key = topicKey{worker: worker, id: id}
 	}
-	reported := t.known[key]
-	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] {
+	reported, p := t.known[key].reported, t.ledger.Partition(event.TP{Topic: t.known[key].id})
+	if partition < 0 || int(partition) >= len(reported) || arrivedAt <= reported[partition] || p != nil && p.Deleted {
 		return violation{}
 	}
 	return violated(property.TopicVisibility,

@@ -110,6 +110,10 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 		return false
 	}
 	l.image = im
+	for _, p := range l.ordered {
+		t := im.TopicNamed(p.Name)
+		p.Deleted = p.Deleted || t == nil || t.ID != p.TP.Topic
+	}
 	for t := range im.Topics() {
 		for meta := range t.Partitions() {
 			p := l.Declare(t.TP(meta.Number), t.Name)

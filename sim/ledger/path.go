@@ -20,7 +20,8 @@ type Batch struct {
 	extended bool // another path has taken the spare capacity of this one
 }
 
-// Path is a log from offset 0, including deleted records. It must not be modified.
+// Path is a log from offset 0, including deleted records. It has a gap where a leader's empty log started inside a
+// deleted batch. It must not be modified.
 type Path []*Batch
 
 // End returns the offset after the last batch.

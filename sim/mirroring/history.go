@@ -97,6 +97,9 @@ func (l *committedLog) branches() (all [][]entry) {
 	for _, b := range slices.Backward(l.partition.Branches) {
 		var list []entry
 		for _, batch := range b.Committed {
+			for offset := int64(len(list)); offset < batch.Base; offset++ { // a gap, whose records have been deleted
+				list = append(list, entry{offset: offset, producer: -1})
+			}
 			list = append(list, l.history.contents[batch]...)
 		}
 		all = append(all, list)

@@ -73,10 +73,13 @@ func (m *Model) onAppend(_ *world.World, a ledger.Append) {
 		}
 		return
 	}
-	if a.Reused || b.LeaderEpoch() != s.Epoch || b.BaseOffset() != s.Path.End() {
+	if a.Reused || b.LeaderEpoch() != s.Epoch || b.BaseOffset() != s.End {
 		m.failf(property.LogStructure,
 			"%s: leader appends batch [%d, %d) of epoch %d, expected a new batch at its log end: %s", r, b.BaseOffset(),
 			b.NextOffset(), b.LeaderEpoch(), s)
+	}
+	if s.Path.End() < s.End {
+		m.w.Hit("check/leader-starts-inside-a-batch")
 	}
 	r.newest[b.ProducerID()] = a.Batch
 	m.checkAppend(r, a.Batch)

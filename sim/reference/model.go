@@ -147,8 +147,8 @@ type reporter struct {
 // subject is a partition or a response that a violation is about.
 type subject interface{ scopes() []waiver.Scope }
 
-// failf reports a violation. Each subject among args adds its scopes. The whole model depends on the metadata, except
-// for the order of writes.
+// failf reports a violation. Each subject among args adds its scopes. The whole model depends on the committed
+// metadata, except for the order of writes. The rules of the quorum also depend on each voter's files.
 func (r reporter) failf(name property.Name, format string, args ...any) {
 	scopes := slices.Clone(r.scopes)
 	for _, arg := range args {
@@ -159,6 +159,9 @@ func (r reporter) failf(name property.Name, format string, args ...any) {
 	if name != property.WriteOrder {
 		scopes = append(scopes, waiver.Of(waiver.Metadata))
 	}
+	if name == property.QuorumRules || name == property.InheritedState {
+		scopes = append(scopes, waiver.Of(waiver.Quorum))
+	}
 	r.m.w.Report(name, fmt.Sprintf("broker %d: ", r.m.node.id)+fmt.Sprintf(format, args...), scopes...)
 }
 
@@ -168,4 +171,9 @@ func (m *Model) local(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On
 // ongoing returns the scope of a loss in p that is still in effect.
 func (m *Model) ongoing(loss waiver.Loss, p *partition) waiver.Scope {
 	return waiver.Of(loss).In(p.TP).During(m.w.Event(), m.w.Event())
+}
+
+// lostCopy returns the scope of a loss of flushed records by a replica that has yet to restore them.
+func (m *Model) lostCopy(id event.NodeID, p *partition) waiver.Scope {
+	return m.ongoing(waiver.Copy, p).On(id)
 }

@@ -202,7 +202,7 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 					if o.Visible < got.LowWatermark {
 						return false
 					}
-					behind := r.keeping(o.isr, got.LowWatermark)
+					behind := r.keeping(o.isr, got.LowWatermark, waiver.Of(waiver.Copy).During(q.event, m.w.Event()))
 					lost = append(lost, behind...)
 					return len(behind) == 0
 				})
@@ -213,11 +213,11 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 	}
 }
 
-// keeping returns the scopes of those of the given replicas that have not deleted the records below offset.
-func (p *partition) keeping(replicas []event.NodeID, offset int64) (scopes []waiver.Scope) {
+// keeping returns lost for each of the given replicas that has not deleted the records below offset.
+func (p *partition) keeping(replicas []event.NodeID, offset int64, lost waiver.Scope) (scopes []waiver.Scope) {
 	for _, id := range replicas {
 		if s := p.replicas[id].last; s != nil && s.Start < offset {
-			scopes = append(scopes, waiver.Of(waiver.Copy).On(id).In(p.TP))
+			scopes = append(scopes, lost.On(id).In(p.TP))
 		}
 	}
 	return scopes

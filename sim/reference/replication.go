@@ -52,7 +52,7 @@ func (m *Model) checkElectable(p *partition, local *state) {
 				s = local
 			}
 			if s == nil || !s.Damaged && !s.Path.Below(s.Flushed).HasPrefix(committed) {
-				lost := waiver.Of(waiver.Copy).On(id).In(p.TP)
+				lost := m.lostCopy(id, p)
 				m.unless(lost, m.ongoing(waiver.Election, p)).failf(property.ReplicationRules,
 					"%s: broker %d is in ISR %v or ELR %v without the committed records below %d: %v", p, id, meta.ISR,
 					meta.ELR, committed.End(), s)
@@ -68,7 +68,7 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 	if reset || r.removed {
 		return
 	}
-	lost := m.local(waiver.Copy).In(r.TP)
+	lost := m.lostCopy(m.node.id, r.partition)
 	if s.Start < old.Start || !s.Path.HasPrefix(old.Path.Below(old.Flushed)) {
 		causes := []waiver.Scope{lost}
 		if s.mayRestartAtTier() || old.mayRestartAtTier() { // The restart happened, or was not durable yet.

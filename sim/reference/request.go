@@ -17,6 +17,7 @@ type request struct {
 	body    event.Body
 	conn    event.ConnID
 	clock   uint64
+	event   uint64 // event number on arrival
 	arrived event.Time
 	wall    int64
 	image   int                    // index of the router's image on arrival
@@ -40,7 +41,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	if ev.Kind == event.KindRequest {
 		q := &request{
 			body: ev.Body, conn: ev.RequestID.Conn, clock: m.clock, arrived: m.now, wall: m.wall,
-			image: len(w.images) - 1, latest: max(0, len(m.images)-1),
+			event: m.w.Event(), image: len(w.images) - 1, latest: max(0, len(m.images)-1),
 		}
 		if ev.Client != nil && ev.Client.Principal != event.Anonymous && ev.Client.Principal != fault.Hoarder {
 			q.restricted, q.aclFloor = ev.Client.Principal, n.aclFloor
@@ -215,7 +216,8 @@ func (m *Model) explain(
 		tried = r
 		w := window(r.statesSince(q.clock))
 		if r.excluded || code == event.CodeKafkaStorageError && m.node.ioFailed ||
-			code == event.CodeKafkaStorageError && w.any(m.storeMayFail) ||
+			code == event.CodeKafkaStorageError && w.any((*state).hasRemote) &&
+				(w.last().Stopping || m.now >= q.arrived+remoteLookupWait) ||
 			w.any(func(s *state) bool { return s.Damaged }) || valid(r, w) {
 			return mismatch{}, true
 		}
@@ -229,6 +231,10 @@ func (m *Model) explain(
 	switch code {
 	case event.CodeKafkaStorageError:
 		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP))
+		if w.any((*state).hasRemote) { // An unclean election can leave a gap between the remote and the local records.
+			states.causes = append(states.causes, m.local(waiver.Remote).During(q.event, m.w.Event()),
+				waiver.Of(waiver.Records).In(tried.TP))
+		}
 	case event.CodeNotLeaderOrFollower:
 		if w.any((*state).mayRestartAtTier) {
 			states.causes = append(states.causes, waiver.Of(waiver.Records).In(tried.TP))
@@ -251,11 +257,8 @@ func (x mismatch) String() string { return x.text }
 
 func (x mismatch) scopes() []waiver.Scope { return x.causes }
 
-// storeMayFail reports whether a replica in state s may be unable to read its remote records.
-func (m *Model) storeMayFail(s *state) bool {
-	return s.hasRemote() && (m.w.Phase() == "chaos" || m.w.Phase() == "heal" || m.w.Phase() == "liveness" ||
-		s.Stopping)
-}
+// remoteLookupWait is how long a search by timestamp waits for remote data before it fails.
+const remoteLookupWait = 20 * event.Second
 
 // leaderCode returns the error for a request that needs the leader of epoch current, or of any epoch if it is -1.
 func (s *state) leaderCode(current int32) event.Code {

@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Timeouts of simulated brokers.
@@ -93,7 +92,7 @@ func (m *Model) checkRemoval(r *replicaModel, s *state, id event.NodeID) {
 		return old.Epoch == s.Epoch && old.End > s.HW && old.since <= m.now-replicaLag+isrCheckInterval
 	})
 	if !lagged && s.HW > s.epochStart {
-		m.unless(waiver.Of(waiver.Copy).On(id).In(r.TP)).failf(property.FailureDetection,
+		m.unless(m.lostCopy(id, r.partition)).failf(property.FailureDetection,
 			"%s: leader removes broker %d from the ISR before it has lagged for long enough: %s", r, id, s)
 	}
 }

@@ -14,14 +14,16 @@ const (
 	Election    Loss = 1 << iota // a replica outside the ISR and the ELR may become the leader
 	Records                      // an unclean election has replaced committed records
 	Damage                       // a log is damaged beyond repair, and may be unreadable or have no leader
-	Metadata                     // the cluster's metadata is damaged beyond repair
+	Metadata                     // a controller has taken over without some committed metadata
 	Copy                         // a replica lacks records that it had flushed
 	Files                        // files with records are corrupt or missing
 	StaleFiles                   // files have been replaced with an older copy
+	Quorum                       // a voter's metadata log or hard state is damaged, and no other voter need make up for it
 	MetadataLog                  // a segment of the metadata log is corrupt
 	Halt                         // the broker may refuse to run
 	Disk                         // a disk has failed an operation or changed a file, even if no data is lost
 	Clock                        // the wall clock has jumped or stood still
+	Remote                       // the broker has failed to read an object, or remembers that it has
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.
@@ -85,6 +87,7 @@ const (
 	Corrupted       Kind = "corrupted"        // a fault corrupted records that another replica has
 	Wiped           Kind = "wiped"            // a disk was replaced with an empty one
 	DiskFault       Kind = "disk-fault"       // any other fault of a disk
+	StoreFault      Kind = "store-fault"      // the object store has failed a read or returned corrupt data
 	ClockFault      Kind = "clock-fault"
 )
 

@@ -1,8 +1,12 @@
 package world
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // One node of a cluster may have a bad disk (fault.Header.BadDisk). Any file on it may be damaged, yet clients must
@@ -23,6 +27,17 @@ func (n *node) replaceDisk() {
 	n.w.electionsDue = true
 	if n.w.phase == phaseRejoin {
 		n.w.hit("world/bad-disk-replaced-late")
+	}
+}
+
+// waiveOnlyCopy waives a log that is damaged on the bad disk while no other replica is in sync, which a
+// min.insync.replicas of 1 allows. The internal topics have that.
+func (n *node) waiveOnlyCopy(held *shard.ReplicaView) {
+	a := held.Replica.Assignment()
+	alone := a.Limits.MinInsyncReplicas <= 1 && slices.Equal(a.ISR, []event.NodeID{event.NodeID(n.id)})
+	if len(held.Damage) > 0 && alone && n.badDiskDamaged() && !n.w.isDamaged(held.TP) {
+		n.w.hit("world/only-copy-damaged")
+		n.w.waive(waiver.Damaged, n.scope(waiver.Damage).In(held.TP))
 	}
 }
 

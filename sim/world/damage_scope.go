@@ -24,6 +24,7 @@ type damage struct {
 	logs        []damagedLog
 	mayHalt     bool
 	unbounded   bool // anything may be lost
+	quorum      bool // the metadata store is affected
 	metadataLog bool // a segment of the metadata log is affected
 }
 
@@ -50,7 +51,7 @@ func (n *node) waiveDamage(h *damage) {
 	n.mayHalt = n.mayHalt || h.mayHalt || h.unbounded
 	allowed := waiver.Files | waiver.Copy | waiver.MetadataLog
 	if n.w.plan.Header.Label == fault.LabelDetect {
-		allowed |= waiver.Damage | waiver.Metadata | waiver.Halt
+		allowed |= waiver.Damage | waiver.Quorum | waiver.Halt
 	}
 	nodeWide := waiver.Files
 	if h.metadataLog {
@@ -60,7 +61,10 @@ func (n *node) waiveDamage(h *damage) {
 		nodeWide |= waiver.Copy | waiver.Halt
 	}
 	if h.unbounded {
-		nodeWide |= waiver.Damage | waiver.Metadata
+		nodeWide |= waiver.Damage
+	}
+	if h.quorum {
+		nodeWide |= waiver.Quorum
 	}
 	n.w.waive(waiver.Damaged, n.scope(allowed&nodeWide))
 	for _, l := range h.logs {
@@ -73,7 +77,7 @@ func (n *node) waiveDamage(h *damage) {
 func (n *node) addBlockDamage(h *damage, at blockRef) {
 	switch f := at.file; {
 	case f.Store == event.MetadataManager:
-		h.unbounded = true
+		h.unbounded, h.quorum = true, true
 		h.metadataLog = h.metadataLog || f.Kind == event.FileSegment
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)

@@ -88,7 +88,7 @@ func chunkFiles(d *disk.Disk, m event.Machine) (files []event.File) {
 // it cannot know which frames were there.
 func (n *node) addTruncationDamage(h *damage, file event.File, size int64) {
 	if file.Store == event.MetadataManager {
-		h.unbounded = true
+		h.unbounded, h.quorum = true, true
 		return
 	}
 	h.mayHalt = true

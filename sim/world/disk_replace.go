@@ -42,7 +42,7 @@ func (n *node) wipe() (applied bool) {
 		return false
 	}
 	w.hit("world/disk-wiped")
-	w.waive(waiver.Wiped, n.scope(waiver.Copy))
+	n.waiveCopies(waiver.Wiped, event.TP{})
 	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
 	if w.deletesData {
 		n.disk.KeepHistory()

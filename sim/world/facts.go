@@ -28,9 +28,12 @@ func (w *World) Rewritten(tp event.TP) int64 {
 func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 	switch w := r.w; ev.To.Role {
 	case event.RoleShard:
+		w.store.waiveFailedReads(r.node, ev)
 		w.ledger.ObserveShard(int(ev.To.Index), r.node.broker.Shard(int(ev.To.Index)))
 		w.settleElections()
+		w.settleCopies()
 	case event.RoleMetadata:
+		r.node.waiveLostMetadata()
 		if w.ledger.ObserveImage(r.node.broker.Image()) {
 			w.allowRequestedElections(w.ledger.Image())
 		}
@@ -74,6 +77,9 @@ func (r *recorder) Expiring(tp event.TP, start int64) {
 
 // Changed implements ledger.Listener.
 func (r *recorder) Changed(c ledger.Change) {
+	if c.View != nil {
+		r.node.waiveOnlyCopy(c.View)
+	}
 	if r.w.hooks.OnChange != nil {
 		r.w.hooks.OnChange(r.w, c)
 	}

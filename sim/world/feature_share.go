@@ -32,7 +32,8 @@ func (c *brokerSetup) configureShareGroups() {
 func (f *shareFeature) startFinalClients(w *World) {
 	for _, p := range w.ledger.Partitions() {
 		needed := p.Name == w.plan.Header.Topics[0].Name || p.Name == metadata.OffsetsTopic ||
-			p.Name == workload.DeadLetterTopic
+			p.Name == workload.DeadLetterTopic ||
+			p.Name == metadata.TransactionsTopic && w.hasOpenTransaction(w.plan.Header.Topics[0].Name)
 		if needed && w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Records).In(p.TP)) {
 			return // The group's lag may never reach 0.
 		}
@@ -40,6 +41,24 @@ func (f *shareFeature) startFinalClients(w *World) {
 	f.final = workload.NewFinalShareConsumer(len(w.clients), &w.plan.Header)
 	f.lowestLag = f.final.ShareLag()
 	w.startClient(f.final)
+}
+
+// hasOpenTransaction reports whether a topic has committed batches of a transaction, but not its marker.
+func (w *World) hasOpenTransaction(topic string) bool {
+	for _, p := range w.ledger.Partitions() {
+		open := map[int64]bool{} // by producer ID; never iterated
+		for _, b := range p.BranchAt(p.LeaderEpoch).Committed {
+			if b.Header.Control() {
+				delete(open, b.Header.ProducerID())
+			} else if b.Header.Transactional() {
+				open[b.Header.ProducerID()] = true
+			}
+		}
+		if p.Name == topic && len(open) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // afterEvent restarts the limits of the read phase whenever the group's lag reaches a new low. Records that are close

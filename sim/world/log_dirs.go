@@ -68,7 +68,7 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 	default:
 		n.wiped, n.dirs.replaced = true, n.dirs.replaced|1<<shard.Index
 		n.disk.LoseFile(event.File{Kind: event.DirStore, Store: shard})
-		n.w.waive(waiver.Wiped, n.scope(waiver.Copy))
+		n.waiveCopies(waiver.Wiped, event.TP{})
 	}
 	if hasMetadata {
 		n.loseMetadata()

@@ -6,7 +6,9 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // objectStore simulates the object store that all brokers share. A request takes effect and is answered at different
@@ -18,6 +20,35 @@ type objectStore struct {
 	count    uint64
 	writes   int                   // puts and deletes that have yet to take effect
 	listed   map[string]event.Time // when each prefix was last listed; never iterated
+
+	failed     map[*event.ObjectResult]bool // of reads, until a shard has got them; never iterated
+	remembered []failedRead
+}
+
+// failedRead is a read whose failure a broker may still report to clients.
+type failedRead struct {
+	process Process
+	until   event.Time // on the broker's clock
+	waiver  *waiver.Waiver
+}
+
+// waiveFailedReads is called for each step of a shard of n. It issues a waiver if ev is the result of a failed read,
+// and closes those of the failures that n has forgotten.
+func (s *objectStore) waiveFailedReads(n *node, ev *event.Event) {
+	w := n.w
+	s.remembered = slices.DeleteFunc(s.remembered, func(r failedRead) bool {
+		forgotten := r.process.Node == n.id && (r.process.Incarnation != n.incarnation || n.now() >= r.until)
+		if forgotten {
+			r.waiver.Close(w.event)
+		}
+		return forgotten
+	})
+	if result, ok := ev.Body.(*event.ObjectResult); ok && s.failed[result] {
+		delete(s.failed, result)
+		s.remembered = append(s.remembered, failedRead{
+			w.Process(n.id), n.now() + tier.FailureMemory, w.waive(waiver.StoreFault, n.scope(waiver.Remote)),
+		})
+	}
 }
 
 type object struct {
@@ -44,6 +75,7 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 	s.count++
 	if s.requests == nil {
 		s.objects, s.requests, s.listed = map[string]object{}, map[uint64]*objectCall{}, map[string]event.Time{}
+		s.failed = map[*event.ObjectResult]bool{}
 	}
 	c := &objectCall{
 		ObjectRequest: *r, result: event.ObjectResult{ID: r.ID}, incarnation: n.incarnation,
@@ -112,7 +144,11 @@ func (n *node) dispatchObject(x *item) {
 	if result.Error == "" {
 		result.N, result.Objects = copy(c.Data, c.read), c.result.Objects
 	}
-	if result.N > 0 && c.has(w, w.plan.Header.Tier.Corrupt) {
+	corrupt := result.N > 0 && c.has(w, w.plan.Header.Tier.Corrupt)
+	if c.Op == event.ObjectGet && c.Key != tier.OwnerKey && (corrupt || result.Error != "") {
+		w.store.failed[&result] = true
+	}
+	if corrupt {
 		w.hit("world/object-corrupted")
 		if at := c.draw.LogBetween(1, result.N) - 1; c.draw.OneIn(4) {
 			result.N = at

@@ -72,7 +72,8 @@ func (w *World) advancePhase() {
 			w.enterReadPhase()
 		}
 	case phaseRead:
-		if w.clientsDone() {
+		// A session that lapsed during the faults may expire only now. The broker must then be unfenced again.
+		if w.clientsDone() && w.metadataConverged() {
 			w.enterPhase(phaseEnd)
 		}
 	}

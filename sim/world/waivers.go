@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -106,4 +107,63 @@ func (w *World) settleElections() {
 		}
 		return true
 	})
+}
+
+// lostCopies is the replicas that a node may have lost, and has yet to restore.
+type lostCopies struct {
+	node   *node
+	tp     event.TP // zero for all
+	waiver *waiver.Waiver
+}
+
+// waiveCopies lets the node's replica of tp, or all its replicas if tp is zero, lack records until they are restored.
+func (n *node) waiveCopies(kind waiver.Kind, tp event.TP) {
+	n.w.lostCopies = append(n.w.lostCopies, lostCopies{n, tp, n.w.waive(kind, n.scope(waiver.Copy).In(tp))})
+}
+
+// settleCopies closes the waivers of the replicas that have been restored.
+func (w *World) settleCopies() {
+	w.lostCopies = slices.DeleteFunc(w.lostCopies, func(c lostCopies) bool {
+		n := c.node
+		if !n.up || !n.ready || slices.ContainsFunc(w.ledger.Partitions(), func(p *ledger.Partition) bool {
+			return (c.tp == p.TP || c.tp == event.TP{}) && !n.hasRestored(p)
+		}) || n.hasCorruption(c.tp) {
+			return false
+		}
+		w.hit("world/copies-restored")
+		c.waiver.Close(w.event)
+		return true
+	})
+}
+
+// hasRestored reports whether the node's replica of p, if it should have one, is intact and either complete or not
+// electable, and whether all replicas know which.
+func (n *node) hasRestored(p *ledger.Partition) bool {
+	id, own := event.NodeID(n.id), &p.Replicas[n.id]
+	_, meta := n.w.ledger.Image().Partition(p.TP)
+	if meta == nil {
+		return true
+	}
+	for i := range p.Replicas {
+		if r := &p.Replicas[i]; r.Log != nil && r.PartitionEpoch < meta.PartitionEpoch {
+			return false
+		}
+	}
+	electable := slices.Contains(meta.ISR, id) || slices.Contains(meta.ELR, id)
+	complete := own.Path.Below(own.Flushed).HasPrefix(p.BranchAt(meta.LeaderEpoch).Committed)
+	return !slices.Contains(meta.Replicas, id) || own.Log != nil && !own.Damaged && (complete || !electable)
+}
+
+// waiveLostMetadata waives the cluster's metadata once n leads the quorum without some of it, if damage explains that.
+func (n *node) waiveLostMetadata() {
+	w, newest := n.w, n.w.ledger.Image()
+	if _, leads := n.broker.Leads(); !leads || newest == nil || !w.waivers.Covers(waiver.Of(waiver.Quorum)) ||
+		w.waivers.Covers(waiver.Of(waiver.Metadata)) {
+		return
+	}
+	log, _ := n.broker.Quorum()
+	epoch, end := log.Partition().Log().EndOffsetFor(newest.Epoch())
+	if newest.Offset() >= log.Base().End && (epoch != newest.Epoch() || end <= newest.Offset()) {
+		w.waive(waiver.Damaged, waiver.Of(waiver.Metadata))
+	}
 }

@@ -80,12 +80,13 @@ type World struct {
 	uncleanElected map[event.TP]bool // an unclean election was allowed at some point; never iterated
 	electionsDue   bool              // see startUncleanElections
 
-	ledger    *ledger.Ledger
-	recorder  recorder
-	observer  event.Observer // the recorder, and then hooks.Observer
-	waivers   waiver.Set
-	elections []uncleanElection
-	maxDrift  int64 // see MaxDrift
+	ledger     *ledger.Ledger
+	recorder   recorder
+	observer   event.Observer // the recorder, and then hooks.Observer
+	waivers    waiver.Set
+	elections  []uncleanElection
+	lostCopies []lostCopies
+	maxDrift   int64 // see MaxDrift
 
 	store objectStore
 
