@@ -36,7 +36,7 @@ func fingerprintOf(b []byte) fingerprint {
 // no longer reports the damage must serve all of it.
 type recoveredState struct {
 	bootEvent uint64         // event number of the boot; later arrivals may extend the logs
-	logs      []recoveredLog // sorted by partition
+	logs      []recoveredLog
 	halted    bool
 }
 
@@ -82,6 +82,9 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 		keep := recoveredLog{*got, eventNum}
 		if l.last != nil {
 			prev := l.last.find(got.tp)
+			if prev.name == "" && fault.IsUndoTopic(got.name) {
+				prev.bootEvent = 0 // it may have been in the trash at every earlier recovery
+			}
 			if f := l.checkLog(got, prev); f != (violation{}) {
 				return f
 			}
@@ -95,7 +98,20 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 		}
 		l.current.logs = append(l.current.logs, keep)
 	}
+	l.keepDeleted(now)
 	return l.checkMissingLogs(h, now)
+}
+
+// keepDeleted carries over the logs that are missing now but may be undeleted, and must then extend their last state.
+func (l *restartChecker) keepDeleted(now *content) {
+	if l.last == nil {
+		return
+	}
+	for _, prev := range l.last.logs {
+		if _, ok := now.find(prev.tp); !ok && fault.IsUndoTopic(prev.name) {
+			l.current.logs = append(l.current.logs, prev)
+		}
+	}
 }
 
 // checkLog compares a log with its state after the previous recovery.

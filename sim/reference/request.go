@@ -284,8 +284,10 @@ func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoin
 		m.failf(property.AdminResponse, "leader hint %+v for %+v has no endpoint in %v", hint, at, endpoints)
 	}
 	for _, im := range slices.Backward(m.images) {
-		if t, _ := findTopic(im, at.name, at.id); t != nil {
-			if p := t.Partition(at.partition); p != nil && p.Leader == hint.Node && p.LeaderEpoch == hint.Epoch {
+		for t := range im.StoredTopics() { // the topic may have been deleted while the request waited
+			named := t.ID == at.id || at.id.IsZero() && t.ClientName() == at.name
+			p := t.Partition(at.partition)
+			if named && p != nil && p.Leader == hint.Node && p.LeaderEpoch == hint.Epoch {
 				return
 			}
 		}

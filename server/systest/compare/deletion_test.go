@@ -12,7 +12,9 @@ import (
 // TestProduceAfterDeletion measures throughput while the broker frees the blocks of a large topic.
 func TestProduceAfterDeletion(t *testing.T) {
 	const load = "produce --batch-size 16KiB --partitions 1000 --connections 8 --in-flight 32"
-	both(t, setup{nodes: 1, kafka: []string{"log.segment.delete.delay.ms=0"}},
+	both(t, setup{
+		nodes: 1, kafka: []string{"log.segment.delete.delay.ms=0"}, highwater: []string{"topic.trash.retention.ms=0"},
+	},
 		func(t *testing.T, c *target.Cluster) []figure {
 			runBench(t, c, "produce --batch-size 512KiB --topic large", 7*time.Second)
 			before := runBench(t, c, load, 3*time.Second).Rate

@@ -28,9 +28,11 @@ const (
 func TestMirror(t *testing.T) {
 	near, far := process.FreeAddress(t), process.FreeAddress(t)
 	delayTraffic(t, far, near, mirrorRoundTrip/2)
-	source := target.Highwater(t, highwater, 1, mirrorMemory, "listeners=PLAINTEXT://{address},FAR://"+near,
+	const noTrash = "topic.trash.retention.ms=0"
+	source := target.Highwater(t, highwater, 1, mirrorMemory, noTrash,
+		"listeners=PLAINTEXT://{address},FAR://"+near,
 		"advertised.listeners=FAR://"+far, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,FAR:PLAINTEXT")
-	copied := target.Highwater(t, highwater, 3, mirrorMemory)
+	copied := target.Highwater(t, highwater, 3, mirrorMemory, noTrash)
 	from, to := kadm.NewClient(source.Client(t)), kadm.NewClient(copied.Client(t))
 	mirror := func(topic string) {
 		if r := process.Run(t, time.Minute, highwater, "mirror", "create", topic, "--source", far, "--topics", topic,

@@ -111,6 +111,9 @@ func (h *harness) round(t *testing.T, n int) {
 	} else {
 		_, err := kadm.NewClient(h.admin).DeleteTopics(ctx, topic)
 		target.Must(t, err)
+		target.Until(t, timeout, "the broker purges the deleted topic", func() bool {
+			return strings.Contains(h.broker.Output(), `purging deleted topics" detail=`+topic+"@")
+		})
 	}
 	target.Must(t, h.awaitReadyz(ctx, "ready\n"))
 	target.Must(t, h.ledger.AwaitAck(ctx, 500))

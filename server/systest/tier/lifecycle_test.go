@@ -82,7 +82,7 @@ func TestLookupsAndDeletion(t *testing.T) {
 	}
 	c.consume("t", state[0].LogStart, 500)
 
-	c.Run(t, 0, "topic delete t")
+	c.Run(t, 0, "topic delete t --purge")
 	c.awaitKeys(func(n int) bool { return n == 1 })
 }
 

@@ -127,7 +127,9 @@ const tabs = [
 
 export function renderTopic(view, name, tab) {
   const [selected, , content] = tabs.find(([id]) => id === tab) ?? tabs[0];
-  const remove = () => confirmDeletion(name, 'This permanently deletes the topic and all its records.', async () => {
+  const warning = 'This deletes the topic and all its records. While it is in the trash, by default for a day, ' +
+    '"highwater topic undelete" brings it back.';
+  const remove = () => confirmDeletion(name, warning, async () => {
     await view.api(path`api/topics/${name}`, {method: 'DELETE'});
     location.hash = '#/topics';
   });

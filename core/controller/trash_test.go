@@ -1,0 +1,157 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// trashFixture is a cluster at feature level 3 with a clock.
+type trashFixture struct {
+	*testing.T
+	c    *Controller
+	im   *metadata.Image
+	wall int64
+}
+
+func newTrashFixture(t *testing.T, set ...event.ConfigEntry) *trashFixture {
+	f := &trashFixture{T: t, c: controller(), wall: 1000}
+	f.c.cfg.Settings, f.c.cfg.Wall = settings(set...), func() int64 { return f.wall }
+	f.im = Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level3)})
+	return f
+}
+
+func (f *trashFixture) decide(req event.Body) event.ControllerReply {
+	records, reply := f.c.Decide(f.im, 1, req)
+	f.im = Draft(f.im, records)
+	f.wall++
+	return reply
+}
+
+// create creates a topic with two partitions, and returns the name that it will have in the trash.
+func (f *trashFixture) create(name string, configs ...event.ConfigEntry) string {
+	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{{Name: name, Partitions: 2, Replicas: 2, Configs: configs}}})
+	return metadata.TrashName(name, f.im.TopicNamed(name).ID)
+}
+
+func (f *trashFixture) delete(name string) event.Code {
+	reply := f.decide(&event.DeleteTopics{Topics: []event.MetadataTopic{{Name: name}}})
+	return reply.(*event.DeleteTopicsReply).Topics[0].Code
+}
+
+func (f *trashFixture) alter(want event.Code, trashName string, pairs ...string) {
+	f.Helper()
+	r := event.ConfigAlteration{Type: event.ResourceDeletedTopic, Name: trashName}
+	for pair := range slices.Chunk(pairs, 2) {
+		r.Ops = append(r.Ops, event.ConfigOp{Key: pair[0], Value: pair[1]})
+	}
+	reply := f.decide(&event.AlterConfigs{Resources: []event.ConfigAlteration{r}})
+	if got := reply.(*event.AlterConfigsReply).Resources[0]; got.Code != want {
+		f.Fatalf("%s %v: got %+v, want %s", trashName, pairs, got, want)
+	}
+}
+
+func (f *trashFixture) wantTrash(want ...string) {
+	f.Helper()
+	var got []string
+	for _, t := range f.im.Trash() {
+		got = append(got, t.Name)
+	}
+	if !slices.Equal(got, want) {
+		f.Fatalf("the trash has %v, want %v", got, want)
+	}
+}
+
+func TestUndelete(t *testing.T) {
+	f := newTrashFixture(t)
+	first := f.create("a.b", event.ConfigEntry{Key: "segment.ms", Value: "5"})
+	f.delete("a.b")
+	second := f.create("a.b")
+	f.alter(event.CodeTopicAlreadyExists, first, metadata.UndeleteKey, "a.b")
+	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, "a_b")
+	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, second)
+	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, metadata.OffsetsTopic)
+	f.alter(event.CodeInvalidConfig, first, metadata.UndeleteKey, "c", "retention.ms", "soon")
+	f.alter(event.CodeInvalidRequest, first)
+	f.alter(event.CodeUnknownTopicOrPartition, second, metadata.PurgeKey, metadata.PurgeDeleted)
+	f.alter(event.CodeUnknownTopicOrPartition, first, metadata.PurgeKey, metadata.PurgeLive)
+	f.delete("a.b")
+	f.wantTrash(first, second)
+
+	f.alter(event.CodeNone, first, metadata.UndeleteKey, "c", "retention.ms", "-1")
+	want := []event.ConfigEntry{{Key: "retention.ms", Value: "-1"}, {Key: "segment.ms", Value: "5"}}
+	if got := f.im.Configs(event.ResourceTopic, "c"); !slices.Equal(got, want) {
+		t.Errorf("the undeleted topic has the configs %v, want %v", got, want)
+	}
+	f.alter(event.CodeUnknownTopicOrPartition, first, metadata.PurgeKey, metadata.PurgeDeleted)
+	f.alter(event.CodeNone, second, metadata.PurgeKey, metadata.PurgeDeleted)
+	f.wantTrash()
+}
+
+func TestDeletionProtection(t *testing.T) {
+	f := newTrashFixture(t)
+	name := f.create("a", event.ConfigEntry{Key: metadata.DeletionProtection, Value: "true"})
+	f.alter(event.CodePolicyViolation, name, metadata.PurgeKey, metadata.PurgeLive)
+	if code := f.delete("a"); code != event.CodePolicyViolation || f.im.TopicNamed("a") == nil {
+		t.Errorf("got %s, want a refusal", code)
+	}
+}
+
+func TestDeletion_BypassesTheTrash(t *testing.T) {
+	disabled, old, internal := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "0"}),
+		newTrashFixture(t), newTrashFixture(t)
+	old.im = Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level2)})
+	for name, f := range map[string]*trashFixture{"a": disabled, "b": old, metadata.OffsetsTopic: internal} {
+		f.create(name)
+		id := f.im.TopicNamed(name).ID
+		if code := f.delete(name); code != event.CodeNone || f.im.StoredTopic(id) != nil {
+			t.Errorf("%s: got %s and %+v, want the topic erased", name, code, f.im.StoredTopic(id))
+		}
+	}
+}
+
+func TestExpireTrash(t *testing.T) {
+	f := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "100"},
+		event.ConfigEntry{Key: metadata.TrashMaxPartitions, Value: "4"})
+	var names []string
+	for _, name := range []string{"c", "b", "a"} {
+		names = append(names, f.create(name))
+		f.delete(name)
+	}
+	expire := func() int64 {
+		records, _, next := f.c.ExpireTrash(f.im)
+		f.im = Draft(f.im, records)
+		return next
+	}
+	next := expire()
+	f.wantTrash(names[1:]...)
+	f.wall = next - 1
+	expire()
+	f.wantTrash(names[1:]...)
+	f.wall = next
+	expire()
+	f.wantTrash(names[2])
+
+	f.c.cfg.Settings = settings(event.ConfigEntry{Key: metadata.TrashMaxPartitions, Value: "1"})
+	expire()
+	f.wantTrash(names[2]) // the last one stays although it is too large
+}
+
+// A deleted topic has leader elections, and keeps a broker with its only copy registered.
+func TestTrash_IsReplicated(t *testing.T) {
+	f := newTrashFixture(t)
+	name := f.create("a")
+	f.delete("a")
+	f.delete("taken.1")
+	f.im = Draft(f.im, f.c.Fence(f.im, 1, true))
+	for p := range f.im.DeletedTopic(name).Partitions() {
+		if p.Leader != 2 {
+			t.Errorf("got %+v, want leader 2", p)
+		}
+	}
+	if _, reply := f.c.UnregisterBroker(f.im, &event.UnregisterBroker{Broker: 1}); reply.Code == event.CodeNone {
+		t.Error("the broker with the only replica of a deleted topic was unregistered")
+	}
+}
