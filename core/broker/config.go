@@ -343,18 +343,25 @@ func retentionCheck(s *metadata.Settings) event.Time {
 
 // cleanerConfig returns one shard's share of the log cleaner's limits.
 func (c *Config) cleanerConfig(s *metadata.Settings) shard.CleanerConfig {
-	shards := int64(len(c.Shards))
-	cleaner := shard.CleanerConfig{MapBytes: s.Int64(metadata.CleanerBuffer) / shards}
-	if ms := s.Int64(metadata.CleanerBackoff); ms < int64(event.Never/event.Millisecond/2) {
-		cleaner.Backoff = event.Time(max(ms, 1)) * event.Millisecond
-	}
-	if rate := s.Int64(metadata.CleanerRate); rate > 0 {
-		cleaner.Rate = max(rate/shards, 1)
+	pace := cleanerPace(s, len(c.Shards))
+	cleaner := shard.CleanerConfig{
+		Backoff: pace.Backoff, Rate: pace.Rate, MapBytes: s.Int64(metadata.CleanerBuffer) / int64(len(c.Shards)),
 	}
 	if c.NewCodec != nil {
 		cleaner.Codec = c.NewCodec()
 	}
 	return cleaner
+}
+
+// cleanerPace returns the dynamic part of cleanerConfig.
+func cleanerPace(s *metadata.Settings, shards int) (pace event.CleanerPace) {
+	if ms := s.Int64(metadata.CleanerBackoff); ms < int64(event.Never/event.Millisecond/2) {
+		pace.Backoff = event.Time(max(ms, 1)) * event.Millisecond
+	}
+	if rate := s.Int64(metadata.CleanerRate); rate > 0 {
+		pace.Rate = max(rate/int64(shards), 1)
+	}
+	return pace
 }
 
 func (c *Config) routerConfig(i int, s *metadata.Settings) router.Config {

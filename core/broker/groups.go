@@ -15,6 +15,7 @@ func (c *Config) groupRuntime(i int, s *metadata.Settings, groups *group.Config)
 		Node: c.Node, Role: event.RoleGroups, Shard: uint8(i), Shards: len(c.Shards), Topic: metadata.OffsetsTopic,
 		MaxBatch:     int(maxBatch(&c.Shards[i])),
 		MaxBytes:     c.GroupBytes,
+		Settings:     s,
 		Pools:        c.Pools,
 		WriteTimeout: event.Time(s.Int32(metadata.OffsetsCommitTimeout)) * event.Millisecond,
 		NewState:     func(p *coordinator.Partition) coordinator.State { return group.New(groups, p, rng) },

@@ -94,6 +94,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		node: cfg.Node, incarnation: cfg.Incarnation, cluster: cfg.Cluster, quorum: cfg.Quorum,
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
+		publisher:     publisher{cleaner: cleanerPace(settings, len(cfg.Shards))},
 		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.LogDirs, offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,

@@ -23,6 +23,7 @@ type publisher struct {
 	touched  []event.TP      // partitions changed since image
 	removed  []event.TP
 	throttle event.ThrottleRates // as last sent to the shards
+	cleaner  event.CleanerPace   // likewise, or as the shards were created
 	purges   []event.UUID        // as last sent to shard 0
 	all      bool                // the next publication must be a full assignment
 }
@@ -160,6 +161,12 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
 	toAll := full || throttle != mm.publisher.throttle
 	mm.publisher.throttle = throttle
+	var newPace *event.CleanerPace
+	if pace := cleanerPace(settings, mm.shards); pace != mm.publisher.cleaner {
+		toAll = true
+		newPace = &pace
+		mm.publisher.cleaner = pace
+	}
 	var purges []event.UUID
 	if mm.image.Purger() == mm.node {
 		purges = slices.Collect(mm.image.Purges())
@@ -176,6 +183,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 			continue
 		}
 		m.Throttle, m.Cluster = throttle, mm.image.ClusterID()
+		m.Cleaner = newPace
 		if s == 0 {
 			m.Purges = purges
 		}

@@ -29,7 +29,8 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		if len(changes) > 0 && r.Type == event.ResourceTopic {
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
-		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror {
+		if len(changes) > 0 && (r.Type == event.ResourceTopic || r.Type == event.ResourceBroker ||
+			r.Type == event.ResourceBrokerLogger) {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -179,6 +180,10 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		if r.Name == "" {
 			return reject(event.CodeInvalidRequest, "Default group resources are not allowed.")
 		}
+	case event.ResourceClientMetrics:
+		if r.Name == "" {
+			return reject(event.CodeInvalidRequest, "A client metrics subscription needs a name.")
+		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
 			"Changing logger levels (BROKER_LOGGER) needs IncrementalAlterConfigs.")
@@ -220,6 +225,8 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		parse = metadata.ParseGroupConfig
+	case event.ResourceClientMetrics:
+		parse = metadata.ParseClientMetricsConfig
 	case event.ResourceBroker:
 		parse = metadata.ParseBrokerConfig
 	}
@@ -239,6 +246,8 @@ func (a *configChange) checkKey(key string) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		check = metadata.KnownGroupConfig
+	case event.ResourceClientMetrics:
+		check = metadata.KnownClientMetricsConfig
 	case event.ResourceBroker:
 		check = a.settings.CheckDynamic
 	}

@@ -113,7 +113,7 @@ func checkMirror(m *metadata.Mirror) *rejection {
 			return reject(code, "The source address %q is not HOST:PORT.", address)
 		}
 	}
-	for _, expr := range []string{m.Topics, m.Exclude, m.SkipDeleted, m.Groups, m.ExcludeGroups} {
+	for _, expr := range []string{m.Topics, m.Exclude, m.SkipDeleted, m.SkipCompacted, m.Groups, m.ExcludeGroups} {
 		if _, _, err := coordinator.CompileRegex(expr); err != nil {
 			return reject(code, "The regular expression %.200q is invalid: %.200s.", expr, err.Error())
 		}

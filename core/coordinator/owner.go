@@ -27,7 +27,7 @@ func (p *Partition) WriteOwned(a *Account, key, value []byte) {
 // WriteTxn is WriteOwned for a record in a producer's transaction. The shard does not check the producer.
 func (p *Partition) WriteTxn(producer event.Producer, a *Account, key, value []byte) {
 	owner := cmp.Or(p.charges.actor, a.principal)
-	room := min(maxOwnerBytes, p.MaxRecord()-len(key)-len(value)-ownerOverhead)
+	room := min(maxOwnerBytes, p.LargestRecord()-len(key)-len(value)-ownerOverhead)
 	if !p.rt.share.Limits(owner) || len(owner) > room {
 		owner = ""
 	}

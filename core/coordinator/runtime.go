@@ -35,11 +35,13 @@ type Config struct {
 	Shard        uint8      // index of this worker's shard
 	Shards       int
 	Topic        string      // name of the internal topic
-	MaxBatch     int         // largest batch that the shard accepts, in bytes
+	MaxBatch     int         // largest batch that fits in a journal frame, in bytes
 	MaxBytes     int64       // memory for all States; 0 for no limit
 	Pools        fair.Policy // divides MaxBytes, and the keys of each partition, among principals
 	WriteTimeout event.Time  // how long a batch may take to commit before its responses fail
 	NewState     func(*Partition) State
+	// Settings, if not nil, lets the topic's max.message.bytes raise Partition.LargestRecord.
+	Settings *metadata.Settings
 }
 
 // Runtime is the state machine that hosts the coordinators of one internal topic on one worker.
@@ -52,9 +54,10 @@ type Runtime struct {
 	deadlines  timer.Heap            // by Partition.id
 	unflushed  []*Partition          // may have a batch to send
 
-	share       fair.Share    // as of image
-	memory      fair.Pool     // bytes charged by all States
-	keyShortage fair.Shortage // of any partition
+	largestBatch int           // bytes; as of image
+	share        fair.Share    // as of image
+	memory       fair.Pool     // bytes charged by all States
+	keyShortage  fair.Shortage // of any partition
 
 	// The current step.
 	now  event.Time
@@ -143,6 +146,11 @@ func (r *Runtime) onImage(image *metadata.Image) {
 	topic := image.TopicNamed(r.cfg.Topic)
 	if topic == nil {
 		return
+	}
+	r.largestBatch = r.cfg.MaxBatch
+	if r.cfg.Settings != nil {
+		assignment, _ := image.Assignment(topic.TP(0), r.cfg.Settings.At(image, r.cfg.Node))
+		r.largestBatch = max(r.largestBatch, int(assignment.Limits.MaxMessageBytes))
 	}
 	for len(r.partitions) < int(topic.Count()) {
 		r.partitions = append(r.partitions, nil)

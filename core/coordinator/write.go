@@ -17,7 +17,7 @@ type writer struct {
 	written, committed int64 // numbers of records
 	held               []heldReply
 	actions            []heldAction
-	backlog            int           // bytes in sealed, counting at most batchTarget for each batch
+	backlog            int           // the sum of backlogOf over sealed
 	busy               bool          // listed in Runtime.unflushed, in flight, or waiting to retry
 	failure            event.Failure // why the last attempt failed; zero after a success
 }
@@ -48,6 +48,21 @@ const (
 // MaxRecord returns the limit on the combined size of a record's key and value, in bytes.
 func (p *Partition) MaxRecord() int { return p.rt.cfg.MaxBatch - record.HeaderSize - recordOverhead }
 
+// LargestRecord is MaxRecord for an object that cannot be divided among records. It is larger if the topic's
+// max.message.bytes is, and can change with each image.
+func (p *Partition) LargestRecord() int {
+	return p.rt.largestBatch - record.HeaderSize - recordOverhead
+}
+
+// backlogOf returns what a sealed batch adds to the backlog. No single batch makes the partition unwritable, because
+// the requests that it was written for must still succeed.
+func (p *Partition) backlogOf(b record.Batch) int {
+	if len(b) > p.rt.cfg.MaxBatch {
+		return min(len(b)/4, maxSealed/2*p.batchTarget())
+	}
+	return min(len(b), p.batchTarget())
+}
+
 // batchTarget returns the size at which a batch is sealed between operations. It is also the page size for loading.
 func (p *Partition) batchTarget() int { return p.rt.cfg.MaxBatch / 4 }
 
@@ -76,8 +91,8 @@ func (p *Partition) write(producer event.Producer, key, value []byte, owner stri
 		headers = []record.Header{{Key: ownerHeader, Value: []byte(owner)}}
 		size += ownerOverhead + len(owner)
 	}
-	if size > p.MaxRecord() {
-		invariant.Violated("CO-5: record of %d bytes exceeds the limit of %d", size, p.MaxRecord())
+	if size > p.LargestRecord() {
+		invariant.Violated("CO-5: record of %d bytes exceeds the limit of %d", size, p.LargestRecord())
 	}
 
 	fits := p.open.Size()+size+recordOverhead <= p.rt.cfg.MaxBatch
@@ -138,7 +153,7 @@ func (p *Partition) seal() {
 
 func (p *Partition) enqueue(b record.Batch) {
 	p.sealed = append(p.sealed, b)
-	p.backlog += min(len(b), p.batchTarget())
+	p.backlog += p.backlogOf(b)
 }
 
 func (p *Partition) flushAtEndOfTurn() {
@@ -184,7 +199,7 @@ func (p *Partition) onProduced(results []event.ProducePartitionReply) {
 
 	for _, b := range p.sealed[:len(results)] {
 		p.committed += int64(b.Count())
-		p.backlog -= min(len(b), p.batchTarget())
+		p.backlog -= p.backlogOf(b)
 	}
 	p.sealed = slices.Delete(p.sealed, 0, len(results))
 	p.busy = false

@@ -97,6 +97,7 @@ const (
 	SourceStaticBroker  int8 = 4
 	SourceDefault       int8 = 5
 	SourceBrokerLogger  int8 = 6
+	SourceClientMetrics int8 = 7
 	SourceGroup         int8 = 8
 	ConfigTypeBoolean   int8 = 1
 	ConfigTypeString    int8 = 2

@@ -78,6 +78,15 @@ type ProducePartitionReply struct {
 	LogStart      int64 // -1 if unknown
 	Reason        string
 	Leader        Leader // leader hint, if Code.WrongLeader()
+	// Rules is set if the batch was rejected because some of its records violate them.
+	Rules *RecordRules
+}
+
+// RecordRules are a topic's limits on each record, at the time of a rejection.
+type RecordRules struct {
+	MaxBytes         int32 // of a record in a compressed batch; 0 for no limit
+	NeedsKey         bool
+	Earliest, Latest int64 // the allowed timestamps in Unix milliseconds, inclusive
 }
 
 // ProduceResult returns a partition result with code and no offsets.

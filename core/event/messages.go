@@ -207,12 +207,20 @@ type ShardAssign struct {
 	Assign   []Assignment
 	Removed  []TP
 	Throttle ThrottleRates
+	// Cleaner is nil unless a dynamic config has changed it.
+	Cleaner *CleanerPace
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch int64
 	Cluster     string // the cluster ID
 	Purges      []UUID // all deleted topics whose objects this shard removes from remote storage
 	// RemoteRecords is set in a full assignment if any partition of the cluster has records in remote storage.
 	RemoteRecords bool
+}
+
+// CleanerPace limits how fast one shard compacts its logs.
+type CleanerPace struct {
+	Backoff Time  // pause when no log needs compaction; 0 disables compaction
+	Rate    int64 // limit on bytes read and written per second; 0 means unlimited
 }
 
 // ShardAssigned acknowledges that the shard has applied a ShardAssign.

@@ -103,7 +103,7 @@ func (g *classicGroup) store() bool {
 	g.group.checkCurrent(g)
 	key := groupKey(keyClassicGroup, g.group.id)
 	value := g.encode()
-	if len(key)+len(value) > g.runtime.MaxRecord() {
+	if len(key)+len(value) > g.runtime.LargestRecord() {
 		return false
 	}
 

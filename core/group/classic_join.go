@@ -30,7 +30,7 @@ func (g *classicGroup) join(call *coordinator.Call, req *event.JoinGroup) event.
 	if m != nil {
 		growth -= m.size()
 	}
-	if len(g.group.id)+len(req.ProtocolType)+g.size+growth > g.runtime.MaxRecord() {
+	if len(g.group.id)+len(req.ProtocolType)+g.size+growth > g.runtime.LargestRecord() {
 		return event.CodeUnknownServer // Kafka's code for a group that is too large to store
 	}
 	if !g.group.canGrow(growth) {

@@ -121,6 +121,8 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 		}
 		e.touch(t)
 	case event.ResourceGroup: // the valid ranges depend on the controller's settings
+	case event.ResourceClientMetrics:
+		table = ClientMetricsConfigs()
 	case event.ResourceMirror:
 		if r.Key == MirrorState { // assignments carry the mirror role
 			e.touchMirrored()

@@ -2,7 +2,7 @@ package metadata
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Names of static broker configs.
+// Names of broker configs.
 const (
 	AllowEveryone          = "allow.everyone.if.no.acl.found"
 	Authorizer             = "authorizer.class.name"
@@ -29,8 +29,8 @@ const (
 	MinInsyncReplicas = "min.insync.replicas"
 )
 
-// brokerConfigs lists the static broker configs, sorted by name. brokerTable adds the dynamic ones, which are topic
-// defaults, from topicConfigs. Sources: Kafka's KafkaConfig and ServerLogConfigs.
+// brokerConfigs lists the broker configs that are not topic defaults, sorted by name. brokerTable adds the others from
+// topicConfigs. Sources: Kafka's KafkaConfig and ServerLogConfigs.
 var brokerConfigs = []ConfigDef{ //pure:ok a constant table; Go has no constant structs
 	{
 		Name: AllowEveryone, Type: event.ConfigTypeBoolean, Default: "false",

@@ -42,6 +42,9 @@ func (s *Settings) CheckDynamic(key string) (event.Code, string) {
 	d := findConfig(s.table, key)
 	ofServer := slices.ContainsFunc(s.server, func(c event.Config) bool { return c.Key == key })
 	switch {
+	case d == nil && !ofServer && s.unimplemented != nil && s.unimplemented(key) != "":
+		return event.CodeInvalidRequest,
+			fmt.Sprintf("Highwater does not implement Kafka's configuration %s: %s.", key, s.unimplemented(key))
 	case d == nil && !ofServer:
 		return event.CodeInvalidRequest, unknownConfigMessage(s.table, "broker", key)
 	case ofServer || d.Static:
@@ -64,8 +67,11 @@ func KnownTopicConfig(key string) (event.Code, string) {
 // not a list config.
 func (s *Settings) List(kind int8, key string, set []event.ConfigEntry) (value string, ok bool) {
 	table := s.table
-	if kind == event.ResourceTopic {
+	switch kind {
+	case event.ResourceTopic:
 		table = topicConfigs
+	case event.ResourceClientMetrics:
+		table = ClientMetricsConfigs()
 	}
 	d := findConfig(table, key)
 	if d == nil || d.Type != event.ConfigTypeList {
@@ -76,7 +82,7 @@ func (s *Settings) List(kind int8, key string, set []event.ConfigEntry) (value s
 		return value, true
 	}
 	value, ok = valueOf(set, key)
-	if !ok {
+	if !ok && kind != event.ResourceClientMetrics {
 		value, _ = s.lookup(key)
 	}
 	return value, true

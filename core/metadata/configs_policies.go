@@ -34,6 +34,18 @@ func dynamicBrokerConfigs() []ConfigDef {
 		}
 	}
 	return []ConfigDef{
+		{
+			Name: "log.cleaner.io.buffer.load.factor", Type: event.ConfigTypeDouble, Default: "0.9",
+			Doc: ignored + "the log cleaner's key map has a fixed size per key.",
+		},
+		{
+			Name: "log.cleaner.io.buffer.size", Type: event.ConfigTypeInt, Default: "524288", Rule: atLeast(0),
+			Doc: ignored + "the log cleaner reads in the store's blocks.",
+		},
+		{
+			Name: "sasl.kerberos.min.time.before.relogin", Type: event.ConfigTypeLong, Default: "60000",
+			Doc: ignored + "Kerberos is not implemented.",
+		},
 		rate(LeaderThrottledRate, FileSyntax{Bytes: true},
 			"Bytes per second that the broker sends to out-of-sync followers of the replicas in "+
 				LeaderThrottledReplicas+"."),

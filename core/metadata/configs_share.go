@@ -18,6 +18,8 @@ const (
 	ShareIsolation         = "share.isolation.level"
 	ShareMaxLocks          = "share.partition.max.record.locks"
 	ShareLockDuration      = "share.record.lock.duration.ms"
+	ShareBackoff           = "share.redelivery.backoff.ms"
+	ShareMaxBackoff        = "share.redelivery.backoff.max.ms"
 	ShareRenew             = "share.renew.acknowledge.enable"
 	ShareSessionTimeout    = "share.session.timeout.ms"
 )
@@ -62,6 +64,16 @@ func shareConfigs() []ConfigDef {
 			"Number of offsets that a share group may acquire, from its oldest unfinished one in a partition."),
 		groupNumber(ShareLockDuration, "30000", between(15_000, 60_000),
 			"Milliseconds after which an unacknowledged record is delivered again."),
+		{
+			Name: ShareMaxBackoff, Type: event.ConfigTypeInt, Default: "0", Rule: between(0, 24*hourMs),
+			NotInKafka: true,
+			Doc: "Unless 0, " + ShareBackoff + " doubles with each delivery of a record, up to this many " +
+				"milliseconds.",
+		},
+		{
+			Name: ShareBackoff, Type: event.ConfigTypeInt, Default: "0", Rule: between(0, 24*hourMs), NotInKafka: true,
+			Doc: "Milliseconds that a record waits for its next delivery after it is released or its lock expires.",
+		},
 		{
 			Name: ShareRenew, Type: event.ConfigTypeBoolean, Default: "true",
 			Doc: "Whether share consumers may renew their locks.",

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -137,9 +138,9 @@ func level1Config(key, value string) (known, implemented bool) {
 	return false, false
 }
 
-// DynamicConfigs returns the topic, group and broker configs that the metadata log can hold.
+// DynamicConfigs returns the topic, group, client metrics and broker configs that the metadata log can hold.
 func DynamicConfigs() []ConfigDef {
-	defs := append(groupConfigs(), topicConfigs...)
+	defs := slices.Concat(groupConfigs(), topicConfigs, ClientMetricsConfigs())
 	for _, d := range brokerTable {
 		if !d.Static {
 			defs = append(defs, d)

@@ -28,6 +28,7 @@ const (
 	MirrorTopics        = "topics"
 	MirrorExclude       = "topics.exclude"
 	MirrorSkipDeleted   = "topics.skip.deleted"
+	MirrorSkipCompacted = "topics.skip.compacted"
 	MirrorGroups        = "groups"
 	MirrorExcludeGroups = "groups.exclude"
 	MirrorRate          = "max.bytes.per.second"
@@ -79,6 +80,7 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorHostnameCheck, Type: text, Rule: oneOf("https", "none")},
 		{Name: MirrorTopics, Type: text}, {Name: MirrorExclude, Type: text}, {Name: MirrorGroups, Type: text},
 		{Name: MirrorSkipDeleted, Type: text}, {Name: MirrorExcludeGroups, Type: text},
+		{Name: MirrorSkipCompacted, Type: text},
 		{Name: MirrorRate, Type: number, Rule: between(0, 1<<40)},
 		{Name: MirrorReplicas, Type: number, Rule: between(1, 1<<15-1)},
 		{Name: MirrorRefresh, Type: number, Rule: between(100, hourMs)},
@@ -120,6 +122,8 @@ type Mirror struct {
 	Topics, Exclude, Groups, ExcludeGroups string
 	// SkipDeleted is the same for the topics whose copies continue after records that the source has deleted.
 	SkipDeleted string
+	// SkipCompacted is the same for those that continue although compaction may have removed tombstones.
+	SkipCompacted string
 
 	Rate     int64 // bytes per second; 0 for no limit
 	Replicas int16 // of new topics; -1 for the cluster's default
@@ -152,9 +156,10 @@ func (im *Image) Mirror(name string) (Mirror, bool) {
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
 		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
-		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
-		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),
-		Refresh:     event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
+		SkipCompacted: text(MirrorSkipCompacted),
+		QuietPeriod:   cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
+		Replicas:      int16(cmp.Or(number(MirrorReplicas), -1)),
+		Refresh:       event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
 	}, len(set) > 0
 }
 

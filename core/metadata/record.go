@@ -112,7 +112,7 @@ type RemoveTopicRecord struct{ Topic event.UUID }
 
 // ConfigRecord sets one configuration of one resource, or, with Null, removes it.
 type ConfigRecord struct {
-	Type  int8 // event.ResourceTopic, event.ResourceBroker, event.ResourceGroup or event.ResourceMirror
+	Type  int8 // event.ResourceTopic, ResourceBroker, ResourceGroup, ResourceClientMetrics or ResourceMirror
 	Name  string
 	Key   string
 	Value string

@@ -14,10 +14,11 @@ import (
 
 // Settings is an immutable view of a broker's static configs and, if returned by At, its dynamic configs.
 type Settings struct {
-	table    []ConfigDef    // the broker configs that the core defines, in name order
-	server   []event.Config // the others; see ServerConfigs
-	set      []event.ConfigEntry
-	maxBatch int64 // bytes; 0 for no limit
+	table         []ConfigDef             // the broker configs that the core defines, in name order
+	server        []event.Config          // the others; see ServerConfigs
+	unimplemented func(key string) string // see ServerConfigs; may be nil
+	set           []event.ConfigEntry
+	maxBatch      int64 // bytes; 0 for no limit
 	// broker and cluster are the dynamic per-broker and cluster-wide configs, sorted by key.
 	broker, cluster []event.ConfigEntry
 }
@@ -66,12 +67,15 @@ type ServerConfigs struct {
 	Described []event.Config
 	// Defaults replace the defaults of static configs of the core, for example to fit a memory budget.
 	Defaults []event.ConfigEntry
+	// Unimplemented, if not nil, returns why Highwater lacks a broker config that Kafka has, or "" for any other key.
+	Unimplemented func(key string) string
 }
 
 // WithServer returns s combined with the server's configs. It fails if both define the same config.
 func (s *Settings) WithServer(server ServerConfigs) (*Settings, error) {
 	with := *s
 	with.table, with.server = slices.Clone(s.table), server.Described
+	with.unimplemented = server.Unimplemented
 	for _, c := range server.Described {
 		if findConfig(s.table, c.Key) != nil {
 			return nil, fmt.Errorf("configuration %s is defined by both the server and the core", c.Key)
@@ -111,8 +115,9 @@ var brokerTable = buildBrokerTable() //pure:ok a constant table; Go has no const
 
 func buildBrokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
+	dynamic := []string{DeadLetterAutoCreate, DeadLetterPrefix, CleanerBackoff, CleanerRate}
 	for i := range table {
-		table[i].Static = table[i].Name != DeadLetterAutoCreate && table[i].Name != DeadLetterPrefix
+		table[i].Static = !slices.Contains(dynamic, table[i].Name)
 	}
 	table = append(table, dynamicBrokerConfigs()...)
 	for _, d := range topicConfigs {

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -66,6 +67,13 @@ func (p *partition) acceptBatch(batch record.Batch, wasFresh bool) {
 	}
 }
 
+// compactedReason starts the reason of a copy that may lack tombstones. Stored checkpoints have it, so it must not change.
+const compactedReason = "the source has compacted offsets from "
+
+// StoppedByCompaction reports whether metadata.Mirror.SkipCompacted would let a copy continue that has stopped with
+// the given Checkpoint.Reason.
+func StoppedByCompaction(reason string) bool { return strings.HasPrefix(reason, compactedReason) }
+
 // whyUnacceptable returns why batch must not be the next one, or "".
 func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
 	base, next := batch.BaseOffset(), batch.NextOffset()
@@ -76,7 +84,7 @@ func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
 		compacted = false
 	}
 	behindMs := p.manager.wall - p.progress.SafeMs
-	mayLackTombstones := compacted && !wasFresh && behindMs > p.tombstoneMs // MI-2
+	mayLackTombstones := compacted && !wasFresh && behindMs > p.tombstoneMs && !p.skipsCompacted // MI-2
 
 	switch {
 	case base < p.queueEnd:
@@ -88,7 +96,7 @@ func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
 		return fmt.Sprintf("the source's batch [%d, %d) has %d bytes, but a log here can hold at most %d in one",
 			base, next, len(batch), largestBatch)
 	case mayLackTombstones:
-		return fmt.Sprintf("the source has compacted offsets from %d, and may have removed tombstones or transaction "+
+		return fmt.Sprintf(compactedReason+"%d, and may have removed tombstones or transaction "+
 			"markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
 			p.position, behindMs, p.tombstoneMs)
 	}

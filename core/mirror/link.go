@@ -9,9 +9,10 @@ import (
 
 // link is this broker's part of one mirror.
 type link struct {
-	manager      *Manager
-	def          metadata.Mirror
-	skipsDeleted func(topic string) bool // matches def.SkipDeleted
+	manager        *Manager
+	def            metadata.Mirror
+	skipsDeleted   func(topic string) bool // matches def.SkipDeleted
+	skipsCompacted func(topic string) bool // matches def.SkipCompacted
 
 	partitions []*partition // those that this broker leads, by topic name and number
 	streams    []*stream    // one for each source broker that leads some of them
@@ -56,6 +57,7 @@ func (l *link) update(def metadata.Mirror) {
 		l.nextFetchAt = m.now
 		l.checkpointer.saveAt = m.now
 		l.skipsDeleted = compile(def.SkipDeleted)
+		l.skipsCompacted = compile(def.SkipCompacted)
 		l.rounds.reset()
 	}
 
@@ -93,6 +95,7 @@ func (l *link) updatePartitions(topics []*metadata.Topic) {
 		origin, _ := m.image.Origin(topic.Name)
 		compaction := m.settings.Limits(m.image.Configs(event.ResourceTopic, topic.Name)).Compaction
 		skipsDeleted := l.skipsDeleted(topic.Name)
+		skipsCompacted := l.skipsCompacted(topic.Name)
 		for assignment := range topic.Partitions() {
 			if assignment.Leader != m.cfg.Node {
 				continue
@@ -107,6 +110,7 @@ func (l *link) updatePartitions(topics []*metadata.Topic) {
 			}
 			p.tombstoneMs = compaction.DeleteRetentionMs
 			p.skipsDeleted = skipsDeleted
+			p.skipsCompacted = skipsCompacted
 			p.resumeOvertaken()
 			l.partitions = append(l.partitions, p)
 		}

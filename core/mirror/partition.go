@@ -26,14 +26,15 @@ const (
 //	logStart      progress.End                 queueEnd       position
 //	    |--committed--|--queued or being appended--|--no records--|--not fetched yet--
 type partition struct {
-	manager      *Manager
-	link         *link
-	topic        string
-	tp           event.TP
-	leaderEpoch  int32
-	origin       metadata.Origin
-	tombstoneMs  int64 // delete.retention.ms
-	skipsDeleted bool  // the topic matches metadata.Mirror.SkipDeleted
+	manager        *Manager
+	link           *link
+	topic          string
+	tp             event.TP
+	leaderEpoch    int32
+	origin         metadata.Origin
+	tombstoneMs    int64 // delete.retention.ms
+	skipsDeleted   bool  // the topic matches metadata.Mirror.SkipDeleted
+	skipsCompacted bool  // the topic matches metadata.Mirror.SkipCompacted
 
 	// The partition at the source.
 	sourceLeader event.Leader // its Node is negative if the leader is unknown

@@ -19,11 +19,14 @@ type skip struct {
 	open []event.ProducerState // as of the probe
 }
 
-// resumeOvertaken continues a partition that has stopped at deleted offsets, if it may now skip them.
+// resumeOvertaken continues a partition that has stopped at deleted or compacted offsets, if it may now skip them.
 func (p *partition) resumeOvertaken() {
 	if p.skipsDeleted && p.progress.Overtaken {
 		p.stopReason = ""
 		p.progress.Overtaken = false
+	}
+	if p.skipsCompacted && StoppedByCompaction(p.stopReason) {
+		p.stopReason = ""
 	}
 }
 

@@ -159,12 +159,15 @@ const (
 	GroupExpiresEarly      // offsets expire without regard to their commit time
 
 	// Share groups.
-	ShareRespondsEarly  // a response does not wait for its snapshot to commit
-	ShareSaveUnwritten  // the coordinator keeps a snapshot only in memory
-	ShareSpansForgotten // a new leader restores only the start offset
-	ShareLockShort      // locks expire early
-	ShareLimitIgnored   // a record is released even at the delivery limit
-	ShareLetterDropped  // a dead letter that cannot be written is discarded
+	ShareRespondsEarly      // a response does not wait for its snapshot to commit
+	ShareSaveUnwritten      // the coordinator keeps a snapshot only in memory
+	ShareSpansForgotten     // a new leader restores only the start offset
+	ShareLockShort          // locks expire early
+	ShareLimitIgnored       // a record is released even at the delivery limit
+	ShareLetterDropped      // a dead letter that cannot be written is discarded
+	ShareBackoffUnsaved     // a snapshot has a delayed offset as available
+	ShareBackoffFixed       // the backoff does not grow with the delivery count
+	ShareBackoffHoldsWindow // the lock limit counts from the oldest delayed offset
 
 	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed

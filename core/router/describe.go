@@ -71,6 +71,12 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 			return out
 		}
 		out.Configs = settings.DescribeGroup(rt.image.Configs(r.Type, r.Name), r.Keys, all)
+	case event.ResourceClientMetrics:
+		if r.Name == "" {
+			out.Code, out.Reason = event.CodeInvalidRequest, "A client metrics subscription needs a name."
+			return out
+		}
+		out.Configs = metadata.DescribeClientMetrics(rt.image.Configs(r.Type, r.Name), r.Keys, all)
 	case event.ResourceBrokerLogger:
 		if r.Name != strconv.Itoa(int(rt.cfg.Node)) {
 			out.Code, out.Reason = event.CodeInvalidRequest,
@@ -100,7 +106,7 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 	return out
 }
 
-// listConfigResources lists all topics and brokers, and the groups that have overrides.
+// listConfigResources lists all topics and brokers, and the other resources that have configs.
 func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigResourcesReply {
 	known := []int8{
 		event.ResourceTopic, event.ResourceBroker, event.ResourceBrokerLogger, event.ResourceClientMetrics,
@@ -130,7 +136,7 @@ func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigReso
 			add(event.ResourceBrokerLogger, strconv.Itoa(int(b.Node)))
 		}
 	}
-	for _, kind := range []int8{event.ResourceGroup, event.ResourceMirror} {
+	for _, kind := range []int8{event.ResourceClientMetrics, event.ResourceGroup, event.ResourceMirror} {
 		for _, name := range im.Configured(kind) {
 			add(kind, name)
 		}

@@ -35,6 +35,9 @@ func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *
 		s.tier.ExpectOwner()
 	}
 	s.throttles.setRates(s.now, m.Throttle)
+	if m.Cleaner != nil {
+		s.cleaner.setPace(s.now, m.Cleaner)
+	}
 	requeueThrottled(s.followerSessions) // their followers may have joined the ISR
 	for i := range m.Assign {
 		s.assignPartition(&m.Assign[i], out)

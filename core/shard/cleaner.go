@@ -46,6 +46,7 @@ type cleaner struct {
 	read func(r store.Read, out *event.Buf)
 
 	enabled  bool       // a compacted partition has been assigned
+	stopped  bool       // for the rest of this incarnation
 	at       event.Time // earliest time of the next step
 	from     event.TP   // where the search for work resumes
 	progress bool       // a pass was completed in this round
@@ -81,7 +82,7 @@ func newCleaner(s *Shard) *cleaner {
 
 // deadline returns when the cleaner next needs a tick.
 func (c *cleaner) deadline() event.Time {
-	enabled := c.enabled && c.cfg.Backoff != 0
+	enabled := c.enabled && !c.stopped && c.cfg.Backoff != 0
 	waiting := c.reading || c.writing || c.store.State() != store.Ready
 	if !enabled || waiting {
 		return event.Never
@@ -92,7 +93,14 @@ func (c *cleaner) deadline() event.Time {
 // stop ends compaction for the rest of this incarnation.
 func (c *cleaner) stop(out *event.Buf) {
 	c.endPass(out)
-	c.cfg.Backoff = 0
+	c.stopped = true
+}
+
+// setPace applies a change of the broker's configs. It ends the current pause, which the old values have set.
+func (c *cleaner) setPace(now event.Time, pace *event.CleanerPace) {
+	c.cfg.Backoff = pace.Backoff
+	c.cfg.Rate = pace.Rate
+	c.at = min(c.at, now)
 }
 
 // step runs after every event of the shard. It processes records only on ticks, so that a turn with many events

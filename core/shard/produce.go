@@ -167,8 +167,11 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		s.queueAck(p, w, i, duplicateReply(p, v), v.End, out)
 		return true
 	}
-	if code, reason := s.checkTopicLimits(&p.replica.Assignment().Limits, item); code != event.CodeNone {
-		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)
+	limits := &p.replica.Assignment().Limits
+	if code, reason := s.checkTopicLimits(limits, item); code != event.CodeNone {
+		r := invalidBatchReply(p, code, reason)
+		r.Rules = s.recordRules(limits, code)
+		s.completeProduceItem(w, i, r, out)
 		return true
 	}
 	if v.Kind == producer.Reject {
@@ -182,7 +185,6 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 			return true
 		}
 	}
-	limits := &p.replica.Assignment().Limits
 	batch, code, reason := s.converter.convert(w, item, limits, out)
 	if code != event.CodeNone {
 		s.completeProduceItem(w, i, invalidBatchReply(p, code, reason), out)

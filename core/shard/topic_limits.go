@@ -13,7 +13,7 @@ import (
 func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardProduceItem) (event.Code, string) {
 	size := int64(len(item.Batch))
 	switch {
-	case item.Internal && size <= s.store.MaxBatch(), item.Mirrored && size <= s.store.LargestBatch():
+	case item.Internal && size <= s.store.LargestBatch(): // The sender has applied its limit, and cannot split the batch.
 		return event.CodeNone, ""
 	case size > int64(limits.MaxMessageBytes) && !item.Mirrored:
 		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes exceeds max.message.bytes (%d)",
@@ -42,6 +42,24 @@ func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardPro
 				"broker's clock (%d)", latest, limits.TimestampAfter, s.wall)
 	}
 	return event.CodeNone, ""
+}
+
+// recordRules returns the limits that checkTopicLimits has applied to each record, if code can stem from one of them.
+// The protocol layer uses them to name the records at fault (KIP-467).
+func (s *Shard) recordRules(limits *event.TopicLimits, code event.Code) *event.RecordRules {
+	if code != event.CodeInvalidRecord && code != event.CodeInvalidTimestamp {
+		return nil
+	}
+	rules := &event.RecordRules{
+		MaxBytes: limits.MaxRecordBytes, NeedsKey: limits.Compacted, Earliest: -noBound - 1, Latest: noBound,
+	}
+	if !limits.LogAppendTime && limits.TimestampBefore < noBound {
+		rules.Earliest = s.wall - limits.TimestampBefore
+	}
+	if !limits.LogAppendTime && limits.TimestampAfter < noBound-s.wall {
+		rules.Latest = s.wall + limits.TimestampAfter
+	}
+	return rules
 }
 
 // noTimestamp marks a record without a timestamp. noBound is the millisecond limit that means unlimited.

@@ -125,6 +125,7 @@ func (r *request) applyRead(it *item, asked *event.ShardFetchItem, data *event.F
 // batches that it examined.
 func (r *request) acquire(it *item, offset int64, data *event.FetchPartitionReply) int64 {
 	p := it.partition
+	p.findRetries()
 	aborted := newAbortFilter(data.Aborted)
 	var examined batchTotals
 	for _, piece := range data.Records {
@@ -164,7 +165,7 @@ func (r *request) acquire(it *item, offset int64, data *event.FetchPartitionRepl
 func (r *request) acquireBatch(it *item, batch record.Batch) {
 	p := it.partition
 	from := max(batch.BaseOffset(), it.next)
-	to := min(batch.NextOffset(), p.window.start+r.manager.maxWindow())
+	to := min(batch.NextOffset(), max(p.windowLimit(), p.window.end()))
 	for first, s := range p.window.between(from, to) {
 		if s.state != available {
 			continue
@@ -210,6 +211,9 @@ func (r *request) countToAcquire(p *partition, first int64, s span) int64 {
 
 // lockOffsets acquires count offsets from first, which all have the status before.
 func (r *request) lockOffsets(it *item, first, count int64, before status) {
+	if before.state != available {
+		invariant.Violated("SG-11: offset %d of %s is acquired in state %d", first, it.result.TP, before.state)
+	}
 	deliveries := min(before.deliveries+1, maxDeliveries)
 	it.partition.window.set(first, first+count, status{state: acquired, deliveries: deliveries, lock: r.lock})
 	it.addAcquired(event.Acquired{First: first, Last: first + count - 1, Deliveries: int16(deliveries)})

@@ -23,6 +23,9 @@
 //	    ^                 |   |                                                              ^
 //	    +-release, expiry-+   +--reject, or the delivery limit--> rejected, exhausted --dead letter committed
 //
+// If the group has a backoff, an offset is delayed between its release and becoming available. The lock limit then
+// counts from the first offset that has not failed yet, and a second limit bounds all unfinished offsets (backoff.go).
+//
 // Without a dead-letter topic, a rejected or exhausted offset is finished at once. So is an available offset that has
 // no record to deliver, such as that of a transaction marker. A lock starts to expire when the response is sent.
 //
@@ -69,6 +72,7 @@
 //	SG-9   A Manager has one state for each group, member and partition. It loads a partition's state at most once,
 //	       and removes each state once.
 //	SG-10  The counts that enforce the limits match what exists: sessions, memory, and dead letters in flight.
+//	SG-11  A delayed offset is not acquired, and waits no longer than the group's current backoff.
 //
 // The package does not manage membership or assignments, and does not serve the administrative requests: core/group
 // does. It relies on server/api to merge repeated partitions and to reject acknowledgements that overlap.

@@ -29,6 +29,8 @@ type groupConfig struct {
 	lockMs          int32
 	maxLocks        int64 // how far beyond the window's start an offset may be acquired for the first time
 	deliveryLimit   int8
+	backoffMs       int32 // before a redelivery; 0 for none
+	maxBackoffMs    int32 // 0 if the backoff does not grow
 	offsetReset     string
 	readCommitted   bool
 	mayRenew        bool
@@ -61,6 +63,8 @@ func (m *Manager) readGroupConfig(name string) groupConfig {
 		lockMs:          number(metadata.ShareLockDuration),
 		maxLocks:        min(int64(number(metadata.ShareMaxLocks)), m.maxWindow()),
 		deliveryLimit:   int8(min(number(metadata.ShareDeliveryLimit), maxDeliveries)),
+		backoffMs:       m.image.GroupConfig(name, metadata.ShareBackoff, 0),
+		maxBackoffMs:    m.image.GroupConfig(name, metadata.ShareMaxBackoff, 0),
 		offsetReset:     cmp.Or(text(metadata.ShareOffsetReset), "latest"),
 		readCommitted:   text(metadata.ShareIsolation) == "read_committed",
 		mayRenew:        text(metadata.ShareRenew) != "false",
@@ -103,6 +107,9 @@ func (g *group) onImage() {
 		case changed:
 			// Another isolation level or limit may make records available without a change of the log.
 			p.unwatch()
+			if p.loaded() {
+				p.limitDelays()
+			}
 		}
 	}
 }
@@ -110,7 +117,8 @@ func (g *group) onImage() {
 func (c *groupConfig) lockDuration() event.Time { return event.Time(c.lockMs) * event.Millisecond }
 
 // afterRelease returns the next status of an acquired offset that its consumer did not process.
-func (c *groupConfig) afterRelease(s status) status {
+func (g *group) afterRelease(s status) status {
+	c := &g.config
 	if s.state != acquired {
 		invariant.Violated("SG-6: an offset in state %d is released", s.state)
 	}
@@ -120,6 +128,9 @@ func (c *groupConfig) afterRelease(s status) status {
 	}
 	if atLimit {
 		return c.afterFailure(s, exhausted)
+	}
+	if backoff := c.backoff(s.deliveries); backoff > 0 {
+		return status{state: delayed, deliveries: s.deliveries, until: g.manager.now + backoff}
 	}
 	return status{state: available, deliveries: s.deliveries}
 }

@@ -20,8 +20,9 @@ type View struct {
 type SpanView struct {
 	End        int64 // exclusive
 	State      OffsetState
-	Deliveries int    // including the current one; 0 if finished
-	Holder     string // the member that has acquired the offsets and has been sent them, or ""
+	Deliveries int        // including the current one; 0 if finished
+	Holder     string     // the member that has acquired the offsets and has been sent them, or ""
+	Until      event.Time // when Delayed offsets become Available, and otherwise 0
 }
 
 // OffsetState is the progress of an offset.
@@ -30,6 +31,7 @@ type OffsetState string
 // The states of an offset. Rejected and Exhausted offsets await their dead letters.
 const (
 	Available OffsetState = "available"
+	Delayed   OffsetState = "delayed"
 	Acquired  OffsetState = "acquired"
 	Finished  OffsetState = "finished"
 	Rejected  OffsetState = "rejected"
@@ -40,6 +42,7 @@ const (
 func (m *Manager) Views() (views []View) {
 	names := [...]OffsetState{
 		available: Available, acquired: Acquired, finished: Finished, rejected: Rejected, exhausted: Exhausted,
+		delayed: Delayed,
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
 		for _, p := range m.groups[name].sortedPartitions() {
@@ -49,7 +52,7 @@ func (m *Manager) Views() (views []View) {
 			v := View{Group: name, TP: p.tp, Token: p.token, Start: p.window.start}
 			v.Spans = make([]SpanView, len(p.window.spans))
 			for i, s := range p.window.spans {
-				v.Spans[i] = SpanView{End: s.end, State: names[s.state], Deliveries: int(s.deliveries)}
+				v.Spans[i] = SpanView{End: s.end, State: names[s.state], Deliveries: int(s.deliveries), Until: s.until}
 				if s.lock != nil && s.lock.delivered() {
 					v.Spans[i].Holder = s.lock.session.member
 				}

@@ -49,7 +49,7 @@ func (p *partition) applyAcks(from *session, acks []event.Ack) {
 			var next status
 			switch ack.Type {
 			case event.AckRelease:
-				next = config.afterRelease(s.status)
+				next = p.group.afterRelease(s.status)
 			case event.AckReject:
 				next = config.afterFailure(s.status, rejected)
 			case event.AckRenew:
@@ -70,7 +70,7 @@ func (p *partition) releaseLocksOf(owner *session) {
 		return
 	}
 	held := func(s status) bool { return s.heldBy(owner) }
-	changed := p.window.replace(held, p.group.config.afterRelease)
+	changed := p.window.replace(held, p.group.afterRelease)
 	if changed {
 		p.requestSave()
 		p.wakeAll()
@@ -91,7 +91,7 @@ func (p *partition) expireLocks() event.Time {
 		}
 
 		p.manager.out.Hit("share/lock-expired")
-		p.window.set(first, s.end, p.group.config.afterRelease(s.status))
+		p.window.set(first, s.end, p.group.afterRelease(s.status))
 		p.requestSave()
 		p.wakeAll()
 	}

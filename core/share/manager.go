@@ -192,6 +192,9 @@ func (m *Manager) Shortages() (memory, sessions fair.Shortage) {
 // maxWindow limits the acquired offsets even within one batch, so that a snapshot always fits in a record.
 func (m *Manager) maxWindow() int64 { return min(1<<14, m.cfg.MaxBatch/10) }
 
+// maxUnfinished is maxWindow for a group with a backoff, where each offset can also need a time and a finished span.
+func (m *Manager) maxUnfinished() int64 { return min(1<<14, m.cfg.MaxBatch/40) }
+
 // call sends a request to another state machine. done receives the response in a later step.
 func call[R event.Body](m *Manager, to event.Machine, req event.Body, done func(R)) event.RequestID {
 	return wait.Send(m.calls, m.out, to, req, done)

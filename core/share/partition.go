@@ -21,6 +21,7 @@ type partition struct {
 	charged     account // counted in Manager.memory
 
 	window   window     // has no spans until the state is loaded
+	retries  retries    // as of the last findRetries
 	requests []*request // those in progress that have an item for this partition
 	usedAt   event.Time // when idleTime started
 	dropped  bool
@@ -107,9 +108,10 @@ func (p *partition) drop() {
 // maintain is the partition's task. It returns the time at which it must run again.
 func (p *partition) maintain() event.Time {
 	m := p.manager
-	next := event.Never
+	next, delayEnd := event.Never, event.Never
 	if p.loaded() {
 		nextExpiry := p.expireLocks()
+		delayEnd = p.endDelays()
 		nextAttempt := p.writeDeadLetters()
 		next = min(nextExpiry, nextAttempt)
 		p.saveIfDirty()
@@ -124,10 +126,10 @@ func (p *partition) maintain() event.Time {
 	}
 	inUse := len(p.requests) > 0 || p.inFlight > 0 || len(p.letters.queue) > 0
 	if inUse || next != event.Never {
-		return next
+		return min(next, delayEnd)
 	}
-	if m.now < p.usedAt+idleTime {
-		return p.usedAt + idleTime
+	if m.now < p.usedAt+idleTime { // Delays are stored, so they do not keep the partition loaded.
+		return min(p.usedAt+idleTime, delayEnd)
 	}
 	p.drop()
 	return event.Never
@@ -135,6 +137,7 @@ func (p *partition) maintain() event.Time {
 
 // nextAcquirable returns the first available offset at or after from, and whether the lock limit allows acquiring it.
 func (p *partition) nextAcquirable(from int64) (offset int64, ok bool) {
+	p.findRetries()
 	for first, s := range p.window.between(from, noEnd) {
 		if s.state == available {
 			return first, p.mayAcquire(first, s.status)
@@ -149,12 +152,12 @@ func (p *partition) mayAcquire(offset int64, s status) bool {
 	if s.deliveries > 0 || offset == p.window.start {
 		return true
 	}
-	return offset-p.window.start < p.group.config.maxLocks && !p.manager.memoryFull()
+	return offset-p.lockBase() < p.group.config.maxLocks && offset < p.windowLimit() && !p.manager.memoryFull()
 }
 
 // locksLeft returns how many offsets from offset are within the lock limit, but at least one.
 func (p *partition) locksLeft(offset int64) int64 {
-	return max(p.window.start+p.group.config.maxLocks-offset, 1)
+	return max(p.lockBase()+p.group.config.maxLocks-offset, 1)
 }
 
 // fitWindowToLog moves the window into the log, after a read from offset was out of range.

@@ -54,7 +54,7 @@ func (p *partition) onLoaded(result *event.ShareResult) {
 	if mutant.Enabled(mutant.ShareSpansForgotten) {
 		saved.Spans = nil
 	}
-	restored, err := restore(saved)
+	restored, err := restore(saved, p.manager.clocks())
 	if err != nil {
 		// Requests fail, and the load is repeated, until an operator replaces the state by resetting the offsets.
 		p.malformed = true
@@ -62,6 +62,7 @@ func (p *partition) onLoaded(result *event.ShareResult) {
 		return
 	}
 	p.finishLoading(restored)
+	p.limitDelays()
 }
 
 // finishLoading makes w the partition's window.
@@ -134,7 +135,7 @@ func (p *partition) saveIfDirty() {
 	p.sent++
 
 	version := p.sent
-	snapshot := p.window.snapshot()
+	snapshot := p.window.snapshot(p.manager.clocks())
 	snapshot.LeaderEpoch = p.leaderEpoch
 	snapshot.Token = p.token
 	snapshot.Version = version

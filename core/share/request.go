@@ -83,7 +83,7 @@ func (m *Manager) serve(body *event.ShareFetch, conn event.ConnID, respond func(
 	switch {
 	case body.Epoch == event.EpochLeave:
 		s.close()
-	case body.MaxRecords > 0:
+	case body.MaxRecords > 0 && body.MaxBytes > 0: // As in Kafka, either limit at 0 acquires nothing.
 		r.addUnlisted()
 		s.setFetch(r)
 		r.cursor = s.rotation

@@ -9,11 +9,12 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// state is the progress of an offset. The values up to exhausted are stored.
+// state is the progress of an offset. The values up to delayed are stored.
 type state int8
 
 const (
@@ -21,6 +22,7 @@ const (
 	finished
 	rejected  // by a consumer; awaits its dead letter
 	exhausted // reached the delivery limit; awaits its dead letter
+	delayed   // released; awaits the end of its backoff. Only a config of event.Level3 leads here.
 	acquired
 )
 
@@ -29,6 +31,8 @@ type status struct {
 	state      state
 	deliveries int8  // including the current one, if acquired; 0 if finished
 	lock       *lock // nil unless acquired
+	// until is when a delayed offset becomes available, on the monotonic clock. It is 0 in the other states.
+	until event.Time
 }
 
 func (s status) awaitsDeadLetter() bool { return s.state == rejected || s.state == exhausted }
@@ -43,10 +47,12 @@ func (s status) undelivered() status { return status{state: available, deliverie
 
 // valid reports whether the fields agree with each other (SG-6).
 func (s status) valid() bool {
-	if s.deliveries < 0 || s.deliveries > maxDeliveries {
+	if s.deliveries < 0 || s.deliveries > maxDeliveries || s.until != 0 && s.state != delayed {
 		return false
 	}
 	switch s.state {
+	case delayed:
+		return s.lock == nil && s.deliveries > 0
 	case acquired:
 		return s.lock != nil && s.deliveries > 0
 	case finished:
@@ -191,14 +197,19 @@ func (w *window) checkSpans() {
 }
 
 // snapshot encodes each span but the last as its length, a signed varint, followed by a byte each for the state and the
-// number of deliveries.
-func (w *window) snapshot() event.ShareState {
+// number of deliveries. A delayed span ends with another signed varint, the Unix millisecond at which its delay ends.
+func (w *window) snapshot(at clocks) event.ShareState {
 	w.checkSpans()
 	saved := event.ShareState{Start: w.start}
 	out := wire.NewWriter(nil)
 	for i, s := range w.spans[:len(w.spans)-1] {
 		length := s.end - w.firstOffset(i)
 		stored := s.status
+		if mutant.Enabled(mutant.ShareBackoffUnsaved) {
+			if s.state == delayed {
+				stored = status{state: available, deliveries: s.deliveries}
+			}
+		}
 		switch s.state {
 		case acquired:
 			stored = s.undelivered()
@@ -210,6 +221,9 @@ func (w *window) snapshot() event.ShareState {
 		out.Varlong(length)
 		out.Int8(int8(stored.state))
 		out.Int8(stored.deliveries)
+		if stored.state == delayed {
+			out.Varlong(at.toWall(stored.until))
+		}
 	}
 	saved.Spans = out.Bytes()
 	return saved
@@ -218,12 +232,15 @@ func (w *window) snapshot() event.ShareState {
 var errSnapshot = errors.New("malformed snapshot")
 
 // restore decodes a snapshot. It comes from a disk or another broker, so nothing in it is trusted.
-func restore(saved *event.ShareState) (window, error) {
+func restore(saved *event.ShareState, now clocks) (window, error) {
 	w := newWindow(saved.Start)
 	in := wire.NewReader(saved.Spans)
 	for at := saved.Start; in.Len() > 0; {
 		length := in.Varlong()
 		stored := status{state: state(in.Int8()), deliveries: in.Int8()}
+		if stored.state == delayed {
+			stored.until = now.fromWall(in.Varlong())
+		}
 		validLength := length > 0 && length <= record.MaxOffset-at
 		if in.Err() != nil || !validLength || !stored.valid() {
 			return window{}, errSnapshot

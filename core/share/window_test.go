@@ -9,7 +9,12 @@ import (
 
 // A window behaves like an array of statuses, and a snapshot loses only the locks.
 func TestWindow_MatchesArray(t *testing.T) {
-	all := []status{{}, {state: finished}, {deliveries: 1}, {rejected, 1, nil}, {acquired, 2, &lock{}}}
+	all := []status{
+		{}, {state: finished}, {deliveries: 1}, {rejected, 1, nil, 0}, {acquired, 2, &lock{}, 0},
+		{delayed, 1, nil, 7 * event.Second}, {delayed, 1, nil, 8 * event.Second},
+	}
+	// The successor has another monotonic clock, and loads the snapshot a second later.
+	saver, loader := clocks{now: 5 * event.Second, wall: 1e12}, clocks{now: 60 * event.Second, wall: 1e12 + 1000}
 	for seed := range uint64(200) {
 		rng, w, model := rand.New(seed), newWindow(0), make([]status, 30)
 		for range 50 {
@@ -20,7 +25,7 @@ func TestWindow_MatchesArray(t *testing.T) {
 					model[first] = next
 				}
 			}
-			restored, err := restore(new(w.snapshot()))
+			restored, err := restore(new(w.snapshot(saver)), loader)
 			if err != nil || restored.start != w.start || w.spans[0].state == finished {
 				t.Fatalf("seed %d: %+v was restored as %+v, %v", seed, w, restored, err)
 			}
@@ -33,6 +38,9 @@ func TestWindow_MatchesArray(t *testing.T) {
 				stored := want
 				if want.state == acquired {
 					stored = status{deliveries: 1}
+				}
+				if want.state == delayed {
+					stored.until += 54*event.Second + 2*event.Millisecond
 				}
 				if statusAt(&w, int64(i)) != want || statusAt(&restored, int64(i)) != stored {
 					t.Fatalf("seed %d: offset %d is not %+v in %+v and %+v", seed, i, want, w, restored)
@@ -50,8 +58,8 @@ func statusAt(w *window, offset int64) status {
 }
 
 func TestRestore_RejectsMalformedSpans(t *testing.T) {
-	for _, spans := range [][]byte{{2}, {0, 0, 1}, {1, 0, 1}, {2, 4, 1}, {2, 0, 127}, {2, 1, 1}} {
-		if w, err := restore(&event.ShareState{Spans: spans}); err == nil {
+	for _, spans := range [][]byte{{2}, {0, 0, 1}, {1, 0, 1}, {2, 4, 1}, {2, 0, 127}, {2, 1, 1}, {2, 4, 0, 2}, {2, 5, 1}} {
+		if w, err := restore(&event.ShareState{Spans: spans}, clocks{}); err == nil {
 			t.Errorf("%v was restored as %+v", spans, w)
 		}
 	}

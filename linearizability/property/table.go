@@ -115,6 +115,7 @@ const (
 	// Share groups.
 	ShareRedelivery Name = "share-redelivery"
 	ShareLock       Name = "share-lock"
+	ShareBackoff    Name = "share-backoff"
 	ShareSaving     Name = "share-saving"
 	ShareResponse   Name = "share-response"
 	ShareOutcome    Name = "share-outcome"
@@ -401,6 +402,9 @@ var table = []Property{
 	{Name: ShareLock, Was: "O121", KillsMutants: true,
 		Statement: "A record stays locked until it is acknowledged, its session closes or the lock duration ends. It " +
 			"is not delivered meanwhile, and afterwards only up to the delivery limit."},
+	{Name: ShareBackoff, KillsMutants: true,
+		Statement: "A released record waits for its group's backoff and no longer, also under a new leader. Later " +
+			"records are read meanwhile."},
 	{Name: ShareSaving, KillsMutants: true,
 		Statement: "A share partition saves every change of its delivery counts and outcomes without further " +
 			"requests."},

@@ -15,6 +15,8 @@ type ValidationResult struct {
 	// Record is the index of the invalid record, or -1 if no single record is at fault.
 	Record int32
 	Reason string
+	// Others lists the records after Record that the RecordCheck has also rejected. Their Item is 0.
+	Others RecordErrors
 	// Earliest is the smallest record timestamp of a valid batch in milliseconds, or -1 if no record has one. The
 	// caller checks it against any limit.
 	Earliest int64
@@ -87,7 +89,10 @@ func (c *Codec) validateRecords(b record.Batch, check RecordCheck) ValidationRes
 		}
 		if check != nil {
 			if code, reason := check(&r.contents); code == event.CodeInvalidRecord {
-				return ValidationResult{Code: code, Record: want, Reason: fmt.Sprintf("record %d: %s", want, reason)}
+				return ValidationResult{
+					Code: code, Record: want, Reason: fmt.Sprintf("record %d: %s", want, reason),
+					Others: checkRemaining(r, check),
+				}
 			} else if code != event.CodeNone {
 				return rejectBatch(code, reason)
 			}
@@ -109,6 +114,22 @@ func (c *Codec) validateRecords(b record.Batch, check RecordCheck) ValidationRes
 		earliest = noTimestamp
 	}
 	return ValidationResult{Record: -1, Earliest: earliest, NullKey: nullKey}
+}
+
+// checkRemaining lists the remaining records of r that check rejects. It stops at any other error.
+func checkRemaining(r *Records, check RecordCheck) (list RecordErrors) {
+	for len(list) < MaxRecordErrors {
+		if _, ok := r.Next(); !ok {
+			break
+		}
+		code, reason := check(&r.contents)
+		if code == event.CodeInvalidRecord {
+			list.Add(0, r.Index(), func() string { return fmt.Sprintf("record %d: %s", r.Index(), reason) })
+		} else if code != event.CodeNone {
+			break
+		}
+	}
+	return list
 }
 
 // noTimestamp is the timestamp of a record that has none (Kafka's RecordBatch.NO_TIMESTAMP).

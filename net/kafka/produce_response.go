@@ -21,11 +21,11 @@ const (
 	hintVersion         = 10 // current_leader and node_endpoints (KIP-951)
 )
 
-// InvalidRecord identifies the record that caused a batch to be rejected. Item is the index of its partition in the
-// request.
+// InvalidRecord identifies a record that caused a batch to be rejected (KIP-467).
 type InvalidRecord struct {
-	Item   int
-	Record int32
+	Item   int    // the index of its partition in the request
+	Record int32  // its index in the batch
+	Reason string // if it is empty, clients show that of the partition
 }
 
 // ProduceResponseSize returns an upper bound on the bytes that AppendProduceResponse appends.
@@ -40,7 +40,7 @@ func ProduceResponseSize(req *ProduceRequest, reply *event.ProduceReply, faults 
 		size += len(results[i].Reason)
 	}
 	for i := range faults {
-		size += len(results[faults[i].Item].Reason)
+		size += len(faults[i].Reason)
 	}
 	return size
 }
@@ -59,11 +59,12 @@ func AppendProduceResponse(
 		t := &req.Topics[i]
 		e.topic(t)
 		for range t.Partitions {
-			var fault []InvalidRecord
-			if len(faults) > 0 && faults[0].Item == item {
-				fault, faults = faults[:1], faults[1:]
+			n := 0
+			for n < len(faults) && faults[n].Item == item {
+				n++
 			}
-			e.partition(req.Partitions[item].Partition, &reply.Partitions[item], fault)
+			e.partition(req.Partitions[item].Partition, &reply.Partitions[item], faults[:n])
+			faults = faults[n:]
 			item++
 		}
 		e.tagsEnd()
@@ -110,7 +111,7 @@ func (e *produceEncoder) topic(t *ProduceTopic) {
 	e.length(t.Partitions)
 }
 
-// partition writes one partition's response, including any record error.
+// partition writes one partition's response, including any record errors.
 func (e *produceEncoder) partition(number int32, r *event.ProducePartitionReply, fault []InvalidRecord) {
 	e.int32(number)
 	e.int16(int16(r.Code))
@@ -130,7 +131,7 @@ func (e *produceEncoder) partition(number int32, r *event.ProducePartitionReply,
 		e.length(len(fault))
 		for _, f := range fault {
 			e.int32(f.Record)
-			e.nullableString(r.Reason)
+			e.nullableString(f.Reason)
 			e.tagsEnd()
 		}
 		e.nullableString(reason)

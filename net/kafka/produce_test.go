@@ -225,7 +225,7 @@ func produceResponseByKmsg(h Header, req *ProduceRequest, reply *event.ProduceRe
 			for _, f := range faults {
 				if f.Item == item {
 					e := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-					e.RelativeOffset, e.ErrorMessage = f.Record, text(r.Reason)
+					e.RelativeOffset, e.ErrorMessage = f.Record, text(f.Reason)
 					p.ErrorRecords = append(p.ErrorRecords, e)
 				}
 			}
@@ -265,8 +265,11 @@ func drawProduceResponse(t *rapid.T) (req *ProduceRequest, reply *event.ProduceR
 			Partitions: rapid.IntRange(0, 4).Draw(t, "partitions"),
 		}
 		for range topic.Partitions {
-			if rapid.IntRange(0, 2).Draw(t, "fault") == 0 {
-				faults = append(faults, InvalidRecord{len(reply.Partitions), rapid.Int32().Draw(t, "record")})
+			for range rapid.IntRange(0, 2).Draw(t, "faults") {
+				faults = append(faults, InvalidRecord{
+					len(reply.Partitions), rapid.Int32().Draw(t, "record"),
+					rapid.StringMatching("[a-z]{0,200}").Draw(t, "reason"),
+				})
 			}
 			req.Partitions = append(req.Partitions, event.ProducePartition{
 				Partition: rapid.Int32().Draw(t, "partition"),

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -41,7 +42,7 @@ type produceCall struct {
 	Pending
 	request kafka.ProduceRequest
 	// faults lists the invalid records to report as record_errors.
-	faults []kafka.InvalidRecord
+	faults kafka.RecordErrors
 }
 
 const (
@@ -120,7 +121,10 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 		}
 		item.Rejected, item.Reason = v.Code, v.Reason
 		if v.Record >= 0 {
-			c.faults = append(c.faults, kafka.InvalidRecord{Item: i, Record: v.Record})
+			c.faults.Add(i, v.Record, func() string { return v.Reason })
+		}
+		for _, other := range v.Others {
+			c.faults.Add(i, other.Record, func() string { return other.Reason })
 		}
 	}
 }
@@ -159,7 +163,37 @@ func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing
 		return nil, closing
 	}
 	p.checkCount(len(r.Partitions), len(c.request.Partitions))
+	if violatesRules(r) {
+		a.listViolations(c, r)
+	}
 	return a.produceResponse(c, r), false
+}
+
+// violatesRules reports whether the limits of a topic have rejected a record.
+func violatesRules(r *event.ProduceReply) bool {
+	for i := range r.Partitions {
+		if r.Partitions[i].Rules != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// listViolations adds the records that the limits of their topics have rejected to c.faults.
+func (a *API) listViolations(c *produceCall, r *event.ProduceReply) {
+	for i := range r.Partitions {
+		rules, batch := r.Partitions[i].Rules, record.Batch(c.request.Partitions[i].Batch)
+		if rules == nil {
+			continue
+		}
+		codec := a.codec
+		if batch.Codec() != record.CodecNone && a.lease.pool != nil {
+			codec = a.lease.acquire()
+		}
+		codec.ListViolations(&c.faults, i, batch, rules)
+		a.lease.release() // lets waiting requests go first
+	}
+	slices.SortStableFunc(c.faults, func(x, y kafka.InvalidRecord) int { return cmp.Compare(x.Item, y.Item) })
 }
 
 // produceResponse encodes the complete response to c.

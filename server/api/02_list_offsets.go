@@ -132,6 +132,9 @@ func NewOffsetResolver() func(event.ListOffsetsPartitionReply, int64) event.List
 
 // MayDecompress reports whether encoding reply can decompress a batch, and so wait for Config.Codecs.
 func MayDecompress(reply event.Body) bool {
+	if r, ok := reply.(*event.ProduceReply); ok {
+		return violatesRules(r)
+	}
 	r, ok := reply.(*event.ListOffsetsReply)
 	return ok && slices.ContainsFunc(r.Partitions, func(p event.ListOffsetsPartitionReply) bool {
 		return p.Batch != nil

@@ -9,7 +9,7 @@ import (
 
 // ListConfigResources (key 74), versions 0 and 1, flexible.
 //
-//	v0   only client metrics subscriptions (KIP-1000), of which there are none
+//	v0   only client metrics subscriptions (KIP-1000)
 //	v1   resources of any type (KIP-1142)
 func listConfigResources() handler {
 	return handler{

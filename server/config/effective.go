@@ -70,6 +70,12 @@ func (c *Config) Effective() (set []event.ConfigEntry, server metadata.ServerCon
 			}
 		}
 	}
+	server.Unimplemented = func(key string) string {
+		if k := kafkaKeyOf(key); k != nil {
+			return k.reason
+		}
+		return ""
+	}
 	return set, server
 }
 

@@ -19,7 +19,7 @@ var kafkaKeys = []kafkaKey{
 		names: strings.Fields(`*.purgatory.purge.interval.requests *.load.buffer.size *.append.linger.ms
 			*.cached.buffer.max.bytes group.coordinator.threads group.coordinator.background.threads
 			share.coordinator.threads num.replica.alter.log.dirs.threads queued.max.requests
-			log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size *.assignor.offload.enable
+			*.assignor.offload.enable
 			max.incremental.fetch.session.cache.slots max.request.partition.size.limit *.topic.compression.codec
 			remote.log.manager.* remote.log.reader.* remote.log.index.*`),
 	},
@@ -161,8 +161,13 @@ var kafkaKeys = []kafkaKey{
 	{
 		reason: "the feature is not implemented",
 		names: strings.Fields(`delegation.token.secret.key delegation.token.master.key
-			transaction.two.phase.commit.enable cordoned.log.dirs`),
+			transaction.two.phase.commit.enable`),
 		strict:   true,
 		harmless: strings.Fields(`false`),
+	},
+	{
+		reason: "a partition's shard determines its directory, so new replicas cannot avoid one",
+		names:  strings.Fields(`cordoned.log.dirs`),
+		strict: true,
 	},
 }

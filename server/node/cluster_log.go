@@ -202,7 +202,8 @@ func (c *clusterLog) comparePartition(topic string, before, now *metadata.Partit
 		record(leaderElected, now.Leader)
 	}
 	for _, n := range before.ISR {
-		if !slices.Contains(now.ISR, n) {
+		// A replica that a reassignment has removed is not a lagging one.
+		if !slices.Contains(now.ISR, n) && slices.Contains(now.Replicas, n) {
 			record(isrShrank, n)
 		}
 	}

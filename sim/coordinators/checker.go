@@ -23,6 +23,7 @@ type checker struct {
 	groupLogs map[event.TP]*storedViews[group.View]
 	txnLogs   map[event.TP]*storedViews[txn.View]
 	snapshots map[snapshotKey][]segment
+	delays    map[snapshotKey]*savedDelays
 
 	// The step in progress.
 	node    int
@@ -54,6 +55,7 @@ func Hooks(h *fault.Header) world.Hooks {
 	c := &checker{
 		header: h, nodes: make([]*process, h.NodeCount()), groupLogs: map[event.TP]*storedViews[group.View]{},
 		txnLogs: map[event.TP]*storedViews[txn.View]{}, snapshots: map[snapshotKey][]segment{},
+		delays: map[snapshotKey]*savedDelays{},
 	}
 	return world.Hooks{
 		Observer: c,

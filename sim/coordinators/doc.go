@@ -9,7 +9,7 @@
 // They are of six kinds:
 //
 //	fencing       A request that is outdated in any one operand is rejected and changes nothing. No other is.
-//	lifetimes     A member, offset, transaction, transactional ID or lock lasts for its configured time.
+//	lifetimes     A member, offset, transaction, transactional ID, lock or backoff lasts for its configured time.
 //	descriptions  A response that describes or lists the state agrees with it.
 //	loading       A new coordinator starts from a state that its predecessor had at or after its last commit.
 //	order         Of the offsets committed for a partition, with or without transactions, the last one written counts.

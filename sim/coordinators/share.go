@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
@@ -21,6 +22,8 @@ type shareManager struct {
 	// The calls that have no response yet. They are never iterated.
 	saves map[event.RequestID]*savedState
 	reads map[event.RequestID]bool
+
+	backoffs shareBackoffs
 }
 
 // shareSession is a share session as the requests so far imply it.
@@ -86,6 +89,8 @@ func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects [
 		if req, ok := body.Request.(*event.ShareFetch); ok {
 			s.checkSession(req, effects)
 		}
+	case *event.ImageUpdate:
+		m.backoffs.image = body.Image.(*metadata.Image)
 	case *event.CancelRequest:
 		s.closeSessions(func(session *shareSession) bool { return session.conn == ev.RequestID.Conn })
 	}
@@ -98,15 +103,18 @@ func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects [
 		} else {
 			s.checkLoaded(v)
 		}
+		s.checkDelaysEnded(v)
 	}
 	for i := range effects {
 		if op, ok := effects[i].Body.(*event.ShareOp); ok && op.Kind == event.ShareSave {
 			if v := findView(views, string(op.GroupID), op.TP); v != nil {
 				c.snapshots[snapshotKey{op.State.Start, string(op.State.Spans)}] = stored(v)
+				s.saveDelays(&op.State, v)
 			}
 		}
 	}
 	s.checkSaving(views, effects, !ev.More && !state.HasWork())
+	s.checkReadsPastDelays(views, effects)
 	m.views = views
 }
 
@@ -256,10 +264,14 @@ func segments(before, after *share.View) iter.Seq[segment] {
 }
 
 // stored returns the statuses that v has once it is saved and loaded: locks end, and their deliveries do not count.
+// Delays are left out, because they end without a save: see checkLoadedDelays.
 func stored(v *share.View) (list []segment) {
 	for g := range segments(v, v) {
 		if g.before.State == share.Acquired {
 			g.before = share.SpanView{State: share.Available, Deliveries: g.before.Deliveries - 1}
+		}
+		if g.before.State == share.Delayed {
+			g.before = share.SpanView{State: share.Available, Deliveries: g.before.Deliveries}
 		}
 		if n := len(list); n > 0 && list[n-1].before == g.before {
 			list[n-1].end = g.end
@@ -282,6 +294,8 @@ func (s *shareStep) checkLoaded(v *share.View) {
 			v.TP, v.Start, result.State.Start)
 	} else if want != nil && !slices.Equal(got, want) {
 		s.failf(property.CoordinatorLoading, "share group %q loads %s: %s", v.Group, v.TP, firstDifference(got, want))
+	} else {
+		s.checkLoadedDelays(&result.State, v)
 	}
 }
 

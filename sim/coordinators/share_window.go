@@ -17,6 +17,10 @@ func (s *shareStep) checkWindow(before, after *share.View) {
 	}
 	acks := s.validAcks(before)
 	for g := range segments(before, after) {
+		if g.before.State == share.Delayed {
+			s.checkDelayed(after, &g)
+			continue
+		}
 		if g.before.Holder == "" && g.after.Holder == "" {
 			if g.before != g.after && !s.mayChangeUnlocked(&g) {
 				s.failAt(property.ShareFencing, after, &g, g.first, "without a lock")
@@ -88,6 +92,9 @@ func (s *shareStep) checkLocked(v *share.View, g *segment, offset int64, acks []
 	released := share.SpanView{State: share.Available, Deliveries: g.before.Deliveries}
 	if released.Deliveries >= s.header.ShareDeliveries() {
 		released.State = share.Exhausted
+	} else if backoff := s.backoff(v, released.Deliveries); backoff > 0 {
+		released.State = share.Delayed
+		released.Until = s.now + backoff
 	}
 	isHolder := func(c *shareSession) bool { return c.group == v.Group && c.member == g.before.Holder }
 	unacknowledged, expiry := g.before, s.manager.expiries[key]
@@ -117,6 +124,8 @@ func (s *shareStep) checkLocked(v *share.View, g *segment, offset int64, acks []
 	case reaches(g, want):
 	case reaches(g, unacknowledged): // valid acknowledgements can fail for another reason, such as an ACL
 		s.acknowledged[v.TP].ineffective = true
+	case want.State == share.Delayed && g.after.Holder == "":
+		s.failAt(property.ShareBackoff, v, g, offset, pretty.Sprintf("but should become %v", want))
 	default:
 		s.failAt(property.ShareLock, v, g, offset, pretty.Sprintf("but should become %v; its lock ends at %v", want,
 			*expiry))

@@ -9,6 +9,8 @@ type ShareLimits struct {
 	Locks      int   `json:"locks"`
 	Copy       bool  `json:"copy,omitempty"`   // dead letters have the content of their records
 	Memory     int64 `json:"memory,omitempty"` // bytes per shard; 0 for no limit
+	// Backoff is set if the consumers configure and change a backoff before redeliveries.
+	Backoff bool `json:"backoff,omitempty"`
 }
 
 // varyShare gives the share group's topic transactions in some runs, and compacts it in others.

@@ -11,7 +11,9 @@ func Operations() map[string][]string {
 			DoCreateTopic, DoDeleteTopic, DoDeleteRecords, DoCreatePartitions, DoAlterConfig, DoDescribeConfig,
 			DoChangeVoters, DoAutoCreateTopic, DoReassign,
 		},
-		fault.ShareConsumer: {DoFetch, DoAcknowledge, DoCloseSession, DoHeartbeat, DoLeave, DoVanish, DoCreateTopic},
+		fault.ShareConsumer: {
+			DoFetch, DoAcknowledge, DoCloseSession, DoHeartbeat, DoLeave, DoVanish, DoCreateTopic, DoSetBackoff,
+		},
 		fault.Member: {
 			DoHeartbeat, DoCommit, DoStaleCommit, DoFetchOffsets, DoLeave, DoVanish, DoMigrate, DoBriefCommit,
 			DoDeleteGroup,

@@ -18,6 +18,7 @@ import (
 const (
 	DoAcknowledge  = "acknowledge"
 	DoCloseSession = "close-session"
+	DoSetBackoff   = "set-backoff"
 	doDescribe     = "describe"
 )
 
@@ -35,7 +36,7 @@ func AddShareConsumers(p *fault.Plan) (ids []int) {
 	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
 	h.Share = &fault.ShareLimits{
 		Deliveries: s.Between(2, 5), Locks: fault.Pick(s, 20, 100, 2000), Copy: !s.OneIn(4),
-		Memory: fault.Pick[int64](s, 0, 0, 16<<10),
+		Memory: fault.Pick[int64](s, 0, 0, 16<<10), Backoff: s.OneIn(2),
 	}
 	if h.Pools { // The consumers are one principal, and keep their sessions to the end. Its share must hold them all.
 		h.Share.Memory = h.Share.Memory * 100 / fault.PoolShare
@@ -44,7 +45,7 @@ func AddShareConsumers(p *fault.Plan) (ids []int) {
 		id, spec := len(h.Clients), memberSpec(h, ShareGroup)
 		spec.Role = fault.ShareConsumer
 		h.Clients, ids = append(h.Clients, spec), append(ids, id)
-		for range 60 {
+		for i := range 60 {
 			op := fault.Op{
 				Client: id, Do: fault.Pick(s, DoFetch, DoFetch, DoFetch, DoAcknowledge), Variant: uint32(s.Next()),
 				Partition: int32(s.Below(int(h.Topics[0].Partitions))),
@@ -52,6 +53,9 @@ func AddShareConsumers(p *fault.Plan) (ids []int) {
 			}
 			if s.OneIn(6) {
 				op.Do = fault.Pick(s, DoHeartbeat, DoLeave, DoVanish, DoCloseSession, DoCreateTopic)
+			}
+			if h.Share.Backoff && (i == 0 || s.OneIn(50)) {
+				op.Do = DoSetBackoff
 			}
 			p.Ops = append(p.Ops, op)
 		}
@@ -68,6 +72,9 @@ func NewFinalShareConsumer(id int, h *fault.Header) *Client {
 	s := newShareConsumer(c, h)
 	c.role, s.final = s, true
 	c.ops = []fault.Op{{Do: DoCreateTopic}, {Do: DoHeartbeat}}
+	if h.Share.Backoff {
+		c.ops = append(c.ops, fault.Op{Do: DoSetBackoff})
+	}
 	for i := range 3 * h.Topics[0].Partitions {
 		c.ops = append(c.ops, fault.Op{Do: DoFetch, Partition: i / 3})
 	}
@@ -87,6 +94,7 @@ type shareConsumer struct {
 
 	configured  map[int]bool // the brokers that know the group's configs; never iterated
 	created     bool
+	backoffSet  bool
 	coordinator int
 	member      string
 	epoch       int32
@@ -138,6 +146,8 @@ func (s *shareConsumer) pump(c *Client, m Moment) {
 	switch {
 	case op.Do == DoCreateTopic:
 		s.createDeadLetterTopic()
+	case op.Do == DoSetBackoff:
+		s.setBackoff(choices(op.Variant))
 	case s.coordinator == noLeader:
 		req := &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: ShareGroup}
 		callShare(s, c.defaultBroker, req, func(r *kmsg.FindCoordinatorResponse) bool {
@@ -201,6 +211,29 @@ func (s *shareConsumer) configure(broker int) {
 	callShare(s, broker, req, func(r *kmsg.IncrementalAlterConfigsResponse) bool {
 		s.configured[broker] = r.Resources[0].ErrorCode == 0
 		return s.configured[broker]
+	})
+}
+
+// setBackoff changes the group's backoff. Some outlast a change of leader, so the final consumer sets a short one.
+func (s *shareConsumer) setBackoff(rand *fault.Seq) {
+	ms := fault.Pick(rand, 0, 5, 60, 400, 5000, 60_000)
+	maxMs := fault.Pick(rand, 0, ms/2, 3*ms, 100*ms)
+	if s.final && s.backoffSet {
+		return
+	}
+	if s.final {
+		ms, maxMs = 10, 30
+	}
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: ShareGroup,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "share.redelivery.backoff.ms", Value: new(strconv.Itoa(ms))},
+			{Name: "share.redelivery.backoff.max.ms", Value: new(strconv.Itoa(maxMs))},
+		},
+	}}}
+	callShare(s, s.c.defaultBroker, req, func(r *kmsg.IncrementalAlterConfigsResponse) bool {
+		s.backoffSet = r.Resources[0].ErrorCode == 0
+		return s.backoffSet
 	})
 }
 

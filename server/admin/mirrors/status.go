@@ -41,6 +41,7 @@ type Status struct {
 	Groups        string `json:"groups"`
 	ExcludeGroups string `json:"exclude_groups"`
 	SkipDeleted   string `json:"skip_deleted"`
+	SkipCompacted string `json:"skip_compacted"`
 	Rate          int64  `json:"max_bytes_per_second"` // 0 for no limit
 	// Checked is set once the mirror has examined the source with its current definition.
 	Checked  bool     `json:"checked"`
@@ -207,6 +208,7 @@ func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*S
 	s.Topics, s.Exclude = values[metadata.MirrorTopics], values[metadata.MirrorExclude]
 	s.Groups, s.revision = values[metadata.MirrorGroups], number(metadata.MirrorRevision)
 	s.ExcludeGroups, s.SkipDeleted = values[metadata.MirrorExcludeGroups], values[metadata.MirrorSkipDeleted]
+	s.SkipCompacted = values[metadata.MirrorSkipCompacted]
 	s.Checked = number(metadata.MirrorChecked) == s.revision
 	lines := func(key string) []string {
 		return strings.FieldsFunc(values[key], func(r rune) bool { return r == '\n' })

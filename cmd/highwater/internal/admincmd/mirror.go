@@ -66,6 +66,7 @@ type mirrorDefinition struct {
 	source                       []string
 	file, rate                   string
 	topics, exclude, skipDeleted string
+	skipCompacted                string
 	groups, excludeGroups        string
 	replicas                     int16
 	refresh                      time.Duration
@@ -84,6 +85,8 @@ func (d *mirrorDefinition) addFlags(cmd *cobra.Command, required ...string) {
 	f.StringVar(&d.excludeGroups, "exclude-groups", "", "regular expression for groups to leave out")
 	f.StringVar(&d.skipDeleted, "skip-deleted", "",
 		"regular expression for topics that continue if the source deletes records before they are copied")
+	f.StringVar(&d.skipCompacted, "skip-compacted", "",
+		"regular expression for topics that continue if the source may have compacted away tombstones")
 	f.StringVar(&d.rate, "max-rate", "0", "limit in bytes per second for the whole mirror, such as 50MB; 0 for none")
 	f.Int16Var(&d.replicas, "replication-factor", 0, "replicas of new topics (default: that of the target)")
 	f.DurationVar(&d.refresh, "refresh", 5*time.Second, "how often to copy group offsets and look for changed topics")
@@ -115,6 +118,7 @@ func (d *mirrorDefinition) parse(given func(flag string) bool) error {
 		{"groups", metadata.MirrorGroups, d.groups},
 		{"exclude-groups", metadata.MirrorExcludeGroups, d.excludeGroups},
 		{"skip-deleted", metadata.MirrorSkipDeleted, d.skipDeleted},
+		{"skip-compacted", metadata.MirrorSkipCompacted, d.skipCompacted},
 		{"max-rate", metadata.MirrorRate, strconv.FormatUint(rate, 10)},
 		{"replication-factor", metadata.MirrorReplicas, strconv.Itoa(int(d.replicas))},
 		{"refresh", metadata.MirrorRefresh, strconv.FormatInt(d.refresh.Milliseconds(), 10)},

@@ -77,6 +77,7 @@ func printMirrorStatus(w io.Writer, s *mirrors.Status) {
 		}
 		optional("exclude", s.Exclude)
 		optional("skip deleted", s.SkipDeleted)
+		optional("skip compacted", s.SkipCompacted)
 		row("groups", printable(s.Groups))
 		optional("exclude groups", s.ExcludeGroups)
 		if s.Rate > 0 {
@@ -124,6 +125,9 @@ func printMirrorPartitions(w io.Writer, s *mirrors.Status) {
 		}
 		if p.Overtaken {
 			cli.Linef(w, "  To continue without those records, use alter --skip-deleted.")
+		}
+		if mirror.StoppedByCompaction(p.Reason) {
+			cli.Linef(w, "  To continue at the risk of keeping deleted keys, use alter --skip-compacted.")
 		}
 		cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force --topic %[1]s.",
 			p.Topic)
