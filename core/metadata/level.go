@@ -71,7 +71,7 @@ func configLevel(key, value string) event.Level {
 	switch known, implemented := level1Config(key, value); {
 	case implemented:
 		return event.Level1
-	case known || isLevel2Config(key):
+	case known || isLevel2Config(key) || isLevel2MirrorConfig(key):
 		return event.Level2
 	}
 	return event.Level3
@@ -94,6 +94,19 @@ func isLevel2Config(key string) bool {
 		"share.delivery.count.limit", "share.heartbeat.interval.ms", "share.isolation.level",
 		"share.partition.max.record.locks", "share.record.lock.duration.ms", "share.renew.acknowledge.enable",
 		"share.session.timeout.ms":
+		return true
+	}
+	return false
+}
+
+// isLevel2MirrorConfig is isLevel2Config for the configs of mirrors and of their topics.
+func isLevel2MirrorConfig(key string) bool {
+	switch key {
+	case MirrorServers, MirrorProtocol, MirrorMechanism, MirrorUser, MirrorPassword, MirrorToken, MirrorTokenEndpoint,
+		MirrorScope, MirrorRoots, MirrorChain, MirrorKey, MirrorHostnameCheck, MirrorTopics, MirrorExclude,
+		MirrorSkipDeleted, MirrorGroups, MirrorExcludeGroups, MirrorRate, MirrorReplicas, MirrorRefresh,
+		MirrorQuietPeriod, MirrorState, MirrorID, MirrorRevision, MirrorChecked, MirrorProblems, MirrorNotes,
+		MirrorWaiting, OriginConfig:
 		return true
 	}
 	return false
