@@ -2,6 +2,9 @@ module github.com/highwater-log/highwater
 
 go 1.26.0
 
+// Java accepts certificates with negative serial numbers, and some authorities have issued them.
+godebug x509negativeserial=1
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/bufbuild/protocompile v0.14.1

@@ -67,7 +67,7 @@ func (p *partition) acceptBatch(batch record.Batch, wasFresh bool) {
 	}
 }
 
-// compactedReason starts the reason of a copy that may lack tombstones. Stored checkpoints have it, so it must not change.
+// compactedReason starts the reason of a copy that may lack tombstones. It is stored, so it must not change.
 const compactedReason = "the source has compacted offsets from "
 
 // StoppedByCompaction reports whether metadata.Mirror.SkipCompacted would let a copy continue that has stopped with

@@ -13,7 +13,7 @@ import (
 func (s *Shard) checkTopicLimits(limits *event.TopicLimits, item *event.ShardProduceItem) (event.Code, string) {
 	size := int64(len(item.Batch))
 	switch {
-	case item.Internal && size <= s.store.LargestBatch(): // The sender has applied its limit, and cannot split the batch.
+	case item.Internal && size <= s.store.LargestBatch(): // The sender has applied its own limit.
 		return event.CodeNone, ""
 	case size > int64(limits.MaxMessageBytes) && !item.Mirrored:
 		return event.CodeMessageTooLarge, fmt.Sprintf("batch of %d bytes exceeds max.message.bytes (%d)",

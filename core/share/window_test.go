@@ -58,7 +58,9 @@ func statusAt(w *window, offset int64) status {
 }
 
 func TestRestore_RejectsMalformedSpans(t *testing.T) {
-	for _, spans := range [][]byte{{2}, {0, 0, 1}, {1, 0, 1}, {2, 4, 1}, {2, 0, 127}, {2, 1, 1}, {2, 4, 0, 2}, {2, 5, 1}} {
+	for _, spans := range [][]byte{
+		{2}, {0, 0, 1}, {1, 0, 1}, {2, 4, 1}, {2, 0, 127}, {2, 1, 1}, {2, 4, 0, 2}, {2, 5, 1},
+	} {
 		if w, err := restore(&event.ShareState{Spans: spans}, clocks{}); err == nil {
 			t.Errorf("%v was restored as %+v", spans, w)
 		}

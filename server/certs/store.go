@@ -65,12 +65,12 @@ func (s *Store) load() error {
 	}
 	pair, err := tls.X509KeyPair(files[0], files[1])
 	if err != nil {
-		return fmt.Errorf("certificate %s with key %s: %w. Both must be PEM, and the key unencrypted",
-			c.Keystore, keyFile, err)
+		return fmt.Errorf("certificate %s with key %s: %w. Both must be PEM, and the key unencrypted: %s",
+			c.Keystore, keyFile, err, ConversionAdvice)
 	}
 	trusted := x509.NewCertPool()
 	if c.Truststore != "" && !trusted.AppendCertsFromPEM(files[2]) {
-		return fmt.Errorf("%s (%s) contains no PEM certificate", c.Truststore, config.Truststore)
+		return fmt.Errorf("%s (%s) contains no PEM certificate: %s", c.Truststore, config.Truststore, ConversionAdvice)
 	}
 	if err := s.validate(pair.Leaf); err != nil {
 		return fmt.Errorf("%s: %w", c.Keystore, err)

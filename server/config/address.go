@@ -25,6 +25,11 @@ func (a Address) IsWildcard() bool {
 // isLoopback reports whether a is reachable only from the local host.
 func (a Address) isLoopback() bool { return a.Host == "localhost" || net.ParseIP(a.Host).IsLoopback() }
 
+// conflictsWith reports whether a and b are certain not to be bound together. Go binds a wildcard for IPv4 and IPv6.
+func (a Address) conflictsWith(b Address) bool {
+	return a.Port != 0 && a.Port == b.Port && (a.Host == b.Host || a.IsWildcard() || b.IsWildcard())
+}
+
 // ParseAddress parses HOST:PORT or PLAINTEXT://HOST:PORT.
 func ParseAddress(text string) (Address, error) {
 	protocol, rest, named := strings.Cut(text, "://")

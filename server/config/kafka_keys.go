@@ -67,11 +67,10 @@ var kafkaKeys = []kafkaKey{
 	},
 	{
 		reason: "brokers use the controller listener for all traffic between them, and authenticate with certificates",
-		names: strings.Fields(`inter.broker.listener.name security.inter.broker.protocol
-			control.plane.listener.name sasl.mechanism.controller.protocol sasl.mechanism.inter.broker.protocol
-			sasl.client.* sasl.login.* sasl.oauthbearer.assertion.* sasl.oauthbearer.client.*
-			sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope* sasl.oauthbearer.token.endpoint.url
-			ssl.endpoint.identification.algorithm`),
+		names: strings.Fields(`control.plane.listener.name sasl.mechanism.controller.protocol
+			sasl.mechanism.inter.broker.protocol sasl.client.* sasl.login.* sasl.oauthbearer.assertion.*
+			sasl.oauthbearer.client.* sasl.oauthbearer.jwt.retriever.class sasl.oauthbearer.scope*
+			sasl.oauthbearer.token.endpoint.url ssl.endpoint.identification.algorithm`),
 	},
 	{
 		reason: "TLS uses unencrypted PEM files and no Java providers",

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/golden"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // loadLines loads a file whose lines are separated by semicolons in text.
@@ -86,5 +89,59 @@ func TestLoad_AliasesAndSyntax(t *testing.T) {
 	if err != nil || c.DataDir != "/data" || c.Quorum[0].Node != 7 || len(c.Listen) != 1 ||
 		c.SecurityOf(event.PeerListener).Keystore != "k" {
 		t.Errorf("got %+v, %v", c, err)
+	}
+}
+
+// Kafka 4.4.0 changes all of these keys at run time. None may be called unknown.
+func TestEffective_ExplainsWhyAKeyIsNotDynamic(t *testing.T) {
+	c, _ := loadLines(t, "")
+	set, server := c.Effective()
+	settings, err := metadata.NewSettings(set, 0)
+	if err == nil {
+		settings, err = settings.WithServer(server)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]string{
+		"cordoned.log.dirs": "does not implement", "sasl.kerberos.service.name": "does not implement",
+		"max.connections": "only read at startup", "max.connections.per.ip": "only read at startup",
+		"log.cleaner.backoff.ms": "", "sasl.kerberos.min.time.before.relogin": "", "log.cleaner.backof.ms": "Unknown",
+	} {
+		if _, got := settings.CheckDynamic(key); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+}
+
+// kafkaTopicConfigs are the topic configs of Apache Kafka 4.4.0 that Highwater has too. Source: its LogConfig.
+const kafkaTopicConfigs = `cleanup.policy compression.gzip.level compression.lz4.level compression.type
+	compression.zstd.level delete.retention.ms errors.deadletterqueue.group.enable file.delete.delay.ms flush.messages
+	flush.ms follower.replication.throttled.replicas index.interval.bytes leader.replication.throttled.replicas
+	local.retention.bytes local.retention.ms max.compaction.lag.ms max.decompressed.message.bytes max.message.bytes
+	message.timestamp.after.max.ms message.timestamp.before.max.ms message.timestamp.type min.cleanable.dirty.ratio
+	min.compaction.lag.ms min.insync.replicas preallocate remote.copy.lag.bytes remote.copy.lag.ms
+	remote.log.copy.disable remote.log.delete.on.disable remote.storage.enable retention.bytes retention.ms
+	segment.bytes segment.index.bytes segment.jitter.ms segment.ms unclean.leader.election.enable`
+
+// If Kafka rejects one config of a topic, MirrorMaker 4.3.2 copies none, so the guide must exclude each of Highwater's.
+func TestMigrationGuide_ExcludesOwnTopicConfigs(t *testing.T) {
+	const path = "../../docs/operating/migrating-from-kafka.md"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, block, _ := strings.Cut(string(page), "```properties\n")
+	block, _, _ = strings.Cut(block, "```")
+	settings, err := ParseProperties(path, block)
+	if err != nil {
+		t.Fatal(err)
+	}
+	patterns := splitList(lookup(settings, "config.properties.exclude").Value)
+	excluded := regexp.MustCompile("^(" + strings.Join(patterns, "|") + ")$")
+	for _, d := range append(metadata.TopicConfigs(), metadata.ConfigDef{Name: metadata.OriginConfig}) {
+		if !slices.Contains(strings.Fields(kafkaTopicConfigs), d.Name) && !excluded.MatchString(d.Name) {
+			t.Errorf("add %s to config.properties.exclude in %s", d.Name, path)
+		}
 	}
 }

@@ -64,8 +64,8 @@ func voterAddress(v event.Voter) Address {
 }
 
 // PeerAddresses returns the address that the inter-broker listener binds and the one that other brokers dial. In the
-// latter, a wildcard host stands for the host advertised to clients, and port 0 for the bound port. Quorum must not
-// be empty.
+// latter, a wildcard host stands for the one that InternalListener advertises, and port 0 for the bound port. Quorum
+// must not be empty.
 func (c *Config) PeerAddresses() (listen, advertised Address) {
 	own := slices.IndexFunc(c.Quorum, func(v event.Voter) bool { return v.Node == event.NodeID(c.NodeID) })
 	switch {
@@ -76,7 +76,13 @@ func (c *Config) PeerAddresses() (listen, advertised Address) {
 	case len(c.Roles) == 1 && voterAddress(c.Quorum[0]).isLoopback(): // a controller on this host has the port
 		listen = Address{Host: voterAddress(c.Quorum[0]).Host}
 	default:
-		listen = Address{Host: c.Listen[0].Host, Port: voterAddress(c.Quorum[0]).Port}
+		listen = Address{Host: c.Listen[c.InternalListener()].Host, Port: voterAddress(c.Quorum[0]).Port}
+		if slices.ContainsFunc(c.Listen, func(l Listener) bool { return l.conflictsWith(listen) }) {
+			listen.Port = 0 // In Kafka, a broker is free to serve clients on the port that the controllers use.
+		}
+		if c.PeerAdvertised == nil && c.internalListenerName() != "" {
+			return listen, Address{Port: listen.Port}
+		}
 	}
 	switch {
 	case c.PeerAdvertised != nil:
@@ -85,6 +91,69 @@ func (c *Config) PeerAddresses() (listen, advertised Address) {
 		return listen, voterAddress(c.Quorum[own])
 	}
 	return listen, listen
+}
+
+// internalListenerName returns the name of the listener over which Kafka would replicate, or "" if no key states it.
+func (c *Config) internalListenerName() string {
+	return strings.ToUpper(cmp.Or(c.Value(InterBrokerListener), c.Value(InterBrokerProtocol)))
+}
+
+// InternalListener returns the index in Listen of the client listener that other brokers are expected to reach, or 0
+// if there is no such listener.
+func (c *Config) InternalListener() int {
+	if i := indexOf(c.Listen, c.internalListenerName()); i >= 0 {
+		return i
+	}
+	if i := indexOf(c.Listen, Plaintext.String()); i >= 0 && !c.AdvertisedFor(c.Listen[i]).isLoopback() {
+		return i // Kafka's default
+	}
+	return 0
+}
+
+// checkInternalListener reports a key that names no listener or has no effect, and a port that could not be derived.
+func (c *Config) checkInternalListener(settings []Setting, problems *Problems) {
+	var listen, advertised Address
+	hasPeers := len(c.Quorum) > 0 && len(c.Listen) > 0
+	if hasPeers {
+		listen, advertised = c.PeerAddresses()
+	}
+	if hasPeers && c.PeerListen == nil && listen.Port == 0 && !listen.isLoopback() {
+		c.warnf(Setting{}, "other brokers connect to an arbitrary port, because a client listener has that of the "+
+			"controllers: to choose one, add %s://:PORT to %s", event.PeerListener, Listeners)
+	}
+
+	s := lookup(settings, InterBrokerListener)
+	if s.Value == "" {
+		s = lookup(settings, InterBrokerProtocol)
+	}
+	switch name := c.internalListenerName(); {
+	case name == "" || strings.EqualFold(name, c.Value(ControllerListeners)):
+	case !hasPeers || !advertised.IsWildcard():
+		c.warnf(s, "no effect: brokers use the controller listener for all traffic between them")
+	case indexOf(c.Listen, name) < 0:
+		problems.add(s, fmt.Errorf("%s has no listener named %s: name one of %s", Listeners, name, URLs(c.Listen)))
+	}
+}
+
+// CheckPorts returns an error for each two listeners that cannot both be bound.
+func (c *Config) CheckPorts() (errs []error) {
+	all := slices.Clone(c.Listen)
+	if len(c.Quorum) > 0 {
+		listen, _ := c.PeerAddresses()
+		all = append(all, Listener{listen, event.PeerListener})
+	}
+	if c.HTTP != nil {
+		all = append(all, Listener{*c.HTTP, HTTPName})
+	}
+	for i, l := range all {
+		for _, other := range all[:i] {
+			if l.conflictsWith(other.Address) {
+				errs = append(errs, fmt.Errorf("the listeners %s and %s need the same port: change one in %s or %s",
+					other.URL(), l.URL(), Listeners, HTTPListener))
+			}
+		}
+	}
+	return errs
 }
 
 // defaultReplicas is the default replication factor once the quorum has that many voters. Three replicas tolerate the

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -66,6 +67,26 @@ func TestPeerAddresses(t *testing.T) {
 		listen, advertised := c.PeerAddresses()
 		if listen.String() != tc.wantListen || advertised.String() != tc.wantAdvertised || len(c.Listen) != 1 {
 			t.Errorf("%+v: got %s, advertised as %s, and client listeners %v", tc, listen, advertised, c.Listen)
+		}
+	}
+}
+
+func TestPeerAddresses_InternalListener(t *testing.T) {
+	const base = "node.id=2;controller.quorum.voters=1@c:9093;listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT;"
+	for _, tc := range []struct{ text, listen, message string }{
+		{"listeners=A://a:1,B://b:2", "a:9093", "[] <nil>"},
+		{"listeners=A://a:1,B://b:2;inter.broker.listener.name=b", "b:9093", "[] <nil>"},
+		{"listeners=A://a:1,PLAINTEXT://p:2", "p:9093", "[] <nil>"},
+		{"listeners=A://a:1,PLAINTEXT://localhost:2", "a:9093", "[] <nil>"},
+		{"listeners=A://a:1,PLAINTEXT://p:2;security.inter.broker.protocol=PLAINTEXT", "p:9093", "[] <nil>"},
+		{"listeners=A://a:1,CONTROLLER://d:2;inter.broker.listener.name=A", "d:2", "no effect"},
+		{"listeners=A://:9093,B://:9092;inter.broker.listener.name=B", ":0", "arbitrary port"},
+		{"listeners=A://a:1;inter.broker.listener.name=B", "a:9093", "no listener named B"},
+	} {
+		c, err := loadLines(t, base+tc.text)
+		listen, _ := c.PeerAddresses()
+		if got := fmt.Sprint(c.Warnings, err); listen.String() != tc.listen || !strings.Contains(got, tc.message) {
+			t.Errorf("%+v: got %s and %s", tc, listen, got)
 		}
 	}
 }

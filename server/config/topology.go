@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -15,11 +16,14 @@ const (
 	Roles               = "process.roles"
 	BootstrapServers    = "controller.quorum.bootstrap.servers"
 	ControllerListeners = "controller.listener.names"
+	InterBrokerListener = "inter.broker.listener.name"
+	InterBrokerProtocol = "security.inter.broker.protocol"
 )
 
 // topologyKeys are the keys on which resolveTopology depends.
 var topologyKeys = []string{
 	NodeID, Listeners, Advertised, Quorum, ProtocolMap, Roles, BootstrapServers, ControllerListeners,
+	InterBrokerListener, InterBrokerProtocol,
 }
 
 func topologyKeyTable() []Key {
@@ -42,6 +46,16 @@ func topologyKeyTable() []Key {
 					return fmt.Errorf("%q must be the name of exactly one listener", v)
 				}
 				return nil
+			}},
+		{Name: InterBrokerListener, Type: "string", Kafka: InterBrokerListener,
+			Doc: "Client listener whose bound and advertised hosts the controller listener takes, unless it has its " +
+				"own or the node is a voter. By default PLAINTEXT if other hosts can reach that, or else the first.",
+			set: func(*Config, string) error { return nil }}, // see InternalListener
+		{Name: InterBrokerProtocol, Type: "string", Kafka: InterBrokerProtocol,
+			Doc: "Stands in for " + InterBrokerListener + " if the listener is named after its protocol.",
+			set: func(_ *Config, v string) error {
+				_, err := ParseProtocol(cmp.Or(v, Plaintext.String()))
+				return err
 			}},
 		{Name: BootstrapServers, Type: "list of HOST:PORT", Kafka: BootstrapServers,
 			Doc: "If this lists only the node's own inter-broker address, the node is the only voter. Any other " +
@@ -82,9 +96,12 @@ func (c *Config) resolveTopology(settings []Setting) error {
 	}
 	problems.add(Setting{}, c.resolveSecurity(settings))
 	if peer := c.SecurityOf(event.PeerListener); peer != nil && len(c.Quorum) > 0 && !peer.Protocol.TLS() {
-		for _, key := range []string{"inter.broker.listener.name", "security.inter.broker.protocol"} {
+		for _, key := range []string{InterBrokerListener, InterBrokerProtocol} {
 			problems.add(lookup(settings, key), c.requireUnsecured(lookup(settings, key).Value))
 		}
+	}
+	if len(problems) == 0 {
+		c.checkInternalListener(settings, &problems)
 	}
 	if slices.ContainsFunc(c.Quorum, func(v event.Voter) bool { return !voterAddress(v).isLoopback() }) {
 		remote := func(l Listener) bool { return !c.AdvertisedFor(l).isLoopback() }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,7 +29,9 @@ func sourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.DialTLSConfig(c))
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			return certs.Dial(ctx, &net.Dialer{Timeout: dialTimeout}, c, network, address)
+		}))
 	}
 	if strings.HasPrefix(s.Protocol, "SASL_") {
 		m, err := mechanism(s)

@@ -144,7 +144,7 @@ func (s *Server) advertisedAddress(at config.Address, l *listener) config.Addres
 func (s *Server) advertisedPeerAddress(clients []config.Listener) string {
 	_, at := s.config.PeerAddresses()
 	if at.IsWildcard() && len(clients) > 0 {
-		at.Host = clients[0].Host
+		at.Host = clients[s.config.InternalListener()].Host
 	}
 	return s.advertisedAddress(at, s.peerListener).String()
 }

@@ -95,6 +95,10 @@ func TestClusterLog(t *testing.T) {
 		changePartition(5, 2, nodes{1, 2, 3}), changePartition(6, metadata.NoLeader, nil))
 	expect(`msg="broker unfenced" broker=1`, `msg="broker is shutting down" broker=3`,
 		`previous=2 partitions=1 first=[t:6]`, `msg="ISR expanded" added=1 partitions=1 first=[t:5]`)
+	reassigned := changePartition(5, 2, nodes{2, 3}).(*metadata.PartitionChangeRecord)
+	reassigned.Replicas = nodes{2, 3}
+	v.image = withRecords(t, v.image, reassigned)
+	expect()
 	v.image = withRecords(t, v.image, &metadata.BrokerRegistrationChangeRecord{Broker: 3, Epoch: 2, Fenced: 1},
 		&metadata.RegisterBrokerRecord{Broker: 4, Epoch: 9})
 	expect(`INFO msg="broker fenced after its shutdown" broker=3`, `msg="broker registered" broker=4 epoch=9`)

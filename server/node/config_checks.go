@@ -3,8 +3,10 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -13,10 +15,12 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/sasl"
 )
 
-// CheckConfig returns the errors that Start would find in a loaded configuration and in the certificate and password
-// files that it names. It opens no socket and no data directory.
+// CheckConfig returns the errors that Start would find in a loaded configuration and in the files and directories
+// that it names. It opens no socket, and neither locks nor changes a directory.
 func CheckConfig(c *config.Config) (errs []error) {
 	set, _ := c.Effective()
 	settings, err := metadata.NewSettings(set, broker.LargestBatch())
@@ -32,9 +36,18 @@ func CheckConfig(c *config.Config) (errs []error) {
 	if _, err := bootstrapCredentials(c); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
+	if _, err := openRemoteStorage(c); err != nil {
+		errs = append(errs, err)
+	}
+	errs = slices.Concat(errs, c.CheckPorts(), checkDataDirs(c))
 	check := func(name string, node event.NodeID) {
 		if security := c.SecurityOf(name); security.Protocol.TLS() {
 			if _, err := certs.Open(security, node, slog.New(slog.DiscardHandler)); err != nil {
+				errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
+			}
+		}
+		if security := c.SecurityOf(name); security.Protocol.SASL() {
+			if _, err := sasl.New(security, slog.New(slog.DiscardHandler)); err != nil {
 				errs = append(errs, fmt.Errorf("listener %s: %w", name, err))
 			}
 		}
@@ -44,6 +57,23 @@ func CheckConfig(c *config.Config) (errs []error) {
 	}
 	check(event.PeerListener, event.NodeID(c.NodeID))
 	check(config.HTTPName, event.NoNode)
+	return errs
+}
+
+// checkDataDirs returns an error for each data directory that holds other data, such as Kafka's. Start tolerates other
+// errors in one of several directories, and the caller may lack the broker's permissions.
+func checkDataDirs(c *config.Config) (errs []error) {
+	paths := c.DataDirs()
+	if c.MetadataDir != "" && !slices.Contains(paths, c.MetadataDir) {
+		paths = append(paths, c.MetadataDir)
+	}
+	for _, path := range paths {
+		err := files.CheckNotForeign(path)
+		_, foreign := errors.AsType[*files.Foreign](err)
+		if foreign || err != nil && len(paths) == 1 && !errors.Is(err, fs.ErrPermission) {
+			errs = append(errs, fmt.Errorf("data directory: %w", err))
+		}
+	}
 	return errs
 }
 

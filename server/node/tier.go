@@ -4,24 +4,33 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 
 // openObjectStore prepares the execution of object requests. It fails only for an invalid configuration: a broker
 // starts and serves its local logs while the store is unavailable.
-func (s *Server) openObjectStore() (err error) {
-	var store objectstore.Store
-	if url := s.config.Value(metadata.RemoteURL); url != "" {
-		store, err = objectstore.Open(objectstore.Config{
-			URL: url, Endpoint: s.config.Value(metadata.RemoteEndpoint), Region: s.config.Value(metadata.RemoteRegion),
-		})
-		if err != nil {
-			return fmt.Errorf("%s: %w", metadata.RemoteURL, err)
-		}
+func (s *Server) openObjectStore() error {
+	store, err := openRemoteStorage(&s.config)
+	if err != nil {
+		return err
 	}
 	s.objects = objectstore.NewExecutor(s.ctx, store, s.enqueue)
 	return nil
+}
+
+// openRemoteStorage returns the store of tiered storage, or nil if c has none. It sends no request.
+func openRemoteStorage(c *config.Config) (store objectstore.Store, err error) {
+	if url := c.Value(metadata.RemoteURL); url != "" {
+		store, err = objectstore.Open(objectstore.Config{
+			URL: url, Endpoint: c.Value(metadata.RemoteEndpoint), Region: c.Value(metadata.RemoteRegion),
+		})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", metadata.RemoteURL, err)
+	}
+	return store, nil
 }
 
 // logTierProblems logs when tiered storage starts and stops failing.

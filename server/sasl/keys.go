@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +30,8 @@ const (
 	staleKeyWait = time.Second
 	// retryInterval is the time between fetches after a failure, if no client causes one.
 	retryInterval = 10 * time.Second
+	// maxLoggedKeys limits the warnings about one key set.
+	maxLoggedKeys = 10
 )
 
 // keyCache caches a JSON Web Key Set (RFC 7517). While the source fails, the last keys stay in use.
@@ -41,8 +45,9 @@ type keyCache struct {
 }
 
 type keySet struct {
-	keys    []jose.JSONWebKey
-	fetched time.Time
+	keys     []jose.JSONWebKey
+	unusable map[string]string // by key ID, why a key was left out
+	fetched  time.Time
 }
 
 // withID returns the keys with an ID, or all keys if id is empty. s may be nil.
@@ -66,9 +71,13 @@ func (c *keyCache) find(ctx context.Context, id string) ([]jose.JSONWebKey, erro
 		wait = staleKeyWait
 	}
 	err := c.refresh(ctx, fetchInterval, wait)
-	keys := c.current.Load().withID(id)
+	set = c.current.Load()
+	keys := set.withID(id)
 	if len(keys) == 0 && err != nil {
 		return nil, fmt.Errorf("%w: %w", errUnavailable, err)
+	}
+	if len(keys) == 0 && set != nil && set.unusable[id] != "" {
+		return nil, fmt.Errorf("the token's key %.100q from %s is unusable: %s", id, config.JWKSURL, set.unusable[id])
 	}
 	return keys, nil
 }
@@ -116,7 +125,7 @@ func (a *Authenticator) Problem() string {
 }
 
 func (c *keyCache) load(ctx context.Context) error {
-	var document struct{ Keys []json.RawMessage }
+	var document struct{ Keys []map[string]any }
 	text, err := c.fetch(ctx)
 	if err == nil && (json.Unmarshal(text, &document) != nil || document.Keys == nil) {
 		err = errors.New("the content is not a JSON Web Key Set of at most 1 MiB")
@@ -124,15 +133,31 @@ func (c *keyCache) load(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", config.JWKSURL, err)
 	}
-	set := &keySet{fetched: time.Now()}
-	for _, raw := range document.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) == nil && key.Use != "enc" { // RFC 7517, section 5: ignore unknown key types
-			set.keys = append(set.keys, key.Public())
+	set := &keySet{fetched: time.Now(), unusable: map[string]string{}}
+	for _, fields := range document.Keys {
+		id, _ := fields["kid"].(string)
+		if fields["use"] == "enc" {
+			continue
 		}
+		key, err := parseKey(fields)
+		if err != nil { // RFC 7517, section 5: the other keys stay usable
+			set.unusable[id] = err.Error()
+			continue
+		}
+		set.keys = append(set.keys, key)
 	}
-	c.current.Store(set)
+	if old := c.current.Swap(set); old == nil || !maps.Equal(old.unusable, set.unusable) {
+		c.logUnusable(set)
+	}
 	return nil
+}
+
+func (c *keyCache) logUnusable(set *keySet) {
+	ids := slices.Sorted(maps.Keys(set.unusable))
+	for _, id := range ids[:min(len(ids), maxLoggedKeys)] {
+		c.log.Warn("ignoring an unusable key from "+config.JWKSURL+": tokens that it signs are rejected until the "+
+			"identity provider corrects it", "kid", fmt.Sprintf("%.100s", id), "error", set.unusable[id])
+	}
 }
 
 func (c *keyCache) fetch(ctx context.Context) ([]byte, error) {

@@ -73,7 +73,7 @@ func (s *shareStep) saveDelays(snapshot *event.ShareState, v *share.View) {
 	s.delays[snapshotKey{snapshot.Start, string(snapshot.Spans)}] = &savedDelays{view: *v, now: s.now, wall: s.wall}
 }
 
-// checkLoadedDelays checks that v has the rest of each delay in snapshot, as the wall clocks of the two leaders give it.
+// checkLoadedDelays checks that v has the rest of each delay in snapshot, by the wall clocks of the two leaders.
 func (s *shareStep) checkLoadedDelays(snapshot *event.ShareState, v *share.View) {
 	saved := s.delays[snapshotKey{snapshot.Start, string(snapshot.Spans)}]
 	if saved == nil {

@@ -117,12 +117,17 @@ func newOutgoing(r logs.Record) outgoing {
 	} else {
 		m.KeyBytes = bytes.Clone(r.Key)
 	}
+	// A JSON object has no order, so Headers stands for the order of its names, as in recordHeaders.
+	var previous []byte
+	sorted := true
 	for key, value := range r.Headers() {
 		if utf8.Valid(value) {
 			m.Headers[string(key)] = text(value)
 		}
+		sorted = sorted && bytes.Compare(previous, key) <= 0
+		previous = key
 	}
-	if len(m.Headers) < r.HeaderCount {
+	if len(m.Headers) < r.HeaderCount || !sorted {
 		for key, value := range r.Headers() {
 			m.HeaderList = append(m.HeaderList, header{string(key), bytes.Clone(value)})
 		}

@@ -6,7 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func init() { register(scenario{"configs", 4, configs}, scenario{"config values", 1, configValues}) }
+func init() {
+	register(scenario{"configs", 4, configs}, scenario{"config values", 1, configValues},
+		scenario{"client metrics", 1, clientMetrics})
+}
 
 type resource struct {
 	kind kmsg.ConfigResourceType
@@ -65,7 +68,36 @@ func configs(s *session) {
 	s.do("group unknown", group.alter(set, "unknown=1"))
 	s.do("broker", resource{kmsg.ConfigResourceTypeBroker, "1"}.describe("message.max.bytes", "log.cleanup.policy",
 		"auto.create.topics.enable", "offsets.topic.num.partitions", "offsets.retention.minutes"))
+	for _, config := range []string{
+		"log.cleaner.backoff.ms=200", "log.cleaner.io.max.bytes.per.second=1.0E9", "log.cleaner.io.buffer.size=524288",
+		"sasl.kerberos.min.time.before.relogin=60000",
+	} {
+		r := resource{kmsg.ConfigResourceTypeBroker, "1"}.alter(set, config)
+		r.ValidateOnly = true
+		s.do(config, r)
+	}
 	s.do("other broker", resource{kmsg.ConfigResourceTypeBroker, "2"}.describe())
+}
+
+func clientMetrics(s *session) {
+	const set = kmsg.IncrementalAlterConfigOpSet
+	r := resource{kmsg.ConfigResourceTypeClientMetrics, s.name}
+	list := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(r.kind)}}
+	s.do("unknown", r.describe())
+	s.change("set", r.alter(set, "interval.ms=1000", "match=client_id=a.*,client_software_name=b"))
+	s.change("append", r.alter(kmsg.IncrementalAlterConfigOpAppend, "metrics=org.apache.kafka.producer."))
+	s.do("set", r.describe())
+	s.do("one key", r.describe("metrics"))
+	s.do("set", list)
+	for _, config := range []string{
+		"interval.ms=99", "interval.ms=3600001", "interval.ms=x", "match=client_id", "match=other=a", "unknown=1",
+	} {
+		s.do(config, r.alter(set, config))
+	}
+	s.do("no name", resource{r.kind, ""}.alter(set, "interval.ms=1000"))
+	s.do("no name", resource{r.kind, ""}.describe())
+	s.change("delete", r.alter(kmsg.IncrementalAlterConfigOpDelete, "interval.ms", "match", "metrics"))
+	s.do("deleted", list)
 }
 
 func configValues(s *session) {

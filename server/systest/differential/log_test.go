@@ -257,6 +257,6 @@ func compaction(s *session) {
 		s.do(fmt.Sprint("lookup ", i), s.listOffsets(0, timestamp))
 	}
 	s.do("retry of a removed batch", s.produce(0, sequenced(id, 0, 0, batch(200, "a=old"))))
-	s.do("null key", s.produce(0, compressed(s.round, batch(0, "a=1", "=2"))))
+	s.do("null key", s.produce(0, compressed(s.round, batch(0, "a=1", "=2", "b=3", "=4"))))
 	s.do("compacted", s.deleteRecords(0, 1))
 }

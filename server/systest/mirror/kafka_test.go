@@ -27,7 +27,7 @@ func TestKafka(t *testing.T) {
 	ours := target.Highwater(t, highwater, 3, smallCluster...)
 	for name, test := range map[string]func(t *testing.T, source, copied *cluster){
 		"guide": testGuide, "contents": testContents, "stops": testStops, "skips": testSkips, "configs": testConfigs,
-		"groups": testGroups, "oversized": testOversized,
+		"groups": testGroups, "oversized": testOversized, "compacted": testCompacted,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -56,6 +56,36 @@ func testSkips(t *testing.T, source, copied *cluster) {
 	wantSame(t, source, copied, topic)
 }
 
+// testCompacted lets a copy continue that has been behind for longer than delete.retention.ms. The settings follow
+// github.com/tulios/kafkajs/issues/326.
+func testCompacted(t *testing.T, source, copied *cluster) {
+	topic, cl := "compacted", source.Client(t)
+	source.CreateTopic(t, topic, 1, "cleanup.policy=compact", "delete.retention.ms=100", "segment.ms=500",
+		"min.cleanable.dirty.ratio=0.01")
+	write := func(key string) {
+		r := &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte(key)}
+		target.Must(t, cl.ProduceSync(t.Context(), r).FirstErr())
+	}
+	write("first")
+	copied.mirror(0, topic, source, topic)
+	awaitOffsets(t, source, copied, topic)
+	copied.run(0, "mirror", "pause", topic)
+	copied.awaitPartition(topic, topic, "paused", "")
+	written := 1
+	target.Until(t, timeout, "compaction", func() bool {
+		write("repeated")
+		written++
+		return len(source.read(topic)) < written
+	})
+	copied.run(0, "mirror", "resume", topic)
+	copied.awaitPartition(topic, topic, "stopped", "may have removed tombstones")
+	wantText(t, copied.run(10, "mirror", "status", topic), "use alter --skip-compacted")
+
+	copied.run(0, "mirror", "alter", topic, "--skip-compacted", topic)
+	awaitOffsets(t, source, copied, topic)
+	copied.await(topic, (*mirrors.Status).Healthy)
+}
+
 // testConfigs copies configs of Apache Kafka that are unusual, or that Highwater does not accept as they are.
 func testConfigs(t *testing.T, source, copied *cluster) {
 	same := []string{

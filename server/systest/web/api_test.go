@@ -45,6 +45,10 @@ func testMessages(t *testing.T, cluster *target.Cluster, c caller) {
 		c.want(200, `"partition":0`, post+`{"acks":"1","messages":[{"partition":0,`+m+`}]}`)
 		c.want(200, m+"}", get)
 	}
+	c.createTopic("order", 1) // from github.com/itadventurer/kafka-backup/issues/57
+	const unsorted = `"header_list":[{"key":"z","value":"MQ=="},{"key":"a","value":"Mg=="}]`
+	c.want(200, `"offset":0`, `POST /topics/order/messages {"messages":[{"value":"",`+unsorted+`}]}`)
+	c.want(200, `"headers":{"a":"2","z":"1"},`+unsorted, "GET /topics/order/messages?")
 	c.want(200, `"high_watermark":4,"next_offset":2`, get+"offset=1&max_bytes=1")
 	c.want(204, "", get+"offset=4&wait_ms=10")
 	c.want(200, "id: 3\nevent: start", "GET /topics/m/stream?offset=end&duration_ms=0")

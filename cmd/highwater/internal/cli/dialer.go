@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/certs"
 )
 
 const (
@@ -132,7 +132,7 @@ func (d *Dialer) connect(ctx context.Context, network, address string) (net.Conn
 	if d.security.tls == nil {
 		return dialer.DialContext(ctx, network, address)
 	}
-	return (&tls.Dialer{NetDialer: dialer, Config: d.security.tls}).DialContext(ctx, network, address)
+	return certs.Dial(ctx, dialer, d.security.tls, network, address)
 }
 
 // unreachable returns the dialed addresses, other than seeds, that have not responded.

@@ -124,6 +124,10 @@ func (p properties) read(file string) error {
 			p[key] = s.Value
 		} else {
 			key, _, _ = strings.Cut(key, " ")
+			if strings.HasPrefix(key, "ssl.") && strings.HasSuffix(key, ".password") {
+				return fmt.Errorf("%s: unsupported key %q: only unencrypted PEM files are read, so remove it and %s",
+					s.Where, key, certs.ConversionAdvice)
+			}
 			if securityKey.MatchString(key) {
 				return fmt.Errorf("%s: unsupported key %q%s", s.Where, key, config.DidYouMean(key, clientKeys))
 			}
@@ -141,13 +145,15 @@ func (p properties) tlsConfig() (*tls.Config, error) {
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s: %s contains no PEM certificate", config.Truststore, path)
+			return nil, fmt.Errorf("%s: %s contains no PEM certificate: %s", config.Truststore, path,
+				certs.ConversionAdvice)
 		}
 	}
 	if path := p[config.Keystore]; path != "" {
 		pair, err := tls.LoadX509KeyPair(path, cmp.Or(p[config.PrivateKey], path))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", config.Keystore, err)
+			return nil, fmt.Errorf("%s: %w. It must be PEM with an unencrypted key: %s", config.Keystore, err,
+				certs.ConversionAdvice)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

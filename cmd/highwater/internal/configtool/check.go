@@ -24,8 +24,9 @@ func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Report all errors and warnings in a server.properties file",
-		Long: `Read FILE and the HIGHWATER_ environment variables as 'highwater serve' would, and the certificate
-and password files that they name. No port or data directory is opened, so a broker may be running.
+		Long: `Read FILE and the HIGHWATER_ environment variables as 'highwater serve' would, and the certificate,
+key and password files that they name. No port is bound and the data directories are only listed,
+so a broker may be running. A port that another process uses is therefore not detected.
 
 The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE cannot be read.`,
 		Example: `  highwater config check server.properties

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/server/config"
+)
+
+// Each of these configurations loads, but a broker cannot start with it.
+func TestCheckConfig_FindsWhatStopsStart(t *testing.T) {
+	kafka := t.TempDir()
+	if err := os.WriteFile(filepath.Join(kafka, "meta.properties"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]string{
+		"num.partitions=2":                          "[]",
+		"log.dirs=" + kafka:                         "meta.properties",
+		"metadata.log.dir=" + kafka:                 "meta.properties",
+		"log.dirs=" + kafka + "/meta.properties":    "not a directory",
+		"remote.storage.url=gs://bucket":            "remote.storage.url",
+		"listeners=:9000,127.0.0.1:9000":            "need the same port",
+		"listeners=:9000;http.listener=:9000":       "need the same port",
+		"controller.quorum.voters=1@127.0.0.1:9092": "need the same port",
+		"listeners=SASL_PLAINTEXT://:1;sasl.enabled.mechanisms=OAUTHBEARER;" +
+			"sasl.oauthbearer.jwks.endpoint.url=file:///absent": "/absent",
+	} {
+		settings := []config.Setting{{Key: config.LogDirs, Value: t.TempDir()}}
+		for line := range strings.SplitSeq(text, ";") {
+			key, value, _ := strings.Cut(line, "=")
+			settings = append(settings, config.Setting{Key: key, Value: value})
+		}
+		c := must(config.Load("", nil, settings))
+		if got := fmt.Sprint(CheckConfig(&c)); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// The file follows github.com/khiemdoan/kafka-kraft-cluster-docker-compose. Kafka 4.4.0 replicates over the listener
+// that inter.broker.listener.name names.
+func TestPeerAddress_FollowsTheInterBrokerListener(t *testing.T) {
+	c := must(config.Load("", nil, []config.Setting{
+		{Key: config.NodeID, Value: "2"}, {Key: config.Quorum, Value: "1@controller:9093"},
+		{Key: config.Listeners, Value: "EXTERNAL://:9094,INTERNAL://:9092"},
+		{Key: config.Advertised, Value: "EXTERNAL://localhost:9094,INTERNAL://broker-2:9092"},
+		{Key: config.ProtocolMap, Value: "INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT"},
+		{Key: config.InterBrokerListener, Value: "INTERNAL"},
+	}))
+	s := &Server{config: c, peerListener: &listener{Listener: must(net.Listen("tcp", "127.0.0.1:0"))}}
+	defer s.peerListener.Close()
+	if got := s.advertisedPeerAddress(c.Advertised); got != "broker-2:9093" || len(c.Warnings) > 0 {
+		t.Errorf("got %s with the warnings %v, want broker-2:9093", got, c.Warnings)
+	}
+}
