@@ -70,8 +70,12 @@ func verifyChain(roots *x509.CertPool, presented []*x509.Certificate) ([][]*x509
 func verifyHost(host string, chains [][]*x509.Certificate) error {
 	leaf := chains[0][0]
 	err := leaf.VerifyHostname(host)
-	if err == nil || len(leaf.DNSNames) > 0 || net.ParseIP(host) != nil {
+	if err == nil || len(leaf.DNSNames) > 0 {
 		return err
+	}
+	if net.ParseIP(host) != nil { // Java does not compare an address with the common name either.
+		return fmt.Errorf("the certificate %q lacks the subject alternative name IP:%s: add it, or connect by name",
+			Subject(leaf), host)
 	}
 
 	named := &x509.Certificate{DNSNames: []string{leaf.Subject.CommonName}}

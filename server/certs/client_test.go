@@ -68,7 +68,7 @@ func TestDial_VerifiesTheHost(t *testing.T) {
 		"alternative name":  {host: "localhost", leaf: named("other", "localhost"), want: "<nil>"},
 		"other common name": {host: "localhost", leaf: named("other"), want: "valid for other, not localhost"},
 		"overridden":        {host: "localhost", leaf: named("localhost", "other"), want: "valid for other"},
-		"address":           {host: "127.0.0.1", leaf: named("127.0.0.1"), want: "IP SANs"},
+		"address":           {host: "127.0.0.1", leaf: named("127.0.0.1"), want: "name IP:127.0.0.1"},
 		"untrusted":         {host: "localhost", leaf: named("localhost"), untrusted: true, want: "unknown authority"},
 		"SHA-1":             {host: "localhost", leaf: sha1, want: "issue it again with SHA-256"},
 		"constrained": {
