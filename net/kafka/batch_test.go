@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -262,7 +263,7 @@ func TestMutatedBatches(t *testing.T) {
 				}
 				b = fixChecksum(b[:rapid.IntRange(61, len(b)).Draw(t, "cut")])
 				v, again := used.Validate(b, newestProduce), NewCodec(Limits{}).Validate(b, newestProduce)
-				if v != again {
+				if !reflect.DeepEqual(v, again) {
 					t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 				}
 				if again := used.Validate(valid, newestProduce); !again.OK() {

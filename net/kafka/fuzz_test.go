@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"encoding/binary"
 	"io"
+	"reflect"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -122,7 +123,7 @@ func fuzzCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 		}
 		again := NewCodec(fuzzLimits).Validate(b, newestProduce)
 		again.Inflated = v.Inflated
-		if again != v { // read-ahead before an error may differ
+		if !reflect.DeepEqual(again, v) { // read-ahead before an error may differ
 			t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 		}
 		if _, _, found, err := reused.FindMax(b, 0); v.OK() && (!found || err != nil) {

@@ -120,8 +120,8 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 			continue
 		}
 		item.Rejected, item.Reason = v.Code, v.Reason
-		if v.Record >= 0 {
-			c.faults.Add(i, v.Record, func() string { return v.Reason })
+		if v.Record >= 0 { // One for each partition needs no limit, because the request is larger.
+			c.faults = append(c.faults, kafka.InvalidRecord{Item: i, Record: v.Record, Reason: v.Reason})
 		}
 		for _, other := range v.Others {
 			c.faults.Add(i, other.Record, func() string { return other.Reason })

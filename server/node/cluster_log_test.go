@@ -96,7 +96,7 @@ func TestClusterLog(t *testing.T) {
 	expect(`msg="broker unfenced" broker=1`, `msg="broker is shutting down" broker=3`,
 		`previous=2 partitions=1 first=[t:6]`, `msg="ISR expanded" added=1 partitions=1 first=[t:5]`)
 	reassigned := changePartition(5, 2, nodes{2, 3}).(*metadata.PartitionChangeRecord)
-	reassigned.Replicas = nodes{2, 3}
+	reassigned.Replicas, reassigned.Directories = nodes{2, 3}, make([]event.UUID, 2)
 	v.image = withRecords(t, v.image, reassigned)
 	expect()
 	v.image = withRecords(t, v.image, &metadata.BrokerRegistrationChangeRecord{Broker: 3, Epoch: 2, Fenced: 1},
