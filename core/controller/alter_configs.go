@@ -105,6 +105,9 @@ func (c *Controller) alterResource(
 	if r.Type == event.ResourceMirror && !replace {
 		return alterMirror(im, r)
 	}
+	if r.Type == event.ResourceBackup && !replace {
+		return alterBackup(im, r)
+	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
 	}
