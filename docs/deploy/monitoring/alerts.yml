@@ -84,7 +84,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A disk of {{ $labels.instance }} is full
-          description: Produce requests are rejected. Delete records or topics, or lower the retention.
+          description: Produce requests are rejected. Delete records, purge topics, or lower the retention.
       - alert: HighwaterDiskSpaceLow
         expr: highwater_disk_free_bytes / highwater_disk_size_bytes < 0.15
         for: 5m

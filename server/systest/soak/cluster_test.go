@@ -39,6 +39,7 @@ transaction.state.log.num.partitions=4
 transaction.state.log.segment.bytes=1048576
 log.cleaner.backoff.ms=5000
 log.retention.check.interval.ms=5000
+topic.trash.retention.ms=20000
 log.scrub.period.ms=600000
 producer.id.expiration.ms=600000
 producer.id.expiration.check.interval.ms=30000
