@@ -133,9 +133,8 @@ var policy = []row{
 		"transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
-	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
-		"golang.org/x/sync " +
-		"google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
+	{"server/schema", "core/fair", "github.com/twmb/avro github.com/bufbuild/protocompile " +
+		"github.com/jhump/protoreflect google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
 		"server/admin core/fair", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},

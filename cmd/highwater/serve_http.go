@@ -116,6 +116,7 @@ func (o *monitoring) openSchemas(s *node.Server) node.SchemaValidator {
 		MemoryBytes: o.config.Memory.Of(config.MemorySchemas), Log: slog.Default(),
 		WorkBytes: o.config.Memory.Of(config.MemorySchemaWork),
 		Share:     s.PrincipalShare, Shortage: s.ReportShortage,
+		Version: cli.ReadBuild().Version, Revision: cli.ReadBuild().Revision,
 	})
 	return o.schemas
 }

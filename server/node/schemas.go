@@ -14,8 +14,8 @@ const firstImageWait = 10 * time.Second
 
 // SchemaValidator checks records against the schema registry.
 type SchemaValidator interface {
-	// Check returns the check for one batch, of a request that had arrived by the given time.
-	Check(topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck
+	// Check returns the check for one batch, of a request from principal that had arrived by the given time.
+	Check(principal, topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck
 }
 
 // Image returns the latest metadata, or nil before the broker is ready.
@@ -66,7 +66,11 @@ func (s *schemaScreen) Screen(p *event.ProducePartition) (kafka.RecordCheck, eve
 	if partition == nil {
 		return nil, event.Failure{Code: event.CodeUnknownTopicOrPartition}
 	}
-	check := s.server.schemas.Check(t.Name, s.last.validation, s.arrival())
+	principal := ""
+	if s.identity != nil {
+		principal = s.identity.Principal
+	}
+	check := s.server.schemas.Check(principal, t.Name, s.last.validation, s.arrival())
 	tp := event.TP{Topic: t.ID, Partition: p.Partition}
 	return s.retries.KeepOrder(tp, partition.LeaderEpoch, p.Batch, check), event.Failure{}
 }

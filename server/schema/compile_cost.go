@@ -31,11 +31,12 @@ func compileCost(kind string, sources []source) (bytes int64) {
 			bytes += protobufElementCost * countProtobufElements(src.text)
 			continue
 		}
-		shape := measureJSON(src.text)
 		if kind == Avro {
+			shape := measureJSON(blankComments(src.text))
 			bytes += shape.values * (avroValueCost + avroNameByteCost*shape.longestName)
 			continue
 		}
+		shape := measureJSON(src.text)
 		bytes += shape.values*jsonValueCost + shape.pathBytes*jsonPathByteCost
 		patterns = patterns || shape.patterns
 	}

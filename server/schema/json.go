@@ -2,6 +2,7 @@ package schema
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,7 +28,7 @@ const (
 )
 
 type jsonSchema struct {
-	document any
+	identity json.RawMessage
 	root     *jsonschema.Schema
 	// negation accepts what root rejects. Under "not", the library makes small errors, and stops early in an object.
 	negation *jsonschema.Schema
@@ -90,12 +91,39 @@ func joinURL(base, reference string) string {
 }
 
 // compileJSON adds to size the memory that is not proportional to the text.
-func compileJSON(sources []source, size *int64) (format, error) {
+func compileJSON(sources []source, size *int64, v *verdicts) (format, error) {
 	documents, err := loadJSON(sources)
 	if err != nil {
 		return nil, err
 	}
-	s := &jsonSchema{document: documents[rootURL], steps: maxPatternSize}
+	count := 0
+	for _, document := range documents {
+		count += countSubschemas(document)
+	}
+	if count > maxSubschemas {
+		return nil, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
+	}
+	identity, err := json.Marshal(documents[rootURL])
+	if err != nil {
+		return nil, err
+	}
+	s, err := compileDocuments(documents, nil)
+	if err != nil {
+		r := &jsonRepair{documents: documents}
+		s, err = r.compile()
+		v.notAsNew, v.needsLevel3 = r.notAsNew, true
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%.2000s", err.Error()) // it lists every violation of the metaschema
+	}
+	s.identity = identity
+	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
+	return s, nil
+}
+
+// compileDocuments refuses references that form a cycle, unless repair is set.
+func compileDocuments(documents jsonDocuments, repair *jsonRepair) (_ *jsonSchema, err error) {
+	s := &jsonSchema{steps: maxPatternSize}
 	var all []*jsonschema.Schema
 	costs := map[*jsonschema.Schema]subschemaCost{}
 	c := jsonschema.NewCompiler()
@@ -112,18 +140,13 @@ func compileJSON(sources []source, size *int64) (format, error) {
 			return nil, nil
 		},
 	})
-	count := 0
-	for _, document := range documents {
-		count += countSubschemas(document)
-	}
-	if count > maxSubschemas {
-		return nil, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
-	}
 	s.root, err = c.Compile(rootURL)
 	if err != nil {
-		return nil, fmt.Errorf("%.2000s", err.Error()) // it lists every violation of the metaschema
+		return nil, err
 	}
-	*size += int64(count)<<10 + 32*int64(maxPatternSize-s.steps)
+	if repair != nil {
+		repair.cutCycles(all)
+	}
 	// Validation can take exponential time. The format check runs on entry to each subschema, so it counts the steps.
 	heights := map[*jsonschema.Schema]int{}
 	for _, sub := range all {
@@ -178,12 +201,17 @@ func height(s *jsonschema.Schema, known map[*jsonschema.Schema]int) int {
 		return h
 	}
 	known[s] = MaxDepth
-	next := slices.Concat(conjuncts(s), s.AnyOf, s.OneOf, []*jsonschema.Schema{s.Not, s.If, s.Then, s.Else})
-	for _, sub := range slices.Concat(next, slices.Concat(slices.Collect(maps.Values(dependencies(s)))...)) {
+	for _, sub := range appliedInPlace(s) {
 		h = max(h, height(sub, known))
 	}
 	known[s] = h + 1
 	return h + 1
+}
+
+// appliedInPlace returns the subschemas that apply to the same value as s. Some may be nil.
+func appliedInPlace(s *jsonschema.Schema) []*jsonschema.Schema {
+	return slices.Concat(conjuncts(s), s.AnyOf, s.OneOf, []*jsonschema.Schema{s.Not, s.If, s.Then, s.Else},
+		slices.Concat(slices.Collect(maps.Values(dependencies(s)))...))
 }
 
 // compilePattern prefers RE2, which runs in linear time but has no lookaround or backreferences.
@@ -286,7 +314,7 @@ func (p *backtrackingPattern) MatchString(text string) bool {
 	return matched
 }
 
-func (s *jsonSchema) canonical() any            { return s.document }
+func (s *jsonSchema) canonical() any            { return s.identity }
 func (s *jsonSchema) recordName(Payload) string { return s.root.Title }
 
 func (s *jsonSchema) decode(p Payload, memory *allowance) ([]byte, error) {

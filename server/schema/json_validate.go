@@ -111,11 +111,11 @@ func (s *jsonSchema) validate(ctx context.Context, w *Workspace, p Payload) erro
 	if !errors.Is(err, errTooComplex) && !errors.Is(err, errErrorMemory) {
 		return err
 	}
-	if err := w.expensive.Acquire(ctx, 1); err != nil {
+	if err := w.expensive.Acquire(ctx, w.principal, 1); err != nil {
 		return err
 	}
-	defer w.expensive.Release(1)
-	errorBytes := min(w.limit-parsed, expensiveErrorBytes)
+	defer w.expensive.Release(w.principal, 1)
+	errorBytes := min(w.memory.Most(w.principal)-parsed, expensiveErrorBytes)
 	return w.with(ctx, parsed+errorBytes, func() error {
 		return s.validateWithin(p, size.depth, steps(min(50_000+50*len(p.Data), maxSteps)), errorBytes)
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,19 +27,29 @@ const rootFile = "default"
 
 type protobufSchema struct {
 	file  protoreflect.FileDescriptor
-	files protoregistry.Files // file and its imports
+	files *protoregistry.Files // file and its imports
+	// identity is set if file does not say all that the schema does, because it was linked leniently.
+	identity []byte
 }
 
-func compileProtobuf(sources []source) (_ format, err error) {
-	s := &protobufSchema{}
+func compileProtobuf(sources []source, v *verdicts) (_ format, err error) {
+	s := &protobufSchema{files: &protoregistry.Files{}}
 	for _, src := range sources {
 		if s.addBuiltin(src.name, "google/protobuf/") == nil {
 			continue // other built-in files are already linked to this one
 		}
-		s.file, err = s.add(cmp.Or(src.name, rootFile), src.text)
+		name := cmp.Or(src.name, rootFile)
+		v.notAsNew, s.identity = nil, nil
+		s.file, err = s.add(name, src.text)
+		if err == nil {
+			continue
+		}
+		l := lenientLinker{schema: s, strictErr: err}
+		s.file, err = l.add(name, src.text)
 		if err != nil {
 			return nil, err
 		}
+		v.notAsNew, v.needsLevel3, s.identity = l.notAsNew, true, l.identity
 	}
 	return s, nil
 }
@@ -82,15 +93,40 @@ func (s *protobufSchema) add(name, text string) (file protoreflect.FileDescripto
 }
 
 func (s *protobufSchema) linkDescriptor(name string, serialized []byte) (protoreflect.FileDescriptor, error) {
+	d, err := parseDescriptor(name, serialized)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.addImports(d.Dependency); err != nil {
+		return nil, err
+	}
+	return protodesc.NewFile(d, s.files)
+}
+
+func parseDescriptor(name string, serialized []byte) (*descriptorpb.FileDescriptorProto, error) {
 	d := &descriptorpb.FileDescriptorProto{}
 	if err := (proto.UnmarshalOptions{RecursionLimit: MaxDepth}).Unmarshal(serialized, d); err != nil {
 		return nil, fmt.Errorf("neither Protobuf source nor a file descriptor: %w", err)
 	}
 	d.Name, d.SourceCodeInfo = &name, nil
-	if err := cmp.Or(checkProtobufNames(d), s.addImports(d.Dependency)); err != nil {
+	return d, checkProtobufNames(d)
+}
+
+// parseSource checks only the syntax and the limits. If report is set, it gets the errors of single declarations, and
+// can return nil to ignore them.
+func parseSource(name, text string, report reporter.ErrorReporter) (parser.Result, error) {
+	if _, err := measureText([]byte(text)); err != nil {
 		return nil, err
 	}
-	return protodesc.NewFile(d, &s.files)
+	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := parser.ResultFromAST(tree, false, reporter.NewHandler(reporter.NewReporter(report, nil)))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+		return nil, err
+	}
+	return parsed, checkProtobufNames(parsed.FileDescriptorProto())
 }
 
 // checkProtobufNames limits full names, because each declaration holds a copy of its parent's.
@@ -104,21 +140,12 @@ func checkProtobufNames(d *descriptorpb.FileDescriptorProto) error {
 }
 
 func (s *protobufSchema) linkSource(name, text string) (protoreflect.FileDescriptor, error) {
-	if _, err := measureText([]byte(text)); err != nil {
-		return nil, err
-	}
-	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(name, strings.NewReader(text), handler)
+	parsed, err := parseSource(name, text, nil)
 	if err != nil {
 		return nil, err
 	}
-	entries := map[protoreflect.FullName]bool{}
-	parsed, err := parser.ResultFromAST(tree, false, handler)
-	if err != nil {
-		return nil, err
-	}
-	d := parsed.FileDescriptorProto()
-	if err := cmp.Or(checkProtobufNames(d), s.addImports(d.Dependency)); err != nil {
+	tree, d, entries := parsed.AST(), parsed.FileDescriptorProto(), map[protoreflect.FullName]bool{}
+	if err := s.addImports(d.Dependency); err != nil {
 		return nil, err
 	}
 	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
@@ -169,16 +196,27 @@ func removeMapEntryOption(m *ast.MessageNode) bool {
 // canonical spells out JSON names, which only some compilers do. It sorts fields, because the Java serializer prints
 // those in a oneof last.
 func (s *protobufSchema) canonical() any {
+	if s.identity != nil {
+		return s.identity
+	}
 	d := protodesc.ToFileDescriptorProto(s.file)
 	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
-		switch m := m.(type) {
-		case *descriptorpb.DescriptorProto:
-			slices.SortFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
+		if f, ok := m.(*descriptorpb.FieldDescriptorProto); ok {
+			linked, _ := s.files.FindDescriptorByName(name)
+			f.JsonName = new(linked.(protoreflect.FieldDescriptor).JSONName())
+		}
+		return nil
+	})
+	return marshalSorted(d)
+}
+
+// marshalSorted sorts the fields of d's messages in place, and serializes it.
+func marshalSorted(d *descriptorpb.FileDescriptorProto) []byte {
+	_ = walk.DescriptorProtos(d, func(_ protoreflect.FullName, m proto.Message) error { // never fails
+		if m, ok := m.(*descriptorpb.DescriptorProto); ok {
+			slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
 				return cmp.Compare(a.GetNumber(), b.GetNumber())
 			})
-		case *descriptorpb.FieldDescriptorProto:
-			linked, _ := s.files.FindDescriptorByName(name)
-			m.JsonName = new(linked.(protoreflect.FieldDescriptor).JSONName())
 		}
 		return nil
 	})
@@ -208,7 +246,7 @@ func (s *Schema) ProtobufText(serialized bool) (_ string, err error) {
 	for i := range p.file.Messages().Len() {
 		layOut(d.SourceCodeInfo, p.file.Messages().Get(i), []int32{fileMessagesTag, int32(i)})
 	}
-	file, err := protodesc.NewFile(d, &p.files)
+	file, err := protodesc.NewFile(d, p.files)
 	if err != nil {
 		return "", err
 	}

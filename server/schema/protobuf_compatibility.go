@@ -1,6 +1,10 @@
 package schema
 
-import "google.golang.org/protobuf/reflect/protoreflect"
+import (
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
 
 // reads applies the rules for updating a message type in the Protobuf language guide. Message types must also keep
 // their names, by which deserializers choose a class.
@@ -42,12 +46,19 @@ func (c protobufComparison) message(w, r protoreflect.MessageDescriptor) error {
 		return nil
 	}
 	c[pair] = true
+	kept := map[protoreflect.Name]bool{} // the writer's oneofs that the reader has, under any name
+	for i := range w.Fields().Len() {
+		f := w.Fields().Get(i)
+		if name := oneofName(f); name != "" && (r.Fields().ByNumber(f.Number()) != nil || r.Oneofs().ByName(name) != nil) {
+			kept[name] = true
+		}
+	}
 	for i := range w.Fields().Len() {
 		switch f := w.Fields().Get(i); {
 		case r.Fields().ByNumber(f.Number()) != nil:
 		case f.Cardinality() == protoreflect.Required:
 			return incompatible(string(f.FullName()), "REQUIRED_FIELD_REMOVED", "the reader lacks field %d", f.Number())
-		case oneofName(f) != "" && r.Oneofs().ByName(oneofName(f)) != nil:
+		case kept[oneofName(f)]:
 			return incompatible(string(f.FullName()), "ONEOF_FIELD_REMOVED",
 				"the reader lacks field %d, and would see %s as unset", f.Number(), oneofName(f))
 		}
@@ -91,10 +102,15 @@ func (c protobufComparison) field(w, r protoreflect.FieldDescriptor) error {
 		return changed("FIELD_NUMERIC_LABEL_CHANGED", r.Cardinality(), w.Cardinality())
 	case w.Message() == nil:
 		return nil
-	case !w.IsMap() && !r.IsMap() && w.Message().FullName() != r.Message().FullName():
+	case !w.IsMap() && !r.IsMap() && localName(w.Message()) != localName(r.Message()):
 		return changed("FIELD_NAMED_TYPE_CHANGED", r.Message().FullName(), w.Message().FullName())
 	}
 	return c.message(w.Message(), r.Message())
+}
+
+// localName returns m's name without its package. A type may move to another file, because data does not name it.
+func localName(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 }
 
 // oneofName returns "" unless f is in a declared oneof.

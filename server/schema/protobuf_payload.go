@@ -70,7 +70,7 @@ func (s *protobufSchema) decode(p Payload, memory *allowance) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &protobufDecoder{Types: dynamicpb.NewTypes(&s.files), memory: memory, values: maxDecodedValues}
+	d := &protobufDecoder{Types: dynamicpb.NewTypes(s.files), memory: memory, values: maxDecodedValues}
 	v, err := d.unmarshal(m, data, 0)
 	if err != nil {
 		return nil, err

@@ -2,6 +2,9 @@
 //
 // Schemas and payloads are untrusted: their size, their nesting and the work spent on them are limited. The package
 // opens no files or URLs. References resolve only through the caller's Resolver.
+//
+// Compile accepts whatever a registry can hold, so that every stored schema can be used. The stricter rules for adding
+// a schema are separate: see Schema.CheckNew and Schema.CheckImport (ADR 0075).
 package schema
 
 import (
@@ -67,9 +70,27 @@ type Schema struct {
 	// GUID is the same for definitions that differ only in layout.
 	GUID GUID
 	// Size estimates the memory used, in bytes.
-	Size   int64
-	format format
+	Size     int64
+	format   format
+	verdicts verdicts
 }
+
+// verdicts is what compilation found out about a schema that it accepted. The errors concern the schema's own text, and
+// not that of its references.
+type verdicts struct {
+	notAsNew    error
+	notAsImport error
+	needsLevel3 bool
+}
+
+// CheckNew returns the first reason to refuse s as a new schema, or nil.
+func (s *Schema) CheckNew() error { return cmp.Or(s.verdicts.notAsImport, s.verdicts.notAsNew) }
+
+// CheckImport returns the first reason to refuse s even with validation off, or nil.
+func (s *Schema) CheckImport() error { return s.verdicts.notAsImport }
+
+// NeedsLevel3 reports whether releases at feature level 2 cannot compile s.
+func (s *Schema) NeedsLevel3() bool { return s.verdicts.needsLevel3 }
 
 // format is the part of a Schema that depends on its type.
 type format interface {
@@ -117,19 +138,23 @@ func compileSources(d Definition, c *collector) (_ *Schema, err error) {
 	s := &Schema{Type: d.Type, Size: 4096 + 20*int64(c.bytes)}
 	switch d.Type {
 	case Avro:
-		s.format, err = compileAvro(c.sources)
+		s.format, err = compileAvro(c.sources, &s.verdicts)
 	case Protobuf:
-		s.format, err = compileProtobuf(c.sources)
+		s.format, err = compileProtobuf(c.sources, &s.verdicts)
 	case JSON:
-		s.format, err = compileJSON(c.sources, &s.Size)
+		s.format, err = compileJSON(c.sources, &s.Size, &s.verdicts)
 	default:
 		err = fmt.Errorf("unknown schema type %.40q: use AVRO, PROTOBUF or JSON", d.Type)
 	}
 	if err != nil {
 		return nil, err
 	}
+	if c.repeatsName {
+		s.verdicts.needsLevel3 = true
+		s.verdicts.notAsNew = errors.New("two references have the same name: remove one")
+	}
 	d.Text = ""
-	d.References = slices.SortedFunc(slices.Values(d.References), func(a, b Reference) int {
+	d.References = slices.SortedStableFunc(slices.Values(d.References), func(a, b Reference) int {
 		return cmp.Compare(a.Name, b.Name)
 	})
 	identity, err := json.Marshal([]any{d, s.format.canonical()})
@@ -145,6 +170,8 @@ type collector struct {
 	seen    map[string]Reference
 	sources []source
 	bytes   int
+
+	repeatsName bool // among the direct references, of which the first counts
 }
 
 func (c *collector) add(name string, d Definition) error {
@@ -166,7 +193,7 @@ func (c *collector) add(name string, d Definition) error {
 		return fmt.Errorf("more than %d direct and indirect references", MaxReferences)
 	}
 	if name == "" && len(claimed) < len(d.References) {
-		return errors.New("two references have the same name")
+		c.repeatsName = true
 	}
 	for _, r := range d.References {
 		if r.Name == "" {

@@ -147,18 +147,20 @@ func TestCompile_Refuses(t *testing.T) {
 		{"XML", "{}", "unknown schema type"},
 		{Avro, `"int" 1`, "invalid JSON"},
 		{Avro, `"Missing"`, "Missing"},
+		{Avro, `"int" // last`, "comment follows"},
+		{Avro, "/* ' */" + strings.Repeat("[", 101), "nesting"},
 		{Avro, `"int"` + strings.Repeat(" ", MaxBytes), "exceed"},
 		{Avro, strings.Repeat(`{"type":"array","items":`, 101) + `"int"` + strings.Repeat("}", 101), "nesting"},
 		{Protobuf, "/* ' */" + strings.Repeat("message M {", 101), "nesting"},
 		{Protobuf, "option (a)" + strings.Repeat(".a", 101) + " = 1;", "nesting"},
 		{Protobuf, "message " + strings.Repeat("M", 2000) + " {}", "exceeds"},
-		{Protobuf, `import "` + file + `.proto";`, "not among"},
-		{Protobuf, `import "default";`, "not among"},
+		{Protobuf, `import "` + file + `.proto"; message O {optional M m=1;}`, "not among"},
+		{Protobuf, `import "default"; message O {optional M m=1;}`, "not among"},
 		{Protobuf, proto3("bool a=1; bool b=1;"), "same tag"},
 		{Protobuf, proto3("repeated AEntry a=1; message AEntry {option map_entry=true;}"), "invalid map"},
 		{JSON, strings.Repeat(`{"not":`, 101), "nesting"},
 		{JSON, `{"$ref":"file://` + file + `.json"}`, "not among"},
-		{JSON, `{"$schema":"file://` + file + `.json"}`, "not among"},
+		{JSON, `{"$schema":"` + server.URL + `"}`, ""}, // an unknown draft means draft 7
 		{JSON, `{"$ref":"` + server.URL + `"}`, "not among"},
 		{JSON, `{"allOf":[{"$ref":"#"}]}`, "cycle"},
 		{JSON, `{"type":"text"}`, "not valid"},
@@ -166,7 +168,10 @@ func TestCompile_Refuses(t *testing.T) {
 		{JSON, `{"maximum":1e999999}`, "digits"},
 		{JSON, `{"anyOf":[{}` + strings.Repeat(",{}", maxSubschemas) + `]}`, "more than"},
 	} {
-		_, err := compileWith(c[0], c[1])
+		s, err := compileWith(c[0], c[1])
+		if err == nil {
+			err = s.CheckNew()
+		}
 		expect(t, c[1], err, c[2])
 	}
 }
@@ -225,6 +230,9 @@ func FuzzSchema(f *testing.F) {
 	for _, c := range payloads {
 		f.Add(c[0], c[1], []byte(c[2]))
 	}
+	f.Add(Avro, `/**/{"type":"enum","name":"a-b.E","aliases":["x"],"symbols":["?"],"default":"?"}`, []byte{0})
+	f.Add(Protobuf, proto3(`enum E {A=1;} oneof o {E a=1 [(confluent.field_meta).doc="d"]; X b=1;}`), []byte{0})
+	f.Add(JSON, `{"$id":"#a","required":["a","a"],"items":[{"$ref":"#a"},{"$ref":"b#/c"},1],"pattern":"("}`, []byte("1"))
 	f.Fuzz(func(t *testing.T, kind, text string, data []byte) {
 		s, err := compileWith(kind, text)
 		report := fmt.Sprint(err)

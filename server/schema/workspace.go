@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/highwater-log/highwater/core/fair"
 )
 
-// ErrMemory reports work that does not fit in a Workspace, even alone.
+// ErrMemory reports work that does not fit in its principal's share of a Workspace, even alone.
 var ErrMemory = errors.New("it needs more memory than memory.max.bytes allows for schemas")
 
 const (
@@ -21,28 +21,35 @@ const (
 // Workspace limits the memory of all compilations and validations in progress. Each reserves an estimate before it
 // allocates, and waits if others hold too much. It is safe for concurrent use.
 type Workspace struct {
-	limit     int64
-	memory    *semaphore.Weighted
-	expensive *semaphore.Weighted // held by the one validation that exceeds cheapSteps or cheapErrorBytes
+	principal string // for whom the work is done; "" for the broker
+	memory    *Pool
+	expensive *Pool // held by the one validation that exceeds cheapSteps or cheapErrorBytes
 }
 
-// NewWorkspace returns a Workspace with the given bytes of memory, or with 256 MiB if that is less.
-func NewWorkspace(bytes int64) *Workspace {
-	bytes = min(bytes, maxWorkspaceBytes)
-	return &Workspace{limit: bytes, memory: semaphore.NewWeighted(bytes), expensive: semaphore.NewWeighted(1)}
+// NewWorkspace returns a Workspace with the given bytes of memory, or with 256 MiB if that is less. share and
+// report are as for NewPool.
+func NewWorkspace(bytes int64, share func() fair.Share, report func(fair.Shortage)) *Workspace {
+	return &Workspace{memory: NewPool(min(bytes, maxWorkspaceBytes), share, report), expensive: NewPool(1, nil, nil)}
+}
+
+// For returns a Workspace with the same memory, whose work counts against principal's share of it.
+func (w *Workspace) For(principal string) *Workspace {
+	return &Workspace{principal: principal, memory: w.memory, expensive: w.expensive}
 }
 
 // with calls work while the given bytes are reserved.
 func (w *Workspace) with(ctx context.Context, bytes int64, work func() error) error {
-	if bytes > w.limit {
-		return fmt.Errorf("%w (about %d bytes, of %d): raise that, or make it smaller", ErrMemory, bytes, w.limit)
+	if bytes <= unreservedBytes {
+		return work()
 	}
-	if bytes > unreservedBytes {
-		if err := w.memory.Acquire(ctx, bytes); err != nil {
-			return err
-		}
-		defer w.memory.Release(bytes)
+	if most := w.memory.Most(w.principal); bytes > most {
+		return fmt.Errorf("%w (about %d bytes, of the %d that one principal may use): raise that, or make it smaller",
+			ErrMemory, bytes, most)
 	}
+	if err := w.memory.Acquire(ctx, w.principal, bytes); err != nil {
+		return err
+	}
+	defer w.memory.Release(w.principal, bytes)
 	return work()
 }
 
@@ -55,7 +62,7 @@ func (w *Workspace) Compile(ctx context.Context, d Definition, resolve Resolver)
 // runs alone.
 func (w *Workspace) CompileStored(ctx context.Context, d Definition, resolve Resolver) (*Schema, error) {
 	return compileReserving(d, resolve, func(bytes int64, work func() error) error {
-		return w.with(ctx, min(bytes, w.limit), work)
+		return w.with(ctx, min(bytes, w.memory.Most(w.principal)), work)
 	})
 }
 

@@ -22,7 +22,7 @@ import (
 const smallWorkspace = 256 << 20 / 10
 
 func validate(s *Schema, p Payload) error {
-	return NewWorkspace(maxWorkspaceBytes).Validate(context.Background(), s, p)
+	return NewWorkspace(maxWorkspaceBytes, nil, nil).Validate(context.Background(), s, p)
 }
 
 // repeat joins n copies of item, in which # stands for a number that counts from 1.
@@ -60,7 +60,7 @@ func longPaths(levels int, item string) Definition {
 }
 
 func TestWorkspace_RefusesByCostAndNotBySize(t *testing.T) {
-	w := NewWorkspace(smallWorkspace)
+	w := NewWorkspace(smallWorkspace, nil, nil)
 	for _, d := range ordinarySchemas(3000) {
 		if cost := compileCost(d.Type, []source{{text: d.Text}}); len(d.Text) < 200_000 || cost > smallWorkspace {
 			t.Errorf("an ordinary %s schema of %d bytes costs %d", d.Type, len(d.Text), cost)
@@ -75,13 +75,13 @@ func TestWorkspace_RefusesByCostAndNotBySize(t *testing.T) {
 	if !errors.Is(err, ErrMemory) {
 		t.Errorf("got %v for a reference to long paths, want ErrMemory", err)
 	}
-	if _, err := NewWorkspace(1).CompileStored(t.Context(), Definition{Text: `"int"`}, nil); err != nil {
+	if _, err := NewWorkspace(1, nil, nil).CompileStored(t.Context(), Definition{Text: `"int"`}, nil); err != nil {
 		t.Errorf("a stored schema is refused: %v", err)
 	}
 }
 
 func TestWorkspace_OnlySmallWorkPassesWhileItIsFull(t *testing.T) {
-	w, s := NewWorkspace(smallWorkspace), mustCompile(t, JSON, "{}")
+	w, s := NewWorkspace(smallWorkspace, nil, nil), mustCompile(t, JSON, "{}")
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_ = w.with(t.Context(), smallWorkspace, func() error { // it cannot fail
@@ -117,7 +117,7 @@ func TestWorkspace_BoundsValidationErrors(t *testing.T) {
 		s := mustCompile(t, JSON, c.schema)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := NewWorkspace(limit).Validate(t.Context(), s, Payload{Data: []byte(c.payload)})
+		err := NewWorkspace(limit, nil, nil).Validate(t.Context(), s, Payload{Data: []byte(c.payload)})
 		runtime.ReadMemStats(&after)
 		// The total includes garbage, such as the library's state for each step.
 		if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, c.want) || allocated > 5*limit {
@@ -166,6 +166,9 @@ func TestCompileCost_CoversLiveMemory(t *testing.T) {
 		Avro: {
 			`{"type":"record","name":"r","fields":[` + repeat(4000, `{"name":"f#","type":"int"}`, ",") + `]}`,
 			`{"type":"int","x":[` + repeat(15_000, `{"":0}`, ",") + `]}`,
+			`/**/{"type":"int","x":[` + repeat(15_000, `{"":0}`, ",") + `]}`,
+			`{"type":"record","name":"a-b","namespace":"` + longName + `","fields":[` +
+				repeat(4000, `{"name":"f#","type":"r#"}`, ",") + `]}`,
 			`{"type":"int","doc":"` + strings.Repeat("<", 300_000) + `"}`,
 			`{"type":"fixed","size":1,"name":"r","namespace":"` + longName + `","aliases":[` +
 				repeat(10_000, `"a#"`, ",") + `]}`,
@@ -176,9 +179,13 @@ func TestCompileCost_CoversLiveMemory(t *testing.T) {
 			proto3 + "message M{} enum E{Z=0;" + repeat(8000, "A#=#;", "") + "}",
 			proto3 + "message M{}" + strings.Repeat("//\n", 33_000),
 			base64.StdEncoding.EncodeToString(serialized),
+			proto3 + "package " + longName[:500] + ";" + repeat(7000, "message M{}", ""),
+			proto3 + "message M{" + repeat(3000, `X f=#[(confluent.field_meta)={params:[{key:"a"}]}];`, "") + "}",
+			proto3 + "message M{" + repeat(3000, "map<bool,X>f#=#;", "") + "}",
 		},
 		JSON: {
 			`{"allOf":[` + repeat(4000, "{}", ",") + `]}`,
+			`{"allOf":[` + repeat(2000, `{"$ref":"x#","type":1}`, ",") + `]}`,
 			`{` + draft2020 + `,"allOf":[` + repeat(10_000, "0", ",") + `]}`,
 			nest(90, `{"not":`, `{"allOf":[`+repeat(5000, "0", ",")+`]}`, "}"),
 			`{"allOf":[` + repeat(90, `{"pattern":"#x{1000}"}`, ",") + `]}`,

@@ -1,6 +1,9 @@
 package registry
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // Error codes of the REST API. The first three digits are the HTTP status.
 const (
@@ -39,6 +42,11 @@ func (e *apiError) status() int {
 		return e.Code / 100
 	}
 	return e.Code
+}
+
+func hasCode(err error, code int) bool {
+	e, ok := errors.AsType[*apiError](err)
+	return ok && e.Code == code
 }
 
 // errorf shortens the message, which may quote the request.

@@ -28,12 +28,17 @@ func (g *Registry) Mount(gw *gateway.Gateway) {
 	)
 	// op is required on the subject in the path. Without one, operations other than read are required on the cluster.
 	handle := func(pattern string, op event.ACLOperation, h handler) {
-		gw.Handle(pattern, func(w http.ResponseWriter, r *gateway.Request) error {
-			c := &call{Request: r, registry: g, subject: r.PathValue("subject")}
-			result, err := c.serve(op, h)
-			return respond(w, result, err)
-		})
+		for _, finalSlash := range []string{"", "/{$}"} {
+			gw.Handle(pattern+finalSlash, func(w http.ResponseWriter, r *gateway.Request) error {
+				c := &call{Request: r, registry: g, subject: r.PathValue("subject")}
+				result, err := c.serve(op, h)
+				return respond(w, result, err)
+			})
+		}
 	}
+	handle("GET /v1/metadata/id", read, getClusterID)
+	handle("GET /v1/metadata/version", read,
+		constant(map[string]string{"version": g.config.Version, "commitId": g.config.Revision}))
 	handle("GET /contexts", read, constant([]string{"."}))
 	handle("GET /schemas/types", read, constant([]string{schema.JSON, schema.Protobuf, schema.Avro}))
 	handle("GET /schemas", read, fresh(listSchemas))
@@ -55,7 +60,7 @@ func (g *Registry) Mount(gw *gateway.Gateway) {
 	handle("POST "+subject+"/versions", event.ACLWrite, updating(register))
 	handle("DELETE "+subject, event.ACLDelete, updating(deleteSubject))
 	handle("DELETE "+version, event.ACLDelete, updating(deleteVersion))
-	for _, scope := range []string{"", "/{$}", "/{subject}"} {
+	for _, scope := range []string{"", "/{subject}"} {
 		handle("GET /config"+scope, read, fresh(getConfig))
 		handle("PUT /config"+scope, event.ACLAlterConfigs, updating(putConfig))
 		handle("DELETE /config"+scope, event.ACLAlterConfigs, updating(deleteConfig))
@@ -143,10 +148,10 @@ func cached(h handler) handler {
 // limited runs only a few handlers at a time.
 func limited(h handler) handler {
 	return func(c *call) (any, error) {
-		if err := c.registry.working.acquire(c.Context()); err != nil {
+		if err := c.registry.working.Acquire(c.Context(), c.Caller.Principal, 1); err != nil {
 			return nil, err
 		}
-		defer c.registry.working.release()
+		defer c.registry.working.Release(c.Caller.Principal, 1)
 		return h(c)
 	}
 }
@@ -209,16 +214,25 @@ func (c *call) flag(name string) bool    { return strings.EqualFold(c.param(name
 
 // decode ignores unknown fields, which newer clients send.
 func (c *call) decode(v any) error {
-	if err := json.Unmarshal(c.body, v); err != nil {
+	err := json.Unmarshal(c.body, v)
+	switch e, mismatch := errors.AsType[*json.UnmarshalTypeError](err); {
+	case mismatch && e.Field == "":
+		return errorf(codeBadRequest, "Invalid JSON body: send an object, not a JSON %s.", e.Value)
+	case mismatch:
+		return errorf(codeBadRequest, "Invalid JSON body: the field %q cannot be a JSON %s.",
+			strings.TrimPrefix(e.Field, "Definition."), e.Value)
+	case err != nil:
 		return errorf(codeBadRequest, "Invalid JSON body: %v.", err)
 	}
 	return nil
 }
 
+func isLatest(text string) bool { return strings.EqualFold(text, "latest") || text == "-1" }
+
 // version returns the version in the path.
 func (c *call) version(deleted bool) (version, error) {
 	text := c.PathValue("version")
-	if strings.EqualFold(text, "latest") || text == "-1" {
+	if isLatest(text) {
 		return c.st.version(c.subject, latest, deleted)
 	}
 	n, err := strconv.ParseInt(text, 10, 32)

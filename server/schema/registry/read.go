@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/schema"
 )
 
@@ -103,6 +104,16 @@ func (c *call) subjects() []string {
 		return len(all) == 0 || live && only || !live && !deleted && !only || !strings.HasPrefix(name, prefix) ||
 			!c.sees(name)
 	})
+}
+
+// getClusterID names the registry as Confluent's default schema.registry.group.id does.
+func getClusterID(c *call) (any, error) {
+	im := c.registry.config.Image()
+	if im == nil {
+		return nil, gateway.ErrStarting
+	}
+	clusters := map[string]string{"kafka-cluster": im.ClusterID(), "schema-registry-cluster": "schema-registry"}
+	return map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
 }
 
 func listSubjects(c *call) (any, error) { return page(c, c.subjects()), nil }

@@ -38,11 +38,13 @@ type Config struct {
 	MemoryBytes int64
 	// WorkBytes is the memory for the compilations and validations in progress.
 	WorkBytes int64
-	// Share returns the part of the stored schemas that one principal may hold, and Shortage is told of each refusal.
-	// Both may be nil.
+	// Share returns the part of the stored schemas, and of WorkBytes, that one principal may hold. Shortage is told of
+	// each refusal or long wait. Both may be nil.
 	Share    func() fair.Share
 	Shortage func(pool string, s fair.Shortage)
 	Log      *slog.Logger
+	// Version and Revision identify the release.
+	Version, Revision string
 }
 
 // Registry is safe for concurrent use.
@@ -50,8 +52,8 @@ type Registry struct {
 	config  Config
 	ctx     context.Context
 	store   *store
-	working semaphore // for compilations, comparisons and decoding on behalf of HTTP clients
-	parsing semaphore // for large payloads at publish
+	working *schema.Pool // for compilations, comparisons and decoding on behalf of HTTP clients
+	parsing *schema.Pool // for large payloads at publish
 
 	workspace *schema.Workspace
 
@@ -70,9 +72,14 @@ func New(c Config) *Registry {
 		panic(err) // the options are constant
 	}
 	g := &Registry{
-		config: c, ctx: ctx, store: newStore(c, client), working: make(semaphore, 2), parsing: make(semaphore, 4),
-		workspace: schema.NewWorkspace(c.WorkBytes),
+		config: c, ctx: ctx, store: newStore(c, client),
+		working: schema.NewPool(2, c.Share, nil), parsing: schema.NewPool(4, c.Share, nil),
 	}
+	g.workspace = schema.NewWorkspace(c.WorkBytes, c.Share, func(s fair.Shortage) {
+		if c.Shortage != nil {
+			c.Shortage("bytes of schema work", s)
+		}
+	})
 	go g.refresh()
 	go func() {
 		<-c.Done
@@ -97,7 +104,8 @@ func (g *Registry) refresh() {
 	}
 }
 
-// compile returns a schema of st from the cache, which evicts in no particular order.
+// compile returns a schema of st from the cache, which evicts in no particular order. All principals share the
+// result, so the compilation counts against none of them.
 func (g *Registry) compile(st *state, stored *storedSchema) (*schema.Schema, error) {
 	if s, ok := g.compiled.Load(stored); ok {
 		return s.(*schema.Schema), nil

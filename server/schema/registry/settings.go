@@ -8,8 +8,10 @@ import (
 )
 
 const (
-	keyLevel = "compatibilityLevel"
-	keyGroup = "compatibilityGroup"
+	keyLevel     = "compatibilityLevel"
+	keyGroup     = "compatibilityGroup"
+	keyValidate  = "validateNewSchemas"
+	keyNormalize = "normalize" // schemas always match in normal form
 
 	modeReadWrite = "READWRITE"
 	modeReadOnly  = "READONLY"
@@ -62,23 +64,50 @@ func putConfig(c *call) (any, error) {
 	}
 	config := map[string]any{}
 	maps.Copy(config, c.st.subjects[c.subject].Config)
-	for key, value := range req {
-		switch text, isText := value.(string); {
-		case value == nil:
-		case key == "compatibility", key == keyLevel:
-			text = strings.ToUpper(text)
-			if !slices.Contains(levels, text) {
-				return nil, errorf(codeInvalidLevel, "Invalid compatibility level: use %s.", strings.Join(levels, ", "))
-			}
-			config[keyLevel] = text
-		case key == keyGroup && isText, key == "normalize" && (value == true || value == false):
-			config[key] = value
-		case value != false && value != "": // ignoring a default rule set could leave fields unencrypted
-			return nil, errorf(codeNotPermitted, "The setting %.100q is not supported, or has the wrong type.", key)
+	if req["compatibility"] != nil {
+		delete(req, keyLevel) // a synonym, which some clients send as null
+	}
+	for _, key := range slices.Sorted(maps.Keys(req)) {
+		if err := c.applySetting(config, key, req[key]); err != nil {
+			return nil, err
 		}
 	}
 	c.changeSubject(func(s *subject) { s.Config = config })
 	return req, c.writable()
+}
+
+// fixedSettings holds Confluent's other settings that have a value which describes this registry. Any other value is
+// refused: ignoring a default rule set, for example, could leave fields unencrypted.
+var fixedSettings = map[string]any{
+	"alias": "", "aliasForDeks": "", "compatibilityPolicy": "", "validateFields": false, "validateRules": false,
+}
+
+// applySetting changes config. A null value restores the default.
+func (c *call) applySetting(config map[string]any, key string, value any) error {
+	if key == "compatibility" {
+		key = keyLevel
+	}
+	text, isText := value.(string)
+	_, isFlag := value.(bool)
+	switch {
+	case value == nil:
+		delete(config, key)
+	case key == keyLevel:
+		config[key] = strings.ToUpper(text)
+		if !slices.Contains(levels, strings.ToUpper(text)) {
+			return errorf(codeInvalidLevel, "Invalid compatibility level: use %s.", strings.Join(levels, ", "))
+		}
+	case key == keyValidate && isFlag:
+		config[key] = value
+		return c.requireLevel3(keyValidate)
+	case key == keyGroup && isText, key == keyNormalize && isFlag:
+		config[key] = value
+	case (isText || isFlag) && value == fixedSettings[key]:
+	default:
+		return errorf(codeNotPermitted, "The setting %.100q is not supported, or not with this value: use "+
+			"compatibility, %s, %s or %s.", key, keyGroup, keyNormalize, keyValidate)
+	}
+	return nil
 }
 
 func deleteConfig(c *call) (any, error) {

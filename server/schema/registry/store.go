@@ -20,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/schema"
 )
 
 const (
@@ -51,7 +52,7 @@ type store struct {
 
 	current atomic.Pointer[state]
 
-	writing  semaphore // guards attempts
+	writing  *schema.Pool // guards attempts
 	attempts int
 
 	reading semaphore // guards the rest
@@ -63,7 +64,7 @@ type store struct {
 func newStore(c Config, client *kgo.Client) *store {
 	s := &store{
 		image: c.Image, client: client, voters: c.Voters, process: cryptorand.Text(),
-		writing: make(semaphore, 1), reading: make(semaphore, 1),
+		writing: schema.NewPool(1, nil, nil), reading: make(semaphore, 1),
 	}
 	s.current.Store(newState())
 	return s
@@ -200,10 +201,10 @@ func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int
 func (s *store) update(
 	ctx context.Context, principal string, decide func(*state) (result any, _ []change, _ error),
 ) (any, error) {
-	if err := s.writing.acquire(ctx); err != nil {
+	if err := s.writing.Acquire(ctx, principal, 1); err != nil {
 		return nil, unavailable(err)
 	}
-	defer s.writing.release()
+	defer s.writing.Release(principal, 1)
 	results := map[string]any{} // by write, because an attempt that timed out can still succeed
 	for attempt := 0; ; attempt++ {
 		st, err := s.sync(ctx, time.Now())

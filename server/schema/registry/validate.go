@@ -22,11 +22,11 @@ const largePayload = 32 << 10
 // payloadTimeout limits the validation of one request's payloads. It is the clients' default request.timeout.ms.
 const payloadTimeout = 30 * time.Second
 
-// Check returns the check for one batch, of a request that had arrived by the given time. Before the check rejects a
-// schema ID, it reads the registry as of that time. It can therefore block for a few seconds.
-func (g *Registry) Check(topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck {
+// Check returns the check for one batch, of a request from principal that had arrived by the given time. Before the
+// check rejects a schema ID, it reads the registry as of that time. It can therefore block for a few seconds.
+func (g *Registry) Check(principal, topic string, v metadata.SchemaValidation, arrived time.Time) kafka.RecordCheck {
 	b := &batchCheck{
-		registry: g, topic: topic, payloads: v.Payload, arrived: arrived,
+		registry: g, principal: principal, topic: topic, payloads: v.Payload, arrived: arrived,
 		key: partCheck{name: "key", strategy: v.Key}, value: partCheck{name: "value", strategy: v.Value},
 	}
 	return func(r *kafka.Contents) (code event.Code, reason string) {
@@ -46,6 +46,8 @@ func (g *Registry) Check(topic string, v metadata.SchemaValidation, arrived time
 
 type batchCheck struct {
 	registry   *Registry
+	principal  string
+	workspace  *schema.Workspace // the principal's; nil until a payload is validated
 	topic      string
 	payloads   bool
 	arrived    time.Time
@@ -106,12 +108,15 @@ func (b *batchCheck) validate(p *partCheck, data, header []byte) error {
 		return nil
 	}
 	if len(data) >= largePayload {
-		if err := g.parsing.acquire(g.ctx); err != nil {
+		if err := g.parsing.Acquire(g.ctx, b.principal, 1); err != nil {
 			return unavailable(err)
 		}
-		defer g.parsing.release()
+		defer g.parsing.Release(b.principal, 1)
 	}
-	err = g.workspace.Validate(g.ctx, p.compiled, payload)
+	if b.workspace == nil {
+		b.workspace = g.workspace.For(b.principal)
+	}
+	err = b.workspace.Validate(g.ctx, p.compiled, payload)
 	if errors.Is(err, context.Canceled) {
 		return unavailable(err)
 	}
@@ -166,10 +171,10 @@ func (g *Registry) Decode(
 	st := g.store.current.Load()
 	stored, id := st.find(ref)
 	if err != nil || data == nil || ctx.Err() != nil || !(&call{Request: r, st: st}).seesSchema(id) ||
-		g.working.acquire(ctx) != nil {
+		g.working.Acquire(ctx, r.Caller.Principal, 1) != nil {
 		return nil, 0, false
 	}
-	defer g.working.release()
+	defer g.working.Release(r.Caller.Principal, 1)
 	s, err := g.compile(st, stored)
 	if err == nil {
 		json, err = s.Decode(payload, g.config.MemoryBytes)

@@ -23,6 +23,8 @@ type proposal struct {
 	ID       int32 `json:"id"`
 	Version  int32 `json:"version"`
 	compiled *schema.Schema
+	// deletedReference is set if a reference is to a soft-deleted version, which a new schema may not use.
+	deletedReference error
 }
 
 func (p *proposal) matches(s *storedSchema) bool { return s.GUID == p.compiled.GUID }
@@ -35,6 +37,7 @@ func (n *jsonSize) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// proposal compiles the request's schema. It accepts any schema that could be stored, so that clients can find those.
 func (c *call) proposal() (_ *proposal, err error) {
 	var extra struct{ References, Metadata, RuleSet jsonSize }
 	if err := c.decode(&extra); err != nil {
@@ -59,11 +62,16 @@ func (c *call) proposal() (_ *proposal, err error) {
 		}
 		v, err := c.st.version(r.Subject, r.Version, c.flag("deleted"))
 		if err != nil {
+			p.deletedReference = fmt.Errorf("reference %q: version %d of subject '%s' is deleted", r.Name, r.Version,
+				r.Subject)
+			v, err = c.st.version(r.Subject, r.Version, true)
+		}
+		if err != nil {
 			return nil, errorf(codeInvalidSchema, "Invalid schema: reference %q: %v", r.Name, err)
 		}
 		p.References[i].Version = v.Number
 	}
-	p.compiled, err = c.registry.workspace.Compile(c.Context(), p.Definition, c.st.resolve)
+	p.compiled, err = c.registry.workspace.For(c.Caller.Principal).Compile(c.Context(), p.Definition, c.st.resolve)
 	switch {
 	case err != nil && c.Context().Err() != nil:
 		return nil, c.Context().Err()
@@ -73,6 +81,31 @@ func (c *call) proposal() (_ *proposal, err error) {
 		return nil, errorf(codeInvalidSchema, "Invalid schema: %v", err)
 	}
 	return p, nil
+}
+
+// admit applies the rules for adding p to the subject, other than compatibility. Validation is off for an import, and
+// if validateNewSchemas is false.
+func (c *call) admit(p *proposal) error {
+	if err := p.compiled.CheckImport(); err != nil {
+		return errorf(codeInvalidSchema, "Invalid schema: %v", err)
+	}
+	validates := c.st.mode(c.subject) != modeImport && c.st.config(c.subject)[keyValidate] != false
+	if err := cmp.Or(p.deletedReference, p.compiled.CheckNew()); err != nil && validates {
+		return errorf(codeInvalidSchema, "Invalid schema: %.1500v. To keep a schema that is already in use, import "+
+			"it, or set %s to false for the subject.", err, keyValidate)
+	}
+	if p.compiled.NeedsLevel3() {
+		return c.requireLevel3("this schema, which earlier releases cannot parse,")
+	}
+	return nil
+}
+
+// requireLevel3 keeps out of the log what the previous release could not use after a rollback.
+func (c *call) requireLevel3(what string) error {
+	if c.registry.config.Image().Level() < event.Level3 {
+		return errorf(codeNotPermitted, "%s", event.Level3.Required(what))
+	}
+	return nil
 }
 
 // conflict returns why p violates the subject's compatibility level with respect to versions, or "".
@@ -109,24 +142,52 @@ func (c *call) conflict(p *proposal, versions []version) (string, error) {
 }
 
 func testCompatibility(c *call) (any, error) {
-	p, err := c.proposal()
-	if err != nil {
-		return nil, err
-	}
 	versions, _ := c.st.versions(c.subject, false)
-	if text := c.PathValue("version"); text != "" && (text != "latest" || len(versions) > 0) {
-		v, err := c.version(false)
-		if err != nil {
+	if text := c.PathValue("version"); text != "" {
+		switch v, err := c.version(false); {
+		case err == nil:
+			versions = []version{v}
+		case !hasCode(err, codeSubjectNotFound):
 			return nil, err
+		case !isLatest(text):
+			return nil, errorf(codeVersionNotFound, "Version %s of subject '%s' not found.", text, c.subject)
 		}
-		versions = []version{v}
+	}
+	reason, err := c.test(versions)
+	if hasCode(err, codeInvalidSchema) && c.flag("verbose") {
+		reason, err = err.Error(), nil
 	}
 	messages := []string{}
-	reason, err := c.conflict(p, versions)
 	if reason != "" {
 		messages = append(messages, reason)
 	}
 	return map[string]any{"is_compatible": reason == "", "messages": messages}, err
+}
+
+// test is conflict for the request's schema, which must also be one that register would accept.
+func (c *call) test(versions []version) (string, error) {
+	p, err := c.proposal()
+	if err != nil {
+		return "", err
+	}
+	if _, exists := c.existing(p); !exists {
+		if err := c.admit(p); err != nil {
+			return "", err
+		}
+	}
+	return c.conflict(p, versions)
+}
+
+// existing returns the subject's live version that is p. Serializers register their schema at each start, so that must
+// succeed even if the schema would now be refused as a new one.
+func (c *call) existing(p *proposal) (version, bool) {
+	for _, v := range slices.Backward(c.st.subjects[c.subject].Versions) {
+		if !v.Deleted && p.matches(c.st.schemas[v.ID]) && (p.ID <= 0 || p.ID == v.ID) &&
+			(p.Version <= 0 || int(p.Version) == v.Number) {
+			return v, true
+		}
+	}
+	return version{}, false
 }
 
 func register(c *call) (any, error) {
@@ -134,18 +195,18 @@ func register(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	live, _ := c.st.versions(c.subject, false)
-	for _, v := range slices.Backward(live) {
-		if p.matches(c.st.schemas[v.ID]) && (p.ID <= 0 || p.ID == v.ID) &&
-			(p.Version <= 0 || int(p.Version) == v.Number) {
-			return c.describe(use{c.subject, v})
-		}
+	if v, exists := c.existing(p); exists {
+		return c.describe(use{c.subject, v})
+	}
+	if err := c.admit(p); err != nil {
+		return nil, err
 	}
 	v, err := c.nextVersion(p)
 	if err != nil {
 		return nil, err
 	}
 	if c.st.mode(c.subject) != modeImport {
+		live, _ := c.st.versions(c.subject, false)
 		if reason, err := c.conflict(p, live); reason != "" || err != nil {
 			return nil, cmp.Or(err, errorf(codeIncompatible,
 				"Schema being registered is incompatible with an earlier schema for subject %q. %s", c.subject, reason))

@@ -37,6 +37,7 @@ func serializers(shared *env) {
 var avroDifferences = []string{
 	`{"type":"bytes","logicalType":"decimal","precision":5,"scale":2} ` +
 		`{"type":"bytes","logicalType":"decimal","precision":5,"scale":3}`,
+	`{"type":"bytes","logicalType":"decimal","precision":5} {"type":"bytes","logicalType":"decimal","precision":4}`,
 	`{"type":"fixed","name":"a.Old","size":1} {"type":"fixed","name":"b.New","aliases":["Old"],"size":1}`,
 	`{"type":"enum","name":"a.E","symbols":["X"]} ` +
 		`[{"type":"enum","name":"a.E","symbols":["Y"]},{"type":"enum","name":"b.E","symbols":["X"]}]`,
@@ -85,14 +86,19 @@ func (g avroGenerator) schema(seed uint64, name string) string {
 	return `{"type":"record",` + named + `,"fields":[` + strings.Join(fields, ",") + "]}"
 }
 
-// avroVerdicts compares compatibility verdicts with Apache Avro's SchemaCompatibility.
-func avroVerdicts(e *env) {
-	const generated = 5000
+// avroClassPath builds the programs in testdata/avro.
+func avroClassPath(e *env) string {
 	dir := cache.Dir(e, "avro", contents(e, "testdata/avro/*"), func(dir string) {
 		target.Must(e, os.CopyFS(dir, os.DirFS("testdata/avro")))
 		cache.Run(e, dir, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory="+dir)
-		cache.Run(e, dir, "javac", "-cp", dir+"/*", "Verdicts.java")
+		cache.Run(e, dir, "javac", "-cp", dir+"/*", "Verdicts.java", "Parses.java")
 	})
+	return dir + ":" + dir + "/*"
+}
+
+// avroVerdicts compares compatibility verdicts with Apache Avro's SchemaCompatibility.
+func avroVerdicts(e *env) {
+	const generated = 5000
 	var pairs []string
 	g := avroGenerator{rand.New(rand.NewPCG(0, 1))}
 	for seed := uint64(0); len(pairs) < generated; seed++ {
@@ -101,7 +107,7 @@ func avroVerdicts(e *env) {
 		}
 	}
 	pairs = append(pairs, avroDifferences...)
-	verdicts := strings.Split(e.run(exec.Command("java", "-cp", dir+":"+dir+"/*", "Verdicts"), pairs...), "\n")
+	verdicts := strings.Split(e.run(exec.Command("java", "-cp", avroClassPath(e), "Verdicts"), pairs...), "\n")
 	compatible := 0
 	for i, pair := range pairs {
 		var sides []*schema.Schema

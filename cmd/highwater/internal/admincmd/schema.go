@@ -167,6 +167,10 @@ func (t *schemaCommand) check(ctx context.Context, subject string) error {
 	if r.Is {
 		return t.printf(r, "The schema is compatible with %s.", subject)
 	}
+	// With verbose set, the registry reports an invalid schema as an incompatible one.
+	if _, err := t.client.CheckCompatibility(ctx, subject, allVersions, s); err != nil {
+		return err
+	}
 	return cmp.Or(t.printf(r, "%s", strings.Join(r.Messages, "\n")),
 		cli.WithCode(cli.ExitFinding, "the schema is incompatible with %s", subject))
 }

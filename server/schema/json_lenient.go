@@ -1,0 +1,308 @@
+package schema
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// maxRepairs limits the compilations of one schema. Each finds the invalid keywords of one document.
+const maxRepairs = 16
+
+// jsonRepair compiles a schema that the library refuses, by removing the keywords that cannot be applied. Confluent's
+// registry does not check a new schema against its metaschema, and only parses the JSON of an import (ADR 0075).
+//
+// A new schema may have faults that leave its meaning clear, such as an unknown $schema or a name that is required
+// twice. Removing a constraint sets notAsNew.
+type jsonRepair struct {
+	documents jsonDocuments
+	notAsNew  error
+
+	resources map[string]any // documents, subschemas with an ID, and anchors, by URL
+	refs      []jsonRef
+	patterns  jsonSchema // pays for trying patterns
+}
+
+// jsonRef is a subschema with a $ref.
+type jsonRef struct {
+	keywords       map[string]any
+	document, base string
+}
+
+// The keywords whose values are a subschema or an array of them, and those whose values are objects of subschemas.
+var (
+	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains else if items not " +
+		"oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
+	subschemaMapKeywords = strings.Fields("$defs definitions dependencies dependentSchemas patternProperties properties")
+	// annotationKeywords constrain no value.
+	annotationKeywords = strings.Fields("$anchor $comment $id $schema contentEncoding contentMediaType default " +
+		"deprecated description examples format id readOnly title writeOnly")
+)
+
+func (r *jsonRepair) compile() (s *jsonSchema, err error) {
+	r.resources, r.patterns.steps = maps.Clone(r.documents), maxPatternSize
+	for _, at := range slices.Sorted(maps.Keys(r.documents)) {
+		r.subschema(r.documents[at], at, at, map[string]bool{})
+	}
+	for _, ref := range r.refs {
+		r.checkRef(ref)
+	}
+	for range maxRepairs {
+		s, err = compileDocuments(r.documents, r)
+		invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err)
+		if !ok || !r.removeInvalid(invalid) {
+			break
+		}
+	}
+	return s, err
+}
+
+// refuseAsNew ignores the faults of referenced documents, which the registry already holds.
+func (r *jsonRepair) refuseAsNew(document, format string, args ...any) {
+	if document == rootURL && r.notAsNew == nil {
+		r.notAsNew = fmt.Errorf(format, args...)
+	}
+}
+
+// subschema repairs v and the subschemas in it. ids holds the IDs and anchors that the document has used.
+func (r *jsonRepair) subschema(v any, document, base string, ids map[string]bool) {
+	if list, ok := v.([]any); ok {
+		for _, item := range list {
+			r.subschema(item, document, base, ids)
+		}
+	}
+	o, ok := v.(map[string]any)
+	if !ok {
+		return
+	}
+	base = r.identify(o, base, ids)
+	normalizeKeywords(o)
+	r.checkPatterns(o, document)
+	if _, ok := o["$ref"].(string); ok {
+		r.refs = append(r.refs, jsonRef{o, document, base})
+	}
+	for _, key := range subschemaKeywords {
+		r.subschema(o[key], document, base, ids)
+	}
+	for _, key := range subschemaMapKeywords {
+		members, _ := o[key].(map[string]any)
+		for _, name := range slices.Sorted(maps.Keys(members)) {
+			r.subschema(members[name], document, base, ids)
+		}
+	}
+}
+
+// identify removes an ID that is malformed or repeated, and returns the base URL inside o.
+func (r *jsonRepair) identify(o map[string]any, base string, ids map[string]bool) string {
+	for _, key := range []string{"$id", "id", "$anchor", "$dynamicAnchor"} {
+		id, ok := o[key].(string)
+		if !ok {
+			continue
+		}
+		if strings.HasSuffix(key, "nchor") {
+			id = "#" + id
+		}
+		at := joinURL(base, id)
+		if len(at) > 2*maxName {
+			panic(errTooComplex)
+		}
+		full := strings.TrimSuffix(at+"#"+fragmentOf(id), "#")
+		if at == "" || ids[full] {
+			delete(o, key)
+			continue
+		}
+		ids[full] = true
+		r.resources[full] = o
+		base = at
+	}
+	return base
+}
+
+func fragmentOf(reference string) string {
+	_, fragment, _ := strings.Cut(reference, "#")
+	if decoded, err := url.PathUnescape(fragment); err == nil {
+		return decoded
+	}
+	return fragment
+}
+
+// knownDrafts holds the values of $schema that the library knows, without their scheme and their empty fragment.
+var knownDrafts = strings.Fields("json-schema.org/schema json-schema.org/draft-04/schema " +
+	"json-schema.org/draft-06/schema json-schema.org/draft-07/schema json-schema.org/draft/2019-09/schema " +
+	"json-schema.org/draft/2020-12/schema")
+
+// normalizeKeywords corrects what generators write although a metaschema forbids it.
+func normalizeKeywords(o map[string]any) {
+	draft, _ := o["$schema"].(string)
+	if _, draft, _ = strings.Cut(draft, "://"); !slices.Contains(knownDrafts, strings.TrimSuffix(draft, "#")) {
+		delete(o, "$schema")
+	}
+	for _, key := range []string{"enum", "required", "type"} {
+		if list, ok := o[key].([]any); ok {
+			seen := map[string]bool{}
+			o[key] = slices.DeleteFunc(list, func(item any) bool {
+				text, _ := json.Marshal(item) // it came from JSON
+				repeated := seen[string(text)]
+				seen[string(text)] = true
+				return repeated
+			})
+		}
+	}
+	_, draft3 := o["required"].(bool)
+	if names, ok := o["required"].([]any); draft3 || ok && len(names) == 0 {
+		delete(o, "required")
+	}
+	if all, ok := o["allOf"].([]any); ok && len(all) == 0 {
+		delete(o, "allOf")
+	}
+}
+
+// checkPatterns removes the patterns that cannot be compiled, such as those with syntax that only Java has.
+func (r *jsonRepair) checkPatterns(o map[string]any, document string) {
+	usable := func(pattern string) bool {
+		_, err := r.patterns.compilePattern(pattern)
+		if err != nil {
+			r.refuseAsNew(document, "pattern %.100q is not valid (%.200v): use the syntax of ECMAScript", pattern, err)
+		}
+		return err == nil
+	}
+	if pattern, ok := o["pattern"].(string); ok && !usable(pattern) {
+		delete(o, "pattern")
+	}
+	byPattern, _ := o["patternProperties"].(map[string]any)
+	for _, pattern := range slices.Sorted(maps.Keys(byPattern)) {
+		if !usable(pattern) {
+			delete(byPattern, pattern)
+			delete(o, "additionalProperties") // it would now apply to the properties that the pattern matches
+		}
+	}
+}
+
+// checkRef removes a $ref without a target. Confluent's registry also finds "definitions" under the name "$defs".
+func (r *jsonRepair) checkRef(ref jsonRef) {
+	text, ok := ref.keywords["$ref"].(string)
+	if !ok {
+		return // the document has several URLs
+	}
+	for _, candidate := range []string{text, strings.Replace(text, "#/$defs/", "#/definitions/", 1)} {
+		at, fragment := joinURL(ref.base, candidate), fragmentOf(candidate)
+		_, draft, _ := strings.Cut(at, "://")
+		if slices.Contains(knownDrafts, draft) || r.resources[at+"#"+fragment] != nil && fragment[0] != '/' ||
+			(fragment == "" || fragment[0] == '/') && lookUpJSON(r.resources[at], splitPointer(fragment)) != nil {
+			ref.keywords["$ref"] = candidate
+			return
+		}
+	}
+	delete(ref.keywords, "$ref")
+	r.refuseAsNew(ref.document, "the target of $ref %.200q is not in the schema, and not among the schema's "+
+		"references: correct it, or add a reference with that name", text)
+}
+
+var pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")
+
+// splitPointer returns the path in a JSON pointer (RFC 6901).
+func splitPointer(pointer string) []string {
+	path := strings.Split(pointer, "/")[1:]
+	for i := range path {
+		path[i] = pointerEscapes.Replace(path[i])
+	}
+	return path
+}
+
+// lookUpJSON returns the value at a path, or nil.
+func lookUpJSON(v any, path []string) any {
+	for _, key := range path {
+		object, _ := v.(map[string]any)
+		list, _ := v.([]any)
+		v = object[key]
+		if i, err := strconv.Atoi(key); err == nil && i >= 0 && i < len(list) {
+			v = list[i]
+		}
+	}
+	return v
+}
+
+// removeInvalid removes the keywords that violate the metaschema, and reports whether it found any.
+func (r *jsonRepair) removeInvalid(invalid *jsonschema.SchemaValidationError) (removed bool) {
+	document, _, _ := strings.Cut(invalid.URL, "#")
+	root := lookUpJSON(r.documents[document], splitPointer(fragmentOf(invalid.URL)))
+	violations, ok := errors.AsType[*jsonschema.ValidationError](invalid.Err)
+	if !ok {
+		return false
+	}
+	for _, path := range invalidPaths(violations) {
+		for ; len(path) > 0; path = path[:len(path)-1] { // an invalid item removes its whole array
+			if parent, ok := lookUpJSON(root, path[:len(path)-1]).(map[string]any); ok {
+				removed = r.remove(parent, path, document, invalid) || removed
+				break
+			}
+		}
+	}
+	return removed
+}
+
+func (r *jsonRepair) remove(parent map[string]any, path []string, document string, reason error) bool {
+	key := path[len(path)-1]
+	_, present := parent[key]
+	delete(parent, key)
+	isMember := len(path) > 1 && slices.Contains(subschemaMapKeywords, path[len(path)-2])
+	if isMember {
+		parent[key] = map[string]any{} // the property stays allowed, and a $ref keeps its target
+	}
+	if isMember || !slices.Contains(annotationKeywords, key) {
+		r.refuseAsNew(document, "%.2000v", reason)
+	}
+	return present
+}
+
+// invalidPaths returns the innermost locations of e. Where the metaschema has alternatives, an outer location is only
+// that of an alternative that does not apply.
+func invalidPaths(e *jsonschema.ValidationError) (paths [][]string) {
+	for _, cause := range e.Causes {
+		paths = append(paths, invalidPaths(cause)...)
+	}
+	deeper := func(path []string) bool { return len(path) > len(e.InstanceLocation) }
+	if !slices.ContainsFunc(paths, deeper) {
+		return [][]string{e.InstanceLocation}
+	}
+	return slices.DeleteFunc(paths, func(path []string) bool { return !deeper(path) })
+}
+
+// cutCycles removes each $ref that leads back to itself for the same value. It starts with those in allOf, by which a
+// subtype refers to a base type that lists its subtypes in oneOf.
+func (r *jsonRepair) cutCycles(all []*jsonschema.Schema) {
+	heights, work := map[*jsonschema.Schema]int{}, steps(maxSteps)
+	suspects := slices.DeleteFunc(slices.Clone(all), func(s *jsonschema.Schema) bool {
+		return s.Ref == nil || height(s, heights) <= MaxDepth
+	})
+	inAllOf := func(s *jsonschema.Schema) int { return strings.Count(s.Location, "/allOf/") }
+	slices.SortFunc(suspects, func(a, b *jsonschema.Schema) int {
+		return cmp.Or(inAllOf(b)-inAllOf(a), cmp.Compare(a.Location, b.Location))
+	})
+	for _, s := range suspects {
+		if reaches(s.Ref, s, map[*jsonschema.Schema]bool{}, &work) {
+			s.Ref = nil
+			document, _, _ := strings.Cut(s.Location, "#")
+			r.refuseAsNew(document, "%.200s: references form a cycle: remove one of them", s.Location)
+		}
+	}
+}
+
+func reaches(from, to *jsonschema.Schema, seen map[*jsonschema.Schema]bool, work *steps) bool {
+	work.spend(1)
+	if from == nil || from == to || seen[from] {
+		return from == to
+	}
+	seen[from] = true
+	return slices.ContainsFunc(appliedInPlace(from), func(next *jsonschema.Schema) bool {
+		return reaches(next, to, seen, work)
+	})
+}
