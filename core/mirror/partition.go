@@ -26,14 +26,15 @@ const (
 //	logStart      progress.End                 queueEnd       position
 //	    |--committed--|--queued or being appended--|--no records--|--not fetched yet--
 type partition struct {
-	manager      *Manager
-	link         *link
-	topic        string
-	tp           event.TP
-	leaderEpoch  int32
-	origin       metadata.Origin
-	tombstoneMs  int64 // delete.retention.ms
-	skipsDeleted bool  // the topic matches metadata.Mirror.SkipDeleted
+	manager        *Manager
+	link           *link
+	topic          string
+	tp             event.TP
+	leaderEpoch    int32
+	origin         metadata.Origin
+	tombstoneMs    int64 // delete.retention.ms
+	skipsDeleted   bool  // the topic matches metadata.Mirror.SkipDeleted
+	skipsCompacted bool  // the topic matches metadata.Mirror.SkipCompacted
 
 	// The partition at the source.
 	sourceLeader event.Leader // its Node is negative if the leader is unknown
@@ -314,6 +315,9 @@ func (p *partition) wantedStart() int64 { return min(p.sourceStart, p.progress.E
 // trim deletes the records that the source has deleted.
 func (p *partition) trim() {
 	m, start := p.manager, p.wantedStart()
+	if start == p.progress.End { // An empty log has no batch that names the source's leader epoch, so a checkpoint must.
+		start = min(start, p.saved.End)
+	}
 	if p.trimming || start <= p.logStart || m.now < p.retryAt {
 		return
 	}

@@ -159,12 +159,15 @@ const (
 	GroupExpiresEarly      // offsets expire without regard to their commit time
 
 	// Share groups.
-	ShareRespondsEarly  // a response does not wait for its snapshot to commit
-	ShareSaveUnwritten  // the coordinator keeps a snapshot only in memory
-	ShareSpansForgotten // a new leader restores only the start offset
-	ShareLockShort      // locks expire early
-	ShareLimitIgnored   // a record is released even at the delivery limit
-	ShareLetterDropped  // a dead letter that cannot be written is discarded
+	ShareRespondsEarly      // a response does not wait for its snapshot to commit
+	ShareSaveUnwritten      // the coordinator keeps a snapshot only in memory
+	ShareSpansForgotten     // a new leader restores only the start offset
+	ShareLockShort          // locks expire early
+	ShareLimitIgnored       // a record is released even at the delivery limit
+	ShareLetterDropped      // a dead letter that cannot be written is discarded
+	ShareBackoffUnsaved     // a snapshot has a delayed offset as available
+	ShareBackoffFixed       // the backoff does not grow with the delivery count
+	ShareBackoffHoldsWindow // the lock limit counts from the oldest delayed offset
 
 	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed
@@ -258,11 +261,22 @@ const (
 	MirrorRewindsLocal      // a copied offset replaces a local consumer's later one
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
+	MirrorIgnoresCommits    // a promotion does not wait for the source's groups to stop committing
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
+
+	// Backups.
+	BackupMarkersUnstamped  // each partition's leader chooses the timestamp of a commit marker
+	BackupSkipsMarkerWait   // a backup does not wait for the markers of prepared transactions
+	BackupKeepsLateCommits  // a backup keeps every transaction whose marker it has copied
+	BackupIgnoresInput      // a transaction is kept without the transactions that it has read
+	BackupIgnoresCompaction // a cut is accepted although later records have displaced earlier ones
+	BackupMissesTombstones  // a copy continues although the tombstones after it have expired
 
 	// Outdated participants, lifetimes and administrative requests.
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
+	GroupLateTxnOverwrites   // a transaction's offset replaces one that was committed after it
+	ShareSaveNotRepeated     // a share partition does not repeat a save that has failed
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
