@@ -16,36 +16,55 @@ type avroSchema struct {
 }
 
 func compileAvro(sources []source, v *verdicts) (_ format, err error) {
-	s, p := &avroSchema{}, newAvroParser()
-	level2, parsed := level2Avro{}, map[string]*avroType{}
-	var tree any
-	var refusal error
-	for _, src := range sources {
+	var level2 level2Avro
+	for _, src := range sources { // this ends before the second parser starts, so that their memory does not add up
 		text := blankComments(src.text)
-		tree, err = parseSchemaJSON(text)
-		if err != nil {
+		if _, err := parseSchemaJSON(text); err != nil {
 			return nil, err
 		}
 		level2.add(text)
 		v.needsLevel3 = v.needsLevel3 || text != src.text || level2.failed
-		if refusal == nil && parsed[text] == nil { // one schema may be referenced under several names
-			parsed[text], refusal = p.parse(tree)
-		}
-		if src.name == "" && len(strings.TrimSpace(src.text[len(strings.TrimRight(text, " \t\r\n")):])) > 0 {
-			v.notAsImport = errFinalComment
-		}
-		s.root = parsed[text]
 	}
-	v.notAsNew = p.notAsNew
-	if refusal != nil {
+	s, own := &avroSchema{}, sources[len(sources)-1].text
+	s.root, err = parseAvro(sources, v)
+	if err != nil {
 		s.root = level2.root()
 		if s.root == nil {
-			return nil, refusal
+			return nil, err
 		}
-		v.notAsImport = refusal
 	}
-	s.identity, err = json.Marshal(level2.identity(tree))
+	text := blankComments(own)
+	if end := len(strings.TrimRight(text, " \t\r\n")); strings.TrimSpace(own[end:]) != "" {
+		v.notAsImport = errFinalComment
+	}
+	if !level2.failed {
+		text = level2.last.String() // with the references inlined
+	}
+	s.identity, err = avroIdentity(text)
 	return s, err
+}
+
+// parseAvro returns the type of the last source, and sets the verdicts if it gets that far.
+func parseAvro(sources []source, v *verdicts) (root *avroType, _ error) {
+	p, parsed := newAvroParser(), map[string]*avroType{}
+	for _, src := range sources {
+		root = parsed[src.text]
+		if root != nil { // one schema may be referenced under several names
+			continue
+		}
+		tree, err := parseMeasuredJSON([]byte(blankComments(src.text)))
+		if err == nil {
+			root, err = p.parse(tree)
+		}
+		if src.name == "" {
+			v.notAsNew, v.notAsImport = p.notAsNew, err
+		}
+		if err != nil {
+			return nil, err
+		}
+		parsed[src.text] = root
+	}
+	return root, nil
 }
 
 // level2Avro parses schemas as releases at feature level 2 do. It decides whether those can use a schema, and it keeps
@@ -89,16 +108,13 @@ func (l *level2Avro) root() *avroType {
 	return nil
 }
 
-// identity returns the canonical form of the last schema, whose JSON is tree.
-func (l *level2Avro) identity(tree any) any {
-	if !l.failed {
-		var err error
-		tree, err = parseJSON([]byte(l.last.String()))
-		if err != nil { // too deep once the references are inlined
-			return l.last.String()
-		}
+// avroIdentity returns the canonical form of a schema.
+func avroIdentity(text string) (json.RawMessage, error) {
+	tree, tooDeep := parseJSON([]byte(text))
+	if tooDeep != nil { // once the references are inlined
+		return json.Marshal(text)
 	}
-	return normalizeAvro(tree, "")
+	return json.Marshal(normalizeAvro(tree, ""))
 }
 
 // canonical keeps defaults, aliases and properties, unlike Avro's parsing canonical form.

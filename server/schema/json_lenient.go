@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,21 +27,23 @@ type jsonRepair struct {
 	documents jsonDocuments
 	notAsNew  error
 
-	resources map[string]any // documents, subschemas with an ID, and anchors, by URL
-	refs      []jsonRef
-	patterns  jsonSchema // pays for trying patterns
+	resources  map[string]any // documents, subschemas with an ID, and anchors, by URL
+	subschemas []jsonSubschema
+	visited    map[uintptr]bool   // the keywords of subschemas
+	ids        map[[2]string]bool // the IDs and anchors in use, after the URL of their document
+	patterns   jsonSchema         // pays for trying patterns
 }
 
-// jsonRef is a subschema with a $ref.
-type jsonRef struct {
+// jsonSubschema is a subschema that is an object, with the URL of its document and its base URL.
+type jsonSubschema struct {
 	keywords       map[string]any
 	document, base string
 }
 
 // The keywords whose values are a subschema or an array of them, and those whose values are objects of subschemas.
 var (
-	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains else if items not " +
-		"oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
+	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains contentSchema else if " +
+		"items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
 	subschemaMapKeywords = strings.Fields("$defs definitions dependencies dependentSchemas patternProperties properties")
 	// annotationKeywords constrain no value.
 	annotationKeywords = strings.Fields("$anchor $comment $id $schema contentEncoding contentMediaType default " +
@@ -49,20 +52,43 @@ var (
 
 func (r *jsonRepair) compile() (s *jsonSchema, err error) {
 	r.resources, r.patterns.steps = maps.Clone(r.documents), maxPatternSize
+	r.visited, r.ids = map[uintptr]bool{}, map[[2]string]bool{}
 	for _, at := range slices.Sorted(maps.Keys(r.documents)) {
-		r.subschema(r.documents[at], at, at, map[string]bool{})
-	}
-	for _, ref := range r.refs {
-		r.checkRef(ref)
+		r.subschema(r.documents[at], at, at)
 	}
 	for range maxRepairs {
+		for i := 0; i < len(r.subschemas); i++ { // it finds more of them, and a repair may have removed a target
+			r.checkRef(r.subschemas[i])
+		}
 		s, err = compileDocuments(r.documents, r)
 		invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err)
-		if !ok || !r.removeInvalid(invalid) {
+		if err == nil || (!ok || !r.removeInvalid(invalid)) && !r.removeLinks(err) {
 			break
 		}
 	}
 	return s, err
+}
+
+// removeLinks is the last resort, for references and IDs that the library resolves in another way than checkRef. It
+// removes the rare kinds first, and reports whether it found any.
+func (r *jsonRepair) removeLinks(reason error) (removed bool) {
+	r.refuseAsNew(rootURL, "%.2000v", reason)
+	kinds := [][]string{{"$dynamicRef", "$recursiveRef", "$vocabulary"}, {"$id", "id"}, {"$ref"}}
+	if errors.Is(reason, errTooDeep) { // cutCycles has dealt with $ref, and a limit is no reason to ignore it
+		kinds = kinds[:1]
+	}
+	for _, keys := range kinds {
+		for _, sub := range r.subschemas {
+			for _, key := range keys {
+				removed = removed || sub.keywords[key] != nil
+				delete(sub.keywords, key)
+			}
+		}
+		if removed {
+			break
+		}
+	}
+	return removed
 }
 
 // refuseAsNew ignores the faults of referenced documents, which the registry already holds.
@@ -72,37 +98,40 @@ func (r *jsonRepair) refuseAsNew(document, format string, args ...any) {
 	}
 }
 
-// subschema repairs v and the subschemas in it. ids holds the IDs and anchors that the document has used.
-func (r *jsonRepair) subschema(v any, document, base string, ids map[string]bool) {
+// subschema repairs v and the subschemas in it.
+func (r *jsonRepair) subschema(v any, document, base string) {
 	if list, ok := v.([]any); ok {
 		for _, item := range list {
-			r.subschema(item, document, base, ids)
+			r.subschema(item, document, base)
 		}
 	}
 	o, ok := v.(map[string]any)
-	if !ok {
+	if !ok || r.visited[reflect.ValueOf(o).Pointer()] {
 		return
 	}
-	base = r.identify(o, base, ids)
+	r.visited[reflect.ValueOf(o).Pointer()] = true
+	base = r.identify(o, document, base)
 	normalizeKeywords(o)
 	r.checkPatterns(o, document)
-	if _, ok := o["$ref"].(string); ok {
-		r.refs = append(r.refs, jsonRef{o, document, base})
-	}
+	r.subschemas = append(r.subschemas, jsonSubschema{o, document, base})
 	for _, key := range subschemaKeywords {
-		r.subschema(o[key], document, base, ids)
+		r.subschema(o[key], document, base)
 	}
 	for _, key := range subschemaMapKeywords {
 		members, _ := o[key].(map[string]any)
 		for _, name := range slices.Sorted(maps.Keys(members)) {
-			r.subschema(members[name], document, base, ids)
+			r.subschema(members[name], document, base)
 		}
 	}
 }
 
 // identify removes an ID that is malformed or repeated, and returns the base URL inside o.
-func (r *jsonRepair) identify(o map[string]any, base string, ids map[string]bool) string {
-	for _, key := range []string{"$id", "id", "$anchor", "$dynamicAnchor"} {
+func (r *jsonRepair) identify(o map[string]any, document, base string) string {
+	keys := []string{"$id", "$anchor", "$dynamicAnchor"}
+	if draft, _ := lookUpJSON(r.documents[document], []string{"$schema"}).(string); strings.Contains(draft, "draft-04") {
+		keys = []string{"id"}
+	}
+	for _, key := range keys {
 		id, ok := o[key].(string)
 		if !ok {
 			continue
@@ -115,11 +144,11 @@ func (r *jsonRepair) identify(o map[string]any, base string, ids map[string]bool
 			panic(errTooComplex)
 		}
 		full := strings.TrimSuffix(at+"#"+fragmentOf(id), "#")
-		if at == "" || ids[full] {
+		if at == "" || r.ids[[2]string{document, full}] {
 			delete(o, key)
 			continue
 		}
-		ids[full] = true
+		r.ids[[2]string{document, full}] = true
 		r.resources[full] = o
 		base = at
 	}
@@ -187,17 +216,26 @@ func (r *jsonRepair) checkPatterns(o map[string]any, document string) {
 }
 
 // checkRef removes a $ref without a target. Confluent's registry also finds "definitions" under the name "$defs".
-func (r *jsonRepair) checkRef(ref jsonRef) {
+func (r *jsonRepair) checkRef(ref jsonSubschema) {
 	text, ok := ref.keywords["$ref"].(string)
 	if !ok {
-		return // the document has several URLs
+		return
 	}
 	for _, candidate := range []string{text, strings.Replace(text, "#/$defs/", "#/definitions/", 1)} {
 		at, fragment := joinURL(ref.base, candidate), fragmentOf(candidate)
 		_, draft, _ := strings.Cut(at, "://")
-		if slices.Contains(knownDrafts, draft) || r.resources[at+"#"+fragment] != nil && fragment[0] != '/' ||
-			(fragment == "" || fragment[0] == '/') && lookUpJSON(r.resources[at], splitPointer(fragment)) != nil {
+		target := r.resources[at+"#"+fragment]
+		if fragment == "" || fragment[0] == '/' {
+			target = lookUpJSON(r.resources[at], splitPointer(fragment))
+		}
+		_, isObject := target.(map[string]any)
+		if _, isBoolean := target.(bool); isObject || isBoolean || slices.Contains(knownDrafts, draft) {
 			ref.keywords["$ref"] = candidate
+			document := ref.document
+			if r.documents[at] != nil {
+				document = at
+			}
+			r.subschema(target, document, at) // it may be under a keyword that is not JSON Schema's
 			return
 		}
 	}

@@ -4,11 +4,15 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 )
 
 // heldSchema is a schema that a registry can hold, with a payload for it.
@@ -127,7 +131,8 @@ func TestHeld_Protobuf(t *testing.T) {
 		{proto3("int32 a = 1; string a = 2; message N {} message N {}"), "already defined", one, asOne, wrong},
 		{proto3("reserved 1; int32 a = 1 [default = 3, packed = true];"), "reserved", one, asOne, wrong},
 		{proto3("enum E { X = 1; Y = 1; x = 2; } E a = 1;"), "first value", one, `{"a":"X"}`, wrong},
-		{proto3("int32 a = 1; oneof o { Missing m = 2; } optional bool b = 3;"), "Missing", one + "\x12\x00", asOne, wrong},
+		{proto3("int32 a = 1; oneof o { Missing m = 2; } optional bool b = 3;"), "Missing", one + "\x12\x00",
+			asOne, wrong},
 		{head + `import "m.proto"; message M { int32 a = 1; map<string, Missing> m = 2; }`, `"m.proto" is not among`,
 			one, asOne, wrong},
 		{proto3("google.protobuf.Duration a = 1;"), "Duration", "\x00\x0a\x02\x08\x01", `{"a":"1s"}`, one},
@@ -153,9 +158,69 @@ func TestHeld_JSON(t *testing.T) {
 		{with("", `"pattern":"\\p{javaLowerCase}++",`), "pattern", one, one, wrong},
 		{with(`"patternProperties":{"(":{}},"additionalProperties":false,`, ""), "pattern", `{"(":1}`, `{"(":1}`, wrong},
 		{with(`"allOf":[{"$ref":"https://a.invalid/b.json#/c"},{"$ref":"#/d"}],`, ""), "not among", one, one, wrong},
+		{`{"$ref":"#/components/a","components":{"a":` + with(`"not":{"not":{"$ref":"#/b"}},`, "") + `}}`, "not among",
+			one, one, wrong},
 		{`{"$ref":"#/definitions/pet","definitions":{"pet":{"oneOf":[{"$ref":"#/definitions/cat"}]},
 			"cat":{"allOf":[{"$ref":"#/definitions/pet"},` + with("", "") + `]}}}`, "cycle", one, one, wrong},
 	})
+}
+
+// The damage keeps the syntax valid, which is all that Confluent's registry requires of an import.
+func TestHeld_AnyCombinationCompiles(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	pick := func(choices string) string {
+		list := strings.Split(choices, "|")
+		return list[r.IntN(len(list))]
+	}
+	symbols := regexp.MustCompile("@.")
+	var expand func(rules map[string]string, text string, depth int) string
+	expand = func(rules map[string]string, text string, depth int) string {
+		return symbols.ReplaceAllStringFunc(text, func(symbol string) string {
+			if depth > 5 {
+				return strings.Split(rules[symbol], "|")[0]
+			}
+			return expand(rules, pick(rules[symbol]), depth+1)
+		})
+	}
+	for kind, rules := range map[string]map[string]string{
+		Protobuf: {
+			"@0": `syntax="proto3"; @T @T|syntax="proto2"; package p; @T @T|import "x"; import "x"; @T`,
+			"@T": `message M {}|message @N {@D @D @D}|message @N {@D @D}|enum @N {@V @V}|` +
+				`service S {rpc C(@N) returns (X);}|extend @N {optional int32 e=@1;}|option java_package=1;`,
+			"@D": `int32 a=1;|@L @Y @n=@1 @O;|@L @Y @n=@1 @O;|map<@K,@Y> @n=@1;|oneof @n {@Y @n=@1;}|message @N {@D @D}|` +
+				`enum @N {@V @V}|reserved @1;|reserved "a";|extensions 1 to 5;|option map_entry=true;|` +
+				`optional group G=@1 {@D}`,
+			"@V": `A=0;|@N=@1;|A=1;|a=2;|E_A=3;|option allow_alias=true;|`,
+			"@L": `optional||repeated|required`, "@Y": `int32|string|@N|.@N|M.E`, "@K": `string|int32`,
+			"@N": `M|E|A|AEntry`, "@n": `a|b|A|M|_a`, "@1": `1|2|3|0|19000`,
+			"@O": `|||[default=1]|[packed=true]|[json_name="a"]|[(x)=1]|[(confluent.field_meta)={doc:1}]`,
+		},
+		JSON: {
+			"@0": `{@K,@K}|{"$schema":"http://json-schema.org/draft-04/schema#",@K,@K}|` +
+				`{"$schema":"https://json-schema.org/draft/2020-12/schema",@K,@K}`,
+			"@S": `{}|{@K}|{@K,@K}|{@K,@K}|true|@V`,
+			"@K": `"type":"object"|"@s":@S|"@s":[@S,@S]|"@m":{"a":@S,"b":@S}|"@m":{"a":@S}|"@v":@V|"@i":"@U"|"$ref":"@U"`,
+			"@s": `not|items|allOf|oneOf|additionalProperties|if|prefixItems|contentSchema`,
+			"@m": `properties|definitions|$defs|dependencies|patternProperties|components`,
+			"@v": `type|enum|required|minimum|multipleOf|pattern|title|$ref|$id|$schema|$vocabulary|format|properties`,
+			"@i": `id|$id|$anchor|$dynamicAnchor|$dynamicRef|$recursiveRef`,
+			"@U": `#|a|#a|#/definitions/a|#/$defs/a|#/components/a|#/type|#/allOf/0|urn:a|a#/not|%|#/properties/a|`,
+			"@V": `0|null|"("|"string"|[]|["a","a"]|{}|-1.5|false`,
+		},
+	} {
+		for range testsize.Pick(100, 1000, 10_000) {
+			text := expand(rules, "@0", 0)
+			s, err := compileWith(kind, text)
+			if err != nil {
+				t.Errorf("%s: %.300v", text, err)
+				continue
+			}
+			report := fmt.Sprint(s.Reads(s), validate(s, Payload{Data: []byte("0")}))
+			if strings.Contains(report, "runtime error") {
+				t.Errorf("%s: %s", text, report)
+			}
+		}
+	}
 }
 
 // A new schema answers only for its own text.
@@ -177,6 +242,8 @@ func TestHeld_CanBeReferenced(t *testing.T) {
 	s := mustCompile(t, Protobuf, `syntax="proto3"; import "m"; message M {bool a=1;}`, "m", proto3("string a=1;"))
 	expect(t, "a repeated type", s.CheckNew(), "already defined")
 	expect(t, "a repeated type", validate(s, Payload{Data: []byte("\x00\x08\x01")}), "")
+	s = mustCompile(t, Avro, `["F"]`, "m", `{"type":"fixed","name":"F","size":"1"}`)
+	expect(t, "a reference that only level 2 accepted", s.CheckNew(), "")
 	s = mustCompile(t, Avro, `"R"`, "m", record(""), "m", record(""))
 	expect(t, "a repeated reference", s.CheckNew(), "same name")
 }

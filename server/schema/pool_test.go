@@ -111,6 +111,7 @@ func TestWorkspace_OnePrincipalCannotTakeAll(t *testing.T) {
 		})
 		// An expensive validation reserves all that it may.
 		s := mustCompile(t, JSON, `{"items":{"type":"integer"}}`)
-		expect(t, "expensive", a.Validate(t.Context(), s, Payload{Data: []byte("[" + repeat(12_000, "0", ",") + "]")}), "")
+		p := Payload{Data: []byte("[" + repeat(12_000, "0", ",") + "]")}
+		expect(t, "expensive", a.Validate(t.Context(), s, p), "")
 	})
 }

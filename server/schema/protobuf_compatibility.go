@@ -49,7 +49,8 @@ func (c protobufComparison) message(w, r protoreflect.MessageDescriptor) error {
 	kept := map[protoreflect.Name]bool{} // the writer's oneofs that the reader has, under any name
 	for i := range w.Fields().Len() {
 		f := w.Fields().Get(i)
-		if name := oneofName(f); name != "" && (r.Fields().ByNumber(f.Number()) != nil || r.Oneofs().ByName(name) != nil) {
+		name := oneofName(f)
+		if name != "" && (r.Fields().ByNumber(f.Number()) != nil || r.Oneofs().ByName(name) != nil) {
 			kept[name] = true
 		}
 	}

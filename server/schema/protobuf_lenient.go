@@ -100,13 +100,19 @@ func (l *lenientLinker) parse(name, text string) (d *descriptorpb.FileDescriptor
 	}
 	d = parsed.FileDescriptorProto()
 	l.addImports(d)
+	if strings.Contains(text, "_meta") {
+		_ = l.schema.addImports([]string{"confluent/meta.proto"}) // if its names are taken, those declarations serve
+	}
 	l.interpretCustomOptions(d)
 	return d, nil
 }
 
-// report ignores an invalid field number and an empty oneof, which linkSimplified removes.
+var fatalSourceError = regexp.MustCompile(`nesting depth|(syntax|edition) value|package (name|declaration)`)
+
+// report ignores faults such as an invalid field number, which linkSimplified removes. After the other errors, the
+// descriptor would be incomplete.
 func (l *lenientLinker) report(err reporter.ErrorWithPos) error {
-	if !strings.Contains(err.Error(), "tag number") && !strings.Contains(err.Error(), "at least one") {
+	if fatalSourceError.MatchString(err.Error()) {
 		return err
 	}
 	l.refuseAsNew(err)
@@ -175,10 +181,9 @@ func eachOptions(m protoreflect.Message, visit func(protoreflect.Message, protor
 	})
 }
 
-// interpretCustomOptions encodes the options that other files declare, and Confluent's even without their import.
-// Clients that fetch a descriptor need them: tags select the fields to encrypt.
+// interpretCustomOptions encodes the options that other files declare, whether d imports them or not. Clients
+// that fetch a descriptor need them: Confluent's tags select the fields to encrypt.
 func (l *lenientLinker) interpretCustomOptions(d *descriptorpb.FileDescriptorProto) {
-	_ = l.schema.addImports([]string{"confluent/meta.proto"}) // if its names are taken, the other declarations serve
 	decoder := prototext.UnmarshalOptions{Resolver: dynamicpb.NewTypes(l.schema.files), DiscardUnknown: true}
 	eachOptions(d.ProtoReflect(), func(o protoreflect.Message, uninterpreted protoreflect.FieldDescriptor) {
 		list := o.Get(uninterpreted).List()

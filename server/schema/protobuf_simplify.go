@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -70,7 +71,9 @@ func separateEnumValues(d *descriptorpb.FileDescriptorProto) (renamed bool) {
 
 // linkSimplified links a file with faults, after it has removed all that data does not depend on. Of two fields with
 // the same number, it keeps the first. It removes a field whose type is unknown, and renames a repeated name.
-func linkSimplified(d *descriptorpb.FileDescriptorProto, files *protoregistry.Files) (protoreflect.FileDescriptor, error) {
+func linkSimplified(
+	d *descriptorpb.FileDescriptorProto, files *protoregistry.Files,
+) (protoreflect.FileDescriptor, error) {
 	d.Service, d.Extension = nil, nil
 	eachScope(d, func(m *descriptorpb.DescriptorProto) {
 		m.Extension, m.ExtensionRange, m.ReservedName, m.ReservedRange = nil, nil, nil, nil
@@ -99,12 +102,35 @@ func linkSimplified(d *descriptorpb.FileDescriptorProto, files *protoregistry.Fi
 	if file, err := protodesc.NewFile(d, files); err == nil {
 		return file, nil
 	}
-	eachScope(d, func(m *descriptorpb.DescriptorProto) { // a map has the encoding of a list of its entries
-		if m.Options != nil {
-			m.Options.MapEntry = nil
-		}
-	})
+	simplifyNestedTypes(d, files)
 	return protodesc.NewFile(d, files)
+}
+
+// simplifyNestedTypes is for a file with a malformed map or group, or with a type inside a message that was renamed.
+func simplifyNestedTypes(d *descriptorpb.FileDescriptorProto, files *protoregistry.Files) {
+	declared := map[protoreflect.FullName]bool{}
+	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, m proto.Message) error { // never fails
+		switch m.(type) {
+		case *descriptorpb.DescriptorProto, *descriptorpb.EnumDescriptorProto:
+			declared[name] = true
+		}
+		return nil
+	})
+	eachScope(d, func(m *descriptorpb.DescriptorProto) {
+		if m.Options != nil {
+			m.Options.MapEntry = nil // a list of entries has the same encoding
+		}
+		m.Field = slices.DeleteFunc(m.Field, func(f *descriptorpb.FieldDescriptorProto) bool {
+			imported, _ := files.FindDescriptorByName(typeName(f))
+			return f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP ||
+				f.TypeName != nil && imported == nil && !declared[typeName(f)]
+		})
+		simplifyOneofs(m)
+	})
+}
+
+func typeName(f *descriptorpb.FieldDescriptorProto) protoreflect.FullName {
+	return protoreflect.FullName(strings.TrimPrefix(f.GetTypeName(), "."))
 }
 
 func simplifyFields(m *descriptorpb.DescriptorProto, proto3 bool, files *protoregistry.Files) {
@@ -122,7 +148,7 @@ func simplifyFields(m *descriptorpb.DescriptorProto, proto3 bool, files *protore
 		if proto3 && f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED {
 			f.Label = descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL.Enum()
 		}
-		imported, _ := files.FindDescriptorByName(protoreflect.FullName(strings.TrimPrefix(f.GetTypeName(), ".")))
+		imported, _ := files.FindDescriptorByName(typeName(f))
 		if e, ok := imported.(protoreflect.EnumDescriptor); ok && proto3 && e.IsClosed() {
 			f.Type, f.TypeName = descriptorpb.FieldDescriptorProto_TYPE_INT32.Enum(), nil
 		}
@@ -170,7 +196,7 @@ func simplifyEnum(e *descriptorpb.EnumDescriptorProto, names protobufScope) {
 	})
 	fold := func(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 	for i, v := range e.Value {
-		spelling := strings.TrimPrefix(fold(v.GetName()), fold(e.GetName()))
+		spelling := cmp.Or(strings.TrimPrefix(fold(v.GetName()), fold(e.GetName())), fold(v.GetName()))
 		if spellings[spelling] {
 			v.Name = new(fmt.Sprint(v.GetName(), "_", i))
 		}

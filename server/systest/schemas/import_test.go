@@ -75,6 +75,7 @@ func TestImportedSchemasWorkEverywhere(t *testing.T) {
 func TestSettingsAndErrorPaths(t *testing.T) {
 	b := start(t)
 	const invalid = `{"schema":"{'type':'fixed','name':'a-b.F','size':1}"}`
+	const user = `{"schema":"'a-b.F'","references":[{"name":"F","subject":"s","version":1}]}`
 	b.script(`
 		POST /subjects/s/versions ` + invalid + ` => 422 42201
 		POST /compatibility/subjects/s/versions ` + invalid + ` => 422 42201
@@ -97,9 +98,9 @@ func TestSettingsAndErrorPaths(t *testing.T) {
 		PUT /config {"validateNewSchema":false} => 422 not supported
 		PUT /config {"defaultMetadata":""} => 422 not supported
 		DELETE /subjects/s/ => 200 [1]
-		POST /subjects/u/versions {"schema":"'a-b.F'","references":[{"name":"F","subject":"s","version":1}]} => 422 deleted
+		POST /subjects/u/versions ` + user + ` => 422 deleted
 		PUT /mode/u/ {"mode":"IMPORT"} => 200
-		POST /subjects/u/versions {"schema":"'a-b.F'","references":[{"name":"F","subject":"s","version":1}]} => 200
+		POST /subjects/u/versions ` + user + ` => 200
 		DELETE /subjects/s?permanent=true => 422 42206
 		GET /subjects/ => 200 ["u"]
 		GET /subjects/u/versions/ => 200 [1]
