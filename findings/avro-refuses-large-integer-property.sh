@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Apache Avro 1.12.2 for Java refuses a schema if a custom property of a record, array or map is an integer above 64
-# bits, such as the maximum of an unsigned long. The specification allows any attribute as metadata, and 1.11.4 parses it.
+# bits, such as the maximum of an unsigned long. The specification allows any attribute as metadata, and 1.11.4
+# parses it.
 #
 # The same versions also differ on {"type":"NAME"} for a named type, which only 1.11.4 accepts.
 #

@@ -42,8 +42,8 @@ type jsonSubschema struct {
 
 // The keywords whose values are a subschema or an array of them, and those whose values are objects of subschemas.
 var (
-	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains contentSchema else if " +
-		"items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
+	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains contentSchema " +
+		"else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
 	subschemaMapKeywords = strings.Fields("$defs definitions dependencies dependentSchemas patternProperties properties")
 	// annotationKeywords constrain no value.
 	annotationKeywords = strings.Fields("$anchor $comment $id $schema contentEncoding contentMediaType default " +
@@ -171,7 +171,8 @@ var knownDrafts = strings.Fields("json-schema.org/schema json-schema.org/draft-0
 // normalizeKeywords corrects what generators write although a metaschema forbids it.
 func normalizeKeywords(o map[string]any) {
 	draft, _ := o["$schema"].(string)
-	if _, draft, _ = strings.Cut(draft, "://"); !slices.Contains(knownDrafts, strings.TrimSuffix(draft, "#")) {
+	_, draft, _ = strings.Cut(draft, "://")
+	if !slices.Contains(knownDrafts, strings.TrimSuffix(draft, "#")) {
 		delete(o, "$schema")
 	}
 	for _, key := range []string{"enum", "required", "type"} {

@@ -187,9 +187,9 @@ func TestHeld_AnyCombinationCompiles(t *testing.T) {
 			"@0": `syntax="proto3"; @T @T|syntax="proto2"; package p; @T @T|import "x"; import "x"; @T`,
 			"@T": `message M {}|message @N {@D @D @D}|message @N {@D @D}|enum @N {@V @V}|` +
 				`service S {rpc C(@N) returns (X);}|extend @N {optional int32 e=@1;}|option java_package=1;`,
-			"@D": `int32 a=1;|@L @Y @n=@1 @O;|@L @Y @n=@1 @O;|map<@K,@Y> @n=@1;|oneof @n {@Y @n=@1;}|message @N {@D @D}|` +
-				`enum @N {@V @V}|reserved @1;|reserved "a";|extensions 1 to 5;|option map_entry=true;|` +
-				`optional group G=@1 {@D}`,
+			"@D": `int32 a=1;|@L @Y @n=@1 @O;|@L @Y @n=@1 @O;|map<@K,@Y> @n=@1;|oneof @n {@Y @n=@1;}|` +
+				`message @N {@D @D}|enum @N {@V @V}|reserved @1;|reserved "a";|extensions 1 to 5;|` +
+				`option map_entry=true;|optional group G=@1 {@D}`,
 			"@V": `A=0;|@N=@1;|A=1;|a=2;|E_A=3;|option allow_alias=true;|`,
 			"@L": `optional||repeated|required`, "@Y": `int32|string|@N|.@N|M.E`, "@K": `string|int32`,
 			"@N": `M|E|A|AEntry`, "@n": `a|b|A|M|_a`, "@1": `1|2|3|0|19000`,
@@ -199,7 +199,8 @@ func TestHeld_AnyCombinationCompiles(t *testing.T) {
 			"@0": `{@K,@K}|{"$schema":"http://json-schema.org/draft-04/schema#",@K,@K}|` +
 				`{"$schema":"https://json-schema.org/draft/2020-12/schema",@K,@K}`,
 			"@S": `{}|{@K}|{@K,@K}|{@K,@K}|true|@V`,
-			"@K": `"type":"object"|"@s":@S|"@s":[@S,@S]|"@m":{"a":@S,"b":@S}|"@m":{"a":@S}|"@v":@V|"@i":"@U"|"$ref":"@U"`,
+			"@K": `"type":"object"|"@s":@S|"@s":[@S,@S]|"@m":{"a":@S,"b":@S}|"@m":{"a":@S}|"@v":@V|` +
+				`"@i":"@U"|"$ref":"@U"`,
 			"@s": `not|items|allOf|oneOf|additionalProperties|if|prefixItems|contentSchema`,
 			"@m": `properties|definitions|$defs|dependencies|patternProperties|components`,
 			"@v": `type|enum|required|minimum|multipleOf|pattern|title|$ref|$id|$schema|$vocabulary|format|properties`,
