@@ -67,7 +67,7 @@ func TestUndelete(t *testing.T) {
 	}
 	f.run(cli.ExitOK, "would undelete t as old", "topic undelete t --as old --dry-run --id", deleted[0].ID)
 	f.run(cli.ExitOK, "undeleted t as old", "topic undelete t --as old --id", deleted[0].ID)
-	f.run(cli.ExitOK, "abc", "consume old -f %v -n 3 --read-committed")
+	f.run(cli.ExitOK, "abc", "consume old -f %v -n 3 --isolation read_committed")
 	f.run(cli.ExitOK, "old 0 0 1 4", "group describe g")
 	f.run(cli.ExitOK, "segment.ms", "topic describe old")
 	f.run(cli.ExitOK, "would purge t", "topic purge t --dry-run")
@@ -123,7 +123,7 @@ func TestDryRuns(t *testing.T) {
 	f.run(cli.ExitOK, "", "group reset g --topic t --to 1")
 	f.run(cli.ExitOK, "", "user set alice --generate")
 	f.run(cli.ExitOK, "", "quota set --user alice producer_byte_rate=5 consumer_byte_rate=6")
-	f.run(cli.ExitOK, "", "mirror create m --source 127.0.0.1:1 --topics none")
+	f.run(cli.ExitFinding, "was created", "mirror create m --source 127.0.0.1:1 --topics none")
 	for line, want := range map[string]string{
 		"topic delete-records t --before 2":            "0 2 2 dry run: nothing was changed",
 		"topic alter t --config retention.ms=1000":     "is 604800000 now t: 3 offset(s) are older",

@@ -32,7 +32,8 @@ func (f *trashFixture) decide(req event.Body) event.ControllerReply {
 
 // create creates a topic with two partitions, and returns the name that it will have in the trash.
 func (f *trashFixture) create(name string, configs ...event.ConfigEntry) string {
-	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{{Name: name, Partitions: 2, Replicas: 2, Configs: configs}}})
+	topic := event.CreateTopic{Name: name, Partitions: 2, Replicas: 2, Configs: configs}
+	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{topic}})
 	return metadata.TrashName(name, f.im.TopicNamed(name).ID)
 }
 

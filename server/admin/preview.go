@@ -33,12 +33,12 @@ func TopicConfigs(ctx context.Context, cl *kgo.Client, topic string) (map[string
 
 // RecordsRefusal returns why the configs of a topic forbid DeleteRecords, or "".
 func RecordsRefusal(configs map[string]string) string {
-	switch {
+	switch policy := configs["cleanup.policy"]; {
 	case configs[metadata.DeletionProtection] == "true":
 		return "the topic has " + metadata.DeletionProtection + "=true"
 	case configs[metadata.OriginConfig] != "":
 		return "the topic is a read-only mirror"
-	case strings.Contains(configs["cleanup.policy"], "compact") && !strings.Contains(configs["cleanup.policy"], "delete"):
+	case strings.Contains(policy, "compact") && !strings.Contains(policy, "delete"):
 		return "the topic has cleanup.policy=compact"
 	}
 	return ""

@@ -61,7 +61,7 @@ func TestUndelete(t *testing.T) {
 	eventually("cluster elect local")
 	c.consume("local", 0, end, end)
 	c.consume("old", 0, end, end)
-	c.Run(t, 0, "consume open --read-committed -n 1", "committed")
+	c.Run(t, 0, "consume open --isolation read_committed -n 1", "committed")
 	c.Run(t, 0, "group describe g --output json", `"topic": "old"`, `"committed": 100`)
 
 	c.Run(t, 0, "topic delete old")
