@@ -99,7 +99,11 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp 
 	var requests sync.WaitGroup
 	for leader := range leaders {
 		requests.Go(func() {
-			resp, err := probeRequest(leader, topics, timestamp).RequestWith(ctx, cl.Broker(int(leader)))
+			req := probeRequest(leader, topics, timestamp)
+			if timestamp >= 0 { // only a consumer's request searches the log
+				req.ReplicaID = -1
+			}
+			resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
 			if err != nil {
 				return
 			}
