@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"slices"
 	"strings"
 )
 
@@ -24,3 +25,9 @@ const TrashDayMs = 86_400_000
 
 // IsUndoTopic reports whether a topic belongs to an Undeleter. Such a name stands for different topics over time.
 func IsUndoTopic(name string) bool { return strings.HasPrefix(name, UndoPrefix) }
+
+// ClockSpreadMs returns the largest difference between the wall clocks of two brokers, before any fault.
+func (h *Header) ClockSpreadMs() int64 {
+	skews := append([]int64{0}, h.Skews...)
+	return slices.Max(skews) - slices.Min(skews)
+}

@@ -63,8 +63,8 @@ func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 	}
 	displaced := partitions > limits.MaxPartitions && t != trash[len(trash)-1]
 	// The broker that applies the batch first need not be the controller, and their clocks drift.
-	const clockSlackMs = 100
-	if age := m.wall - t.DeletedMs; !displaced && age+clockSlackMs < limits.RetentionMs {
+	slackMs := 100 + m.w.Plan().Header.ClockSpreadMs()
+	if age := m.wall - t.DeletedMs; !displaced && age+slackMs < limits.RetentionMs {
 		m.unless(waiver.Of(waiver.Clock|waiver.Disk)).failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -30,7 +29,10 @@ func (*trashFeature) pending(w *World) string {
 	for _, t := range trash {
 		partitions += int64(t.Count())
 	}
-	expires := limits.RetentionMs < fault.TrashDayMs && !w.waivers.Covers(waiver.Of(waiver.Clock))
+	// One controller records the time of a deletion, and another may compare it with its own clock.
+	const longestWaitMs = 20_000
+	expires := limits.RetentionMs+w.plan.Header.ClockSpreadMs() < longestWaitMs &&
+		!w.waivers.Covers(waiver.Of(waiver.Clock))
 	if len(trash) > 0 && expires || len(trash) > 1 && partitions > limits.MaxPartitions {
 		return fmt.Sprintf("deleted topic %s is not purged", trash[0].Name)
 	}
