@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // A disk that stays full costs one deleted topic, then two, then four, oldest first.
@@ -30,5 +31,24 @@ func TestFullDisk_PurgesTheTrash(t *testing.T) {
 			t.Fatalf("the trash has %d topics from %s on, want the last %d", len(trash), trash[0].Name, left)
 		}
 		w.now += evictionPause
+	}
+}
+
+// The controller wakes up for an expiry, under a retention that was changed after the deletion.
+func TestTrash_Expires(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	id := w.create("a", 1).Topics[0].ID
+	call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000, Topics: []event.MetadataTopic{{ID: id}}})
+	deleted := w.now
+	reply := call[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{
+		{Type: event.ResourceBroker, Ops: []event.ConfigOp{{Key: metadata.TrashRetention, Value: "500"}}},
+	}})
+	if got := reply.Resources[0]; got.Code != event.CodeNone {
+		t.Fatalf("got %+v, want the config changed", got)
+	}
+	w.run(func() bool { return w.broker.Image().StoredTopic(id) == nil })
+	if kept := w.now - deleted; kept < 400*event.Millisecond || kept > 600*event.Millisecond {
+		t.Errorf("the topic was kept for %d ms, want 500", kept/event.Millisecond)
 	}
 }

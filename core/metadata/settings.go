@@ -117,7 +117,9 @@ var brokerTable = buildBrokerTable() //pure:ok a constant table; Go has no const
 
 func buildBrokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
-	dynamic := []string{DeadLetterAutoCreate, DeadLetterPrefix, CleanerBackoff, CleanerRate}
+	dynamic := []string{
+		DeadLetterAutoCreate, DeadLetterPrefix, CleanerBackoff, CleanerRate, TrashMaxPartitions, TrashRetention,
+	}
 	for i := range table {
 		table[i].Static = !slices.Contains(dynamic, table[i].Name)
 	}
