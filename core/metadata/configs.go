@@ -40,7 +40,7 @@ type ConfigDef struct {
 // server converts it to the canonical form, which is the only one that the core sees.
 type FileSyntax struct {
 	Bytes         bool // the value may have a unit, as in 1MiB
-	Float         bool // the value may be a floating-point number, which is rounded down
+	Float         bool // the value may be a floating-point number, which is rounded down; also in a request
 	AnyNegative   bool // every negative value stands for -1
 	ZeroIsDefault bool // 0 selects the default
 	// Min, unless 0, replaces a lower Rule.Min that requests or the simulator need, but that is a mistake in a file.

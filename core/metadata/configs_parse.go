@@ -46,6 +46,9 @@ func (d *ConfigDef) parseType(text string) (value, reason string) {
 	case event.ConfigTypeInt:
 		return d.Rule.parseNumber(text, 32)
 	case event.ConfigTypeLong:
+		if d.File.Float {
+			text = roundDown(text)
+		}
 		return d.Rule.parseNumber(text, 64)
 	case event.ConfigTypeDouble:
 		return parseRatio(text)
@@ -107,18 +110,38 @@ func (r Rule) checkChoice(value string) string {
 	return "it must be one of " + strings.Join(r.OneOf, ", ")
 }
 
-// parseRatio parses a number from 0 to 1 in the syntax of Java's Double.parseDouble. The value is "0.DIGITS" or "1.0".
-func parseRatio(text string) (value, reason string) {
+// parseDouble converts a number in the syntax of Java's Double.parseDouble to its shortest form without an exponent.
+func parseDouble(text string) (decimal string, ok bool) {
 	if n := len(text) - 1; n > 0 && strings.Contains("dDfF", text[n:]) {
 		text = text[:n]
 	}
-	f, err := strconv.ParseFloat(text, 64)      //pure:ok correctly rounded everywhere, and never used in arithmetic
-	value = strconv.FormatFloat(f, 'f', -1, 64) //pure:ok the shortest decimal form is the same on every platform
+	f, err := strconv.ParseFloat(text, 64)        //pure:ok correctly rounded everywhere, and never used in arithmetic
+	decimal = strconv.FormatFloat(f, 'f', -1, 64) //pure:ok the shortest decimal form is the same on every platform
+	return decimal, err == nil && !strings.Contains(text, "_")
+}
+
+// parseRatio parses a number from 0 to 1 like parseDouble. The value is "0.DIGITS" or "1.0".
+func parseRatio(text string) (value, reason string) {
+	value, ok := parseDouble(text)
 	if value == "0" || value == "-0" || value == "1" {
 		value = strings.TrimPrefix(value, "-") + ".0"
 	}
-	if err != nil || strings.Contains(text, "_") || value != "1.0" && !strings.HasPrefix(value, "0.") {
+	if !ok || value != "1.0" && !strings.HasPrefix(value, "0.") {
 		return "", "it must be a decimal number from 0 to 1"
 	}
 	return value, ""
+}
+
+// maxRounded limits the result of roundDown. Kafka's way to set no limit is the largest double.
+const maxRounded = 1 << 50
+
+// roundDown converts a floating-point number that is not negative to a whole one. It leaves any other text unchanged.
+func roundDown(text string) string {
+	decimal, ok := parseDouble(text)
+	whole, _, _ := strings.Cut(decimal, ".")
+	if !ok || strings.Trim(whole, "0123456789") != "" {
+		return text
+	}
+	n, _ := strconv.ParseInt(whole, 10, 64) // the largest int64 if it is out of range
+	return strconv.FormatInt(min(n, maxRounded), 10)
 }

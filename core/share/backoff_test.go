@@ -96,17 +96,21 @@ func TestBackoff_NeedsLevel3(t *testing.T) {
 	f.want(f.alter(event.ResourceGroup, "g", "share.redelivery.backoff.ms=1"), event.CodeInvalidConfig)
 }
 
-// Kafka 4.4.0 locks nothing for a request with MaxBytes 0, and one batch for MaxBytes 1.
+// Kafka 4.4.0 returns no partitions for a request with MaxBytes 0, and one batch for MaxBytes 1.
 func TestAcquire_NothingWithoutBytes(t *testing.T) {
 	f := newFixture(t)
 	f.produce(1, "v")
 	f.produce(1, "v")
 	a := f.join()
-	for maxBytes, want := range []string{"[]", "[{0 0 1}]"} {
+	for maxBytes, want := range []string{"[]", "[[{0 0 1}]]"} {
 		reply := f.call(a.conn, &event.ShareFetch{
 			Group: "g", Member: fmt.Sprint(a.conn), Epoch: int32(maxBytes), MaxWaitMs: 100, MaxBytes: int32(maxBytes),
 			MaxRecords: 500, Partitions: []event.ShareFetchPartition{{TP: f.tp}},
 		}).(*event.ShareFetchReply)
-		f.want(reply.Partitions[0].Acquired, want)
+		var got [][]event.Acquired
+		for _, p := range reply.Partitions {
+			got = append(got, p.Acquired)
+		}
+		f.want(got, want)
 	}
 }

@@ -44,7 +44,7 @@ type item struct {
 	held      []*event.Buffer // the shard's buffers that result.Records points into
 	next      int64           // lowest offset that may still be acquired; noEnd for none
 
-	listed  bool  // the request names the partition, so the response must too
+	listed  bool  // the response names the partition even without records or an error
 	acked   bool  // its acknowledgements have been applied
 	unsaved bool  // the request has yet to ask for a snapshot with its latest changes
 	version int64 // the snapshot that the response waits for
@@ -95,7 +95,8 @@ func (m *Manager) serve(body *event.ShareFetch, conn event.ConnID, respond func(
 // addListed adds a partition that the request names, and applies its acknowledgements.
 func (r *request) addListed(listed *event.ShareFetchPartition) {
 	it := r.addItem(listed.TP)
-	it.listed = true
+	// Kafka 4.4.0 leaves a partition out if the request has room for records but not for their bytes.
+	it.listed = r.body.MaxRecords == 0 || r.body.MaxBytes > 0 || len(listed.Acks) > 0 || listed.Invalid != ""
 
 	if !r.body.AcknowledgeOnly && !r.session.partitions[listed.TP] {
 		r.session.partitions[listed.TP] = true

@@ -64,9 +64,6 @@ func fromFileSyntax(d *metadata.ConfigDef, text string) (string, error) {
 	return text, nil
 }
 
-// maxFloat limits a floating-point value. Kafka's way to set no limit is the largest double.
-const maxFloat = 1 << 50
-
 func parseCoreNumber(d *metadata.ConfigDef, text string) (n int64, err error) {
 	if whole, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if whole < 0 && d.File.AnyNegative {
@@ -77,8 +74,8 @@ func parseCoreNumber(d *metadata.ConfigDef, text string) (n int64, err error) {
 		}
 		text = strconv.FormatInt(whole, 10) // parseBytes does not accept -0
 	}
-	if f, err := strconv.ParseFloat(text, 64); d.File.Float && err == nil && f >= 0 {
-		return int64(min(f, maxFloat)), nil
+	if value, reason := d.Parse(text); d.File.Float && reason == "" {
+		return strconv.ParseInt(value, 10, 64)
 	}
 	lo, hi := fileRange(d)
 	if d.File.Bytes {

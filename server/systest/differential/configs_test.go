@@ -85,7 +85,6 @@ func clientMetrics(s *session) {
 	list := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(r.kind)}}
 	s.do("unknown", r.describe())
 	s.change("set", r.alter(set, "interval.ms=1000", "match=client_id=a.*,client_software_name=b"))
-	s.change("append", r.alter(kmsg.IncrementalAlterConfigOpAppend, "metrics=org.apache.kafka.producer."))
 	s.do("set", r.describe())
 	s.do("one key", r.describe("metrics"))
 	s.do("set", list)
@@ -96,6 +95,7 @@ func clientMetrics(s *session) {
 	}
 	s.do("no name", resource{r.kind, ""}.alter(set, "interval.ms=1000"))
 	s.do("no name", resource{r.kind, ""}.describe())
+	s.do("append", r.alter(kmsg.IncrementalAlterConfigOpAppend, "metrics=org.apache.kafka.producer."))
 	s.change("delete", r.alter(kmsg.IncrementalAlterConfigOpDelete, "interval.ms", "match", "metrics"))
 	s.do("deleted", list)
 }
