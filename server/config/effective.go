@@ -70,6 +70,9 @@ func (c *Config) Effective() (set []event.ConfigEntry, server metadata.ServerCon
 			}
 		}
 	}
+	id := server.Described[slices.IndexFunc(server.Described, func(d event.Config) bool { return d.Key == NodeID })]
+	id.Key = "broker.id" // Tools ask for the older name, which Kafka reports too.
+	server.Described = append(server.Described, id)
 	server.Unimplemented = func(key string) string {
 		if k := kafkaKeyOf(key); k != nil {
 			return k.reason

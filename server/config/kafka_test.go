@@ -103,6 +103,9 @@ func TestEffective_ExplainsWhyAKeyIsNotDynamic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if id := settings.DescribeBroker([]string{"broker.id"}, false); len(id) != 1 || id[0].Value != c.Value(NodeID) {
+		t.Errorf("broker.id is described as %+v", id)
+	}
 	for key, want := range map[string]string{
 		"cordoned.log.dirs": "does not implement", "sasl.kerberos.service.name": "does not implement",
 		"max.connections": "only read at startup", "max.connections.per.ip": "only read at startup",
