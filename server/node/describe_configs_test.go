@@ -66,7 +66,7 @@ func TestDescribeConfigs_Broker(t *testing.T) {
 				}
 			}
 		}
-		if want := len(config.Keys()) + len([]string{listenerURL, listenerMax}); len(configs) != want {
+		if want := len(config.Keys()) + len([]string{listenerURL, listenerMax, "broker.id"}); len(configs) != want {
 			t.Errorf("got %d keys, want %d", len(configs), want)
 		}
 	})
