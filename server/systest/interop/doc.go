@@ -11,6 +11,10 @@
 //   - produce sends each "KEY VALUE" line of stdin.
 //   - consume joins the group named TOPIC and prints "KEY VALUE" lines, with the value null for a tombstone. On SIGTERM
 //     it closes the consumer.
+//   - follow is like consume, but logs the errors that the client returns and goes on.
+//   - count sends the values 0, 1, ... with acks=all, each 100 ms after the result of the previous one, and prints
+//     those that were acknowledged. It logs a failure, and goes on with the next value until it is killed.
+//   - share is like consume, in a share group. Only confluent-kafka has it.
 //   - transact runs a transaction for each "OUTCOME KEY..." line of stdin. OUTCOME is commit or abort, and is also the
 //     value of the records. Transaction n includes offset n of partition 0 for the group TOPIC-input.
 package interop

@@ -27,6 +27,9 @@ var (
 var highwater string
 
 func TestMain(m *testing.M) {
+	if _, set := os.LookupEnv("JAVA_TOOL_OPTIONS"); !set { // short-lived processes start faster with these
+		os.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
+	}
 	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
 }
 
@@ -53,9 +56,6 @@ func startCluster(t *testing.T, brokers int, properties ...string) *target.Clust
 }
 
 func TestInterop(t *testing.T) {
-	if _, set := os.LookupEnv("JAVA_TOOL_OPTIONS"); !set { // short-lived processes start faster with these
-		os.Setenv("JAVA_TOOL_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC") //nolint:usetesting // parallel test
-	}
 	only, err := regexp.Compile(*rowPattern)
 	if err != nil {
 		t.Fatal(err)

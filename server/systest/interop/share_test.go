@@ -20,6 +20,14 @@ func init() {
 		scenario{name: "share: Java record limit", long: true, run: func(e *env) {
 			javaShareConsumer(e, "record_limit")
 		}},
+		scenario{name: "share: confluent-kafka", long: true, run: func(e *env) {
+			e.createTopic()
+			e.configureGroup()
+			want := e.produce(records(100, "value"))
+			member := e.start(drivers["confluent-kafka"](e, "share"))
+			e.awaitLines(want, member.stdout)
+			e.stop(member)
+		}},
 		scenario{name: "share: tool share-groups", run: shareGroupsTool},
 		scenario{name: "share: franz-go suite", long: true, exclusive: true, run: func(e *env) {
 			e.match(franzGoSuite(e, "^TestShareGroup", "^$"), 4, `^--- PASS: TestShareGroup`)

@@ -67,12 +67,8 @@ func endToEndLatency(e *env) {
 		"--record-size", "100")), 1, "^Percentiles: 50th")
 }
 
-// connect copies a file through a topic. In the full form, a new worker then resumes from the stored connector
-// configs, source offsets and group offsets.
-func connect(e *env) {
-	e.createTopic()
-	want, rest := records(100, "first"), "http://"+process.FreeAddress(e)
-	source := e.write(want...)
+// workerProperties configures a distributed Connect worker whose REST API is at the URL rest.
+func workerProperties(e *env, rest string) []string {
 	properties := []string{
 		"bootstrap.servers=" + e.cluster.Bootstrap(), "group.id=" + e.topic, "listeners=" + rest,
 		"key.converter=org.apache.kafka.connect.storage.StringConverter",
@@ -83,8 +79,17 @@ func connect(e *env) {
 		properties = append(properties, store+".storage.topic="+e.topic+"-"+store,
 			store+".storage.replication.factor="+strconv.Itoa(len(e.cluster.Nodes)))
 	}
+	return properties
+}
+
+// connect copies a file through a topic. In the full form, a new worker then resumes from the stored connector
+// configs, source offsets and group offsets.
+func connect(e *env) {
+	e.createTopic()
+	want, rest := records(100, "first"), "http://"+process.FreeAddress(e)
+	source := e.write(want...)
 	startWorker := func() *child {
-		return e.start(kafka.Source(e, "testdata/connect/Worker.java", e.write(properties...)))
+		return e.start(kafka.Source(e, "testdata/connect/Worker.java", e.write(workerProperties(e, rest)...)))
 	}
 	worker := startWorker()
 	e.awaitHTTP("PUT", rest+"/connectors/source/config",

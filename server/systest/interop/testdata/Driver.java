@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
@@ -27,6 +28,7 @@ public class Driver {
         switch (args[0]) {
             case "produce" -> produce(args[2]);
             case "transact" -> transact(args[2]);
+            case "count" -> count(args[2]);
             default -> consume(args[2]);
         }
     }
@@ -50,6 +52,19 @@ public class Driver {
             for (var sent : lines().stream().map(l -> producer.send(new ProducerRecord<>(topic, l[0], l[1]))).toList()) {
                 sent.get();
             }
+        }
+    }
+
+    static void count(String topic) throws InterruptedException {
+        var producer = producer();
+        for (int i = 0; ; i++) {
+            try {
+                producer.send(new ProducerRecord<>(topic, String.valueOf(i))).get();
+                System.out.println(i);
+            } catch (ExecutionException e) {
+                System.err.println(e);
+            }
+            Thread.sleep(100);
         }
     }
 

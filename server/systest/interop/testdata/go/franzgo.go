@@ -15,12 +15,29 @@ import (
 
 func runFranzGo(ctx context.Context) {
 	opts := []kgo.Opt{kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic)}
-	if action == "consume" {
+	if action == "consume" || action == "follow" {
 		opts = append(opts, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic))
+	}
+	for key, value := range properties {
+		switch key {
+		case "DialTimeout":
+			opts = append(opts, kgo.DialTimeout(duration(value)))
+		case "FetchMaxWait":
+			opts = append(opts, kgo.FetchMaxWait(duration(value)))
+		case "MetadataMinAge":
+			opts = append(opts, kgo.MetadataMinAge(duration(value)))
+		case "ProduceRequestTimeout":
+			opts = append(opts, kgo.ProduceRequestTimeout(duration(value)))
+		case "RequestTimeoutOverhead":
+			opts = append(opts, kgo.RequestTimeoutOverhead(duration(value)))
+		}
 	}
 	client, err := kgo.NewClient(append(opts, franzGoSecurity()...)...)
 	check(err)
 	defer client.Close()
+	if action == "count" {
+		count(func(value []byte) error { return client.ProduceSync(ctx, kgo.SliceRecord(value)).FirstErr() })
+	}
 	if action == "produce" {
 		var records []*kgo.Record
 		for _, line := range lines() {

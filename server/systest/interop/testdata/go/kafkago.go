@@ -7,6 +7,15 @@ import (
 )
 
 func runKafkaGo(ctx context.Context) {
+	if action == "count" {
+		transport := &kafka.Transport{}
+		configure("Transport", transport)
+		writer := &kafka.Writer{
+			Addr: kafka.TCP(brokers...), Topic: topic, Transport: transport, RequiredAcks: kafka.RequireAll, BatchSize: 1,
+		}
+		configure("Writer", writer)
+		count(func(value []byte) error { return writer.WriteMessages(ctx, kafka.Message{Value: value}) })
+	}
 	if action == "produce" {
 		writer := &kafka.Writer{Addr: kafka.TCP(brokers...), Topic: topic}
 		var messages []kafka.Message
@@ -17,13 +26,19 @@ func runKafkaGo(ctx context.Context) {
 		check(writer.Close())
 		return
 	}
-	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: brokers, GroupID: topic, Topic: topic})
+	dialer := *kafka.DefaultDialer
+	configure("Dialer", &dialer)
+	config := kafka.ReaderConfig{Brokers: brokers, GroupID: topic, Topic: topic, Dialer: &dialer}
+	configure("ReaderConfig", &config)
+	reader := kafka.NewReader(config)
 	for ctx.Err() == nil {
-		m, err := reader.ReadMessage(ctx)
-		check(err)
+		// ReadMessage would drop a message whose commit fails.
+		m, err := reader.FetchMessage(ctx)
 		if err == nil {
 			show(m.Key, m.Value)
+			err = reader.CommitMessages(ctx, m)
 		}
+		check(err)
 	}
 	check(reader.Close())
 }

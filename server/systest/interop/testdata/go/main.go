@@ -8,8 +8,11 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"reflect"
+	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 var (
@@ -28,9 +31,52 @@ func main() {
 }
 
 func check(err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
+	switch {
+	case err == nil || errors.Is(err, context.Canceled):
+	case action == "follow":
+		fmt.Fprintln(os.Stderr, err)
+	default:
 		panic(err)
 	}
+}
+
+// count implements the action of that name.
+func count(send func(value []byte) error) {
+	for i := 0; ; i++ {
+		if err := send(fmt.Append(nil, i)); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		} else {
+			fmt.Println(i)
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// configure applies the properties named PREFIX.FIELD... to the durations and integers of a struct.
+func configure(prefix string, config any) {
+	for key, value := range properties {
+		path, ok := strings.CutPrefix(key, prefix+".")
+		if !ok {
+			continue
+		}
+		field := reflect.ValueOf(config).Elem()
+		for name := range strings.SplitSeq(path, ".") {
+			field = field.FieldByName(name)
+		}
+		if n, err := strconv.Atoi(value); err == nil {
+			field.SetInt(int64(n))
+		} else {
+			field.SetInt(int64(duration(value)))
+		}
+	}
+}
+
+func duration(text string) time.Duration {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		panic(err)
+	}
+	return d
 }
 
 func lines() (fields [][]string) {

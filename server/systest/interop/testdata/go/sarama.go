@@ -13,7 +13,16 @@ func runSarama(ctx context.Context) {
 	if properties["isolation.level"] == "read_committed" {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}
+	configure("Config", config)
 	switch action {
+	case "count":
+		config.Producer.RequiredAcks = sarama.WaitForAll
+		producer, err := sarama.NewSyncProducer(brokers, config)
+		check(err)
+		count(func(value []byte) error {
+			_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.ByteEncoder(value)})
+			return err
+		})
 	case "produce":
 		producer, err := sarama.NewSyncProducer(brokers, config)
 		check(err)

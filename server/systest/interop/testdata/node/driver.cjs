@@ -1,6 +1,7 @@
 // Drives the Node.js clients: driver.cjs CLIENT ACTION BOOTSTRAP TOPIC. See ../../doc.go.
 const { once } = require('node:events')
 const { readFileSync } = require('node:fs')
+const { setTimeout: sleep } = require('node:timers/promises')
 
 const [client, action, bootstrap, topic] = process.argv.slice(2)
 const brokers = bootstrap.split(',')
@@ -8,8 +9,15 @@ const stopped = once(process, 'SIGTERM')
 const lines = () => readFileSync(0, 'utf8').trim().split('\n').map(line => line.split(' '))
 const show = message => console.log(`${message.key} ${message.value ?? null}`)
 
+const properties = process.argv.slice(6).map(arg => arg.split('='))
+
+// options returns the properties named OBJECT.NAME, whose values are JSON.
+const options = object => Object.fromEntries(properties
+  .filter(([key]) => key.startsWith(`${object}.`))
+  .map(([key, value]) => [key.slice(object.length + 1), JSON.parse(value)]))
+
 function security () {
-  const p = Object.fromEntries(process.argv.slice(6).map(arg => arg.split('=')))
+  const p = Object.fromEntries(properties)
   return p['sasl.mechanism'] && {
     ssl: { ca: readFileSync(p['ssl.ca.location']) },
     sasl: {
@@ -23,12 +31,20 @@ function security () {
 
 async function kafkajs () {
   const { Kafka } = require('kafkajs')
-  const kafka = new Kafka({ brokers, ...security(), logCreator: () => entry => console.error(JSON.stringify(entry.log)) })
+  const logCreator = () => entry => console.error(JSON.stringify(entry.log))
+  const kafka = new Kafka({ brokers, logCreator, ...security(), ...options('Kafka') })
   if (action === 'produce') {
     const producer = kafka.producer()
     await producer.connect()
     await producer.send({ topic, messages: lines().map(([key, value]) => ({ key, value })) })
     await producer.disconnect()
+  } else if (action === 'count') {
+    const producer = kafka.producer(options('producer'))
+    await producer.connect()
+    for (let i = 0; ; i++) {
+      await producer.send({ topic, messages: [{ value: `${i}` }] }).then(() => console.log(`${i}`), console.error)
+      await sleep(100)
+    }
   } else if (action === 'transact') {
     const producer = kafka.producer({ transactionalId: topic, maxInFlightRequests: 1, idempotent: true })
     await producer.connect()
@@ -43,7 +59,7 @@ async function kafkajs () {
     }
     await producer.disconnect()
   } else {
-    const consumer = kafka.consumer({ groupId: topic })
+    const consumer = kafka.consumer({ groupId: topic, ...options('consumer') })
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })
     await consumer.run({ eachMessage: async ({ message }) => show(message) })
