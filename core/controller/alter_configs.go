@@ -29,7 +29,8 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		if len(changes) > 0 && r.Type == event.ResourceTopic {
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
-		if len(changes) > 0 && r.Type != event.ResourceGroup && r.Type != event.ResourceMirror {
+		if len(changes) > 0 && (r.Type == event.ResourceTopic || r.Type == event.ResourceBroker ||
+			r.Type == event.ResourceBrokerLogger) {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
 			if mutant.Enabled(mutant.ControllerELRKeptByConfig) {
 				elrChanges = nil
@@ -103,6 +104,9 @@ func (c *Controller) alterResource(
 	}
 	if r.Type == event.ResourceMirror && !replace {
 		return alterMirror(im, r)
+	}
+	if r.Type == event.ResourceBackup && !replace {
+		return alterBackup(im, r)
 	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
@@ -179,6 +183,10 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		if r.Name == "" {
 			return reject(event.CodeInvalidRequest, "Default group resources are not allowed.")
 		}
+	case event.ResourceClientMetrics:
+		if r.Name == "" {
+			return reject(event.CodeInvalidRequest, "A client metrics subscription needs a name.")
+		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
 			"Changing logger levels (BROKER_LOGGER) needs IncrementalAlterConfigs.")
@@ -220,6 +228,8 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		parse = metadata.ParseGroupConfig
+	case event.ResourceClientMetrics:
+		parse = metadata.ParseClientMetricsConfig
 	case event.ResourceBroker:
 		parse = metadata.ParseBrokerConfig
 	}
@@ -239,6 +249,8 @@ func (a *configChange) checkKey(key string) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		check = metadata.KnownGroupConfig
+	case event.ResourceClientMetrics:
+		check = metadata.KnownClientMetricsConfig
 	case event.ResourceBroker:
 		check = a.settings.CheckDynamic
 	}

@@ -6,6 +6,9 @@ type Produce struct {
 	TimeoutMs  int32
 	Partitions []ProducePartition
 	Txn        *ProduceTxn // nil if the request has no transactional ID
+	// Restore is set if the batches come from a backup. Each is appended only at its own base offset, and a partition
+	// may be listed once for each of its batches (ADR 0081).
+	Restore bool
 }
 
 // ProduceTxn describes the transaction of a Produce request.
@@ -78,6 +81,15 @@ type ProducePartitionReply struct {
 	LogStart      int64 // -1 if unknown
 	Reason        string
 	Leader        Leader // leader hint, if Code.WrongLeader()
+	// Rules is set if the batch was rejected because some of its records violate them.
+	Rules *RecordRules
+}
+
+// RecordRules are a topic's limits on each record, at the time of a rejection.
+type RecordRules struct {
+	MaxBytes         int32 // of a record in a compressed batch; 0 for no limit
+	NeedsKey         bool
+	Earliest, Latest int64 // the allowed timestamps in Unix milliseconds, inclusive
 }
 
 // ProduceResult returns a partition result with code and no offsets.

@@ -28,6 +28,7 @@ const (
 	MirrorTopics        = "topics"
 	MirrorExclude       = "topics.exclude"
 	MirrorSkipDeleted   = "topics.skip.deleted"
+	MirrorSkipCompacted = "topics.skip.compacted"
 	MirrorGroups        = "groups"
 	MirrorExcludeGroups = "groups.exclude"
 	MirrorRate          = "max.bytes.per.second"
@@ -58,6 +59,8 @@ const (
 	MirrorPaused    = "paused"
 	MirrorPromoting = "promoting" // running, until the target has everything
 	MirrorPromoted  = "promoted"  // final
+	// MirrorRestoring is the state of a mirror without a source, whose topics a client fills from a backup (ADR 0081).
+	MirrorRestoring = "restoring"
 )
 
 // MaxMirrors limits the mirrors of a cluster, and MaxMirrorValue the bytes of each of their configs.
@@ -79,11 +82,15 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorHostnameCheck, Type: text, Rule: oneOf("https", "none")},
 		{Name: MirrorTopics, Type: text}, {Name: MirrorExclude, Type: text}, {Name: MirrorGroups, Type: text},
 		{Name: MirrorSkipDeleted, Type: text}, {Name: MirrorExcludeGroups, Type: text},
+		{Name: MirrorSkipCompacted, Type: text},
 		{Name: MirrorRate, Type: number, Rule: between(0, 1<<40)},
 		{Name: MirrorReplicas, Type: number, Rule: between(1, 1<<15-1)},
 		{Name: MirrorRefresh, Type: number, Rule: between(100, hourMs)},
 		{Name: MirrorQuietPeriod, Type: number, Rule: between(1000, hourMs)},
-		{Name: MirrorState, Type: text, Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted)},
+		{
+			Name: MirrorState, Type: text,
+			Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted, MirrorRestoring),
+		},
 		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
 		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
 	}
@@ -120,6 +127,8 @@ type Mirror struct {
 	Topics, Exclude, Groups, ExcludeGroups string
 	// SkipDeleted is the same for the topics whose copies continue after records that the source has deleted.
 	SkipDeleted string
+	// SkipCompacted is the same for those that continue although compaction may have removed tombstones.
+	SkipCompacted string
 
 	Rate     int64 // bytes per second; 0 for no limit
 	Replicas int16 // of new topics; -1 for the cluster's default
@@ -152,9 +161,10 @@ func (im *Image) Mirror(name string) (Mirror, bool) {
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
 		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
-		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
-		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),
-		Refresh:     event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
+		SkipCompacted: text(MirrorSkipCompacted),
+		QuietPeriod:   cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
+		Replicas:      int16(cmp.Or(number(MirrorReplicas), -1)),
+		Refresh:       event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
 	}, len(set) > 0
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -41,7 +42,7 @@ type produceCall struct {
 	Pending
 	request kafka.ProduceRequest
 	// faults lists the invalid records to report as record_errors.
-	faults []kafka.InvalidRecord
+	faults kafka.RecordErrors
 }
 
 const (
@@ -77,8 +78,29 @@ func decodeProduce(a *API, t event.RequestID, h kafka.Header, body []byte) Outco
 		c.request.Topics = nil
 		return Outcome{Response: a.produceResponse(c, &event.ProduceReply{})}
 	}
-	a.validateProduce(c, a.limits.MaxInflatedPerRequest(len(body)))
+	if c.request.Restore {
+		validateRestore(&c.request.Produce)
+	} else {
+		a.validateProduce(c, a.limits.MaxInflatedPerRequest(len(body)))
+	}
 	return Outcome{Body: &c.request.Produce, Pending: &c.Pending}
+}
+
+// validateRestore marks the invalid batches of a restore. Like a mirror's, they may be compacted or markers, their
+// records are not decoded, and their producers cannot be this cluster's.
+func validateRestore(req *event.Produce) {
+	for i := range req.Partitions {
+		item := &req.Partitions[i]
+		b, rest, err := record.Parse(item.Batch)
+		switch {
+		case req.Acks != -1 || req.Txn != nil:
+			item.Rejected, item.Reason = event.CodeInvalidRequest, "a restore needs acks=-1 and no transactional ID"
+		case err != nil || len(rest) > 0 || record.Verify(b) != nil || !b.IsCoherent():
+			item.Rejected, item.Reason = event.CodeCorruptMessage, "the data is not one intact batch"
+		case b.ProducerID() >= 0 && b.ProducerID()&event.MirroredProducers == 0 || b.BaseSequence() >= 0:
+			item.Rejected, item.Reason = event.CodeInvalidRecord, "the batch has not been converted for a restore"
+		}
+	}
 }
 
 // validateProduce marks the invalid batches of a request. inflated is the decompression budget in bytes. Once it is
@@ -119,8 +141,11 @@ func (a *API) validateProduce(c *produceCall, inflated int) {
 			continue
 		}
 		item.Rejected, item.Reason = v.Code, v.Reason
-		if v.Record >= 0 {
-			c.faults = append(c.faults, kafka.InvalidRecord{Item: i, Record: v.Record})
+		if v.Record >= 0 { // One for each partition needs no limit, because the request is larger.
+			c.faults = append(c.faults, kafka.InvalidRecord{Item: i, Record: v.Record, Reason: v.Reason})
+		}
+		for _, other := range v.Others {
+			c.faults.Add(i, other.Record, func() string { return other.Reason })
 		}
 	}
 }
@@ -159,7 +184,37 @@ func encodeProduce(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing
 		return nil, closing
 	}
 	p.checkCount(len(r.Partitions), len(c.request.Partitions))
+	if violatesRules(r) {
+		a.listViolations(c, r)
+	}
 	return a.produceResponse(c, r), false
+}
+
+// violatesRules reports whether the limits of a topic have rejected a record.
+func violatesRules(r *event.ProduceReply) bool {
+	for i := range r.Partitions {
+		if r.Partitions[i].Rules != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// listViolations adds the records that the limits of their topics have rejected to c.faults.
+func (a *API) listViolations(c *produceCall, r *event.ProduceReply) {
+	for i := range r.Partitions {
+		rules, batch := r.Partitions[i].Rules, record.Batch(c.request.Partitions[i].Batch)
+		if rules == nil {
+			continue
+		}
+		codec := a.codec
+		if batch.Codec() != record.CodecNone && a.lease.pool != nil {
+			codec = a.lease.acquire()
+		}
+		codec.ListViolations(&c.faults, i, batch, rules)
+		a.lease.release() // lets waiting requests go first
+	}
+	slices.SortStableFunc(c.faults, func(x, y kafka.InvalidRecord) int { return cmp.Compare(x.Item, y.Item) })
 }
 
 // produceResponse encodes the complete response to c.

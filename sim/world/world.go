@@ -70,6 +70,7 @@ type World struct {
 	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
 	leaderSeen   bool       // the quorum has had a leader since then
 	quietSince   event.Time // start of the current catch-up period; 0 if none
+	lagging      event.TP   // the partition that describeReplicaLag last described
 	lastFlushed  int64      // totalFlushed at quietSince
 	caughtUp     bool       // the replicas have converged since then, so any lag is that of a later write
 
@@ -79,12 +80,13 @@ type World struct {
 	uncleanElected map[event.TP]bool // an unclean election was allowed at some point; never iterated
 	electionsDue   bool              // see startUncleanElections
 
-	ledger    *ledger.Ledger
-	recorder  recorder
-	observer  event.Observer // the recorder, and then hooks.Observer
-	waivers   waiver.Set
-	elections []uncleanElection
-	maxDrift  int64 // see MaxDrift
+	ledger     *ledger.Ledger
+	recorder   recorder
+	observer   event.Observer // the recorder, and then hooks.Observer
+	waivers    waiver.Set
+	elections  []uncleanElection
+	lostCopies []lostCopies
+	maxDrift   int64 // see MaxDrift
 
 	store objectStore
 
