@@ -47,11 +47,11 @@ type subject struct {
 	consumes, tuned bool
 	process         *child
 
-	size     int64           // of the output
-	progress time.Time       // when the output last grew
-	longest  time.Duration   // the longest time without output in the current pause
-	outages  []time.Duration // by pause
-	stuck    bool            // it did not recover within longestPause
+	size     int64         // of the output
+	progress time.Time     // when the output last grew
+	longest  time.Duration // the longest time without output in the current pause
+	worst    time.Duration // the same in all pauses
+	stuck    bool          // it did not recover within longestPause
 }
 
 func (s *subject) properties() []string {
@@ -127,7 +127,7 @@ func TestNightly_SilentLeader(t *testing.T) {
 		}
 		leader.Thaw(t)
 		for _, s := range running {
-			s.outages = append(s.outages, s.longest)
+			s.worst = max(s.worst, s.longest)
 			t.Logf("pause %d: %-40s %5.1f s", pause+1, s.topic, s.longest.Seconds())
 		}
 		e.restoreLeaders()
@@ -136,7 +136,7 @@ func TestNightly_SilentLeader(t *testing.T) {
 	fed := stopFeeding()
 	results := map[*subject]string{}
 	for _, s := range subjects {
-		results[s] = s.outageRange() + s.verify(fed)
+		results[s] = s.worstOutage() + s.verify(fed)
 		if s.listsLeaderLast() {
 			results[s] += " (\\*)"
 		}
@@ -238,15 +238,14 @@ func feed(e *env, subjects []*subject) (stop func() []string) {
 	}
 }
 
-func (s *subject) outageRange() string {
-	least, most := slices.Min(s.outages).Seconds(), slices.Max(s.outages).Seconds()
-	switch {
-	case s.stuck:
+func (s *subject) worstOutage() string {
+	if s.stuck {
 		return fmt.Sprintf("over %.0f s", longestPause.Seconds())
-	case len(s.outages) == 1:
-		return fmt.Sprintf("%.0f s", most)
 	}
-	return fmt.Sprintf("%.1f to %.1f s", least, most)
+	if !s.tuned {
+		return fmt.Sprintf("%.0f s", s.worst.Seconds())
+	}
+	return fmt.Sprintf("%.1f s", s.worst.Seconds())
 }
 
 // printed returns the complete lines of the output.
@@ -311,7 +310,7 @@ func publish(e *env, subjects []*subject, results map[*subject]string) {
 		settings += fmt.Sprintf("| %s | %s | %s | %s |\n",
 			tuning.title, code(tuning.both), code(tuning.producer), code(tuning.consumer))
 	}
-	text := fmt.Sprintf("Defaults were measured in one pause, and tuned clients in %d.\n\n%s\n%s",
+	text := fmt.Sprintf("The times with defaults are from one pause. The tuned times are the worst of %d.\n\n%s\n%s",
 		*pauses, times, settings)
 	e.Log("\n" + text)
 	target.Must(e, os.WriteFile(filepath.Join(process.OutputDir(e, "interop"), "silent.md"), []byte(text), 0o644))

@@ -1,2 +1,3 @@
-// Package simserve implements `highwater sim serve`, which puts a sim/highwatertest cluster on loopback ports.
+// Package simserve implements `highwater sim serve`, which puts a sim/highwatertest cluster on loopback ports. With
+// --control, an HTTP endpoint offers the cluster's faults, assertions and timeline in their text forms (ADR 0078).
 package simserve

@@ -8,8 +8,10 @@ import (
 	"io"
 	"math"
 	"net"
+	"runtime/debug"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,8 +33,12 @@ By default the seed chooses a fault every 10 seconds. To choose them yourself, u
 
 A delay counts from the first line of output.
 
-Exit codes: 0 passed, 2 invalid flags, 10 a --fault never fired, 11 the brokers violated an
-invariant, 12 the brokers did not recover.`
+` + controlHelp + `
+
+` + ht.AssertionSyntax + `
+
+Exit codes: 0 passed, 1 the cluster outgrew --memory, 2 invalid flags, 10 a fault never fired,
+11 the brokers violated an invariant, 12 the brokers did not recover.`
 
 type options struct {
 	out                     cli.Output
@@ -40,6 +46,7 @@ type options struct {
 	seed                    uint64
 	topics, configs, faults []string
 	interval, duration      time.Duration
+	control, memory         string
 }
 
 // NewCommand returns the `sim serve` command.
@@ -48,10 +55,12 @@ func NewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "serve", Short: "Serve a simulated cluster with faults on loopback ports", Long: help,
 		Example: `  highwater sim serve --seed 7 --topic orders:3
-  highwater sim serve --port 0 --output json --topic orders --fault 'kill leader:orders:0 after=5s for=10s'`,
+  highwater sim serve --port 0 --output json --topic orders --fault 'kill leader:orders:0 after=5s for=10s'
+  highwater sim serve --control 8080 --topic orders &
+  curl -d 'drop-response Produce nth=3' http://127.0.0.1:8080/faults`,
 		Args: cli.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(o.faults) > 0 && !cmd.Flags().Changed("fault-interval") {
+			if (len(o.faults) > 0 || o.control != "") && !cmd.Flags().Changed("fault-interval") {
 				o.interval = 0
 			}
 			return o.run(cmd.Context(), cmd.OutOrStdout())
@@ -67,6 +76,9 @@ func NewCommand() *cobra.Command {
 	f.StringArrayVar(&o.faults, "fault", nil, "inject `FAULT` (repeatable); --fault-interval then defaults to 0")
 	f.DurationVar(&o.interval, "fault-interval", 10*time.Second, "time between random faults; 0 for none")
 	f.DurationVar(&o.duration, "duration", 0, "stop after this time instead of waiting for a signal")
+	f.StringVar(&o.control, "control", "", "serve the HTTP endpoint on `[HOST:]PORT`, by default on loopback; "+
+		"0 picks a free port; --fault-interval then defaults to 0")
+	f.StringVar(&o.memory, "memory", "2GiB", "stop with an error rather than let the heap grow beyond `SIZE`")
 	return cmd
 }
 
@@ -100,13 +112,25 @@ func (o *options) parse() (cfg ht.Config, faults []ht.Fault, err error) {
 		cfg.BrokerConfigs[key] = value
 	}
 	for _, text := range o.faults {
-		f, err := ht.ParseFault(text, o.nodes)
+		f, err := parseFault(text, o.nodes)
 		if err != nil {
 			return cfg, nil, err
 		}
 		faults = append(faults, f)
 	}
-	return cfg, faults, nil
+	if o.control != "" {
+		o.control, err = controlAddress(o.control)
+	}
+	return cfg, faults, err
+}
+
+// parseFault is ht.ParseFault for clients in other processes.
+func parseFault(text string, brokers int) (ht.Fault, error) {
+	f, err := ht.ParseFault(text, brokers)
+	if err == nil && strings.HasPrefix(f.String(), "kill client:") {
+		err = fmt.Errorf("fault %q: the cluster cannot kill another process: use isolate or disconnect", text)
+	}
+	return f, err
 }
 
 func (o *options) listen() (listeners []net.Listener, err error) {
@@ -132,6 +156,7 @@ type line struct {
 	Event     string  `json:"event"` // ready, passed or an ht.EventKind
 	At        float64 `json:"at_s,omitempty"`
 	Bootstrap string  `json:"bootstrap,omitempty"`
+	Control   string  `json:"control,omitempty"` // a URL
 	Fault     string  `json:"fault,omitempty"`
 	Brokers   []int   `json:"brokers,omitempty"`
 	Reason    string  `json:"reason,omitempty"`
@@ -150,42 +175,89 @@ func (o *options) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return cli.Usagef("sim serve: %w", err)
 	}
+	memory, err := cli.ParseSize("memory", o.memory, 64<<20, 1<<40)
+	if err != nil {
+		return err
+	}
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(memory)))
+	var endpoint net.Listener
+	if o.control != "" {
+		endpoint, err = net.Listen("tcp", o.control)
+		if err != nil {
+			return fmt.Errorf("sim serve: %w: choose another --control, or 0 for a free port", err)
+		}
+		defer func() { _ = endpoint.Close() }() // its server may have closed it
+	}
 	cfg.Listeners, err = o.listen()
 	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	var fired atomic.Int64
 	cfg.OnEvent = func(e ht.Event) {
 		o.print(w, line{
 			Event: string(e.Kind), At: e.At.Seconds(), Fault: e.Fault.String(), Brokers: e.Brokers, Reason: e.Reason,
 		}, e.String())
-		if e.Kind == ht.Violated {
+		switch {
+		case e.Kind == ht.Violated:
 			stop()
+		case e.Kind == ht.Fired && !strings.HasPrefix(e.Fault.String(), ht.Heal().String()):
+			fired.Add(1)
 		}
 	}
 	c, err := ht.Start(cfg)
 	if err != nil {
 		return withExitCode(err)
 	}
-	bootstrap := strings.Join(c.Addrs(), ",")
-	o.print(w, line{Event: "ready", Bootstrap: bootstrap}, "bootstrap.servers="+bootstrap)
+	o.printReady(w, c, endpoint)
 	c.Inject(faults...)
-	if o.duration > 0 {
-		defer time.AfterFunc(o.duration, stop).Stop()
+	if endpoint != nil {
+		defer (&control{cluster: c, fired: &fired}).serve(endpoint)()
 	}
-	for rng, ticks := rand.New(o.seed), time.Tick(o.interval); ctx.Err() == nil; {
-		select {
-		case <-ticks:
-			c.Inject(o.randomFault(rng).Optional())
-		case <-ctx.Done():
-		}
+	if err := o.supervise(ctx, c, memory); err != nil {
+		return fmt.Errorf("sim serve: %w", err) // Close would copy the logs to check them
 	}
 	if err := c.Close(); err != nil {
 		return withExitCode(err)
 	}
 	o.print(w, line{Event: "passed"}, "all checks passed")
 	return nil
+}
+
+func (o *options) printReady(w io.Writer, c *ht.Cluster, endpoint net.Listener) {
+	ready := line{Event: "ready", Bootstrap: strings.Join(c.Addrs(), ",")}
+	text := "bootstrap.servers=" + ready.Bootstrap
+	if endpoint != nil {
+		ready.Control = "http://" + endpoint.Addr().String()
+		text += "\ncontrol=" + ready.Control
+	}
+	o.print(w, ready, text)
+}
+
+// supervise injects the random faults until the run ends. It fails if the cluster needs more than memory bytes.
+func (o *options) supervise(ctx context.Context, c *ht.Cluster, memory uint64) error {
+	var end <-chan time.Time
+	if o.duration > 0 {
+		end = time.After(o.duration)
+	}
+	rng, faults, checks := rand.New(o.seed), time.Tick(o.interval), time.Tick(100*time.Millisecond)
+	for {
+		select {
+		case <-faults:
+			if f := o.randomFault(rng).Optional(); c.Validate(f) == nil { // too many may be waiting
+				c.Inject(f)
+			}
+		case <-checks:
+			if err := checkMemory(memory); err != nil {
+				return err
+			}
+		case <-end:
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // randomFault returns a fault that lasts for 10% to 70% of the interval.
