@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // Up reports whether a node's process is running. It may be paused or still recovering.
@@ -109,6 +110,7 @@ func (x *External) Corrupt(node int, seed uint64, match func(topic string, parti
 		at := blockRef{f, pos &^ (event.BlockSize - 1)}
 		if lost := n.affectedOffsets(held.TP, at); x.staysRepairable(held.TP, a.ISR, n, lost) {
 			n.disk.FlipBit(f, pos, uint8(seed))
+			x.waive(waiver.Corrupted, n.scope(waiver.Files).In(held.TP)) // the repair may replace the whole replica
 			n.corruptions = append(n.corruptions, corruption{held.TP, at, n.disk.BlockDigest(f, at.off), lost})
 			return nil
 		}

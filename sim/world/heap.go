@@ -9,21 +9,50 @@ import (
 // heap is the buffer allocator of one process. It poisons and reuses released buffers, so a use after release sends
 // garbage to a client, and code that assumes zeroed memory writes garbage to disk.
 type heap struct {
-	free map[int][][]byte // by size, shared by all processes of a world; never iterated
-	live int              // buffers allocated and not yet released
+	free *freeLists // shared by all processes of a world
+	live int        // buffers allocated and not yet released
+}
+
+// freeLists holds released buffers.
+type freeLists struct {
+	bySize map[int][][]byte // never iterated
+	bytes  int
+}
+
+// maxFreeBytes bounds the released buffers. Their sizes follow the load, so a long run never reuses most of them.
+const maxFreeBytes = 32 << 20
+
+// take returns a buffer of the given size, or nil.
+func (f *freeLists) take(size int) []byte {
+	list := f.bySize[size]
+	if len(list) == 0 {
+		return nil
+	}
+	last := len(list) - 1
+	b := list[last]
+	list[last] = nil
+	f.bySize[size] = list[:last]
+	f.bytes -= size
+	return b
+}
+
+func (f *freeLists) put(b []byte) {
+	if f.bySize == nil || f.bytes > maxFreeBytes {
+		*f = freeLists{bySize: map[int][][]byte{}}
+	}
+	f.bySize[len(b)] = append(f.bySize[len(b)], b)
+	f.bytes += len(b)
 }
 
 const poisonByte = 0xdb
 
 func (h *heap) alloc(size int) *event.Buffer {
 	h.live++
-	if list := h.free[size]; len(list) > 0 {
-		b := list[len(list)-1]
-		h.free[size] = list[:len(list)-1]
-		return event.NewBuffer(b, event.Machine{})
+	b := h.free.take(size)
+	if b == nil {
+		b = make([]byte, size)
+		poison(b)
 	}
-	b := make([]byte, size)
-	poison(b)
 	return event.NewBuffer(b, event.Machine{})
 }
 
@@ -33,7 +62,7 @@ func (h *heap) release(b *event.Buffer) {
 	}
 	h.live--
 	poison(b.Bytes)
-	h.free[len(b.Bytes)] = append(h.free[len(b.Bytes)], b.Bytes)
+	h.free.put(b.Bytes)
 	b.Bytes = nil
 }
 

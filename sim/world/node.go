@@ -99,7 +99,7 @@ func (n *node) boot() {
 	n.pausedUntil = 0
 	n.remountDirs()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
-	n.heap = &heap{free: w.free}
+	n.heap = &heap{free: &w.free}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
 	if len(w.nodes) > 1 {
 		n.peerAPI = api.NewForBrokers(api.Config{})

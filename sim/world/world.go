@@ -94,9 +94,9 @@ type World struct {
 	featurePending string    // what a feature last reported as pending
 
 	buf        event.Buf
-	bytes      []byte           // scratch buffer for network reads
-	done       event.Event      // scratch event for disk completions
-	free       map[int][][]byte // free lists shared by all heaps
+	bytes      []byte      // scratch buffer for network reads
+	done       event.Event // scratch event for disk completions
+	free       freeLists   // shared by all heaps
 	result     Result
 	failed     bool
 	lenient    bool
@@ -125,7 +125,6 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	h := &plan.Header
 	w := &World{
 		plan: plan, hooks: opt.Hooks, faults: fault.NewScheduler(plan.Faults), probesSeen: map[string]bool{},
-		free: map[int][][]byte{},
 		net: netsim.Config{
 			Seed: h.Seed, Delay: netsim.Delay{Min: h.Net.Min, Tail: h.Net.Tail}, Window: h.Net.Buffer,
 			Split: h.Net.Split,
