@@ -88,6 +88,9 @@ var policy = []row{
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
 	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",
 		"github.com/twmb/franz-go", "an example uses the public packages, and real processes for its benchmark"},
+	{"docs/examples/recipes", "sim/highwatertest",
+		"github.com/twmb/franz-go/pkg/kmsg github.com/IBM/sarama github.com/segmentio/kafka-go",
+		"the recipes are a separate module, so that the main one does not depend on these clients"},
 	{"server/systest/compare/nats", "cmd/highwater/load", "github.com/nats-io/nats.go",
 		"the NATS benchmark is a separate module that shares only the load generator"},
 
