@@ -196,10 +196,10 @@ func startPostgres(e *env) (host, port string) {
 	bin, data := filepath.Dir(found[len(found)-1]), e.TempDir()
 	attributes := &syscall.SysProcAttr{}
 	if os.Geteuid() == 0 { // PostgreSQL refuses to run as root
-		const nobody = 65534
-		attributes.Credential = &syscall.Credential{Uid: nobody, Gid: nobody}
+		const unprivileged = 65534
+		attributes.Credential = &syscall.Credential{Uid: unprivileged, Gid: unprivileged}
 		target.Must(e, os.Chmod(filepath.Dir(data), 0o755))
-		target.Must(e, os.Chown(data, nobody, nobody))
+		target.Must(e, os.Chown(data, unprivileged, unprivileged))
 	}
 	command := func(name string, args ...string) *exec.Cmd {
 		cmd := exec.Command(filepath.Join(bin, name), append(args, "-D", data)...)

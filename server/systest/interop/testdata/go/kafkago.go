@@ -11,7 +11,8 @@ func runKafkaGo(ctx context.Context) {
 		transport := &kafka.Transport{}
 		configure("Transport", transport)
 		writer := &kafka.Writer{
-			Addr: kafka.TCP(brokers...), Topic: topic, Transport: transport, RequiredAcks: kafka.RequireAll, BatchSize: 1,
+			Addr: kafka.TCP(brokers...), Topic: topic, Transport: transport,
+			RequiredAcks: kafka.RequireAll, BatchSize: 1,
 		}
 		configure("Writer", writer)
 		count(func(value []byte) error { return writer.WriteMessages(ctx, kafka.Message{Value: value}) })
