@@ -254,6 +254,9 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
 		func(item *event.ConfigAlteration) event.Code {
+			if item.Type == event.ResourceMirror && a.needsAlter(item) && !a.mayOnCluster(event.ACLAlter) {
+				return a.cluster(event.ACLAlter)
+			}
 			if item.Type == event.ResourceDeletedTopic {
 				return a.alterDeletedTopic(item)
 			}

@@ -32,8 +32,10 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 			return deleteMirror(im, &old, a)
 		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigDelete && len(r.Ops) == 1:
 			return promoteTopic(im, r.Name, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix))
+		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigSet && len(r.Ops) == 1:
+			return failBack(im, &old, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix), op.Value)
 		default:
-			if rej := applyMirrorOp(a, op); rej != nil {
+			if rej := applyMirrorOp(a, op, im.Level()); rej != nil {
 				return nil, rej
 			}
 		}
@@ -44,7 +46,7 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 	if exists && !slices.ContainsFunc(a.records, changes) {
 		return a.records, nil
 	}
-	revision := strconv.FormatInt(max(im.Offset(), old.Revision)+1, 10)
+	revision := nextRevision(im, &old)
 	a.addRecord(metadata.MirrorRevision, revision, false)
 	if !exists {
 		a.addRecord(metadata.MirrorID, revision, false)
@@ -64,7 +66,11 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 	return a.records, checkMirror(&next)
 }
 
-func applyMirrorOp(a *configChange, op event.ConfigOp) *rejection {
+func nextRevision(im *metadata.Image, m *metadata.Mirror) string {
+	return strconv.FormatInt(max(im.Offset(), m.Revision)+1, 10)
+}
+
+func applyMirrorOp(a *configChange, op event.ConfigOp, level event.Level) *rejection {
 	current, found := a.find(op.Key)
 	switch {
 	case op.Key == metadata.MirrorID:
@@ -81,6 +87,10 @@ func applyMirrorOp(a *configChange, op event.ConfigOp) *rejection {
 	if reason != "" {
 		return &rejection{event.CodeInvalidConfig, reason}
 	}
+	record := &metadata.ConfigRecord{Type: a.kind, Name: a.name, Key: op.Key, Value: value}
+	if needed := metadata.RequiredLevel(record); level < needed {
+		return reject(event.CodeUnsupportedVersion, "%s", needed.Required("the mirror config "+op.Key))
+	}
 	if !found || current != value || metadata.IsMirrorSecret(op.Key) { // the revision must not confirm a guess
 		a.addRecord(op.Key, value, false)
 	}
@@ -93,7 +103,7 @@ func redirectsSecret(old, next *event.MirrorSource, ops []event.ConfigOp) bool {
 		return value != "" && !slices.ContainsFunc(ops, func(op event.ConfigOp) bool { return op.Key == key })
 	}
 	return *old != *next && (keeps(metadata.MirrorPassword, old.Password) || keeps(metadata.MirrorToken, old.Token) ||
-		keeps(metadata.MirrorKey, old.Key))
+		keeps(metadata.MirrorKey, old.Key) || keeps(metadata.MirrorRegistryUser, old.RegistryUser))
 }
 
 func checkMirror(m *metadata.Mirror) *rejection {
@@ -115,10 +125,28 @@ func checkMirror(m *metadata.Mirror) *rejection {
 			return reject(code, "The source address %q is not HOST:PORT.", address)
 		}
 	}
-	for _, expr := range []string{m.Topics, m.Exclude, m.SkipDeleted, m.SkipCompacted, m.Groups, m.ExcludeGroups} {
+	patterns := []string{m.Topics, m.Exclude, m.SkipDeleted, m.SkipCompacted, m.Groups, m.ExcludeGroups, m.Local}
+	for _, expr := range patterns {
 		if _, _, err := coordinator.CompileRegex(expr); err != nil {
 			return reject(code, "The regular expression %.200q is invalid: %.200s.", expr, err.Error())
 		}
+	}
+	return checkCopy(m)
+}
+
+// checkCopy validates what a mirror copies besides topics and offsets.
+func checkCopy(m *metadata.Mirror) *rejection {
+	for _, part := range m.Copy {
+		if part != metadata.CopyUsers && part != metadata.CopyACLs && part != metadata.CopyQuotas {
+			return reject(event.CodeInvalidConfig, "A mirror cannot copy %.50q: use %s, %s or %s.",
+				part, metadata.CopyUsers, metadata.CopyACLs, metadata.CopyQuotas)
+		}
+	}
+	url := m.Source.Registry
+	isHTTP := strings.HasPrefix(url, "http://") || strings.HasPrefix(url, "https://")
+	if url != "" && (!isHTTP || strings.ContainsAny(url, "@?#")) {
+		return reject(event.CodeInvalidConfig, "%s must be an http or https URL without a query. Give credentials as %s.",
+			metadata.MirrorRegistry, metadata.MirrorRegistryUser)
 	}
 	return nil
 }

@@ -248,11 +248,12 @@ type Assignment struct {
 	LeaderAddress string
 	LeaderShard   uint8
 	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
-	Throttled bool
-	Deleted   bool // the topic is in the trash: the replica serves no client and appends only markers
-	Mirror    MirrorRole
-	Level     Level // the finalized feature level
-	Tier      TierAssignment
+	Throttled  bool
+	Deleted    bool // the topic is in the trash: the replica serves no client and appends only markers
+	Mirror     MirrorRole
+	Truncation Truncation
+	Level      Level // the finalized feature level
+	Tier       TierAssignment
 }
 
 // TopicLimits holds the topic configuration that shards enforce.

@@ -31,6 +31,7 @@ type MirrorSource struct {
 	TokenEndpoint, Scope   string // for OAUTHBEARER without a Token
 	Roots, Chain, Key      string // PEM
 	SkipHostnameValidation bool
+	Registry, RegistryUser string // the URL of a schema registry, and USER:PASSWORD for it
 }
 
 // String returns the bootstrap addresses.
@@ -42,7 +43,8 @@ type MirrorCall struct {
 	Mirror string        // the name; set with Source
 	Source *MirrorSource // nil for the broker's own cluster
 	Broker NodeID        // NoNode for the coordinator of the request's group, or else any broker
-	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch or *OffsetCommit.
+	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch, *OffsetCommit or
+	// *MirrorCopy.
 	Request Body
 }
 
@@ -51,6 +53,29 @@ type MirrorCall struct {
 type MirrorResult struct {
 	Reply Body
 	Error string
+}
+
+// MirrorCopy asks the I/O layer to copy users, ACLs, quotas and the schemas of MirrorSource.Registry once (ADR 0082).
+type MirrorCopy struct {
+	Users, ACLs, Quotas bool
+	Local               string // a regular expression for the principals to leave alone
+	Owned               string // MirrorCopied.Owned of the last copy
+}
+
+// MirrorCopied is the response to MirrorCopy.
+type MirrorCopied struct {
+	Summary         string // what the cluster now has from the source; never empty
+	Owned           string // identifies those entries, which alone a later copy may change or delete
+	Problems, Notes []string
+}
+
+// Truncation makes every replica of a partition discard committed records, when its topic fails back (ADR 0082). The
+// zero value discards nothing.
+type Truncation struct {
+	Epoch       int32 // the first leader epoch after the truncation; batches from it on are not affected
+	LastEpoch   int32 // the leader epoch of the batch that ends at Offset, or -1
+	SourceEpoch int32 // that batch's leader epoch in the mirror's source, or -1
+	Offset      int64 // the first offset to discard
 }
 
 // ProbeMirror asks a leader where a mirrored log ends.
@@ -71,3 +96,5 @@ func (*MirrorCall) body()   {}
 func (*MirrorResult) body() {}
 func (*ProbeMirror) body()  {}
 func (*MirrorProbed) body() {}
+func (*MirrorCopy) body()   {}
+func (*MirrorCopied) body() {}

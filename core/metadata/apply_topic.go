@@ -88,6 +88,7 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		ELR:            r.ELR,
 		LastELR:        r.LastELR,
 		Recovering:     r.Recovering == 1,
+		Truncation:     r.Truncation,
 
 		LeaderBrokerEpoch: cmp.Or(r.LeaderBrokerEpoch, e.brokerEpoch(r.Leader)),
 	}
@@ -113,6 +114,7 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	if r.Recovering != RecoveringUnchanged {
 		p.Recovering = r.Recovering == 1
 	}
+	p.Truncation = cmp.Or(r.Truncation, p.Truncation)
 	replace(&p.ISR, r.ISR)
 	replace(&p.Replicas, r.Replicas)
 	replace(&p.Removing, r.Removing)

@@ -42,6 +42,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	return event.Assignment{
 		TP:                tp,
 		Mirror:            mirror,
+		Truncation:        p.Truncation,
 		Deleted:           t.IsDeleted(),
 		Level:             im.Level(),
 		Name:              t.Name,

@@ -49,11 +49,31 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 	if p.LeaderBrokerEpoch != 0 {
 		tags.add(tagLeaderBrokerEpoch, func(w *wire.Writer) { w.Int64(p.LeaderBrokerEpoch) })
 	}
+	tags.addTruncation(p.Truncation)
 	w.Tags(tags...)
 }
 
-// tagLeaderBrokerEpoch is a Highwater-specific tagged field, numbered far above Kafka's tags.
-const tagLeaderBrokerEpoch = 10_000
+// Highwater-specific tagged fields, numbered far above Kafka's tags.
+const (
+	tagLeaderBrokerEpoch = 10_000
+	tagTruncation        = 10_001
+)
+
+func (tags *tagSet) addTruncation(t event.Truncation) {
+	if t == (event.Truncation{}) {
+		return
+	}
+	tags.add(tagTruncation, func(w *wire.Writer) {
+		w.Int32(t.Epoch)
+		w.Int32(t.LastEpoch)
+		w.Int32(t.SourceEpoch)
+		w.Int64(t.Offset)
+	})
+}
+
+func readTruncation(r *wire.Reader) event.Truncation {
+	return event.Truncation{Epoch: r.Int32(), LastEpoch: r.Int32(), SourceEpoch: r.Int32(), Offset: r.Int64()}
+}
 
 func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 	p.Partition = r.Int32()
@@ -78,6 +98,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.LastELR = readNullableNodes(field)
 		case tag == tagLeaderBrokerEpoch:
 			p.LeaderBrokerEpoch = field.Int64()
+		case tag == tagTruncation:
+			p.Truncation = readTruncation(field)
 		}
 	}
 }
@@ -101,6 +123,7 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 	if v >= 1 {
 		tags.addUUIDs(8, p.Directories)
 	}
+	tags.addTruncation(p.Truncation)
 	w.Tags(tags...)
 }
 
@@ -128,6 +151,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.LastELR = readNullableNodes(field)
 		case tag == 8 && v >= 1:
 			p.Directories = readNullableUUIDs(field)
+		case tag == tagTruncation:
+			p.Truncation = readTruncation(field)
 		}
 	}
 }

@@ -89,6 +89,7 @@ type Partition struct {
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election
 	Tier              event.TierState
+	Truncation        event.Truncation // of the last failback
 }
 
 // IsReassigning reports whether a reassignment is in progress.

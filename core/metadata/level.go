@@ -34,6 +34,14 @@ func RequiredLevel(r Record) event.Level {
 		if !r.Null {
 			return configLevel(r.Key, r.Value)
 		}
+	case *PartitionRecord:
+		if r.Truncation != (event.Truncation{}) {
+			return event.Level3
+		}
+	case *PartitionChangeRecord:
+		if r.Truncation != (event.Truncation{}) {
+			return event.Level3
+		}
 	case *RegisterBrokerRecord:
 		extended = r.Offline != nil
 	case *BrokerRegistrationChangeRecord:

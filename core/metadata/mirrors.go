@@ -35,6 +35,10 @@ const (
 	MirrorReplicas      = "replication.factor"
 	MirrorRefresh       = "refresh.interval.ms"
 	MirrorQuietPeriod   = "promotion.quiet.period.ms"
+	MirrorCopy          = "copy" // a list of CopyUsers, CopyACLs and CopyQuotas
+	MirrorLocal         = "principals.local"
+	MirrorRegistry      = "schema.registry.url"
+	MirrorRegistryUser  = "basic.auth.user.info"
 	MirrorState         = "state" // deleting it deletes the mirror
 
 	// The controller sets these two. A request that sets the revision fails unless that is the current value.
@@ -47,9 +51,12 @@ const (
 	MirrorProblems     = MirrorStatusPrefix + "problems"
 	MirrorNotes        = MirrorStatusPrefix + "notes"
 	MirrorWaiting      = MirrorStatusPrefix + "waiting"
+	MirrorCopied       = MirrorStatusPrefix + "copied"
+	mirrorOwnedPrefix  = MirrorStatusPrefix + "owned." // see MirrorOwnedConfigs
 
 	// MirrorTopicPrefix and a topic name form a key that DescribeConfigs adds for each topic of the mirror. The value
 	// is the topic's ID, a space and its partition count. Deleting the key promotes that topic alone, by force.
+	// Setting it to a Failback makes an existing topic part of the mirror.
 	MirrorTopicPrefix = "topic."
 )
 
@@ -63,6 +70,39 @@ const (
 	MirrorRestoring = "restoring"
 )
 
+// Elements of MirrorCopy.
+const (
+	CopyUsers  = "users"
+	CopyACLs   = "acls"
+	CopyQuotas = "quotas"
+)
+
+// MaxMirrorOwned limits the bytes of event.MirrorCopied.Owned, which is stored in mirrorOwnedParts configs.
+const (
+	MaxMirrorOwned   = mirrorOwnedParts * MaxMirrorValue
+	mirrorOwnedParts = 4
+)
+
+// MirrorOwnedConfigs returns the configs that store event.MirrorCopied.Owned.
+func MirrorOwnedConfigs(owned string) (configs []event.ConfigEntry) {
+	for i := range mirrorOwnedParts {
+		n := min(len(owned), MaxMirrorValue)
+		configs = append(configs, event.ConfigEntry{Key: mirrorOwnedPrefix + strconv.Itoa(i), Value: owned[:n]})
+		owned = owned[n:]
+	}
+	return configs
+}
+
+// MirrorOwned reverses MirrorOwnedConfigs for the named mirror.
+func (im *Image) MirrorOwned(name string) (owned string) {
+	for _, entry := range im.Configs(event.ResourceMirror, name) {
+		if strings.HasPrefix(entry.Key, mirrorOwnedPrefix) {
+			owned += entry.Value
+		}
+	}
+	return owned
+}
+
 // MaxMirrors limits the mirrors of a cluster, and MaxMirrorValue the bytes of each of their configs.
 const (
 	MaxMirrors     = 100
@@ -72,7 +112,7 @@ const (
 // MirrorConfigs returns the configs of a mirror.
 func MirrorConfigs() []ConfigDef {
 	const text, secret, number = event.ConfigTypeString, event.ConfigTypePassword, event.ConfigTypeLong
-	return []ConfigDef{
+	defs := []ConfigDef{
 		{Name: MirrorServers, Type: event.ConfigTypeList},
 		{Name: MirrorProtocol, Type: text, Rule: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")},
 		{Name: MirrorMechanism, Type: text, Rule: oneOf("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")},
@@ -93,7 +133,13 @@ func MirrorConfigs() []ConfigDef {
 		},
 		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
 		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
+		{Name: MirrorCopy, Type: text}, {Name: MirrorLocal, Type: text}, {Name: MirrorCopied, Type: text},
+		{Name: MirrorRegistry, Type: text}, {Name: MirrorRegistryUser, Type: secret},
 	}
+	for _, part := range MirrorOwnedConfigs("") {
+		defs = append(defs, ConfigDef{Name: part.Key, Type: text})
+	}
+	return defs
 }
 
 // IsMirrorSecret reports whether the value of a mirror config must never be shown.
@@ -129,6 +175,9 @@ type Mirror struct {
 	SkipDeleted string
 	// SkipCompacted is the same for those that continue although compaction may have removed tombstones.
 	SkipCompacted string
+	// Local is the same for the principals whose users, ACLs and quotas are not copied.
+	Local string
+	Copy  []string // see MirrorCopy
 
 	Rate     int64 // bytes per second; 0 for no limit
 	Replicas int16 // of new topics; -1 for the cluster's default
@@ -138,12 +187,28 @@ type Mirror struct {
 	QuietPeriod event.Time
 }
 
+// Copies reports whether m copies users, ACLs, quotas or the schemas of a registry.
+func (m *Mirror) Copies() bool { return len(m.Copy) > 0 || m.Source.Registry != "" }
+
+// CopyRequest returns the request that copies those, without its Owned.
+func (m *Mirror) CopyRequest() *event.MirrorCopy {
+	return &event.MirrorCopy{
+		Users: slices.Contains(m.Copy, CopyUsers), ACLs: slices.Contains(m.Copy, CopyACLs),
+		Quotas: slices.Contains(m.Copy, CopyQuotas), Local: m.Local,
+	}
+}
+
 // DefaultQuietPeriod is the default of Mirror.QuietPeriod.
 const DefaultQuietPeriod = 3 * event.Second
 
 // Mirror returns the named mirror, and whether it exists.
 func (im *Image) Mirror(name string) (Mirror, bool) {
 	set := im.Configs(event.ResourceMirror, name)
+	return NewMirror(name, set), len(set) > 0
+}
+
+// NewMirror returns the mirror that has the given configs, which are sorted by key.
+func NewMirror(name string, set []event.ConfigEntry) Mirror {
 	text := func(key string) string { v, _ := valueOf(set, key); return v }
 	number := func(key string) int64 { n, _ := strconv.ParseInt(text(key), 10, 64); return n } // 0 if it is not set
 	groups, limited := valueOf(set, MirrorGroups)
@@ -158,14 +223,16 @@ func (im *Image) Mirror(name string) (Mirror, bool) {
 			Password: text(MirrorPassword), Token: text(MirrorToken), Roots: text(MirrorRoots),
 			Chain: text(MirrorChain), Key: text(MirrorKey), SkipHostnameValidation: text(MirrorHostnameCheck) == "none",
 			TokenEndpoint: text(MirrorTokenEndpoint), Scope: text(MirrorScope),
+			Registry: text(MirrorRegistry), RegistryUser: text(MirrorRegistryUser),
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
 		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
-		SkipCompacted: text(MirrorSkipCompacted),
-		QuietPeriod:   cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
-		Replicas:      int16(cmp.Or(number(MirrorReplicas), -1)),
-		Refresh:       event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
-	}, len(set) > 0
+		SkipCompacted: text(MirrorSkipCompacted), Local: text(MirrorLocal),
+		Copy:        strings.FieldsFunc(text(MirrorCopy), func(r rune) bool { return r == ',' }),
+		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
+		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),
+		Refresh:     event.Time(cmp.Or(number(MirrorRefresh), 5000)) * event.Millisecond,
+	}
 }
 
 // MirrorGroupPrefix and a mirror's name form the ID of the group that stores the mirror's checkpoints.
@@ -186,8 +253,13 @@ func MirrorOfMember(id string) (name string, ok bool) {
 	return name, ok
 }
 
-// OriginConfig is the topic config that holds an Origin. Only a mirror can set it, when it creates the topic.
+// OriginConfig is the topic config that holds an Origin. Only a mirror can set it, when it creates the topic or
+// the topic fails back.
 const OriginConfig = "mirror.origin"
+
+// PromotedOriginConfig is the name under which DescribeConfigs returns the Origin of a promoted topic, if the request
+// names it.
+const PromotedOriginConfig = "mirror.promoted.origin"
 
 // Origin records which source topic a mirror has created a topic for.
 type Origin struct {
@@ -258,6 +330,9 @@ func (im *Image) TopicsOf(m *Mirror) (topics []*Topic) {
 func (im *Image) DescribeMirror(m *Mirror, keys []string, all bool) (out []event.Config) {
 	table := MirrorConfigs()
 	for _, entry := range im.Configs(event.ResourceMirror, m.Name) {
+		if strings.HasPrefix(entry.Key, mirrorOwnedPrefix) { // large, and of no use to clients
+			continue
+		}
 		c := event.Config{Key: entry.Key, Type: event.ConfigTypePassword}
 		if d := findConfig(table, entry.Key); d != nil && d.Type != event.ConfigTypePassword {
 			c.Type, c.Value = d.Type, entry.Value

@@ -86,6 +86,7 @@ type PartitionRecord struct {
 	// LeaderBrokerEpoch is the broker epoch that LeaderEpoch was granted to, or 0 for the leader's current one. It is
 	// only set in snapshots taken while the leader was re-registering.
 	LeaderBrokerEpoch int64
+	Truncation        event.Truncation // only set in snapshots
 }
 
 // PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
@@ -102,6 +103,7 @@ type PartitionChangeRecord struct {
 	Directories []event.UUID
 	ELR         []event.NodeID
 	LastELR     []event.NodeID
+	Truncation  event.Truncation // the zero value keeps the current one
 }
 
 // RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.

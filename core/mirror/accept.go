@@ -63,6 +63,7 @@ func (p *partition) acceptBatch(batch record.Batch, wasFresh bool) {
 	}
 	p.fill(batch.BaseOffset())
 	if p.probed {
+		p.restoreProducer(batch)
 		p.enqueue(batch)
 	}
 }

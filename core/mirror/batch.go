@@ -14,6 +14,15 @@ import (
 //
 // The I/O layer calls it, so that the checksums are not computed on an event loop.
 func Convert(records []byte) (batches [][]byte, code event.Code) {
+	batches, code = Split(records)
+	for _, batch := range batches {
+		convert(batch)
+	}
+	return batches, code
+}
+
+// Split is Convert without the changes to the headers.
+func Split(records []byte) (batches [][]byte, code event.Code) {
 	for {
 		batch, rest, problem := parseBatch(records)
 		if batch == nil && len(batches) == 0 {
@@ -22,7 +31,6 @@ func Convert(records []byte) (batches [][]byte, code event.Code) {
 		if batch == nil { // The next fetch starts with the unusable batch, and then reports any error.
 			return batches, event.CodeNone
 		}
-		convert(batch)
 		batches = append(batches, batch)
 		records = rest
 	}
@@ -57,21 +65,26 @@ const hop = 1 << 48
 // convert moves the producer of b to a range that this cluster's producers cannot have. Its sequence numbers are then
 // useless, so the field keeps the source's leader epoch.
 func convert(b record.Batch) {
-	id := b.ProducerID()
-	if id >= 0 {
-		id = (id+hop)&(event.MirroredProducers-1) | event.MirroredProducers
-	}
+	id := copiedProducer(b.ProducerID())
 	if mutant.Enabled(mutant.MirrorKeepsProducers) {
 		id = b.ProducerID()
 	}
 	b.SetProducer(id, epochAsSequence(b.LeaderEpoch()))
 }
 
+// copiedProducer returns the ID that a producer of the source has in the copy.
+func copiedProducer(id int64) int64 {
+	if id < 0 {
+		return id
+	}
+	return (id+hop)&(event.MirroredProducers-1) | event.MirroredProducers
+}
+
 // epochAsSequence encodes a leader epoch as a negative number, which clients and brokers take for no sequence.
 func epochAsSequence(epoch int32) int32 { return -2 - min(max(epoch, -1), math.MaxInt32-1) }
 
-// sourceEpoch returns the leader epoch that a stored batch had in the source, or -1. It reads only the header.
-func sourceEpoch(b record.Batch) int32 { return -2 - min(b.BaseSequence(), -1) }
+// SourceEpoch returns the leader epoch that a stored batch had in the source, or -1. It reads only the header.
+func SourceEpoch(b record.Batch) int32 { return -2 - min(b.BaseSequence(), -1) }
 
 // maxGap limits the offsets that are skipped at once, and so the number of fillers.
 const maxGap = 1 << 48

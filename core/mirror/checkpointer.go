@@ -95,12 +95,14 @@ func (cp *checkpointer) readAll(then func(found map[event.TP]Checkpoint, failure
 			then(nil, "cannot read the mirror's checkpoints: "+failure)
 			return
 		}
-		then(m.parseCheckpoints(reply.Topics), "")
+		then(cp.parse(reply.Topics), "")
 	})
 }
 
-// parseCheckpoints decodes committed offsets. It ignores those of deleted topics, and those that are not checkpoints.
-func (m *Manager) parseCheckpoints(topics []event.TopicOffsets) map[event.TP]Checkpoint {
+// parse decodes committed offsets. It ignores those of deleted topics, those of an earlier mirror with the same name,
+// and those that are not checkpoints.
+func (cp *checkpointer) parse(topics []event.TopicOffsets) map[event.TP]Checkpoint {
+	m := cp.link.manager
 	found := map[event.TP]Checkpoint{}
 	for _, offsets := range topics {
 		m.out.Touch(len(offsets.Partitions))
@@ -109,7 +111,8 @@ func (m *Manager) parseCheckpoints(topics []event.TopicOffsets) map[event.TP]Che
 			continue
 		}
 		for _, committed := range offsets.Partitions {
-			if c, ok := ParseCheckpoint(topic.ID, committed.Offset, committed.Metadata); ok {
+			c, ok := ParseCheckpoint(topic.ID, committed.Offset, committed.Metadata)
+			if ok && c.Revision >= cp.link.def.ID {
 				found[event.TP{Topic: topic.ID, Partition: committed.Partition}] = c
 			}
 		}

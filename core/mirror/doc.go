@@ -64,8 +64,9 @@
 //	MI-8  The memory that is counted is that of the fetches, queues and appends in progress.
 //	MI-9  A round finishes at most once, and has no request in flight by then.
 //
-// It does not copy ACLs, quotas, users, transactional IDs or the progress of share groups. It does not keep clients
-// from writing a mirrored topic: the router and the shard do.
+// It does not copy transactional IDs or the progress of share groups. It only schedules the copies of users, ACLs,
+// quotas and schemas (copier.go), which server/mirror/standby makes. It does not keep clients from writing a mirrored
+// topic: the router and the shard do. Package failback decides where an existing topic can continue as a copy.
 //
 // Start with manager.go and link.go, then partition.go, accept.go and stream.go. The coordinator is in round.go.
 package mirror

@@ -29,12 +29,14 @@ type link struct {
 
 	checkpointer checkpointer
 	rounds       rounds
+	copier       copier
 }
 
 func newLink(m *Manager) *link {
 	l := &link{manager: m}
 	l.checkpointer.link = l
 	l.rounds.link = l
+	l.copier.link = l
 	return l
 }
 
@@ -110,6 +112,7 @@ func (l *link) updatePartitions(topics []*metadata.Topic) {
 			}
 			p.tombstoneMs = compaction.DeleteRetentionMs
 			p.skipsDeleted = skipsDeleted
+			p.truncation = assignment.Truncation
 			p.skipsCompacted = skipsCompacted
 			p.resumeOvertaken()
 			l.partitions = append(l.partitions, p)

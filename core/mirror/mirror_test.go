@@ -26,7 +26,7 @@ func TestConvert_KeepsRecordsAndEpoch(t *testing.T) {
 			}
 			b := record.Batch(got[0])
 			b.Stamp(9, 0)
-			if record.Verify(b) != nil || b.ProducerID() != want || b.BaseSequence() >= 0 || sourceEpoch(b) != epoch ||
+			if record.Verify(b) != nil || b.ProducerID() != want || b.BaseSequence() >= 0 || SourceEpoch(b) != epoch ||
 				!slices.Equal(b.Records(), original.Records()) {
 				t.Errorf("epoch %d and producer %d became %x", epoch, producer, b)
 			}
@@ -68,7 +68,7 @@ func TestConvert_StopsAtUnusableBatch(t *testing.T) {
 func TestFillers_CoverLargeGaps(t *testing.T) {
 	next, end := int64(5), int64(3<<31+100)
 	for _, b := range fillers(next, end, 4) {
-		if b.BaseOffset() != next || !b.IsFiller() || record.Verify(b) != nil || sourceEpoch(b) != 4 {
+		if b.BaseOffset() != next || !b.IsFiller() || record.Verify(b) != nil || SourceEpoch(b) != 4 {
 			t.Fatalf("at offset %d: %x", next, b)
 		}
 		next = b.NextOffset()

@@ -32,9 +32,10 @@ type partition struct {
 	tp             event.TP
 	leaderEpoch    int32
 	origin         metadata.Origin
-	tombstoneMs    int64 // delete.retention.ms
-	skipsDeleted   bool  // the topic matches metadata.Mirror.SkipDeleted
-	skipsCompacted bool  // the topic matches metadata.Mirror.SkipCompacted
+	truncation     event.Truncation // of the topic's last failback
+	tombstoneMs    int64            // delete.retention.ms
+	skipsDeleted   bool             // the topic matches metadata.Mirror.SkipDeleted
+	skipsCompacted bool             // the topic matches metadata.Mirror.SkipCompacted
 
 	// The partition at the source.
 	sourceLeader event.Leader // its Node is negative if the leader is unknown
@@ -66,8 +67,10 @@ type partition struct {
 	position  int64 // the next offset to fetch
 	lastEpoch int32 // the source's leader epoch before position, or -1
 	queue     []record.Batch
-	backlog   int64  // bytes queued or being appended
-	skip      *skip  // nil unless deleted offsets are being skipped
+	backlog   int64 // bytes queued or being appended
+	skip      *skip // nil unless deleted offsets are being skipped
+	// resumed maps the ID with which a producer comes back from the source to the ID of its open transaction here.
+	resumed   map[int64]int64
 	sample    sample // the zero value unless the copy has yet to reach an observed end of the source
 	drainedAt int64  // the mirror's revision when the last fetch was sent, if it found nothing left; otherwise 0
 
@@ -167,6 +170,7 @@ func (p *partition) onProbed(log *event.MirrorProbed) {
 	p.lastEpoch = p.progress.Epoch
 	p.drainedAt = 0
 	p.beginSkip(log.Open)
+	p.resumeTransactions(log.Open)
 	p.resumeStream()
 }
 
@@ -180,8 +184,10 @@ func (p *partition) fitProgressToLog(log *event.MirrorProbed) {
 	}
 
 	switch {
+	case p.endsAtTruncation(log):
+		progress.Epoch = p.truncation.SourceEpoch
 	case last != nil:
-		progress.Epoch = sourceEpoch(last)
+		progress.Epoch = SourceEpoch(last)
 	case log.End != progress.End: // The log is empty, and the checkpoint's epoch belongs to another offset.
 		progress.Epoch = -1
 	}
@@ -262,7 +268,7 @@ func (p *partition) sendAppend() {
 
 		sent.bytes += int64(len(batch))
 		sent.end = batch.NextOffset()
-		sent.lastEpoch = sourceEpoch(batch)
+		sent.lastEpoch = SourceEpoch(batch)
 		sent.maxTimestamp = max(sent.maxTimestamp, batch.MaxTimestamp())
 		req.Items = append(req.Items, event.ShardProduceItem{
 			TP: p.tp, Batch: batch, Internal: true, Mirrored: true, LeaderEpoch: p.leaderEpoch,

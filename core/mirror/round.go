@@ -172,6 +172,7 @@ func (r *round) finish() {
 		return
 	}
 
+	r.link.copier.report(r)
 	rs.problems = shorten(r.problems)
 	promote := false
 	if r.link.promoting() {
@@ -194,6 +195,7 @@ func (r *round) storeOutcome(promote bool) {
 		{Key: metadata.MirrorNotes, Value: strings.Join(shorten(r.notes), "\n")},
 		{Key: metadata.MirrorWaiting, Value: r.waiting},
 	}
+	outcome = append(outcome, r.link.copier.configs()...)
 	if promote {
 		outcome = append(outcome, event.ConfigEntry{Key: metadata.MirrorState, Value: metadata.MirrorPromoted})
 	}

@@ -80,8 +80,10 @@ func (rs *rounds) tick() {
 		rs.problems = nil
 		rs.copied = nil
 		rs.quiet = quiet{}
+		l.copier.forget()
 		return
 	}
+	l.copier.tick()
 	if rs.current == nil && m.now >= rs.nextAt {
 		rs.current = newRound(l)
 		rs.current.advance()

@@ -264,6 +264,12 @@ const (
 	MirrorIgnoresCommits    // a promotion does not wait for the source's groups to stop committing
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 
+	// Failbacks.
+	FailbackKeepsTail     // replicas keep the records that a failback discards
+	FailbackTrustsOffsets // a batch counts as shared if both logs have one at its offsets
+	FailbackLeavesOpen    // a transaction that is open at the truncation is not ended by the source's marker
+	FailbackKeepsOffsets  // groups keep offsets that lie among the discarded records
+
 	// Backups.
 	BackupMarkersUnstamped  // each partition's leader chooses the timestamp of a commit marker
 	BackupSkipsMarkerWait   // a backup does not wait for the markers of prepared transactions

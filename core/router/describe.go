@@ -63,6 +63,9 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 		if all || slices.Contains(r.Keys, metadata.OriginConfig) {
 			out.Configs = describeOrigin(rt.image, r.Name, out.Configs)
 		}
+		if slices.Contains(r.Keys, metadata.PromotedOriginConfig) {
+			out.Configs = describePromotedOrigin(rt.image, r.Name, out.Configs)
+		}
 	case event.ResourceMirror:
 		describeMirror(rt.image, r, &out)
 	case event.ResourceDeletedTopic:

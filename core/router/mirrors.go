@@ -27,3 +27,16 @@ func describeOrigin(im *metadata.Image, topic string, configs []event.Config) []
 		ReadOnly: true, Doc: "The mirror that writes this topic, and its source.",
 	})
 }
+
+// describePromotedOrigin adds the origin of a promoted topic to its configs. A failback uses it as proof of the topic's
+// history.
+func describePromotedOrigin(im *metadata.Image, topic string, configs []event.Config) []event.Config {
+	o, role := im.Origin(topic)
+	if role != event.Promoted {
+		return configs
+	}
+	return append(configs, event.Config{
+		Key: metadata.PromotedOriginConfig, Value: o.String(), Source: event.SourceTopic, Type: event.ConfigTypeString,
+		ReadOnly: true, Doc: "The mirror that wrote this topic until its promotion, and its source.",
+	})
+}

@@ -88,6 +88,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	s.space.enabled = a.Level >= event.Level3
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
+	a = s.applyTruncation(p, a, out)
 	p.replica.Assign(s.now, *a, s.brokerEpoch)
 	if p.replica.Role() == replica.Leader && p.replica.Epoch() != epoch && p.producers().Missing() > 0 {
 		s.count.producers.Incomplete++

@@ -52,6 +52,7 @@
 //	     leader never redirects a consumer to a follower outside the ISR.
 //	H-14  A mirrored log takes only its mirror's batches, each at the offset that it has in the source.
 //	     (by construction)
+//	H-15  A replica leads or follows only after it has discarded the records that a failback truncates.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

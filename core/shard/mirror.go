@@ -97,10 +97,11 @@ func (w *mirrorProbe) onRead(_ *Shard, _ int, done *store.ReadDone, out *event.B
 	out.SendMachine(w.from, w.requestID, &w.reply)
 }
 
-// openMirrored returns the source's producers that have an open transaction in the log of p.
+// openMirrored returns the producers that have an open transaction in the log of p which no coordinator of this
+// cluster will end: those of the source, and those whose markers a failback has discarded.
 func openMirrored(p *partition) (open []event.ProducerState) {
 	for x := range p.producers().Describe() {
-		if x.TxnStart >= 0 && x.ID&event.MirroredProducers != 0 {
+		if x.TxnStart >= 0 && (x.ID&event.MirroredProducers != 0 || p.precedesTruncation(x.TxnStart)) {
 			open = append(open, x)
 		}
 	}

@@ -59,6 +59,7 @@ type Shard struct {
 	blocked            []*pendingProduce       // waiting to append, in arrival order
 	trims              map[uint64]*pendingTrim // DeleteRecords requests in progress
 	blockedTrims       []*pendingTrim
+	truncating         []*partition // their assignments wait for a failback's truncation
 	retention          retention
 	space              spaceMonitor
 	expiry             producerExpiry
@@ -105,6 +106,7 @@ type partition struct {
 	watchers   []watcher
 	owners     producer.Owners
 	tier       tiering
+	failback   failbackState
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
@@ -281,11 +283,12 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	appended := s.resumeProduces(out)
 	appended = s.held.resume(s, out) || appended
 	trimmed := s.resumeTrims(out)
+	truncated := s.resumeTruncations(out)
 	s.recordPatches()
 	s.queueScrubbedRanges()
 	s.refreshDamaged()
 	s.reportChangedWatches(out)
-	return verified || appended || trimmed
+	return verified || appended || trimmed || truncated
 }
 
 // handleStoreState reacts to changes in the store's lifecycle state.

@@ -145,6 +145,8 @@ const (
 	PromotionQuiet    Name = "promotion-quiet"
 	PromotionWritable Name = "promotion-writable"
 	MirrorProgress    Name = "mirror-progress"
+	FailbackExact     Name = "failback-exact"
+	FailbackConverges Name = "failback-converges"
 
 	// The run as a whole.
 	Liveness        Name = "liveness"
@@ -470,6 +472,12 @@ var table = []Property{
 			"period."},
 	{Name: PromotionWritable, Was: "O146", KillsMutants: true,
 		Statement: "After any promotion, the topics take writes and have no open transaction."},
+	{Name: FailbackExact, KillsMutants: true,
+		Statement: "A failback finds the offset at which the standby's copy ended, counts the records after it, and " +
+			"refuses a topic that is not the origin of that copy."},
+	{Name: FailbackConverges, KillsMutants: true,
+		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
+			"is beyond the point of divergence."},
 	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
 		Statement: "After faults end, every partition catches up, or has stopped for a reason that the source's " +
 			"history confirms."},

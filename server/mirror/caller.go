@@ -1,5 +1,6 @@
 // Package mirror executes the requests of core/mirror, as a Kafka client of the source and of the broker's own cluster.
-// It makes no decisions: see core/mirror for those, and server/admin/mirrors for administration.
+// It makes no decisions: see core/mirror and server/mirror/standby for those, and server/admin/mirrors for
+// administration.
 package mirror
 
 import (
@@ -23,6 +24,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/mirror/standby"
 )
 
 const (
@@ -31,6 +33,8 @@ const (
 
 	dialTimeout = 5 * time.Second
 	callTimeout = 15 * time.Second
+	// copyTimeout limits one copy of users, ACLs, quotas and schemas. The next one continues where it has ended.
+	copyTimeout = 2 * time.Minute
 	// idleTimeout is how long a client outlives its last request, and so its mirror or its credentials.
 	idleTimeout = time.Minute
 	// maxResponse limits the bytes of a response. It holds a full fetch and Kafka's largest request.
@@ -48,6 +52,8 @@ type Config struct {
 	Recover func()
 	// MaxInflated limits the decompressed size of a fetched batch, in bytes; 0 for no limit.
 	MaxInflated int
+	// Schemas returns the broker's schema registry, or nil.
+	Schemas func() standby.Registry
 }
 
 // Caller executes event.MirrorCall effects. It holds no goroutine or connection while there are none.
@@ -82,7 +88,9 @@ func (c *Caller) Send(id event.RequestID, call *event.MirrorCall) {
 	go func() {
 		defer c.cfg.Recover()
 		var result *event.MirrorResult
-		if resp, err := c.request(call); err != nil {
+		if req, ok := call.Request.(*event.MirrorCopy); ok {
+			result = c.copy(call, req)
+		} else if resp, err := c.request(call); err != nil {
 			result = &event.MirrorResult{Error: explain(err)}
 		} else {
 			result = protocol.Decode(call.Request, resp)
@@ -113,6 +121,34 @@ func (c *Caller) request(call *event.MirrorCall) (kmsg.Response, error) {
 	return cl.Request(ctx, req)
 }
 
+// copy copies users, ACLs, quotas and schemas once.
+func (c *Caller) copy(call *event.MirrorCall, req *event.MirrorCopy) *event.MirrorResult {
+	source, err := c.acquire(clientKey{call.Mirror, *call.Source})
+	if err != nil {
+		return &event.MirrorResult{Error: explain(err)}
+	}
+	defer c.release(source)
+	target, err := c.acquire(clientKey{})
+	if err != nil {
+		return &event.MirrorResult{Error: explain(err)}
+	}
+	defer c.release(target)
+
+	ends := standby.Ends{Source: source.Client, Target: target.Client, Explain: explain}
+	if call.Source.Registry != "" {
+		secure, err := registryTLS(call.Source)
+		if err != nil {
+			return &event.MirrorResult{Error: explain(err)}
+		}
+		remote := standby.NewRemoteRegistry(call.Source.Registry, call.Source.RegistryUser, secure)
+		defer remote.Close()
+		ends.SourceSchemas, ends.TargetSchemas = remote, c.cfg.Schemas()
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, copyTimeout)
+	defer cancel()
+	return &event.MirrorResult{Reply: standby.Copy(ctx, ends, req)}
+}
+
 func (c *Caller) acquire(key clientKey) (*client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,13 +157,13 @@ func (c *Caller) acquire(key clientKey) (*client, error) {
 		opts := []kgo.Opt{kgo.SeedBrokers(c.cfg.Seed), kgo.Dialer(c.cfg.Dial)}
 		var err error
 		if key != (clientKey{}) {
-			opts, err = sourceOptions(&key.source)
+			opts, err = SourceOptions(&key.source)
 			if err != nil {
 				return nil, err
 			}
 		}
 		cl = &client{}
-		cl.Client, err = admin.NewClient(c.ctx, ClientID, append(opts, commonOptions()...)...)
+		cl.Client, err = admin.NewClient(c.ctx, ClientID, append(opts, ClientOptions()...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +174,8 @@ func (c *Caller) acquire(key clientKey) (*client, error) {
 	return cl, nil
 }
 
-func commonOptions() []kgo.Opt {
+// ClientOptions returns the options that a client needs for the requests of package protocol.
+func ClientOptions() []kgo.Opt {
 	versions := kversion.Stable()
 	for _, key := range []kmsg.Key{kmsg.OffsetCommit, kmsg.OffsetFetch} {
 		versions.SetMaxKeyVersion(int16(key), protocol.MaxVersion(int16(key)))

@@ -21,8 +21,8 @@ import (
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
-// sourceOptions returns the client options for a source. Its errors quote no secret.
-func sourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
+// SourceOptions returns the client options for a source. Its errors quote no secret.
+func SourceOptions(s *event.MirrorSource) ([]kgo.Opt, error) {
 	opts := []kgo.Opt{kgo.SeedBrokers(strings.Split(s.Servers, ",")...), kgo.DialTimeout(dialTimeout)}
 	if strings.HasSuffix(s.Protocol, "SSL") {
 		c, err := tlsConfig(s)
@@ -60,6 +60,19 @@ func tlsConfig(s *event.MirrorSource) (*tls.Config, error) {
 	}
 	if s.SkipHostnameValidation {
 		certs.SkipHostname(c)
+	}
+	return c, nil
+}
+
+// registryTLS is tlsConfig for the source's schema registry, whose certificate may also have a public authority.
+func registryTLS(s *event.MirrorSource) (*tls.Config, error) {
+	c, err := tlsConfig(s)
+	if err != nil || s.Roots == "" {
+		return c, err
+	}
+	if public, err := x509.SystemCertPool(); err == nil { // Otherwise only the given authorities are trusted.
+		public.AppendCertsFromPEM([]byte(s.Roots))
+		*c.RootCAs = *public
 	}
 	return c, nil
 }

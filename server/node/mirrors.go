@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	coremirror "github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/mirror"
+	"github.com/highwater-log/highwater/server/mirror/standby"
 	"github.com/highwater-log/highwater/server/peers"
 )
 
@@ -20,6 +21,10 @@ func (s *Server) newOutbound() outbound {
 	return outbound{s.peers, mirror.NewCaller(s.ctx, mirror.Config{
 		Seed: InternalSeed, Dial: s.DialInternal, Recover: s.recoverFatal, MaxInflated: s.apiConfig.Codec.Inflated,
 		Deliver: func(ev event.Event) { s.loops[0].queue.push(ev) },
+		Schemas: func() standby.Registry {
+			registry, _ := s.schemas.(standby.Registry)
+			return registry
+		},
 	})}
 }
 

@@ -61,6 +61,21 @@ type Definition struct {
 	RuleSet  map[string]any `json:"ruleSet,omitempty"`
 }
 
+// Version is a version of a subject, as a registry lists it.
+type Version struct {
+	Subject string `json:"subject"`
+	Number  int    `json:"version"`
+	ID      int32  `json:"id"`
+	Deleted bool   `json:"deleted,omitempty"` // softly
+	Definition
+}
+
+// Catalog is the contents of a registry.
+type Catalog struct {
+	Versions []Version
+	Levels   map[string]string // the compatibility levels that are set, by subject; "" is the default
+}
+
 // Resolver returns the target of a reference.
 type Resolver func(Reference) (Definition, error)
 

@@ -20,7 +20,15 @@ type MirrorSetup struct {
 	Topics string `json:"topics"`           // a regular expression for the names of the mirrored topics
 	Tiered bool   `json:"tiered,omitempty"` // the target has an object store too
 	// LateCommits is how long a group of the source keeps committing after the last promotion has been requested.
-	LateCommits event.Time `json:"late_commits_ns,omitempty"`
+	LateCommits event.Time     `json:"late_commits_ns,omitempty"`
+	Failback    *FailbackSetup `json:"failback,omitempty"`
+}
+
+// FailbackSetup adds a third cluster, the standby, which mirrors the target and is promoted by force. At the end of the
+// run, the target fails back from it.
+type FailbackSetup struct {
+	PromoteAt event.Time `json:"promote_at_ns"`
+	Faults    int        `json:"faults,omitempty"` // of the target and the link, during the failback
 }
 
 // Operations of the mirror's operator. The first one of a plan also creates the mirror.
@@ -113,6 +121,9 @@ func (p *Plan) AddMirror() {
 	g.addMirrorFaults(h, p.Ops[first:])
 	p.Faults = g.faults
 	h.Mirror.LateCommits = Pick(g.Seq, 0, 3*event.Second)
+	if g.OneIn(3) {
+		h.Mirror.Failback = &FailbackSetup{PromoteAt: event.Second + drawMirrorTime(g.Seq)/2, Faults: g.Below(5)}
+	}
 }
 
 // drawMirrorTime returns a time within mirrorSpan, after the clusters have started.
@@ -221,7 +232,10 @@ func (m *MirrorSetup) validate() error {
 	if _, err := regexp.Compile(m.Topics); err != nil {
 		return fmt.Errorf("mirror.topics: %w", err)
 	}
+	failback := cmp.Or(m.Failback, &FailbackSetup{})
 	return cmp.Or(
+		within("mirror.failback.promote_at_ns", 0, maxTime, failback.PromoteAt),
+		within("mirror.failback.faults", 0, 100, failback.Faults),
 		within("mirror.nodes", 1, maxNodes, m.Nodes),
 		within("mirror.late_commits_ns", 0, 10*event.Second, m.LateCommits),
 	)

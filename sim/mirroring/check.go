@@ -29,7 +29,8 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 	}
 	// A skip begins with an abort marker for each open transaction.
 	maySkip := b.IsFiller() || isMarker && !m.Commit && c.mirror().SkipDeleted != ""
-	if !maySkip || c.target.LatestImage() == nil {
+	failingBack := c.standby != nil && c.standby.failingBack // The source's history no longer describes the log.
+	if !maySkip || failingBack || c.target.LatestImage() == nil {
 		return
 	}
 	t := c.target.LatestImage().Topic(tp.Topic)

@@ -29,13 +29,18 @@ const localKey = "local"
 
 // produceLocal appends a record to a partition of the target, with acks=all.
 func (a *actor) produceLocal(at place) (base int64, code event.Code) {
-	t := a.target.topic(at.topic)
+	return a.produce(a.target, at, localKey)
+}
+
+// produce appends a record with the given key to a partition, with acks=all.
+func (a *actor) produce(c *cluster, at place, key string) (base int64, code event.Code) {
+	t := c.topic(at.topic)
 	if t == nil {
 		return -1, noResponse
 	}
 	w := record.NewBuilder()
-	w.Add(a.wallMs(), []byte(localKey), []byte(localKey))
-	resp := request[*kmsg.ProduceResponse](a, a.target, a.target.leader(at.topic, at.partition), &kmsg.ProduceRequest{
+	w.Add(a.wallMs(), []byte(key), []byte(key))
+	resp := request[*kmsg.ProduceResponse](a, c, c.leader(at.topic, at.partition), &kmsg.ProduceRequest{
 		Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{{
 			TopicID:    t.ID,
 			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: at.partition, Records: w.Build()}},

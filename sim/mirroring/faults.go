@@ -25,7 +25,7 @@ func (in *injector) start() {
 				return in.stopped || a.now >= f.On.NotBefore && (f.On.After == 0 || in.fired[f.On.After])
 			})
 			if f.On.Txn {
-				a.awaitOpenTransaction()
+				a.awaitOpenTransaction(a.target)
 			}
 			if !in.stopped {
 				in.inject(a, f)

@@ -40,7 +40,7 @@ func (o *operator) play() {
 			o.create()
 		}
 		if op.Do == fault.DoForce {
-			o.awaitOpenTransaction()
+			o.awaitOpenTransaction(o.target)
 			o.force()
 			return
 		}
@@ -128,12 +128,12 @@ func (r *run) places(c *cluster) (list []place) {
 	return list
 }
 
-// awaitOpenTransaction waits a few seconds for a copy to end within a transaction, if the plan has transactions.
-func (a *actor) awaitOpenTransaction() {
+// awaitOpenTransaction waits a few seconds for a copy in c to end within a transaction, if the plan has transactions.
+func (a *actor) awaitOpenTransaction(c *cluster) {
 	deadline := a.now + 3*event.Second
 	a.await(func() bool {
-		for node := range a.target.brokers {
-			for held := range a.target.Replicas(node) {
+		for node := range c.brokers {
+			for held := range c.Replicas(node) {
 				if end := held.Log.End(); held.Producers().LastStable(end) < end {
 					return true
 				}

@@ -31,6 +31,7 @@ type run struct {
 	rand           *rand.Rand
 	now            event.Time
 	source, target *cluster
+	standby        *standby   // nil unless the plan has a failback
 	began          event.Time // the target's clock when the source's was 0
 	actors         []*actor
 	history        *history
@@ -61,6 +62,9 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
 	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}))
 	r.began = r.target.Now()
+	if p.Header.Mirror.Failback != nil {
+		r.standby = newStandby(r, opt)
+	}
 	opt.Companion = r
 	opt.Hooks = opt.Hooks.Then(world.Hooks{
 		OnAppend: r.history.onAppend, OnChange: r.history.onChange, OnFault: r.faults.onSourceFault,
@@ -70,6 +74,9 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 		a.stop()
 	}
 	r.target.AddTo(result)
+	if r.standby != nil {
+		r.standby.AddTo(result)
+	}
 	r.faults.addTo(result)
 	if pinned := result.Pinned; pinned != nil { // the mirror's lines already depend on time alone
 		pinned.Ops = append(pinned.Ops, own.Ops...)
@@ -95,8 +102,14 @@ func (r *run) newTarget(opt world.Options, hooks world.Hooks) *cluster {
 func (r *run) Start(source *world.External) {
 	r.source = &cluster{External: source, brokers: r.plan.Header.NodeCount()}
 	r.faults.start()
+	if r.standby != nil {
+		r.spawn(r.standby.follow)
+	}
 	r.spawn(func(a *actor) {
 		(&operator{actor: a}).play()
+		if r.standby != nil {
+			r.standby.failBack(a)
+		}
 		r.done = true
 	})
 }
@@ -105,6 +118,9 @@ func (r *run) Start(source *world.External) {
 func (r *run) Step() (done bool) {
 	r.now = r.source.Now()
 	r.target.AdvanceTo(r.began + r.now)
+	if r.standby != nil {
+		r.standby.step()
+	}
 	r.resumeActors()
 	if r.done && !r.failed && !r.plan.Header.NoFinalRestart {
 		r.target.Settle()
@@ -279,20 +295,23 @@ func (a *actor) coordinator(c *cluster, group string) int {
 
 // callMirror executes a request of a target broker, as server/mirror does.
 func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResult)) {
+	source := r.source
+	if call.Mirror == failbackName {
+		source = r.standby.cluster
+	}
+	r.execute(r.target, source, call, respond)
+}
+
+// execute sends a request of a broker of cluster own to that cluster or to the source of its mirror.
+func (r *run) execute(own, source *cluster, call *event.MirrorCall, respond func(*event.MirrorResult)) {
 	r.spawn(func(a *actor) {
-		c, dial, cross := r.target, r.target.DialInternal, func() bool { return true }
+		c, dial, cross := own, own.DialInternal, func() bool { return true }
 		if call.Source != nil {
-			c, dial, cross = r.source, r.source.Dial, a.crossLink
+			c, dial, cross = source, source.Dial, a.crossLink
 		}
 		var resp kmsg.Response
 		if cross() {
-			node := int(call.Broker)
-			if keyed, ok := call.Request.(event.KeyedRequest); ok {
-				node = a.coordinator(c, keyed.CoordinatorKey())
-			} else if node < 0 {
-				node = r.rand.IntN(c.brokers)
-			}
-			resp = a.exchange(dial, node, protocol.Encode(call.Request))
+			resp = a.exchange(dial, a.route(c, call.Broker, call.Request), protocol.Encode(call.Request))
 		}
 		if resp == nil || !cross() {
 			respond(&event.MirrorResult{Error: "no response"})
@@ -300,6 +319,17 @@ func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResul
 		}
 		respond(protocol.Decode(call.Request, resp))
 	})
+}
+
+// route returns the broker for a request, as event.MirrorCall.Broker describes.
+func (a *actor) route(c *cluster, broker event.NodeID, req event.Body) int {
+	if keyed, ok := req.(event.KeyedRequest); ok {
+		return a.coordinator(c, keyed.CoordinatorKey())
+	}
+	if broker < 0 {
+		return a.rand.IntN(c.brokers)
+	}
+	return int(broker)
 }
 
 // crossLink delays a message between the clusters, and reports whether it arrives.

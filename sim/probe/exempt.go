@@ -60,6 +60,10 @@ var Exempt = map[string]string{
 	"world/object-late":              needsTiering,
 	"world/object-lost":              needsTiering,
 
+	"mirroring/failed-back":        needsMirror,
+	"mirroring/failback-refused":   needsMirror,
+	"shard/failback-reset":         needsMirror,
+	"shard/failback-truncated":     needsMirror,
 	"mirroring/forced":             needsMirror,
 	"mirroring/late-commits":       needsMirror,
 	"mirroring/overtaken":          needsMirror,

@@ -75,11 +75,17 @@ func (w *World) allowRequestedElections(im *metadata.Image) {
 		automatic := w.plan.Header.TopicNamed(t.Name).Unclean
 		for p := range t.Partitions() {
 			if automatic && p.Leader == metadata.NoLeader && slices.ContainsFunc(p.Replicas, active) ||
-				w.IsExternal() && p.Recovering {
+				w.IsExternal() && (p.Recovering || w.awaitsTruncation(t.TP(p.Number), p)) {
 				w.allowUncleanElection(t.TP(p.Number))
 			}
 		}
 	}
+}
+
+// awaitsTruncation reports whether no leader has taken over since a failback truncated p. That is an unclean election,
+// although a partition with one replica is never recovering.
+func (w *World) awaitsTruncation(tp event.TP, p *metadata.Partition) bool {
+	return p.Truncation.Epoch > 0 && w.ledger.Partition(tp).LeaderEpoch < p.Truncation.Epoch
 }
 
 // waiveRecords waives the records of tp from offset on, if an unclean election is allowed, and reports whether it is.

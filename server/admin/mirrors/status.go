@@ -43,6 +43,12 @@ type Status struct {
 	SkipDeleted   string `json:"skip_deleted"`
 	SkipCompacted string `json:"skip_compacted"`
 	Rate          int64  `json:"max_bytes_per_second"` // 0 for no limit
+	// Copy lists what is copied of users, acls and quotas, except for the principals that match Local.
+	Copy     []string `json:"copy"`
+	Local    string   `json:"local_principals"`
+	Registry string   `json:"schema_registry"`
+	// Copied summarizes the last copy of those and of the registry's schemas. It is "" until there has been one.
+	Copied string `json:"copied"`
 	// Checked is set once the mirror has examined the source with its current definition.
 	Checked  bool     `json:"checked"`
 	Problems []string `json:"problems"` // what cannot be mirrored
@@ -210,6 +216,12 @@ func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*S
 	s.ExcludeGroups, s.SkipDeleted = values[metadata.MirrorExcludeGroups], values[metadata.MirrorSkipDeleted]
 	s.SkipCompacted = values[metadata.MirrorSkipCompacted]
 	s.Checked = number(metadata.MirrorChecked) == s.revision
+	s.Copy = strings.FieldsFunc(values[metadata.MirrorCopy], func(r rune) bool { return r == ',' })
+	s.Local, s.Registry = values[metadata.MirrorLocal], values[metadata.MirrorRegistry]
+	if len(s.Copy) > 0 || s.Registry != "" {
+		s.Copied = values[metadata.MirrorCopied]
+		s.Checked = s.Checked && s.Copied != ""
+	}
 	lines := func(key string) []string {
 		return strings.FieldsFunc(values[key], func(r rune) bool { return r == '\n' })
 	}

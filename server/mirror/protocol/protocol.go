@@ -32,7 +32,7 @@ func Encode(body event.Body) kmsg.Request {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, r := range b.Resources {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name,
+				ResourceType: kmsg.ConfigResourceType(r.Type), ResourceName: r.Name, ConfigNames: r.Keys,
 			})
 		}
 		return req
@@ -122,7 +122,7 @@ func Decode(sent event.Body, resp kmsg.Response) *event.MirrorResult {
 		if r.Version < minFetchVersion {
 			return &event.MirrorResult{Error: "the source must be Apache Kafka 3.1 or later"}
 		}
-		reply = decodeFetch(sent.(*event.Fetch), r)
+		reply = decodeFetch(sent.(*event.Fetch), r, mirror.Convert)
 	case *kmsg.ListOffsetsResponse:
 		reply = decodeListOffsets(sent.(*event.ListOffsets), r)
 	case *kmsg.ListGroupsResponse:
@@ -206,7 +206,7 @@ func decodeConfigs(sent *event.DescribeConfigs, r *kmsg.DescribeConfigsResponse)
 	return reply
 }
 
-func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse) event.Body {
+func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse, split func([]byte) ([][]byte, event.Code)) event.Body {
 	reply, at := event.NewFetchReply(len(sent.Partitions), missing), make(map[event.TP]int, len(sent.Partitions))
 	reply.Code = event.Code(r.ErrorCode)
 	for i, p := range sent.Partitions {
@@ -232,7 +232,7 @@ func decodeFetch(sent *event.Fetch, r *kmsg.FetchResponse) event.Body {
 			if len(p.RecordBatches) < total/2 {
 				p.RecordBatches = slices.Clone(p.RecordBatches)
 			}
-			batches, code := mirror.Convert(p.RecordBatches)
+			batches, code := split(p.RecordBatches)
 			reply.Partitions[i] = event.FetchPartitionReply{
 				Code: cmp.Or(event.Code(p.ErrorCode), code), Records: batches, HighWatermark: p.HighWatermark,
 				LastStable: p.LastStableOffset, LogStart: p.LogStartOffset, Diverging: p.DivergingEpoch.EndOffset >= 0,

@@ -85,11 +85,18 @@ type handler func(*call) (any, error)
 
 type plainText string
 
+func checkSubject(name string) error {
+	if len(name) > maxSubjectBytes || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) ||
+		strings.HasPrefix(name, ":.") {
+		return errorf(codeInvalidSubject, "Subject %.100q is invalid: use up to %d bytes of UTF-8, without "+
+			"control characters or a context prefix.", name, maxSubjectBytes)
+	}
+	return nil
+}
+
 func (c *call) serve(op event.ACLOperation, h handler) (_ any, err error) {
-	if len(c.subject) > maxSubjectBytes || !utf8.ValidString(c.subject) ||
-		strings.ContainsFunc(c.subject, unicode.IsControl) || strings.HasPrefix(c.subject, ":.") {
-		return nil, errorf(codeInvalidSubject, "Subject %.100q is invalid: use up to %d bytes of UTF-8, without "+
-			"control characters or a context prefix.", c.subject, maxSubjectBytes)
+	if err := checkSubject(c.subject); err != nil {
+		return nil, err
 	}
 	if c.subject != global || op != event.ACLDescribe {
 		if err := c.require(op, c.subject); err != nil {

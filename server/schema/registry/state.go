@@ -74,14 +74,15 @@ type location struct {
 
 // state is the result of applying the log below an offset. It is immutable once it has been indexed.
 type state struct {
-	topic    event.UUID
-	next     int64
-	ownWrite string // the last successful write of this process
-	lastID   int32
-	schemas  map[int32]*storedSchema
-	subjects map[string]subject
-	live     map[entry]location
-	garbage  map[string]int64 // offsets by key, of the records that need a tombstone
+	topic      event.UUID
+	truncation event.Truncation // of the topic's last failback, which may have replaced records below next
+	next       int64
+	ownWrite   string // the last successful write of this process
+	lastID     int32
+	schemas    map[int32]*storedSchema
+	subjects   map[string]subject
+	live       map[entry]location
+	garbage    map[string]int64 // offsets by key, of the records that need a tombstone
 
 	ids     map[schema.GUID]int32
 	uses    map[int32][]use
@@ -100,6 +101,7 @@ func (s *state) clone() *state {
 	return &state{
 		topic: s.topic, next: s.next, ownWrite: s.ownWrite, lastID: s.lastID, schemas: maps.Clone(s.schemas),
 		subjects: maps.Clone(s.subjects), live: maps.Clone(s.live), garbage: maps.Clone(s.garbage),
+		truncation: s.truncation,
 	}
 }
 

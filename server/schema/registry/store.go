@@ -119,9 +119,10 @@ func (s *store) read(ctx context.Context) error {
 		return err
 	}
 	current := s.current.Load()
-	if at := cmp.Or(s.loading, current); at.topic != t.ID || at.next > end || time.Since(s.reached) > reloadAfter {
+	at, truncation := cmp.Or(s.loading, current), t.Partition(0).Truncation
+	if at.topic != t.ID || at.truncation != truncation || at.next > end || time.Since(s.reached) > reloadAfter {
 		s.loading = newState()
-		s.loading.topic = t.ID
+		s.loading.topic, s.loading.truncation = t.ID, truncation
 	}
 	s.reached = time.Now()
 	if s.loading == nil {

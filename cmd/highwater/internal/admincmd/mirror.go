@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -25,12 +26,14 @@ func newMirror() *cobra.Command {
 		newMirrorCreate(), newMirrorList(), newMirrorStatus(), newMirrorAlter(),
 		newMirrorSetState("pause", "Stop copying until the mirror is resumed", metadata.MirrorPaused),
 		newMirrorSetState("resume", "Continue a paused mirror, or withdraw a promotion", metadata.MirrorRunning),
-		newMirrorPromote(), newMirrorDelete())
+		newMirrorPromote(), newMirrorFailback(), newMirrorDelete())
 }
 
 type mirrorOptions struct {
 	cli.Client
 	cli.Output
+
+	clientOptions []kgo.Opt
 }
 
 // command adds the common flags to cmd, and makes it call run with the mirror's name, if it takes one.
@@ -43,7 +46,7 @@ func (o *mirrorOptions) command(cmd *cobra.Command, run func(c mirrors.Client, n
 		lifetime, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 		defer cancel()
 		connected := context.AfterFunc(cmd.Context(), cancel)
-		cl, err := o.Open(lifetime)
+		cl, err := o.Open(lifetime, o.clientOptions...)
 		connected()
 		if err != nil {
 			return err
@@ -67,6 +70,8 @@ type mirrorDefinition struct {
 	file, rate                   string
 	topics, exclude, skipDeleted string
 	skipCompacted                string
+	copy                         []string
+	local, registry              string
 	groups, excludeGroups        string
 	replicas                     int16
 	refresh                      time.Duration
@@ -87,6 +92,11 @@ func (d *mirrorDefinition) addFlags(cmd *cobra.Command, required ...string) {
 		"regular expression for topics that continue if the source deletes records before they are copied")
 	f.StringVar(&d.skipCompacted, "skip-compacted", "",
 		"regular expression for topics that continue if the source may have compacted away tombstones")
+	f.StringSliceVar(&d.copy, "copy", nil, "`LIST` of what else to copy: users (only from Highwater), acls, quotas")
+	f.StringVar(&d.local, "local-principals", "",
+		"regular expression for principals, such as User:ops-.*, whose users, ACLs and quotas are not copied")
+	f.StringVar(&d.registry, "schema-registry", "",
+		"`URL` of a Confluent-compatible registry whose schemas to copy, with their IDs")
 	f.StringVar(&d.rate, "max-rate", "0", "limit in bytes per second for the whole mirror, such as 50MB; 0 for none")
 	f.Int16Var(&d.replicas, "replication-factor", 0, "replicas of new topics (default: that of the target)")
 	f.DurationVar(&d.refresh, "refresh", 5*time.Second, "how often to copy group offsets and look for changed topics")
@@ -119,6 +129,9 @@ func (d *mirrorDefinition) parse(given func(flag string) bool) error {
 		{"exclude-groups", metadata.MirrorExcludeGroups, d.excludeGroups},
 		{"skip-deleted", metadata.MirrorSkipDeleted, d.skipDeleted},
 		{"skip-compacted", metadata.MirrorSkipCompacted, d.skipCompacted},
+		{"copy", metadata.MirrorCopy, strings.Join(d.copy, ",")},
+		{"local-principals", metadata.MirrorLocal, d.local},
+		{"schema-registry", metadata.MirrorRegistry, d.registry},
 		{"max-rate", metadata.MirrorRate, strconv.FormatUint(rate, 10)},
 		{"replication-factor", metadata.MirrorReplicas, strconv.Itoa(int(d.replicas))},
 		{"refresh", metadata.MirrorRefresh, strconv.FormatInt(d.refresh.Milliseconds(), 10)},

@@ -80,6 +80,10 @@ func printMirrorStatus(w io.Writer, s *mirrors.Status) {
 		optional("skip compacted", s.SkipCompacted)
 		row("groups", printable(s.Groups))
 		optional("exclude groups", s.ExcludeGroups)
+		optional("copy", strings.Join(s.Copy, ", "))
+		optional("local principals", s.Local)
+		optional("schema registry", s.Registry)
+		optional("copied", s.Copied)
 		if s.Rate > 0 {
 			row("max rate", humanize.Bytes(uint64(s.Rate))+"/s")
 		}

@@ -40,12 +40,14 @@ const (
 	keyClientID      = "sasl.oauthbearer.client.credentials.client.id"
 	keyClientSecret  = "sasl.oauthbearer.client.credentials.client.secret"
 	keyScope         = "sasl.oauthbearer.scope"
+
+	keyRegistryUser = "basic.auth.user.info" // only for the source of a mirror
 )
 
 var clientKeys = []string{
 	keyProtocol, config.Truststore, config.Keystore, config.PrivateKey, "ssl.truststore.type", "ssl.keystore.type",
 	keyHostCheck, keyMechanism, keyUser, keyPassword, keyJAAS, keyTokenFile, keyTokenEndpoint, keyClientID,
-	keyClientSecret, keyScope,
+	keyClientSecret, keyScope, keyRegistryUser,
 }
 
 // librdkafkaKeys maps librdkafka's names to Kafka's.

@@ -27,7 +27,10 @@ func ReadSourceConfig(file string) (map[string]*string, error) {
 		metadata.MirrorProtocol: new(strings.ToUpper(p[keyProtocol])), metadata.MirrorMechanism: nil,
 		metadata.MirrorUser: nil, metadata.MirrorPassword: nil, metadata.MirrorToken: nil, metadata.MirrorRoots: nil,
 		metadata.MirrorChain: nil, metadata.MirrorKey: nil, metadata.MirrorHostnameCheck: nil,
-		metadata.MirrorTokenEndpoint: nil, metadata.MirrorScope: nil,
+		metadata.MirrorTokenEndpoint: nil, metadata.MirrorScope: nil, metadata.MirrorRegistryUser: nil,
+	}
+	if p[keyRegistryUser] != "" {
+		configs[metadata.MirrorRegistryUser] = new(p[keyRegistryUser])
 	}
 	if protocol.TLS() {
 		err = p.addSourceTLS(configs)

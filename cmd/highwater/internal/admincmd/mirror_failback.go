@@ -1,0 +1,148 @@
+package admincmd
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin/failback"
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/mirror"
+)
+
+func newMirrorFailback() *cobra.Command {
+	o := mirrorOptions{clientOptions: mirror.ClientOptions()}
+	var d mirrorDefinition
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "failback NAME --source HOST:PORT --topics PATTERN",
+		Short: "Make a former source a mirror of its promoted standby, copying only what it lacks",
+		Long: `Run it against the former source (-b), with the promoted cluster as --source. Stop the former source's
+clients first. The command creates a mirror like create, but continues in the topics that already exist. It
+truncates each partition to where the standby's copy ended, and discards the records that only this cluster has.
+
+It first shows what it will discard, and then asks for confirmation. Without a terminal it needs --yes. If any
+topic cannot be truncated, it says why, changes nothing and exits with 10. Repeat it after an interruption.`,
+		Example: `  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --dry-run
+  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --copy users,acls,quotas`,
+	}
+	d.addFlags(cmd, "source", "topics")
+	cmd.Flags().BoolVar(&yes, "yes", false, "discard what the plan shows without asking")
+	o.AddDryRunFlag(cmd, "show exactly what would be discarded")
+	return o.command(cmd, func(c mirrors.Client, name string) error {
+		f, err := failback.Open(cmd.Context(), c, name, d.configs)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		f.Progress = showCompared(cmd.ErrOrStderr())
+		plan, err := f.Plan(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if err := o.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printFailback(w, plan) }); err != nil {
+			return err
+		}
+		switch {
+		case len(plan.Refused) > 0:
+			return cli.WithCode(cli.ExitFinding, "%d topic(s) cannot fail back; nothing was changed", len(plan.Refused))
+		case o.IsDryRun():
+			return nil
+		case !yes && !confirmFailback(cmd):
+			return cli.Usagef("nothing was changed: confirm the failback, or add --yes")
+		}
+		return o.applyFailback(cmd, c, name, f, plan)
+	})
+}
+
+func (o *mirrorOptions) applyFailback(
+	cmd *cobra.Command, c mirrors.Client, name string, f *failback.Failback, plan *failback.Plan,
+) error {
+	switch err := f.Apply(cmd.Context(), plan); {
+	case errors.Is(err, failback.ErrChanged):
+		return cli.WithCode(cli.ExitFinding, "%w: stop this cluster's producers, and repeat the command", err)
+	case err != nil:
+		return fmt.Errorf("%w\nRepeat the command to continue the failback", err)
+	case o.JSON(): // The plan is the only value in the output.
+		return nil
+	}
+	return o.reportChecked(cmd, c, name, "created")
+}
+
+// confirmFailback asks the user, if the standard input is a terminal.
+func confirmFailback(cmd *cobra.Command) bool {
+	info, err := os.Stdin.Stat()
+	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	cli.Linef(cmd.ErrOrStderr(), "This cannot be undone. Type yes to continue:")
+	answer := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // An error is no confirmation.
+		answer <- line
+	}()
+	select {
+	case line := <-answer:
+		return strings.TrimSpace(line) == "yes"
+	case <-cmd.Context().Done():
+		return false
+	}
+}
+
+// showCompared returns a function that prints the progress of a comparison, at most once per second.
+func showCompared(w io.Writer) func(done, total int) {
+	var mu sync.Mutex
+	at := time.Now()
+	return func(done, total int) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(at) >= time.Second {
+			at = time.Now()
+			cli.Linef(w, "compared %d of %d partition(s)", done, total)
+		}
+	}
+}
+
+func printFailback(w io.Writer, plan *failback.Plan) {
+	var records, bytes int64
+	var notes []string
+	cli.Table(w, func(row func(...any)) {
+		row("TOPIC", "PARTITION", "DIVERGES AT", "END", "SOURCE END", "DISCARDED RECORDS", "DISCARDED BYTES")
+		for _, t := range plan.Topics {
+			for _, p := range t.Partitions {
+				row(t.Name, p.Partition, p.Divergence, p.End, p.SourceEnd, p.Records, p.Bytes)
+				records, bytes = records+p.Records, bytes+p.Bytes
+				if p.Recopy != "" {
+					notes = append(notes, fmt.Sprintf("%s-%d is copied whole: %s", t.Name, p.Partition, p.Recopy))
+				}
+				if p.Expired > 0 {
+					notes = append(notes, fmt.Sprintf("%s-%d also loses its first %d offset(s), which the source has "+
+						"deleted", t.Name, p.Partition, p.Expired))
+				}
+			}
+		}
+	})
+	for _, r := range plan.Rewinds {
+		notes = append(notes, fmt.Sprintf("rewind group %s in %s-%d from offset %d to %d",
+			r.Group, r.Topic, r.Partition, r.From, r.To))
+	}
+	for _, group := range plan.ShareGroups {
+		notes = append(notes, "share group "+group+" keeps its progress: reset it if it has read discarded records")
+	}
+	for _, r := range plan.Refused {
+		notes = append(notes, "refused: topic "+r.Topic+": "+r.Reason)
+	}
+	for _, text := range append(notes, plan.Access...) {
+		cli.Linef(w, "%s", printable(text))
+	}
+	cli.Linef(w, "the failback discards %d record(s) with %d bytes from %d topic(s), which become read-only",
+		records, bytes, len(plan.Topics))
+}

@@ -1,0 +1,20 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// needsAlter reports whether a change of a mirror needs Alter on the cluster, besides AlterConfigs. Whoever chooses the
+// source of a mirror that copies users or ACLs can grant any permission, and a failback discards any topic's records.
+func (a access) needsAlter(change *event.ConfigAlteration) bool {
+	m, _ := a.image.Mirror(change.Name)
+	return m.Copies() || slices.ContainsFunc(change.Ops, func(op event.ConfigOp) bool {
+		privileged := op.Key == metadata.MirrorCopy || op.Key == metadata.MirrorRegistry ||
+			strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix)
+		return privileged && op.Op != event.ConfigDelete
+	})
+}

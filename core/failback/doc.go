@@ -1,0 +1,22 @@
+// Package failback decides how the topics of a former source can continue as copies of its promoted standby
+// (ADR 0082). Here the standby is called the source, because the new mirror copies from it.
+//
+//	this cluster   [ start ....... shared ....... )[ discarded ... end )
+//	source              [ start .. shared ....... )[ to be copied ........ end )
+//	                                               ^ divergence
+//
+// Examine reads both clusters, changes nothing, and returns a Plan. Once the operator has accepted it, Plan.Apply
+// rewinds the groups and has the controller truncate each topic. The shards and core/mirror do the rest.
+//
+// The functions block, and reach the clusters only through the Cluster interface. They do not retry: after an error,
+// the caller examines the clusters again, and the new plan omits the topics that are done.
+//
+// Invariants:
+//
+//	FB-1  A topic is truncated only if the source's topic is a promoted copy of it: the source names its topic ID and
+//	      its cluster. A plan that refuses any topic is not applied.
+//	FB-2  A log is kept only up to the end of a batch that one of the two logs has copied from the other, and never
+//	      beyond the committed end of either.
+//
+// Start with plan.go, then partition.go.
+package failback

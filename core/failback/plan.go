@@ -1,0 +1,281 @@
+package failback
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// Cluster executes client requests.
+type Cluster interface {
+	// Call sends req to a broker. event.NoNode means the coordinator of the request's group, or else any broker. The
+	// Records of a FetchReply are one piece per batch, as it is stored.
+	Call(broker event.NodeID, req event.Body) event.MirrorResult
+}
+
+// Request describes a failback.
+type Request struct {
+	Local, Source Cluster
+	Mirror        string                  // the name of the new mirror
+	Selects       func(topic string) bool // matches the mirror's topics
+	NowMs         int64                   // Unix milliseconds
+	// Each calls do for 0 to n-1, possibly concurrently, and returns the first error.
+	Each func(n int, do func(i int) error) error
+}
+
+// Plan is what a failback will do.
+type Plan struct {
+	Topics  []*Topic  `json:"topics"`
+	Refused []Refusal `json:"refused"`
+	Rewinds []Rewind  `json:"group_offsets"`
+	// ShareGroups lists the local share groups, whose progress is not changed.
+	ShareGroups []string `json:"share_groups"`
+}
+
+// Topic is a local topic that becomes a copy.
+type Topic struct {
+	Name       string      `json:"name"`
+	Partitions []Partition `json:"partitions"`
+
+	local, source *event.MetadataTopicReply
+	origin        metadata.Origin
+}
+
+// Refusal is a local topic that the mirror selects, but that cannot fail back.
+type Refusal struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"` // with the remedy
+}
+
+// CodeError is a broker's error code.
+type CodeError struct {
+	Code   event.Code
+	Reason string // may be empty
+}
+
+func (e *CodeError) Error() string { return cmp.Or(e.Reason, e.Code.String()) }
+
+func errorOf(code event.Code, reason string) error {
+	if code == event.CodeNone {
+		return nil
+	}
+	return &CodeError{code, reason}
+}
+
+func call[R event.Body](c Cluster, broker event.NodeID, req event.Body) (reply R, _ error) {
+	result := c.Call(broker, req)
+	if result.Error != "" {
+		return reply, errors.New(result.Error)
+	}
+	return result.Reply.(R), nil
+}
+
+// examination is one run of Examine.
+type examination struct {
+	request       *Request
+	local, source *event.MetadataReply
+	plan          Plan
+}
+
+// Examine compares the topics that both clusters have and the mirror selects.
+func Examine(request *Request) (_ *Plan, err error) {
+	x := &examination{request: request}
+	x.plan = Plan{Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}, ShareGroups: []string{}}
+	if x.local, err = call[*event.MetadataReply](request.Local, event.NoNode, &event.Metadata{All: true}); err != nil {
+		return nil, fmt.Errorf("cannot list this cluster's topics: %w", err)
+	}
+	x.source, err = call[*event.MetadataReply](request.Source, event.NoNode, &event.Metadata{All: true})
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach the source: %w", err)
+	}
+	if err := x.selectTopics(); err != nil {
+		return nil, err
+	}
+	if err := x.comparePartitions(); err != nil {
+		return nil, err
+	}
+	if err := x.findRewinds(); err != nil {
+		return nil, err
+	}
+	return &x.plan, nil
+}
+
+func (x *examination) selectTopics() error {
+	atSource := map[string]*event.MetadataTopicReply{}
+	for i := range x.source.Topics {
+		atSource[x.source.Topics[i].Name] = &x.source.Topics[i]
+	}
+	for i := range x.local.Topics {
+		local := &x.local.Topics[i]
+		internal := metadata.InternalTopic(local.Name) && local.Name != metadata.SchemasTopic
+		if internal || atSource[local.Name] == nil || !x.request.Selects(local.Name) {
+			continue
+		}
+		if err := x.addTopic(&Topic{Name: local.Name, local: local, source: atSource[local.Name]}); err != nil {
+			return fmt.Errorf("topic %s: %w", local.Name, err)
+		}
+	}
+	return nil
+}
+
+// history is what a cluster knows about a topic.
+type history struct {
+	mirrored, promoted *metadata.Origin // at most one is set
+	protected          bool             // by deletion.protection
+}
+
+func readHistory(c Cluster, topic *event.MetadataTopicReply) (h history, _ error) {
+	reply, err := call[*event.DescribeConfigsReply](c, event.NoNode, &event.DescribeConfigs{
+		Resources: []event.ConfigResource{{
+			Type: event.ResourceTopic, Name: topic.Name,
+			Keys: []string{metadata.OriginConfig, metadata.PromotedOriginConfig, metadata.DeletionProtection},
+		}},
+	})
+	if err != nil {
+		return h, err
+	}
+	for _, config := range reply.Resources[0].Configs {
+		switch origin, ok := metadata.ParseOrigin(config.Value); {
+		case ok && config.Key == metadata.OriginConfig:
+			h.mirrored = &origin
+		case ok && config.Key == metadata.PromotedOriginConfig:
+			h.promoted = &origin
+		case config.Key == metadata.DeletionProtection:
+			h.protected = config.Value == "true"
+		}
+	}
+	return h, errorOf(cmp.Or(topic.Code, reply.Resources[0].Code), "")
+}
+
+// isCopyOf reports whether o, which may be nil, names a topic of a cluster as its source.
+func isCopyOf(o *metadata.Origin, cluster *event.MetadataReply, topic *event.MetadataTopicReply) bool {
+	return o != nil && o.Topic == topic.ID && o.Clusters[len(o.Clusters)-1] == cluster.ClusterID
+}
+
+// copyAgain is the remedy for a topic that cannot be truncated.
+const copyAgain = "delete it here, so that the mirror copies it whole, or exclude it"
+
+// addTopic adds t to the plan, or refuses it (FB-1). It skips a topic that the mirror already copies.
+func (x *examination) addTopic(t *Topic) error {
+	local, err := readHistory(x.request.Local, t.local)
+	if err != nil {
+		return fmt.Errorf("cannot read its configs: %w", err)
+	}
+	source, err := readHistory(x.request.Source, t.source)
+	if err != nil {
+		return fmt.Errorf("cannot read its configs at the source: %w", err)
+	}
+
+	switch {
+	case isCopyOf(local.mirrored, x.source, t.source) && local.mirrored.Mirror == x.request.Mirror:
+	case local.mirrored != nil:
+		x.refuse(t, "mirror %s still writes it: promote that mirror, or exclude the topic", local.mirrored.Mirror)
+	case source.mirrored != nil:
+		x.refuse(t, "mirror %s still writes it at the source: promote that first", source.mirrored.Mirror)
+	case !isCopyOf(source.promoted, x.local, t.local):
+		x.refuse(t, "the source's topic is not a promoted copy of this one, or the source's release is too old to "+
+			"say so: "+copyAgain)
+	case isCopyOf(local.promoted, x.source, t.source) && local.promoted.CreatedMs > source.promoted.CreatedMs:
+		x.refuse(t, "it was promoted here more recently than at the source: fail back in the other direction")
+	case local.protected:
+		x.refuse(t, "it has deletion.protection=true: set that to false first")
+	case len(t.local.Partitions) > len(t.source.Partitions):
+		x.refuse(t, "it has %d partitions, but only %d at the source: add partitions there",
+			len(t.local.Partitions), len(t.source.Partitions))
+	default:
+		t.Partitions = make([]Partition, len(t.local.Partitions))
+		t.origin = metadata.Origin{
+			Mirror: x.request.Mirror, Topic: t.source.ID, CreatedMs: x.request.NowMs,
+			Clusters: []string{x.source.ClusterID},
+		}
+		x.plan.Topics = append(x.plan.Topics, t)
+	}
+	return nil
+}
+
+func (x *examination) refuse(t *Topic, format string, args ...any) {
+	x.plan.Refused = append(x.plan.Refused, Refusal{t.Name, fmt.Sprintf(format, args...)})
+}
+
+// comparePartitions fills in the partitions of the plan's topics, and refuses the topics that are tiered too far.
+func (x *examination) comparePartitions() error {
+	var all []*comparison
+	for _, t := range x.plan.Topics {
+		for i := range t.Partitions {
+			t.Partitions[i].Partition = int32(i)
+			all = append(all, &comparison{
+				local:  remoteLog{cluster: x.request.Local, topic: t.local, partition: int32(i)},
+				source: remoteLog{cluster: x.request.Source, topic: t.source, partition: int32(i), where: " at the source"},
+				result: &t.Partitions[i],
+			})
+		}
+	}
+	if err := x.request.Each(len(all), func(i int) error { return all[i].run() }); err != nil {
+		return err
+	}
+
+	x.plan.Topics = slices.DeleteFunc(x.plan.Topics, func(t *Topic) bool {
+		for _, p := range t.Partitions {
+			if p.tieredEnd > 0 && p.tieredEnd >= p.truncation.Offset {
+				x.refuse(t, "partition %d is in remote storage up to offset %d, and cannot be truncated to offset %d: "+
+					copyAgain, p.Partition, p.tieredEnd, p.truncation.Offset)
+				return true
+			}
+		}
+		return false
+	})
+	return nil
+}
+
+// Covers reports whether whoever has accepted p has also accepted a later plan, because that discards nothing else.
+func (p *Plan) Covers(later *Plan) bool {
+	accepted := map[event.UUID]*Topic{}
+	for _, t := range p.Topics {
+		accepted[t.local.ID] = t
+	}
+	same := func(a, b Partition) bool { return a.Divergence == b.Divergence && a.End == b.End }
+	return len(later.Refused) == 0 && !slices.ContainsFunc(later.Topics, func(t *Topic) bool {
+		return accepted[t.local.ID] == nil || !slices.EqualFunc(accepted[t.local.ID].Partitions, t.Partitions, same)
+	})
+}
+
+// Apply rewinds the groups, and then truncates the topics one at a time and adds them to the mirror, which must exist.
+// In that order, an interruption can only make consumers repeat records.
+func (p *Plan) Apply(local Cluster) error {
+	if len(p.Refused) > 0 {
+		invariant.Violated("FB-1: a plan is applied although it refuses topic %s", p.Refused[0].Topic)
+	}
+	for _, r := range p.Rewinds {
+		if err := r.apply(local); err != nil {
+			return fmt.Errorf("cannot rewind group %s in %s-%d: %w", r.Group, r.Topic, r.Partition, err)
+		}
+	}
+	for _, t := range p.Topics {
+		if err := t.apply(local); err != nil {
+			return fmt.Errorf("cannot truncate topic %s: %w", t.Name, err)
+		}
+	}
+	return nil
+}
+
+func (t *Topic) apply(local Cluster) error {
+	f := metadata.Failback{Topic: t.local.ID, Origin: t.origin}
+	for _, p := range t.Partitions {
+		f.Partitions = append(f.Partitions, p.truncation)
+	}
+	reply, err := call[*event.AlterConfigsReply](local, event.NoNode, &event.AlterConfigs{
+		Resources: []event.ConfigAlteration{{
+			Type: event.ResourceMirror, Name: t.origin.Mirror,
+			Ops: []event.ConfigOp{{Key: metadata.MirrorTopicPrefix + t.Name, Value: f.String()}},
+		}},
+	})
+	if err != nil {
+		return err
+	}
+	return errorOf(reply.Resources[0].Code, reply.Resources[0].Reason)
+}

@@ -1,0 +1,223 @@
+// Package failback makes a former source a mirror of its promoted standby, as a Kafka client of both. core/failback
+// decides where each partition is truncated (ADR 0082).
+package failback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/highwater-log/highwater/core/event"
+	core "github.com/highwater-log/highwater/core/failback"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/mirror"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/mirror/standby"
+)
+
+const (
+	parallelPartitions = 16
+	retryPause         = 300 * time.Millisecond
+)
+
+// ErrChanged is wrapped by the error for a cluster that would now lose more than the accepted plan says.
+var ErrChanged = errors.New("the topics have changed since the plan was shown")
+
+// Plan is what a failback will do.
+type Plan struct {
+	*core.Plan
+	// Access describes each local user, ACL and quota that the mirror will replace or delete.
+	Access []string `json:"access_changes"`
+
+	owned string // see event.MirrorCopied
+}
+
+// Failback is one run of the command.
+type Failback struct {
+	// Progress, if it is not nil, is called on any goroutine after each partition that has been compared.
+	Progress func(done, total int)
+
+	local   mirrors.Client
+	source  *kgo.Client
+	configs mirrors.Configs
+	def     metadata.Mirror
+	exists  bool // the mirror, as after an interrupted run
+}
+
+// Open prepares the failback of local, whose client needs mirror.ClientOptions, with a mirror that has the given name
+// and configs. The caller must call Close.
+func Open(ctx context.Context, local mirrors.Client, name string, configs mirrors.Configs) (*Failback, error) {
+	var set []event.ConfigEntry
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		if configs[key] != nil {
+			set = append(set, event.ConfigEntry{Key: key, Value: *configs[key]})
+		}
+	}
+	f := &Failback{local: local, configs: maps.Clone(configs), def: metadata.NewMirror(name, set)}
+	switch s, err := local.Describe(ctx, name); {
+	case errors.Is(err, mirrors.ErrNotFound):
+	case err != nil:
+		return nil, err
+	case s.State != metadata.MirrorRunning && s.State != metadata.MirrorPaused || s.Source != f.def.Source.Servers:
+		return nil, fmt.Errorf("mirror %q already exists, with the source %s and the state %s: choose another name",
+			name, s.Source, s.State)
+	default:
+		f.exists = true
+	}
+
+	opts, err := mirror.SourceOptions(&f.def.Source)
+	if err != nil {
+		return nil, err
+	}
+	f.source, err = admin.NewClient(ctx, mirror.ClientID, append(opts, mirror.ClientOptions()...)...)
+	return f, err
+}
+
+// Close closes the connections to the source.
+func (f *Failback) Close() { f.source.Close() }
+
+// cluster implements core.Cluster.
+type cluster func(broker event.NodeID, req event.Body) event.MirrorResult
+
+func (c cluster) Call(broker event.NodeID, req event.Body) event.MirrorResult { return c(broker, req) }
+
+func (f *Failback) cluster(ctx context.Context, client *kgo.Client) cluster {
+	return func(broker event.NodeID, req event.Body) event.MirrorResult {
+		ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
+		defer cancel()
+		var to kmsg.Requestor = client
+		if broker != event.NoNode {
+			to = client.Broker(int(broker))
+		}
+		resp, err := to.Request(ctx, protocol.EncodeBackup(req))
+		if err != nil {
+			return event.MirrorResult{Error: err.Error()}
+		}
+		return protocol.DecodeFailback(req, resp)
+	}
+}
+
+// retry repeats try after errors that a change of leaders can cause, for the timeout from the first of them.
+func (f *Failback) retry(ctx context.Context, try func() error) error {
+	var deadline time.Time
+	return admin.Retry(ctx, admin.Every(retryPause), func() (again bool, err error) {
+		err = try()
+		if deadline.IsZero() {
+			deadline = time.Now().Add(f.local.Timeout)
+		}
+		if refusal, ok := errors.AsType[*core.CodeError](err); ok {
+			stale := refusal.Code == event.CodeInvalidUpdateVersion || refusal.Code == event.CodeOffsetOutOfRange
+			if !stale && !kerr.IsRetriable(kerr.ErrorForCode(int16(refusal.Code))) {
+				return false, err
+			}
+		}
+		return err != nil && !errors.Is(err, ErrChanged) && time.Now().Before(deadline), err
+	})
+}
+
+func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
+	included, err := regexp.Compile("^(?:" + f.def.Topics + ")$")
+	if err != nil {
+		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: "--topics: " + err.Error()}
+	}
+	excluded, err := regexp.Compile("^(?:" + f.def.Exclude + ")$")
+	if err != nil {
+		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: "--exclude: " + err.Error()}
+	}
+	return core.Examine(&core.Request{
+		Local: f.cluster(ctx, f.local.Kafka), Source: f.cluster(ctx, f.source), Mirror: f.def.Name,
+		Selects: func(topic string) bool { return included.MatchString(topic) && !excluded.MatchString(topic) },
+		NowMs:   time.Now().UnixMilli(), Each: f.each,
+	})
+}
+
+func (f *Failback) each(n int, do func(int) error) error {
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(parallelPartitions)
+	var done atomic.Int64
+	for i := 0; i < n && failed.Err() == nil; i++ {
+		group.Go(func() error {
+			err := do(i)
+			if err == nil && f.Progress != nil {
+				f.Progress(int(done.Add(1)), n)
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// Plan examines both clusters, and changes nothing.
+func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
+	plan := &Plan{Access: []string{}}
+	err := f.retry(ctx, func() (err error) {
+		plan.Plan, err = f.examine(ctx)
+		return err
+	})
+	if err != nil || f.exists || len(f.def.Copy) == 0 {
+		return plan, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
+	defer cancel()
+	ends := standby.Ends{Source: f.source, Target: f.local.Kafka, Explain: error.Error}
+	claimed, replaced := standby.Claim(ctx, ends, f.def.CopyRequest())
+	if len(claimed.Problems) > 0 {
+		return nil, errors.New(strings.Join(claimed.Problems, "\n"))
+	}
+	plan.owned, plan.Access = claimed.Owned, append(plan.Access, replaced...)
+	return plan, nil
+}
+
+// Apply creates the mirror and truncates the topics. It examines them again first, and returns ErrChanged if it would
+// discard anything that accepted does not list. After an error, another run continues where this one has ended.
+func (f *Failback) Apply(ctx context.Context, accepted *Plan) error {
+	defined := false
+	return f.retry(ctx, func() error {
+		plan, err := f.examine(ctx)
+		if err != nil {
+			return err
+		}
+		if !accepted.Covers(plan) {
+			return ErrChanged
+		}
+		if !defined {
+			if err := f.defineMirror(ctx, accepted.owned); err != nil {
+				return err
+			}
+			defined = true
+		}
+		return plan.Apply(f.cluster(ctx, f.local.Kafka))
+	})
+}
+
+// defineMirror creates the mirror, or updates that of an earlier run.
+func (f *Failback) defineMirror(ctx context.Context, owned string) (err error) {
+	for _, part := range metadata.MirrorOwnedConfigs(owned) {
+		if part.Value != "" {
+			f.configs[part.Key] = &part.Value
+		}
+	}
+	if f.exists {
+		err = f.local.Alter(ctx, f.def.Name, f.configs)
+	} else {
+		err = f.local.Create(ctx, f.def.Name, f.configs)
+	}
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
+		return &core.CodeError{Code: event.Code(refusal.Code), Reason: err.Error()}
+	}
+	return err
+}

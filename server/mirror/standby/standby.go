@@ -1,0 +1,95 @@
+// Package standby copies users, ACLs, quotas and schemas from a mirror's source, and follows their changes (ADR 0082).
+//
+//	source's entries --+
+//	target's entries --+--> compare, by name --> put, remove --> target
+//	owned entries    --+                    \--> problems, notes, and the owned entries for the next copy
+//
+// The mirror owns an entry that it has written, or has found equal to the source's, until another client changes it.
+// It changes and deletes only what it owns, and reports any other difference. It never touches a local principal:
+// a super user, an administrator that the target has of its own, or one that the operator names.
+//
+// A copy keeps no state but the list of owned entries, which core/mirror stores. If a cluster cannot be read, nothing
+// of that kind changes. Start with Copy, then reconcile.go.
+package standby
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Ends are the two sides of a copy.
+type Ends struct {
+	Source, Target *kgo.Client
+	SourceSchemas  *RemoteRegistry // nil unless schemas are copied
+	TargetSchemas  Registry
+	Explain        func(error) string // describes an error of a cluster
+}
+
+// pass is one copy.
+type pass struct {
+	Ends
+	request *event.MirrorCopy
+	// claiming is set if the pass changes nothing, and takes every entry of the target for the mirror's.
+	claiming bool
+	// whyLocal returns why a principal's entries are not copied, or "".
+	whyLocal func(principal string) string
+
+	ownedBefore, owned ownership
+	counts             []string
+	visited            []byte   // the letters of the kinds that are done
+	replaced           []string // while claiming
+	result             event.MirrorCopied
+}
+
+// Copy makes the target follow the source once. What it does not finish before ctx ends is reported as a problem.
+func Copy(ctx context.Context, ends Ends, req *event.MirrorCopy) *event.MirrorCopied {
+	p := &pass{Ends: ends, request: req}
+	p.run(ctx)
+	return &p.result
+}
+
+// Claim prepares a failback, in which the source's entries replace the target's. It changes nothing. A Copy with the
+// result's Owned may change or delete every entry that is not local, and replaced describes those that it would now.
+func Claim(ctx context.Context, ends Ends, req *event.MirrorCopy) (result *event.MirrorCopied, replaced []string) {
+	p := &pass{Ends: ends, request: req, claiming: true}
+	p.run(ctx)
+	return &p.result, p.replaced
+}
+
+func (p *pass) run(ctx context.Context) {
+	p.ownedBefore, p.owned = parseOwnership(p.request.Owned), ownership{}
+	if p.request.Users || p.request.ACLs || p.request.Quotas {
+		p.copyAccess(ctx)
+	}
+	if p.SourceSchemas != nil {
+		p.copySchemas(ctx)
+	}
+	p.result.Owned = p.owned.String()
+	p.result.Summary = strings.Join(p.counts, ", ")
+}
+
+func (p *pass) addProblem(format string, args ...any) {
+	p.result.Problems = append(p.result.Problems, fmt.Sprintf(format, args...))
+}
+
+// skip reports that a kind of entry cannot be copied now, and keeps the entries that the mirror owns.
+func (p *pass) skip(k kind, reason string) {
+	p.addProblem("cannot copy %s: %s", k.plural, reason)
+	p.counts = append(p.counts, k.plural+" failed")
+	p.keep(k)
+}
+
+// keep makes the mirror own the same entries of a kind as before.
+func (p *pass) keep(k kind) {
+	p.visited = append(p.visited, k.letter)
+	for id, digest := range p.ownedBefore {
+		if id[0] == k.letter {
+			p.owned[id] = digest
+		}
+	}
+}

@@ -1,0 +1,327 @@
+package mirroring
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/failback"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+const (
+	standbyName  = "standby" // the mirror in the standby
+	failbackName = "back"    // the mirror in the target
+	aheadGroup   = "ahead"   // has read everything in the target before the failback
+)
+
+// standby is the third cluster, which mirrors the target until it is promoted by force.
+type standby struct {
+	*cluster
+	run         *run
+	began       event.Time
+	promoted    bool // and has taken writes
+	failingBack bool
+}
+
+func newStandby(r *run, opt world.Options) *standby {
+	s := &standby{run: r}
+	h := r.plan.Header
+	h.Seed, h.Mirror = h.Seed+1, &fault.MirrorSetup{Nodes: 1}
+	h = h.TargetHeader()
+	cfg := world.ExternalConfig{
+		Header: &h, WallMs: h.WallMs, Lenient: opt.Lenient,
+		CallMirror: func(call *event.MirrorCall, respond func(*event.MirrorResult)) {
+			r.execute(s.cluster, r.target, call, respond)
+		},
+	}
+	if opt.Trace != nil {
+		cfg.Trace = prefixWriter{opt.Trace, "standby "}
+	}
+	s.cluster = &cluster{External: world.NewExternal(cfg), brokers: 1}
+	s.SetWall(h.WallMs)
+	s.began = s.Now()
+	return s
+}
+
+func (s *standby) step() {
+	s.AdvanceTo(s.began + s.run.now)
+	if checker, text := s.Failure(); checker != "" {
+		s.run.fail(checker, "in the standby: %s", text)
+	}
+}
+
+// setMirror repeats a change of a mirror's configs until its state is the given one.
+func setMirror(a *actor, c *cluster, name, state string, configs ...string) {
+	a.retry(property.Liveness, func() string {
+		if im := c.LatestImage(); im != nil {
+			if m, _ := im.Mirror(name); m.State == state {
+				return ""
+			}
+		}
+		code := a.tryConfigure(c, event.ResourceMirror, name, append(configs, metadata.MirrorState, state)...)
+		return fmt.Sprintf("mirror %s is not %s: %d", name, state, code)
+	})
+}
+
+func createMirror(a *actor, c *cluster, name string) {
+	setMirror(a, c, name, metadata.MirrorRunning, metadata.MirrorServers, "node-0:9092", metadata.MirrorRefresh, "300",
+		metadata.MirrorTopics, a.plan.Header.Mirror.Topics, metadata.MirrorSkipDeleted, ".*",
+		metadata.MirrorSkipCompacted, ".*", metadata.MirrorReplicas, strconv.Itoa(min(3, c.brokers)))
+}
+
+// follow mirrors the target, promotes the standby, and writes to it.
+func (s *standby) follow(a *actor) {
+	a.await(func() bool { return s.LatestImage() != nil && s.LatestImage().Level() >= event.Level3 || a.settled })
+	if s.LatestImage().Level() >= event.Level3 {
+		createMirror(a, s.cluster, standbyName)
+		a.await(func() bool { return a.now >= a.plan.Header.Mirror.Failback.PromoteAt })
+		a.awaitOpenTransaction(s.cluster)
+		setMirror(a, s.cluster, standbyName, metadata.MirrorPromoted)
+		s.write(a)
+	}
+	s.promoted = true
+}
+
+// write appends a few records to each partition of the standby.
+func (s *standby) write(a *actor) {
+	for _, at := range a.places(s.cluster) {
+		for range a.rand.IntN(4) {
+			a.produce(s.cluster, at, standbyName)
+		}
+	}
+}
+
+// caller implements failback.Cluster.
+type caller struct {
+	actor   *actor
+	cluster *cluster
+}
+
+func (c caller) Call(broker event.NodeID, req event.Body) event.MirrorResult {
+	resp := c.actor.exchange(c.cluster.Dial, c.actor.route(c.cluster, broker, req), protocol.EncodeBackup(req))
+	if resp == nil {
+		return event.MirrorResult{Error: "no response"}
+	}
+	return protocol.DecodeFailback(req, resp)
+}
+
+func (s *standby) examine(a *actor, refused map[string]bool) (*failback.Plan, error) {
+	return failback.Examine(&failback.Request{
+		Local: caller{a, a.target}, Source: caller{a, s.cluster}, Mirror: failbackName, NowMs: a.wallMs(),
+		Selects: func(topic string) bool { return !refused[topic] },
+		Each: func(n int, do func(int) error) (err error) {
+			for i := 0; i < n && err == nil; i++ {
+				err = do(i)
+			}
+			return err
+		},
+	})
+}
+
+// failBack makes the target, which has been promoted, a copy of the standby. Like an operator, it excludes the topics
+// that are refused, and repeats the command after an error.
+func (s *standby) failBack(a *actor) {
+	a.await(func() bool { return s.promoted })
+	if len(a.places(s.cluster)) == 0 {
+		return
+	}
+	s.failingBack = true
+	s.commitEnds(a)
+	injector := a.spawn(s.injectFaults)
+	createMirror(a, a.target, failbackName)
+
+	planned, refused := map[place]failback.Partition{}, map[string]bool{}
+	a.retry(property.Liveness, func() string {
+		plan, err := s.examine(a, refused)
+		if err != nil {
+			return err.Error()
+		}
+		for _, r := range plan.Refused {
+			s.checkRefusal(a, r)
+			refused[r.Topic] = true
+		}
+		if len(plan.Refused) > 0 {
+			return "topics are refused"
+		}
+		s.checkPlan(a, plan, planned)
+		if err := plan.Apply(caller{a, a.target}); err != nil {
+			return err.Error()
+		}
+		return ""
+	})
+	s.write(a)
+	a.await(func() bool { return injector.ended })
+	a.await(func() bool { return a.target.LatestImage() != nil })
+	for _, at := range a.places(a.target) {
+		if p, found := planned[at]; found && !refused[at.topic] {
+			s.checkConverged(a, at, p.Divergence)
+		}
+	}
+}
+
+// commitEnds commits the end of each partition of the target for aheadGroup.
+func (s *standby) commitEnds(a *actor) {
+	for _, at := range a.places(a.target) {
+		end, _ := a.target.highWatermark(at)
+		a.retry(property.Liveness, func() string {
+			if a.target.topic(at.topic) != nil && !a.commit(a.target, aheadGroup, at, end) {
+				return "a group cannot commit its offset in " + at.String()
+			}
+			return ""
+		})
+	}
+}
+
+// injectFaults injects one fault after the other. Most of them begin just after a topic has been truncated.
+func (s *standby) injectFaults(a *actor) {
+	actions := []string{fault.DoKill, fault.DoPowerLoss, fault.DoOutage}
+	if a.target.brokers > 1 {
+		actions = append(actions, fault.DoPause, fault.DoPartition)
+	}
+	injector := newInjector(a.run)
+	revision := func() (n int64) {
+		if im := a.target.LatestImage(); im != nil {
+			m, _ := im.Mirror(failbackName)
+			n = m.Revision - m.ID
+		}
+		return n
+	}
+	for range a.plan.Header.Mirror.Failback.Faults {
+		before, limit := revision(), a.now+a.between(0, 2*event.Second)
+		a.await(func() bool { return revision() > before || a.now >= limit })
+		f := fault.Fault{
+			Do: actions[a.rand.IntN(len(actions))], On: fault.Trigger{Node: a.rand.IntN(a.target.brokers)},
+			For: a.between(50*ms, 2*event.Second), Seed: a.rand.Uint64(), All: a.rand.IntN(4) == 0,
+		}
+		injector.inject(a, &f)
+	}
+}
+
+// isCopy reports whether the standby's topic was copied from the one that the target has now.
+func (s *standby) isCopy(topic string) bool {
+	origin, _ := s.LatestImage().Origin(topic)
+	own := s.run.target.Ledger().Image().TopicNamed(topic)
+	return own != nil && own.ID == origin.Topic
+}
+
+// checkRefusal checks that the ledger explains why a topic cannot fail back (failback-exact).
+func (s *standby) checkRefusal(a *actor, r failback.Refusal) {
+	a.source.Hit("mirroring/failback-refused")
+	im := a.target.Ledger().Image()
+	own := im.TopicNamed(r.Topic)
+	if own == nil || !s.isCopy(r.Topic) || own.Count() > s.topic(r.Topic).Count() || im.IsProtected(r.Topic) {
+		return
+	}
+	for p := range own.Partitions() {
+		if p.Tier.End > 0 {
+			return
+		}
+	}
+	a.fail(property.FailbackExact, "topic %s is refused without cause: %s", r.Topic, r.Reason)
+}
+
+// committed returns the ledger's history of a partition, and the batches that it has committed.
+func (c *cluster) committed(at place) (*ledger.Partition, ledger.Path) {
+	p := c.Ledger().Partition(c.Ledger().Image().TopicNamed(at.topic).TP(at.partition))
+	return p, p.Branches[len(p.Branches)-1].Committed
+}
+
+// copiedEnd returns the end of the last batch with records that the standby has copied, from its ledger.
+func (s *standby) copiedEnd(at place) (end int64) {
+	_, path := s.committed(at)
+	for _, b := range path {
+		if b.Header.Count() > 0 && b.Header.BaseSequence() < -1 {
+			end = b.Next
+		}
+	}
+	return end
+}
+
+// checkPlan compares a plan with the ledgers of both clusters (failback-exact), and adds its partitions to planned.
+func (s *standby) checkPlan(a *actor, plan *failback.Plan, planned map[place]failback.Partition) {
+	for _, t := range plan.Topics {
+		if a.target.Ledger().Image().IsMirrored(t.Name) {
+			continue // An earlier request has taken effect since, so the controller refuses this one.
+		}
+		if !s.isCopy(t.Name) {
+			a.fail(property.FailbackExact, "topic %s would be truncated, but the standby has copied another", t.Name)
+			return
+		}
+		for _, p := range t.Partitions {
+			at := place{t.Name, p.Partition}
+			planned[at] = p
+			s.checkPartition(a, at, p)
+		}
+	}
+}
+
+func (s *standby) checkPartition(a *actor, at place, p failback.Partition) {
+	own, path := a.target.committed(at)
+	copied, _ := s.committed(at)
+	want := s.copiedEnd(at)
+	compacted := own.Rewritten > 0 || copied.Rewritten > 0
+	deleted := max(own.Trimmed, own.Expired, copied.Trimmed)
+	records := int64(0)
+	for _, b := range path.Below(p.End).From(p.Divergence) {
+		if !b.Header.Control() {
+			records += int64(b.Header.Count())
+		}
+	}
+	switch {
+	case p.Recopy == "" && p.Divergence > want, !compacted && deleted < want && p.Divergence != want:
+		a.fail(property.FailbackExact, "%s diverges at offset %d, but the plan is %+v", at, want, p)
+	case !compacted && deleted < want && p.Recopy != "":
+		a.fail(property.FailbackExact, "%s is copied again without cause: %+v", at, p)
+	case !compacted && deleted <= p.Divergence && p.Records != records:
+		a.fail(property.FailbackExact, "%s loses %d records, but the plan is %+v", at, records, p)
+	}
+}
+
+// checkConverged waits until a partition of the target has what the standby's has (failback-converges). The target's
+// own checkers then compare its replicas.
+func (s *standby) checkConverged(a *actor, at place, divergence int64) {
+	a.retry(property.FailbackConverges, func() string {
+		want, got := a.read(s.cluster, at), a.read(a.target, at)
+		offsets := a.offsets(a.target, aheadGroup)
+		switch {
+		case want == nil || got == nil || offsets == nil:
+			return at.String() + " cannot be read"
+		case offsets[at].Offset > divergence:
+			return fmt.Sprintf("%s diverges at offset %d, but a group is at %d", at, divergence, offsets[at].Offset)
+		case got.end != want.end || got.stable != got.end:
+			return fmt.Sprintf("%s ends at offset %d and is stable up to %d, but the standby's ends at %d: %+v", at,
+				got.end, got.stable, want.end, a.offsets(a.target, metadata.MirrorGroupPrefix+failbackName)[at])
+		}
+		return s.compareRecords(a, at, got, want)
+	})
+	a.source.Hit("mirroring/failed-back")
+}
+
+// compareRecords returns how the target's records differ from the standby's, or "". Each cluster compacts on its own.
+func (s *standby) compareRecords(a *actor, at place, got, want *contents) string {
+	own, _ := a.target.committed(at)
+	copied, _ := s.committed(at)
+	for _, e := range got.records {
+		i, found := slices.BinarySearchFunc(want.records, e.offset, func(e entry, offset int64) int {
+			return int(e.offset - offset)
+		})
+		// The standby may also have copied a filler, if the target's leader had compacted more than this replica.
+		removed := e.offset < max(want.start, copied.Rewritten, own.Rewritten)
+		if found && want.records[i] != e || !found && !removed {
+			return fmt.Sprintf("%s has %+v, which the standby does not", at, e)
+		}
+	}
+	for _, e := range want.records {
+		if e.offset >= max(got.start, own.Rewritten) && !slices.Contains(got.records, e) {
+			return fmt.Sprintf("%s lacks %+v", at, e)
+		}
+	}
+	return ""
+}
