@@ -16,6 +16,7 @@
 //	coordinator  group            state machines on internal topics, consumer groups
 //	txn  relay                    the transaction coordinator and the routing of its messages
 //	share  mirror                 record locks of share groups, copies of topics from other clusters
+//	failback                      where a former source is truncated to become a copy of its standby
 //	backup                        the consistent cut of a backup, which a client runs
 //	router                        fans client requests out to shards
 //	broker                        composes all of the above

@@ -96,6 +96,10 @@ func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.Re
 	if replaced && (p.Reassigned || prev.hw < p.Rewritten) { // It is new, or was behind compaction.
 		prev.hw = 0
 	}
+	t := held.Replica.Assignment().Truncation
+	if replaced && t.Epoch > 0 && held.Log.LastEpoch() < t.Epoch && held.Log.End() <= t.Offset {
+		prev.hw = min(prev.hw, held.Log.End()) // A failback has discarded the rest.
+	}
 	if next := branch.Committed.From(prev.hw); replaced && len(next) > 0 {
 		// An empty log that starts inside a batch restarts at that batch, in order to copy it whole.
 		prev.hw = min(prev.hw, next[0].Base)

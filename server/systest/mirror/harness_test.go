@@ -33,8 +33,9 @@ const timeout = 2 * time.Minute
 // cluster is a cluster with an admin client.
 type cluster struct {
 	*target.Cluster
-	t   *testing.T
-	adm *kadm.Client
+	t     *testing.T
+	adm   *kadm.Client
+	flags []string // of every command
 }
 
 var smallCluster = []string{
@@ -60,7 +61,7 @@ func wrap(t *testing.T, running *target.Cluster, opts ...kgo.Opt) *cluster {
 // run runs a command against c, and checks its exit code. It returns all output.
 func (c *cluster) run(code int, args ...string) string {
 	c.t.Helper()
-	r := c.Command(c.t, args...)
+	r := c.Command(c.t, slices.Concat(args, c.flags)...)
 	if r.Code != code {
 		c.t.Fatalf("%s: exit code %d, want %d\n%s%s", args, r.Code, code, r.Stdout, r.Stderr)
 	}
@@ -79,7 +80,7 @@ func (c *cluster) mirror(code int, name string, source *cluster, topics string, 
 func (c *cluster) await(name string, check func(*mirrors.Status) bool) (s *mirrors.Status) {
 	c.t.Helper()
 	target.Eventually(c.t, timeout, func() error {
-		r := c.Command(c.t, "mirror", "status", name, "--output", "json")
+		r := c.Command(c.t, append([]string{"mirror", "status", name, "--output", "json"}, c.flags...)...)
 		s = new(mirrors.Status)
 		if json.Unmarshal([]byte(r.Stdout), s) != nil || !check(s) {
 			return fmt.Errorf("unexpected status of mirror %s: %s%s", name, r.Stdout, r.Stderr)

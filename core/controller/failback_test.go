@@ -1,0 +1,55 @@
+package controller
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
+	level2, _ := withMirror(t)
+	level2, _ = changeMirror(level2, "m", set("state", "promoted"))
+	level2, _ = changeMirror(level2, "back", mirrorOps()...)
+	im := Draft(level2, []metadata.Record{metadata.LevelRecord(event.Level3)})
+	topic := im.TopicNamed("t")
+	epoch := topic.Partition(0).LeaderEpoch + 1
+	request := func(id event.UUID, epoch int32) event.ConfigOp {
+		f := metadata.Failback{
+			Topic: id, Origin: metadata.Origin{Mirror: "back", Clusters: []string{"standby"}},
+			Partitions: []event.Truncation{{Epoch: epoch, Offset: 7}},
+		}
+		return set("topic.t", f.String())
+	}
+	valid := request(topic.ID, epoch)
+	protected := Draft(im, []metadata.Record{
+		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "t", Key: metadata.DeletionProtection, Value: "true"},
+	})
+	done, reason := changeMirror(im, "back", valid)
+	if p := done.TopicNamed("t").Partition(0); !done.IsMirrored("t") || p.LeaderEpoch != epoch || p.Truncation.Offset != 7 {
+		t.Fatalf("the failback gives %+v: %s", p, reason)
+	}
+
+	for _, c := range []struct {
+		im     *metadata.Image
+		mirror string
+		op     event.ConfigOp
+		want   string
+	}{
+		{level2, "back", valid, "level 3"},
+		{level2, "back", set("copy", "acls"), "level 3"},
+		{im, "back", set("copy", "acl"), "cannot copy"},
+		{im, "back", set("schema.registry.url", "http://user:password@host"), "basic.auth.user.info"},
+		{im, "m", valid, "running or paused"},
+		{im, "back", set("topic.t", "7"), "malformed"},
+		{im, "back", request(event.UUID{1}, epoch), "topic has changed"},
+		{im, "back", request(topic.ID, epoch-1), "leader of t-0 has changed"},
+		{protected, "back", valid, metadata.DeletionProtection},
+		{done, "back", valid, "already written by a mirror"},
+	} {
+		if _, reason := changeMirror(c.im, c.mirror, c.op); !strings.Contains(reason, c.want) {
+			t.Errorf("%s=%q: got %q, want %q", c.op.Key, c.op.Value, reason, c.want)
+		}
+	}
+}
