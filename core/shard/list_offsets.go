@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"cmp"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/core/tier"
@@ -13,6 +15,7 @@ type pendingLookup struct {
 	tps       []event.TP
 	items     []event.ListOffsetsPartition
 	contexts  []readContext
+	ifAbsent  []event.Code // by item: the result of a search that finds nothing, as of when its end was fixed
 	remaining int
 	response  event.ShardListedOffsets
 	ofReplica bool
@@ -42,7 +45,7 @@ func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *e
 	n := len(m.Items)
 	w := &pendingLookup{
 		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.DebugReplica,
-		contexts: make([]readContext, n), remaining: n + 1, stable: m.ReadCommitted,
+		contexts: make([]readContext, n), ifAbsent: make([]event.Code, n), remaining: n + 1, stable: m.ReadCommitted,
 		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -84,6 +87,7 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			}
 			if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
 				w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
+				_, w.ifAbsent[i] = p.replica.LatestOffset()
 				s.findTimestamp(w.tps[i], ts, end, w, i, out)
 				return
 			}
@@ -171,14 +175,15 @@ func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event
 	w.complete(s, i, done, out)
 }
 
-// complete completes item i with the batch found. An empty result is valid only once all records from earlier leader
-// epochs are committed (KIP-207).
+// complete completes item i with the batch found. An empty result is valid only if all records from earlier leader
+// epochs were committed when the search began (KIP-207), because it has not looked at those that committed later.
 func (w *pendingLookup) complete(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	r := &w.response.Results[i]
 	r.Code = done.Code
 	if r.Code == event.CodeNone {
 		if len(done.Batches) == 0 {
-			_, r.Code = latestOffset(w.contexts[i].p)
+			_, code := latestOffset(w.contexts[i].p)
+			r.Code = cmp.Or(code, w.ifAbsent[i])
 		} else {
 			b := firstBatch(done.Batches)
 			r.Batch, r.Epoch = b, b.LeaderEpoch()
