@@ -40,25 +40,39 @@ const (
 
 // Views returns the state of every loaded partition.
 func (m *Manager) Views() (views []View) {
-	names := [...]OffsetState{
-		available: Available, acquired: Acquired, finished: Finished, rejected: Rejected, exhausted: Exhausted,
-		delayed: Delayed,
-	}
 	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
 		for _, p := range m.groups[name].sortedPartitions() {
 			if !p.loaded() {
 				continue
 			}
-			v := View{Group: name, TP: p.tp, Token: p.token, Start: p.window.start}
-			v.Spans = make([]SpanView, len(p.window.spans))
-			for i, s := range p.window.spans {
-				v.Spans[i] = SpanView{End: s.end, State: names[s.state], Deliveries: int(s.deliveries), Until: s.until}
-				if s.lock != nil && s.lock.delivered() {
-					v.Spans[i].Holder = s.lock.session.member
-				}
-			}
-			views = append(views, v)
+			views = append(views, View{
+				Group: name, TP: p.tp, Token: p.token, Start: p.window.start, Spans: p.window.view(),
+			})
 		}
 	}
 	return views
+}
+
+// SavedSpans returns the states that a snapshot records, like View.Spans. It returns nil if the snapshot is malformed.
+func SavedSpans(saved *event.ShareState) []SpanView {
+	w, err := restore(saved, clocks{})
+	if err != nil {
+		return nil
+	}
+	return w.view()
+}
+
+func (w *window) view() []SpanView {
+	names := [...]OffsetState{
+		available: Available, acquired: Acquired, finished: Finished, rejected: Rejected, exhausted: Exhausted,
+		delayed: Delayed,
+	}
+	spans := make([]SpanView, len(w.spans))
+	for i, s := range w.spans {
+		spans[i] = SpanView{End: s.end, State: names[s.state], Deliveries: int(s.deliveries), Until: s.until}
+		if s.lock != nil && s.lock.delivered() {
+			spans[i].Holder = s.lock.session.member
+		}
+	}
+	return spans
 }

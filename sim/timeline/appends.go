@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -34,6 +35,7 @@ func (r *Recorder) onAppend(tp event.TP, b record.Batch) {
 		}
 		delete(open, txn)
 		if isInternal(name) {
+			e.writer = r.writerOf(b)
 			return
 		}
 	case isInternal(name):
@@ -49,13 +51,42 @@ func (r *Recorder) onAppend(tp event.TP, b record.Batch) {
 	case a.Limits.Compacted:
 		e = r.add(r.node, name, KindRecord, "appends %s", offsets)
 	default:
+		r.onDeadLetters(name, b)
 		return
 	}
+	e.writer = r.writerOf(b)
 	e.offsets = append(e.offsets, offsets)
 	if a.Limits.Compacted && !isInternal(name) {
 		e.records = r.keyedRecords(b)
 		r.compaction.remember(tp, e.records)
 	}
+}
+
+// writerOf returns the Entry.Key of the transactional ID that wrote b, or "".
+func (r *Recorder) writerOf(b record.Batch) string {
+	if id := r.coordinators.transactionalIDs[b.ProducerID()]; id != "" {
+		return transactionPrefix + id
+	}
+	return ""
+}
+
+// onDeadLetters adds an entry for each dead letter in b, about the record that it reports.
+func (r *Recorder) onDeadLetters(partition string, b record.Batch) {
+	// A compressed batch is no dead letter, and an invalid one is for the checkers to report.
+	_ = b.WalkStored(b.Records(), func(rec *record.Record) error {
+		h := map[string]string{}
+		for key, value := range rec.Headers() {
+			h[string(key)] = string(value)
+		}
+		if group := h[event.DeadLetterGroup]; group != "" {
+			source, offset := h[event.DeadLetterTopic]+"-"+h[event.DeadLetterPartition], h[event.DeadLetterOffset]
+			e := r.add(r.node, partition, KindRecord, "appends at %d the dead letter of offset %s of %s",
+				b.BaseOffset()+int64(rec.Index), offset, source)
+			e.Key, e.about, e.share = groupPrefix+group, []string{source}, true
+			e.offsets = []span{{parseNumber(offset), parseNumber(offset) + 1}}
+		}
+		return nil
+	})
 }
 
 func outcome(commit bool) string {
@@ -101,10 +132,11 @@ func (r *Recorder) onStateAppend(partition string, b record.Batch, producer stri
 		}
 		if b.Transactional() {
 			d.Text += ", in a transaction of " + producer
-			d.writer = transactionPrefix + r.coordinators.transactionalIDs[b.ProducerID()]
+			d.writer = r.writerOf(b)
 		}
 		e := r.add(r.node, partition, KindRecord, "writes at %d: %s", b.BaseOffset()+int64(rec.Index), d.Text)
 		e.Key, e.about, e.offsets, e.writer = d.Key, d.about, d.offsets, d.writer
+		e.saved, e.share = d.saved, d.saved != nil
 		return nil
 	})
 }
@@ -172,10 +204,11 @@ func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) Entry {
 	case keyShareState:
 		e.about = []string{r.partition("", s.key.UUID(), s.key.Int32())}
 		subject = "the share state of " + e.about[0]
-		text = describeShareState(&event.ShareState{
+		e.saved = &event.ShareState{
 			LeaderEpoch: v.Int32(), Token: v.Int64(), Version: v.Int64(), Start: v.Int64(), Finished: v.Int64(),
-			DeadLetters: v.Int64(),
-		})
+			DeadLetters: v.Int64(), Blocked: v.CompactString(), Spans: slices.Clone(v.CompactBytes()),
+		}
+		text = describeShareState(e.saved)
 	default:
 		return e
 	}

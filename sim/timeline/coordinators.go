@@ -17,6 +17,7 @@ type coordinatorState struct {
 	transactionalIDs map[int64]string            // by producer ID
 	heartbeats       map[string]string           // the text of the last one, by group and member
 	open             map[openTransaction][]Entry // what each has written
+	serving          Entry                       // the last request that has reached a coordinator or a share manager
 }
 
 // openTransaction identifies the transaction of a producer in one partition.
@@ -40,6 +41,22 @@ type call struct {
 
 var coordinatorTopics = map[event.Role]string{
 	event.RoleGroups: metadata.OffsetsTopic, event.RoleTransactions: metadata.TransactionsTopic,
+}
+
+// noteServing remembers a request for the case that its step fails, and it gets no response.
+func (r *Recorder) noteServing(request event.Body) {
+	e := Entry{Time: r.w.Now(), Event: r.w.Event(), Broker: r.node, Kind: KindClient, Key: coordinatorKey(request)}
+	asked, _, _ := r.describeRequest(request)
+	if fetch, ok := request.(*event.ShareFetch); ok {
+		e.Key, e.share, asked = groupPrefix+fetch.Group, true, "member="+shortID(fetch.Member)
+		for _, p := range fetch.Partitions {
+			if text, _ := describeAcks(p.Acks); text != "" {
+				asked += fmt.Sprintf(" %s: %s", r.partition("", p.TP.Topic, p.TP.Partition), text)
+			}
+		}
+	}
+	e.Text, e.Involved = strings.TrimSpace(fmt.Sprintf("is serving %s %s", typeName(request), asked)), true
+	r.coordinators.serving = e
 }
 
 // onCoordinatorStep records loads, and the requests that brokers send to a coordinator.
@@ -107,7 +124,9 @@ func (r *Recorder) onCoordinatorCall(partition string, c call, request event.Rej
 	case *event.ShareOp:
 		e.about = []string{r.partition("", req.TP.Topic, req.TP.Partition)}
 		e.Text = fmt.Sprintf("the load of %s in %s", e.about[0], e.Key)
+		e.share = true
 		if req.Kind != event.ShareLoad {
+			e.saved = new(req.State)
 			e.Text = fmt.Sprintf("the save of %s in %s (%s)", e.about[0], e.Key, describeShareState(&req.State))
 		}
 	default:
@@ -129,11 +148,11 @@ func (r *Recorder) onCoordinatorResult(c call, reply event.Body) {
 	case *event.ShareResult:
 		result = codeName(m.Code)
 		if m.State.Token != 0 {
-			result = describeShareState(&m.State)
+			result, asked.saved = describeShareState(&m.State), new(m.State)
 		}
 	}
 	e := r.add(r.node, asked.Partition, KindClient, "coordinator answers %s: %s", asked.Text, result)
-	e.Key, e.about = asked.Key, asked.about
+	e.Key, e.about, e.share, e.saved = asked.Key, asked.about, asked.share, asked.saved
 }
 
 func describeShareState(s *event.ShareState) string {
@@ -159,11 +178,15 @@ func (r *Recorder) onCoordinatorReply(node int, key string, request, reply event
 	}
 	e := r.add(node, r.coordinators.homes[key], KindClient, "%s", text)
 	e.Key, e.about = key, append(about, returned...)
+	var topics []event.TopicOffsets
 	if fetched, ok := reply.(*event.OffsetFetchReply); ok {
-		for _, t := range fetched.Topics {
-			for _, p := range t.Partitions {
-				e.offsets = append(e.offsets, span{p.Offset, p.Offset + 1})
-			}
+		topics = fetched.Topics
+	} else if commit, ok := request.(*event.OffsetCommit); ok {
+		topics = commit.Topics
+	}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			e.offsets = append(e.offsets, span{p.Offset, p.Offset + 1})
 		}
 	}
 }
@@ -308,6 +331,15 @@ var ackVerbs = map[event.AckType]string{
 	event.AckRenew: "renew",
 }
 
+func describeAcks(list []event.Ack) (text string, offsets []span) {
+	var acks []string
+	for _, a := range list {
+		offsets = append(offsets, span{a.First, a.Last + 1})
+		acks = append(acks, fmt.Sprintf("%s %s", ackVerbs[a.Type], span{a.First, a.Last + 1}))
+	}
+	return strings.Join(acks, ", "), offsets
+}
+
 // onShareReply records the acknowledgements that a response confirms, and the records that it acquires.
 func (r *Recorder) onShareReply(node int, req *event.ShareFetch, resp *event.ShareFetchReply) {
 	add := func(tp event.TP, offsets []span, format string, args ...any) {
@@ -315,6 +347,7 @@ func (r *Recorder) onShareReply(node int, req *event.ShareFetch, resp *event.Sha
 		e := r.add(node, name, KindRecord, "responds to member %s of %s: "+format,
 			append([]any{shortID(req.Member), req.Group}, args...)...)
 		e.Key, e.about, e.offsets = groupPrefix+req.Group, []string{name}, offsets
+		e.share = true
 	}
 	for _, p := range req.Partitions {
 		code := resp.Code
@@ -323,14 +356,8 @@ func (r *Recorder) onShareReply(node int, req *event.ShareFetch, resp *event.Sha
 				code = cmp.Or(code, resp.Partitions[i].Ack.Code)
 			}
 		}
-		var offsets []span
-		var acks []string
-		for _, a := range p.Acks {
-			offsets = append(offsets, span{a.First, a.Last + 1})
-			acks = append(acks, fmt.Sprintf("%s %s", ackVerbs[a.Type], span{a.First, a.Last + 1}))
-		}
-		if len(acks) > 0 {
-			add(p.TP, offsets, "%s: %s", strings.Join(acks, ", "), codeName(code))
+		if text, offsets := describeAcks(p.Acks); text != "" {
+			add(p.TP, offsets, "%s: %s", text, codeName(code))
 		}
 	}
 	for i := range resp.Partitions {

@@ -3,6 +3,7 @@ package timeline
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -36,7 +37,9 @@ type focus struct {
 	offsets    []int64
 	events     []span
 	ops        []*history.Op
-	audits     bool // the verdict is about authorization
+	labels     []string // the keys of the records at offsets
+	subject    subject
+	horizon    int64 // the event number after which nothing can have caused the violation
 }
 
 var (
@@ -47,21 +50,19 @@ var (
 	eventPattern      = regexp.MustCompile(`(?:events? |Invoke:|Assigned:)(\d+)(?:(?:-| Return:)(\d+))?`)
 	keyPattern        = regexp.MustCompile(`([Gg]roup|transactional ID)[ :]"?([\w.-]*\w)`)
 
-	quorumPattern      = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
-	groupPattern       = regexp.MustCompile(`group|member|input offset|deliver|[Aa]cquire|dead.letter`)
-	transactionPattern = regexp.MustCompile(`transaction|marker|read_committed`)
-	auditPattern       = regexp.MustCompile(`ACL|denied|authoriz`)
+	quorumPattern = regexp.MustCompile(`metadata|quorum|vote|controller|Topics`)
+	quotedPattern = regexp.MustCompile(`"([\w.-]+)"`)
 )
 
 // newFocus interprets a verdict. known lists the partitions of the run, the most recently active first. partition is
 // the user's choice, or "".
 func (r *Recorder) newFocus(result *world.Result, known []string, partition string) *focus {
-	f := &focus{}
+	f := &focus{horizon: math.MaxInt64}
 	if result.Verdict != world.VerdictOK {
 		f.verdict = result.Text
 	}
-	subject := f.verdict + " " + result.Checker.Describe().Statement
-	f.audits = auditPattern.MatchString(subject)
+	f.subject = subjectOf(result.Checker.Describe().Statement + " " + f.verdict)
+	claim, _, _ := strings.Cut(f.verdict, "; it ") // the rest lists all that a step has changed
 	for _, m := range offsetPattern.FindAllStringSubmatch(f.verdict, -1) {
 		f.offsets = append(f.offsets, parseNumber(m[1]))
 	}
@@ -76,6 +77,9 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 			f.events = append(f.events, span{int64(op.Invoke), int64(max(op.Invoke, op.Return)) + 1})
 		}
 	}
+	if len(f.ops) > 0 {
+		f.horizon = slices.MaxFunc(f.events, func(a, b span) int { return cmp.Compare(a.to, b.to) }).to
+	}
 	// A final read finds what went wrong earlier.
 	f.events = slices.DeleteFunc(f.events, func(s span) bool {
 		return slices.ContainsFunc(f.ops, func(op *history.Op) bool { return op.Final && int64(op.Invoke) == s.from })
@@ -83,14 +87,15 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 	if partition != "" {
 		f.partitions = []string{partition}
 	} else {
-		f.partitions = namedPartitions(f.verdict, known)
+		f.partitions = namedPartitions(claim, known)
 	}
 	f.data = slices.DeleteFunc(slices.Clone(f.partitions), isInternal)
-	f.findKeys(r, groupPattern.MatchString(subject), transactionPattern.MatchString(subject))
+	f.findKeys(r)
 	if len(f.partitions) == 0 {
 		f.partitions = []string{f.guessPartition(known)}
 		f.addRecentKeys(r)
 	}
+	f.findLabels(r)
 	f.related = slices.DeleteFunc(f.related, func(name string) bool { return slices.Contains(f.partitions, name) })
 	return f
 }
@@ -130,7 +135,7 @@ func appendNew(list []string, name string) []string {
 
 // findKeys selects the groups and transactional IDs that the verdict names. If it is about groups or transactions but
 // names none, it selects those that use its partitions.
-func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
+func (f *focus) findKeys(r *Recorder) {
 	for _, m := range keyPattern.FindAllStringSubmatch(f.verdict, -1) {
 		key := groupPrefix + m[2]
 		if !strings.HasPrefix(strings.ToLower(m[1]), "group") {
@@ -140,16 +145,22 @@ func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
 			f.keys = appendNew(f.keys, key)
 		}
 	}
+	for _, m := range quotedPattern.FindAllStringSubmatch(f.verdict, 1) {
+		for _, key := range []string{groupPrefix + m[1], transactionPrefix + m[1]} {
+			if len(f.keys) == 0 && slices.Contains(f.partitions, r.coordinators.homes[key]) {
+				f.keys = []string{key}
+			}
+		}
+	}
+	if len(f.keys) == 0 && f.subject&(groups|shares|transactions) == transactions {
+		f.addWriters(r, func(e *Entry) bool { return slices.Contains(f.data, e.Partition) && f.touches(e) })
+	}
 	named := len(f.keys) > 0
 	number := numberPattern.FindStringSubmatch(f.verdict)
 	byNumber := len(f.data) == 0 && number != nil
 	for i := range r.entries {
 		e := &r.entries[i]
-		wanted := groups
-		if strings.HasPrefix(e.Key, transactionPrefix) {
-			wanted = transactions
-		}
-		if e.Key == "" || !wanted && !named || named && !slices.Contains(f.keys, e.Key) {
+		if e.Key == "" || !named && !f.subject.includes(e) || named && !slices.Contains(f.keys, e.Key) {
 			continue
 		}
 		for _, name := range e.about {
@@ -166,19 +177,31 @@ func (f *focus) findKeys(r *Recorder, groups, transactions bool) {
 			}
 		}
 	}
-	if transactions {
-		f.addWriters(r)
+	if f.subject&transactions != 0 {
+		f.addWriters(r, func(e *Entry) bool { return slices.Contains(f.keys, e.Key) && f.concerns(e) })
 	}
 	for _, key := range f.keys {
 		f.related = appendNew(f.related, r.coordinators.homes[key])
 	}
 }
 
-// addWriters selects the transactional IDs that commit offsets for the selected groups.
-func (f *focus) addWriters(r *Recorder) {
+// addWriters selects the transactional IDs that wrote the matching entries.
+func (f *focus) addWriters(r *Recorder, matches func(*Entry) bool) {
 	for i := range r.entries {
-		if e := &r.entries[i]; e.writer != "" && slices.Contains(f.keys, e.Key) && f.concerns(e) {
+		if e := &r.entries[i]; matches(e) {
 			f.keys = appendNew(f.keys, e.writer)
+		}
+	}
+}
+
+// findLabels notes the keys of the records that the verdict names by offset. Compaction removes a record because of
+// another with its key.
+func (f *focus) findLabels(r *Recorder) {
+	for _, e := range r.entries {
+		for _, k := range e.records {
+			if slices.Contains(f.data, e.Partition) && slices.Contains(f.offsets, k.offset) && k.label != "marker" {
+				f.labels = appendNew(f.labels, k.label)
+			}
 		}
 	}
 }
@@ -202,7 +225,7 @@ func (f *focus) guessPartition(known []string) string {
 	switch {
 	case len(f.related) > 0:
 		return f.related[0]
-	case last < 0 || f.audits || quorumPattern.MatchString(f.verdict):
+	case last < 0 || f.subject&acls != 0 || quorumPattern.MatchString(f.verdict):
 		return MetadataLog
 	}
 	return known[last]
@@ -227,7 +250,8 @@ func (f *focus) shows(e *Entry) bool {
 
 // namesRecord reports whether the verdict names the offset or the key of k.
 func (f *focus) namesRecord(k keyedRecord) bool {
-	return slices.Contains(f.offsets, k.offset) || strings.Contains(f.verdict, "key "+k.label)
+	return slices.Contains(f.offsets, k.offset) || slices.Contains(f.labels, k.label) ||
+		strings.Contains(f.verdict, "key "+k.label)
 }
 
 // touches reports whether e is about an offset or a record key that the verdict names.

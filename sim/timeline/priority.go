@@ -16,6 +16,7 @@ const (
 	rankFault
 	rankOffset // about an offset or key that the verdict names
 	rankNamed
+	rankEssential
 )
 
 // The entries that get rankContext are those nearest to the anchors, and the last restarts, elections and loads between
@@ -29,8 +30,8 @@ const (
 const nearestFaults = 10
 
 // prioritize sets the Priority of every entry: by rank, and then by the distance from the events that the verdict
-// names.
-func (f *focus) prioritize(entries []Entry) {
+// names. It returns the number of essential entries, which come first.
+func (f *focus) prioritize(entries []Entry) (essential int) {
 	anchors := f.anchors(entries)
 	order, rank, distance := make([]int, len(entries)), make([]int, len(entries)), make([]int, len(entries))
 	for i := range entries {
@@ -60,10 +61,17 @@ func (f *focus) prioritize(entries []Entry) {
 			context--
 		}
 	}
+	for i, is := range f.essentials(entries) {
+		if is {
+			rank[i] += rankEssential
+			essential++
+		}
+	}
 	slices.SortStableFunc(order, func(a, b int) int { return rank[b] - rank[a] })
 	for priority, i := range order {
 		entries[i].Priority = priority
 	}
+	return essential
 }
 
 // anchors returns, in ascending order, the indexes of the entries at which the reader should look first.
@@ -103,7 +111,7 @@ func (f *focus) rank(e *Entry) int {
 		return rankBackground
 	case f.touches(e) && !plainRequest:
 		return rankOffset
-	case !f.audits && (e.Kind == KindAudit || plainRequest && e.Partition == ""):
+	case f.subject&acls == 0 && (e.Kind == KindAudit || plainRequest && e.Partition == ""):
 		return rankBackground
 	case f.touches(e), during && e.Kind != KindProgress, e.Key != "", e.Kind == KindAudit, e.Kind == KindStorage,
 		e.Kind == KindChange && !strings.HasPrefix(e.Text, "follows"), e.Kind == KindRecord && e.records == nil,

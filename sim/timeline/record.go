@@ -48,11 +48,14 @@ type Entry struct {
 	Involved  bool       `json:"involved,omitempty"` // the verdict names this operation
 	Priority  int        `json:"priority"`           // a timeline of n entries has those with a priority below n
 
-	about   []string      // the partitions of topics that the entry of a group or transaction concerns
-	writer  string        // the transactional ID that commits an offset
-	offsets []span        // of Partition, or of the partitions in about
-	records []keyedRecord // that were appended or removed
-	final   bool          // it happened during or after the final shutdown
+	about   []string          // the partitions of topics that the entry of a group or transaction concerns
+	writer  string            // the Key of the transactional ID that wrote the batch, marker or offset
+	share   bool              // it is about the records of a share group
+	fetch   bool              // it is a response to Fetch
+	offsets []span            // of Partition, or of the partitions in about
+	records []keyedRecord     // that were appended or removed
+	saved   *event.ShareState // that was written, saved or loaded
+	final   bool              // it happened during or after the final shutdown
 }
 
 // State is the state of one replica, as its broker sees it.
@@ -89,6 +92,7 @@ type Recorder struct {
 	final   bool                         // the final shutdown has begun
 	image   *metadata.Image              // the newest that any broker has applied
 	node    int                          // whose step is running
+	step    uint64                       // its event number
 	topics  map[string]string            // names by ID, including deleted topics; never iterated
 	tiers   map[event.TP]event.TierState // never iterated
 
@@ -141,6 +145,9 @@ func (o observer) Appending(tp event.TP, batch []byte) { o.r.onAppend(tp, batch)
 
 // Stepped implements event.Observer.
 func (o observer) Stepped(ev *event.Event, effects []event.Effect) {
+	if call, ok := ev.Body.(*event.CoordinatorCall); ok {
+		o.r.noteServing(call.Request)
+	}
 	if topic := coordinatorTopics[ev.To.Role]; topic != "" {
 		o.r.onCoordinatorStep(topic, ev, effects)
 	}
@@ -149,6 +156,7 @@ func (o observer) Stepped(ev *event.Event, effects []event.Effect) {
 func (r *Recorder) onStepped(w *world.World, node int) {
 	for _, a := range w.Audits() {
 		switch {
+		case isACLChange(&a): // sampleACLs records its effect
 		case a.Client == nil:
 			r.add(node, "", KindCluster, "%s: %s", a.Request, a.Detail)
 		case a.Denied:
@@ -263,6 +271,7 @@ func (r *Recorder) sampleImage(im *metadata.Image) {
 	if old == nil {
 		return
 	}
+	r.sampleACLs(old, im)
 	for b := range im.Brokers() {
 		if was := old.Broker(b.Node); was != nil && b.Fenced && !was.Fenced {
 			r.add(int(b.Node), "", KindCluster, "is fenced by the controller")

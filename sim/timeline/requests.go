@@ -13,7 +13,7 @@ import (
 
 // onEvent records the arrival of Produce requests. Other requests appear with their responses.
 func (r *Recorder) onEvent(_ *world.World, node int, ev *event.Event) {
-	r.node = node
+	r.node, r.step = node, r.w.Event()
 	req, ok := ev.Body.(*event.Produce)
 	if !ok || ev.Kind != event.KindRequest {
 		return
@@ -113,17 +113,27 @@ func (r *Recorder) onFetchReply(node int, req *event.Fetch, resp *event.FetchRep
 	}
 	for i := range min(len(asked), len(resp.Partitions)) {
 		p, result := &asked[i], &resp.Partitions[i]
-		text := fmt.Sprintf("%d bytes, high watermark %d", result.Bytes(), result.HighWatermark)
+		returned, text := span{p.Offset, p.Offset}, "no records"
+		for b := range record.Batches(result.Records) {
+			returned.to = b.NextOffset()
+			text = "records " + returned.String()
+		}
+		text += fmt.Sprintf(", high watermark %d", result.HighWatermark)
 		if req.ReadCommitted {
 			text += fmt.Sprintf(", last stable %d", result.LastStable)
 		}
-		for _, aborted := range result.Aborted[:min(len(result.Aborted), listedRecords)] {
+		if req.ReadCommitted && len(result.Aborted) == 0 {
+			text += ", no aborted transactions"
+		}
+		for _, aborted := range result.Aborted {
 			text += fmt.Sprintf(", producer %d aborted from %d", aborted.ProducerID, aborted.First)
 		}
 		if result.Code != event.CodeNone {
 			text = codeName(result.Code)
 		}
-		r.add(node, r.partition(p.Name, p.ID, p.Partition), KindClient, "responds to Fetch at %d: %s", p.Offset, text)
+		name := r.partition(p.Name, p.ID, p.Partition)
+		e := r.add(node, name, KindClient, "responds to Fetch at %d: %s", p.Offset, text)
+		e.offsets, e.fetch = []span{returned}, true
 	}
 }
 

@@ -27,6 +27,9 @@ type Timeline struct {
 	Related    []string `json:"related_partitions,omitempty"`
 	Keys       []string `json:"keys,omitempty"` // groups and transactional IDs
 	Entries    []Entry  `json:"entries"`
+	// Essential is the number of entries about the object that the verdict names, which have the lowest Priority. It
+	// is 0 unless that is a group, a transaction, a share group's record, a compacted key or an ACL.
+	Essential int `json:"essential,omitempty"`
 }
 
 // Checker describes the property that a run violated.
@@ -73,13 +76,22 @@ func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, 
 		if len(e.records) > 0 {
 			e.Text += ": " + f.listRecords(e.records)
 		}
+		if e.saved != nil {
+			e.Text += f.describeSaved(e.saved)
+		}
 		t.Entries = append(t.Entries, e)
+	}
+	if serving := r.coordinators.serving; serving.Event == r.step && slices.Contains(f.keys, serving.Key) {
+		t.Entries = append(t.Entries, serving)
+	}
+	if f.subject&acls != 0 {
+		t.Entries = append(t.Entries, r.aclsInForce(f.verdict)...)
 	}
 	for _, op := range f.ops {
 		t.insertInvolved(op)
 	}
 	t.Entries = condense(t.Entries)
-	f.prioritize(t.Entries)
+	t.Essential = f.prioritize(t.Entries)
 	return t, nil
 }
 
@@ -175,6 +187,9 @@ func (t *Timeline) Heading() string {
 	}
 	return text
 }
+
+// Summary is Text with the essential entries only, if t has any.
+func (t *Timeline) Summary(limit int) string { return t.Text(min(limit, cmp.Or(t.Essential, limit))) }
 
 // Text renders at most limit entries, followed by the verdict. Faults are marked with "!", and operations that the
 // verdict names with ">".

@@ -1,6 +1,7 @@
 package timeline
 
 import (
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -96,5 +97,39 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	}
 	if !slices.Equal(f.related, []string{home}) {
 		t.Errorf("the related partitions are %v, want %s", f.related, home)
+	}
+}
+
+// The summary for a verdict about a record has that record's history, and little else. The runs pass, so the test makes
+// up a verdict about the first record that matches.
+func TestSummary_FollowsTheNamedRecord(t *testing.T) {
+	for _, c := range []struct {
+		profile       string
+		checker       property.Name
+		first         string // matches an entry about the record
+		want, exclude string
+	}{
+		{"transactions", property.AbortedRead, `^appends \S+ in a transaction of .*\(`, `marker of`, `Produce`},
+		{"share", property.ShareRedelivery, `share: acquired`, `; offset \d+ is finished`, `Heartbeat|in a transaction`},
+	} {
+		p, err := world.Generate(1, c.profile)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var r Recorder
+		result := world.Run(p, world.Options{Hooks: r.Hooks()})
+		first := regexp.MustCompile(c.first)
+		e := r.entries[slices.IndexFunc(r.entries, func(e Entry) bool { return first.MatchString(e.Text) })]
+		result.Verdict, result.Checker = world.VerdictFail, c.checker
+		result.Text = fmt.Sprintf("%s: offset %d is wrong", e.Partition, e.offsets[0].from)
+		line, err := r.Timeline(result, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _, _ := strings.Cut(line.Summary(50), "FAIL")
+		if len(line.Keys) != 1 || line.Essential > 25 || !strings.Contains(text, e.Text) ||
+			!regexp.MustCompile(c.want).MatchString(text) || regexp.MustCompile(c.exclude).MatchString(text) {
+			t.Errorf("want at most 25 entries about one key, with %q and without %q, got:\n%s", c.want, c.exclude, text)
+		}
 	}
 }

@@ -75,7 +75,7 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 		os.WriteFile(in(replayFile), []byte(replay), 0o644),
 		writePlan(in(shrunkPlan), small),
 		writeFile(in(historyFile), func(f *os.File) error { return history.Write(f, r.History) }),
-		os.WriteFile(in(timelineText), []byte(t.Text(timelineLines)), 0o644),
+		os.WriteFile(in(timelineText), []byte(t.Summary(timelineLines)), 0o644),
 		writeFile(in(timelinePage), func(f *os.File) error { return t.WriteHTML(f) }),
 	)
 	if err != nil {

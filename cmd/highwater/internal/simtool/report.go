@@ -26,7 +26,8 @@ func newSimReport() *cobra.Command {
 		Short: "Explain a run with a timeline",
 		Long: `Run a plan and print what happened to one partition on each broker: roles, leader epochs, ISR, log end
 and high watermark, with the faults (!) and the operations that the verdict names (>). For a
-verdict about a group or a transaction, it adds their requests, records, markers and coordinators.
+verdict about a group or a transaction, it shows only what happened to the record, transaction or
+member that the verdict names; --lines adds the rest.
 The exit code is 0 if the report was written, whatever the verdict.`,
 		Example: `  highwater sim report sim-failures/mixed-7
   highwater sim run --seed 7 --plan 7.plan; highwater sim report 7.plan --partition alpha-0 --html 7.html`,
@@ -50,8 +51,12 @@ The exit code is 0 if the report was written, whatever the verdict.`,
 					return err
 				}
 			}
+			text := t.Summary(timelineLines)
+			if cmd.Flags().Changed("lines") {
+				text = t.Text(int(lines))
+			}
 			return out.Print(cmd.OutOrStdout(), t, func(w io.Writer) {
-				cli.Linef(w, "%s", strings.TrimSpace(t.Text(int(lines))))
+				cli.Linef(w, "%s", strings.TrimSpace(text))
 			})
 		},
 	}
@@ -60,6 +65,6 @@ The exit code is 0 if the report was written, whatever the verdict.`,
 	cmd.Flags().StringVar(&page, "html", "", "also write a self-contained page to this `FILE`")
 	cmd.Flags().StringVar(&partition, "partition", "",
 		"partition to show, such as alpha-0 or "+timeline.MetadataLog+" (default: the one in the verdict)")
-	cmd.Flags().Uint16Var(&lines, "lines", timelineLines, "maximum number of entries in the text")
+	cmd.Flags().Uint16Var(&lines, "lines", timelineLines, "number of entries in the text, essential or not")
 	return cmd
 }
