@@ -276,7 +276,7 @@ const (
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
 	GroupLateTxnOverwrites   // a transaction's offset replaces one that was committed after it
-	ShareSaveNotRepeated     // a share partition does not repeat a save that has failed
+	ShareExpiryUnsaved       // a share partition does not save the expiry of a lock
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time

@@ -279,7 +279,7 @@ func All() []Info {
 		{ACLOffsetDeleteReads, "acl-offset-delete-reads", Simulator, "erratic"},
 		{GroupCommitPredatesOwner, "group-commit-predates-owner", Simulator, "erratic"},
 		{GroupLateTxnOverwrites, "group-late-txn-overwrites", Simulator, "erratic"},
-		{ShareSaveNotRepeated, "share-save-not-repeated", Simulator, "mixed"},
+		{ShareExpiryUnsaved, "share-expiry-unsaved", Simulator, "share"},
 		{GroupListIgnoresStates, "group-list-ignores-states", Simulator, "erratic"},
 		{TxnInitIgnoresEpoch, "txn-init-ignores-epoch", Simulator, "erratic"},
 		{TxnIDExpiresEarly, "txn-id-expires-early", Simulator, "erratic"},

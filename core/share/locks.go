@@ -92,6 +92,10 @@ func (p *partition) expireLocks() event.Time {
 
 		p.manager.out.Hit("share/lock-expired")
 		p.window.set(first, s.end, p.group.afterRelease(s.status))
+		if mutant.Enabled(mutant.ShareExpiryUnsaved) {
+			p.wakeAll()
+			continue
+		}
 		p.requestSave()
 		p.wakeAll()
 	}

@@ -157,9 +157,6 @@ func (p *partition) onSaved(version int64, code event.Code) {
 	case event.CodeFencedStateEpoch:
 		p.drop()
 	default:
-		if mutant.Enabled(mutant.ShareSaveNotRepeated) {
-			return
-		}
 		p.dirty = true
 	}
 }
