@@ -88,9 +88,10 @@ func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
 		}
 		ev := event.Event{Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq}, Status: event.StatusIOError}
 		if !lost {
-			ev.Status, ev.Body = event.StatusOK, &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{{
-				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, Offset: wantOffset, LastEpoch: -1,
-				LogStart: 50,
+			ev.Status = event.StatusOK
+			ev.Body = &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{{
+				TP: a.TP, Code: event.CodeOffsetOutOfRange, LeaderEpoch: a.LeaderEpoch, Offset: wantOffset,
+				LastEpoch: -1, LogStart: 50,
 			}}}
 		}
 		r.step(ev)

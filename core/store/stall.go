@@ -34,7 +34,7 @@ type diskProbe struct {
 // whenever neither it nor the journal has written for Config.ProbeAfter. The caller must call it more often than that.
 func (s *Store) ProbeDisk(now event.Time, out *event.Buf) {
 	switch {
-	case s.cfg.ProbeAfter == 0 || s.state != Ready || s.probe.writing:
+	case s.cfg.ProbeAfter == 0 || s.state != Ready || s.Full() || s.probe.writing:
 	case s.journal.Durable() != s.probe.durable:
 		s.probe = diskProbe{at: now, durable: s.journal.Durable()}
 	case now >= s.probe.at+s.cfg.ProbeAfter:

@@ -11,6 +11,9 @@ var Exempt = map[string]string{
 	"check/displaced-batch-forgotten":        "rare; the witness of a plan in sim/regress",
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
 	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
+	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
+	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
+	"broker/hung-controller-resigns":         "rare; see TestCluster_AControllerWithAHungDiskResigns",
 	"world/slow-catch-up":                    "rare; the witness of a plan in sim/regress",
 
 	"journal/full": "needs control entries alone to fill the reserve while the ring cannot grow and " +
@@ -37,6 +40,7 @@ var Exempt = map[string]string{
 	"check/future-timestamp-deleted": needsTiering,
 
 	"shard/log-restarted-at-tier":    needsTiering,
+	"shard/mirror-probe-remote":      needsTiering,
 	"shard/read-overtaken":           needsTiering,
 	"shard/remote-lookup":            needsTiering,
 	"shard/remote-lookup-restarted":  needsTiering,

@@ -18,7 +18,7 @@ const (
 	Copy                         // a replica lacks records that it had flushed
 	Files                        // files with records are corrupt or missing
 	StaleFiles                   // files have been replaced with an older copy
-	Quorum                       // a voter's metadata log or hard state is damaged, and no other voter need make up for it
+	Quorum                       // a voter's metadata log or hard state is damaged beyond repair
 	MetadataLog                  // a segment of the metadata log is corrupt
 	Halt                         // the broker may refuse to run
 	Disk                         // a disk has failed an operation or changed a file, even if no data is lost

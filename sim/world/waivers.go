@@ -140,7 +140,7 @@ func (w *World) settleCopies() {
 // electable, and whether all replicas know which.
 func (n *node) hasRestored(p *ledger.Partition) bool {
 	id, own := event.NodeID(n.id), &p.Replicas[n.id]
-	_, meta := n.w.ledger.Image().Partition(p.TP)
+	_, meta := n.w.ledger.Image().StoredPartition(p.TP)
 	if meta == nil {
 		return true
 	}
