@@ -27,7 +27,8 @@ func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
 		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "t", Key: metadata.DeletionProtection, Value: "true"},
 	})
 	done, reason := changeMirror(im, "back", valid)
-	if p := done.TopicNamed("t").Partition(0); !done.IsMirrored("t") || p.LeaderEpoch != epoch || p.Truncation.Offset != 7 {
+	p := done.TopicNamed("t").Partition(0)
+	if !done.IsMirrored("t") || p.LeaderEpoch != epoch || p.Truncation.Offset != 7 {
 		t.Fatalf("the failback gives %+v: %s", p, reason)
 	}
 

@@ -145,7 +145,8 @@ func checkCopy(m *metadata.Mirror) *rejection {
 	url := m.Source.Registry
 	isHTTP := strings.HasPrefix(url, "http://") || strings.HasPrefix(url, "https://")
 	if url != "" && (!isHTTP || strings.ContainsAny(url, "@?#")) {
-		return reject(event.CodeInvalidConfig, "%s must be an http or https URL without a query. Give credentials as %s.",
+		return reject(event.CodeInvalidConfig,
+			"%s must be an http or https URL without a query. Give credentials as %s.",
 			metadata.MirrorRegistry, metadata.MirrorRegistryUser)
 	}
 	return nil

@@ -181,7 +181,7 @@ func (c *comparison) run() error {
 	result.Expired = max(min(source.start, result.Divergence)-local.start, 0)
 	result.truncation = event.Truncation{Epoch: local.leader().Epoch + 1, LastEpoch: -1, SourceEpoch: -1}
 	switch {
-	case shared == nil && local.end == 0:
+	case shared == nil && max(local.start, source.start) == 0: // Nothing precedes the divergence.
 	case shared == nil:
 		result.Recopy = "the two logs have no record in common"
 	case local.clean > result.Divergence || c.lastEpoch < 0:
@@ -199,11 +199,12 @@ func (c *comparison) findDivergence() (record.Batch, error) {
 	local, source := &c.local, &c.source
 	overlap := max(local.start, source.start)
 	shared, err := source.lastMatch(overlap, min(local.end, source.end), c.isShared)
-	if shared != nil || err != nil {
-		if shared != nil {
-			c.result.Divergence = shared.NextOffset()
-		}
-		return shared, err
+	if err != nil {
+		return nil, err
+	}
+	if shared != nil {
+		c.result.Divergence = shared.NextOffset()
+		return shared, nil
 	}
 
 	// The divergence lies among records that a cluster has deleted. Groups must not stay beyond it.

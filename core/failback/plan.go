@@ -207,10 +207,13 @@ func (x *examination) comparePartitions() error {
 	var all []*comparison
 	for _, t := range x.plan.Topics {
 		for i := range t.Partitions {
-			t.Partitions[i].Partition = int32(i)
+			number := int32(i)
+			t.Partitions[i].Partition = number
 			all = append(all, &comparison{
-				local:  remoteLog{cluster: x.request.Local, topic: t.local, partition: int32(i)},
-				source: remoteLog{cluster: x.request.Source, topic: t.source, partition: int32(i), where: " at the source"},
+				local: remoteLog{cluster: x.request.Local, topic: t.local, partition: number},
+				source: remoteLog{
+					cluster: x.request.Source, topic: t.source, partition: number, where: " at the source",
+				},
 				result: &t.Partitions[i],
 			})
 		}

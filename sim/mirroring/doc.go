@@ -13,8 +13,8 @@
 // applies the documented remedy to each partition that has stopped, and promotes the mirror. It uses force only if the
 // source has lost a partition or has a hanging transaction. The source's history must explain every stop.
 //
-// With fault.FailbackSetup, a third cluster mirrors the target and is promoted by force, so that the two diverge. At the
-// end, the target fails back from it under further faults (failback.go).
+// With fault.FailbackSetup, a third cluster mirrors the target and is promoted by force, so that the two diverge. At
+// the end, the target fails back from it under further faults (failback.go).
 //
 // A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
 //

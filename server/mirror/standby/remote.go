@@ -131,7 +131,7 @@ func (r *RemoteRegistry) readSubject(ctx context.Context, subject string) (found
 
 	path := "/subjects/" + url.PathEscape(subject) + "/versions"
 	var all, live []int
-	if err := r.getOptional(ctx, path+"?deleted=true", &all); err != nil {
+	if err := r.get(ctx, path+"?deleted=true", &all); err != nil {
 		return nil, "", err
 	}
 	if err := r.getOptional(ctx, path, &live); err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/server/schema"
 )
@@ -38,8 +39,20 @@ func (p *pass) copySchemas(ctx context.Context) {
 		p.keep(levels)
 		return
 	}
+	p.omitContexts(source)
 	p.copyVersions(ctx, source.Versions, target.Versions)
 	p.copyLevels(ctx, source.Levels, target.Levels)
+}
+
+// omitContexts removes the subjects of named contexts, which have their own IDs and which the target does not support.
+func (p *pass) omitContexts(c *schema.Catalog) {
+	inContext := func(subject string) bool { return strings.HasPrefix(subject, ":.") }
+	before := len(c.Versions)
+	c.Versions = slices.DeleteFunc(c.Versions, func(v schema.Version) bool { return inContext(v.Subject) })
+	maps.DeleteFunc(c.Levels, func(subject, _ string) bool { return inContext(subject) })
+	if n := before - len(c.Versions); n > 0 {
+		p.result.Notes = append(p.result.Notes, fmt.Sprintf("%d schema version(s) in named contexts are not copied", n))
+	}
 }
 
 func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version) {

@@ -38,6 +38,7 @@ func startSite(t *testing.T, nodes int, password string) *site {
 	running := target.Highwater(t, highwater, nodes, slices.Concat(smallCluster, []string{
 		"listeners=SASL_PLAINTEXT://{address}", "sasl.bootstrap.password.file=" + writeFile(t, password), authorizer,
 		"super.users=User:admin", "http.listener=127.0.0.{id}:" + port,
+		"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 	})...)
 	s := &site{
 		cluster: wrap(t, running, kgo.SASL(scram.Auth{User: "admin", Pass: password}.AsSha512Mechanism())),
@@ -91,7 +92,8 @@ func (s *site) register(subject, name string, references ...sr.SchemaReference) 
 	}
 	text := fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, fields)
 	target.Eventually(s.t, timeout, func() (err error) {
-		id, err = s.registry.RegisterSchema(s.t.Context(), subject, sr.Schema{Schema: text, References: references}, -1, -1)
+		schema := sr.Schema{Schema: text, References: references}
+		id, err = s.registry.RegisterSchema(s.t.Context(), subject, schema, -1, -1)
 		return err
 	})
 	return id
@@ -103,14 +105,16 @@ func (s *site) awaitSameSchemas(source *site, n int) {
 	target.Eventually(s.t, timeout, func() error {
 		got, gotErr := s.registry.AllSchemas(s.t.Context())
 		want, wantErr := source.registry.AllSchemas(s.t.Context())
-		return target.Expect(len(got) == n && reflect.DeepEqual(got, want), "the schemas are %+v (%v), want %d: %+v (%v)",
-			got, gotErr, n, want, wantErr)
+		return target.Expect(len(got) == n && reflect.DeepEqual(got, want),
+			"the schemas are %+v (%v), want %d: %+v (%v)", got, gotErr, n, want, wantErr)
 	})
 }
 
 func (s *site) awaitProblem(name, text string) {
 	s.t.Helper()
-	s.await(name, func(status *mirrors.Status) bool { return strings.Contains(strings.Join(status.Problems, "\n"), text) })
+	s.await(name, func(status *mirrors.Status) bool {
+		return strings.Contains(strings.Join(status.Problems, "\n"), text)
+	})
 }
 
 // failBack runs the command with source as the promoted cluster.
@@ -143,8 +147,8 @@ func TestFailOverAndBack(t *testing.T) {
 	target.Must(t, txn.BeginTransaction())
 	target.Must(t, txn.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: 1}).FirstErr())
 
-	wantText(t, west.mirror(0, "east", east.cluster, ".*", "--source-config", east.login, "--copy", "users,acls,quotas"),
-		"User:admin keeps its own password")
+	created := west.mirror(0, "east", east.cluster, ".*", "--source-config", east.login, "--copy", "users,acls,quotas")
+	wantText(t, created, "User:admin keeps its own password")
 	awaitOffsets(t, east.cluster, west.cluster, "orders")
 	west.awaitSameSchemas(east, 1)
 	west.awaitSameAccess(east, "alice")
@@ -246,10 +250,10 @@ func TestCopy_FollowsTheSourceAndKeepsWhatIsLocal(t *testing.T) {
 	definition := []string{"--source-config", east.login, "--copy", "users,acls,quotas", "--schema-registry", east.url}
 	weak := *west.cluster
 	weak.flags = []string{"--command-config", loginFile(t, "dave", "west")}
-	wantText(t, weak.mirror(1, "m", east.cluster, "orders", definition...), "uthoriz")
+	wantText(t, weak.mirror(1, "m", east.cluster, "orders", definition...), "ACLs do not allow")
 	wantText(t, west.mirror(10, "m", east.cluster, "orders", definition...), "User:ops keeps its own password",
 		`user "carol" differs from the source's`, "ID 1 belongs to another schema")
-	wantText(t, weak.run(1, "mirror", "alter", "m", "--max-rate", "1MB"), "uthoriz")
+	wantText(t, weak.run(1, "mirror", "alter", "m", "--max-rate", "1MB"), "ACLs do not allow")
 	west.awaitLogin("carol", "west", true)
 	west.awaitLogin("alice", "first", true)
 
@@ -264,7 +268,7 @@ func TestCopy_FollowsTheSourceAndKeepsWhatIsLocal(t *testing.T) {
 
 	east.setPassword("alice", "second")
 	east.do("user delete carol")
-	east.do("acl remove --user alice --operation read --topic orders")
+	east.do("acl delete --user alice --operation read --topic orders")
 	east.do("quota delete --user alice consumer_byte_rate")
 	_, err := east.registry.DeleteSubject(t.Context(), "a/b", sr.SoftDelete)
 	target.Must(t, err)
