@@ -100,7 +100,7 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp 
 	for leader := range leaders {
 		requests.Go(func() {
 			req := probeRequest(leader, topics, timestamp)
-			if timestamp >= 0 { // only a consumer's request searches the log
+			if timestamp != event.TimestampLatest { // only a consumer's request searches the log and remote storage
 				req.ReplicaID = -1
 			}
 			resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))

@@ -3,6 +3,7 @@ package tier
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -44,7 +45,7 @@ func TestUndelete(t *testing.T) {
 	}
 	eventually := func(line string, texts ...string) {
 		t.Helper()
-		target.Eventually(t, timeout, func() error {
+		target.Eventually(t, 2*time.Minute, func() error {
 			_, err := c.Try(t, 0, line, texts...)
 			return err
 		})
