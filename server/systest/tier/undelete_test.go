@@ -63,7 +63,7 @@ func TestUndelete(t *testing.T) {
 	c.consume("local", 0, end, end)
 	c.consume("old", 0, end, end)
 	c.Run(t, 0, "consume open --isolation read_committed -n 1", "committed")
-	c.Run(t, 0, "group describe g --output json", `"topic": "old"`, `"committed": 100`)
+	c.Run(t, 0, "group reset g --topic old --to end --dry-run --output json", `"from": 100`)
 
 	c.Run(t, 0, "topic delete old")
 	eventually("topic purge old")
