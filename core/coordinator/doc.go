@@ -23,7 +23,7 @@
 //	CO-3  A response passed to Reply is sent only after all records written before it are committed.
 //	CO-4  Each producer's records, and those without a producer, are appended in the order written, and only in
 //	      the leader epoch in which the State was loaded.
-//	CO-5  No record is larger than Partition.MaxRecord.
+//	CO-5  No record is larger than Partition.LargestRecord.
 //	CO-6  After ConfirmLeader, Reply succeeds only if this broker was still the leader when the call arrived.
 //
 // Start reading at runtime.go, then partition.go, load.go and write.go.

@@ -27,7 +27,15 @@ func (a Address) isLoopback() bool { return a.Host == "localhost" || net.ParseIP
 
 // conflictsWith reports whether a and b are certain not to be bound together. Go binds a wildcard for IPv4 and IPv6.
 func (a Address) conflictsWith(b Address) bool {
-	return a.Port != 0 && a.Port == b.Port && (a.Host == b.Host || a.IsWildcard() || b.IsWildcard())
+	return a.Port != 0 && a.Port == b.Port && (a.boundHost() == b.boundHost() || a.IsWildcard() || b.IsWildcard())
+}
+
+// boundHost resolves localhost, for which Go binds only the IPv4 address.
+func (a Address) boundHost() string {
+	if a.Host == "localhost" {
+		return "127.0.0.1"
+	}
+	return a.Host
 }
 
 // ParseAddress parses HOST:PORT or PLAINTEXT://HOST:PORT.

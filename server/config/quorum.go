@@ -135,8 +135,8 @@ func (c *Config) checkInternalListener(settings []Setting, problems *Problems) {
 	}
 }
 
-// CheckPorts returns an error for each two listeners that cannot both be bound.
-func (c *Config) CheckPorts() (errs []error) {
+// AllListeners returns what a broker binds: the listeners for clients, for other brokers and for HTTP.
+func (c *Config) AllListeners() []Listener {
 	all := slices.Clone(c.Listen)
 	if len(c.Quorum) > 0 {
 		listen, _ := c.PeerAddresses()
@@ -145,6 +145,12 @@ func (c *Config) CheckPorts() (errs []error) {
 	if c.HTTP != nil {
 		all = append(all, Listener{*c.HTTP, HTTPName})
 	}
+	return all
+}
+
+// CheckPorts returns an error for each two listeners that cannot both be bound.
+func (c *Config) CheckPorts() (errs []error) {
+	all := c.AllListeners()
 	for i, l := range all {
 		for _, other := range all[:i] {
 			if l.conflictsWith(other.Address) {

@@ -28,11 +28,16 @@ func (s *Set) forShards(match func(*dir) bool) []*dir {
 	return slices.DeleteFunc(slices.Clone(s.dirs), func(d *dir) bool { return d.metadataOnly || !match(d) })
 }
 
+// ReshardError is the refusal to change the shard count of several directories, which have the given count.
+func ReshardError(shards int) error {
+	return fmt.Errorf("the data directories have %d shards, and only a single directory can be resharded. Start "+
+		"with num.shards=%[1]d", shards)
+}
+
 // Place assigns each of n shards to a directory, and logs the directories that need attention.
 func (s *Set) Place(n int) error {
 	if was := cmp.Or(int(s.hard.Shards), s.owned, n); was != n && s.Several() {
-		return fmt.Errorf("the data directories have %d shards, and only a single directory can be resharded. Start "+
-			"with num.shards=%d", was, was)
+		return ReshardError(was)
 	}
 	s.shards = make([]*dir, n)
 	var missing []int

@@ -74,7 +74,11 @@ func (s *Set) at(path string) *dir {
 }
 
 func (s *Set) open(d *dir) (err error) {
-	if err := s.checkDistinct(d); err != nil {
+	var earlier []string
+	for _, other := range s.dirs[:slices.Index(s.dirs, d)] {
+		earlier = append(earlier, other.Path)
+	}
+	if err := CheckDistinct(d.Path, earlier); err != nil {
 		return err
 	}
 	d.files, err = files.Open(d.Path)
@@ -95,13 +99,13 @@ func (s *Set) open(d *dir) (err error) {
 	return nil
 }
 
-// checkDistinct rejects a directory that is already open under another path.
-func (s *Set) checkDistinct(d *dir) error {
-	info, _ := os.Stat(d.Path) // SameFile is false for a missing directory
-	for _, open := range s.dirs[:slices.Index(s.dirs, d)] {
-		if other, _ := os.Stat(open.Path); os.SameFile(info, other) {
+// CheckDistinct returns an error if one of the other paths leads to the same directory as path.
+func CheckDistinct(path string, others []string) error {
+	info, _ := os.Stat(path) // SameFile is false for a missing directory
+	for _, other := range others {
+		if otherInfo, _ := os.Stat(other); os.SameFile(info, otherInfo) {
 			return fmt.Errorf("%s and %s are the same directory. Check the links and mounts, or remove one from "+
-				"log.dirs", open.Path, d.Path)
+				"log.dirs", other, path)
 		}
 	}
 	return nil

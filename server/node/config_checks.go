@@ -1,11 +1,15 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,6 +20,7 @@ import (
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/logdirs"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 
@@ -60,19 +65,78 @@ func CheckConfig(c *config.Config) (errs []error) {
 	return errs
 }
 
-// checkDataDirs returns an error for each data directory that holds other data, such as Kafka's. Start tolerates other
-// errors in one of several directories, and the caller may lack the broker's permissions.
+// checkDataDirs returns an error for each data directory that holds other data, such as Kafka's or another broker's.
+// Start tolerates an unusable directory among several, and the caller may lack the broker's permissions.
 func checkDataDirs(c *config.Config) (errs []error) {
-	paths := c.DataDirs()
-	if c.MetadataDir != "" && !slices.Contains(paths, c.MetadataDir) {
-		paths = append(paths, c.MetadataDir)
-	}
-	for _, path := range paths {
-		err := files.CheckNotForeign(path)
-		_, foreign := errors.AsType[*files.Foreign](err)
-		if foreign || err != nil && len(paths) == 1 && !errors.Is(err, fs.ErrPermission) {
-			errs = append(errs, fmt.Errorf("data directory: %w", err))
+	var paths []string
+	var unusable []error
+	for _, path := range slices.Concat(c.DataDirs(), []string{c.MetadataDir}) {
+		abs, err := filepath.Abs(path)
+		if path == "" || err != nil || slices.Contains(paths, abs) {
+			continue
 		}
+		if err := logdirs.CheckDistinct(abs, paths); err != nil {
+			errs = append(errs, err)
+		}
+		paths = append(paths, abs)
+		err = cmp.Or(files.CheckNotForeign(abs), checkLink(abs))
+		_, foreign := errors.AsType[*files.Foreign](err)
+		switch {
+		case err == nil, errors.Is(err, fs.ErrPermission):
+		case foreign, path == c.MetadataDir:
+			errs = append(errs, fmt.Errorf("data directory: %w", err))
+		default:
+			unusable = append(unusable, fmt.Errorf("data directory: %w", err))
+		}
+	}
+	if len(unusable) >= len(c.DataDirs()) {
+		errs = append(errs, unusable...)
+	}
+	return append(errs, checkHardState(c, paths)...)
+}
+
+// checkLink rejects a symbolic link without a target, in whose place no directory can be created.
+func checkLink(path string) error {
+	target, notLink := os.Readlink(path)
+	if _, err := os.Stat(path); notLink == nil && errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s is a link to %s, which does not exist: create it, or mount its disk", path, target)
+	}
+	return nil
+}
+
+// checkHardState compares c with what a broker has recorded in the directories. It skips those that it cannot read.
+func checkHardState(c *config.Config, paths []string) (errs []error) {
+	for _, path := range paths {
+		hard, err := readMetadataHardState(path)
+		if err != nil || hard.Cluster.IsZero() {
+			continue
+		}
+		if err := checkOwner(&hard, event.NodeID(c.NodeID)); err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", path, err))
+		}
+		if len(paths) > 1 && c.Shards != 0 && c.Shards != recordedShards(hard) {
+			errs = append(errs, logdirs.ReshardError(recordedShards(hard)))
+		}
+	}
+	return errs
+}
+
+// lookupTimeout limits the resolution of the host name of one listener.
+const lookupTimeout = 3 * time.Second
+
+// CheckHost returns an error for each listener whose host cannot be bound on this machine. It binds only ports that
+// the kernel chooses, so a broker may be running.
+func CheckHost(ctx context.Context, c *config.Config) (errs []error) {
+	for _, l := range c.AllListeners() {
+		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+		socket, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(l.Host, "0"))
+		cancel()
+		if err != nil {
+			errs = append(errs, fmt.Errorf("a broker on this host would not start, because it cannot bind %s (%w): "+
+				"use an address of this host, or 0.0.0.0", l.URL(), errors.Unwrap(err)))
+			continue
+		}
+		_ = socket.Close() // it has accepted nothing
 	}
 	return errs
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -17,15 +18,29 @@ func TestCheckConfig_FindsWhatStopsStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(kafka, "meta.properties"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	links := t.TempDir()
+	same, dangling := filepath.Join(links, "same"), filepath.Join(links, "dangling")
+	empty, file := t.TempDir(), filepath.Join(kafka, "meta.properties")
+	if err := errors.Join(os.Symlink(empty, same), os.Symlink(filepath.Join(links, "absent"), dangling)); err != nil {
+		t.Fatal(err)
+	}
 	for text, want := range map[string]string{
-		"num.partitions=2":                          "[]",
-		"log.dirs=" + kafka:                         "meta.properties",
-		"metadata.log.dir=" + kafka:                 "meta.properties",
-		"log.dirs=" + kafka + "/meta.properties":    "not a directory",
-		"remote.storage.url=gs://bucket":            "remote.storage.url",
-		"listeners=:9000,127.0.0.1:9000":            "need the same port",
-		"listeners=:9000;http.listener=:9000":       "need the same port",
-		"controller.quorum.voters=1@127.0.0.1:9092": "need the same port",
+		"log.dirs=" + empty + "," + same:                        "are the same directory",
+		"log.dirs=" + dangling:                                  "does not exist",
+		"log.dirs=" + file + "," + dangling:                     "not a directory",
+		"log.dirs=" + empty + "," + file:                        "[]",
+		"metadata.log.dir=" + file:                              "not a directory",
+		"listeners=127.0.0.1:9000;http.listener=localhost:9000": "need the same port",
+		"listeners=203.0.113.9:9000":                            "cannot bind",
+		"http.listener=203.0.113.9:9000":                        "cannot bind",
+		"num.partitions=2":                                      "[]",
+		"log.dirs=" + kafka:                                     "meta.properties",
+		"metadata.log.dir=" + kafka:                             "meta.properties",
+		"log.dirs=" + kafka + "/meta.properties":                "not a directory",
+		"remote.storage.url=gs://bucket":                        "remote.storage.url",
+		"listeners=:9000,127.0.0.1:9000":                        "need the same port",
+		"listeners=:9000;http.listener=:9000":                   "need the same port",
+		"controller.quorum.voters=1@127.0.0.1:9092":             "need the same port",
 		"listeners=SASL_PLAINTEXT://:1;sasl.enabled.mechanisms=OAUTHBEARER;" +
 			"sasl.oauthbearer.jwks.endpoint.url=file:///absent": "/absent",
 	} {
@@ -35,7 +50,7 @@ func TestCheckConfig_FindsWhatStopsStart(t *testing.T) {
 			settings = append(settings, config.Setting{Key: key, Value: value})
 		}
 		c := must(config.Load("", nil, settings))
-		if got := fmt.Sprint(CheckConfig(&c)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(append(CheckConfig(&c), CheckHost(t.Context(), &c)...)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}

@@ -38,14 +38,22 @@ func (s *Server) validateDataDir(shards int) error {
 			return &Halted{Code: s.Refusal.Code, Text: s.Refusal.Text}
 		}
 	}
-	if meta := x.stores[0].Hard; !meta.Cluster.IsZero() && meta.Node != node {
-		return dataDirError("it belongs to broker %d, but this is broker %d. Start with --node-id %d, or choose "+
-			"another directory with --data", meta.Node, node, meta.Node)
+	if err := checkOwner(&x.stores[0].Hard, node); err != nil {
+		return err
 	}
 	if reason, err := x.findMismatch(); err != nil {
 		return err
 	} else if reason != "" {
 		return dataDirError("%s", reason)
+	}
+	return nil
+}
+
+// checkOwner rejects the metadata store of another broker.
+func checkOwner(meta *store.HardState, node event.NodeID) error {
+	if !meta.Cluster.IsZero() && meta.Node != node {
+		return dataDirError("it belongs to broker %d, but this is broker %d. Start with --node-id %d, or choose "+
+			"another directory with --data", meta.Node, node, meta.Node)
 	}
 	return nil
 }

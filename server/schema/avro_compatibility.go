@@ -20,6 +20,7 @@ func (s *avroSchema) reads(writer format) error {
 type avroComparison struct {
 	seen  map[[2]*avroType]bool // pairs of named types
 	steps steps
+	depth descent
 }
 
 // avroPromotions lists the other kinds that can read each kind.
@@ -42,6 +43,8 @@ func within(element string, e *Incompatibility) *Incompatibility {
 
 func (c *avroComparison) reads(r, w *avroType) *Incompatibility {
 	c.steps.spend(1)
+	c.depth.enter()
+	defer c.depth.leave()
 	switch {
 	case w.kind == "union":
 		for _, branch := range w.children {
@@ -124,7 +127,6 @@ func (c *avroComparison) branch(union, w *avroType) (found *avroType) {
 }
 
 func (c *avroComparison) named(r, w *avroType) *Incompatibility {
-	const pairSteps = 64 // limits the memory of seen
 	if c.seen[[2]*avroType{r, w}] {
 		return nil
 	}

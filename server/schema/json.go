@@ -50,6 +50,17 @@ func (d jsonDocuments) Load(url string) (any, error) {
 	return nil, errors.New("it is not among the schema's references")
 }
 
+// count returns an upper bound on the subschemas, or an error if it exceeds maxSubschemas.
+func (d jsonDocuments) count() (n int, _ error) {
+	for _, document := range d {
+		n += countSubschemas(document)
+	}
+	if n > maxSubschemas {
+		return 0, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
+	}
+	return n, nil
+}
+
 // loadJSON gives each source the URLs that its name has relative to the sources that reference it.
 func loadJSON(sources []source) (jsonDocuments, error) {
 	documents, locations := jsonDocuments{}, map[string][]string{"": {rootURL}}
@@ -96,12 +107,9 @@ func compileJSON(sources []source, size *int64, v *verdicts) (format, error) {
 	if err != nil {
 		return nil, err
 	}
-	count := 0
-	for _, document := range documents {
-		count += countSubschemas(document)
-	}
-	if count > maxSubschemas {
-		return nil, fmt.Errorf("more than %d objects and booleans", maxSubschemas)
+	count, err := documents.count()
+	if err != nil {
+		return nil, err
 	}
 	identity, err := json.Marshal(documents[rootURL])
 	if err != nil {
@@ -112,6 +120,7 @@ func compileJSON(sources []source, size *int64, v *verdicts) (format, error) {
 		r := &jsonRepair{documents: documents}
 		s, err = r.compile()
 		v.notAsNew, v.needsLevel3 = r.notAsNew, true
+		count = max(count, r.count)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%.2000s", err.Error()) // it lists every violation of the metaschema
@@ -121,22 +130,32 @@ func compileJSON(sources []source, size *int64, v *verdicts) (format, error) {
 	return s, nil
 }
 
-// compileDocuments refuses references that form a cycle, unless repair is set.
-func compileDocuments(documents jsonDocuments, repair *jsonRepair) (_ *jsonSchema, err error) {
-	s := &jsonSchema{steps: maxPatternSize}
-	var all []*jsonschema.Schema
-	costs := map[*jsonschema.Schema]subschemaCost{}
+// newCompiler returns a compiler whose patterns are charged to s.
+func (s *jsonSchema) newCompiler(documents jsonDocuments) *jsonschema.Compiler {
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft7)
 	c.UseLoader(documents)
 	c.UseRegexpEngine(s.compilePattern)
 	c.AssertVocabs()
+	return c
+}
+
+// compileDocuments refuses references that form a cycle, unless repair is set.
+func compileDocuments(documents jsonDocuments, repair *jsonRepair) (_ *jsonSchema, err error) {
+	s := &jsonSchema{steps: maxPatternSize}
+	var all []*jsonschema.Schema
+	costs := map[*jsonschema.Schema]subschemaCost{}
+	var weakened []*jsonschema.Schema
+	c := s.newCompiler(documents)
 	c.RegisterVocabulary(&jsonschema.Vocabulary{
 		URL: rootURL + "limits",
 		Compile: func(ctx *jsonschema.CompilerContext, keywords map[string]any) (jsonschema.SchemaExt, error) {
 			sub := ctx.Enqueue(nil)
 			all = append(all, sub)
 			costs[sub] = measureSubschema(keywords)
+			if keywords[weakenedKeyword] != nil {
+				weakened = append(weakened, sub)
+			}
 			return nil, nil
 		},
 	})
@@ -145,7 +164,7 @@ func compileDocuments(documents jsonDocuments, repair *jsonRepair) (_ *jsonSchem
 		return nil, err
 	}
 	if repair != nil {
-		repair.cutCycles(all)
+		containWeakening(all, append(weakened, repair.cutCycles(all)...))
 	}
 	// Validation can take exponential time. The format check runs on entry to each subschema, so it counts the steps.
 	heights := map[*jsonschema.Schema]int{}

@@ -26,18 +26,27 @@ const maxRepairs = 16
 type jsonRepair struct {
 	documents jsonDocuments
 	notAsNew  error
+	count     int // of subschemas, after the repairs
 
 	resources  map[string]any // documents, subschemas with an ID, and anchors, by URL
 	subschemas []jsonSubschema
-	visited    map[uintptr]bool   // the keywords of subschemas
-	ids        map[[2]string]bool // the IDs and anchors in use, after the URL of their document
-	patterns   jsonSchema         // pays for trying patterns
+	visited    map[uintptr]bool       // the keywords of subschemas
+	ids        map[[2]string]bool     // the IDs and anchors in use, after the URL of their document
+	detached   map[uintptr]jsonTarget // the subschemas that only a $ref leads to, by their keywords
+	patterns   jsonSchema             // pays for trying patterns
 }
 
 // jsonSubschema is a subschema that is an object, with the URL of its document and its base URL.
 type jsonSubschema struct {
 	keywords       map[string]any
 	document, base string
+}
+
+// jsonTarget is the target of a $ref, with the URL of its document and the fragment of the reference.
+type jsonTarget struct {
+	keywords           map[string]any
+	document, fragment string
+	number             int // unique
 }
 
 // The keywords whose values are a subschema or an array of them, and those whose values are objects of subschemas.
@@ -53,6 +62,7 @@ var (
 func (r *jsonRepair) compile() (s *jsonSchema, err error) {
 	r.resources, r.patterns.steps = maps.Clone(r.documents), maxPatternSize
 	r.visited, r.ids = map[uintptr]bool{}, map[[2]string]bool{}
+	r.detached = map[uintptr]jsonTarget{}
 	for _, at := range slices.Sorted(maps.Keys(r.documents)) {
 		r.subschema(r.documents[at], at, at)
 	}
@@ -60,13 +70,39 @@ func (r *jsonRepair) compile() (s *jsonSchema, err error) {
 		for i := 0; i < len(r.subschemas); i++ { // it finds more of them, and a repair may have removed a target
 			r.checkRef(r.subschemas[i])
 		}
+		r.count, err = r.documents.count() // a repair can turn any value into a subschema
+		if err != nil {
+			return nil, err
+		}
 		s, err = compileDocuments(r.documents, r)
-		invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err)
-		if err == nil || (!ok || !r.removeInvalid(invalid)) && !r.removeLinks(err) {
+		if err == nil || !r.removeInvalid(r.documents, err) && !r.removeLinks(err) {
 			break
 		}
+		r.repairDetached()
 	}
 	return s, err
+}
+
+// repairDetached checks the targets under keywords that are not JSON Schema's, such as OpenAPI's "components", against
+// the metaschema all at once. A compilation reports only the first invalid one.
+func (r *jsonRepair) repairDetached() {
+	byDocument := map[string]map[string]any{}
+	for _, t := range r.detached {
+		if byDocument[t.document] == nil {
+			byDocument[t.document] = map[string]any{}
+		}
+		byDocument[t.document][fmt.Sprintf("%.100s (%d)", t.fragment, t.number)] = t.keywords
+	}
+	clear(r.detached)
+	for document, targets := range byDocument {
+		holder := map[string]any{"definitions": targets}
+		if draft := lookUpJSON(r.documents[document], []string{"$schema"}); draft != nil {
+			holder["$schema"] = draft
+		}
+		documents, payer := jsonDocuments{document: holder}, &jsonSchema{steps: maxPatternSize}
+		_, err := payer.newCompiler(documents).Compile(document)
+		r.removeInvalid(documents, err)
+	}
 }
 
 // removeLinks is the last resort, for references and IDs that the library resolves in another way than checkRef. It
@@ -81,7 +117,7 @@ func (r *jsonRepair) removeLinks(reason error) (removed bool) {
 		for _, sub := range r.subschemas {
 			for _, key := range keys {
 				removed = removed || sub.keywords[key] != nil
-				delete(sub.keywords, key)
+				r.drop(sub.keywords, key)
 			}
 		}
 		if removed {
@@ -89,6 +125,18 @@ func (r *jsonRepair) removeLinks(reason error) (removed bool) {
 		}
 	}
 	return removed
+}
+
+// weakenedKeyword marks a subschema that has lost a constraint.
+const weakenedKeyword = rootURL + "weakened"
+
+// drop removes a keyword from o, and marks o if it is a subschema that may now accept more.
+func (r *jsonRepair) drop(o map[string]any, key string) {
+	_, present := o[key]
+	delete(o, key)
+	if present && r.visited[reflect.ValueOf(o).Pointer()] && !slices.Contains(annotationKeywords, key) {
+		o[weakenedKeyword] = key
+	}
 }
 
 // refuseAsNew ignores the faults of referenced documents, which the registry already holds.
@@ -106,12 +154,16 @@ func (r *jsonRepair) subschema(v any, document, base string) {
 		}
 	}
 	o, ok := v.(map[string]any)
-	if !ok || r.visited[reflect.ValueOf(o).Pointer()] {
+	if !ok {
+		return
+	}
+	if r.visited[reflect.ValueOf(o).Pointer()] {
+		delete(r.detached, reflect.ValueOf(o).Pointer()) // it is checked as a part of its parent
 		return
 	}
 	r.visited[reflect.ValueOf(o).Pointer()] = true
 	base = r.identify(o, document, base)
-	normalizeKeywords(o)
+	r.normalizeKeywords(o)
 	r.checkPatterns(o, document)
 	r.subschemas = append(r.subschemas, jsonSubschema{o, document, base})
 	for _, key := range subschemaKeywords {
@@ -168,11 +220,14 @@ var knownDrafts = strings.Fields("json-schema.org/schema json-schema.org/draft-0
 	"json-schema.org/draft-06/schema json-schema.org/draft-07/schema json-schema.org/draft/2019-09/schema " +
 	"json-schema.org/draft/2020-12/schema")
 
+func isKnownDraft(url string) bool {
+	scheme, rest, _ := strings.Cut(url, "://")
+	return (scheme == "http" || scheme == "https") && slices.Contains(knownDrafts, rest)
+}
+
 // normalizeKeywords corrects what generators write although a metaschema forbids it.
-func normalizeKeywords(o map[string]any) {
-	draft, _ := o["$schema"].(string)
-	_, draft, _ = strings.Cut(draft, "://")
-	if !slices.Contains(knownDrafts, strings.TrimSuffix(draft, "#")) {
+func (r *jsonRepair) normalizeKeywords(o map[string]any) {
+	if draft, _ := o["$schema"].(string); !isKnownDraft(strings.TrimSuffix(draft, "#")) {
 		delete(o, "$schema")
 	}
 	for _, key := range []string{"enum", "required", "type"} {
@@ -205,12 +260,13 @@ func (r *jsonRepair) checkPatterns(o map[string]any, document string) {
 		return err == nil
 	}
 	if pattern, ok := o["pattern"].(string); ok && !usable(pattern) {
-		delete(o, "pattern")
+		r.drop(o, "pattern")
 	}
 	byPattern, _ := o["patternProperties"].(map[string]any)
 	for _, pattern := range slices.Sorted(maps.Keys(byPattern)) {
 		if !usable(pattern) {
 			delete(byPattern, pattern)
+			o[weakenedKeyword] = "patternProperties"
 			delete(o, "additionalProperties") // it would now apply to the properties that the pattern matches
 		}
 	}
@@ -224,23 +280,26 @@ func (r *jsonRepair) checkRef(ref jsonSubschema) {
 	}
 	for _, candidate := range []string{text, strings.Replace(text, "#/$defs/", "#/definitions/", 1)} {
 		at, fragment := joinURL(ref.base, candidate), fragmentOf(candidate)
-		_, draft, _ := strings.Cut(at, "://")
 		target := r.resources[at+"#"+fragment]
 		if fragment == "" || fragment[0] == '/' {
 			target = lookUpJSON(r.resources[at], splitPointer(fragment))
 		}
-		_, isObject := target.(map[string]any)
-		if _, isBoolean := target.(bool); isObject || isBoolean || slices.Contains(knownDrafts, draft) {
+		keywords, isObject := target.(map[string]any)
+		if _, isBoolean := target.(bool); isObject || isBoolean || isKnownDraft(at) {
 			ref.keywords["$ref"] = candidate
 			document := ref.document
 			if r.documents[at] != nil {
 				document = at
 			}
-			r.subschema(target, document, at) // it may be under a keyword that is not JSON Schema's
+			if isObject && !r.visited[reflect.ValueOf(keywords).Pointer()] { // its keyword is not JSON Schema's
+				r.subschema(keywords, document, at)
+				found := jsonTarget{keywords, document, fragment, len(r.subschemas)}
+				r.detached[reflect.ValueOf(keywords).Pointer()] = found
+			}
 			return
 		}
 	}
-	delete(ref.keywords, "$ref")
+	r.drop(ref.keywords, "$ref")
 	r.refuseAsNew(ref.document, "the target of $ref %.200q is not in the schema, and not among the schema's "+
 		"references: correct it, or add a reference with that name", text)
 }
@@ -269,10 +328,15 @@ func lookUpJSON(v any, path []string) any {
 	return v
 }
 
-// removeInvalid removes the keywords that violate the metaschema, and reports whether it found any.
-func (r *jsonRepair) removeInvalid(invalid *jsonschema.SchemaValidationError) (removed bool) {
+// removeInvalid removes the keywords that violate the metaschema according to err, the result of compiling documents.
+// It reports whether it found any.
+func (r *jsonRepair) removeInvalid(documents jsonDocuments, err error) (removed bool) {
+	invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err)
+	if !ok {
+		return false
+	}
 	document, _, _ := strings.Cut(invalid.URL, "#")
-	root := lookUpJSON(r.documents[document], splitPointer(fragmentOf(invalid.URL)))
+	root := lookUpJSON(documents[document], splitPointer(fragmentOf(invalid.URL)))
 	violations, ok := errors.AsType[*jsonschema.ValidationError](invalid.Err)
 	if !ok {
 		return false
@@ -291,10 +355,11 @@ func (r *jsonRepair) removeInvalid(invalid *jsonschema.SchemaValidationError) (r
 func (r *jsonRepair) remove(parent map[string]any, path []string, document string, reason error) bool {
 	key := path[len(path)-1]
 	_, present := parent[key]
-	delete(parent, key)
+	r.drop(parent, key)
 	isMember := len(path) > 1 && slices.Contains(subschemaMapKeywords, path[len(path)-2])
 	if isMember {
-		parent[key] = map[string]any{} // the property stays allowed, and a $ref keeps its target
+		// The property stays allowed, and a $ref keeps its target.
+		parent[key] = map[string]any{weakenedKeyword: ""}
 	}
 	if isMember || !slices.Contains(annotationKeywords, key) {
 		r.refuseAsNew(document, "%.2000v", reason)
@@ -316,8 +381,8 @@ func invalidPaths(e *jsonschema.ValidationError) (paths [][]string) {
 }
 
 // cutCycles removes each $ref that leads back to itself for the same value. It starts with those in allOf, by which a
-// subtype refers to a base type that lists its subtypes in oneOf.
-func (r *jsonRepair) cutCycles(all []*jsonschema.Schema) {
+// subtype refers to a base type that lists its subtypes in oneOf. It returns the subschemas that it changed.
+func (r *jsonRepair) cutCycles(all []*jsonschema.Schema) (cut []*jsonschema.Schema) {
 	heights, work := map[*jsonschema.Schema]int{}, steps(maxSteps)
 	suspects := slices.DeleteFunc(slices.Clone(all), func(s *jsonschema.Schema) bool {
 		return s.Ref == nil || height(s, heights) <= MaxDepth
@@ -329,10 +394,12 @@ func (r *jsonRepair) cutCycles(all []*jsonschema.Schema) {
 	for _, s := range suspects {
 		if reaches(s.Ref, s, map[*jsonschema.Schema]bool{}, &work) {
 			s.Ref = nil
+			cut = append(cut, s)
 			document, _, _ := strings.Cut(s.Location, "#")
 			r.refuseAsNew(document, "%.200s: references form a cycle: remove one of them", s.Location)
 		}
 	}
+	return cut
 }
 
 func reaches(from, to *jsonschema.Schema, seen map[*jsonschema.Schema]bool, work *steps) bool {

@@ -34,6 +34,7 @@ type protobufSchema struct {
 
 func compileProtobuf(sources []source, v *verdicts) (_ format, err error) {
 	s := &protobufSchema{files: &protoregistry.Files{}}
+	work := steps(maxLinkSteps)
 	for _, src := range sources {
 		if s.addBuiltin(src.name, "google/protobuf/") == nil {
 			continue // other built-in files are already linked to this one
@@ -44,7 +45,7 @@ func compileProtobuf(sources []source, v *verdicts) (_ format, err error) {
 		if err == nil {
 			continue
 		}
-		l := lenientLinker{schema: s, strictErr: err}
+		l := lenientLinker{schema: s, strictErr: err, steps: &work}
 		s.file, err = l.add(name, src.text)
 		if err != nil {
 			return nil, err
@@ -122,11 +123,39 @@ func parseSource(name, text string, report reporter.ErrorReporter) (parser.Resul
 	if err != nil {
 		return nil, err
 	}
+	if err := checkRepeatedFields(tree); err != nil {
+		return nil, err
+	}
 	parsed, err := parser.ResultFromAST(tree, false, reporter.NewHandler(reporter.NewReporter(report, nil)))
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
 		return nil, err
 	}
 	return parsed, checkProtobufNames(parsed.FileDescriptorProto())
+}
+
+// maxRepeatedFields limits the optional fields of a file that have the name of another one in their message.
+const maxRepeatedFields = 100
+
+// checkRepeatedFields applies maxRepeatedFields, because each such field needs a longer name for its implicit oneof.
+func checkRepeatedFields(tree *ast.FileNode) error {
+	repeated := 0
+	return ast.Walk(tree, &ast.SimpleVisitor{DoVisitMessageNode: func(m *ast.MessageNode) error {
+		seen := map[string]bool{}
+		for _, declaration := range m.Decls {
+			f, ok := declaration.(*ast.FieldNode)
+			if !ok || !f.Label.IsPresent() || f.Label.Val != "optional" {
+				continue
+			}
+			if seen[f.Name.Val] {
+				repeated++
+			}
+			seen[f.Name.Val] = true
+		}
+		if repeated > maxRepeatedFields {
+			return fmt.Errorf("more than %d optional fields repeat a name: rename them", maxRepeatedFields)
+		}
+		return nil
+	}})
 }
 
 // checkProtobufNames limits full names, because each declaration holds a copy of its parent's.

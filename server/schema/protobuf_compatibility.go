@@ -13,13 +13,17 @@ func (s *protobufSchema) reads(writer format) error {
 	if w.Package() != s.file.Package() {
 		return incompatible("", "PACKAGE_CHANGED", "the reader has %q and the writer %q", s.file.Package(), w.Package())
 	}
-	return protobufComparison{}.types(w.Messages(), s)
+	c := protobufComparison{seen: map[[2]protoreflect.FullName]bool{}, steps: 8 * maxSteps}
+	return c.types(w.Messages(), s)
 }
 
-// protobufComparison holds the pairs of writer and reader types that have been visited.
-type protobufComparison map[[2]protoreflect.FullName]bool
+type protobufComparison struct {
+	seen  map[[2]protoreflect.FullName]bool // pairs of writer and reader types
+	steps steps
+	depth descent
+}
 
-func (c protobufComparison) types(written protoreflect.MessageDescriptors, reader *protobufSchema) error {
+func (c *protobufComparison) types(written protoreflect.MessageDescriptors, reader *protobufSchema) error {
 	for i := range written.Len() {
 		w := written.Get(i)
 		if w.IsMapEntry() {
@@ -40,12 +44,15 @@ func (c protobufComparison) types(written protoreflect.MessageDescriptors, reade
 	return nil
 }
 
-func (c protobufComparison) message(w, r protoreflect.MessageDescriptor) error {
+func (c *protobufComparison) message(w, r protoreflect.MessageDescriptor) error {
 	pair := [2]protoreflect.FullName{w.FullName(), r.FullName()}
-	if c[pair] {
+	if c.seen[pair] {
 		return nil
 	}
-	c[pair] = true
+	c.seen[pair] = true
+	c.steps.spend(pairSteps + w.Fields().Len() + r.Fields().Len())
+	c.depth.enter()
+	defer c.depth.leave()
 	kept := map[protoreflect.Name]bool{} // the writer's oneofs that the reader has, under any name
 	for i := range w.Fields().Len() {
 		f := w.Fields().Get(i)
@@ -88,7 +95,7 @@ func (c protobufComparison) message(w, r protoreflect.MessageDescriptor) error {
 	return nil
 }
 
-func (c protobufComparison) field(w, r protoreflect.FieldDescriptor) error {
+func (c *protobufComparison) field(w, r protoreflect.FieldDescriptor) error {
 	changed := func(rule string, reader, writer any) error {
 		return incompatible(string(r.FullName()), rule, "field %d is %s in the reader and %s in the writer",
 			r.Number(), reader, writer)

@@ -29,12 +29,16 @@ import (
 type lenientLinker struct {
 	schema    *protobufSchema
 	strictErr error
+	steps     *steps // shared by all files of the schema
 
 	identity  []byte
 	notAsNew  error
 	tolerated bool     // the file has a harmless fault, which strictErr may be about
 	missing   []string // imports
 }
+
+// maxLinkSteps limits the work that is not proportional to the text. A step stands for a few nanoseconds.
+const maxLinkSteps = 64 * maxSteps
 
 func (l *lenientLinker) add(name, text string) (protoreflect.FileDescriptor, error) {
 	d, err := l.parse(name, text)
@@ -112,6 +116,7 @@ var fatalSourceError = regexp.MustCompile(`nesting depth|(syntax|edition) value|
 // report ignores faults such as an invalid field number, which linkSimplified removes. After the other errors, the
 // descriptor would be incomplete.
 func (l *lenientLinker) report(err reporter.ErrorWithPos) error {
+	l.steps.spend(err.GetPosition().Col / 4) // the parser scans the line to find the column
 	if fatalSourceError.MatchString(err.Error()) {
 		return err
 	}
@@ -150,10 +155,12 @@ func setImports(d *descriptorpb.FileDescriptorProto, paths []string) {
 		}
 	}
 	d.Dependency, d.PublicDependency, d.WeakDependency = nil, nil, nil
+	seen := map[string]bool{}
 	for _, path := range paths {
-		if slices.Contains(d.Dependency, path) {
+		if seen[path] {
 			continue
 		}
+		seen[path] = true
 		if public[path] {
 			d.PublicDependency = append(d.PublicDependency, int32(len(d.Dependency)))
 		}
@@ -189,7 +196,7 @@ func (l *lenientLinker) interpretCustomOptions(d *descriptorpb.FileDescriptorPro
 		list := o.Get(uninterpreted).List()
 		for i := range list.Len() {
 			option := list.Get(i).Message().Interface().(*descriptorpb.UninterpretedOption)
-			extension := searchScopes(protoreflect.FullName(d.GetPackage()), option.Name[0].GetNamePart(),
+			extension := l.searchScopes(protoreflect.FullName(d.GetPackage()), option.Name[0].GetNamePart(),
 				func(name protoreflect.FullName) bool {
 					_, err := decoder.Resolver.FindExtensionByName(name)
 					return err == nil
@@ -226,15 +233,17 @@ func optionText(extension protoreflect.FullName, o *descriptorpb.UninterpretedOp
 }
 
 // searchScopes returns the full name that name has in scope or in the nearest scope around it, or "".
-func searchScopes(scope protoreflect.FullName, name string, exists func(protoreflect.FullName) bool) (
-	full protoreflect.FullName,
-) {
+func (l *lenientLinker) searchScopes(
+	scope protoreflect.FullName, name string, exists func(protoreflect.FullName) bool,
+) protoreflect.FullName {
 	name, absolute := strings.CutPrefix(name, ".")
 	if len(name) > maxName {
 		return ""
 	}
 	for ; !absolute && scope != ""; scope = scope.Parent() {
-		if full := scope + "." + protoreflect.FullName(name); exists(full) {
+		full := scope + "." + protoreflect.FullName(name)
+		l.steps.spend(strings.Count(string(full), ".") * (1 + len(full)/128)) // a lookup tries each prefix
+		if exists(full) {
 			return full
 		}
 	}
@@ -272,7 +281,7 @@ func (l *lenientLinker) resolveTypes(d *descriptorpb.FileDescriptorProto) (files
 		if !ok || f.TypeName == nil {
 			return nil
 		}
-		full := searchScopes(name.Parent(), f.GetTypeName(), exists)
+		full := l.searchScopes(name.Parent(), f.GetTypeName(), exists)
 		switch {
 		case full == "":
 			f.Type = nil

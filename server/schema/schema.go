@@ -33,6 +33,8 @@ const (
 
 	maxName          = 1024    // bytes
 	maxSteps         = 1 << 20 // of one comparison or JSON validation
+	maxCompared      = 4000    // levels of one comparison, each of which takes up to 2 KiB of stack
+	pairSteps        = 64      // for each pair of types in a comparison, which limits the memory for the pairs
 	maxDecodedValues = 1 << 18 // in a payload that is decoded into memory
 )
 
@@ -69,6 +71,9 @@ type Schema struct {
 	Type string
 	// GUID is the same for definitions that differ only in layout.
 	GUID GUID
+	// NormalGUID also ignores the order of imports, enum values, options and aliases, as Confluent's "normalize" does.
+	// It is never stored.
+	NormalGUID GUID
 	// Size estimates the memory used, in bytes.
 	Size     int64
 	format   format
@@ -95,6 +100,7 @@ func (s *Schema) NeedsLevel3() bool { return s.verdicts.needsLevel3 }
 // format is the part of a Schema that depends on its type.
 type format interface {
 	canonical() any
+	normalize(canonical any) any
 	reads(writer format) error
 	recordName(Payload) string
 	validate(context.Context, *Workspace, Payload) error
@@ -157,10 +163,19 @@ func compileSources(d Definition, c *collector) (_ *Schema, err error) {
 	d.References = slices.SortedStableFunc(slices.Values(d.References), func(a, b Reference) int {
 		return cmp.Compare(a.Name, b.Name)
 	})
-	identity, err := json.Marshal([]any{d, s.format.canonical()})
-	digest := sha256.Sum256(identity)
-	s.GUID = GUID(digest[:])
+	canonical := s.format.canonical()
+	s.GUID, err = digest(d, canonical)
+	if err != nil {
+		return nil, err
+	}
+	s.NormalGUID, err = digest(d, s.format.normalize(canonical))
 	return s, err
+}
+
+func digest(d Definition, form any) (GUID, error) {
+	identity, err := json.Marshal([]any{d, form})
+	sum := sha256.Sum256(identity)
+	return GUID(sum[:]), err
 }
 
 // collector lists a schema's sources, each after those that it references.
@@ -278,3 +293,16 @@ func (s *steps) spend(n int) {
 		panic(errTooComplex)
 	}
 }
+
+// descent limits the depth of a comparison. Two recursive types can be as deep together as the product of their sizes.
+type descent int
+
+// enter panics when the limit is exceeded, like steps.spend. The caller must call leave afterwards.
+func (d *descent) enter() {
+	*d++
+	if *d > maxCompared {
+		panic(errTooComplex)
+	}
+}
+
+func (d *descent) leave() { *d-- }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -186,12 +187,18 @@ func (c *call) newest(matches func(*storedSchema) bool) (any, error) {
 	return nil, errorf(codeSchemaNotFound, "Schema not found under subject '%s'.", c.subject)
 }
 
-func lookUp(c *call) (any, error) {
+func lookUp(c *call) (found any, err error) {
 	p, err := c.proposal()
 	if err != nil {
 		return nil, err
 	}
-	return c.newest(p.matches)
+	for _, matches := range c.matchers(p) {
+		found, err = c.newest(matches)
+		if err == nil {
+			break
+		}
+	}
+	return found, cmp.Or(c.Context().Err(), err)
 }
 
 func property(d schema.Definition, key string) string {

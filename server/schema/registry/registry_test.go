@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -50,6 +51,8 @@ func TestAdmit_KeepsLevel2Readable(t *testing.T) {
 		}
 		im := edit.Image()
 		c := &call{registry: &Registry{config: Config{Image: func() *metadata.Image { return im }}}, st: newState()}
+		importing := &call{registry: c.registry, st: newState(), subject: "s"}
+		importing.st.subjects["s"] = subject{Mode: modeImport}
 		admit := func(text string) error {
 			s, err := schema.Compile(schema.Definition{Text: text}, nil)
 			if err != nil {
@@ -62,6 +65,7 @@ func TestAdmit_KeepsLevel2Readable(t *testing.T) {
 		}
 		for _, err := range []error{
 			admit(`{"type":"bytes","logicalType":"decimal"}`), c.applySetting(map[string]any{}, keyValidate, false),
+			importing.admit(&proposal{compiled: &schema.Schema{}, deletedReference: errors.New("deleted")}),
 		} {
 			if level == event.Level3 && err != nil ||
 				level == event.Level2 && !strings.Contains(fmt.Sprint(err), "cluster finalize") {

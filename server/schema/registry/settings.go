@@ -11,7 +11,7 @@ const (
 	keyLevel     = "compatibilityLevel"
 	keyGroup     = "compatibilityGroup"
 	keyValidate  = "validateNewSchemas"
-	keyNormalize = "normalize" // schemas always match in normal form
+	keyNormalize = "normalize"
 
 	modeReadWrite = "READWRITE"
 	modeReadOnly  = "READONLY"

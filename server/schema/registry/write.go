@@ -29,6 +29,22 @@ type proposal struct {
 
 func (p *proposal) matches(s *storedSchema) bool { return s.GUID == p.compiled.GUID }
 
+// matchers returns the tests for a stored schema that is p, of which the caller must prefer the first. With the
+// parameter or setting "normalize", the second also finds the normal form that another registry has stored.
+func (c *call) matchers(p *proposal) []func(*storedSchema) bool {
+	normalize := c.flag(keyNormalize) || c.st.config(c.subject)[keyNormalize] == true
+	if !normalize || p.Type == schema.JSON {
+		return []func(*storedSchema) bool{p.matches}
+	}
+	return []func(*storedSchema) bool{p.matches, func(stored *storedSchema) bool {
+		if stored.Type != p.Type || c.Context().Err() != nil {
+			return false
+		}
+		s, err := c.registry.compile(c.st, stored)
+		return err == nil && s.NormalGUID == p.compiled.NormalGUID
+	}}
+}
+
 // jsonSize measures a field without building its value. It adds up repeated fields, which a decoder would merge.
 type jsonSize int
 
@@ -94,7 +110,7 @@ func (c *call) admit(p *proposal) error {
 		return errorf(codeInvalidSchema, "Invalid schema: %.1500v. To keep a schema that is already in use, import "+
 			"it, or set %s to false for the subject.", err, keyValidate)
 	}
-	if p.compiled.NeedsLevel3() {
+	if p.compiled.NeedsLevel3() || p.deletedReference != nil {
 		return c.requireLevel3("this schema, which earlier releases cannot parse,")
 	}
 	return nil
@@ -181,10 +197,12 @@ func (c *call) test(versions []version) (string, error) {
 // existing returns the subject's live version that is p. Serializers register their schema at each start, so that must
 // succeed even if the schema would now be refused as a new one.
 func (c *call) existing(p *proposal) (version, bool) {
-	for _, v := range slices.Backward(c.st.subjects[c.subject].Versions) {
-		if !v.Deleted && p.matches(c.st.schemas[v.ID]) && (p.ID <= 0 || p.ID == v.ID) &&
-			(p.Version <= 0 || int(p.Version) == v.Number) {
-			return v, true
+	for _, matches := range c.matchers(p) {
+		for _, v := range slices.Backward(c.st.subjects[c.subject].Versions) {
+			if !v.Deleted && (p.ID <= 0 || p.ID == v.ID) && (p.Version <= 0 || int(p.Version) == v.Number) &&
+				matches(c.st.schemas[v.ID]) {
+				return v, true
+			}
 		}
 	}
 	return version{}, false
@@ -211,6 +229,10 @@ func register(c *call) (any, error) {
 			return nil, cmp.Or(err, errorf(codeIncompatible,
 				"Schema being registered is incompatible with an earlier schema for subject %q. %s", c.subject, reason))
 		}
+	}
+	if fault := p.compiled.CheckNew(); fault != nil && p.compiled.Type != schema.Avro {
+		c.registry.config.Log.Warn("accepting a schema with an invalid part, which compatibility checks and payload "+
+			"validation ignore", "subject", c.subject, "version", v.Number, "error", fmt.Sprintf("%.500v", fault))
 	}
 	sub := c.st.subjects[c.subject]
 	sub.Versions, sub.LastVersion = append(slices.Clone(sub.Versions), v), max(sub.LastVersion, v.Number)

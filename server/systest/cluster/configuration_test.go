@@ -55,6 +55,13 @@ func TestRoles_DedicatedController(t *testing.T) {
 		t.Errorf("deletion: %v", err)
 	}
 	expectCommand(t, 0, "", "cluster", "status", "-b", b.Address)
+
+	// The check reads the directory of a running broker.
+	dirs := "log.dirs=" + data[1]
+	expectCommand(t, 0, "errors: 0", "config", "check", propertiesFile(t, dirs, "node.id=2"))
+	expectCommand(t, 10, "belongs to broker 2", "config", "check", propertiesFile(t, dirs, "node.id=3"))
+	expectCommand(t, 10, "num.shards=1", "config", "check",
+		propertiesFile(t, dirs+","+t.TempDir(), "node.id=2", "num.shards=2"))
 }
 
 func TestAdvertisedAddress_Unreachable(t *testing.T) {

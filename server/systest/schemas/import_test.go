@@ -3,6 +3,7 @@ package schemas
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -115,4 +116,29 @@ func TestSettingsAndErrorPaths(t *testing.T) {
 		POST /subjects/x/versions 5 => 400 send an object, not a JSON number
 		POST /subjects/x/versions {"schema":{}} => 400 the field \"schema\" cannot be a JSON object`)
 	b.run("schema check u - --type avro", "{", 1, "Invalid schema")
+}
+
+// A registry that normalizes has stored another text than the one that serializers send.
+func TestNormalizeFindsAnotherOrder(t *testing.T) {
+	b := start(t)
+	const anyProto, empty = `import 'google/protobuf/any.proto';`, `import 'google/protobuf/empty.proto';`
+	for i, c := range [][3]string{
+		{"PROTOBUF", anyProto + empty + "message M{}", empty + anyProto + "message M{}"},
+		{"PROTOBUF", "enum E{A=0;B=1;C=2;} message M{reserved 1,3;}", "enum E{A=0;C=2;B=1;} message M{reserved 3,1;}"},
+		{"PROTOBUF", "option (a)=1; option (b)=2; message M{}", "option (b)=2; option (a)=1; message M{}"},
+		{
+			"AVRO", `{'type':'fixed','name':'F','size':1,'aliases':['a','b']}`,
+			`{'type':'fixed','name':'F','size':1,'aliases':['b','a']}`,
+		},
+	} {
+		b.script(fmt.Sprintf(`
+			POST /subjects/s%[1]d/versions {"schemaType":%[2]q,"schema":"%[3]s"} => 200
+			POST /subjects/s%[1]d {"schemaType":%[2]q,"schema":"%[4]s"} => 404
+			POST /subjects/s%[1]d?normalize=true {"schemaType":%[2]q,"schema":"%[4]s"} => 200
+			PUT /config/s%[1]d {"normalize":true} => 200
+			POST /subjects/s%[1]d {"schemaType":%[2]q,"schema":"%[5]s"} => 404
+			POST /subjects/s%[1]d/versions {"schemaType":%[2]q,"schema":"%[4]s"} => 200
+			GET /subjects/s%[1]d/versions/2 => 404`, i, c[0], c[1], c[2],
+			strings.NewReplacer("M{", "N{", "'F'", "'G'").Replace(c[2])))
+	}
 }

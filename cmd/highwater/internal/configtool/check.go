@@ -1,6 +1,7 @@
 package configtool
 
 import (
+	"context"
 	"errors"
 	"io"
 	"os"
@@ -25,15 +26,16 @@ func newCheck() *cobra.Command {
 		Use:   "check FILE",
 		Short: "Report all errors and warnings in a server.properties file",
 		Long: `Read FILE and the HIGHWATER_ environment variables as 'highwater serve' would, and the certificate,
-key and password files that they name. No port is bound and the data directories are only listed,
-so a broker may be running. A port that another process uses is therefore not detected.
+key and password files that they name. The configured ports are not bound and the data directories
+are only read, so a broker may be running. A port that another process uses, or a directory that the
+broker cannot write to, is therefore not detected. An address that this host lacks is a warning.
 
 The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE cannot be read.`,
 		Example: `  highwater config check server.properties
   highwater config check server.properties --strict --output json`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := check(args[0])
+			r, err := check(cmd.Context(), args[0])
 			if err != nil {
 				return cli.Usagef("%w", err)
 			}
@@ -51,7 +53,7 @@ The exit code is 0 if the configuration is valid, 10 if it is not, and 2 if FILE
 	return cmd
 }
 
-func check(file string) (*report, error) {
+func check(ctx context.Context, file string) (*report, error) {
 	c, err := config.Load(file, os.Environ(), nil)
 	problems, invalid := errors.AsType[config.Problems](err)
 	if err != nil && !invalid {
@@ -61,6 +63,9 @@ func check(file string) (*report, error) {
 	if c.TopologyValid {
 		for _, err := range node.CheckConfig(&c) {
 			r.Errors = append(r.Errors, config.Problem{Message: err.Error()})
+		}
+		for _, err := range node.CheckHost(ctx, &c) { // the file may be meant for another host
+			r.Warnings = append(r.Warnings, config.Problem{Message: err.Error()})
 		}
 	}
 	for _, name := range c.IgnoredEnv {
