@@ -78,6 +78,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	run(cli.ExitUsage, "is empty", "acl delete --user= --cluster")
 	run(cli.ExitUsage, "needs a principal", "acl delete")
 	run(cli.ExitError, "no ACL matches", "acl delete --topic a.b")
+	run(cli.ExitOK, "DESCRIBE_CONFIGS", "acl delete --user alice --dry-run")
 	run(cli.ExitOK, "DESCRIBE_CONFIGS", "acl delete --user alice")
 	run(cli.ExitOK, "", "quota set --user alice --default-client-id producer_byte_rate=1MB")
 	run(cli.ExitOK, "user=alice,client-id=<default>  producer_byte_rate  1000000", "quota list --user alice")

@@ -156,10 +156,22 @@ func (s *Snapshot) Topic(name string) *Topic {
 	return s.Topics[i]
 }
 
+// topicOf returns the topic that o refers to, or nil if that has been deleted. The offsets of an undeleted topic keep
+// an earlier name until their group is next used (ADR 0080).
+func (s *Snapshot) topicOf(o *Offset) *Topic {
+	if t := s.Topic(o.Topic); o.TopicID.IsZero() || t != nil && t.ID == o.TopicID {
+		return t
+	}
+	if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == o.TopicID }); i >= 0 {
+		return s.Topics[i]
+	}
+	return nil
+}
+
 // logOf returns the log that o refers to, or nil if that has been deleted.
 func (s *Snapshot) logOf(o *Offset) *Log {
-	t := s.Topic(o.Topic)
-	if t == nil || !o.TopicID.IsZero() && o.TopicID != t.ID || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
+	t := s.topicOf(o)
+	if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
 		return nil
 	}
 	return t.Logs[o.Partition]

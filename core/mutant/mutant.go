@@ -276,12 +276,18 @@ const (
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
 	GroupLateTxnOverwrites   // a transaction's offset replaces one that was committed after it
-	ShareSaveNotRepeated     // a share partition does not repeat a save that has failed
+	ShareExpiryUnsaved       // a share partition does not save the expiry of a lock
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
 	ShareAcksAnyLock         // a member may acknowledge records that another one holds
 	CompactPurgesEarly       // tombstones are removed without waiting for delete.retention.ms
+
+	// Deleted topics.
+	TrashGetsNoMarkers  // a transaction ends without markers in its deleted topics
+	TrashLosesOffsets   // group offsets stay under the name that a deleted topic had
+	TrashKeepsRetention // retention continues in the trash
+	ProtectionIgnored   // a topic with deletion.protection=true can be deleted
 
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact

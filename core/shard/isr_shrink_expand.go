@@ -76,7 +76,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		if p.replica.FullyReplicated() {
 			continue
 		}
-		s.replication.add(p.replica)
+		s.replication.add(p)
 		x, due := p.replica.PendingProposal() // resend an unresolved proposal, which may have been lost
 		if !due {
 			x, due = p.replica.ProposeISRChange(s.now)

@@ -14,15 +14,21 @@ func describeSizes(s *Shard, m *event.ShardDescribeSizes, out *event.Buf) event.
 	out.Touch(len(s.partitions))
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
-		if p == nil || !m.All && !wanted[p.tp] {
+		if p == nil || (!m.All || p.deleted) && !wanted[p.tp] {
 			continue
 		}
-		size := event.ReplicaSize{PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}}
-		segments := sp.Log().Segments()
-		for i := range segments {
-			size.Bytes += segments[i].Size
-		}
-		reply.Replicas = append(reply.Replicas, size)
+		reply.Replicas = append(reply.Replicas, event.ReplicaSize{
+			PartitionNamed: event.PartitionNamed{Name: p.name, Partition: p.tp.Partition}, Bytes: p.localBytes(),
+		})
 	}
 	return reply
+}
+
+// localBytes returns the size of the segments of p.
+func (p *partition) localBytes() (bytes int64) {
+	segments := p.log.Log().Segments()
+	for i := range segments {
+		bytes += segments[i].Size
+	}
+	return bytes
 }

@@ -114,9 +114,9 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 		t := im.TopicNamed(p.Name)
 		p.Deleted = p.Deleted || t == nil || t.ID != p.TP.Topic
 	}
-	for t := range im.Topics() {
+	for t := range im.StoredTopics() {
 		for meta := range t.Partitions() {
-			p := l.Declare(t.TP(meta.Number), t.Name)
+			p := l.Declare(t.TP(meta.Number), t.FirstName())
 			changed := p.assigned != nil && !slices.Equal(p.assigned, meta.Replicas)
 			p.Reassigned = p.Reassigned || changed || meta.IsReassigning()
 			p.assigned = meta.Replicas

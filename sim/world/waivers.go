@@ -97,7 +97,7 @@ func (w *World) waiveRecords(tp event.TP, offset int64) bool {
 // settleElections closes the waivers of the partitions whose replicas all follow the new leader.
 func (w *World) settleElections() {
 	w.elections = slices.DeleteFunc(w.elections, func(e uncleanElection) bool {
-		_, p := w.ledger.Image().Partition(e.tp)
+		_, p := w.ledger.Image().StoredPartition(e.tp)
 		if p == nil || p.Leader == metadata.NoLeader || p.Recovering ||
 			!w.ledger.Partition(e.tp).Settle(p.LeaderEpoch, w.event) {
 			return false
@@ -140,7 +140,7 @@ func (w *World) settleCopies() {
 // electable, and whether all replicas know which.
 func (n *node) hasRestored(p *ledger.Partition) bool {
 	id, own := event.NodeID(n.id), &p.Replicas[n.id]
-	_, meta := n.w.ledger.Image().Partition(p.TP)
+	_, meta := n.w.ledger.Image().StoredPartition(p.TP)
 	if meta == nil {
 		return true
 	}

@@ -96,13 +96,16 @@ func describe(ctx context.Context, cl *kgo.Client, ids []string) ([]Transaction,
 
 // Abort fences the producer of an ongoing transaction, and waits until that has ended in all its partitions. It is
 // aborted unless the producer commits first. Abort returns the state that it found.
-func Abort(ctx context.Context, cl *kgo.Client, id string) (Transaction, error) {
+func Abort(ctx context.Context, cl *kgo.Client, id string, dryRun bool) (Transaction, error) {
 	t, err := Describe(ctx, cl, id)
 	if err != nil {
 		return t, err
 	}
 	if t.State != "Ongoing" {
 		return t, fmt.Errorf("transactional ID %q has no transaction to abort: its state is %s", id, t.State)
+	}
+	if dryRun {
+		return t, nil
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
@@ -216,7 +219,9 @@ func openProducers(ctx context.Context, cl *kgo.Client, topic string, partitions
 
 // AbortHanging writes an abort marker for the transaction that starts at offset. It refuses if a coordinator knows the
 // transaction, which could then commit in its other partitions.
-func AbortHanging(ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64) (Open, error) {
+func AbortHanging(
+	ctx context.Context, cl *kgo.Client, topic string, partition int32, offset int64, dryRun bool,
+) (Open, error) {
 	open, err := OpenIn(ctx, cl, topic, partition)
 	if err != nil {
 		return Open{}, err
@@ -230,6 +235,9 @@ func AbortHanging(ctx context.Context, cl *kgo.Client, topic string, partition i
 	if o.ID != "" {
 		return o, fmt.Errorf("the transaction at offset %d of %s-%d is not hanging\n"+
 			"Abort it in all its partitions with: highwater txn abort %q", offset, topic, partition, o.ID)
+	}
+	if dryRun {
+		return o, nil
 	}
 	results, err := kadm.NewClient(cl).WriteTxnMarkers(ctx, kadm.TxnMarkers{
 		ProducerID: o.ProducerID, ProducerEpoch: o.Epoch, CoordinatorEpoch: max(o.coordinatorEpoch, 0),

@@ -60,6 +60,7 @@ func newSchema() *cobra.Command {
 	remove.Flags().IntVar(&t.version, "version", 0, "version to delete (default: all)")
 	remove.Flags().BoolVar(&t.permanent, "permanent", false,
 		"remove what is already soft-deleted; its records can no longer be decoded")
+	t.AddDryRunFlag(remove, "show the versions that would be deleted")
 	level := t.command("compatibility [SUBJECT]", "Show or set the compatibility level of a subject, or the default",
 		"compatibility orders-value --set FULL_TRANSITIVE", cli.MaxArgs(1), t.compatibility)
 	level.Flags().StringVar(&t.level, "set", "",
@@ -220,9 +221,12 @@ func (t *schemaCommand) get(ctx context.Context, subject string) (err error) {
 
 func (t *schemaCommand) delete(ctx context.Context, subject string) (err error) {
 	versions := []int{t.version}
-	if t.version == 0 {
+	switch {
+	case t.IsDryRun():
+		return t.previewDelete(ctx, subject)
+	case t.version == 0:
 		versions, err = t.client.DeleteSubject(ctx, subject, sr.DeleteHow(t.permanent))
-	} else {
+	default:
 		err = t.client.DeleteSchema(ctx, subject, t.version, sr.DeleteHow(t.permanent))
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package admincmd
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -125,7 +126,7 @@ func printUsers(w io.Writer, users []admin.User) {
 
 func newUserDelete() *cobra.Command {
 	o := &userOptions{}
-	return o.addFlags(&cobra.Command{
+	cmd := o.addFlags(&cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a user",
 		Long: `Delete the user's credentials. Open connections stay authenticated until
@@ -134,6 +135,9 @@ connections.max.reauth.ms has passed.`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if o.IsDryRun() {
+					return o.previewDelete(ctx, cl, cmd.OutOrStdout(), args[0])
+				}
 				if err := admin.DeleteUser(ctx, cl, args[0]); err != nil {
 					return err
 				}
@@ -142,5 +146,20 @@ connections.max.reauth.ms has passed.`,
 				})
 			})
 		},
+	})
+	o.AddDryRunFlag(cmd, "show the credentials that would be deleted")
+	return cmd
+}
+
+func (o *userOptions) previewDelete(ctx context.Context, cl *kgo.Client, w io.Writer, name string) error {
+	users, err := admin.Users(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	if len(users) == 0 {
+		return fmt.Errorf("user %q does not exist", name)
+	}
+	return o.Print(w, users[0], func(w io.Writer) {
+		cli.Linef(w, "would delete user %s and its %d credential(s)", name, len(users[0].Credentials))
 	})
 }
