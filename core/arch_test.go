@@ -71,9 +71,10 @@ var policy = []row{
 		"a backup reaches the cluster and its objects through an interface, and decodes only offset records"},
 	{"core/relay", "core/event core/invariant core/record core/wait core/metadata", "",
 		"the relay communicates only by messages"},
+	{"core/streams", "core/event core/rand core/metadata", "", "topologies and assignments are functions of their input"},
 	{"core/group core/txn",
-		"core/event core/invariant core/rand core/timer core/wire core/metadata core/coordinator core/acl", "",
-		"a coordinator reaches the log only through its runtime"},
+		"core/event core/invariant core/rand core/timer core/wire core/metadata core/coordinator core/acl core/streams",
+		"", "a coordinator reaches the log only through its runtime"},
 	{"core/controller core/lifecycle",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand " +
 			"core/wire core/metadata core/acl core/coordinator", "",

@@ -14,6 +14,7 @@
 //	shard  metalog                the partitions of one worker, the stored metadata log
 //	controller  lifecycle         cluster decisions, broker registration
 //	coordinator  group            state machines on internal topics, consumer groups
+//	streams                       topologies and task assignment of Kafka Streams applications
 //	txn  relay                    the transaction coordinator and the routing of its messages
 //	share  mirror                 record locks of share groups, copies of topics from other clusters
 //	backup                        the consistent cut of a backup, which a client runs

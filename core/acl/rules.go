@@ -106,6 +106,10 @@ func (a access) screenKeyed(req event.KeyedRequest) Decision {
 		return a.heartbeat(req, req.Topics)
 	case *event.ShareHeartbeat:
 		return a.heartbeat(req, req.Topics)
+	case *event.StreamsHeartbeat:
+		return a.heartbeat(req, req.Topology.Topics())
+	case *event.DescribeStreamsGroup:
+		return a.describeStreamsGroup(req)
 	case *event.ShareOffsets:
 		return a.shareOffsets(req)
 	case *event.DescribeConsumerGroup, *event.DescribeShareGroup:

@@ -87,12 +87,25 @@ func (a access) describeConsumerGroup(req event.KeyedRequest) Decision {
 		if slices.ContainsFunc(r.Members, func(m event.ConsumerMember) bool {
 			return slices.ContainsFunc(m.Assignment, a.hidden) || slices.ContainsFunc(m.Target, a.hidden)
 		}) {
-			*r = event.DescribeConsumerGroupReply{Failure: event.Failure{
-				Code:   event.CodeTopicAuthorizationFailed,
-				Reason: "The group has topics that the client may not describe.",
-			}}
+			*r = event.DescribeConsumerGroupReply{Failure: groupHasHiddenTopics()}
 		}
 	})
+}
+
+func (a access) describeStreamsGroup(req *event.DescribeStreamsGroup) Decision {
+	id := req.CoordinatorKey()
+	return then(whole(req, a.group(event.ACLDescribe, id)), func(r *event.DescribeStreamsGroupReply) {
+		r.Denied = ^a.operations(event.ACLGroup, id)
+		if slices.ContainsFunc(r.Topology.Topics(), func(name string) bool { return !a.seesTopic(name) }) {
+			*r = event.DescribeStreamsGroupReply{Failure: groupHasHiddenTopics()}
+		}
+	})
+}
+
+func groupHasHiddenTopics() event.Failure {
+	return event.Failure{
+		Code: event.CodeTopicAuthorizationFailed, Reason: "The group has topics that the client may not describe.",
+	}
 }
 
 // splitTopics is split with a code for each partition.

@@ -20,6 +20,12 @@ func (p *Partition) AllocateProducerIDs(done func(*event.PIDBlock)) {
 	sendForState(p, event.MetadataManager, &event.PIDRequest{}, done)
 }
 
+// CreateTopics sends req to the controller, which authorizes it as a request of client unless that is nil. done is
+// called as by Relay.
+func (p *Partition) CreateTopics(client *event.Identity, req *event.CreateTopics, done func(*event.CreateTopicsReply)) {
+	sendForState(p, event.MetadataManager, &event.Forward{Broker: p.rt.cfg.Node, Client: client, Request: req}, done)
+}
+
 // sendForState sends a request of the State. Like a call or a timer, its response is an operation that may write
 // records.
 func sendForState[R event.Body](p *Partition, to event.Machine, req event.Body, done func(R)) {

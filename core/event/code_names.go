@@ -228,6 +228,8 @@ func (c Code) String() string {
 		return "INVALID_REGULAR_EXPRESSION"
 	case CodeRebootstrapRequired:
 		return "REBOOTSTRAP_REQUIRED"
+	case CodeStreamsInvalidTopology:
+		return "STREAMS_INVALID_TOPOLOGY"
 	case CodeShareSessionLimitReached:
 		return "SHARE_SESSION_LIMIT_REACHED"
 	}

@@ -24,10 +24,14 @@ type Config struct {
 	retentionCheck             event.Time
 
 	// KIP-848 groups.
-	consumerSessionMs, consumerHeartbeatMs, assignmentIntervalMs int32
-	maxConsumerSize                                              int
-	assignors                                                    []string
-	upgrade, downgrade                                           bool // group.consumer.migration.policy allows it
+	consumer           incrementalKind
+	assignors          []string
+	upgrade, downgrade bool // group.consumer.migration.policy allows it
+
+	// Streams groups.
+	streams                                incrementalKind
+	streamsDelay, standbys, offsetInterval setting
+	rackTags, recoveryLag                  string
 
 	// Share groups.
 	shareSessionMs, shareHeartbeatMs int32
@@ -37,11 +41,22 @@ type Config struct {
 // defaultPrefix turns the name of a group config into that of the broker config with its default.
 const defaultPrefix = "group."
 
+// setting is a numeric group config, with the broker's default.
+type setting struct {
+	name     string
+	fallback int32
+}
+
+func newSetting(s *metadata.Settings, name string) setting {
+	return setting{name, s.Int32(defaultPrefix + name)}
+}
+
 // NewConfig reads the group settings and checks that they are consistent.
 func NewConfig(s *metadata.Settings) (*Config, error) {
 	for _, pair := range [][2]string{
 		{metadata.GroupMinSessionTimeout, metadata.GroupMaxSessionTimeout},
 		{defaultPrefix + metadata.GroupHeartbeatInterval, defaultPrefix + metadata.GroupSessionTimeout},
+		{defaultPrefix + metadata.StreamsHeartbeatInterval, defaultPrefix + metadata.StreamsSessionTimeout},
 	} {
 		if low, high := s.Int32(pair[0]), s.Int32(pair[1]); low > high {
 			return nil, fmt.Errorf("%s (%d) must not exceed %s (%d)", pair[0], low, pair[1], high)
@@ -63,18 +78,46 @@ func NewConfig(s *metadata.Settings) (*Config, error) {
 		RetentionMs:    s.Int64(metadata.OffsetsRetention) * 60_000,
 		retentionCheck: millis(s.Int32(metadata.OffsetsRetentionCheck)),
 
-		consumerSessionMs:    s.Int32(defaultPrefix + metadata.GroupSessionTimeout),
-		consumerHeartbeatMs:  s.Int32(defaultPrefix + metadata.GroupHeartbeatInterval),
-		assignmentIntervalMs: s.Int32(defaultPrefix + metadata.GroupAssignmentInterval),
-		maxConsumerSize:      int(s.Int32(metadata.ConsumerMaxSize)),
-		assignors:            strings.Split(assignors, ","),
-		upgrade:              policy == "bidirectional" || policy == "upgrade",
-		downgrade:            policy == "bidirectional" || policy == "downgrade",
+		consumer:  consumerKind(s),
+		assignors: strings.Split(assignors, ","),
+		upgrade:   policy == "bidirectional" || policy == "upgrade",
+		downgrade: policy == "bidirectional" || policy == "downgrade",
+
+		streams:        streamsKind(s),
+		streamsDelay:   newSetting(s, metadata.StreamsInitialDelay),
+		standbys:       newSetting(s, metadata.StreamsStandbys),
+		offsetInterval: newSetting(s, metadata.StreamsOffsetInterval),
+		rackTags:       s.String(defaultPrefix + metadata.StreamsRackTags),
+		recoveryLag:    s.String(defaultPrefix + metadata.StreamsRecoveryLag),
 
 		shareSessionMs:   s.Int32(defaultPrefix + metadata.ShareSessionTimeout),
 		shareHeartbeatMs: s.Int32(defaultPrefix + metadata.ShareHeartbeatInterval),
 		maxShareSize:     int(s.Int32(metadata.ShareMaxSize)),
 	}, nil
+}
+
+func consumerKind(s *metadata.Settings) incrementalKind {
+	return incrementalKind{
+		name: consumerProtocolType, keyGroupEpoch: keyGroupEpoch, keyMember: keyMember,
+		keyAssignmentEpoch: keyAssignmentEpoch, keyTarget: keyTarget, keyAssignment: keyAssignment,
+		session:            newSetting(s, metadata.GroupSessionTimeout),
+		heartbeat:          newSetting(s, metadata.GroupHeartbeatInterval),
+		assignmentInterval: newSetting(s, metadata.GroupAssignmentInterval),
+		sizeConfig:         metadata.ConsumerMaxSize,
+		maxSize:            int(s.Int32(metadata.ConsumerMaxSize)),
+	}
+}
+
+func streamsKind(s *metadata.Settings) incrementalKind {
+	return incrementalKind{
+		name: streamsProtocolType, keyGroupEpoch: keyStreamsEpoch, keyMember: keyStreamsMember,
+		keyAssignmentEpoch: keyStreamsAssignmentEpoch, keyTarget: keyStreamsTarget, keyAssignment: keyStreamsAssignment,
+		session:            newSetting(s, metadata.StreamsSessionTimeout),
+		heartbeat:          newSetting(s, metadata.StreamsHeartbeatInterval),
+		assignmentInterval: newSetting(s, metadata.StreamsAssignmentInterval),
+		sizeConfig:         metadata.StreamsMaxSize,
+		maxSize:            int(s.Int32(metadata.StreamsMaxSize)),
+	}
 }
 
 func millis(ms int32) event.Time { return event.Time(ms) * event.Millisecond }

@@ -92,12 +92,6 @@ func (g *consumerGroup) resolveTopics(members []*consumerMember) (topics []subsc
 	return topics, hash, known
 }
 
-// bumpEpoch marks the targets as out of date. It takes constant time, because all members can expire in one step.
-func (g *consumerGroup) bumpEpoch() {
-	g.epoch++
-	g.writeEpoch()
-}
-
 // refreshTopics starts a new epoch if a subscribed topic was created, deleted or extended since the last assignment.
 func (g *consumerGroup) refreshTopics() {
 	assignmentDue := g.epoch != g.assignmentEpoch
@@ -123,9 +117,7 @@ func (g *consumerGroup) selectAssignor(members []*consumerMember) string {
 // assignIfDue computes new targets if they are out of date and at least intervalMs old.
 func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 	g.refreshTopics()
-	ageMs := g.runtime.Wall() - g.assignedAt // negative if an earlier coordinator's clock was ahead
-	tooSoon := g.assignedAt != 0 && ageMs >= 0 && ageMs < int64(intervalMs)
-	if g.epoch == g.assignmentEpoch || tooSoon {
+	if g.epoch == g.assignmentEpoch || g.assignedRecently(intervalMs) {
 		return event.Failure{}
 	}
 
@@ -149,16 +141,7 @@ func (g *consumerGroup) assignIfDue(intervalMs int32) event.Failure {
 		}
 	}
 
-	for i, m := range members {
-		if !slices.Equal(m.target, targets[i]) {
-			m.target = targets[i]
-			g.writeTarget(m)
-		}
-	}
-	// The epoch is written last, so that the next coordinator computes a partly written assignment again.
-	g.assignmentEpoch = g.epoch
-	g.assignedAt = g.runtime.Wall()
-	g.writeAssignmentEpoch()
+	g.storeTargets(members, targets)
 	return event.Failure{}
 }
 
@@ -174,52 +157,14 @@ func (g *consumerGroup) computeTargets(members []*consumerMember, topics []subsc
 	return assignUniform(topics, previous)
 }
 
-// reconcile moves m towards its target, given the partitions that it reports to own (nil if unreported). It returns
-// whether the assigned partitions changed.
-func (g *consumerGroup) reconcile(m *consumerMember, owned partitions) bool {
-	mayOwnAny := func(set partitions) bool {
-		return len(set) > 0 && (owned == nil || slices.ContainsFunc(set, owned.has))
-	}
-	awaitsRelease := m.state == memberUnreleased && m.epoch == g.assignmentEpoch
-	blocked := awaitsRelease && !slices.ContainsFunc(m.target, g.isFree)
-	if mutant.Enabled(mutant.GroupIgnoresRelease) {
-		blocked = awaitsRelease
-	}
-	if g.reconciled(m) || blocked || mayOwnAny(m.revoking) {
-		return false
-	}
+func (*consumerGroup) keeps(m *consumerMember, tp event.TP) bool { return m.target.has(tp) }
 
-	// The member has released everything that it was told to.
-	g.release(m, m.revoking)
-	g.runtime.Cancel(&m.rebalance)
-	m.previousEpoch = m.epoch
+func (*consumerGroup) replace(m *consumerMember) partitions { return m.assigned }
 
-	before := m.assigned
-	lost := m.assigned.without(m.target.has)
-	if mayOwnAny(lost) {
-		// It keeps its epoch until it has released these too.
-		m.state = memberRevoking
-		m.assigned = m.assigned.without(lost.has)
-		m.revoking = lost
-		g.startRebalanceTimer(m)
-	} else {
-		g.release(m, lost)
-		m.epoch = g.assignmentEpoch
-		m.revoking = nil
-		m.assigned = g.acquire(m, m.target)
-		m.state = memberStable
-		if len(m.assigned) < len(m.target) {
-			m.state = memberUnreleased
-		}
-	}
+func (g *consumerGroup) isFree(_ *consumerMember, tp event.TP) bool { return g.owners[tp] == nil }
 
-	g.writeAssignment(m)
-	return !slices.Equal(before, m.assigned)
-}
+func (g *consumerGroup) own(m *consumerMember, tp event.TP) { g.owners[tp] = m }
 
-func (g *consumerGroup) isFree(tp event.TP) bool { return g.owners[tp] == nil }
-
-// acquire gives m those of the wanted partitions that are free (G-5), and returns those that it then owns.
 func (g *consumerGroup) acquire(m *consumerMember, wanted partitions) partitions {
 	if m.since == nil {
 		m.since = map[event.TP]int32{}
@@ -228,15 +173,14 @@ func (g *consumerGroup) acquire(m *consumerMember, wanted partitions) partitions
 		if mutant.Enabled(mutant.GroupSkipsRevocation) {
 			delete(g.owners, tp)
 		}
-		if g.isFree(tp) {
-			g.owners[tp] = m
+		if g.isFree(m, tp) {
+			g.own(m, tp)
 			m.since[tp] = m.epoch
 		}
 	}
 	return wanted.without(func(tp event.TP) bool { return g.owners[tp] != m })
 }
 
-// release frees partitions that m owns. The caller removes them from m.assigned or m.revoking.
 func (g *consumerGroup) release(m *consumerMember, released partitions) {
 	for _, tp := range released {
 		delete(g.owners, tp)

@@ -116,7 +116,7 @@ func (g *consumerGroup) heartbeat(req *event.Heartbeat) event.Code {
 	}
 
 	g.refreshTopics()
-	ownedByOther := func(tp event.TP) bool { return !g.isFree(tp) && g.owners[tp] != m }
+	ownedByOther := func(tp event.TP) bool { return !g.isFree(m, tp) && g.owners[tp] != m }
 	canTakeTarget := m.state == memberUnreleased && !slices.ContainsFunc(m.target, ownedByOther)
 	mustRejoin := m.epoch != g.epoch || m.state == memberRevoking || canTakeTarget
 	if !mustRejoin {

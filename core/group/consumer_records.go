@@ -1,8 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/wire"
 )
@@ -17,69 +15,10 @@ const (
 	keyAssignment      int16 = 8 // ConsumerGroupCurrentMemberAssignmentKey
 )
 
-// newValue starts a value of version 0.
-func newValue() *wire.Writer { return wire.NewWriter(make([]byte, 2, 128)) }
-
-// putTag ends a struct with one tagged field, number 0.
-func putTag(w *wire.Writer, content []byte) {
-	w.Raw([]byte{1, 0}) // the number of fields, and the tag
-	w.Uvarint(uint32(len(content)))
-	w.Raw(content)
-}
-
-// readTag ends a struct, calling f for the tagged field number 0 if it is present.
-func (d decoder) readTag(f func(decoder)) {
-	for tag, field := range d.Tags() {
-		if tag == 0 {
-			f(decoder{field, true})
-		}
-	}
-}
-
 func (g *consumerGroup) writeEpoch() { g.writeEpochRecord(keyGroupEpoch, g.epoch, g.topicsHash) }
 
-func (g *consumerGroup) writeAssignmentEpoch() {
-	g.writeEpochRecord(keyAssignmentEpoch, g.assignmentEpoch, g.assignedAt)
-}
-
-// writeEpochRecord writes one of the two records that consist of an epoch and an optional tagged number.
-func (g *consumerGroup) writeEpochRecord(kind int16, epoch int32, tagged int64) {
-	g.group.checkCurrent(g)
-	w := newValue()
-	w.Int32(epoch)
-	if tagged == 0 {
-		w.Tags()
-	} else {
-		putTag(w, binary.BigEndian.AppendUint64(nil, uint64(tagged)))
-	}
-	g.group.write(groupKey(kind, g.group.id), w.Bytes())
-}
-
-func readEpochRecord(d decoder) (epoch int32, tagged int64) {
-	epoch = d.Int32()
-	d.readTag(func(d decoder) { tagged = d.Int64() })
-	return epoch, tagged
-}
-
-// writeMember writes all three records of m.
-func (g *consumerGroup) writeMember(m *consumerMember) {
-	g.writeMetadata(m)
-	g.writeTarget(m)
-	g.writeAssignment(m)
-}
-
-func (g *consumerGroup) writeMemberTombstones(m *consumerMember) {
-	for _, kind := range []int16{keyAssignment, keyTarget, keyMember} {
-		g.runtime.Write(groupKey(kind, g.group.id, m.MemberID), nil)
-	}
-}
-
-func (g *consumerGroup) writeMetadata(m *consumerMember) {
-	g.group.write(groupKey(keyMember, g.group.id, m.MemberID), m.encode())
-}
-
-// encode returns the member's ConsumerGroupMemberMetadataValue.
-func (m *memberMetadata) encode() []byte {
+// encodeMetadata returns the member's ConsumerGroupMemberMetadataValue.
+func (*consumerGroup) encodeMetadata(m *memberMetadata) []byte {
 	w := newValue()
 	w.CompactNullableString(m.InstanceID, m.InstanceID == "")
 	w.CompactNullableString(m.rack, m.rack == "")
@@ -112,7 +51,7 @@ func (m *memberMetadata) encode() []byte {
 	return w.Bytes()
 }
 
-// readMetadata reverses memberMetadata.encode.
+// readMetadata reverses consumerGroup.encodeMetadata.
 func readMetadata(id string, d decoder) memberMetadata {
 	m := memberMetadata{
 		Member: event.Member{MemberID: id, InstanceID: d.string()}, rack: d.string(),
@@ -147,71 +86,20 @@ func readMetadata(id string, d decoder) memberMetadata {
 
 }
 
-func (g *consumerGroup) writeTarget(m *consumerMember) {
-	w := newValue()
-	putPartitions(w, m.target, nil)
-	w.Tags()
-	g.group.write(groupKey(keyTarget, g.group.id, m.MemberID), w.Bytes())
-}
-
-func (g *consumerGroup) writeAssignment(m *consumerMember) {
-	g.group.checkCurrent(g)
-	w := newValue()
-	w.Int32(m.epoch)
-	w.Int32(m.previousEpoch)
-	w.Int8(int8(m.state))
-	putPartitions(w, m.assigned, m.since)
-	putPartitions(w, m.revoking, m.since)
-	w.Tags()
-	g.group.write(groupKey(keyAssignment, g.group.id, m.MemberID), w.Bytes())
-}
-
-// putPartitions writes set, with the epoch of each partition unless since is nil.
-func putPartitions(w *wire.Writer, set partitions, since map[event.TP]int32) {
+func (*consumerGroup) putSet(w *wire.Writer, set partitions, since map[event.TP]int32) {
 	runs := set.byTopic()
 	w.CompactArray(len(runs))
 	for _, run := range runs {
 		w.UUID(run[0].Topic)
-		w.CompactArray(len(run))
-		for _, tp := range run {
-			w.Int32(tp.Partition)
-		}
-		if since == nil {
-			w.Tags()
-			continue
-		}
-
-		epochs := wire.NewWriter(nil)
-		epochs.CompactArray(len(run))
-		for _, tp := range run {
-			epochs.Int32(since[tp])
-		}
-		putTag(w, epochs.Bytes())
+		putNumbers(w, run, since)
 	}
 }
 
-// readPartitions reverses putPartitions.
-func readPartitions(d decoder, since map[event.TP]int32) partitions {
+func (*consumerGroup) readSet(d decoder, since map[event.TP]int32) partitions {
 	var tps []event.TP
 	for range d.count(18) {
 		topic := d.UUID()
-		first := len(tps)
-		for range d.count(4) {
-			tps = append(tps, event.TP{Topic: topic, Partition: d.Int32()})
-		}
-
-		run := tps[first:]
-		d.readTag(func(epochs decoder) {
-			if since == nil {
-				return
-			}
-			count := epochs.count(4)
-			if count == len(run) {
-				for _, tp := range run {
-					since[tp] = epochs.Int32()
-				}
-			}
-		})
+		tps = append(tps, readNumbers(d, topic, since)...)
 	}
 	return newPartitions(tps)
 }
@@ -221,11 +109,8 @@ func readPartitions(d decoder, since map[event.TP]int32) partitions {
 func (g *group) replayConsumer(kind int16, memberID string, value []byte) error {
 	consumer, ok := g.membership.(*consumerGroup)
 	if value == nil {
-		// Each of the other tombstones is always followed by one of these two.
-		if ok && kind == keyMember {
-			delete(consumer.members, memberID)
-		} else if ok && kind == keyGroupEpoch {
-			g.membership = newClassicGroup(g)
+		if ok {
+			consumer.replayTombstone(kind, memberID)
 		}
 		return nil
 	}
@@ -239,30 +124,11 @@ func (g *group) replayConsumer(kind int16, memberID string, value []byte) error 
 	switch kind {
 	case keyGroupEpoch:
 		consumer.epoch, consumer.topicsHash = readEpochRecord(d)
-	case keyAssignmentEpoch:
-		consumer.assignmentEpoch, consumer.assignedAt = readEpochRecord(d)
 	case keyMember:
 		m := consumer.replayedMember(memberID)
 		m.memberMetadata = readMetadata(memberID, d)
-	case keyTarget:
-		m := consumer.replayedMember(memberID)
-		m.target = readPartitions(d, nil)
-	case keyAssignment:
-		m := consumer.replayedMember(memberID)
-		m.epoch = d.Int32()
-		m.previousEpoch = d.Int32()
-		m.state = memberState(d.Int8())
-		m.since = map[event.TP]int32{}
-		m.assigned = readPartitions(d, m.since)
-		m.revoking = readPartitions(d, m.since)
+	default:
+		consumer.replayProgress(kind, memberID, d)
 	}
 	return d.Err()
-}
-
-// replayedMember returns the member with the given ID, and adds it if this is its first record.
-func (g *consumerGroup) replayedMember(id string) *consumerMember {
-	if g.members[id] == nil {
-		g.members[id] = &consumerMember{memberMetadata: memberMetadata{Member: event.Member{MemberID: id}}}
-	}
-	return g.members[id]
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/streams"
 )
 
 // Coordinator holds the groups of one partition. It implements coordinator.TxnState.
@@ -88,7 +89,13 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	if unwritable := c.runtime.Unwritable(); unwritable.Code != event.CodeNone {
 		switch req := call.Request.(type) {
 		case *event.ConsumerHeartbeat:
-			c.renewWithoutWriting(req)
+			if g, _ := findAs[*consumerGroup](c, req.GroupID, "consumer"); g != nil {
+				g.renewWithoutWriting(req)
+			}
+		case *event.StreamsHeartbeat:
+			if g, _ := findAs[*streamsGroup](c, req.GroupID, streamsProtocolType); g != nil {
+				g.renewWithoutWriting(streams.Membership(req))
+			}
 		case *event.ShareHeartbeat:
 			c.renewShareMember(req)
 		}
@@ -97,7 +104,8 @@ func (c *Coordinator) Handle(call *coordinator.Call) {
 	}
 
 	switch call.Request.(type) {
-	case *event.OffsetFetch, *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeShareGroup:
+	case *event.OffsetFetch, *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeShareGroup,
+		*event.DescribeStreamsGroup:
 		// A monitoring tool does not take over the groups that it reads.
 	default:
 		c.runtime.ActFor(call)
@@ -132,6 +140,10 @@ func (c *Coordinator) dispatch(call *coordinator.Call) {
 		c.runtime.Reply(call, c.shareHeartbeat(req))
 	case *event.DescribeShareGroup:
 		c.runtime.Reply(call, c.describeShareGroup(req))
+	case *event.StreamsHeartbeat:
+		c.runtime.Reply(call, c.streamsHeartbeat(req))
+	case *event.DescribeStreamsGroup:
+		c.runtime.Reply(call, c.describeStreamsGroup(req))
 	case *event.ShareOffsets:
 		c.serveShareOffsets(call, req)
 	case *event.ShareOp:

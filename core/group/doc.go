@@ -2,7 +2,7 @@
 // one partition of __consumer_offsets, and writes Kafka's record formats (records.go).
 //
 //	Coordinator --> group --+--> offsets: committed, and staged in open transactions
-//	                        +--> membership: classicGroup, consumerGroup or shareGroup
+//	                        +--> membership: classicGroup, consumerGroup, streamsGroup or shareGroup
 //
 // A request changes memory and writes its records in one step. Its response waits until all records written so far
 // are committed (CO-3), so a client acts only on state that the next coordinator will load. Timers are not stored:
@@ -22,9 +22,9 @@
 //
 // # KIP-848 groups
 //
-// In a KIP-848 group (consumer*.go) each change increases the group epoch. A later heartbeat makes the coordinator
-// compute a target for every member (assignor.go), which brings the assignment epoch up to the group epoch. Each member
-// then converges on its own, one step per heartbeat:
+// In a KIP-848 group (incremental*.go, consumer*.go) each change increases the group epoch. A later heartbeat makes the
+// coordinator compute a target for every member (assignor.go), which brings the assignment epoch up to the group epoch.
+// Each member then converges on its own, one step per heartbeat:
 //
 //	           its target lacks partitions that it owns
 //	stable  ---------------------------------------------->  revoking (keeps its epoch)
@@ -37,6 +37,12 @@
 // Every step is stored. A member that misses its session or rebalance timeout is removed, which frees its partitions.
 // A group changes type when the first KIP-848 member joins and when the last one leaves (migration.go). In between, it
 // serves its classic members too (consumer_classic.go).
+//
+// # Streams groups
+//
+// A streams group (streams*.go) is the same state machine with tasks in place of partitions. It also stores the topology
+// of its application, from which core/streams derives the tasks and the internal topics to create. A task is active on
+// one member, and may be a standby on members of other processes. A member changes the role of its task in one step.
 //
 // # Share groups
 //
@@ -60,7 +66,8 @@
 //	G-3   A group with members accepts commits only from a member of the current generation or epoch, or from one
 //	      that has owned the partitions since the epoch that it names.
 //	G-4   The members of a classic group always have a protocol in common.
-//	G-5   In a KIP-848 group, a member gets a partition only after its last owner released it or was removed.
+//	G-5   A member gets a partition or an active task only after its last owner released it or was removed. It gets
+//	      a task only while no other member of its process has that task in any role.
 //	G-6   An offset in a transaction is written only if a marker will follow it, and is invisible until that commits.
 //	G-7   A static member receives a new member ID only once the stored group no longer has its old one.
 //	G-8   A share group's snapshot is replaced only by a later one from the leader that loaded it last.
@@ -73,9 +80,10 @@
 //	G-13  Only the current membership of an existing group writes its records, and a deleted group has no staged
 //	      offsets.
 //	G-14  The lookup tables and totals of a group cover exactly its members and offsets.
+//	G-15  The targets of a streams group have each task once as active, and at most once in each process.
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups (core/share).
 //
-// Start reading at coordinator.go, then offsets.go, classic_join.go and reconcile in consumer_assign.go.
+// Start reading at coordinator.go, then offsets.go, classic_join.go and reconcile in incremental_heartbeat.go.
 package group

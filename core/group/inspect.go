@@ -5,13 +5,15 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/streams"
 )
 
 // View is a copy of the state of a group, for the simulator's checkers. The zero View is a group that does not exist.
 type View struct {
 	event.ListedGroup
-	Epoch           int32 // the generation or the group epoch
-	AssignmentEpoch int32 // of a KIP-848 group
+	Epoch           int32             // the generation or the group epoch
+	AssignmentEpoch int32             // of a KIP-848 or streams group
+	Topology        *streams.Topology // of a streams group
 	// The protocol and leader of a classic group, and when it last changed state, in Unix milliseconds.
 	Protocol, Leader string
 	StateChangedAt   int64
@@ -28,7 +30,8 @@ type MemberView struct {
 	Epoch, PreviousEpoch   int32
 	SessionMs, RebalanceMs int32 // SessionMs is 0 unless the member is classic
 
-	// In a KIP-848 or share group.
+	// In a KIP-848, share or streams group. The last has tasks in place of partitions, as package streams defines.
+	Process                    string
 	Topics                     []string
 	Regex, Assignor            string
 	Target, Assigned, Revoking []event.TP
@@ -68,6 +71,8 @@ func (c *Coordinator) View(id string) View {
 	case *classicGroup:
 		m.fillView(&v)
 	case *consumerGroup:
+		m.fillView(&v)
+	case *streamsGroup:
 		m.fillView(&v)
 	case *shareGroup:
 		m.fillView(&v)
@@ -113,7 +118,7 @@ func (g *classicGroup) fillView(v *View) {
 	}
 }
 
-func (g *consumerGroup) fillView(v *View) {
+func (g *incrementalGroup) fillView(v *View) {
 	v.Epoch = g.epoch
 	v.AssignmentEpoch = g.assignmentEpoch
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
@@ -124,6 +129,17 @@ func (g *consumerGroup) fillView(v *View) {
 			Target: slices.Clone(m.target), Assigned: slices.Clone(m.assigned), Revoking: slices.Clone(m.revoking),
 			Since: maps.Clone(m.since),
 		})
+	}
+}
+
+func (g *streamsGroup) fillView(v *View) {
+	g.incrementalGroup.fillView(v)
+	v.Topology = g.topology
+	inputs := g.topology.Inputs()
+	for i := range v.Members {
+		m := &v.Members[i]
+		m.Topics = inputs
+		m.Process = g.members[m.MemberID].process.id
 	}
 }
 

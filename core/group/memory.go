@@ -2,14 +2,17 @@ package group
 
 // Approximate memory of each object in bytes, with its timers and map entries but without its strings.
 const (
-	groupBytes    = 1024
-	memberBytes   = 768
-	pendingBytes  = 512 // with its member ID
-	assignedBytes = 160 // a partition of a KIP-848 group
-	topicBytes    = 96
-	offsetBytes   = 40
-	attrsBytes    = 48
-	stagedBytes   = 256
+	groupBytes     = 1024
+	memberBytes    = 768
+	pendingBytes   = 512 // with its member ID
+	assignedBytes  = 160 // a partition of a KIP-848 group
+	taskBytes      = 256 // a task of a streams group in one role, with its place in a target
+	reportBytes    = 48  // the offset of a task, as a member has reported it
+	topologyFactor = 24  // memory per byte of a topology's record, with its layout
+	topicBytes     = 96
+	offsetBytes    = 40
+	attrsBytes     = 48
+	stagedBytes    = 256
 )
 
 // recharge updates the group's charge against the memory limit. A group that no longer exists is charged nothing.
@@ -40,6 +43,11 @@ func (g *classicGroup) footprint() int {
 
 func (g *consumerGroup) footprint() int {
 	return g.size + len(g.members)*memberBytes + len(g.owners)*assignedBytes
+}
+
+func (g *streamsGroup) footprint() int {
+	tasks := max(g.targeted, len(g.owners)+len(g.standbys))
+	return g.size + len(g.members)*memberBytes + g.topologySize*topologyFactor + tasks*taskBytes + g.reported*reportBytes
 }
 
 // footprint returns the memory of an offset with these attributes. Only default attributes count as shared.

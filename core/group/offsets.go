@@ -138,8 +138,8 @@ func (g *group) commit(
 func (c *Coordinator) fetchOffsets(req *event.OffsetFetch) *event.OffsetFetchReply {
 	var table offsetTable // an unknown group has no offsets, which is not an error
 	if g := c.groups[string(req.GroupID)]; g != nil {
-		if consumer, ok := g.membership.(*consumerGroup); ok {
-			if code := consumer.checkFetch(req); code != event.CodeNone {
+		if incremental, ok := g.membership.(incrementalProtocol); ok {
+			if code := incremental.checkFetch(req); code != event.CodeNone {
 				return &event.OffsetFetchReply{Code: code}
 			}
 		}
@@ -196,7 +196,8 @@ func (c *Coordinator) deleteOffsets(req *event.OffsetDelete) *event.GroupReply {
 	if _, isShare := g.membership.(*shareGroup); isShare { // as in Kafka; DeleteShareGroupOffsets is for such a group
 		return &event.GroupReply{Code: event.CodeGroupIDNotFound}
 	}
-	if !g.membership.empty() && g.membership.listing().ProtocolType != consumerProtocolType {
+	protocolType := g.membership.listing().ProtocolType
+	if !g.membership.empty() && protocolType != consumerProtocolType && protocolType != streamsProtocolType {
 		return &event.GroupReply{Code: event.CodeNonEmptyGroup}
 	}
 

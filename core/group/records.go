@@ -27,7 +27,7 @@ func (c *Coordinator) ReplayTxn(p event.Producer, key, value []byte) error {
 func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	keyDecoder := newDecoder(key)
 	kind := keyDecoder.Int16()
-	known := kind >= keyLegacyOffset && kind <= keyAssignment || isShareRecord(kind)
+	known := kind >= keyLegacyOffset && kind <= keyAssignment || isShareRecord(kind) || isStreamsRecord(kind)
 	if !known {
 		return nil
 	}
@@ -53,6 +53,11 @@ func (c *Coordinator) replay(key, value []byte, txn *event.Producer) error {
 	case keyMember, keyTarget, keyAssignment:
 		memberID := keyDecoder.string()
 		err = g.replayConsumer(kind, memberID, value)
+	case keyStreamsEpoch, keyStreamsAssignmentEpoch, keyStreamsTopology:
+		err = g.replayStreams(kind, "", value)
+	case keyStreamsMember, keyStreamsTarget, keyStreamsAssignment:
+		memberID := keyDecoder.string()
+		err = g.replayStreams(kind, memberID, value)
 	}
 	g.dropIfUnused()
 

@@ -15,6 +15,7 @@ import (
 // shareGroup is the membership of a share group (KIP-932), with its progress in each partition. Members share
 // partitions, so there is nothing to revoke: the assignment is a function of the subscriptions and is not stored.
 type shareGroup struct {
+	classicRefusal
 	group   *group
 	runtime *coordinator.Partition
 	cfg     *Config
@@ -291,19 +292,20 @@ func (g *shareGroup) erase() {
 
 }
 
-// A share group refuses the requests of the other protocols.
+// classicRefusal is embedded by the memberships that refuse the requests of the classic protocol.
+type classicRefusal struct{}
 
-func (*shareGroup) join(*coordinator.Call, *event.JoinGroup) event.Code {
+func (classicRefusal) join(*coordinator.Call, *event.JoinGroup) event.Code {
 	return event.CodeInconsistentGroupProtocol
 }
 
-func (*shareGroup) sync(*coordinator.Call, *event.SyncGroup) event.Code {
+func (classicRefusal) sync(*coordinator.Call, *event.SyncGroup) event.Code {
 	return event.CodeUnknownMemberID
 }
 
-func (*shareGroup) heartbeat(*event.Heartbeat) event.Code { return event.CodeUnknownMemberID }
+func (classicRefusal) heartbeat(*event.Heartbeat) event.Code { return event.CodeUnknownMemberID }
 
-func (*shareGroup) leave(members []event.Member) []event.Code {
+func (classicRefusal) leave(members []event.Member) []event.Code {
 	return slices.Repeat([]event.Code{event.CodeUnknownMemberID}, len(members))
 }
 

@@ -78,7 +78,7 @@ func CoordinatorConfigs() []ConfigDef {
 		},
 		intConfig("offsets.topic.segment.bytes", "104857600", event.BlockSize,
 			"Segment size with which __consumer_offsets is created, in bytes. Smaller segments are compacted sooner."),
-	}, shareBrokerConfigs(), transactionConfigs())
+	}, shareBrokerConfigs(), streamsBrokerConfigs(), transactionConfigs())
 }
 
 // transactionConfigs returns the static broker configs of the transaction coordinator. Source: Kafka's

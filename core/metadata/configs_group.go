@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,7 +30,7 @@ func groupConfigs() []ConfigDef {
 			"Milliseconds between the heartbeats of a KIP-848 member."),
 		groupNumber(GroupSessionTimeout, "45000", between(45_000, 60_000),
 			"Milliseconds without a heartbeat after which a KIP-848 member is removed."),
-	}, shareConfigs()...)
+	}, slices.Concat(shareConfigs(), streamsConfigs())...)
 }
 
 // groupNumber defines a group config whose default and range are broker configs.
@@ -39,9 +40,21 @@ func groupNumber(name, value string, rule Rule, doc string) ConfigDef {
 	}
 }
 
-// limitName returns the broker config that holds the "min" or "max" of group config d.
-func (d *ConfigDef) limitName(which string) string {
-	return "group." + strings.Replace(d.Name, ".", "."+which+".", 1)
+// limitNames returns the broker configs that hold the smallest and the largest value of group config d. A name is ""
+// if there is no such config.
+func (d *ConfigDef) limitNames() (least, most string) {
+	protocol, rest, _ := strings.Cut(d.Name, ".")
+	least = "group." + protocol + ".min." + rest
+	most = "group." + protocol + ".max." + strings.TrimPrefix(rest, "num.")
+	switch d.Name {
+	case StreamsRecoveryLag, StreamsInitialDelay, StreamsRackTags:
+		return "", ""
+	case StreamsStandbys, streamsWarmups:
+		return "", most
+	case StreamsOffsetInterval:
+		return least, ""
+	}
+	return least, most
 }
 
 // groupDefaults returns the broker configs for the defaults and ranges of group configs.
@@ -51,12 +64,19 @@ func groupDefaults() (defs []ConfigDef) {
 			continue
 		}
 		add := func(name, value, doc string) {
-			rule := atLeast(min(d.Rule.Min, 1))
+			if name == "" {
+				return
+			}
+			rule := d.Rule
+			if d.Type != event.ConfigTypeList {
+				rule = atLeast(min(d.Rule.Min, 1))
+			}
 			defs = append(defs, ConfigDef{Name: name, Type: d.Type, Default: value, Rule: rule, Doc: doc})
 		}
+		least, most := d.limitNames()
 		add(d.Broker, d.Default, d.Doc+" Groups can override it with "+d.Name+".")
-		add(d.limitName("min"), strconv.FormatInt(d.Rule.Min, 10), "Smallest "+d.Name+" that a group may set.")
-		add(d.limitName("max"), strconv.FormatInt(d.Rule.Max, 10), "Largest "+d.Name+" that a group may set.")
+		add(least, strconv.FormatInt(d.Rule.Min, 10), "Smallest "+d.Name+" that a group may set.")
+		add(most, strconv.FormatInt(d.Rule.Max, 10), "Largest "+d.Name+" that a group may set.")
 	}
 	return defs
 }
@@ -77,11 +97,17 @@ func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code even
 	}
 	d := findConfig(groupConfigs(), c.Key)
 	if d.Broker != "" {
-		d.Rule = between(s.Int64(d.limitName("min")), s.Int64(d.limitName("max")))
+		least, most := d.limitNames()
+		if least != "" {
+			d.Rule.Min = s.Int64(least)
+		}
+		if most != "" {
+			d.Rule.Max = s.Int64(most)
+		}
 	}
 	value, reason = d.Parse(c.Value)
 	if reason == "" {
-		reason = checkShareConfig(c.Key, value)
+		reason = cmp.Or(checkShareConfig(c.Key, value), checkStreamsConfig(c.Key, value))
 	}
 	if reason != "" {
 		return "", event.CodeInvalidConfig, reason
@@ -95,6 +121,14 @@ func (im *Image) GroupConfig(groupID, key string, fallback int32) int32 {
 		if n, err := strconv.ParseInt(value, 10, 32); err == nil {
 			return int32(n)
 		}
+	}
+	return fallback
+}
+
+// GroupText is GroupConfig for a config of any type.
+func (im *Image) GroupText(groupID, key, fallback string) string {
+	if value, found := valueOf(im.Configs(event.ResourceGroup, groupID), key); found {
+		return value
 	}
 	return fallback
 }

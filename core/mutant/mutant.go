@@ -166,6 +166,12 @@ const (
 	ShareLimitIgnored   // a record is released even at the delivery limit
 	ShareLetterDropped  // a dead letter that cannot be written is discarded
 
+	// Streams groups.
+	StreamsSkipsRevocation // an active task goes to its next owner before the last one has released it
+	StreamsSharesProcess   // a member gets a task that another member of its process still has
+	StreamsCommitAnyTask   // a member with an older epoch may commit for a task that it has given up
+	StreamsStandbyUnloaded // a new coordinator does not load the standby tasks
+
 	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed
 	TierUploadUnverified  // an upload is committed although the store has lost an object

@@ -9,6 +9,9 @@ import (
 
 // authorize returns the part of req to serve. If there is none, it ends the request and returns nil.
 func (rt *Router) authorize(t event.RequestID, req event.Request, out *event.Buf) event.Request {
+	if heartbeat, ok := req.(*event.StreamsHeartbeat); ok {
+		heartbeat.Identity = rt.identity(t) // its internal topics are created on the client's behalf
+	}
 	if rt.guard == nil {
 		switch req.(type) {
 		case *event.DescribeACLs, *event.CreateACLs, *event.DeleteACLs:

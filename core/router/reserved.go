@@ -69,7 +69,8 @@ func checkNoOrigin(im *metadata.Image, topic *event.CreateTopic) event.Failure {
 // checkpoints, or the zero Failure.
 func checkGroupWriter(im *metadata.Image, client *event.Identity, req event.KeyedRequest) event.Failure {
 	switch req.(type) {
-	case *event.OffsetFetch, *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DeleteGroup:
+	case *event.OffsetFetch, *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeStreamsGroup,
+		*event.DeleteGroup:
 		return event.Failure{}
 	}
 	mirror, reserved := strings.CutPrefix(req.CoordinatorKey(), metadata.MirrorGroupPrefix)

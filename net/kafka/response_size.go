@@ -21,7 +21,7 @@ func EstimateResponseSize(frame []byte) int {
 	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders,
 		KeyListConfigResources, KeyOffsetFetch, KeyDescribeGroups, KeyConsumerGroupDescribe, KeyShareGroupDescribe,
 		KeyDescribeShareGroupOffsets, KeyListGroups, KeyListTransactions, KeyDescribeTransactions, KeyDescribeProducers,
-		KeyDescribeACLs, KeyDescribeQuotas, KeyDescribeCredentials, KeyDescribeLogDirs:
+		KeyDescribeACLs, KeyDescribeQuotas, KeyDescribeCredentials, KeyDescribeLogDirs, KeyStreamsGroupDescribe:
 		return listingEstimate
 	}
 	return 0

@@ -222,6 +222,11 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 	{KeyDescribeShareGroupOffsets, []field{list(176, str, list(128, str, flatList(56, i32)).nullable())}},
 	{KeyAlterShareGroupOffsets, []field{str, list(128, str, list(80, i32, i64))}},
 	{KeyDeleteShareGroupOffsets, []field{str, list(96, str)}},
+	{KeyStreamsGroupHeartbeat, []field{
+		str, str, i32, i32, nullStr, nullStr, i32, streamsTopology(), taskIDs(), taskIDs(), taskIDs(), nullStr,
+		nullStructure(str, i16), list(96, str, str).nullable(), taskOffsets(), taskOffsets(), i8,
+	}},
+	{KeyStreamsGroupDescribe, []field{flatList(144, str), i8, i8.v(1)}},
 	{KeyAddRaftVoter, []field{nullStr, i32, i32, uuid, list(56, str, str, i16), i8.v(1)}},
 	{KeyRemoveRaftVoter, []field{nullStr, i32, uuid}},
 	{KeyVote, []field{
@@ -270,6 +275,17 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 func acknowledgedTopics() field {
 	return list(56, uuid, list(360, i32, list(160, i64, i64, flatList(56, i8))))
 }
+
+func streamsTopology() field {
+	names := flatList(128, str)
+	topics := list(256, str, i32, i16, list(96, str, str))
+	indexes := flatList(2, i16)
+	return nullStructure(i32, list(512, str, names, names, topics, names, topics, list(144, indexes, indexes, indexes)))
+}
+
+func taskIDs() field { return list(96, str, flatList(64, i32)).nullable() }
+
+func taskOffsets() field { return list(112, str, i32, i64).nullable() }
 
 func shareState() field { return structure(i32, i64, i64, i64, i64, i64, str, rawBytes) }
 

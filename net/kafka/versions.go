@@ -75,6 +75,12 @@ const (
 	KeyDeleteShareGroupOffsets   Key = 92
 )
 
+// Client APIs of streams groups.
+const (
+	KeyStreamsGroupHeartbeat Key = 88
+	KeyStreamsGroupDescribe  Key = 89
+)
+
 // Inter-broker APIs. Brokers also use Fetch and ApiVersions.
 const (
 	KeyVote                Key = 52
@@ -177,6 +183,8 @@ var apis = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyShareAcknowledge, "ShareAcknowledge", 1, 1, 2, 0},
 	{KeyAddRaftVoter, "AddRaftVoter", 0, 0, 1, 0},
 	{KeyRemoveRaftVoter, "RemoveRaftVoter", 0, 0, 0, 0},
+	{KeyStreamsGroupHeartbeat, "StreamsGroupHeartbeat", 0, 0, 1, 0},
+	{KeyStreamsGroupDescribe, "StreamsGroupDescribe", 0, 0, 1, 0},
 	{KeyDescribeShareGroupOffsets, "DescribeShareGroupOffsets", 0, 0, 1, 0},
 	{KeyAlterShareGroupOffsets, "AlterShareGroupOffsets", 0, 0, 0, 0},
 	{KeyDeleteShareGroupOffsets, "DeleteShareGroupOffsets", 0, 0, 0, 0},

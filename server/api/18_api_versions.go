@@ -60,6 +60,9 @@ func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 	for _, f := range event.FixedFeatures() {
 		resp.SupportedFeatures = append(resp.SupportedFeatures,
 			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
+		if f.Name == event.StreamsFeature && a.host != nil && a.host.Level() < event.Level3 {
+			continue
+		}
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures,
 			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Max, MaxVersionLevel: f.Max})
 	}

@@ -132,6 +132,7 @@ var clientHandlers = handlerTable{
 	describeTopicPartitions(),
 	shareGroupHeartbeat(),
 	shareGroupDescribe(),
+	streamsGroupHeartbeat(), streamsGroupDescribe(),
 	shareFetch(),
 	shareAcknowledge(),
 	addRaftVoter(),

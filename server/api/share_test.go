@@ -12,6 +12,8 @@ import (
 
 func FuzzShareGroupHeartbeat(f *testing.F)       { fuzzAPI(f, kafka.KeyShareGroupHeartbeat) }
 func FuzzShareGroupDescribe(f *testing.F)        { fuzzAPI(f, kafka.KeyShareGroupDescribe) }
+func FuzzStreamsGroupHeartbeat(f *testing.F)     { fuzzAPI(f, kafka.KeyStreamsGroupHeartbeat) }
+func FuzzStreamsGroupDescribe(f *testing.F)      { fuzzAPI(f, kafka.KeyStreamsGroupDescribe) }
 func FuzzShareFetch(f *testing.F)                { fuzzAPI(f, kafka.KeyShareFetch) }
 func FuzzShareAcknowledge(f *testing.F)          { fuzzAPI(f, kafka.KeyShareAcknowledge) }
 func FuzzDescribeShareGroupOffsets(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeShareGroupOffsets) }

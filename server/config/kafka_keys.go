@@ -93,7 +93,8 @@ var kafkaKeys = []kafkaKey{
 	},
 	{
 		reason: "Highwater has no equivalent",
-		names: strings.Fields(`group.streams.* group.share.assignors group.share.*.class.name
+		names: strings.Fields(`group.streams.*.plugin.class group.streams.assignor.offload.enable
+			group.share.assignors group.share.*.class.name
 			group.share.initialize.retry.interval.ms share.coordinator.* remote.log.metadata.*
 			remote.log.storage.manager.* delegation.token.expiry.* delegation.token.max.lifetime.ms sasl.kerberos.*
 			sasl.oauthbearer.allow.unverified.* unstable.*`),

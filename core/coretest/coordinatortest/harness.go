@@ -130,7 +130,7 @@ func (h *Harness) step(kind event.Kind, id event.RequestID, body event.Body) {
 		switch r := e.Body.(type) {
 		case *event.CoordinatorResult:
 			h.results[r.Index].Reply = r.Reply
-		case *event.VerifyTxn, *event.WriteMarker, *event.PIDRequest:
+		case *event.VerifyTxn, *event.WriteMarker, *event.PIDRequest, *event.Forward:
 			h.Sent = append(h.Sent, e)
 		default:
 			h.waiting = append(h.waiting, e)
