@@ -65,7 +65,7 @@ func TestAPIVersions(t *testing.T) {
 			got += fmt.Sprint(f.Name, "=", f.MaxVersionLevel, " ")
 		}
 		if want := since(v, 3,
-			"group.version=1 kraft.version=1 metadata.version=21 share.version=2 transaction.version=2 ", ""); got !=
+			"group.version=1 kraft.version=1 metadata.version=21 share.version=2 streams.version=1 transaction.version=2 ", ""); got !=
 			want {
 			t.Errorf("v%d: got features %q, want %q", v, got, want)
 		}

@@ -24,12 +24,19 @@ func groupExampleOf(key kafka.Key) kmsg.Request {
 	if fetch, ok := req.(*kmsg.ShareFetchRequest); ok {
 		fetch.ShareAcquireMode, fetch.IsRenewAck = 1, false
 	}
+	if join, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
+		none := []kmsg.TaskIDs{}
+		join.MemberEpoch, join.ActiveTasks, join.StandbyTasks, join.WarmupTasks = 0, none, none, none
+		for i := range join.Topology.Subtopologies {
+			join.Topology.Subtopologies[i].SourceTopicRegex = nil
+		}
+	}
 	return req
 }
 
 func isGroupAPI(key kafka.Key) bool {
 	return slices.Contains([]kafka.Key{
-		8, 9, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 28, 42, 47, 65, 66, 68, 69, 76, 77, 78, 79, 90, 91, 92,
+		8, 9, 11, 12, 13, 14, 15, 16, 24, 25, 26, 27, 28, 42, 47, 65, 66, 68, 69, 76, 77, 78, 79, 88, 89, 90, 91, 92,
 	}, key)
 }
 

@@ -39,6 +39,8 @@ func (s *groupStep) expectAdmin(req event.KeyedRequest) (event.Code, func(reply 
 		return s.requireType(consumerType), s.checkDescription
 	case *event.DescribeShareGroup:
 		return s.requireType(shareType), s.checkDescription
+	case *event.DescribeStreamsGroup:
+		return s.requireType(streamsType), s.checkStreamsDescription
 	case *event.ShareOffsets:
 		return s.checkShareAdmin(req), func(reply event.Body) {
 			s.checkShareOffsets(req, reply.(*event.ShareOffsetsReply))
@@ -69,6 +71,9 @@ func (s *groupStep) requireType(name string) event.Code {
 
 // leaver returns the member that one item of LeaveGroup removes, or the error. Both are zero for a pending member.
 func (s *groupStep) leaver(id event.Member) (*group.MemberView, event.Code) {
+	if s.before.Type == streamsType {
+		return nil, event.CodeUnknownMemberID
+	}
 	if slices.Contains(s.before.Pending, id.MemberID) {
 		return nil, event.CodeNone
 	}
@@ -87,10 +92,10 @@ func (s *groupStep) checkLeft(req *event.LeaveGroup, reply *event.GroupReply) {
 	}
 }
 
-// checkFetcher is the rule for OffsetFetch, which only a KIP-848 group fences.
+// checkFetcher is the rule for OffsetFetch, which only KIP-848 groups and streams groups fence.
 func (s *groupStep) checkFetcher(req *event.OffsetFetch) event.Code {
 	switch m := memberByID(s.before, req.MemberID); {
-	case s.before.Type != consumerType || req.MemberID == "" && req.MemberEpoch < 0:
+	case !isIncremental(s.before) || req.MemberID == "" && req.MemberEpoch < 0:
 	case m == nil:
 		s.w.Hit("fencing/fetch-member-id")
 		return event.CodeUnknownMemberID

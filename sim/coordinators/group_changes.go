@@ -99,7 +99,7 @@ func (s *groupStep) mayTimeOut(m *group.MemberView) bool {
 	switch t := s.tracked.timers[m.MemberID]; {
 	case !isWaiting(m) && s.now >= t.renewed+s.session(s.before, m):
 		s.w.Hit("lifetime/session")
-	case s.before.Type == consumerType && (m.Classic || len(m.Revoking) > 0) && s.now >= t.rebalanceEnd:
+	case isIncremental(s.before) && (m.Classic || len(m.Revoking) > 0) && s.now >= t.rebalanceEnd:
 		s.w.Hit("lifetime/revocation")
 	case s.before.Type != classicType || s.now < s.tracked.phaseEnd:
 		return false
@@ -135,6 +135,9 @@ func (s *groupStep) checkAssignments() {
 		s.checkClassicAssignments()
 	case s.after.Type == consumerType:
 		s.checkOwners()
+	case s.after.Type == streamsType:
+		s.checkOwners()
+		s.checkProcesses()
 	}
 }
 
@@ -172,13 +175,16 @@ func (s *groupStep) checkClassicAssignments() {
 	}
 }
 
-// checkOwners checks that a partition of a KIP-848 group has one owner, who keeps it until it has released it.
+// checkOwners checks that a partition or an active task has one owner, who keeps it until it has released it.
 func (s *groupStep) checkOwners() {
 	var owned []event.TP
 	for i := range s.after.Members {
 		m := &s.after.Members[i]
 		old := counterpart(s.before, m)
 		for _, tp := range slices.Concat(m.Assigned, m.Revoking) {
+			if isStandby(s.after, tp) {
+				continue
+			}
 			if slices.Contains(owned, tp) {
 				s.failf(property.GroupAssignment, "%s has two owners", tp)
 			}
@@ -187,15 +193,15 @@ func (s *groupStep) checkOwners() {
 			since, known := m.Since[tp]
 			kept := old != nil && holds(old, tp) && since == old.Since[tp]
 			acquired := (old == nil || !slices.Contains(old.Assigned, tp)) && since == m.Epoch
-			if s.before.Type == consumerType && (!known || !kept && !acquired) {
+			if isIncremental(s.before) && (!known || !kept && !acquired) {
 				s.failf(property.GroupAssignment, "member %s does not hold %s since epoch %d", m.MemberID, tp, since)
 			}
 		}
-		if old == nil || s.before.Type != consumerType {
+		if old == nil || !isIncremental(s.before) {
 			continue
 		}
 		for _, tp := range slices.Concat(old.Assigned, old.Revoking) {
-			if !holds(m, tp) && !s.releases(m, tp) {
+			if !holds(m, tp) && !s.isPromoted(m, tp) && !s.releases(m, tp) {
 				s.failf(property.GroupAssignment, "member %s loses %s, which it has not released", m.MemberID, tp)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/streams"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 
@@ -29,6 +30,12 @@ func (s *groupStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 	case *event.ConsumerHeartbeat:
 		sender, s.rejection = s.consumerSender(req)
 		renews = req.Epoch >= 0
+	case *event.StreamsHeartbeat:
+		common := streams.Membership(req)
+		s.request = common
+		sender, s.rejection = s.streamsSender(common)
+		renews = req.Epoch >= 0
+		checkReply = func(reply event.Body) { s.checkTasksSent(common, reply.(*event.StreamsHeartbeatReply)) }
 	case *event.ShareHeartbeat:
 		sender, s.rejection = s.shareSender(req)
 	case *event.OffsetCommit:
@@ -123,6 +130,8 @@ func (s *groupStep) identify(id event.Member) (*group.MemberView, event.Code) {
 func (s *groupStep) classicSender(id event.Member, generation int32) (*group.MemberView, event.Code) {
 	m, code := s.identify(id)
 	switch {
+	case s.before.Type == streamsType:
+		return nil, event.CodeUnknownMemberID
 	case m == nil:
 		return nil, code
 	case !m.Classic:
@@ -161,7 +170,7 @@ func (s *groupStep) onSync(req *event.SyncGroup) func(event.Body) {
 // joiner is the rule for JoinGroup.
 func (s *groupStep) joiner(req *event.JoinGroup) (*group.MemberView, event.Code) {
 	switch v := s.before; {
-	case v.Type == shareType:
+	case v.Type == shareType, v.Type == streamsType && !isEmpty(v):
 		return nil, event.CodeInconsistentGroupProtocol
 	case req.MemberID == "":
 		return memberByInstance(v, req.InstanceID), event.CodeNone
@@ -175,10 +184,16 @@ func (s *groupStep) joiner(req *event.JoinGroup) (*group.MemberView, event.Code)
 
 // consumerSender is the rule for ConsumerGroupHeartbeat (KIP-848).
 func (s *groupStep) consumerSender(req *event.ConsumerHeartbeat) (*group.MemberView, event.Code) {
-	switch {
-	case s.before.Type == shareType, s.before.Type != consumerType && req.Epoch != event.EpochJoin:
+	kind := s.before.Type
+	if kind == shareType || kind == streamsType || kind != consumerType && req.Epoch != event.EpochJoin {
 		return nil, event.CodeGroupIDNotFound
-	case req.Epoch == event.EpochJoin:
+	}
+	return s.incrementalSender(req)
+}
+
+// incrementalSender is the part of that rule that also holds in a streams group.
+func (s *groupStep) incrementalSender(req *event.ConsumerHeartbeat) (*group.MemberView, event.Code) {
+	if req.Epoch == event.EpochJoin {
 		return s.consumerJoiner(req)
 	}
 	m, code := s.identify(req.Member)
@@ -245,7 +260,7 @@ func (s *groupStep) committer(req *event.OffsetCommit, transactional bool) (*gro
 		return nil, event.CodeGroupIDNotFound
 	case req.Generation < 0 && isEmpty(v):
 		return nil, event.CodeNone
-	case v.Type == consumerType:
+	case isIncremental(v):
 		return nil, s.checkConsumerCommit(req)
 	}
 	m, code := s.identify(req.Member)
@@ -278,7 +293,7 @@ func (s *groupStep) checkConsumerCommit(req *event.OffsetCommit) event.Code {
 		if t == nil {
 			continue
 		}
-		switch tp := (event.TP{Topic: t.ID, Partition: p.Partition}); {
+		switch tp := s.consumerOf(t.Name, t.TP(p.Partition)); {
 		case !holds(m, tp):
 			s.w.Hit("fencing/commit-partition-revoked")
 		case req.Generation < m.Since[tp]:

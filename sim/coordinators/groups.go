@@ -19,6 +19,7 @@ const (
 	classicType  = "classic"
 	consumerType = "consumer"
 	shareType    = "share"
+	streamsType  = "streams"
 
 	stateEmpty      = "Empty"
 	statePreparing  = "PreparingRebalance"

@@ -138,7 +138,7 @@ func membershipFacts(v group.View) facts {
 		return nil // a rebalance is not stored
 	case v.Type == classicType && v.Epoch > 0:
 		f["generation"] = fmt.Sprintln(v.Epoch, v.State, v.ProtocolType, v.Protocol, v.Leader, v.StateChangedAt)
-	case v.Type == consumerType:
+	case isIncremental(&v):
 		f["assignment epoch"] = fmt.Sprint(v.AssignmentEpoch)
 		f["epoch"] = fmt.Sprint(v.Epoch)
 	case v.Type == shareType:
@@ -148,10 +148,16 @@ func membershipFacts(v group.View) facts {
 		m := &v.Members[i]
 		f["member "+m.MemberID] = fmt.Sprintln(m.InstanceID, m.Classic, m.SessionMs, m.RebalanceMs, m.Topics, m.Regex,
 			m.Assignor, hex.EncodeToString(m.Metadata), hex.EncodeToString(m.Assignment))
-		if v.Type == consumerType {
+		if v.Type == streamsType {
+			f["process of "+m.MemberID] = m.Process
+		}
+		if isIncremental(&v) {
 			f["target of "+m.MemberID] = fmt.Sprint(m.Target)
 			f["assignment of "+m.MemberID] = fmt.Sprintln(m.Epoch, m.PreviousEpoch, m.Assigned, m.Revoking, m.Since)
 		}
+	}
+	if v.Topology != nil {
+		f["topology"] = fmt.Sprint(v.Topology.Topics())
 	}
 	for i := range v.Shares {
 		f["state of "+v.Shares[i].TP.String()] = fmt.Sprintf("%+v", v.Shares[i].ShareState)

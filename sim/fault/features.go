@@ -18,6 +18,7 @@ var features = []struct {
 	{"unclean-elections", anyTopic(func(t Topic) bool { return t.Unclean })},
 	{"throttles", anyTopic(func(t Topic) bool { return t.Throttled })},
 	{"erratic-clients", func(h *Header) bool { return h.Erratic != nil }},
+	{"streams-groups", func(h *Header) bool { return h.Streams != nil }},
 	{"acls", func(h *Header) bool { return h.ACLs }},
 	{"several-disks", func(h *Header) bool { return h.LogDirs }},
 	{"mirroring", func(h *Header) bool { return h.Mirror != nil }},

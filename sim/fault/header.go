@@ -82,7 +82,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.Upgrade {
 		h.UpgradeFrom = Pick(NewRand(seed, StreamRolling, 46).Seq(), event.Level1, event.Level2)
 	}
-	if p.Upgrade && (p.Share || p.Tiered || p.Policies || p.Enabled(seed, StaleLeader)) { // these need the new level
+	if p.Upgrade && (p.Share || p.Streams || p.Tiered || p.Policies || p.Enabled(seed, StaleLeader)) { // these need the new level
 		h.UpgradeBy = event.Time(NewRand(seed, StreamRolling, 1).Seq().Between(500, 3000)) * event.Millisecond
 	}
 	h.NoFinalRestart = p.NoFinalRestart

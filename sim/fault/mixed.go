@@ -61,6 +61,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
+	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
 	return p
 }
 

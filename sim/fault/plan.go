@@ -85,6 +85,8 @@ type Header struct {
 	MirrorTarget bool         `json:"-"`
 	// Share is set if the run has a share group.
 	Share *ShareLimits `json:"share,omitempty"`
+	// Streams is set if some of the erratic clients form a streams group.
+	Streams *StreamsLimits `json:"streams,omitempty"`
 	// Erratic is set if the run has erratic clients.
 	Erratic *ErraticLimits `json:"erratic,omitempty"`
 	// Pools is set if principals have shares of the groups and transactional IDs, and hoarders try to exceed theirs.

@@ -52,6 +52,7 @@ type Features struct {
 	Tiered       bool // topics use tiered storage
 	Share        bool // clients include share consumers
 	Erratic      bool // clients include erratic ones
+	Streams      bool // clients include the erratic members of a streams group
 	Mirrored     bool // a second cluster mirrors the topics
 }
 
@@ -83,6 +84,8 @@ const (
 	GroupsTransactions  = "groups-transactions"
 	GroupsShare         = "groups-share"
 	ErraticCluster      = "erratic-clusters"
+	Streams             = "streams"
+	StreamsCluster      = "streams-clusters"
 	Growth              = "growth"
 	Mirror              = "mirror"
 )
@@ -294,6 +297,14 @@ var profiles = []Profile{
 	{
 		Name: ErraticCluster, summary: "a cluster, outdated participants, short lifetimes and ACLs",
 		base: replicatedCluster, Features: Features{Erratic: true},
+	},
+	{
+		Name: Streams, summary: "one broker, a streams group whose members often act on outdated knowledge",
+		base: singleBroker, Features: Features{Streams: true},
+	},
+	{
+		Name: StreamsCluster, summary: "a cluster, a streams group whose members often act on outdated knowledge",
+		base: replicatedCluster, Features: Features{Streams: true},
 	},
 	{
 		// No family destroys data, because the internal topics start with one replica.

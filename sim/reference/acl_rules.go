@@ -248,7 +248,9 @@ func (p *principal) coordinatorDenials(req event.KeyedRequest) (d denials) {
 		d.whole = subscribe(req.Topics)
 	case *event.ShareHeartbeat:
 		d.whole = subscribe(req.Topics)
-	case *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeShareGroup:
+	case *event.StreamsHeartbeat:
+		d.whole = subscribe(req.Topology.Topics())
+	case *event.DescribeGroup, *event.DescribeConsumerGroup, *event.DescribeShareGroup, *event.DescribeStreamsGroup:
 		d.whole = p.group(event.ACLDescribe, key)
 	case *event.DeleteGroup:
 		d.whole = p.group(event.ACLDelete, key)

@@ -12,6 +12,13 @@ import (
 // noteCreations records the topics and configs that a request may create.
 func (m *Model) noteCreations(body event.Body) {
 	switch req := body.(type) {
+	case *event.StreamsHeartbeat:
+		for i := 0; req.Topology != nil && i < len(req.Topology.Subtopologies); i++ {
+			s := &req.Topology.Subtopologies[i]
+			for _, t := range slices.Concat(s.Repartitions, s.Changelogs) {
+				m.creatable[t.Name] = true
+			}
+		}
 	case *event.CreateTopics:
 		for i := range req.Topics {
 			name := req.Topics[i].Name

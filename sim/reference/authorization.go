@@ -154,7 +154,11 @@ func results(req, reply event.Body) (whole event.Code, items []event.Code) {
 // checkDenials checks that exactly the parts of req fail that the ACLs do not allow.
 func (a *authorization) checkDenials(req, reply event.Body) {
 	whole, items := results(req, reply)
-	_, describes := reply.(*event.DescribeConsumerGroupReply)
+	describes := false
+	switch reply.(type) {
+	case *event.DescribeConsumerGroupReply, *event.DescribeStreamsGroupReply:
+		describes = true
+	}
 	count := len((&principal{image: a.images[0], topicName: a.m.topicName}).denials(req).items)
 	if whole != event.CodeNone || count == 0 {
 		got := denial(whole)
@@ -258,6 +262,9 @@ func (a *authorization) checkCoordinatorVisibility(req, reply event.Body) {
 		for i := range r.Members {
 			show(slices.Concat(r.Members[i].Assignment, r.Members[i].Target))
 		}
+	case *event.DescribeStreamsGroupReply:
+		checkGroup(r.Code, r.Denied)
+		shown = r.Topology.Topics()
 	case *event.DescribeTransactionReply:
 		show(r.Topics)
 	case *event.OffsetFetchReply:

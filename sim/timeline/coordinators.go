@@ -151,7 +151,7 @@ func (r *Recorder) onCoordinatorReply(node int, key string, request, reply event
 	name := strings.TrimPrefix(strings.TrimPrefix(key, groupPrefix), transactionPrefix)
 	text := fmt.Sprintf("responds to %s: %s", strings.TrimSpace(typeName(request)+" "+name+" "+asked), result)
 	switch request.(type) {
-	case *event.Heartbeat, *event.ConsumerHeartbeat, *event.ShareHeartbeat:
+	case *event.Heartbeat, *event.ConsumerHeartbeat, *event.ShareHeartbeat, *event.StreamsHeartbeat:
 		if r.coordinators.heartbeats[key+member] == text {
 			return
 		}
@@ -189,6 +189,11 @@ func (r *Recorder) describeRequest(request event.Body) (text, member string, abo
 				owned = append(owned, r.partition("", tp.Topic, tp.Partition))
 			}
 			text += fmt.Sprintf(" owns=%v", owned)
+		}
+	case *event.StreamsHeartbeat:
+		text, member = fmt.Sprintf("%s epoch=%d", describeMember(req.Member), req.Epoch), req.MemberID
+		if req.Owned != nil {
+			text += fmt.Sprintf(" active=%v standby=%v", req.Owned.Active, req.Owned.Standby)
 		}
 	case *event.ShareHeartbeat:
 		return fmt.Sprintf("member=%s epoch=%d", shortID(req.MemberID), req.Epoch), req.MemberID, nil
@@ -241,6 +246,14 @@ func (r *Recorder) describeResult(reply event.Body) (text string, about []string
 		text = fmt.Sprintf("epoch %d", resp.Epoch)
 		if resp.Assignment != nil {
 			text += fmt.Sprintf(", assigned %v", r.partitionsOf(resp.Assignment))
+		}
+	case *event.StreamsHeartbeatReply:
+		text = fmt.Sprintf("epoch %d", resp.Epoch)
+		if resp.Assigned != nil {
+			text += fmt.Sprintf(", active %v, standby %v", resp.Assigned.Active, resp.Assigned.Standby)
+		}
+		for _, status := range resp.Statuses {
+			text += "; " + status.Detail
 		}
 	case *event.InitProducerIDReply:
 		text = fmt.Sprintf("producer %d/%d", resp.ProducerID, resp.ProducerEpoch)

@@ -13,12 +13,13 @@ import (
 
 // Operations of erratic clients. Each sends one request of its subject, which Op.Variant selects.
 const (
-	DoUseGroup       = "use-group"
-	DoUseTransaction = "use-transaction"
-	DoUseShareGroup  = "use-share-group"
-	DoUseCluster     = "use-cluster"  // any other request
-	DoMoveReplica    = "move-replica" // to a log directory
-	DoChangeACLs     = "change-acls"
+	DoUseGroup        = "use-group"
+	DoUseTransaction  = "use-transaction"
+	DoUseShareGroup   = "use-share-group"
+	DoUseStreamsGroup = "use-streams-group"
+	DoUseCluster      = "use-cluster"  // any other request
+	DoMoveReplica     = "move-replica" // to a log directory
+	DoChangeACLs      = "change-acls"
 )
 
 // The names that erratic clients use. Their groups consume the first topic.
@@ -155,6 +156,8 @@ func (e *erratic) pump(c *Client, m Moment) {
 		e.useTransaction()
 	case DoUseShareGroup:
 		e.useShareGroup()
+	case DoUseStreamsGroup:
+		e.useStreamsGroup()
 	case DoUseCluster:
 		e.useCluster()
 	case DoMoveReplica:

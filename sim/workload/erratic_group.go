@@ -31,6 +31,7 @@ type membership struct {
 	epoch    int32 // or generation
 	topicID  [16]byte
 	owned    []int32
+	tasks    kmsg.StreamsAssignment // in a streams group
 }
 
 func (g *erraticMember) adopt(next membership) {
@@ -61,7 +62,7 @@ func (e *erratic) sender() (as membership, current bool) {
 	case 2, 3:
 		as.epoch = max(g.former.epoch, 1)
 	case 4:
-		as.epoch, as.owned = max(g.former.epoch, 1), g.former.owned
+		as.epoch, as.owned, as.tasks = max(g.former.epoch, 1), g.former.owned, g.former.tasks
 	case 5:
 		as.epoch, as.owned, as.topicID = max(g.former.epoch, 1), allPartitions(), e.c.topics[0].id
 	case 6:
@@ -281,11 +282,15 @@ func (e *erratic) leave() {
 
 // committer returns the group and the sender of a commit, which is sometimes not a member.
 func (e *erratic) committer() (group string, as membership) {
+	group = erraticGroup
+	if e.c.spec.Group == StreamsGroup {
+		group = StreamsGroup
+	}
 	as, _ = e.sender()
 	if as.epoch == 0 || e.OneIn(5) {
-		return fault.Pick(e.Seq, erraticGroup, erraticOtherGroup), membership{epoch: -1}
+		return fault.Pick(e.Seq, group, erraticOtherGroup), membership{epoch: -1}
 	}
-	return erraticGroup, as
+	return group, as
 }
 
 // partitionOf returns a partition that as owns, or sometimes any.

@@ -18,7 +18,7 @@ func Operations() map[string][]string {
 		},
 		fault.Erratic: {
 			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs, DoContendOffset,
-			DoLongPoll, DoGrantRead, DoRevokeRead,
+			DoLongPoll, DoGrantRead, DoRevokeRead, DoUseStreamsGroup,
 		},
 		fault.Processor:  {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
 		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},

@@ -41,6 +41,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Tier != nil }, func() feature { return &tierFeature{} }},
 	{func(h *fault.Header) bool { return h.ACLs }, func() feature { return &aclFeature{} }},
 	{func(h *fault.Header) bool { return h.Erratic != nil }, func() feature { return &erraticFeature{} }},
+	{func(h *fault.Header) bool { return h.Streams != nil }, func() feature { return &streamsFeature{} }},
 	{func(h *fault.Header) bool { return h.UpgradeBy > 0 }, func() feature { return &upgradeFeature{} }},
 	{func(h *fault.Header) bool { return h.Pools }, func() feature { return &poolFeature{} }},
 	{func(h *fault.Header) bool { return h.MirrorTarget }, func() feature { return &targetFeature{} }},

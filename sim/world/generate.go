@@ -25,7 +25,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if plan.Header.NodeCount() > 1 {
 		size, want = workload.ClusterSize, expectedCluster
 	}
-	if p.Groups || p.Transactions || p.Share || p.Erratic {
+	if p.Groups || p.Transactions || p.Share || p.Erratic || p.Streams {
 		want.Events *= 2
 	}
 	plan.Ops = workload.Generate(&plan.Header, size)
@@ -84,6 +84,9 @@ func addCoordinatedClients(plan *fault.Plan, f fault.Features) {
 	}
 	if f.Erratic {
 		aimAt(workload.AddErraticClients(plan))
+	}
+	if f.Streams {
+		aimAt(workload.AddStreamsMembers(plan))
 	}
 	if len(targets) > 0 {
 		fault.Pick(fault.NewRand(plan.Header.Seed, fault.StreamKnobs, 42).Seq(), targets...)()

@@ -17,6 +17,8 @@ type Description struct {
 	Listing
 	Assignor string   `json:"assignor"`
 	Members  []Member `json:"members"`
+	// Subtopologies is nil unless it is a streams group.
+	Subtopologies []Subtopology `json:"subtopologies,omitempty"`
 	// Partitions has those that are assigned or have a committed offset, in order.
 	Partitions []Partition `json:"partitions"`
 	Lag                    // of the whole group; see Total
@@ -30,6 +32,7 @@ type Member struct {
 	ClientID   string           `json:"client_id"`
 	Host       string           `json:"host"`
 	Assignment []TopicPartition `json:"assignment"`
+	Streams    *StreamsMember   `json:"streams,omitempty"` // nil unless it belongs to a streams group
 }
 
 // Describe returns one description per name, in the same order.
@@ -64,6 +67,7 @@ func describeMembers(ctx context.Context, cl *kgo.Client, names []string) []Desc
 			described = append(described, d)
 		}
 		describeShareMembers(ctx, cl, described[len(described)-len(names):])
+		describeStreamsMembers(ctx, cl, described[len(described)-len(names):])
 	}
 	return described
 }
@@ -71,7 +75,8 @@ func describeMembers(ctx context.Context, cl *kgo.Client, names []string) []Desc
 func (d *Description) setConsumer(g kadm.DescribedConsumerGroup) {
 	d.Listing, d.Assignor = Listing{g.Group, "consumer", "consumer", g.State, g.Coordinator.NodeID}, g.AssignorName
 	for _, m := range g.Members {
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, sorted(m.Assignment)})
+		d.Members = append(d.Members,
+			Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, sorted(m.Assignment), nil})
 	}
 }
 
@@ -91,7 +96,7 @@ func (d *Description) setClassic(g kadm.DescribedGroup) {
 				assigned.Add(t.Topic, t.Partitions...)
 			}
 		}
-		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, sorted(assigned)})
+		d.Members = append(d.Members, Member{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, sorted(assigned), nil})
 	}
 }
 

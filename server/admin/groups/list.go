@@ -18,7 +18,7 @@ import (
 // Listing identifies a group and its state.
 type Listing struct {
 	Group        string `json:"group"`
-	Type         string `json:"type"`          // "classic", "consumer" for KIP-848, or "share"
+	Type         string `json:"type"`          // "classic", "consumer" for KIP-848, "streams" or "share"
 	ProtocolType string `json:"protocol_type"` // such as "consumer" or "connect"; empty if no member ever joined
 	State        string `json:"state"`
 	Coordinator  int32  `json:"coordinator"`

@@ -45,7 +45,7 @@ func (d *Description) setShare(g *kmsg.ShareGroupDescribeResponseGroup, coordina
 		for _, t := range m.Assignment.TopicPartitions {
 			assigned.Add(t.Topic, t.Partitions...)
 		}
-		d.Members = append(d.Members, Member{m.MemberID, nil, m.ClientID, m.ClientHost, sorted(assigned)})
+		d.Members = append(d.Members, Member{m.MemberID, nil, m.ClientID, m.ClientHost, sorted(assigned), nil})
 	}
 }
 

@@ -61,6 +61,15 @@ func (f Fixture) Request(t Trial) kmsg.Request {
 		for i := 0; t.Version < 12 && i < len(topics); i++ {
 			req.Topics[i].TopicID = [16]byte{}
 		}
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		none := []kmsg.TaskIDs{}
+		*req = kmsg.StreamsGroupHeartbeatRequest{
+			Version: t.Version, Group: Name, MemberID: "m", ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
+			// The topology is invalid, so that the group keeps its type for the other trials.
+			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+				Epoch: -1, Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: topics}},
+			},
+		}
 	case *kmsg.DeleteTopicsRequest:
 		for i := range req.Topics {
 			req.Topics[i].Topic = nil

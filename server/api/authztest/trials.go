@@ -47,9 +47,10 @@ func needs(key kmsg.Key, version int16) (all []grant, ok bool) {
 		all = []grant{topic(event.ACLAlterConfigs)}
 	case kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup:
 		all = []grant{group(event.ACLRead)}
-	case kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat:
+	case kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat:
 		all = []grant{group(event.ACLRead), topic(event.ACLDescribe)}
-	case kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe:
+	case kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
+		kmsg.StreamsGroupDescribe:
 		all = []grant{group(event.ACLDescribe)}
 	case kmsg.DeleteGroups:
 		all = []grant{group(event.ACLDelete)}

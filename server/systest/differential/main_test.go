@@ -44,6 +44,8 @@ var properties = []string{
 	"group.initial.rebalance.delay.ms=0",
 	"group.min.session.timeout.ms=100",
 	"group.consumer.assignment.interval.ms=0",
+	"group.streams.assignment.interval.ms=0",
+	"group.streams.initial.rebalance.delay.ms=0",
 	"offsets.topic.num.partitions=1",
 	"transaction.state.log.num.partitions=1",
 	"log.cleaner.backoff.ms=200",
@@ -52,6 +54,7 @@ var properties = []string{
 var kafkaProperties = []string{
 	"broker.session.timeout.ms=600000", // on a busy machine, the node would fence itself
 	"group.consumer.assignor.offload.enable=false",
+	"group.streams.assignor.offload.enable=false",
 	"transaction.abort.timed.out.transaction.cleanup.interval.ms=200",
 }
 

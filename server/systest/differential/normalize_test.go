@@ -16,12 +16,12 @@ import (
 type tree map[string]any
 
 // ignored lists the fields that are free text, or that differ between any two clusters.
-var ignored = []string{"Version", "ErrorMessage", "Documentation", "Port", "ClusterID", "UnknownTags"}
+var ignored = []string{"Version", "ErrorMessage", "StatusDetail", "Documentation", "Port", "ClusterID", "UnknownTags"}
 
 // identifying lists the fields that identify an element of a list, in order of preference.
 var identifying = []string{
 	".Name", ".Topic", ".TopicID", ".Partition", ".Group", ".MemberID", ".TransactionalID", ".ApiKey", ".FirstOffset",
-	".ProducerID",
+	".ProducerID", ".SubtopologyID", ".StatusCode",
 }
 
 // normalize converts the value of a field to a tree or a string that is the same on every correct broker.

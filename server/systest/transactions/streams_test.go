@@ -76,13 +76,19 @@ func (w *wordCount) killApp() {
 // restartApp runs the application without a cache, so that it reports every increment.
 func (w *wordCount) restartApp() {
 	w.killApp()
-	log, err := os.OpenFile(filepath.Join(w.dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	w.app = w.startInstance(w.dir)
+}
+
+// startInstance starts a process that has its state and its log in dir. configs have the form key=value.
+func (w *wordCount) startInstance(dir string, configs ...string) *exec.Cmd {
+	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	target.Must(w.T, err)
 	defer log.Close()
-	w.app = kafka.Source(w, "../../../docs/examples/wordcount/WordCount.java",
-		"bootstrap.servers="+w.cluster.Bootstrap(), "state.dir="+w.dir, "statestore.cache.max.bytes=0")
-	w.app.Stderr, w.app.Env = log, append(w.app.Environ(), "ROCKSDB_SHAREDLIB_DIR="+w.dir)
-	target.Must(w.T, w.app.Start())
+	app := kafka.Source(w, "../../../docs/examples/wordcount/WordCount.java", append(configs,
+		"bootstrap.servers="+w.cluster.Bootstrap(), "state.dir="+dir, "statestore.cache.max.bytes=0")...)
+	app.Stderr, app.Env = log, append(app.Environ(), "ROCKSDB_SHAREDLIB_DIR="+dir)
+	target.Must(w.T, app.Start())
+	return app
 }
 
 func (w *wordCount) cutPower() {
@@ -145,12 +151,12 @@ func (w *wordCount) drained() bool {
 	return err == nil && lags.Ok() && len(lags["wordcount"].Lag) == 2 && lags["wordcount"].Lag.Total() == 0
 }
 
-func TestNightly_StreamsWordCount(t *testing.T) {
-	nightly(t)
-	w, want, total := newWordCount(t), map[string]int{}, 0
+// feed produces random lines. The result stops that, and waits until drained holds and every count is exact.
+func (w *wordCount) feed() (finish func(drained func() bool)) {
+	t, want, total := w.T, map[string]int{}, 0
 	producer := w.cluster.Client(t, kgo.UnknownTopicRetries(-1), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	feeding, stop := context.WithCancel(t.Context())
-	defer stop()
+	t.Cleanup(stop)
 	var feeder sync.WaitGroup
 	var feedErr error
 	feeder.Go(func() {
@@ -165,6 +171,19 @@ func TestNightly_StreamsWordCount(t *testing.T) {
 			feedErr = producer.ProduceSync(t.Context(), line).FirstErr()
 		}
 	})
+	return func(drained func() bool) {
+		stop()
+		feeder.Wait()
+		target.Must(t, feedErr)
+		w.readUntil("exact counts", func() bool { return maps.Equal(w.counts, want) && drained() })
+		t.Logf("counted %d words exactly", total)
+	}
+}
+
+func TestNightly_StreamsWordCount(t *testing.T) {
+	nightly(t)
+	w := newWordCount(t)
+	finish := w.feed()
 	w.restartApp()
 	w.awaitProgress("the start")
 	for i, b := range w.cluster.Brokers {
@@ -180,9 +199,5 @@ func TestNightly_StreamsWordCount(t *testing.T) {
 	w.cutPower()
 	w.restartApp()
 	w.awaitProgress("a power cut that includes the application")
-	stop()
-	feeder.Wait()
-	target.Must(t, feedErr)
-	w.readUntil("exact counts", func() bool { return maps.Equal(w.counts, want) && w.drained() })
-	t.Logf("counted %d words exactly", total)
+	finish(w.drained)
 }

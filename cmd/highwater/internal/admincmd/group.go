@@ -16,7 +16,7 @@ import (
 
 // newGroup returns the `group` command.
 func newGroup() *cobra.Command {
-	return cli.Group("group", "Inspect and change consumer groups and share groups",
+	return cli.Group("group", "Inspect and change consumer, streams and share groups",
 		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete(), newGroupConfig(), newGroupSkip())
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -127,6 +128,30 @@ func printGroup(w io.Writer, d *groups.Description) {
 			}
 		})
 	}
+	if d.Type == groups.TypeStreams {
+		printStreamsGroup(w, d)
+	}
+}
+
+func printStreamsGroup(w io.Writer, d *groups.Description) {
+	list := func(names []string) any { return cli.Text(strings.Join(names, ",")) }
+	if len(d.Members) > 0 {
+		cli.Linef(w, "")
+		cli.Table(w, func(row func(...any)) {
+			row("MEMBER", "PROCESS", "ENDPOINT", "ACTIVE-TASKS", "STANDBY-TASKS")
+			for _, m := range d.Members {
+				row(cli.Text(m.ID), cli.Text(m.Streams.ProcessID), cli.Text(m.Streams.Endpoint),
+					list(m.Streams.ActiveTasks), list(m.Streams.StandbyTasks))
+			}
+		})
+	}
+	cli.Linef(w, "")
+	cli.Table(w, func(row func(...any)) {
+		row("SUBTOPOLOGY", "INPUTS", "CHANGELOGS")
+		for _, s := range d.Subtopologies {
+			row(cli.Text(s.ID), list(s.Inputs()), list(s.Changelogs))
+		}
+	})
 }
 
 // failuresOf returns the first error of each group.

@@ -15,7 +15,7 @@ const stateBadge = state => badge(state, {Stable: 'good', Empty: ''}[state] ?? '
 export function render(view, name) {
   if (name) return renderGroup(view, name);
   const notices = h('.stack'), filter = h('input', {type: 'search', placeholder: 'Filter', 'aria-label': 'Filter'});
-  const list = table('Consumer groups and share groups', [
+  const list = table('Consumer, streams and share groups', [
     column('Group', g => g.group, group => link(path`#/groups/${group}`, group)),
     column('Type', g => g.type),
     column('State', g => g.state, (state, g) =>
@@ -93,19 +93,33 @@ function renderGroup(view, name) {
     column('Client', m => m.client_id), column('Host', m => m.host), column('Member ID', m => m.id, id => code(id)),
     numeric('Partitions', m => m.assignment.length),
   ], {empty: 'The group has no members.'});
+  const tasks = table('Tasks', [
+    column('Client', m => m.client_id), column('Process', m => m.streams.process_id, id => code(id)),
+    column('Endpoint', m => m.streams.endpoint ?? '–'), column('Active', m => m.streams.active_tasks.join(', ')),
+    column('Standby', m => m.streams.standby_tasks.join(', ')),
+  ], {empty: 'The group has no members.'});
+  const topology = table('Topology', [
+    column('Subtopology', s => s.id), column('Source topics', s => s.source_topics.join(', ')),
+    column('Repartition topics', s => s.repartition_source_topics.join(', ')),
+    column('Changelog topics', s => s.changelog_topics.join(', ')),
+  ]);
+  const streams = h('.stack');
   const remove = () => confirmDeletion(name, 'This permanently deletes the group and its offsets.', async () => {
     await view.api(url, {method: 'DELETE'});
     location.hash = '#/groups';
   });
   const actions = [button('Reset offsets', () => reset(view, group)), button('Delete group', remove, 'bad')];
   actions[0].hidden = true;
-  view.show({title: name, parent: link('#/groups', title), actions}, warnings, tiles, lag, partitions, members);
+  view.show({title: name, parent: link('#/groups', title), actions}, warnings, tiles, lag, partitions, members,
+    streams);
   view.poll(async () => {
     group = await view.api(url);
     actions[0].hidden = group.type === 'share';
     const blocked = group.partitions.find(p => p.dead_letters_blocked)?.dead_letters_blocked;
     fill(warnings, group.warnings?.map(text => notice('bad', 'Retention may delete unread records', text,
       ' Start or add consumers, or raise the topic’s retention.')),
+    group.state === 'NotReady' && notice('warn', 'No task can run',
+      'A topic of the topology is missing or has the wrong number of partitions. The application’s log names it.'),
     blocked && notice('bad', 'Dead letters cannot be written', blocked));
     fill(tiles, tile('State', group.state), tile('Type', group.type), tile('Lag', count(group.lag)),
       tile('Time lag', seconds(group.lag_seconds)), tile('Coordinator', `Broker ${group.coordinator}`));
@@ -113,5 +127,9 @@ function renderGroup(view, name) {
     lag.show(Object.fromEntries(largest.sort().map(([topic, all]) => [topic, all.map(s => [s.time, s.lag])])));
     partitions.show(group.partitions);
     members.show(group.members);
+    if (group.type !== 'streams') return fill(streams);
+    tasks.show(group.members);
+    topology.show(group.subtopologies ?? []);
+    if (!streams.firstChild) fill(streams, tasks, topology);
   });
 }
