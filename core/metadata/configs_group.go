@@ -107,7 +107,7 @@ func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code even
 	}
 	value, reason = d.Parse(c.Value)
 	if reason == "" {
-		reason = cmp.Or(checkShareConfig(c.Key, value), checkStreamsConfig(c.Key, value))
+		reason = cmp.Or(checkShareConfig(c.Key, value), checkStreamsConfig(c.Key, c.Value))
 	}
 	if reason != "" {
 		return "", event.CodeInvalidConfig, reason

@@ -37,8 +37,8 @@ func streamsConfigs() []ConfigDef {
 		groupNumber(StreamsAssignmentInterval, "1000", between(0, 15_000),
 			"Minimum milliseconds between two assignments of a streams group."),
 		{
-			Name: "streams.assignor.name", Type: event.ConfigTypeString, Rule: oneOf(StreamsAssignor),
-			Doc: "The assignor of a streams group. Only sticky exists.",
+			Name: "streams.assignor.name", Type: event.ConfigTypeString, Default: StreamsAssignor,
+			Rule: oneOf(StreamsAssignor), Doc: "The assignor of a streams group. Only sticky exists.",
 		},
 		{
 			Name: "streams.assignor.offload.enable", Type: event.ConfigTypeBoolean,
@@ -71,12 +71,12 @@ func streamsBrokerConfigs() []ConfigDef {
 	}
 }
 
-// checkStreamsConfig returns why a canonical value is invalid, for the configs whose rules a Rule cannot express.
+// checkStreamsConfig returns why a value is invalid, for the configs whose rules a Rule cannot express.
 func checkStreamsConfig(key, value string) string {
 	if key != StreamsRackTags || value == "" {
 		return ""
 	}
-	tags := slices.Sorted(strings.SplitSeq(value, ","))
+	tags := slices.Sorted(strings.SplitSeq(strings.ReplaceAll(value, " ", ""), ","))
 	if tags[0] == "" || len(slices.Compact(tags)) < len(tags) {
 		return "Invalid value for configuration " + key + ": list each tag once, and no empty tag."
 	}

@@ -126,7 +126,9 @@ func streamsGroups(s *session) {
 	s.describeStreams("no group", s.name)
 	s.thread("a").at(1).heartbeat("no group")
 	a := s.thread("a")
-	a.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "a", Port: 1}
+	with(s.thread("a"), func(t *thread) {
+		t.Group, t.UserEndpoint = s.name+"-endpoint", &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "a", Port: 1}
+	}).heartbeat("endpoint without source")
 	a.heartbeat("missing source")
 	s.describeStreams("missing source", s.name)
 	s.create(s.name, 1)
@@ -194,15 +196,17 @@ func streamsMembers(s *session) {
 		"num.standby.replicas=3", "num.standby.replicas=-1", "session.timeout.ms=1000", "heartbeat.interval.ms=1",
 		"assignor.name=other", "rack.aware.assignment.tags=a,a", "task.offset.interval.ms=1", "num.warmup.replicas=21",
 		"acceptable.recovery.lag=-1", "acceptable.recovery.lag=7", "task.offset.interval.ms=20000",
-		"heartbeat.interval.ms=6000", "assignor.name=sticky", "initial.rebalance.delay.ms=600000",
+		"heartbeat.interval.ms=6000", "assignor.name=sticky",
 	} {
 		configure(setting)
 	}
 	a, b := newThread("a"), newThread("b")
+	a.Group = s.name + "-delayed"
+	delayed := resource{kmsg.ConfigResourceTypeGroupConfig, a.Group}
+	s.change("delay", delayed.alter(kmsg.IncrementalAlterConfigOpSet, "streams.initial.rebalance.delay.ms=600000"))
 	a.heartbeat("initial delay")
-	s.describeStreams("initial delay", s.name)
-	a.at(-1).heartbeat("initial delay")
-	configure("initial.rebalance.delay.ms=0")
+	a.heartbeat("initial delay, again")
+	s.describeStreams("initial delay", a.Group)
 
 	a = newThread("a")
 	a.InstanceID = new("static")
@@ -284,9 +288,12 @@ func streamsTopologies(s *session) {
 				StateChangelogTopics:    []kmsg.TopicInfo{{Topic: prefix + "-c"}},
 			})
 		t.Group = prefix
-		t.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "a", Port: 1}
+		fits := !strings.Contains(c.name, "unequal")
+		if fits {
+			t.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: "a", Port: 1}
+		}
 		t.heartbeat(c.name)
-		if !strings.Contains(c.name, "unequal") {
+		if fits {
 			s.awaitTopics(c.name+"-r", c.name+"-c")
 		}
 		t.heartbeat(c.name + ", again")
