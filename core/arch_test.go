@@ -71,7 +71,7 @@ var policy = []row{
 		"a backup reaches the cluster and its objects through an interface, and decodes only offset records"},
 	{"core/relay", "core/event core/invariant core/record core/wait core/metadata", "",
 		"the relay communicates only by messages"},
-	{"core/streams", "core/event core/rand core/metadata", "", "topologies and assignments are functions of their input"},
+	{"core/streams", "core/event core/rand core/metadata", "", "topologies and assignments have no state"},
 	{"core/group core/txn",
 		"core/event core/invariant core/rand core/timer core/wire core/metadata core/coordinator core/acl core/streams",
 		"", "a coordinator reaches the log only through its runtime"},
@@ -136,9 +136,8 @@ var policy = []row{
 		"transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",
 		"the authorization trials share no code with the rules"},
-	{"server/schema", "", "github.com/twmb/avro github.com/bufbuild/protocompile github.com/jhump/protoreflect " +
-		"golang.org/x/sync " +
-		"google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
+	{"server/schema", "core/fair", "github.com/twmb/avro github.com/bufbuild/protocompile " +
+		"github.com/jhump/protoreflect google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
 		"server/admin core/fair", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},

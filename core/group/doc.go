@@ -40,9 +40,10 @@
 //
 // # Streams groups
 //
-// A streams group (streams*.go) is the same state machine with tasks in place of partitions. It also stores the topology
-// of its application, from which core/streams derives the tasks and the internal topics to create. A task is active on
-// one member, and may be a standby on members of other processes. A member changes the role of its task in one step.
+// A streams group (streams*.go) is the same state machine with tasks in place of partitions. It also stores the
+// topology of its application, from which core/streams derives the tasks and the internal topics to create. A task is
+// active on one member, and may be a standby on members of other processes. A member changes the role of its task in
+// one step.
 //
 // # Share groups
 //

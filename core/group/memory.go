@@ -47,7 +47,8 @@ func (g *consumerGroup) footprint() int {
 
 func (g *streamsGroup) footprint() int {
 	tasks := max(g.targeted, len(g.owners)+len(g.standbys))
-	return g.size + len(g.members)*memberBytes + g.topologySize*topologyFactor + tasks*taskBytes + g.reported*reportBytes
+	return g.size + len(g.members)*memberBytes + g.topologySize*topologyFactor + tasks*taskBytes +
+		g.reported*reportBytes
 }
 
 // footprint returns the memory of an offset with these attributes. Only default attributes count as shared.

@@ -122,7 +122,8 @@ func (g *streamsGroup) checkTaskTargets(members []*consumerMember, targets []par
 		for _, task := range target {
 			key := copyOf{streams.As(streams.Active, task), members[i].process.id}
 			if copies[key] || active[task] || !g.layout.Has(task) {
-				invariant.Violated("G-15: group %q assigns task %s twice, or although it does not exist", g.group.id, task)
+				invariant.Violated("G-15: group %q assigns task %s twice, or although it does not exist",
+					g.group.id, task)
 			}
 			copies[key] = true
 			if streams.RoleOf(task) == streams.Active {
@@ -258,10 +259,8 @@ func (g *streamsGroup) heldSince(m *consumerMember, topic *metadata.Topic, parti
 	if mutant.Enabled(mutant.StreamsCommitAnyTask) {
 		return 0, true
 	}
-	for _, task := range g.topology.Readers(topic.Name, partition) {
-		if epoch, held := m.since[task]; held {
-			return epoch, true
-		}
+	if task, ok := g.topology.Reader(topic.Name, partition); ok {
+		epoch, held = m.since[task]
 	}
-	return 0, false
+	return epoch, held
 }

@@ -216,7 +216,9 @@ func (g *streamsGroup) noteOffsets(m *consumerMember, req *event.StreamsHeartbea
 }
 
 // newReply returns the response to a heartbeat, without the member's tasks. delay is what holds up the assignment.
-func (g *streamsGroup) newReply(m *consumerMember, req *event.StreamsHeartbeat, delay string) *event.StreamsHeartbeatReply {
+func (g *streamsGroup) newReply(
+	m *consumerMember, req *event.StreamsHeartbeat, delay string,
+) *event.StreamsHeartbeatReply {
 	lag := g.runtime.Image().GroupText(g.group.id, metadata.StreamsRecoveryLag, g.cfg.recoveryLag)
 	reply := &event.StreamsHeartbeatReply{
 		MemberID: m.MemberID, Epoch: m.epoch, EndpointEpoch: g.endpointEpoch, IntervalMs: g.heartbeatMs(),

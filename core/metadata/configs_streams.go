@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -71,14 +72,18 @@ func streamsBrokerConfigs() []ConfigDef {
 	}
 }
 
+// maxRackTags limits the work of the assignor. Kafka Streams lets an instance have five tags.
+const maxRackTags = 8
+
 // checkStreamsConfig returns why a value is invalid, for the configs whose rules a Rule cannot express.
 func checkStreamsConfig(key, value string) string {
 	if key != StreamsRackTags || value == "" {
 		return ""
 	}
 	tags := slices.Sorted(strings.SplitSeq(strings.ReplaceAll(value, " ", ""), ","))
-	if tags[0] == "" || len(slices.Compact(tags)) < len(tags) {
-		return "Invalid value for configuration " + key + ": list each tag once, and no empty tag."
+	if len(tags) > maxRackTags || tags[0] == "" || len(slices.Compact(tags)) < len(tags) {
+		return fmt.Sprintf("Invalid value for configuration %s: list at most %d different tags, none of them empty.",
+			key, maxRackTags)
 	}
 	return ""
 }

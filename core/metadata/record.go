@@ -112,7 +112,7 @@ type RemoveTopicRecord struct{ Topic event.UUID }
 
 // ConfigRecord sets one configuration of one resource, or, with Null, removes it.
 type ConfigRecord struct {
-	Type  int8 // event.ResourceTopic, ResourceBroker, ResourceGroup, ResourceMirror or ResourceBackup
+	Type  int8 // one of the resource types of package event, such as event.ResourceTopic
 	Name  string
 	Key   string
 	Value string

@@ -241,7 +241,7 @@ func (l *Layout) Partitions(tasks []event.TaskIDs) (topics []event.TopicPartitio
 	for _, ids := range tasks {
 		s := l.topology.Subtopology(event.TP{Topic: Key(ids.Subtopology, Active)})
 		for _, name := range s.Inputs() {
-			n, _ := slices.BinarySearch(ids.Partitions, l.counts[name]) // an input may have fewer partitions than others
+			n, _ := slices.BinarySearch(ids.Partitions, l.counts[name]) // the inputs may differ in size
 			if n > 0 {
 				topics = append(topics, event.TopicPartitions{
 					MetadataTopic: event.MetadataTopic{Name: name}, Partitions: ids.Partitions[:n],

@@ -114,7 +114,8 @@ func checkGuarantees(t *rapid.T, l *Layout, members []Member, standbys int) {
 					}
 				}
 			}
-			if want := 1 + (1-s%2)*min(standbys, len(processes)-1); runs != 1 || copies != want || len(holders) != want {
+			want := 1 + (1-s%2)*min(standbys, len(processes)-1)
+			if runs != 1 || copies != want || len(holders) != want {
 				t.Fatalf("task %d_%d runs %d times, with %d copies in %v", s, partition, runs, copies, holders)
 			}
 		}
@@ -133,7 +134,8 @@ func TestAssign_GuaranteesHoldAsMembersComeAndGo(t *testing.T) {
 		standbys := rapid.IntRange(0, 2).Draw(t, "standbys")
 		var members []Member
 		for range 8 {
-			members = slices.DeleteFunc(members, func(Member) bool { return rapid.IntRange(0, 3).Draw(t, "stays") == 0 })
+			leaves := func(Member) bool { return rapid.IntRange(0, 3).Draw(t, "stays") == 0 }
+			members = slices.DeleteFunc(members, leaves)
 			for range rapid.SampledFrom([]int{1, 1, 1, 2, 3, 2 * window}).Draw(t, "joining") {
 				members = append(members, Member{Process: strconv.Itoa(rapid.IntRange(0, 3).Draw(t, "process"))})
 			}

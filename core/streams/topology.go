@@ -81,7 +81,8 @@ func checkSubtopology(s *event.Subtopology) string {
 		if topic.Partitions < 0 {
 			return fmt.Sprintf("sets %d partitions for the topic %s: set 0 or more", topic.Partitions, topic.Name)
 		}
-		if slices.ContainsFunc(topic.Configs, func(c event.ConfigEntry) bool { return c.Key == metadata.OriginConfig }) {
+		isOrigin := func(c event.ConfigEntry) bool { return c.Key == metadata.OriginConfig }
+		if slices.ContainsFunc(topic.Configs, isOrigin) {
 			return fmt.Sprintf("sets %s for the topic %s: remove it, because only a mirror can set it",
 				metadata.OriginConfig, topic.Name)
 		}
@@ -126,12 +127,14 @@ func (t *Topology) Subtopology(task event.TP) *event.Subtopology {
 	return nil
 }
 
-// Readers returns the active tasks that consume a partition. Kafka Streams never has more than one.
-func (t *Topology) Readers(topic string, partition int32) (tasks []event.TP) {
-	for _, i := range t.readers[topic] {
-		tasks = append(tasks, event.TP{Topic: Key(t.Subtopologies[i].ID, Active), Partition: partition})
+// Reader returns the active task that consumes a partition. ok is false unless the topic is an input. Kafka Streams
+// never has a topic as the input of several subtopologies; if t has, the first one counts.
+func (t *Topology) Reader(topic string, partition int32) (task event.TP, ok bool) {
+	readers := t.readers[topic]
+	if len(readers) == 0 {
+		return event.TP{}, false
 	}
-	return tasks
+	return event.TP{Topic: Key(t.Subtopologies[readers[0]].ID, Active), Partition: partition}, true
 }
 
 // Inputs returns the names of the source and repartition topics, sorted and distinct.

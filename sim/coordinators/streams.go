@@ -58,7 +58,8 @@ func (s *groupStep) checkProcesses() {
 		for _, task := range slices.Concat(m.Assigned, m.Revoking) {
 			for j := range i {
 				other := &s.after.Members[j]
-				hasTask := holds(other, streams.As(streams.Active, task)) || holds(other, streams.As(streams.Standby, task))
+				hasTask := holds(other, streams.As(streams.Active, task)) ||
+					holds(other, streams.As(streams.Standby, task))
 				if other.Process == m.Process && hasTask {
 					s.failf(property.GroupAssignment, "members %s and %s of process %s both have task %s_%d",
 						m.MemberID, other.MemberID, m.Process, s.after.Topology.Subtopology(task).ID, task.Partition)
@@ -98,7 +99,8 @@ func (s *groupStep) checkStreamsDescription(reply event.Body) {
 		got := &r.Members[i]
 		m := memberByID(v, got.MemberID)
 		differs = differs || m == nil || m.Member != got.Member || m.Epoch != got.Epoch || m.Process != got.ProcessID ||
-			!slices.Equal(streams.Flatten(&got.Assigned), m.Assigned) || !slices.Equal(streams.Flatten(&got.Target), m.Target)
+			!slices.Equal(streams.Flatten(&got.Assigned), m.Assigned) ||
+			!slices.Equal(streams.Flatten(&got.Target), m.Target)
 	}
 	if differs {
 		s.failf(property.GroupDescription, "%s returns %v", s.cause(), *r)

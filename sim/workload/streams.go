@@ -69,7 +69,10 @@ func (c *Client) streamsHeartbeat(as membership, process string) *kmsg.StreamsGr
 	req.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: process, Port: 1}
 	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
-			{SubtopologyID: "0", SourceTopics: []string{c.topics[0].Name}, RepartitionSinkTopics: []string{repartitionTopic}},
+			{
+				SubtopologyID: "0", SourceTopics: []string{c.topics[0].Name},
+				RepartitionSinkTopics: []string{repartitionTopic},
+			},
 			{
 				SubtopologyID: "1",
 				RepartitionSourceTopics: []kmsg.TopicInfo{
@@ -117,8 +120,8 @@ func (e *erratic) useStreamsGroup() {
 		e.tell(to, e.groupAdminRequest(StreamsGroup))
 	case e.OneIn(2): // converts the group if it is empty
 		e.tell(to, &kmsg.JoinGroupRequest{
-			Version: 5, Group: StreamsGroup, SessionTimeoutMillis: 20, RebalanceTimeoutMillis: 20, ProtocolType: "other",
-			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "other"}},
+			Version: 5, Group: StreamsGroup, SessionTimeoutMillis: 20, RebalanceTimeoutMillis: 20,
+			ProtocolType: "other", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "other"}},
 		})
 	default:
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{changelogTopic}, TimeoutMillis: 500}
@@ -182,7 +185,9 @@ type finalStreamsMember struct {
 // NewFinalStreamsMember returns a client that joins StreamsGroup as a thread of the given process.
 func NewFinalStreamsMember(id int, h *fault.Header, process string) *Client {
 	c := newClient(id, h, memberSpec(h, StreamsGroup))
-	c.role = &finalStreamsMember{member: newMember(c), as: membership{id: c.name}, state: StreamsState{Process: process}}
+	c.role = &finalStreamsMember{
+		member: newMember(c), as: membership{id: c.name}, state: StreamsState{Process: process},
+	}
 	return c
 }
 
@@ -204,13 +209,15 @@ func (f *finalStreamsMember) pump(c *Client, m Moment) {
 		g.findCoordinator(c, m)
 	default:
 		g.retryAt = m.Now + heartbeatInterval
-		callGroup(g, c, m, c.streamsHeartbeat(f.as, f.state.Process), func(_ Moment, r *kmsg.StreamsGroupHeartbeatResponse) {
+		req := c.streamsHeartbeat(f.as, f.state.Process)
+		callGroup(g, c, m, req, func(_ Moment, r *kmsg.StreamsGroupHeartbeatResponse) {
 			if g.succeeded(c, r.ErrorCode) {
 				f.as = f.as.apply(r)
 			} else if g.coordinator != noLeader { // it was fenced
 				f.as = membership{id: c.name}
 			}
-			f.state = StreamsState{f.state.Process, f.as.epoch, f.as.tasks.ActiveTasks, f.as.tasks.StandbyTasks, r.Status}
+			tasks := f.as.tasks
+			f.state = StreamsState{f.state.Process, f.as.epoch, tasks.ActiveTasks, tasks.StandbyTasks, r.Status}
 		})
 	}
 }

@@ -67,7 +67,8 @@ func (f Fixture) Request(t Trial) kmsg.Request {
 			Version: t.Version, Group: Name, MemberID: "m", ActiveTasks: none, StandbyTasks: none, WarmupTasks: none,
 			// The topology is invalid, so that the group keeps its type for the other trials.
 			Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
-				Epoch: -1, Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: topics}},
+				Epoch:         -1,
+				Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SourceTopics: topics}},
 			},
 		}
 	case *kmsg.DeleteTopicsRequest:

@@ -32,7 +32,8 @@ func (s *session) thread(id string, topology ...subtopology) *thread {
 		topology = []subtopology{
 			{SubtopologyID: "0", SourceTopics: []string{s.name}, RepartitionSinkTopics: []string{s.name + "-r"}},
 			{
-				SubtopologyID: "1", RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: s.name + "-r", ReplicationFactor: -1}},
+				SubtopologyID:           "1",
+				RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: s.name + "-r", ReplicationFactor: -1}},
 				StateChangelogTopics: []kmsg.TopicInfo{{
 					Topic: s.name + "-c", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}},
 				}},
@@ -149,7 +150,9 @@ func streamsGroups(s *session) {
 	a.at(a.MemberEpoch - 1).keepAlive("lost response, no tasks")
 	s.thread("c").at(1).heartbeat("unknown member")
 	s.thread("c").at(-1).heartbeat("unknown member leaves")
-	for _, task := range []kmsg.TaskIDs{{SubtopologyID: "9", Partitions: []int32{0}}, {SubtopologyID: "0", Partitions: []int32{7}}} {
+	for _, task := range []kmsg.TaskIDs{
+		{SubtopologyID: "9", Partitions: []int32{0}}, {SubtopologyID: "0", Partitions: []int32{7}},
+	} {
 		with(a.at(a.MemberEpoch), func(t *thread) { t.own([]kmsg.TaskIDs{task}, nil) }).heartbeat("unknown task")
 	}
 	s.thread("c", subtopology{SubtopologyID: "0", SourceTopics: []string{s.name}}).heartbeat("other topology")
@@ -185,7 +188,8 @@ func streamsMembers(s *session) {
 	s.create(s.name+"-c", 1)
 	newThread := func(id string) *thread {
 		return s.thread(id, subtopology{
-			SubtopologyID: "0", SourceTopics: []string{s.name}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: s.name + "-c"}},
+			SubtopologyID: "0", SourceTopics: []string{s.name},
+			StateChangelogTopics: []kmsg.TopicInfo{{Topic: s.name + "-c"}},
 		})
 	}
 	configure := func(setting string) {
@@ -266,6 +270,7 @@ func streamsTopologies(s *session) {
 		s.thread("a").send(fmt.Sprint("case ", i), with(s.thread("a").request(), edit))
 	}
 
+	withSource := copartition{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}
 	// Each group's topics are named after it.
 	for _, c := range []struct {
 		name    string
@@ -275,13 +280,15 @@ func streamsTopologies(s *session) {
 	}{
 		{"-free", []string{s.name + "-x"}, 0, copartition{}},
 		{"-fixed", nil, 5, copartition{}},
-		{"-joined", []string{s.name + "-x"}, 0, copartition{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+		{"-joined", []string{s.name + "-x"}, 0, withSource},
 		{"-unequal", []string{s.name, s.name + "-x"}, 0, copartition{SourceTopics: []int16{0, 1}}},
-		{"-unequal-fixed", []string{s.name}, 5, copartition{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+		{"-unequal-fixed", []string{s.name}, 5, withSource},
 	} {
 		prefix := s.name + c.name
 		t := s.thread("a",
-			subtopology{SubtopologyID: "0", SourceTopics: []string{s.name}, RepartitionSinkTopics: []string{prefix + "-r"}},
+			subtopology{
+				SubtopologyID: "0", SourceTopics: []string{s.name}, RepartitionSinkTopics: []string{prefix + "-r"},
+			},
 			subtopology{
 				SubtopologyID: "1", SourceTopics: c.sources, CopartitionGroups: []copartition{c.joined},
 				RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: prefix + "-r", NumPartitions: c.count}},

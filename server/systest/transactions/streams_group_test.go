@@ -45,7 +45,8 @@ func newStreamsGroup(t *testing.T) *streamsGroup {
 }
 
 func (g *streamsGroup) start(i int) {
-	g.instances[i] = g.startInstance(g.dirs[i], "group.protocol=streams", fmt.Sprint("application.server=instance:", i+1))
+	g.instances[i] = g.startInstance(g.dirs[i], "group.protocol=streams",
+		fmt.Sprint("application.server=instance:", i+1))
 }
 
 func (g *streamsGroup) kill(i int) {
