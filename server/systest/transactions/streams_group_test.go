@@ -124,7 +124,7 @@ func TestNightly_StreamsGroup(t *testing.T) {
 	described := process.Run(t, timeout, highwater, "group", "describe", "wordcount", "--bootstrap-server",
 		g.cluster.Bootstrap())
 	g.expect("group describe", fmt.Sprint(described), `(?s)streams +Stable.*instance:1 +0_\d.*-changelog`)
-	g.tool(`wordcount +\S+ \(\d\) +Stable`, "--list", "--state")
+	g.tool(`wordcount +Stable`, "--list", "--state")
 	g.tool(`ACTIVE: 0:\[.*STANDBY: 1:\[`, "--describe", "--group", "wordcount", "--members")
 	g.tool(`wordcount +lines +2 +0`, "--describe", "--group", "wordcount")
 	g.kill(0)
