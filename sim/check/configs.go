@@ -82,6 +82,15 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 				c.upper = max(c.upper, topic.Count)
 			}
 		}
+	case *event.StreamsHeartbeat:
+		// Each internal topic of the simulated topology has the size of the repartition topic of its subtopology.
+		for i := 0; req.Topology != nil && i < len(req.Topology.Subtopologies); i++ {
+			sub := &req.Topology.Subtopologies[i]
+			for _, topic := range slices.Concat(sub.Repartitions, sub.Changelogs) {
+				c := s.topic(topic.Name)
+				c.upper = max(c.upper, sub.Repartitions[0].Partitions)
+			}
+		}
 	case *event.DeleteTopics:
 		for _, topic := range req.Topics {
 			s.topic(topic.Name).deleted = true
@@ -136,7 +145,7 @@ func (s *configChecker) addPending(conn event.ConnID, by *request, req *event.Al
 // onRemoteRequest records the possible effects of a request to another node.
 func (s *configChecker) onRemoteRequest(by request, body event.Body) {
 	switch req := body.(type) {
-	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics, *event.DeleteTopics:
+	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics, *event.DeleteTopics, *event.StreamsHeartbeat:
 		s.onRequest(event.RequestID{}, body)
 	case *event.AlterConfigs:
 		s.clock++

@@ -125,7 +125,8 @@ func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violati
 	}
 	for i := range l.last.logs {
 		prev := &l.last.logs[i]
-		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic
+		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic ||
+			prev.name == workload.ChangelogTopic
 		if _, ok := now.find(prev.tp); !ok && !deleted {
 			return violation{property.RepeatableRecovery,
 				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}

@@ -17,10 +17,10 @@ const StreamsGroup = "erratic.streams"
 // StatefulTasks is the number of tasks of subtopology 1.
 const StatefulTasks = 3
 
-// The internal topics of StreamsGroup. They never have records, and erratic clients delete them.
+// The internal topics of StreamsGroup. They never have records, and erratic clients delete the changelog.
 const (
 	repartitionTopic = fault.SharedPrefix + "repartition"
-	changelogTopic   = fault.SharedPrefix + "changelog"
+	ChangelogTopic   = fault.SharedPrefix + "changelog"
 )
 
 // AddStreamsMembers adds erratic clients that form a streams group to p, and returns their IDs. They are threads of
@@ -78,7 +78,7 @@ func (c *Client) streamsHeartbeat(as membership, process string) *kmsg.StreamsGr
 				RepartitionSourceTopics: []kmsg.TopicInfo{
 					{Topic: repartitionTopic, NumPartitions: StatefulTasks, ReplicationFactor: replicas},
 				},
-				StateChangelogTopics: []kmsg.TopicInfo{{Topic: changelogTopic, ReplicationFactor: replicas}},
+				StateChangelogTopics: []kmsg.TopicInfo{{Topic: ChangelogTopic, ReplicationFactor: replicas}},
 			},
 		},
 	}
@@ -124,7 +124,7 @@ func (e *erratic) useStreamsGroup() {
 			ProtocolType: "other", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "other"}},
 		})
 	default:
-		req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{changelogTopic}, TimeoutMillis: 500}
+		req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{ChangelogTopic}, TimeoutMillis: 500}
 		sendTo(e, e.c.defaultBroker, req, func(kmsg.Response) {})
 	}
 }
