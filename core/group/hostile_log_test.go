@@ -69,7 +69,7 @@ func TestDowngrade_StoredProtocolsDisagree(t *testing.T) {
 			h.is("join", last.heartbeat(), event.CodeNone)
 			for i, list := range test.members {
 				m := memberMetadata{protocols: list, sessionMs: 10_000, rebalanceMs: 10_000}
-				h.c.runtime.Write(groupKey(keyMember, "g", fmt.Sprint(i)), m.encode())
+				h.c.runtime.Write(groupKey(keyMember, "g", fmt.Sprint(i)), new(consumerGroup).encodeMetadata(&m))
 			}
 			h.Advance(event.Millisecond)
 			h.Reload()

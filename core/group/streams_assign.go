@@ -190,15 +190,15 @@ func (g *streamsGroup) acquire(m *consumerMember, wanted partitions) partitions 
 	var assigned []event.TP
 	for _, task := range wanted {
 		standby := streams.As(streams.Standby, task)
-		switch {
-		case g.isFree(m, task):
-			g.release(m, partitions{standby}) // if it has one, that becomes the active task
+		if g.isFree(m, task) {
 			g.own(m, task)
 			if task != standby {
 				m.since[task] = m.epoch
 			}
-			assigned = append(assigned, task)
+		}
+		switch {
 		case g.owners[task] == m:
+			g.release(m, partitions{standby}) // if it has one, that has become the active task
 			assigned = append(assigned, task)
 		case slices.Contains(g.standbys[standby], m):
 			assigned = append(assigned, standby)

@@ -9,8 +9,10 @@ import (
 
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/coretest/coordinatortest"
+	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
 )
 
 // newStreamsHarness returns a harness at level 3 that assigns at once, with one standby per task.
@@ -162,4 +164,31 @@ func TestStreams_Limits(t *testing.T) {
 	h.Advance(20 * 60 * event.Second)
 	h.is("groups after their members have expired", len(h.c.groups), 0)
 	h.is("all memory is free", h.c.runtime.CanGrow(new(coordinator.Account), coordinatortest.MaxBytes), true)
+}
+
+// No stored state, however it arose, may violate an invariant later.
+func TestStreams_SurvivesForgedRecords(t *testing.T) {
+	for seed := range testsize.Pick[uint64](20, 100, 1000) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := &randomWalk{rng: rand.New(seed), harness: newStreamsHarness(t)}
+			w.CreateTopic("c", 2)
+			scratch := newStreamsHarness(t)
+			members := []*streamsClient{w.thread("a", "p"), w.thread("b", "p"), w.thread("c", "q")}
+			for range 200 {
+				c := members[w.rng.IntN(len(members))]
+				if w.rng.Chance(1, 8) {
+					c.Epoch = event.EpochLeave
+				}
+				c.beat()
+				if c.reply.Epoch <= 0 {
+					c.Epoch, c.Owned = event.EpochJoin, &event.Tasks{}
+				}
+				w.Call(&event.DescribeStreamsGroup{GroupID: "g"})
+				if w.rng.Chance(1, 10) {
+					w.reloadWithForgedRecords(scratch.c)
+				}
+			}
+			w.Advance(300 * event.Second)
+		})
+	}
 }

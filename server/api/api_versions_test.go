@@ -51,7 +51,7 @@ func TestKafka44_GroupConfigs(t *testing.T) {
 	r := serveOnNewBroker(t, &event.DescribeConfigs{Resources: []event.ConfigResource{
 		{Type: event.ResourceGroup, Name: "g"},
 	}}).(*event.DescribeConfigsReply).Resources[0]
-	if len(r.Configs) != 16 || r.Configs[2].Value != "45000" {
-		t.Errorf("got %+v, want 16 defaults and no consumer.assignor.offload.enable", r)
+	if len(r.Configs) != 26 || r.Configs[2].Value != "45000" {
+		t.Errorf("got %+v, want 26 defaults and no consumer.assignor.offload.enable", r)
 	}
 }

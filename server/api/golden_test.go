@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -83,8 +84,12 @@ func formatRequest(body event.Body) string {
 		}
 		body = &short
 	}
-	return strings.ReplaceAll(strings.TrimPrefix(fmt.Sprintf("%+v", body), "&"), "} {", "}\n{")
+	text := pointerAddress.ReplaceAllString(fmt.Sprintf("%+v", body), ":set")
+	return strings.ReplaceAll(strings.TrimPrefix(text, "&"), "} {", "}\n{")
 }
+
+// pointerAddress matches a printed pointer field, which differs between runs.
+var pointerAddress = regexp.MustCompile(`:0x[0-9a-f]{8,}`)
 
 // goldenReply returns a fixed response that mixes successes and errors.
 func goldenReply(body event.Body) event.Body {
