@@ -81,7 +81,8 @@
 //	G-13  Only the current membership of an existing group writes its records, and a deleted group has no staged
 //	      offsets.
 //	G-14  The lookup tables and totals of a group cover exactly its members and offsets.
-//	G-15  The targets of a streams group have each task once as active, and at most once in each process.
+//	G-15  An offset follows its topic into the trash and out of it, and never replaces that of another stored topic.
+//	G-16  The targets of a streams group have each task once as active, and at most once in each process.
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups (core/share).

@@ -110,7 +110,7 @@ func (g *streamsGroup) assignorInput(members []*consumerMember) []streams.Member
 	return input
 }
 
-// checkTaskTargets checks the result of the assignor, given the number of tasks (G-15).
+// checkTaskTargets checks the result of the assignor, given the number of tasks (G-16).
 func (g *streamsGroup) checkTaskTargets(members []*consumerMember, targets []partitions, tasks int) {
 	type copyOf struct {
 		task    event.TP
@@ -122,7 +122,7 @@ func (g *streamsGroup) checkTaskTargets(members []*consumerMember, targets []par
 		for _, task := range target {
 			key := copyOf{streams.As(streams.Active, task), members[i].process.id}
 			if copies[key] || active[task] || !g.layout.Has(task) {
-				invariant.Violated("G-15: group %q assigns task %s twice, or although it does not exist",
+				invariant.Violated("G-16: group %q assigns task %s twice, or although it does not exist",
 					g.group.id, task)
 			}
 			copies[key] = true
@@ -132,7 +132,7 @@ func (g *streamsGroup) checkTaskTargets(members []*consumerMember, targets []par
 		}
 	}
 	if len(active) != tasks {
-		invariant.Violated("G-15: group %q has %d tasks, but its targets have %d", g.group.id, tasks, len(active))
+		invariant.Violated("G-16: group %q has %d tasks, but its targets have %d", g.group.id, tasks, len(active))
 	}
 }
 

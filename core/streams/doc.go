@@ -8,7 +8,7 @@
 // A task is a subtopology and a partition number. To share the reconciliation of KIP-848, a task in one role, active or
 // standby, is represented as an event.TP whose topic ID is a Key.
 //
-// Assign guarantees the following, which core/group asserts as G-15:
+// Assign guarantees the following, which core/group asserts as G-16:
 //
 //   - Every task is active on exactly one member. The members' numbers of active tasks differ by at most one, in
 //     total and in each subtopology.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +52,9 @@ func DeleteRecords(
 			f.Error = "no response"
 		case errors.Is(r.Err, kerr.OffsetOutOfRange):
 			f.Error = "the offset is above the high watermark: " + r.Err.Error()
+		case errors.Is(r.Err, kerr.PolicyViolation):
+			configs, _ := TopicConfigs(ctx, cl, topic) // they only explain the error
+			f.Error = strings.TrimPrefix(RecordsRefusal(configs)+": "+r.Err.Error(), ": ")
 		case r.Err != nil:
 			f.Error = r.Err.Error()
 		default:

@@ -32,6 +32,10 @@ func (s *Server) Gauges() metrics.Gauges {
 	f.DiskFree, f.DiskSize, f.DiskKnown = s.diskSpace()
 	if meta := s.counters.Workers[0].Read(); meta.IsController && meta.Image != nil {
 		f.Leaderless = countLeaderless(meta.Image)
+		for _, t := range meta.Image.Trash() {
+			f.TrashTopics++
+			f.TrashPartitions += int(t.Count())
+		}
 	}
 	return f
 }

@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// drawMixed returns the profile that a seed has under Mixed or Mirror.
+// drawMixed returns the profile that a seed has under Mixed, Mirror or Trash.
 func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
@@ -62,6 +62,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
+	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
 }
 

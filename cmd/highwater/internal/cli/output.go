@@ -13,7 +13,10 @@ import (
 )
 
 // Output prints results in the format selected by --output.
-type Output struct{ format string }
+type Output struct {
+	format string
+	dryRun bool
+}
 
 // AddOutputFlag registers and validates --output.
 func (o *Output) AddOutputFlag(cmd *cobra.Command) {
@@ -30,6 +33,22 @@ func (o *Output) AddOutputFlag(cmd *cobra.Command) {
 	}
 }
 
+// AddDryRunFlag registers --dry-run. With it, Print ends its text with a line that says that nothing was changed.
+func (o *Output) AddDryRunFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, usage)
+}
+
+// IsDryRun reports whether the flag of AddDryRunFlag is set.
+func (o *Output) IsDryRun() bool { return o.dryRun }
+
+// Verb returns the verb with which to report a change: done, or "would " and planned in a dry run.
+func (o *Output) Verb(done, planned string) string {
+	if o.dryRun {
+		return "would " + planned
+	}
+	return done
+}
+
 // JSON reports whether JSON output was selected.
 func (o *Output) JSON() bool { return o.format == "json" }
 
@@ -38,6 +57,9 @@ func (o *Output) Print(w io.Writer, report any, text func(w io.Writer)) error {
 	if !o.JSON() {
 		var b strings.Builder
 		text(&b)
+		if o.dryRun {
+			Linef(&b, "dry run: nothing was changed")
+		}
 		_, err := io.WriteString(w, b.String())
 		return err
 	}
