@@ -25,9 +25,7 @@ func NewCommand() *cobra.Command {
 		newSimRun(), newSimSweep(), newSimMerge(), newSimReplay(), newSimReport(),
 		newSimShrink(), newSimEnumerate(), newSimWorker())
 	cmd.AddCommand(mutantCommands()...)
-	serve := simserve.NewCommand()
-	serve.PersistentPreRun = func(*cobra.Command, []string) { tuneGC() }
-	cmd.AddCommand(serve)
+	cmd.AddCommand(simserve.NewCommand())
 	AddMutantFlag(cmd)
 	cmd.Long = `The simulator runs the real broker code on a simulated disk, network and clock, injects faults
 chosen by a seed, and checks what the clients observed. The same seed and build always produce an
