@@ -106,6 +106,8 @@ func (c *Connections) collect(to chan<- prometheus.Metric) {
 func (f Gauges) collect(to chan<- prometheus.Metric) {
 	gauge(to, connections, f.Connections)
 	gauge(to, partitionsLeaderless, f.Leaderless)
+	gauge(to, trashTopics, f.TrashTopics)
+	gauge(to, trashPartitions, f.TrashPartitions)
 	gauge(to, requestsInFlight, f.InFlight)
 	gauge(to, requestBytes, f.RequestBytes)
 	gauge(to, requestBytesLimit, f.RequestBytesLimit)
@@ -173,6 +175,7 @@ func collectQuorum(to chan<- prometheus.Metric, s *broker.Stats) {
 func collectReplicas(to chan<- prometheus.Metric, s *shard.Stats, worker string) {
 	gauge(to, partitionsLed, s.Replication.Led, worker)
 	gauge(to, partitionsFollowed, s.Replication.Followed, worker)
+	gauge(to, trashBytes, s.Replication.TrashBytes, worker)
 	gauge(to, underReplicated, s.Replication.UnderReplicated, worker)
 	gauge(to, underMinISR, s.Replication.UnderMinISR, worker)
 	gauge(to, followerLag, s.Replication.Lag, worker)

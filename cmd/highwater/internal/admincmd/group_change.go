@@ -141,7 +141,9 @@ func newGroupDelete() *cobra.Command {
 				}
 				return f.join(o.Print(cmd.OutOrStdout(), results, func(w io.Writer) {
 					for _, r := range results {
-						if r.Err == nil {
+						if r.Err == nil && len(r.Partitions) > 0 {
+							cli.Linef(w, "%s group %s and its %d offset(s)", verb, cli.Text(r.Group), len(r.Partitions))
+						} else if r.Err == nil {
 							cli.Linef(w, "%s group %s", verb, cli.Text(r.Group))
 						}
 					}

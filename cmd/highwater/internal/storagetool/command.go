@@ -24,15 +24,20 @@ brokers. The lost disk cannot be used again after that, so partitions that had n
 		Example: "  highwater storage replace /mnt/nvme2/highwater",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := logdirs.MarkReplacement(args[0]); err != nil {
+			mark, outcome := logdirs.MarkReplacement, "is marked as a replacement. Restart the broker to fill it."
+			if out.IsDryRun() {
+				mark, outcome = logdirs.CheckReplacement, "is empty, and can be marked as a replacement."
+			}
+			if err := mark(args[0]); err != nil {
 				return err
 			}
 			return out.Print(cmd.OutOrStdout(), map[string]string{"replacement": args[0]}, func(w io.Writer) {
-				cli.Linef(w, "%s is marked as a replacement. Restart the broker to fill it.", args[0])
+				cli.Linef(w, "%s %s", args[0], outcome)
 			})
 		},
 	}
 	out.AddOutputFlag(cmd)
+	out.AddDryRunFlag(cmd, "only check that DIR can be a replacement")
 	return cmd
 }
 
@@ -49,7 +54,7 @@ Changes that only the lost voters had are lost. See docs/operating/quorum-recove
 		Example: "  highwater storage recover-quorum /var/lib/highwater",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, err := logdirs.RecoverQuorum(args[0], force)
+			at, err := logdirs.RecoverQuorum(args[0], force && !out.IsDryRun())
 			if err != nil {
 				return err
 			}
@@ -64,6 +69,7 @@ Changes that only the lost voters had are lost. See docs/operating/quorum-recove
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "make this broker the only voter at its next start")
+	out.AddDryRunFlag(cmd, "only print the position of the log, even with --force")
 	out.AddOutputFlag(cmd)
 	return cmd
 }
