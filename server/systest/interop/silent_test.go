@@ -40,10 +40,14 @@ const (
 	steadyTime, quietGap = 4 * time.Second, 2 * time.Second
 )
 
+// columns are the kinds of subject, in the order of the table.
+var columns = []string{"producer default", "producer tuned", "consumer default", "consumer tuned"}
+
 // subject is a producer or a consumer with its own topic. It prints a line for each record.
 type subject struct {
 	*env
 	tuning
+	column          string
 	consumes, tuned bool
 	process         *child
 
@@ -177,8 +181,9 @@ func (e *env) restoreLeaders() {
 func startSubjects(e *env, replicas []int32) (subjects []*subject) {
 	only := regexp.MustCompile(*rowPattern)
 	for _, tuning := range tunings {
-		for _, kind := range []string{"producer default", "producer tuned", "consumer default", "consumer tuned"} {
-			s := &subject{tuning: tuning, consumes: kind[0] == 'c', tuned: strings.HasSuffix(kind, "tuned")}
+		for _, kind := range columns {
+			s := &subject{tuning: tuning, column: kind}
+			s.consumes, s.tuned = strings.HasPrefix(kind, "consumer"), strings.HasSuffix(kind, "tuned")
 			name := tuning.title + " " + kind
 			if !only.MatchString(name) || !s.tuned && !*withDefaults {
 				continue
@@ -300,13 +305,13 @@ func publish(e *env, subjects []*subject, results map[*subject]string) {
 		return regexp.MustCompile(`\S+`).ReplaceAllString(properties, "`$0`")
 	}
 	for _, tuning := range tunings {
-		times += "| " + tuning.title
+		cells := make([]string, len(columns))
 		for _, s := range subjects {
 			if s.tuning == tuning {
-				times += " | " + results[s]
+				cells[slices.Index(columns, s.column)] = results[s]
 			}
 		}
-		times += " |\n"
+		times += fmt.Sprintf("| %s | %s |\n", tuning.title, strings.Join(cells, " | "))
 		settings += fmt.Sprintf("| %s | %s | %s | %s |\n",
 			tuning.title, code(tuning.both), code(tuning.producer), code(tuning.consumer))
 	}
@@ -317,7 +322,7 @@ func publish(e *env, subjects []*subject, results map[*subject]string) {
 	if !*update || e.Failed() {
 		return
 	}
-	if len(subjects) != 4*len(tunings) {
+	if len(subjects) != len(columns)*len(tunings) {
 		e.Fatal("-update needs all clients: leave out -only and -defaults")
 	}
 	generated := regexp.MustCompile(`(?s)(<!-- Generated.*?-->\n).*(<!-- End)`)
