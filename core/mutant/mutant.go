@@ -169,6 +169,12 @@ const (
 	ShareBackoffFixed       // the backoff does not grow with the delivery count
 	ShareBackoffHoldsWindow // the lock limit counts from the oldest delayed offset
 
+	// Streams groups.
+	StreamsSkipsRevocation // an active task goes to its next owner before the last one has released it
+	StreamsSharesProcess   // a member gets a task that another member of its process still has
+	StreamsCommitAnyTask   // a member with an older epoch may commit for a task that it has given up
+	StreamsStandbyUnloaded // a new coordinator does not load the standby tasks
+
 	// Tiered storage.
 	TierTrimsUncommitted  // local data is deleted before its upload is committed
 	TierUploadUnverified  // an upload is committed although the store has lost an object
@@ -276,7 +282,7 @@ const (
 	ACLOffsetDeleteReads     // OffsetDelete needs only READ on its group
 	GroupCommitPredatesOwner // a commit may name an epoch before its member got the partition
 	GroupLateTxnOverwrites   // a transaction's offset replaces one that was committed after it
-	ShareSaveNotRepeated     // a share partition does not repeat a save that has failed
+	ShareExpiryUnsaved       // a share partition does not save the expiry of a lock
 	GroupListIgnoresStates   // ListGroups ignores its filter of states
 	TxnInitIgnoresEpoch      // InitProducerID accepts any epoch of the current producer ID
 	TxnIDExpiresEarly        // an idle transactional ID expires after half of its time
