@@ -57,7 +57,7 @@ requires --config retention.ms.`,
 		}
 		switch err := admin.Undelete(ctx, cl, &u.DeletedTopic, u.As, configs, u.DryRun); {
 		case errors.Is(err, kerr.TopicAlreadyExists):
-			return fmt.Errorf("topic %q already exists\nChoose another name with --as, or delete that topic first", u.As)
+			return fmt.Errorf("topic %q already exists\nChoose another name with --as, or delete it first", u.As)
 		case err != nil:
 			return err
 		}
