@@ -157,9 +157,9 @@ func (c *Cluster) Clients() []string {
 	return slices.Clone(c.network.clients)
 }
 
-// Close kills all instances, ends all faults and connections, lets the cluster recover, restarts it from its durable
-// data and stops it. It takes no virtual time, except to wait for the instances to return. Further calls return the
-// same result. Faults, Timeline, Records and Check still work afterwards.
+// Close kills all instances, ends all faults and connections, lets the cluster recover and stops it. It takes no
+// virtual time, except to wait for the instances to return. Further calls return the same result. Faults, Timeline,
+// Records and Check still work afterwards.
 //
 // The error reports instances that panicked or did not return. It wraps ErrNotFired for faults that never fired, and a
 // *Violation unless all of the following held:
@@ -171,7 +171,7 @@ func (c *Cluster) Clients() []string {
 //   - Fetches returned intact, committed batches without gaps.
 //   - Fetches with read_committed delivered the batches of committed transactions, and of no others.
 //   - No partition ended a transaction differently than EndTxn acknowledged (only for version 5 and later).
-//   - No acknowledged OffsetCommit was lost.
+//   - No OffsetFetch went back behind an acknowledged OffsetCommit; see also Config.FinalRestart.
 //   - Replicas and metadata agreed, each epoch had one leader, and the cluster recovered.
 func (c *Cluster) Close() error { return c.closeOnce() }
 
@@ -196,9 +196,11 @@ func (c *Cluster) shutDown() error {
 	}
 	err := c.faults.stop()
 	c.network.close()
-	c.world.Settle()
-	for _, group := range c.checkers.Groups() {
-		fetchOffsets(c.world, group)
+	c.world.Settle(c.cfg.FinalRestart)
+	if c.cfg.FinalRestart {
+		for _, group := range c.checkers.Groups() {
+			fetchOffsets(c.world, group)
+		}
 	}
 	c.noteViolation()
 	return errors.Join(c.violation, err)
@@ -241,14 +243,22 @@ func (c *Cluster) lock() {
 // next returns the time of the next event of the world or the injector.
 func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) }
 
-// timerSlack delays each wake-up, so that it handles many events.
-const timerSlack = event.Millisecond
+// Each wake-up is delayed, so that it handles many events. The delay is a quarter of the time for which the clients
+// have been silent, within these bounds. Only a response that has waited for long, such as an empty fetch, is that late.
+const (
+	minSlack = event.Millisecond
+	maxSlack = 100 * event.Millisecond
+)
 
 // unlock sets the timer for the next event and releases the world.
 func (c *Cluster) unlock() {
-	at := min(c.next(), event.Never-timerSlack) + timerSlack
+	at := c.faults.nextAtClient()
+	if next := c.next(); next != event.Never {
+		silent := next - max(c.network.writtenAt, c.network.wokenAt, c.faults.lastEnd)
+		at = min(at, next+min(max(silent/4, minSlack), maxSlack))
+	}
 	if len(c.network.written) > 0 {
-		at = min(at, c.network.writtenAt+timerSlack)
+		at = min(at, c.network.writtenAt+minSlack)
 	}
 	if len(c.network.arrived) > 0 {
 		at = min(at, c.world.Now()+event.Microsecond)

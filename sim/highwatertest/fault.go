@@ -180,7 +180,7 @@ func ReturnError(api kmsg.Key, code string) Fault {
 	return Fault{kind: kindError, api: api, code: code}
 }
 
-// Heal ends all faults that are in effect. It does not cancel those that have yet to fire.
+// Heal ends all faults that are in effect, within 250 ms. It does not cancel those that have yet to fire.
 func Heal() Fault { return Fault{kind: kindHeal} }
 
 // After returns f with a delay, counted from the call of Inject. A trigger counts only what happens after the delay.

@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// pollInterval is how often waiting faults are tried, and pauses and partitions are extended. The world cannot
-	// shorten a pause, so this is also the longest time that Heal takes.
+	// pollInterval is how often waiting faults are tried.
 	pollInterval = 20 * event.Millisecond
+	// maxExtension is the longest step in which a broker's pause or partition is extended. The world cannot shorten
+	// those, so this is also the longest time that Heal takes.
+	maxExtension = 250 * event.Millisecond
 	// optionalWait is how long an optional fault waits to fire.
 	optionalWait = 10 * event.Second
 	// maxFaults bounds the faults that are pending or in effect, and separately those that are remembered afterwards.
@@ -122,6 +124,23 @@ func (in *injector) poll() {
 	for _, j := range in.active {
 		in.next = min(in.next, in.extend(j))
 	}
+}
+
+// nextAtClient returns when a fault on a client is next due to fire or end, or event.Never. An instance notices that
+// without using a connection, so it must happen on time.
+func (in *injector) nextAtClient() event.Time {
+	next := event.Never
+	for _, j := range in.pending {
+		if j.target.isClient() && j.due > in.world.Now() {
+			next = min(next, j.due)
+		}
+	}
+	for _, j := range in.active {
+		if j.target.isClient() {
+			next = min(next, j.until)
+		}
+	}
+	return next
 }
 
 // try fires or skips j, or else returns when to try again.
@@ -241,11 +260,12 @@ func (in *injector) extend(j *injection) event.Time {
 	default:
 		return j.until
 	}
-	d := min(pollInterval, j.until-in.world.Now())
+	now := in.world.Now()
+	d := min(max((now-j.firedAt)/4, pollInterval), maxExtension, j.until-now)
 	for _, id := range j.brokers {
 		apply(id, d+1) // outlasts the next poll
 	}
-	return in.world.Now() + d
+	return now + d
 }
 
 // endBy ends the faults that last until t at most.

@@ -26,6 +26,8 @@ type Checkpoint struct {
 // Trace records one run. The zero value is ready to use and prints nothing.
 type Trace struct {
 	Out io.Writer // receives the printed trace; may be nil
+	// SkipPayloads leaves the contents of reads, writes and messages out of the digest, for a run that has no use for it.
+	SkipPayloads bool
 
 	digest  uint64
 	entries uint64
@@ -192,7 +194,7 @@ func (t *Trace) flush() {
 
 // mixPayload hashes the length and checksum of p, and returns the checksum.
 func (t *Trace) mixPayload(p []byte) uint32 {
-	if len(p) == 0 {
+	if len(p) == 0 || t.SkipPayloads {
 		t.mix(0)
 		return 0
 	}

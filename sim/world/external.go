@@ -38,14 +38,15 @@ type ExternalConfig struct {
 // production limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
 type External struct {
 	*World
-	cfg      ExternalConfig
-	conns    []*Conn
-	dials    uint64
-	minISR   map[event.TP]int // see lowestMinISR; never iterated
-	keys     map[string]bool  // see KeyUsed; never iterated
-	topics   map[string]int32 // see HadPartition; never iterated
-	scanned  int64            // metadata offset at the last update of topics
-	panicked bool
+	cfg          ExternalConfig
+	conns        []*Conn
+	dials        uint64
+	minISR       map[event.TP]int // see lowestMinISR; never iterated
+	keys         map[string]bool  // see KeyUsed; never iterated
+	topics       map[string]int32 // see HadPartition; never iterated
+	scanned      int64            // metadata offset at the last update of topics
+	panicked     bool
+	staysStopped bool // the run ends with the stop phase
 }
 
 // externalIndexInterval is the production value of store.Config.IndexInterval.
@@ -73,6 +74,7 @@ func NewExternal(cfg ExternalConfig) *External {
 		cfg:   cfg, minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
+	x.trace.SkipPayloads = cfg.Header == nil
 	x.ledger = ledger.New(len(x.nodes), nil, &x.recorder) // no checker needs the timestamps of every record
 	x.hooks = x.hooks.Then(Hooks{
 		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
@@ -102,13 +104,10 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	c.Configs, c.NewOffsetResolver = x.cfg.Configs, api.NewOffsetResolver
 	c.NewCodec = func() compact.Codec { return kafka.NewRecompressor() }
 	c.NewConverter = n.w.newConverter
-	c.Metadata.MaxFrame = 256 << 10
-	if !slices.ContainsFunc(c.Configs, func(e event.ConfigEntry) bool { return e.Key == "message.max.bytes" }) {
-		c.Shards[0].MaxFrame = 1408 << 10 // holds a batch of the default maximum size
-	}
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
-		s.ChunkSize, s.MaxChunks, s.Reserve = int64(s.MaxFrame), 4, int64(s.MaxFrame)/2
-		s.DirectBytes, s.WriteBehind, s.TailBytes, s.CheckpointAge = 0, 16<<10, 4<<20, 5*event.Second
+		s.MaxFrame, s.ChunkSize, s.MaxChunks, s.Reserve = 256<<10, 256<<10, 8, 128<<10
+		s.WriteBehind, s.TailBytes, s.CheckpointAge = 16<<10, 4<<20, 5*event.Second
+		s.SealAfter = 5 * event.Second // a seal only tells damage to a journal from a torn write, and no fault does that
 		s.IndexInterval, s.Alloc = externalIndexInterval, n.heap.alloc
 	}
 	c.SetDiskReserve(0)
@@ -188,20 +187,24 @@ func (x *External) RunUntil(goal string, done func() bool) bool {
 // Converge runs the world until all nodes serve and all replicas have caught up.
 func (x *External) Converge() { x.RunUntil("the cluster to converge", x.checkConverged) }
 
-// Settle closes all connections and runs the heal, stop and rejoin phases. Afterwards the nodes serve again.
-func (x *External) Settle() {
+// Settle closes all connections and runs the heal and stop phases. With restart it also runs the rejoin phase, after
+// which the nodes serve again.
+func (x *External) Settle(restart bool) {
 	defer x.stopOnPanic()
 	x.closeConns(func(*Conn) bool { return true })
 	if x.failed {
 		return
 	}
+	x.staysStopped = !restart
 	x.enterPhase(phaseHeal)
 	x.heal()
 	x.RunUntil("the final restart", func() bool {
 		x.advancePhase()
 		return x.phase == phaseEnd
 	})
-	x.Converge()
+	if restart {
+		x.Converge()
+	}
 }
 
 // LatestImage returns the newest metadata of any running node, or nil.

@@ -134,6 +134,10 @@ func (c *worker) onTick(at event.Time) {
 		return
 	}
 	c.tickDueAt = event.Never
+	if x := c.n.w.external; x != nil && x.cfg.Header == nil && c.n.now() < c.deadline {
+		c.scheduleTick() // the deadline has moved, and only a planned run has a use for early ticks
+		return
+	}
 	c.push(event.Event{Kind: event.KindTick})
 }
 
