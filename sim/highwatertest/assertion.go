@@ -176,6 +176,7 @@ type AssertionError struct {
 	Detail    string // names the first records at fault
 
 	final   bool     // more records cannot make it hold
+	id      string   // the identity that Detail names first, if any
 	records []Record // that Detail names
 }
 

@@ -84,7 +84,7 @@ func findFault(ids []string, in, out *identified, explain func(id string) string
 		switch text := explain(id); {
 		case text == "":
 		case failure == nil:
-			failure = &AssertionError{Detail: text, records: slices.Concat(in.records[id], out.records[id])}
+			failure = &AssertionError{Detail: text, id: id, records: slices.Concat(in.records[id], out.records[id])}
 		default:
 			more++
 		}
@@ -114,11 +114,17 @@ func checkExactlyOnce(in, out *identified) *AssertionError {
 			return fmt.Sprintf("%s has %s, and %s has %s", in.topic, count(id, inputs), out.topic, count(id, outputs))
 		}
 	}
-	if surplus := findFault(out.ids, in, out, compare(func(i, o int) bool { return o > i })); surplus != nil {
-		surplus.final = true
-		return surplus
+	surplus := findFault(out.ids, in, out, compare(func(i, o int) bool { return o > i }))
+	missing := findFault(in.ids, in, out, compare(func(i, o int) bool { return o < i }))
+	if surplus == nil {
+		return missing
 	}
-	return findFault(in.ids, in, out, compare(func(i, o int) bool { return o < i }))
+	surplus.final = true
+	if missing != nil && in.records[surplus.id] == nil { // the output may be a wrong one for that input
+		surplus.Detail += "; " + missing.Detail
+		surplus.records = append(surplus.records, missing.records...)
+	}
+	return surplus
 }
 
 func count(id string, records []Record) string {

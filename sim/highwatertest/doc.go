@@ -10,6 +10,17 @@
 //		// Run the application and check its results.
 //	})
 //
+// # Parts
+//
+//	client --Dial--> conn --> network --> simulated brokers --> records --> Assertion
+//	   ^                         |                 ^
+//	   |                         v                 |
+//	Instance <---------------- injector -----------+        everything --> Timeline
+//
+// A [Fault] acts on a [Target], at a time or on a [Trigger]. [Cluster.Run] supervises an application, so that faults
+// can kill it. An [Assertion] checks the records that it wrote, and the [Timeline] explains a failure. Package faultgen
+// searches for faults that cause one. Faults and assertions have text forms, for clients in other processes.
+//
 // # Time
 //
 // A cluster follows the clock of package time. In a testing/synctest bubble that clock is virtual, so timeouts and
@@ -24,12 +35,13 @@
 // For one version of this package, an equal Config gives an identical cluster when New returns: the cluster and topic
 // IDs, the replica placement, the leaders and the controller. Equal faults become due at equal virtual times.
 //
-// Later latencies, elections and torn writes are drawn from the seed too, but also depend on the order and timing of
-// requests. The seed does not control the Go scheduler or a client's own randomness, such as retry jitter. So a
-// failure that depends on which fault happens usually repeats, and one that depends on a race may not.
+// In a bubble, the cluster adds no variation of its own: if the clients write the same bytes at the same virtual times,
+// in whatever order their goroutines run, they read the same responses at the same times. The seed does not control
+// what happens inside a client, such as the order of a map or a race between its goroutines. So a failure that depends
+// on which fault happens repeats, and one that depends on such a race may not.
 //
 // # Checks
 //
 // A test fails if a fault never fired, or if the brokers violated one of their own invariants, which is a bug in
-// Highwater. See [Cluster.Close]. Checking the application's results is up to the test.
+// Highwater. See [Cluster.Close]. The application's results are checked only by the test's assertions.
 package highwatertest

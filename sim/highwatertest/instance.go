@@ -46,7 +46,8 @@ type Process struct {
 //
 // [Kill] closes the connections of a process, refuses new ones and cancels its context. Go cannot stop a goroutine, so
 // anything else that main changes, such as a fake database, must refuse calls with a canceled context. The next process
-// starts when the fault ends, without waiting for main to return.
+// starts when the fault ends, without waiting for main to return. main must return eventually, for which it may have to
+// close its clients: context.AfterFunc(ctx, client.Close).
 //
 // If main returns an error, the timeline shows it and the instance restarts a second later. If it returns nil, the
 // instance is done. A panic ends the instance, and Close reports it.
@@ -218,8 +219,8 @@ func (c *Cluster) awaitInstances() (err error) {
 		case <-i.done:
 			err = errors.Join(err, i.panic)
 		case <-ctx.Done():
-			return errors.Join(err, fmt.Errorf("instance %s has not returned %s after its context was canceled",
-				i.name, exitTimeout))
+			return errors.Join(err, fmt.Errorf("instance %s has not returned %s after its context was canceled: "+
+				"close its clients when the context ends", i.name, exitTimeout))
 		}
 	}
 	return err

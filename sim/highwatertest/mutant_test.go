@@ -43,6 +43,13 @@ func TestMutants_FailClose(t *testing.T) {
 			deposed(t, c)
 			send(t, c)
 		}},
+		// An unclean election in another topic excuses nothing in this one.
+		{mutant.AckAtHandover, property.LostRecord, "1", 3, func(t *testing.T, c *ht.Cluster) {
+			electUnclean(t, c, "other")
+			c.Inject(ht.Heal())
+			time.Sleep(30 * time.Second)
+			deposed(t, c)
+		}},
 		{mutant.ProducersUncopied, property.Idempotence, "2", 3, func(t *testing.T, c *ht.Cluster) {
 			c.Inject(ht.DropResponse(kmsg.Produce).For(time.Second), ht.Kill(leader).After(time.Second/2))
 			send(t, c)

@@ -119,10 +119,13 @@ func (e *Entry) concerns(failure *Entry) bool {
 // priorities ranks the entries from 0: by their kind, and their distance from a fault or the records of the failure.
 func (t *Timeline) priorities() []int {
 	failure, n := t.failure(), len(t.Entries)
-	distance := make([]int, n)
-	for i := range t.Entries {
+	distance, repeats, seen := make([]int, n), make([]int, n), map[[2]string]int{}
+	for i, e := range t.Entries {
+		line := [2]string{e.Client, e.Text}
+		repeats[i] = max(0, seen[line]-1) // two rounds of a retry loop explain it
+		seen[line]++
 		distance[i] = n - i // the end matters too
-		if e := &t.Entries[i]; e.Kind == EntryFault || e.Kind == EntryWarning || e.concerns(&failure) {
+		if repeats[i] == 0 && (e.Kind == EntryFault || e.Kind == EntryWarning || e.concerns(&failure)) {
 			distance[i] = 0
 		} else if i > 0 {
 			distance[i] = min(distance[i]+4, distance[i-1]+1)
@@ -133,7 +136,7 @@ func (t *Timeline) priorities() []int {
 	}
 	order, cost := make([]int, n), make([]int, n)
 	for i := range t.Entries {
-		order[i], cost[i] = i, t.Entries[i].cost(&failure, distance[i])
+		order[i], cost[i] = i, t.Entries[i].cost(&failure, distance[i])+8*repeats[i]
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Or(cost[a]-cost[b], b-a) })
 	priorities := make([]int, n)
@@ -146,7 +149,7 @@ func (t *Timeline) priorities() []int {
 // cost is lower for an entry that is more likely to explain a failure.
 func (e *Entry) cost(failure *Entry, distance int) int {
 	switch {
-	case e.Kind == EntryFailure:
+	case e.Kind == EntryFailure && e.At == failure.At:
 		return 0
 	case e.concerns(failure):
 		return 1

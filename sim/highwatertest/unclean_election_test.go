@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 )
@@ -14,19 +15,28 @@ import (
 // The checkers stay on, so they must accept that an unclean election replaces an acknowledged record.
 func TestUncleanElection_ReplacesRecordWithoutViolation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := ht.New(t, ht.Config{})
-		client := newClient(t, c)
-		must(kadm.NewClient(client).CreateTopic(context.Background(), 1, 2, map[string]*string{
-			"unclean.leader.election.enable": new("true"), "min.insync.replicas": new("1"),
-		}, "orders"))
-		produce(client, 1)
-		c.Inject(ht.Kill(ht.Follower("orders", 0)).For(20 * time.Second))
-		time.Sleep(15 * time.Second)
-		lost := produce(client, 2)
-		c.Inject(ht.Kill(leader))
-		time.Sleep(30 * time.Second)
-		if offset := produce(newClient(t, c), 3); offset != lost {
-			t.Errorf("the new leader appended at offset %d, want the reused offset %d", offset, lost)
-		}
+		electUnclean(t, ht.New(t, ht.Config{}), "orders")
 	})
+}
+
+// electUnclean creates a topic and makes it lose a record. It leaves the old leader down.
+func electUnclean(t *testing.T, c *ht.Cluster, topic string) {
+	send := func() int64 {
+		return must(newClient(t, c).ProduceSync(context.Background(), &kgo.Record{Topic: topic}).First()).Offset
+	}
+	must(kadm.NewClient(newClient(t, c)).CreateTopic(context.Background(), 1, 2, map[string]*string{
+		"unclean.leader.election.enable": new("true"), "min.insync.replicas": new("1"),
+	}, topic))
+	send()
+	c.Inject(ht.Kill(ht.Follower(topic, 0)).For(20 * time.Second))
+	time.Sleep(15 * time.Second)
+	lost := send()
+	c.Inject(ht.Kill(ht.Leader(topic, 0)))
+	time.Sleep(30 * time.Second)
+	if offset := send(); offset != lost {
+		t.Errorf("the new leader appended at offset %d, want the reused offset %d", offset, lost)
+	}
+	if records := must(c.Records(topic)); len(records) != 2 {
+		t.Errorf("got %d records, want the 2 of the new leader", len(records))
+	}
 }

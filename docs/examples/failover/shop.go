@@ -1,5 +1,5 @@
-// Package failover is a small franz-go application with two optional bugs, which its tests find. It publishes orders
-// and writes an invoice for each. It knows nothing about the simulator.
+// Package failover is a small franz-go application that publishes orders and writes an invoice for each. It knows
+// nothing about the simulator, and its checks also run on real brokers. Package gallery has applications with bugs.
 package failover
 
 import (
@@ -13,19 +13,12 @@ import (
 // Shop is the application. It promises that each order is published once and invoiced at least once.
 type Shop struct {
 	Connect []kgo.Opt // how to reach the cluster
-
-	NoIdempotence bool // bug: a retry can publish an order twice
-	CommitFirst   bool // bug: an order is skipped if invoicing fails after the commit
 }
 
 // Publish publishes the orders, one per interval.
 func (s Shop) Publish(ctx context.Context, orders []string, interval time.Duration) error {
 	// By default franz-go gives up if a broker disconnects during the first request of a connection.
-	opts := []kgo.Opt{kgo.AlwaysRetryEOF()}
-	if s.NoIdempotence {
-		opts = append(opts, kgo.DisableIdempotentWrite())
-	}
-	client, err := kgo.NewClient(append(opts, s.Connect...)...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.AlwaysRetryEOF()}, s.Connect...)...)
 	if err != nil {
 		return err
 	}
@@ -60,15 +53,10 @@ func (s Shop) bill(ctx context.Context) error {
 		if err := fetches.Err(); err != nil {
 			return err
 		}
-		first := func() error { return invoice(ctx, client, fetches.Records()) }
-		second := func() error { return client.CommitUncommittedOffsets(ctx) }
-		if s.CommitFirst {
-			first, second = second, first
-		}
-		if err := first(); err != nil {
+		if err := invoice(ctx, client, fetches.Records()); err != nil {
 			return err
 		}
-		if err := second(); err != nil {
+		if err := client.CommitUncommittedOffsets(ctx); err != nil {
 			return err
 		}
 	}

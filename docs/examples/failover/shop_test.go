@@ -2,7 +2,6 @@ package failover
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,39 +10,24 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
 	ht "github.com/highwater-log/highwater/sim/highwatertest"
 	"github.com/highwater-log/highwater/sim/highwatertest/faultgen"
 )
 
-var (
-	noIdempotence = flag.Bool("no-idempotence", false, "enable the bug Shop.NoIdempotence")
-	commitFirst   = flag.Bool("commit-first", false, "enable the bug Shop.CommitFirst")
-
-	topics = map[string]int{"orders": 1, "invoices": 1}
-)
+var topics = map[string]int{"orders": 1, "invoices": 1}
 
 func TestShop(t *testing.T) {
 	schedule := faultgen.Schedule(10*time.Second,
 		faultgen.DropResponse(kmsg.Produce, kmsg.OffsetCommit),
 		faultgen.Outage(ht.Leader("invoices", 0), ht.Leader("orders", 0), ht.GroupCoordinator("billing")),
 	)
-	rapid.Check(t, func(t *rapid.T) {
-		faults := schedule.Draw(t, "faults")
-		rapid.SyncTest(t, func(t *rapid.T) {
-			cluster := ht.New(t, ht.Config{Topics: topics})
-			cluster.Inject(faults...)
-			checkShop(t, Shop{
-				Connect:       []kgo.Opt{kgo.SeedBrokers(cluster.Addrs()...), kgo.Dialer(cluster.Dial)},
-				NoIdempotence: *noIdempotence, CommitFirst: *commitFirst,
-			})
-		})
+	faultgen.Check(t, ht.Config{Topics: topics}, schedule, func(t testing.TB, c *ht.Cluster) {
+		checkShop(t, Shop{Connect: []kgo.Opt{kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial)}})
 	})
 }
 
-// checkShop runs the application and checks its promises. The failure messages are constant, so that rapid recognizes
-// a failure when it repeats.
+// checkShop runs the application and checks its promises.
 func checkShop(t ht.TB, shop Shop) {
 	var billing sync.WaitGroup
 	defer billing.Wait()

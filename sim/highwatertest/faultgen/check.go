@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,7 +38,7 @@ func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], t
 			t.Fatalf("faultgen: %s: %v", CaseEnv, err)
 		}
 		o := s.run(c)
-		t.Logf("case %s\n%s", c, o.log)
+		s.print(c, o.log)
 		if o.failed() {
 			t.FailNow()
 		}
@@ -66,6 +67,21 @@ func (c testCase) String() string {
 		parts = append(parts, f.String())
 	}
 	return strings.Join(parts, "; ")
+}
+
+// simplifies reports whether c only lacks faults of old, or differs from it in one part. Most other cases that rapid
+// tries while it shrinks are unrelated to the failure, because it has removed bits and shifted the rest.
+func (c testCase) simplifies(old testCase) bool {
+	changes := 0
+	if c.seed != old.seed {
+		changes++
+	}
+	for _, f := range c.faults {
+		if !slices.Contains(old.faults, f) {
+			changes++
+		}
+	}
+	return changes == 0 && len(c.faults) < len(old.faults) || changes == 1 && len(c.faults) == len(old.faults)
 }
 
 func parseCase(text string, brokers int) (c testCase, err error) {
@@ -97,11 +113,14 @@ type search struct {
 	last     testCase // the last that rapid was told has failed
 }
 
-// judge returns the outcome of a case for rapid, which is always the same.
+// judge returns the outcome of a case for rapid. A case that has failed once always fails.
 func (s *search) judge(c testCase) *outcome {
 	o := s.outcomes[c.String()]
 	if o != nil {
 		return o
+	}
+	if s.first != nil && !c.simplifies(s.last) {
+		return &outcome{}
 	}
 	o = s.run(c)
 	if s.first == nil && o.failed() {
@@ -127,18 +146,21 @@ func (s *search) repeats(c testCase) bool {
 
 // report logs the final case. It runs that again, because other cases may have overwritten its page.
 func (s *search) report() {
-	s.t.Helper()
 	if s.first == nil {
 		return
 	}
 	for range confirmations {
 		if o := s.run(s.last); o.failed() {
-			s.t.Logf("case %s\n%s", s.last, o.log)
+			s.print(s.last, o.log)
 			return
 		}
 	}
-	s.t.Logf("case %s\nIt has passed %d times since it failed, so it depends on a race. This is its earlier output.\n%s",
-		s.last, confirmations, s.outcomes[s.last.String()].log)
+	s.print(s.last, fmt.Sprintf("It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
+		confirmations, s.outcomes[s.last.String()].log))
+}
+
+func (s *search) print(c testCase, log string) {
+	_, _ = fmt.Fprintf(s.t.Output(), "Case: %s\n%s", c, log) // the test's log cannot fail
 }
 
 func (s *search) run(c testCase) (o *outcome) {

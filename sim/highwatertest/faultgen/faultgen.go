@@ -66,6 +66,13 @@ func oneOf[T any](choices []T) *rapid.Generator[T] {
 	return rapid.Custom(func(t *rapid.T) T { return choices[index(t, len(choices))] })
 }
 
+// OneOf generates a fault from one of the generators, with about equal chances. It shrinks in fewer steps than
+// rapid.OneOf.
+func OneOf(faults ...*rapid.Generator[ht.Fault]) *rapid.Generator[ht.Fault] {
+	generator := oneOf(faults)
+	return rapid.Custom(func(t *rapid.T) ht.Fault { return generator.Draw(t, "generator").Draw(t, "fault") })
+}
+
 // durations outlast a leader election, nothing, a typical request timeout and a typical session timeout.
 func durations() *rapid.Generator[time.Duration] {
 	return oneOf([]time.Duration{5 * time.Second, time.Second / 5, 15 * time.Second, time.Minute})
@@ -133,8 +140,7 @@ func errorsOf(apis []kmsg.Key, onlyRetriable bool) *rapid.Generator[ht.Fault] {
 		}
 		byAPI = append(byAPI, oneOf(faults))
 	}
-	api := oneOf(byAPI)
-	return rapid.Custom(func(t *rapid.T) ht.Fault { return api.Draw(t, "API").Draw(t, "error") })
+	return OneOf(byAPI...)
 }
 
 // On generates faults that wait for one of the first four occurrences of one of the triggers. In a Schedule, they are

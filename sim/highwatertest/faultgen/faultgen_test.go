@@ -22,11 +22,15 @@ import (
 func TestSchedule_LosesNothing(t *testing.T) {
 	targets := []ht.Target{ht.Leader("t", 0), ht.Follower("t", 0), ht.Controller(), ht.GroupCoordinator("g")}
 	schedule := faultgen.Schedule(20*time.Second, faultgen.Outage(append(targets, ht.AllBrokers())...),
-		faultgen.Disk(targets...), faultgen.DropResponse(kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit))
+		faultgen.Disk(targets...), faultgen.DropResponse(kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit),
+		faultgen.Slowdown(append(targets, ht.Client("kgo"))...), faultgen.ForceRebalance("g"),
+		faultgen.OneOf(faultgen.Restart(ht.AllBrokers()), faultgen.MoveLeader(targets[0], targets[3])),
+		faultgen.RetriableError(kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.Heartbeat),
+		faultgen.On(faultgen.Outage(targets[0], ht.Client("kgo")), ht.Response(kmsg.Produce), ht.Rebalance("g")))
 	rapid.Check(t, func(t *rapid.T) {
-		seed, faults := rapid.Uint64().Draw(t, "seed"), schedule.Draw(t, "faults")
+		seed, faults := faultgen.Seed().Draw(t, "seed"), schedule.Draw(t, "faults")
 		rapid.SyncTest(t, func(t *rapid.T) {
-			c := ht.New(t, ht.Config{Seed: seed, Topics: map[string]int{"t": 1}})
+			c := ht.New(t, ht.Config{Seed: seed, FinalRestart: seed%2 == 0, Topics: map[string]int{"t": 1}})
 			client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial), kgo.ConsumeTopics("t"),
 				kgo.ConsumerGroup("g"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AlwaysRetryEOF())
 			if err != nil {
