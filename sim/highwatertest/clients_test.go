@@ -215,6 +215,7 @@ func TestMaintenance_MovesLeadersWithoutLoss(t *testing.T) {
 				}
 			}
 			must(0, client.Flush(t.Context()))
+			c.Close() // for the final checks; New reports the result
 			want := map[bool]int{false: 3}[fault == ht.MoveLeader(leader)]
 			if len(leaders) < 2 || len(down) != want || stored(c) != sent {
 				t.Errorf("leaders %v, stopped brokers %v, %d of %d records", leaders, down, stored(c), sent)

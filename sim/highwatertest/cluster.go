@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -39,7 +40,9 @@ type Cluster struct {
 	origin     event.Time // the world's time then
 	done       chan struct{}
 	goroutines sync.WaitGroup
-	closeOnce  func() error
+	closing    atomic.Bool
+	finished   chan struct{} // closed once closeErr is set
+	closeErr   error
 	watchdog   watchdog
 
 	mu        sync.Mutex
@@ -59,12 +62,12 @@ type Cluster struct {
 
 // Start returns a cluster whose brokers and topics are ready. It takes no virtual time. The caller must call Close.
 func Start(cfg Config) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, done: make(chan struct{})}
+	c := &Cluster{cfg: cfg, done: make(chan struct{}), finished: make(chan struct{})}
 	if err := c.boot(); err != nil {
 		c.closeListeners()
 		return nil, err
 	}
-	c.began, c.origin, c.timer, c.closeOnce = time.Now(), c.world.Now(), time.NewTimer(0), sync.OnceValue(c.close)
+	c.began, c.origin, c.timer = time.Now(), c.world.Now(), time.NewTimer(0)
 	c.world.SetWall(c.began.UnixMilli())
 	c.history.recording = true
 	c.watchdog.start()
@@ -157,9 +160,9 @@ func (c *Cluster) Clients() []string {
 	return slices.Clone(c.network.clients)
 }
 
-// Close kills all instances, ends all faults and connections, lets the cluster recover and stops it. It takes no
-// virtual time, except to wait for the instances to return. Further calls return the same result. Faults, Timeline,
-// Records and Check still work afterwards.
+// Close kills all instances, ends all faults and connections, lets the cluster recover, restarts it from its durable
+// data and stops it. It takes no virtual time, except to wait for the instances to return. Further calls return the
+// same result. Faults, Timeline, Records and Check still work afterwards.
 //
 // The error reports instances that panicked or did not return. It wraps ErrNotFired for faults that never fired, and a
 // *Violation unless all of the following held:
@@ -171,18 +174,25 @@ func (c *Cluster) Clients() []string {
 //   - Fetches returned intact, committed batches without gaps.
 //   - Fetches with read_committed delivered the batches of committed transactions, and of no others.
 //   - No partition ended a transaction differently than EndTxn acknowledged (only for version 5 and later).
-//   - No OffsetFetch went back behind an acknowledged OffsetCommit; see also Config.FinalRestart.
+//   - No acknowledged OffsetCommit was lost.
 //   - Replicas and metadata agreed, each epoch had one leader, and the cluster recovered.
-func (c *Cluster) Close() error { return c.closeOnce() }
+func (c *Cluster) Close() error { return c.close(true) }
 
-func (c *Cluster) close() error {
-	defer c.watchdog.stop()
-	err := c.shutDown()
-	c.goroutines.Wait()
-	return errors.Join(err, c.awaitInstances())
+// close is Close, but the recovery and the restart are optional unless there is an error.
+func (c *Cluster) close(finalChecks bool) error {
+	if c.closing.CompareAndSwap(false, true) {
+		defer close(c.finished)
+		defer c.watchdog.stop()
+		err := c.shutDown(finalChecks)
+		c.goroutines.Wait()
+		c.closeErr = errors.Join(err, c.awaitInstances())
+	} else {
+		<-c.finished // unlike a sync.Once, this lets virtual time pass
+	}
+	return c.closeErr
 }
 
-func (c *Cluster) shutDown() error {
+func (c *Cluster) shutDown(finalChecks bool) error {
 	c.lock()
 	defer c.mu.Unlock()
 	c.closed, c.closedAt = true, c.elapsed()
@@ -196,8 +206,8 @@ func (c *Cluster) shutDown() error {
 	}
 	err := c.faults.stop()
 	c.network.close()
-	c.world.Settle(c.cfg.FinalRestart)
-	if c.cfg.FinalRestart {
+	if finalChecks || err != nil {
+		c.world.Settle()
 		for _, group := range c.checkers.Groups() {
 			fetchOffsets(c.world, group)
 		}

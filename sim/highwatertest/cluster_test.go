@@ -98,6 +98,7 @@ func TestFaults_TakeEffectAndHeal(t *testing.T) {
 			if offset := produce(client, 1); offset != 1 {
 				t.Errorf("the second record has offset %d", offset)
 			}
+			c.Close() // for the final checks; New reports the result
 		})
 	}
 }
@@ -141,7 +142,7 @@ func TestCluster_AcceptsLargeRecordsAndDeletions(t *testing.T) {
 				client.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), admin.CommitAllOffsets(ctx, "h",
 					kadm.OffsetsList{{Topic: "t", At: 1}}.Offsets()),
 				must(admin.DeleteTopic(ctx, "t")).Err, must(admin.CreateTopic(ctx, 1, -1, nil, "t")).Err)
-			if err != nil {
+			if err := errors.Join(err, c.Close()); err != nil {
 				t.Error(err)
 			}
 		})

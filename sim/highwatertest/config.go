@@ -32,9 +32,6 @@ type Config struct {
 	// Listeners, if not empty, has a listener for each broker, for clients that cannot use Cluster.Dial. The cluster
 	// closes them, even if it fails to start. They do not work in a synctest bubble.
 	Listeners []net.Listener
-	// FinalRestart makes Close also restart the brokers from their durable data, and check the committed offsets again.
-	// That tests Highwater rather than the application, and adds about half to the CPU time of a short test.
-	FinalRestart bool
 	// OnEvent, if not nil, is called for one event at a time. It must not use the cluster.
 	OnEvent func(Event)
 }

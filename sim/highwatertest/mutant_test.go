@@ -83,7 +83,7 @@ func TestMutants_FailClose(t *testing.T) {
 				mutant.Enable(bug)
 				synctest.Test(t, func(t *testing.T) {
 					c := must(ht.Start(ht.Config{
-						Brokers: tc.brokers, Topics: orders.Topics, FinalRestart: true,
+						Brokers: tc.brokers, Topics: orders.Topics,
 						BrokerConfigs: map[string]string{"min.insync.replicas": tc.minISR},
 					}))
 					t.Cleanup(func() { err = c.Close() })

@@ -40,6 +40,9 @@ const loggedEntries = 50
 
 // New starts a cluster that is closed when the test ends. An error from Start or Close fails the test.
 //
+// If the test has passed, the cluster stops without the recovery and the restart of [Cluster.Close], which only test
+// Highwater and cost a third of a short test. Call Close to have them anyway.
+//
 // If the test fails, for whatever reason, its log gets a short timeline, the faults that did not fire, the path of a
 // page with the whole timeline (see ArtifactsEnv), and the command that repeats the test.
 func New(t TB, cfg Config) *Cluster {
@@ -50,7 +53,8 @@ func New(t TB, cfg Config) *Cluster {
 	}
 	t.Cleanup(func() {
 		t.Helper()
-		failed, err := t.Failed(), c.Close()
+		failed := t.Failed()
+		err := c.close(failed)
 		if failed || err != nil {
 			t.Logf("highwatertest: %s", c.explainFailure(t))
 		}

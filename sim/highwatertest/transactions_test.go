@@ -52,6 +52,7 @@ func TestTransactions_CopyExactlyOnce(t *testing.T) {
 			}
 			cancel()
 			<-stopped
+			c.Close() // for the final checks; New reports the result
 			if !slices.Equal(got, want) {
 				t.Errorf("copied %v, want %v", got, want)
 			}

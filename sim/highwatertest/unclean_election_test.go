@@ -15,7 +15,9 @@ import (
 // The checkers stay on, so they must accept that an unclean election replaces an acknowledged record.
 func TestUncleanElection_ReplacesRecordWithoutViolation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		electUnclean(t, ht.New(t, ht.Config{}), "orders")
+		c := ht.New(t, ht.Config{})
+		electUnclean(t, c, "orders")
+		c.Close() // for the final checks; New reports the result
 	})
 }
 

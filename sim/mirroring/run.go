@@ -107,7 +107,7 @@ func (r *run) Step() (done bool) {
 	r.target.AdvanceTo(r.began + r.now)
 	r.resumeActors()
 	if r.done && !r.failed && !r.plan.Header.NoFinalRestart {
-		r.target.Settle(true)
+		r.target.Settle()
 	}
 	if checker, text := r.target.Failure(); checker != "" {
 		r.fail(checker, "in the target: %s", text)

@@ -38,15 +38,14 @@ type ExternalConfig struct {
 // production limits and timeouts. It is deterministic given the calls made, and not safe for concurrent use.
 type External struct {
 	*World
-	cfg          ExternalConfig
-	conns        []*Conn
-	dials        uint64
-	minISR       map[event.TP]int // see lowestMinISR; never iterated
-	keys         map[string]bool  // see KeyUsed; never iterated
-	topics       map[string]int32 // see HadPartition; never iterated
-	scanned      int64            // metadata offset at the last update of topics
-	panicked     bool
-	staysStopped bool // the run ends with the stop phase
+	cfg      ExternalConfig
+	conns    []*Conn
+	dials    uint64
+	minISR   map[event.TP]int // see lowestMinISR; never iterated
+	keys     map[string]bool  // see KeyUsed; never iterated
+	topics   map[string]int32 // see HadPartition; never iterated
+	scanned  int64            // metadata offset at the last update of topics
+	panicked bool
 }
 
 // externalIndexInterval is the production value of store.Config.IndexInterval.
@@ -187,24 +186,20 @@ func (x *External) RunUntil(goal string, done func() bool) bool {
 // Converge runs the world until all nodes serve and all replicas have caught up.
 func (x *External) Converge() { x.RunUntil("the cluster to converge", x.checkConverged) }
 
-// Settle closes all connections and runs the heal and stop phases. With restart it also runs the rejoin phase, after
-// which the nodes serve again.
-func (x *External) Settle(restart bool) {
+// Settle closes all connections and runs the heal, stop and rejoin phases. Afterwards the nodes serve again.
+func (x *External) Settle() {
 	defer x.stopOnPanic()
 	x.closeConns(func(*Conn) bool { return true })
 	if x.failed {
 		return
 	}
-	x.staysStopped = !restart
 	x.enterPhase(phaseHeal)
 	x.heal()
 	x.RunUntil("the final restart", func() bool {
 		x.advancePhase()
 		return x.phase == phaseEnd
 	})
-	if restart {
-		x.Converge()
-	}
+	x.Converge()
 }
 
 // LatestImage returns the newest metadata of any running node, or nil.

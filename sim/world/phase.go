@@ -64,10 +64,6 @@ func (w *World) advancePhase() {
 			if w.hooks.OnStopped != nil {
 				w.hooks.OnStopped(w)
 			}
-			if w.IsExternal() && w.external.staysStopped {
-				w.enterPhase(phaseEnd)
-				break
-			}
 			w.powerCycle()
 		}
 	case phaseRejoin:

@@ -30,7 +30,7 @@ func TestSchedule_LosesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		seed, faults := faultgen.Seed().Draw(t, "seed"), schedule.Draw(t, "faults")
 		rapid.SyncTest(t, func(t *rapid.T) {
-			c := ht.New(t, ht.Config{Seed: seed, FinalRestart: seed%2 == 0, Topics: map[string]int{"t": 1}})
+			c := ht.New(t, ht.Config{Seed: seed, Topics: map[string]int{"t": 1}})
 			client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial), kgo.ConsumeTopics("t"),
 				kgo.ConsumerGroup("g"), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AlwaysRetryEOF())
 			if err != nil {
@@ -53,6 +53,10 @@ func TestSchedule_LosesNothing(t *testing.T) {
 					}
 				}
 				time.Sleep(time.Second)
+			}
+			client.Close()
+			if err := c.Close(); err != nil {
+				t.Fatal(err)
 			}
 		})
 	})
