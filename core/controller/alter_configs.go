@@ -70,7 +70,7 @@ func countResource(resources []event.ConfigAlteration, r *event.ConfigAlteration
 // clearStaleELRs empties the ELR of partitions whose ISR satisfies min.insync.replicas after the change r. Those
 // partitions resume committing, so their ELR members would fall behind.
 func clearStaleELRs(im *metadata.Image, r *event.ConfigAlteration) (records []metadata.Record) {
-	minISR, topics := im.MinISR(), im.Topics()
+	minISR, topics := im.MinISR(), im.StoredTopics()
 	if r.Type == event.ResourceTopic {
 		topics = slices.Values([]*metadata.Topic{im.TopicNamed(r.Name)})
 	}
@@ -104,6 +104,9 @@ func (c *Controller) alterResource(
 	}
 	if r.Type == event.ResourceMirror && !replace {
 		return alterMirror(im, r)
+	}
+	if r.Type == event.ResourceDeletedTopic && !replace {
+		return c.alterDeletedTopic(im, r)
 	}
 	if r.Type == event.ResourceBackup && !replace {
 		return alterBackup(im, r)

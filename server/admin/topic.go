@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,13 +43,10 @@ func CreateTopic(
 	return resp, withMessage(err, resp.ErrMessage)
 }
 
-// DeleteTopic deletes a topic and its records. A missing topic yields kerr.UnknownTopicOrPartition.
+// DeleteTopic moves a topic to the trash, if there is one. A missing topic yields kerr.UnknownTopicOrPartition.
 func DeleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
 	resp, err := withDeadline(ctx, cl).DeleteTopic(ctx, topic)
-	if err != nil {
-		return err
-	}
-	return resp.Err
+	return withMessage(cmp.Or(err, resp.Err), resp.ErrMessage)
 }
 
 // TopicChange describes the changes that AlterTopic makes.

@@ -33,6 +33,7 @@ type Progress struct {
 	Role                    replica.Role
 	Damaged, Rebuilding     bool
 	Stopping                bool // the store accepts no more writes
+	Deleted                 bool // the topic is in the trash
 	HasManifest             bool // the leader knows the epochs of its remote records
 }
 
@@ -63,6 +64,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
 		Rewritten: local.Compaction().Rewritten, PageCursor: producers.Missing(), Producers: producers.Len(),
 		Epoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Role: view.Replica.Role(),
 		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
+		Deleted: a.Deleted,
 	}
 	if now == r.Progress && view.Tier == r.Tier && a.Limits == r.Limits {
 		return

@@ -180,6 +180,9 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 	for i, p := range req.Partitions {
 		got := reply.Partitions[i]
 		at := target{name: p.Name, partition: p.Partition}
+		if m.checkProtection(q, p.Name, got.Code) {
+			continue
+		}
 		var lost []waiver.Scope // the followers that have not deleted the records
 		if states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
 			return w.any(func(s *state) bool {

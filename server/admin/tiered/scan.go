@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -27,6 +28,7 @@ type Topic struct {
 	ID         event.UUID
 	Latest     *tier.Manifest // the most recently written one, for the name and the configuration
 	Partitions []*Partition   // by number
+	Deleted    bool           // it is in the trash of its cluster
 }
 
 // Partition is the content of a store for one partition.
@@ -39,9 +41,9 @@ type Partition struct {
 	Problems, Notes []string
 }
 
-// Scan finds the topics in a store, sorted by name; all of them if names is empty. Of several with the same name,
-// such as a deleted one that is not purged yet, it returns the one that was written last, with a note on each of the
-// others. An entry of names may also be a topic ID as it appears in keys, which selects that topic.
+// Scan finds the topics in a store, sorted by name; if names is empty, all that are not in the trash. Of several with
+// the same name, it returns the one that was written last and prefers one that is not deleted, with a note on each of
+// the others. An entry of names may also be a topic ID as it appears in keys, which selects that topic.
 func Scan(ctx context.Context, store objectstore.Store, names []string) ([]*Topic, error) {
 	dirs, err := store.Directories(ctx, "")
 	if err != nil {
@@ -61,7 +63,7 @@ func Scan(ctx context.Context, store objectstore.Store, names []string) ([]*Topi
 		if err != nil {
 			return nil, err
 		}
-		if t == nil {
+		if t == nil || t.Deleted && len(names) == 0 {
 			continue
 		}
 		name := t.Latest.Topic
@@ -85,7 +87,11 @@ func Scan(ctx context.Context, store objectstore.Store, names []string) ([]*Topi
 
 // newest returns the topic that was written last, and adds a note about each of the others.
 func newest(topics []*Topic) *Topic {
-	t := slices.MaxFunc(topics, func(a, b *Topic) int { return cmp.Compare(a.Latest.Written, b.Latest.Written) })
+	candidates := slices.DeleteFunc(slices.Clone(topics), func(t *Topic) bool { return t.Deleted })
+	if len(candidates) == 0 {
+		candidates = topics
+	}
+	t := slices.MaxFunc(candidates, func(a, b *Topic) int { return cmp.Compare(a.Latest.Written, b.Latest.Written) })
 	for _, other := range topics {
 		if p := t.Partitions[0]; other != t {
 			p.Notes = append(p.Notes, fmt.Sprintf("an older topic of this name was last written at %s: to select it, "+
@@ -117,8 +123,10 @@ func scanTopic(ctx context.Context, store objectstore.Store, id event.UUID, name
 			count = max(count, p.TP.Partition+1)
 		}
 		if m := p.Manifest; m != nil && (t.Latest == nil || m.Written > t.Latest.Written) {
-			t.Latest = m
-			if len(names) > 0 && !slices.Contains(names, m.Topic) {
+			t.Latest = new(*m)
+			t.Latest.Topic, _ = metadata.SplitTrashName(m.Topic)
+			t.Deleted = t.Latest.Topic != m.Topic
+			if len(names) > 0 && !slices.Contains(names, t.Latest.Topic) {
 				return nil, nil
 			}
 		}

@@ -299,6 +299,8 @@ func TestValidationAndCommands(t *testing.T) {
 	produce(nil, nil, "")
 
 	b.run("produce t -b "+b.Bootstrap(), "plain text", 1, "may lack a schema")
+	b.run("schema delete t-value --permanent --dry-run", "", 1, "must be soft-deleted first")
+	b.run("schema delete t-value --dry-run", "", 0, "Would delete 1")
 	b.run("schema delete t-value", "", 0, "Deleted 1")
 	for name, want := range map[string]error{"t": kerr.InvalidRecord, "__schemas": kerr.InvalidTopicException} {
 		r := &kgo.Record{Topic: name, Key: framed(3, "\x00"), Value: good}

@@ -51,6 +51,7 @@ broker keeps serving meanwhile.
 	}
 	r.AddClientFlags(cmd)
 	r.out.AddOutputFlag(cmd)
+	r.out.AddDryRunFlag(cmd, "show the replicas that each partition would have and lose")
 	cmd.Flags().BoolVar(&planOnly, "plan", false, "print the reassignments without starting them")
 	addWaitFlag(cmd, &r.wait)
 	return cmd

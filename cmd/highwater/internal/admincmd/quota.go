@@ -55,6 +55,9 @@ func newQuotaSubcommand(cmd *cobra.Command) *cobra.Command {
 	}
 	o.AddClientFlags(cmd)
 	o.AddOutputFlag(cmd)
+	if cmd.Name() == "delete" {
+		o.AddDryRunFlag(cmd, "show the quotas that would be deleted")
+	}
 	cmd.RunE = o.run
 	return cmd
 }
@@ -65,6 +68,9 @@ func (o *quotaOptions) run(cmd *cobra.Command, args []string) error {
 		return cli.Usagef("quota %s: %w", cmd.Name(), err)
 	}
 	return o.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+		if o.IsDryRun() {
+			return o.previewDelete(ctx, cl, cmd.OutOrStdout(), q, remove)
+		}
 		quotas := []admin.Quota{q}
 		if len(args) == 0 {
 			quotas, err = admin.Quotas(ctx, cl, q.Entity)
@@ -81,6 +87,28 @@ func (o *quotaOptions) run(cmd *cobra.Command, args []string) error {
 				printQuotas(w, quotas)
 			}
 		})
+	})
+}
+
+// previewDelete prints those of the keys that are set for exactly the entity of q.
+func (o *quotaOptions) previewDelete(
+	ctx context.Context, cl *kgo.Client, w io.Writer, q admin.Quota, keys []string,
+) error {
+	found, err := admin.Quotas(ctx, cl, q.Entity)
+	if err != nil {
+		return err
+	}
+	for _, set := range found {
+		for _, key := range keys {
+			if value, ok := set.Values[key]; ok && len(set.Entity) == len(q.Entity) {
+				q.Values[key] = value
+			}
+		}
+	}
+	quotas := []admin.Quota{q}
+	return o.Print(w, quotas, func(w io.Writer) {
+		cli.Linef(w, "would delete %d quota(s)", len(q.Values))
+		printQuotas(w, quotas)
 	})
 }
 

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// A disk that stays full costs one deleted topic, then two, then four, oldest first.
+func TestFullDisk_PurgesTheTrash(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	for i := range 8 {
+		name := fmt.Sprint("t", i)
+		w.create(name, 1)
+		call[*event.DeleteTopicsReply](w, &event.DeleteTopics{
+			TimeoutMs: 1000, Topics: []event.MetadataTopic{{Name: name}},
+		})
+	}
+	for _, left := range []int{7, 5, 1} {
+		for range 2 { // the second report comes before the space can be free
+			w.step(event.Event{
+				Kind: event.KindMessage, To: event.MetadataManager, From: event.Machine{Role: event.RoleShard},
+				Body: &event.DiskFull{},
+			})
+		}
+		w.run(func() bool { return len(w.broker.Image().Trash()) <= left })
+		if trash := w.broker.Image().Trash(); len(trash) != left || trash[0].ClientName() != fmt.Sprint("t", 8-left) {
+			t.Fatalf("the trash has %d topics from %s on, want the last %d", len(trash), trash[0].Name, left)
+		}
+		w.now += evictionPause
+	}
+}
+
+// The controller wakes up for an expiry, under a retention that was changed after the deletion.
+func TestTrash_Expires(t *testing.T) {
+	w := newWorld(t)
+	w.start()
+	id := w.create("a", 1).Topics[0].ID
+	call[*event.DeleteTopicsReply](w, &event.DeleteTopics{TimeoutMs: 1000, Topics: []event.MetadataTopic{{ID: id}}})
+	deleted := w.now
+	reply := call[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{
+		{Type: event.ResourceBroker, Ops: []event.ConfigOp{{Key: metadata.TrashRetention, Value: "500"}}},
+	}})
+	if got := reply.Resources[0]; got.Code != event.CodeNone {
+		t.Fatalf("got %+v, want the config changed", got)
+	}
+	w.run(func() bool { return w.broker.Image().StoredTopic(id) == nil })
+	if kept := w.now - deleted; kept < 400*event.Millisecond || kept > 600*event.Millisecond {
+		t.Errorf("the topic was kept for %d ms, want 500", kept/event.Millisecond)
+	}
+}

@@ -1,0 +1,216 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+const resourceDeletedTopic = kmsg.ConfigResourceType(event.ResourceDeletedTopic)
+
+// ErrNoTrash is the error of a broker whose release cannot undelete topics.
+var ErrNoTrash = errors.New(event.Level3.Required("the trash of deleted topics"))
+
+// DeletedTopic is a topic in the trash (ADR 0080).
+type DeletedTopic struct {
+	Name      string    `json:"name"`
+	ID        string    `json:"id"` // in base64, as in Kafka's tools
+	DeletedAt time.Time `json:"deleted_at"`
+	PurgeAt   time.Time `json:"purge_at"` // a limit or a full disk may purge it earlier
+	// RetentionMs is the retention.ms that applies again once it is undeleted, or -1 for none.
+	RetentionMs int64 `json:"retention_ms"`
+
+	leaders []int32 // by partition; -1 for none
+}
+
+// Stored returns d in the form that Measure takes.
+func (d *DeletedTopic) Stored() Topic {
+	t := Topic{Name: trashName(d.Name, d.ID), ID: d.ID}
+	for i, leader := range d.leaders {
+		t.Partitions = append(t.Partitions, Partition{Partition: int32(i), Leader: leader})
+	}
+	return t
+}
+
+// trashName is metadata.TrashName for an ID in base64.
+func trashName(name, id string) string { return name + "@" + id }
+
+// ListDeleted returns the deleted topics that had the given name, or all if it is empty, oldest first. It omits those
+// that the user may not describe.
+func ListDeleted(ctx context.Context, cl kmsg.Requestor, name string) ([]DeletedTopic, error) {
+	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: resourceDeletedTopic, ResourceName: name},
+	}}).RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	deleted := []DeletedTopic{}
+	for _, r := range resp.Resources {
+		if r.ErrorCode == kerr.InvalidRequest.Code {
+			return nil, ErrNoTrash
+		} else if r.ErrorCode != 0 {
+			return nil, ResponseError(r.ErrorCode, r.ErrorMessage)
+		}
+		for _, c := range r.Configs {
+			d, err := parseDeleted(c)
+			if err != nil {
+				return nil, err
+			}
+			deleted = append(deleted, d)
+		}
+	}
+	return deleted, nil
+}
+
+// AwaitDeletion returns the entry that a topic has in the trash after its deletion, or nil if it has been erased. It
+// waits until the broker that it asks knows of the deletion.
+func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *DeletedTopic, err error) {
+	err = Retry(ctx, Every(20*time.Millisecond), func() (again bool, err error) {
+		shards := cl.RequestSharded(ctx, &kmsg.DescribeTopicPartitionsRequest{
+			Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: t.Name}}, ResponsePartitionLimit: 1,
+		})
+		if err := shards[0].Err; err != nil {
+			return false, err
+		}
+		for _, found := range shards[0].Resp.(*kmsg.DescribeTopicPartitionsResponse).Topics {
+			if metadata.IDString(found.TopicID) == t.ID {
+				return true, errors.New("a broker still has the topic")
+			}
+		}
+		var broker kmsg.Requestor = cl
+		if node := shards[0].Meta.NodeID; node >= 0 { // otherwise it was a seed address
+			broker = cl.Broker(int(node))
+		}
+		deleted, err := ListDeleted(ctx, broker, t.Name)
+		if i := slices.IndexFunc(deleted, func(d DeletedTopic) bool { return d.ID == t.ID }); i >= 0 {
+			kept = &deleted[i]
+		}
+		return false, err
+	})
+	if errors.Is(err, ErrNoTrash) {
+		err = nil
+	}
+	return kept, err
+}
+
+// parseDeleted decodes an entry of metadata.Settings.DescribeTrash.
+func parseDeleted(c kmsg.DescribeConfigsResponseResourceConfig) (d DeletedTopic, err error) {
+	const leadersFrom = 3
+	var numbers []int64
+	for field := range strings.FieldsSeq((&kadm.Config{Value: c.Value}).MaybeValue()) {
+		n, invalid := strconv.ParseInt(field, 10, 64)
+		numbers, err = append(numbers, n), errors.Join(err, invalid)
+	}
+	if err != nil || len(numbers) < leadersFrom {
+		return d, fmt.Errorf("the broker's description of the deleted topic %s is malformed", c.Name)
+	}
+	latest := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // JSON cannot hold a later year
+	d.Name, d.ID = metadata.SplitTrashName(c.Name)
+	d.DeletedAt, d.PurgeAt = time.UnixMilli(numbers[0]).UTC(), time.UnixMilli(min(numbers[1], latest)).UTC()
+	d.RetentionMs = numbers[2]
+	for _, leader := range numbers[leadersFrom:] {
+		d.leaders = append(d.leaders, int32(leader))
+	}
+	return d, nil
+}
+
+// Undelete restores d under a name, and in the same step sets some of its configs. If that name is in use, the error
+// wraps kerr.TopicAlreadyExists.
+func Undelete(
+	ctx context.Context, cl *kgo.Client, d *DeletedTopic, name string, configs map[string]*string, validateOnly bool,
+) error {
+	ops := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: metadata.UndeleteKey, Value: &name}}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		ops = append(ops, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: configs[key]})
+	}
+	return alterDeleted(ctx, cl, trashName(d.Name, d.ID), validateOnly, ops...)
+}
+
+// Purge erases a deleted topic for good.
+func Purge(ctx context.Context, cl *kgo.Client, d *DeletedTopic, validateOnly bool) error {
+	return alterDeleted(ctx, cl, trashName(d.Name, d.ID), validateOnly,
+		kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: metadata.PurgeKey, Value: new(metadata.PurgeDeleted)})
+}
+
+// PurgeLive erases a topic without moving it to the trash. With validateOnly, it checks what DeleteTopic would too.
+func PurgeLive(ctx context.Context, cl *kgo.Client, t *Topic, validateOnly bool) error {
+	return alterDeleted(ctx, cl, trashName(t.Name, t.ID), validateOnly,
+		kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: metadata.PurgeKey, Value: new(metadata.PurgeLive)})
+}
+
+func alterDeleted(
+	ctx context.Context, cl *kgo.Client, resource string, validateOnly bool,
+	ops ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
+) error {
+	resp, err := (&kmsg.IncrementalAlterConfigsRequest{
+		ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: resourceDeletedTopic, ResourceName: resource, Configs: ops},
+		},
+	}).RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		if r.ErrorCode == kerr.InvalidRequest.Code && strings.HasPrefix(message(r.ErrorMessage), "Resource type") {
+			return ErrNoTrash
+		}
+		err = withMessage(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage))
+	}
+	return err
+}
+
+func message(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
+// FindTopic returns the metadata of a topic. A missing topic yields kerr.UnknownTopicOrPartition.
+func FindTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, error) {
+	found, err := readTopics(ctx, cl, name)
+	if err != nil {
+		return Topic{}, err
+	}
+	return found[0], nil
+}
+
+// TrashRetention returns topic.trash.retention.ms on the active controller, or 0 if the cluster has no trash.
+func TrashRetention(ctx context.Context, cl *kgo.Client) (ms int64, err error) {
+	q, err := DescribeQuorum(ctx, cl)
+	if err != nil {
+		return 0, err
+	}
+	adm := kadm.NewClient(cl)
+	brokers, err := adm.ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return 0, err
+	}
+	node := q.Leader
+	if !slices.Contains(brokers.NodeIDs(), node) { // a dedicated controller serves no clients
+		node = brokers[0].NodeID
+	}
+	described, err := adm.DescribeBrokerConfigs(ctx, node)
+	for _, r := range described {
+		err = errors.Join(err, r.Err)
+		for _, c := range r.Configs {
+			if c.Key == metadata.TrashRetention {
+				return strconv.ParseInt(c.MaybeValue(), 10, 64)
+			}
+		}
+	}
+	return 0, err
+}
