@@ -256,8 +256,8 @@ func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) 
 // Each wake-up is delayed, so that it handles many events. The delay is a quarter of the time for which the clients
 // have been silent, within these bounds. Only a response that has waited for long, such as an empty fetch, is that late.
 const (
-	minSlack = event.Millisecond
-	maxSlack = 100 * event.Millisecond
+	minSlack = 2 * event.Millisecond
+	maxSlack = 250 * event.Millisecond
 )
 
 // unlock sets the timer for the next event and releases the world.

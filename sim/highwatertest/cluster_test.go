@@ -84,7 +84,7 @@ func TestFaults_TakeEffectAndHeal(t *testing.T) {
 			client, before := newClient(t, c), must(c.Find(leader))
 			produce(client, 20_000)
 			c.Inject(tc.fault)
-			time.Sleep(6 * time.Second)
+			time.Sleep(11 * time.Second)
 			if err := probe(c, before[0]); !errors.Is(err, tc.probe) {
 				t.Errorf("during the fault, a request got %v, want %v", err, tc.probe)
 			}

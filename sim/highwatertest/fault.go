@@ -143,7 +143,7 @@ func Wipe(t Target) Fault { return Fault{kind: kindWipe, target: t} }
 
 // Corrupt flips a bit in a record on a broker's disk, which the broker must detect and repair. For Leader and
 // Follower, the record is in that partition. It fires only when all replicas are in sync and a replicated, uncompacted
-// partition has 4 KiB in a segment file, which is up to five seconds after they were produced. It has no duration.
+// partition has 4 KiB in a segment file, which is up to ten seconds after they were produced. It has no duration.
 func Corrupt(t Target) Fault { return Fault{kind: kindCorrupt, target: t} }
 
 // Restart shuts a broker down in a controlled way, and starts it a second later. With AllBrokers it is a rolling

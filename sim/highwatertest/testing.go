@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -38,6 +39,10 @@ const ArtifactsEnv = "HIGHWATERTEST_ARTIFACTS"
 // loggedEntries is the length of the timeline that a failed test logs.
 const loggedEntries = 50
 
+// heapFloor makes the garbage collector run less often in a test binary with a small heap, where it would otherwise run
+// several times for each cluster. Nothing touches these bytes, so they use no physical memory themselves.
+var heapFloor = sync.OnceValue(func() []byte { return make([]byte, 48<<20) })
+
 // New starts a cluster that is closed when the test ends. An error from Start or Close fails the test.
 //
 // If the test has passed, the cluster stops without the recovery and the restart of [Cluster.Close], which only test
@@ -47,6 +52,7 @@ const loggedEntries = 50
 // page with the whole timeline (see ArtifactsEnv), and the command that repeats the test.
 func New(t TB, cfg Config) *Cluster {
 	t.Helper()
+	heapFloor()
 	c, err := Start(cfg)
 	if err != nil {
 		t.Fatalf("highwatertest: %v", err)

@@ -73,7 +73,7 @@ func NewExternal(cfg ExternalConfig) *External {
 		cfg:   cfg, minISR: map[event.TP]int{}, keys: map[string]bool{}, topics: map[string]int32{},
 	}
 	x.external = x
-	x.trace.SkipPayloads = cfg.Header == nil
+	x.trace.SkipPayloads = x.servesApplications()
 	x.ledger = ledger.New(len(x.nodes), nil, &x.recorder) // no checker needs the timestamps of every record
 	x.hooks = x.hooks.Then(Hooks{
 		OnEvent: func(_ *World, _ int, ev *event.Event) { x.noteKeys(ev.Body) }, OnStepped: x.noteTopics,
@@ -88,6 +88,23 @@ func NewExternal(cfg ExternalConfig) *External {
 
 // IsExternal reports whether w belongs to an External. Its plan then says nothing about topics, requests or faults.
 func (w *World) IsExternal() bool { return w.external != nil }
+
+// servesApplications reports whether w tests applications rather than brokers. It then avoids work that no client sees.
+func (w *World) servesApplications() bool { return w.external != nil && w.external.cfg.Header == nil }
+
+// A worker that serves applications and has been idle for idleAfter rounds its timers up to a multiple of idleGrid, as
+// an operating system does to save power. Its long polls and heartbeats then share their steps, which halves the cost
+// of idle time.
+const (
+	idleAfter = 50 * event.Millisecond
+	idleGrid  = 100 * event.Millisecond
+)
+
+// idleTickAt rounds the time of a tick up. Each node has its own phase, so that elections are not tied.
+func (n *node) idleTickAt(at event.Time) event.Time {
+	phase := idleGrid * event.Time(n.id) / event.Time(len(n.w.nodes))
+	return (at-phase+idleGrid-1)/idleGrid*idleGrid + phase
+}
 
 // brokerConfig returns the production configuration with small journals, which are quick to format and recover.
 func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
@@ -105,12 +122,13 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	c.NewConverter = n.w.newConverter
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
 		s.MaxFrame, s.ChunkSize, s.MaxChunks, s.Reserve = 256<<10, 256<<10, 8, 128<<10
-		s.WriteBehind, s.TailBytes, s.CheckpointAge = 16<<10, 4<<20, 5*event.Second
-		s.SealAfter = 5 * event.Second // a seal only tells damage to a journal from a torn write, and no fault does that
+		s.WriteBehind, s.TailBytes = 16<<10, 4<<20
+		s.SealAfter = s.CheckpointAge // a seal only tells damage to a journal from a torn write, and no fault does that
 		s.IndexInterval, s.Alloc = externalIndexInterval, n.heap.alloc
 	}
 	c.SetDiskReserve(0)
 	c.SetScrub(5*event.Second, scrubRate)
+	c.Metadata.ScrubPeriod = 0 // no fault damages it
 	return c
 }
 

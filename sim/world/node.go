@@ -138,8 +138,8 @@ func (n *node) start() {
 // config returns the broker's configuration, with the plan's sizes and IDs derived from seed. If background is set,
 // retention and scrubbing run as the plan specifies; otherwise they are off.
 func (n *node) config(seed uint64, background bool) broker.Config {
-	if x := n.w.external; x != nil && x.cfg.Header == nil {
-		return x.brokerConfig(n, seed)
+	if n.w.servesApplications() {
+		return n.w.external.brokerConfig(n, seed)
 	}
 	c := brokertest.Tiny(rand.New(seed))
 	c.Node, c.Rack = event.NodeID(n.id), n.w.plan.Header.RackOf(n.id)

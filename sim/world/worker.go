@@ -25,6 +25,7 @@ type worker struct {
 	midTurn      bool       // more events of the current turn follow
 	deadline     event.Time // NextDeadline after the last turn
 	tickDueAt    event.Time // event.Never if no tick is scheduled
+	busyAt       event.Time // of the last disk completion or request of a client
 	pausedUntil  event.Time
 	turnTime     fault.Rand
 	turns        uint64
@@ -72,6 +73,9 @@ func (c *worker) push(ev event.Event) {
 		return
 	}
 	c.inbox = append(c.inbox, ev)
+	if ev.Kind == event.KindIODone || ev.Client != nil {
+		c.busyAt = c.n.w.now
+	}
 	if !c.turnDue {
 		c.turnDue = true
 		c.turns++
@@ -123,6 +127,9 @@ func (c *worker) scheduleTick() {
 	if early := at - late - 2*c.turnDelay; n.w.plan.Header.EarlyTicks && late%16 == 0 && early > n.w.now {
 		at = early
 	}
+	if n.w.servesApplications() && at > c.busyAt+idleAfter {
+		at = n.idleTickAt(at)
+	}
 	if at < c.tickDueAt {
 		c.tickDueAt = at
 		c.schedule(dueTick, at, uint64(c.index))
@@ -134,7 +141,7 @@ func (c *worker) onTick(at event.Time) {
 		return
 	}
 	c.tickDueAt = event.Never
-	if x := c.n.w.external; x != nil && x.cfg.Header == nil && c.n.now() < c.deadline {
+	if c.n.w.servesApplications() && c.n.now() < c.deadline {
 		c.scheduleTick() // the deadline has moved, and only a planned run has a use for early ticks
 		return
 	}
