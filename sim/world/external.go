@@ -123,7 +123,7 @@ func (x *External) brokerConfig(n *node, seed uint64) broker.Config {
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
 		s.MaxFrame, s.ChunkSize, s.MaxChunks, s.Reserve = 256<<10, 256<<10, 8, 128<<10
 		s.WriteBehind, s.TailBytes = 16<<10, 4<<20
-		s.SealAfter = s.CheckpointAge // a seal only tells damage to a journal from a torn write, and no fault does that
+		s.SealAfter = event.Second // saves a write after each append; only the deletion of records waits for it
 		s.IndexInterval, s.Alloc = externalIndexInterval, n.heap.alloc
 	}
 	c.SetDiskReserve(0)
