@@ -20,7 +20,7 @@ func Operations() map[string][]string {
 		},
 		fault.Erratic: {
 			DoUseGroup, DoUseTransaction, DoUseShareGroup, DoUseCluster, DoMoveReplica, DoChangeACLs, DoContendOffset,
-			DoLongPoll, DoGrantRead, DoRevokeRead,
+			DoLongPoll, DoGrantRead, DoRevokeRead, DoUseStreamsGroup,
 		},
 		fault.Undeleter: {
 			DoCreateTopic, DoDeleteTopic, DoUndeleteTopic, DoPurgeTopic, DoProtectTopic, DoDeleteRecords, DoProduce,
