@@ -59,7 +59,8 @@ func TestClientFaults_AffectOnlyTheirTarget(t *testing.T) {
 
 // An isolated client gives up on a request, which still arrives later. A paused one notices nothing.
 func TestIsolateAndPause_DifferInTimeouts(t *testing.T) {
-	for fault, wantErr := range map[ht.Fault]bool{ht.Isolate(ht.Client("kgo")): true, ht.Pause(ht.Client("kgo")): false} {
+	target := ht.Client("kgo")
+	for fault, wantErr := range map[ht.Fault]bool{ht.Isolate(target): true, ht.Pause(target): false} {
 		bubble(t, fault.String(), func(t *testing.T) {
 			c := ht.New(t, orders)
 			client := newClient(t, c, kgo.DisableIdempotentWrite(), kgo.RecordDeliveryTimeout(5*time.Second))
@@ -143,7 +144,7 @@ func TestRun_RestartsAfterErrorAndReportsPanic(t *testing.T) {
 			return errors.New("failed")
 		}).Done()
 		c.Run("stopped", func(ctx context.Context, _ *ht.Process) error { <-ctx.Done(); return ctx.Err() }).Stop()
-		if err := c.Close(); calls != 3 || err == nil || !strings.Contains(err.Error(), "instance app panicked: third") {
+		if err := c.Close(); calls != 3 || err == nil || !strings.Contains(err.Error(), "app panicked: third") {
 			t.Errorf("after %d calls, Close returned %v", calls, err)
 		}
 	})
@@ -274,14 +275,16 @@ func TestAssertions(t *testing.T) {
 			}
 			a := must(ht.ParseAssertion(tc.assertion))
 			err := c.Check(a)
-			if a.String() != tc.assertion || (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
+			if a.String() != tc.assertion || (err == nil) != (tc.want == "") ||
+				!strings.Contains(fmt.Sprint(err), tc.want) {
 				t.Errorf("%s with %q: got %v, want %q", a, tc.output, err, tc.want)
 			}
 		})
 	}
 	for text, want := range map[string]string{
 		"": "use one of exactly-once", "exactly-once in": "INPUT OUTPUT", "caught-up g": "TOPIC...",
-		"no-duplicates t by=x": "header:NAME", "faults-ended by=key": "no identity", "order-per-key a b by=key": "header",
+		"no-duplicates t by=x": "header:NAME", "faults-ended by=key": "no identity",
+		"order-per-key a b by=key": "header",
 	} {
 		if _, err := ht.ParseAssertion(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)

@@ -254,7 +254,7 @@ func (c *Cluster) lock() {
 func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) }
 
 // Each wake-up is delayed, so that it handles many events. The delay is a quarter of the time for which the clients
-// have been silent, within these bounds. Only a response that has waited for long, such as an empty fetch, is that late.
+// have been silent, within these bounds. Only a response that has waited, such as an empty fetch, is that late.
 const (
 	minSlack = 2 * event.Millisecond
 	maxSlack = 250 * event.Millisecond

@@ -43,5 +43,5 @@
 // # Checks
 //
 // A test fails if a fault never fired, or if the brokers violated one of their own invariants, which is a bug in
-// Highwater. See [Cluster.Close]. The application's results are checked only by the test's assertions.
+// Highwater. See [Cluster.Close]. Only the test's own assertions check the application.
 package highwatertest

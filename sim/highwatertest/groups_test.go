@@ -91,9 +91,12 @@ func TestReturnError_KeepsTransactionsExact(t *testing.T) {
 func sendUnused(t *testing.T, c *ht.Cluster, api kmsg.Key) {
 	client := newClient(t, c, kgo.ClientID("copier"), kgo.RequestRetries(0))
 	req := map[kmsg.Key]kmsg.Request{
-		kmsg.OffsetCommit: &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-			{Topic: "orders", TopicID: topicID(t, client), Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
-		}},
+		kmsg.OffsetCommit: &kmsg.OffsetCommitRequest{
+			Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+				Topic: "orders", TopicID: topicID(t, client),
+				Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1),
+			}},
+		},
 		kmsg.ListOffsets: &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
 			{Topic: "orders", Partitions: make([]kmsg.ListOffsetsRequestTopicPartition, 1)},
 		}},
@@ -115,8 +118,8 @@ func TestRecords_ExcludeOpenAndAbortedTransactions(t *testing.T) {
 		for want, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 			must(0, client.BeginTransaction())
 			produce(client, 1)
-			if err := c.Check(ht.NoOpenTransactions()); !strings.Contains(fmt.Sprint(err), "open transaction in orders-0") ||
-				stored(c) != 0 {
+			err := c.Check(ht.NoOpenTransactions())
+			if !strings.Contains(fmt.Sprint(err), "open transaction in orders-0") || stored(c) != 0 {
 				t.Errorf("with an open transaction, got %d records and %v", stored(c), err)
 			}
 			must(0, client.EndTransaction(t.Context(), end))

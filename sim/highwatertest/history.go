@@ -156,7 +156,8 @@ func (h *history) onInjectedError(k *conn, api kmsg.Key, e *injectableError) {
 }
 
 func (h *history) onDropped(k *conn, api kmsg.Key) {
-	h.note(k, EntryError, nil, "loses its connection before the %s response; the broker executed the request", api.Name())
+	h.note(k, EntryError, nil, "loses its connection before the %s response; the broker executed the request",
+		api.Name())
 }
 
 // partition names a partition that a request identifies by topic name or ID.
@@ -223,7 +224,8 @@ func (h *history) subject(request event.Body) string {
 	switch req := request.(type) {
 	case *event.Produce:
 		if len(req.Partitions) == 1 {
-			return " to " + h.partition(req.Partitions[0].Name, req.Partitions[0].ID, req.Partitions[0].Partition).String()
+			p := &req.Partitions[0]
+			return " to " + h.partition(p.Name, p.ID, p.Partition).String()
 		}
 	case *event.OffsetCommit:
 		return " of " + formatOffsets(h.offsets(req.Topics))
@@ -456,8 +458,8 @@ func (h *history) onChange(c ledger.Change) {
 	changed := old.role != now.role || old.epoch != now.epoch
 	if changed && r.Role == replica.Leader && len(r.Partition.Elections) > 1 {
 		h.add(Entry{
-			Kind: EntryElection, Broker: int(r.Node), Text: fmt.Sprintf("broker %d leads %s in epoch %d", r.Node, name, r.Epoch),
-			internal: isInternal(name.topic),
+			Kind: EntryElection, Broker: int(r.Node), internal: isInternal(name.topic),
+			Text: fmt.Sprintf("broker %d leads %s in epoch %d", r.Node, name, r.Epoch),
 		})
 	}
 	if isInternal(name.topic) || !changed && r.Role != replica.Leader || h.cluster.closed {
@@ -468,7 +470,8 @@ func (h *history) onChange(c ledger.Change) {
 		Broker: int(r.Node), Partition: name.String(), Kind: timeline.KindProgress, Text: "commits",
 		State: &timeline.State{
 			Role: r.Role.String(), Leader: a.Leader, Epoch: r.Epoch, ISR: slices.Clone(a.ISR),
-			MinISR: int(a.Limits.MinInsyncReplicas), Start: r.Start, End: r.End, Flushed: r.Flushed, HighWatermark: r.HW,
+			MinISR: int(a.Limits.MinInsyncReplicas), Start: r.Start, End: r.End, Flushed: r.Flushed,
+			HighWatermark: r.HW,
 		},
 	}
 	if changed {

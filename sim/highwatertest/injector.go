@@ -412,7 +412,8 @@ func (in *injector) claim(k *conn, accepts func(*injection) bool) *injection {
 			j.seen++
 		}
 	}
-	if i := slices.IndexFunc(in.pending, func(j *injection) bool { return matches(j) && !j.awaitsOccurrence() }); i >= 0 {
+	ready := func(j *injection) bool { return matches(j) && !j.awaitsOccurrence() }
+	if i := slices.IndexFunc(in.pending, ready); i >= 0 {
 		j := in.pending[i]
 		in.pending, j.brokers = slices.Delete(in.pending, i, i+1), []int{k.broker}
 		for _, other := range in.pending {

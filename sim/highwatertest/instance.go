@@ -100,7 +100,8 @@ func (p *Process) Logf(format string, args ...any) {
 }
 
 func (i *Instance) log(format string, args ...any) {
-	i.cluster.history.add(Entry{Kind: EntryProcess, Client: i.name, Broker: noBroker, Text: fmt.Sprintf(format, args...)})
+	text := fmt.Sprintf(format, args...)
+	i.cluster.history.add(Entry{Kind: EntryProcess, Client: i.name, Broker: noBroker, Text: text})
 }
 
 func (i *Instance) start() {

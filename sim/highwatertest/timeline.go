@@ -224,7 +224,8 @@ func (t *Timeline) WriteHTML(w io.Writer) error {
 	for i, e := range t.Entries {
 		page.Entries = append(page.Entries, timeline.Entry{
 			Time: event.Time(e.At), Broker: e.Broker, Kind: cmp.Or(pageKinds[e.Kind], timeline.KindClient),
-			Text: strings.TrimSpace(e.Client + " " + e.label()), Involved: e.concerns(&failure), Priority: priorities[i],
+			Text: strings.TrimSpace(e.Client + " " + e.label()), Involved: e.concerns(&failure),
+			Priority: priorities[i],
 		})
 	}
 	slices.SortStableFunc(page.Entries, func(a, b timeline.Entry) int { return cmp.Compare(a.Time, b.Time) })

@@ -26,7 +26,7 @@ type Checkpoint struct {
 // Trace records one run. The zero value is ready to use and prints nothing.
 type Trace struct {
 	Out io.Writer // receives the printed trace; may be nil
-	// SkipPayloads leaves the contents of reads, writes and messages out of the digest, for a run that has no use for it.
+	// SkipPayloads leaves the contents of reads, writes and messages out of the digest, to save time.
 	SkipPayloads bool
 
 	digest  uint64

@@ -155,7 +155,8 @@ func (s *search) report() {
 			return
 		}
 	}
-	s.print(s.last, fmt.Sprintf("It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
+	s.print(s.last, fmt.Sprintf(
+		"It has passed %d times since it failed, so it depends on a race. Its earlier output:\n%s",
 		confirmations, s.outcomes[s.last.String()].log))
 }
 

@@ -100,7 +100,8 @@ func Slowdown(targets ...ht.Target) *rapid.Generator[ht.Fault] {
 	amount := oneOf([]time.Duration{time.Second, 20 * time.Millisecond, time.Second / 4, 5 * time.Second})
 	target, duration := oneOf(targets), durations()
 	return rapid.Custom(func(t *rapid.T) ht.Fault {
-		return kind.Draw(t, "kind")(target.Draw(t, "target"), amount.Draw(t, "amount")).For(duration.Draw(t, "duration"))
+		f := kind.Draw(t, "kind")(target.Draw(t, "target"), amount.Draw(t, "amount"))
+		return f.For(duration.Draw(t, "duration"))
 	})
 }
 

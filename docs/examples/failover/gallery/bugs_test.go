@@ -25,7 +25,7 @@ func TestBugs(t *testing.T) {
 		"TestCommitBeforeProcessing":  {`> .* fetches orders-0`, `> .* commits orders-0`, `is missing from invoices`},
 		"TestRetryWithoutIdempotence": {`> .* without idempotence`, `> .* without idempotence`},
 		"TestStateAfterAbort":         {`asks to abort|transaction aborted`, `writes balances-0`},
-		"TestZombieWriter":            {`is assigned \[orders-0 orders-1\]|rebalance`, `without a generation`, `2 times`},
+		"TestZombieWriter":            {`! .* fired`, `is assigned`, `without a generation`, `2 times`},
 		"TestCommitAfterRevocation":   {`was last assigned to tracker-.; orders-. goes back from`},
 		"TestSideEffectAfterCrash":    {`charges for`, `! .* fired`, `gets the offsets`, `charges for`},
 	} {

@@ -51,7 +51,9 @@ func (c Copier) Run(ctx context.Context, env Env) error {
 }
 
 // sendOffsets adds the offsets after the orders to the open transaction.
-func sendOffsets(ctx context.Context, client *kgo.Client, req *kmsg.TxnOffsetCommitRequest, orders []*kgo.Record) error {
+func sendOffsets(
+	ctx context.Context, client *kgo.Client, req *kmsg.TxnOffsetCommitRequest, orders []*kgo.Record,
+) error {
 	id, epoch, err := client.ProducerID(ctx)
 	if err != nil {
 		return err

@@ -60,7 +60,8 @@ func anyFault(commit kmsg.Key, output string, instances ...string) *rapid.Genera
 	leaders := []ht.Target{ht.Leader("orders", 0), ht.Leader(output, 0), ht.GroupCoordinator("shop")}
 	return faultgen.OneOf(
 		faultgen.On(faultgen.Outage(clients...), ht.Request(commit), ht.Response(commit)),
-		faultgen.On(faultgen.Outage(clients...), ht.Response(kmsg.Fetch), ht.Request(kmsg.Produce), ht.Rebalance("shop")),
+		faultgen.On(faultgen.Outage(clients...), ht.Response(kmsg.Fetch), ht.Request(kmsg.Produce),
+			ht.Rebalance("shop")),
 		faultgen.ForceRebalance("shop"),
 		faultgen.Outage(append(leaders, clients...)...),
 		faultgen.Slowdown(append(leaders, clients...)...),
