@@ -3,6 +3,7 @@ package tier
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -44,7 +45,7 @@ func TestUndelete(t *testing.T) {
 	}
 	eventually := func(line string, texts ...string) {
 		t.Helper()
-		target.Eventually(t, timeout, func() error {
+		target.Eventually(t, 2*time.Minute, func() error {
 			_, err := c.Try(t, 0, line, texts...)
 			return err
 		})
@@ -62,7 +63,7 @@ func TestUndelete(t *testing.T) {
 	c.consume("local", 0, end, end)
 	c.consume("old", 0, end, end)
 	c.Run(t, 0, "consume open --isolation read_committed -n 1", "committed")
-	c.Run(t, 0, "group describe g --output json", `"topic": "old"`, `"committed": 100`)
+	c.Run(t, 0, "group reset g --topic old --to end --dry-run --output json", `"from": 100`)
 
 	c.Run(t, 0, "topic delete old")
 	eventually("topic purge old")
