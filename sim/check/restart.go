@@ -35,7 +35,7 @@ func fingerprintOf(b []byte) fingerprint {
 // recoveredState is the result of one recovery. A damaged log keeps its last intact state, so a later recovery that
 // no longer reports the damage must serve all of it.
 type recoveredState struct {
-	bootEvent uint64         // event number of the boot; later arrivals may extend the logs
+	bootEvent uint64 // event number of the boot; later arrivals may extend the logs
 	logs      []recoveredLog
 	halted    bool
 }
@@ -141,7 +141,8 @@ func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violati
 	}
 	for i := range l.last.logs {
 		prev := &l.last.logs[i]
-		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic || fault.IsUndoTopic(prev.name)
+		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic ||
+			prev.name == workload.ChangelogTopic || fault.IsUndoTopic(prev.name)
 		if _, ok := now.find(prev.tp); !ok && !deleted {
 			return violation{property.RepeatableRecovery,
 				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}
