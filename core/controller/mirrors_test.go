@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -75,7 +76,7 @@ func TestAlterMirror_Rejects(t *testing.T) {
 func TestAlterMirror_Lifecycle(t *testing.T) {
 	im, first := withMirror(t)
 	im, _ = changeMirror(im, "m", set("status.problems", "x"))
-	if m, _ := im.Mirror("m"); m != first {
+	if m, _ := im.Mirror("m"); !reflect.DeepEqual(m, first) {
 		t.Errorf("a status changed the mirror from %v to %v", first, m)
 	}
 	im, _ = changeMirror(im, "m", set("state", "promoted"), set("revision", fmt.Sprint(first.Revision)))

@@ -78,10 +78,12 @@ func (l *remoteLog) listOffset(timestamp int64) (int64, error) {
 
 // open reads the bounds of the log, and how far it has been compacted.
 func (l *remoteLog) open() (err error) {
-	if l.start, err = l.listOffset(event.TimestampEarliest); err != nil {
+	l.start, err = l.listOffset(event.TimestampEarliest)
+	if err != nil {
 		return err
 	}
-	if l.end, err = l.listOffset(event.TimestampLatest); err != nil || l.start >= l.end {
+	l.end, err = l.listOffset(event.TimestampLatest)
+	if err != nil || l.start >= l.end {
 		return err
 	}
 	_, err = l.fetch(l.end-1, 1)

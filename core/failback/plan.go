@@ -86,7 +86,8 @@ type examination struct {
 func Examine(request *Request) (_ *Plan, err error) {
 	x := &examination{request: request}
 	x.plan = Plan{Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}, ShareGroups: []string{}}
-	if x.local, err = call[*event.MetadataReply](request.Local, event.NoNode, &event.Metadata{All: true}); err != nil {
+	x.local, err = call[*event.MetadataReply](request.Local, event.NoNode, &event.Metadata{All: true})
+	if err != nil {
 		return nil, fmt.Errorf("cannot list this cluster's topics: %w", err)
 	}
 	x.source, err = call[*event.MetadataReply](request.Source, event.NoNode, &event.Metadata{All: true})

@@ -61,10 +61,12 @@ func (p *pass) readAuthority(ctx context.Context) (_ *authority, err error) {
 		return nil, err
 	}
 	a := &authority{}
-	if a.acls, a.enforced, err = access.ReadACLs(ctx, p.Target); err != nil {
+	a.acls, a.enforced, err = access.ReadACLs(ctx, p.Target)
+	if err != nil {
 		return nil, fmt.Errorf("in this cluster: %w", err)
 	}
-	if a.superUsers, err = p.readSuperUsers(ctx); err != nil {
+	a.superUsers, err = p.readSuperUsers(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("read %s of this cluster: %w", metadata.SuperUsers, err)
 	}
 	for _, acl := range a.acls {
@@ -108,7 +110,8 @@ func (p *pass) readSuperUsers(ctx context.Context) (principals []string, _ error
 			continue
 		}
 		for principal := range strings.SplitSeq(config.MaybeValue(), ";") {
-			if principal = strings.TrimSpace(principal); principal != "" {
+			principal = strings.TrimSpace(principal)
+			if principal != "" {
 				principals = append(principals, principal)
 			}
 		}
