@@ -122,7 +122,7 @@ func (c *Copier) updateTopic(from *event.MetadataTopicReply) *Topic {
 			t.Replicas = len(p.Replicas)
 		}
 		if i == len(t.Logs) {
-			t.Logs = append(t.Logs, &Log{})
+			t.Logs = append(t.Logs, &Log{Epoch: -1})
 		}
 		if c.sources[t.Logs[i]] == nil {
 			c.sources[t.Logs[i]] = &source{fetchedEpoch: -1}

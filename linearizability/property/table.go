@@ -96,6 +96,13 @@ const (
 	PoolShare         Name = "pool-share"
 	InternalGrowth    Name = "internal-growth"
 
+	// Backups.
+	BackupContent  Name = "backup-content"
+	BackupAtomic   Name = "backup-atomic"
+	BackupCausal   Name = "backup-causal"
+	BackupOffsets  Name = "backup-offsets"
+	BackupProgress Name = "backup-progress"
+
 	// Compaction.
 	CompactionSubsequence Name = "compaction-subsequence"
 	LatestValue           Name = "latest-value"
@@ -357,6 +364,16 @@ var table = []Property{
 		Statement: "A static member is fenced only after another process has joined with its instance ID."},
 	{Name: GroupConvergence, Was: "O77", KillsMutants: true,
 		Statement: "After faults end, a group's members reach one generation, with one owner for each partition."},
+	{Name: BackupContent, KillsMutants: true,
+		Statement: "A restored log has the records of its cut and no others, except those that a later record in the " +
+			"cut displaces. The cut has what was committed before the backup began."},
+	{Name: BackupAtomic, KillsMutants: true,
+		Statement: "A cut has every part of a transaction or none, and a restored log has no open transaction."},
+	{Name: BackupCausal, KillsMutants: true,
+		Statement: "A cut that has a transaction has the committed records below the offsets that it commits."},
+	{Name: BackupOffsets, KillsMutants: true,
+		Statement: "A restored group offset is the last one that the cut commits, and at most the end of its log."},
+	{Name: BackupProgress, KillsMutants: true, Statement: "A backup succeeds once the faults have ended."},
 	{Name: PoolShare, KillsMutants: true,
 		Statement: "A principal holds at most its share of a coordinator's groups or transactional IDs, also after " +
 			"a failover."},

@@ -40,6 +40,7 @@ var checkers = []struct {
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
 	{always, attachCompactionTimes},
+	{func(h *fault.Header) bool { return h.Backup != nil }, attachBackups},
 	{(*fault.Header).UsesCoordinators, func(r *run) world.Hooks { return coordinators.Hooks(&r.plan.Header) }},
 }
 

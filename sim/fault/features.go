@@ -21,6 +21,7 @@ var features = []struct {
 	{"acls", func(h *Header) bool { return h.ACLs }},
 	{"several-disks", func(h *Header) bool { return h.LogDirs }},
 	{"mirroring", func(h *Header) bool { return h.Mirror != nil }},
+	{"backups", func(h *Header) bool { return h.Backup != nil }},
 	{"pools", func(h *Header) bool { return h.Pools }},
 	{"upgrade", func(h *Header) bool { return h.Upgrade }},
 }

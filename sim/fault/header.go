@@ -116,6 +116,7 @@ func NewHeader(seed uint64, p Profile) Header {
 		fitGroupSession(&h)
 	}
 	drawPools(&h, &p, NewRand(seed, StreamKnobs, 168).Seq())
+	drawBackup(&h, &p, NewRand(seed, StreamKnobs, 181).Seq())
 	return h
 }
 

@@ -87,6 +87,8 @@ type Header struct {
 	Share *ShareLimits `json:"share,omitempty"`
 	// Erratic is set if the run has erratic clients.
 	Erratic *ErraticLimits `json:"erratic,omitempty"`
+	// Backup, if set, adds a client that makes backups.
+	Backup *BackupSetup `json:"backup,omitempty"`
 	// Pools is set if principals have shares of the groups and transactional IDs, and hoarders try to exceed theirs.
 	Pools bool `json:"pools,omitempty"`
 	// GrowAt, if not zero, is the simulated time at which an operator raises the replication factor of the internal

@@ -85,6 +85,7 @@ const (
 	ErraticCluster      = "erratic-clusters"
 	Growth              = "growth"
 	Mirror              = "mirror"
+	Backup              = "backup"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -304,6 +305,10 @@ var profiles = []Profile{
 			{Crash, 3, 4}, {Replica, 1, 2}, {Partition, 1, 2}, {Leader, 1, 2}, {Stop, 1, 4}, {Pause, 1, 4},
 			{PeerNet, 1, 4}, {RarePath, 1, 2},
 		},
+	},
+	{
+		Name: Backup, summary: "a cluster that is backed up during transactions and compaction",
+		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyBackup,
 	},
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }

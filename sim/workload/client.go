@@ -140,6 +140,9 @@ func (c *Client) Done() bool {
 	if g, ok := c.role.(*member); ok && g.heartbeating {
 		return c.next == len(c.ops)
 	}
+	if _, ok := c.role.(*backupClient); ok { // It works for as long as the others do.
+		return true
+	}
 	return c.role.done(c)
 }
 

@@ -21,6 +21,7 @@
 //	erratic    Takes part in groups, transactions and share groups, often with one outdated field (erratic.go).
 //	transactor Consumes, transforms and produces in transactions, and reads with read_committed (txn_client.go).
 //	hoarder    Creates groups or transactional IDs until its share is full.
+//	backup     Runs core/backup again and again, with delayed requests and interruptions (backup.go).
 //	reader     At the end of the run, reads every partition up to its high watermark and lists its end offset.
 //
 // A record's value repeats its producer and serial number to fill its length, so any wrong byte is detected.

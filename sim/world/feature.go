@@ -43,6 +43,7 @@ var allFeatures = []struct {
 	{func(h *fault.Header) bool { return h.Erratic != nil }, func() feature { return &erraticFeature{} }},
 	{func(h *fault.Header) bool { return h.UpgradeBy > 0 }, func() feature { return &upgradeFeature{} }},
 	{func(h *fault.Header) bool { return h.Pools }, func() feature { return &poolFeature{} }},
+	{func(h *fault.Header) bool { return h.Backup != nil }, func() feature { return &backupFeature{} }},
 	{func(h *fault.Header) bool { return h.MirrorTarget }, func() feature { return &targetFeature{} }},
 }
 

@@ -115,6 +115,7 @@ func Run(plan *fault.Plan, opt Options) *Result {
 	if opt.Pin {
 		w.pinner = &fault.Pinner{}
 	}
+	defer w.stopBackups()
 	w.run()
 	w.finish()
 	return &w.result

@@ -1,0 +1,373 @@
+package check
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/core/rand"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/workload"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// untilsPerBackup is the number of earlier times to which each backup is also restored.
+const untilsPerBackup = 4
+
+// attachBackups replays every backup, whole and up to earlier times, and compares the result with the ledger.
+func attachBackups(r *run) world.Hooks {
+	h := &backupHistory{
+		codec: kafka.NewCodec(kafka.Limits{}), data: map[*ledger.Batch]record.Batch{},
+		committedAt: map[*ledger.Batch]event.Time{},
+	}
+	return world.Hooks{
+		OnAppend: func(_ *world.World, a ledger.Append) {
+			if a.Batch != nil && h.data[a.Batch] == nil {
+				h.data[a.Batch] = slices.Clone(a.Data)
+			}
+		},
+		OnChange: func(w *world.World, c ledger.Change) {
+			if c.Commits {
+				h.noteCommits(committedPath(c.Replica.Partition), w.Now())
+			}
+		},
+		OnEnd: func(w *world.World, _ *world.Result) {
+			h.build(w.Ledger())
+			for i, b := range w.Backups() {
+				// Markers from before feature level 3 do not identify their transactions.
+				checkBackup(w, h, b, i+1, !r.plan.Header.Upgrade)
+			}
+		},
+	}
+}
+
+func (h *backupHistory) noteCommits(path ledger.Path, now event.Time) {
+	for _, b := range slices.Backward(path) {
+		if _, known := h.committedAt[b]; known {
+			return
+		}
+		h.committedAt[b] = now
+	}
+}
+
+func checkBackup(w *world.World, h *backupHistory, b workload.Backup, number int, withUntil bool) {
+	whole := &restore{w: w, history: h, backup: b, snapshot: b.Snapshot, name: fmt.Sprint("backup ", number)}
+	whole.check()
+	for i := 0; withUntil && i < untilsPerBackup && len(whole.markerTimes) > 0; i++ {
+		ms := whole.markerTimes[rand.Mix2(uint64(number), uint64(i))%uint64(len(whole.markerTimes))]
+		earlier, inexact, err := b.Snapshot.Until(ms, whole.read)
+		if err != nil {
+			w.Fail(property.BackupContent, whole.name+": "+err.Error())
+			return
+		}
+		part := &restore{
+			w: w, history: h, backup: b, snapshot: earlier, whole: whole, inexact: len(inexact) > 0,
+			name: fmt.Sprint(whole.name, " until ", ms),
+		}
+		part.check()
+	}
+}
+
+// restore is the result of restoring one snapshot.
+type restore struct {
+	w        *world.World
+	history  *backupHistory
+	backup   workload.Backup
+	snapshot *backup.Snapshot
+	name     string
+	whole    *restore // nil unless the snapshot is from Until
+	inexact  bool     // Until has warned that records may be missing
+
+	logs        map[*committedLog]*restoredLog
+	markerTimes []int64
+}
+
+// restoredLog is what a read_committed consumer finds in a restored log.
+type restoredLog struct {
+	*backup.Log
+	replay  *backup.Replay
+	visible []loggedRecord
+	markers map[int64]bool // by offset
+}
+
+func (r *restore) read(c *backup.Chunk) ([]record.Batch, error) {
+	return c.Batches(r.backup.Objects[c.Object][c.At : c.At+c.Size])
+}
+
+// report reports a violation, which a loss in one of the logs or in the internal topics would explain.
+func (r *restore) report(name property.Name, logs []*committedLog, format string, args ...any) {
+	const loss = waiver.Records | waiver.Damage
+	scopes := lossIn(r.w, loss, 0, metadata.OffsetsTopic, metadata.TransactionsTopic)
+	for _, l := range logs {
+		scopes = append(scopes, waiver.Of(loss).In(l.partition.TP))
+	}
+	report(r.w, violated(name, "%s: %s", r.name, fmt.Sprintf(format, args...)), scopes...)
+}
+
+func (r *restore) check() {
+	r.logs = map[*committedLog]*restoredLog{}
+	var logs []*committedLog
+	for _, t := range r.snapshot.Topics {
+		for i, l := range t.Logs {
+			log := r.history.logs[event.TP{Topic: t.ID, Partition: int32(i)}]
+			r.logs[log] = r.replay(log, l)
+			logs = append(logs, log)
+		}
+	}
+	for _, txn := range r.history.txns {
+		r.checkAtomic(txn)
+	}
+	for _, log := range logs {
+		r.checkComplete(log)
+		if r.inexact {
+			continue
+		}
+		if log.partition.Name == metadata.OffsetsTopic {
+			r.checkOffsets(log)
+		} else {
+			r.checkContent(log)
+		}
+	}
+}
+
+// replay restores a log, and reads it as a consumer would.
+func (r *restore) replay(log *committedLog, l *backup.Log) *restoredLog {
+	to := &restoredLog{Log: l, replay: backup.NewReplay(l), markers: map[int64]bool{}}
+	var batches []record.Batch
+	for i := range l.Chunks {
+		stored, err := r.read(&l.Chunks[i])
+		if err != nil {
+			r.w.Fail(property.BackupContent, r.name+": "+err.Error())
+		}
+		batches = append(batches, to.replay.Add(stored)...)
+	}
+	end, open := int64(0), map[int64][]loggedRecord{}
+	for _, b := range append(batches, to.replay.Finish()...) {
+		if b.BaseOffset() != end {
+			r.w.Failf(property.BackupContent, "%s: %s continues at %d after %d", r.name, log.partition, b.BaseOffset(), end)
+		}
+		end = b.NextOffset()
+		switch marker, isMarker := b.Marker(); {
+		case isMarker:
+			if marker.Commit {
+				to.visible = append(to.visible, open[b.ProducerID()]...)
+			}
+			delete(open, b.ProducerID())
+			to.markers[b.BaseOffset()] = true
+			r.markerTimes = append(r.markerTimes, b.MaxTimestamp())
+		case b.Transactional():
+			open[b.ProducerID()] = append(open[b.ProducerID()], decodeRecords(r.history.codec, b)...)
+		default:
+			to.visible = append(to.visible, decodeRecords(r.history.codec, b)...)
+		}
+	}
+	if len(open) > 0 {
+		r.report(property.BackupAtomic, []*committedLog{log}, "%s has %d open transactions", log.partition, len(open))
+	}
+	return to
+}
+
+// hasPart reports whether the cut selects a part of a transaction. known is false if the backup cannot have it, because
+// its topic or its marker has been deleted.
+func (r *restore) hasPart(part *txnPart) (has, known bool) {
+	l, marker := r.logs[part.log], part.marker
+	if l == nil || marker.Base < l.Start {
+		return false, false
+	}
+	if r.whole != nil {
+		if inWhole, _ := r.whole.hasPart(part); inWhole && !r.whole.logs[part.log].markers[marker.Base] {
+			return marker.Base < l.Cut.End, false
+		}
+	}
+	converted, _ := mirror.Convert(slices.Clone(r.history.data[marker]))
+	from, omits := l.Cut.Omit[record.Batch(converted[0]).ProducerID()]
+	return marker.Base < l.Cut.End && (!omits || marker.Base < from), true
+}
+
+// has reports whether the cut selects a record of a log in the snapshot.
+func (r *restore) has(log *committedLog, rec *loggedRecord) bool {
+	if rec.part == nil {
+		return rec.batch.Base < r.logs[log].Cut.End
+	}
+	has, _ := r.hasPart(rec.part)
+	return has
+}
+
+func (r *restore) checkAtomic(txn *committedTxn) {
+	var in, out *txnPart
+	for _, part := range txn.parts {
+		switch has, known := r.hasPart(part); {
+		case known && has:
+			in = part
+		case known:
+			out = part
+		}
+	}
+	if in != nil && out != nil {
+		r.report(property.BackupAtomic, []*committedLog{in.log, out.log},
+			"a transaction of producer %d is in %s, with its marker at offset %d, but not in %s, at offset %d",
+			txn.producer, in.log.partition, in.marker.Base, out.log.partition, out.marker.Base)
+	}
+}
+
+// checkComplete checks that the cut has what was committed before the backup began. For an earlier time, that is the
+// transactions which had committed by then.
+func (r *restore) checkComplete(log *committedLog) {
+	p, l := log.partition, r.logs[log]
+	if l.Start > max(p.Trimmed, p.Expired) {
+		r.report(property.BackupContent, []*committedLog{log}, "%s starts at offset %d, which no leader chose", p, l.Start)
+	}
+	for i := range log.records {
+		rec := &log.records[i]
+		if rec.offset >= l.Start && r.isRequired(log, rec) && !r.has(log, rec) {
+			r.report(property.BackupContent, []*committedLog{log}, "the cut of %s lacks offset %d", p, rec.offset)
+			return
+		}
+	}
+}
+
+func (r *restore) isRequired(log *committedLog, rec *loggedRecord) bool {
+	switch {
+	case r.whole == nil && rec.part == nil:
+		return r.history.committedAt[rec.batch] < r.backup.BeganAt
+	case r.whole == nil:
+		return slices.ContainsFunc(rec.part.txn.parts, func(part *txnPart) bool {
+			return r.history.committedAt[part.marker] < r.backup.BeganAt
+		})
+	case rec.part == nil:
+		return false
+	}
+	marker := rec.part.marker
+	return r.whole.logs[log].markers[marker.Base] && marker.Header.MaxTimestamp() <= r.snapshot.TimeMs
+}
+
+// checkContent compares the restored records with those that the cut selects.
+func (r *restore) checkContent(log *committedLog) {
+	p, l, logs := log.partition, r.logs[log], []*committedLog{log}
+	restored := map[int64]*loggedRecord{}
+	for i, rec := range l.visible {
+		if rec.offset >= l.Start {
+			restored[rec.offset] = &l.visible[i]
+		}
+	}
+	last := map[string]*loggedRecord{} // by key, among the selected records after the current one
+	lastIsRestored := map[string]bool{}
+	for i := len(log.records) - 1; i >= 0 && log.records[i].offset >= l.Start; i-- {
+		rec := &log.records[i]
+		if !r.has(log, rec) {
+			continue
+		}
+		got, later := restored[rec.offset], last[string(rec.key)]
+		delete(restored, rec.offset)
+		removable := rec.offset < p.Rewritten && (later != nil || rec.value == nil || rec.key == nil)
+		switch {
+		case got == nil && !removable:
+			r.report(property.BackupContent, logs, "%s lacks offset %d, which nothing in the cut displaces", p, rec.offset)
+		case got == nil:
+		case !bytes.Equal(got.key, rec.key) || !bytes.Equal(got.value, rec.value):
+			r.report(property.BackupContent, logs, "%s has another record at offset %d", p, rec.offset)
+		case rec.key != nil && rec.value != nil && later != nil && !lastIsRestored[string(rec.key)]:
+			r.report(property.BackupContent, logs, "%s has the value at offset %d, but not its tombstone at %d",
+				p, rec.offset, later.offset)
+		}
+		if later == nil {
+			last[string(rec.key)] = rec
+		}
+		// A restored tombstone deletes the earlier values, even if the key's last tombstone has expired.
+		isFinal := later == nil || rec.value == nil
+		lastIsRestored[string(rec.key)] = lastIsRestored[string(rec.key)] || got != nil && isFinal
+	}
+	for _, rec := range l.visible {
+		if restored[rec.offset] != nil {
+			r.report(property.BackupContent, logs, "%s has offset %d, which is not committed in the cut", p, rec.offset)
+			return
+		}
+	}
+}
+
+// inputOf returns the log that an offset refers to, or nil if the snapshot does not have it.
+func (r *restore) inputOf(o *loggedOffset) *committedLog {
+	t := r.snapshot.Topic(o.key.Topic)
+	if t == nil || o.value.TopicID != [16]byte{} && o.value.TopicID != t.ID || int(o.key.Partition) >= len(t.Logs) {
+		return nil
+	}
+	return r.history.logs[event.TP{Topic: t.ID, Partition: o.key.Partition}]
+}
+
+// checkOffsets checks the restored offsets against one partition of the offsets topic. It walks the log backwards. For
+// each key, the restored record must come before any that the cut must have.
+func (r *restore) checkOffsets(log *committedLog) {
+	settled := map[string]bool{}
+	for i := len(log.records) - 1; i >= 0; i-- {
+		rec := &log.records[i]
+		o, isOffset := rec.asOffset()
+		if !isOffset {
+			continue
+		}
+		selected := r.has(log, rec)
+		if selected && rec.part != nil {
+			r.checkCausal(log, rec, &o)
+		}
+		if !settled[string(rec.key)] {
+			settled[string(rec.key)] = r.checkOffset(log, rec, &o, selected)
+		}
+	}
+}
+
+// checkOffset reports whether a record explains what has been restored for its key.
+func (r *restore) checkOffset(log *committedLog, rec *loggedRecord, o *loggedOffset, selected bool) (settled bool) {
+	at := slices.IndexFunc(r.snapshot.Offsets, func(x backup.Offset) bool {
+		return x.Group == o.key.Group && x.Topic == o.key.Topic && x.Partition == o.key.Partition
+	})
+	input, logs := r.inputOf(o), []*committedLog{log}
+	switch {
+	case at < 0 && selected && (o.deleted || input == nil):
+		return true
+	case at >= 0 && r.snapshot.Offsets[at].Position == rec.offset:
+		got := r.snapshot.Offsets[at]
+		if !selected || input == nil || got.Offset != o.value.Offset || string(got.Metadata) != o.value.Metadata {
+			r.report(property.BackupOffsets, logs, "%+v is not a commit in the cut", got)
+		} else if replay := r.logs[input].replay; replay.Clamp(got.Offset) > replay.End {
+			r.report(property.BackupOffsets, logs, "%+v is beyond the end of its log, %d", got, replay.End)
+		}
+		return true
+	case selected && (rec.part != nil || r.isRequired(log, rec)):
+		r.report(property.BackupOffsets, logs, "the record for group %s and %s-%d at offset %d of %s is not restored",
+			o.key.Group, o.key.Topic, o.key.Partition, rec.offset, log.partition)
+		return true
+	}
+	return false
+}
+
+// checkCausal checks that the cut has what a transaction in it can have read: the records below its offset that were
+// committed when it wrote that offset.
+func (r *restore) checkCausal(log *committedLog, commit *loggedRecord, o *loggedOffset) {
+	input := r.inputOf(o)
+	if _, known := r.hasPart(commit.part); input == nil || !known {
+		return
+	}
+	wasCommitted := func(b *ledger.Batch) bool { return r.history.committedAt[b] < commit.batch.AppendedAt }
+	if read := committedPath(input.partition).From(o.value.Offset - 1); len(read) == 0 || !wasCommitted(read[0]) {
+		return // The offset was beyond the log, so the transaction has not read up to it.
+	}
+	for i := range input.records {
+		rec := &input.records[i]
+		if rec.offset < r.logs[input].Start || rec.offset >= o.value.Offset || r.has(input, rec) {
+			continue
+		}
+		if rec.part == nil || wasCommitted(rec.part.marker) {
+			r.report(property.BackupCausal, []*committedLog{log, input},
+				"a transaction commits offset %d of %s for group %s, but the cut lacks offset %d",
+				o.value.Offset, input.partition, o.key.Group, rec.offset)
+			return
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package fault
+
+import "github.com/highwater-log/highwater/core/event"
+
+// BackupSetup configures the client that makes backups while the faults last, and one more after them.
+type BackupSetup struct {
+	Count      int        `json:"count"`    // the most backups during the faults
+	Pause      event.Time `json:"pause_ns"` // the longest pause before a backup
+	Delay      event.Time `json:"delay_ns"` // the longest delay of a request, which lets the cluster change during a cut
+	FetchBytes int32      `json:"fetch_bytes"`
+}
+
+// drawBackup adds backups to some runs of the profile Mixed, more often with transactions, and to all of Backup.
+func drawBackup(h *Header, p *Profile, s *Seq) {
+	oneIn := 10
+	if p.Transactions {
+		oneIn = 3
+	}
+	if p.Name != Backup && (p.Name != Mixed || !s.OneIn(oneIn)) {
+		return
+	}
+	h.Backup = &BackupSetup{
+		Count: s.Between(3, 12), Pause: Pick[event.Time](s, 20, 200, 1000) * event.Millisecond,
+		Delay: Pick[event.Time](s, 2, 30, 200) * event.Millisecond, FetchBytes: Pick[int32](s, 2<<10, 16<<10, 1<<20),
+	}
+}
+
+// varyBackup adds groups, whose members commit offsets in transactions, or compaction to most runs.
+func varyBackup(p *Profile, seed uint64) {
+	varyTransactions(p, seed)
+	s := NewRand(seed, StreamProfile, 81).Seq()
+	p.Groups = s.OneIn(3)
+	p.Compacted = s.OneIn(2)
+	p.Plain = p.Compacted && s.OneIn(2)
+	p.LargeJournal = true
+}

@@ -1,0 +1,292 @@
+package workload
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// Backup is a complete backup of a simulated cluster.
+type Backup struct {
+	Snapshot *backup.Snapshot
+	Objects  map[string][]byte // shared by all backups of a client
+	BeganAt  event.Time
+}
+
+const (
+	backupPatience = 20 * event.Second
+	// backupObjectBytes is the size from which the client starts another object.
+	backupObjectBytes = 16 << 10
+	// maxBackupCalls limits the requests of one backup during the faults, which must leave events to the other clients.
+	maxBackupCalls = 300
+)
+
+// errInterrupted ends a backup as a kill of its process would.
+var errInterrupted = errors.New("the backup was interrupted")
+
+// backupClient is the role of a client that runs backup.Copier. The Copier blocks, so it runs as a coroutine, which
+// pump resumes once the calls or the sleep that it waits for have ended.
+type backupClient struct {
+	setup fault.BackupSetup
+	rand  *fault.Seq
+
+	saved     []byte // the snapshot that the next backup continues from, as JSON
+	objects   map[string][]byte
+	completed []Backup
+	started   int
+	failure   error // of the last backup
+	healed    bool  // the faults have ended, so backups start only on request and without delays
+	requested bool
+
+	// The backup in progress.
+	resume   func() (struct{}, bool) // nil if there is none
+	stop     func()
+	yield    func(struct{}) bool
+	snapshot *backup.Snapshot
+	now      event.Time
+	wallMs   int64 // at time 0
+	wakeAt   event.Time
+	calls    []*backupCall
+	sent     int
+	doomed   bool
+}
+
+// backupCall is a request that the Copier waits for.
+type backupCall struct {
+	backup.Call
+	sendAt, giveUpAt event.Time
+	sent, ended      bool
+	result           event.MirrorResult
+}
+
+// NewBackupClient returns the client for h.Backup. It is always Done, and the caller must call StopBackups.
+func NewBackupClient(id int, h *fault.Header) *Client {
+	c := newClient(id, h, memberSpec(h, ""))
+	c.spec.Timeout = 2 * event.Second
+	c.role = &backupClient{
+		setup: *h.Backup, rand: fault.NewRand(h.Seed, fault.StreamKnobs, 182).Seq(), wallMs: h.WallMs,
+		objects: map[string][]byte{}, saved: []byte("{}"),
+	}
+	return c
+}
+
+// Backups returns the complete backups of a client from NewBackupClient. busy is set while one is in progress or
+// requested, and failure is the error of the last.
+func (c *Client) Backups() (completed []Backup, busy bool, failure error) {
+	b := c.role.(*backupClient)
+	return b.completed, b.resume != nil || b.requested, b.failure
+}
+
+// EndBackupSchedule interrupts the backup in progress at its next step. Others start only with RequestBackup.
+func (c *Client) EndBackupSchedule() {
+	b := c.role.(*backupClient)
+	b.healed, b.doomed = true, true
+}
+
+// RequestBackup makes a client that is not busy start a backup at its next tick.
+func (c *Client) RequestBackup() {
+	b := c.role.(*backupClient)
+	b.requested, b.wakeAt = true, 0
+}
+
+// StopBackups releases the coroutine of the backup in progress.
+func (c *Client) StopBackups() {
+	if b := c.role.(*backupClient); b.resume != nil {
+		b.stop()
+	}
+}
+
+func (b *backupClient) done(*Client) bool {
+	return b.resume == nil && !b.requested && (b.healed || b.started >= b.setup.Count)
+}
+
+func (b *backupClient) deadline(*Client) event.Time {
+	if len(b.calls) == 0 {
+		return b.wakeAt
+	}
+	at := event.Never
+	for _, call := range b.calls {
+		switch {
+		case call.sent || call.ended:
+		case b.now < call.sendAt:
+			at = min(at, call.sendAt)
+		default:
+			at = min(at, call.giveUpAt)
+		}
+	}
+	if !slices.ContainsFunc(b.calls, isUnfinished) {
+		return b.now
+	}
+	return at
+}
+
+func isUnfinished(call *backupCall) bool { return !call.ended }
+
+func (b *backupClient) pump(c *Client, m Moment) {
+	b.now = m.Now
+	for !b.done(c) {
+		for _, call := range b.calls {
+			b.send(c, m, call)
+		}
+		if m.Now < b.wakeAt || slices.ContainsFunc(b.calls, isUnfinished) {
+			return
+		}
+		if b.resume == nil {
+			b.begin()
+		}
+		_, running := b.resume()
+		if !running {
+			b.resume, b.calls = nil, nil
+			b.wakeAt = m.Now + event.Time(b.rand.Between(1, int(b.setup.Pause/event.Microsecond)))*event.Microsecond
+		}
+	}
+}
+
+// begin creates the coroutine of the next backup.
+func (b *backupClient) begin() {
+	b.started++
+	b.requested, b.doomed, b.sent = false, false, 0
+	b.snapshot = decodeSnapshot(b.saved)
+	beganAt := b.now
+	b.resume, b.stop = iter.Pull(func(yield func(struct{}) bool) {
+		b.yield = yield
+		cfg := backup.Config{FetchBytes: b.setup.FetchBytes, Patience: backupPatience}
+		b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
+		if b.failure == nil {
+			b.save()
+			b.completed = append(b.completed, Backup{decodeSnapshot(b.saved), b.objects, beganAt})
+		}
+	})
+}
+
+func (b *backupClient) save() {
+	var err error
+	b.saved, err = json.Marshal(b.snapshot)
+	if err != nil {
+		panic(err)
+	}
+}
+
+func decodeSnapshot(data []byte) *backup.Snapshot {
+	s := new(backup.Snapshot)
+	if err := json.Unmarshal(data, s); err != nil {
+		panic(err)
+	}
+	return s
+}
+
+// send sends a call if it is due and its broker is connected, and fails it if that takes too long.
+func (b *backupClient) send(c *Client, m Moment, call *backupCall) {
+	if call.sent || call.ended || m.Now < call.sendAt {
+		return
+	}
+	broker := int(call.Broker)
+	if call.Broker == event.NoNode {
+		broker = c.defaultBroker
+	}
+	if !c.ensureConnected(broker) {
+		call.ended, call.result.Error = m.Now >= call.giveUpAt, "cannot connect"
+		return
+	}
+	req := protocol.EncodeBackup(call.Request)
+	req.SetVersion(backupVersions[kmsg.Key(req.Key())])
+	call.sent = true
+	c.callAt(m, broker, req, func(_ Moment, response kmsg.Response) {
+		call.ended, call.result.Error = true, "no response"
+		if response != nil {
+			call.result = protocol.DecodeBackup(call.Request, ownRecords(response))
+		}
+	})
+}
+
+var backupVersions = map[kmsg.Key]int16{
+	kmsg.Metadata: 12, kmsg.DescribeConfigs: 4, kmsg.ListOffsets: 7, kmsg.Fetch: 16, kmsg.ListTransactions: 1,
+	kmsg.IncrementalAlterConfigs: 1,
+}
+
+// ownRecords copies the records of a Fetch response out of the connection's buffer.
+func ownRecords(response kmsg.Response) kmsg.Response {
+	if r, ok := response.(*kmsg.FetchResponse); ok {
+		for _, t := range r.Topics {
+			for i := range t.Partitions {
+				t.Partitions[i].RecordBatches = slices.Clone(t.Partitions[i].RecordBatches)
+			}
+		}
+	}
+	return response
+}
+
+// wait suspends the coroutine until pump resumes it.
+func (b *backupClient) wait() error {
+	resumed := b.yield(struct{}{})
+	if !resumed || b.doomed {
+		return errInterrupted
+	}
+	return nil
+}
+
+// Call implements backup.Environment.
+func (b *backupClient) Call(calls []backup.Call) ([]event.MirrorResult, error) {
+	b.sent += len(calls)
+	if !b.healed && b.sent > maxBackupCalls {
+		return nil, errInterrupted
+	}
+	for _, call := range calls {
+		at := b.now
+		if _, measures := call.Request.(*event.ListOffsets); !b.healed && (measures || b.rand.OneIn(8)) {
+			at += event.Time(b.rand.Below(int(b.setup.Delay/event.Microsecond))) * event.Microsecond
+		}
+		b.calls = append(b.calls, &backupCall{Call: call, sendAt: at, giveUpAt: at + 200*event.Millisecond})
+	}
+	err := b.wait()
+	results := make([]event.MirrorResult, len(calls))
+	for i, call := range b.calls {
+		results[i] = call.result
+	}
+	b.calls = nil
+	return results, err
+}
+
+// Store implements backup.Environment.
+func (b *backupClient) Store(batches [][]byte) (backup.Location, error) {
+	name := strconv.Itoa(len(b.objects))
+	if last := strconv.Itoa(len(b.objects) - 1); len(b.objects) > 0 && len(b.objects[last]) < backupObjectBytes {
+		name = last
+	}
+	at := backup.Location{Object: name, At: int64(len(b.objects[name]))}
+	b.objects[name] = append(b.objects[name], slices.Concat(batches...)...)
+	return at, nil
+}
+
+// Report implements backup.Environment. It sometimes saves the snapshot, and sometimes ends the backup.
+func (b *backupClient) Report(_ int64, resumable bool) error {
+	if resumable && b.rand.OneIn(8) {
+		b.save()
+	}
+	if !b.healed && b.rand.OneIn(40) {
+		return fmt.Errorf("%w after %d requests", errInterrupted, b.sent)
+	}
+	return nil
+}
+
+// Now implements backup.Environment.
+func (b *backupClient) Now() event.Time { return b.now }
+
+// WallMs implements backup.Environment.
+func (b *backupClient) WallMs() int64 { return b.wallMs + int64(b.now/event.Millisecond) }
+
+// Sleep implements backup.Environment.
+func (b *backupClient) Sleep(d event.Time, _ error) error {
+	b.wakeAt = b.now + d
+	return b.wait()
+}

@@ -1,0 +1,63 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/workload"
+)
+
+// backupFeature makes backups during the faults, and one that must succeed after them (backup-progress).
+type backupFeature struct {
+	featureDefaults
+	client    *workload.Client
+	id        int
+	healed    bool
+	requested bool // the last backup
+}
+
+func (*backupFeature) configure(*brokerSetup) {}
+
+func (f *backupFeature) afterEvent(w *World) {
+	if f.client == nil {
+		f.id = len(w.clients)
+		f.client = workload.NewBackupClient(f.id, &w.plan.Header)
+		w.startClient(f.client)
+	}
+	if w.phase != phaseChaos && !f.healed {
+		f.healed = true
+		f.client.EndBackupSchedule()
+	}
+}
+
+func (f *backupFeature) pending(w *World) string {
+	_, busy, failure := f.client.Backups()
+	switch {
+	case busy:
+		return "a backup is in progress"
+	case w.ledger.Image().Level() < event.Level3 || w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Metadata)):
+	case !f.requested:
+		f.requested = true
+		f.client.RequestBackup()
+		w.tickClient(f.id)
+		return "a backup is about to start"
+	case failure != nil:
+		w.Report(property.BackupProgress, "a backup fails without faults: "+failure.Error(), waiver.Of(waiver.Records))
+	}
+	return ""
+}
+
+// Backups returns the backups that have been completed, oldest first.
+func (w *World) Backups() []workload.Backup {
+	completed, _, _ := featureOf[*backupFeature](w).client.Backups()
+	return completed
+}
+
+// stopBackups releases the backup that a failed run may have left in progress.
+func (w *World) stopBackups() {
+	for _, f := range w.features {
+		if b, ok := f.(*backupFeature); ok && b.client != nil {
+			b.client.StopBackups()
+		}
+	}
+}
