@@ -18,10 +18,15 @@ const (
 
 // source is what a Copier knows about the partition behind a Log.
 type source struct {
-	leader event.Leader
-	// fetchedEpoch is the leader's epoch in the last successful fetch, or -1. purged is its purged offset then.
-	fetchedEpoch int32
-	purged       int64
+	leader       event.Leader
+	fetchedEpoch int32    // the leader's epoch in the last successful fetch, or -1
+	lastRead     *logRead // of the last response with records, or nil
+}
+
+// logRead identifies the replica that records came from, and the removals that it had made.
+type logRead struct {
+	leaderEpoch int32
+	purged      int64
 }
 
 // trim drops the chunks below a log start offset.
@@ -137,7 +142,10 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 		return c.restart(s, "has lost tombstones or markers to compaction since it was last copied")
 	}
 	source := c.sources[l]
-	source.fetchedEpoch, source.purged = source.leader.Epoch, result.Purged
+	source.fetchedEpoch = source.leader.Epoch
+	if len(result.Records) > 0 {
+		source.lastRead = &logRead{source.leader.Epoch, result.Purged}
+	}
 
 	batches, next, epoch, gap := selectBatches(l, result.Records, end)
 	if len(batches) > 0 && len(l.Chunks) > 0 && record.Batch(batches[0]).BaseOffset() < l.Next {
@@ -171,11 +179,11 @@ func (c *Copier) hasMissedRemovals(l *Log, result *event.FetchPartitionReply) bo
 	if mutant.Enabled(mutant.BackupMissesTombstones) {
 		return false
 	}
-	if len(l.Chunks) == 0 || result.Purged <= l.Next {
+	if len(l.Chunks) == 0 || len(result.Records) == 0 || result.Purged <= l.Next {
 		return false
 	}
 	source := c.sources[l]
-	unchanged := source.fetchedEpoch == source.leader.Epoch && source.purged == result.Purged
+	unchanged := source.lastRead != nil && *source.lastRead == logRead{source.leader.Epoch, result.Purged}
 	return result.Purged > l.Clean || len(l.Open) > 0 && !unchanged
 }
 

@@ -162,8 +162,10 @@ func (b *backupClient) begin() {
 		b.yield = yield
 		cfg := backup.Config{FetchBytes: b.setup.FetchBytes, Patience: backupPatience}
 		b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
-		if b.failure == nil {
+		if b.failure == nil || b.rand.OneIn(2) {
 			b.save()
+		}
+		if b.failure == nil {
 			b.completed = append(b.completed, Backup{decodeSnapshot(b.saved), b.objects, beganAt})
 		}
 	})

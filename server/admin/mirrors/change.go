@@ -53,7 +53,7 @@ func (c Client) definition(ctx context.Context, name string) (*Status, error) {
 	return readDefinition(ctx, c.Kafka, name)
 }
 
-// Create creates and starts a mirror.
+// Create creates a mirror, and starts it unless configs has another state.
 func (c Client) Create(ctx context.Context, name string, configs Configs) error {
 	if _, err := c.definition(ctx, name); err == nil {
 		return fmt.Errorf("mirror %q already exists", name)
@@ -61,7 +61,9 @@ func (c Client) Create(ctx context.Context, name string, configs Configs) error 
 		return err
 	}
 	configs = maps.Clone(configs)
-	configs[metadata.MirrorState] = new(metadata.MirrorRunning)
+	if configs[metadata.MirrorState] == nil {
+		configs[metadata.MirrorState] = new(metadata.MirrorRunning)
+	}
 	return c.apply(ctx, name, configs, func(s *Status) bool { return s != nil })
 }
 

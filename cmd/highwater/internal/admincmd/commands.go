@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 // Commands returns the administrative commands, which the caller adds to the root command.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		newACL(), newCluster(), newDLQ(), newGroup(), newMirror(), newQuota(),
+		newACL(), newBackup(), newCluster(), newDLQ(), newGroup(), newMirror(), newQuota(),
 		newSchema(), newTier(), newTopic(), newTxn(), newUser(),
 	}
 }

@@ -10,6 +10,7 @@ tests:
       - {series: 'highwater_memory_budget_exceeded{instance="burst"}', values: 0 1 0x28}
       - {series: 'highwater_partition_oldest_transaction_seconds{instance="b",shard="0"}', values: 0+60x30}
       - {series: 'highwater_scrub_age_seconds{instance="b",shard="0"}', values: 1208400+60x30}
+      - {series: 'highwater_backup_age_seconds{instance="b"}', values: 93000+60x30}
       - {series: 'highwater_mirror_lag_seconds{instance="b",mirror="m",topic="t"}', values: 0+40x30}
       - {series: 'highwater_mirror_stopped_partitions{instance="b",mirror="m",topic="t"}', values: 0x12 1x18}
       - {series: 'highwater_mirror_problems{instance="b",mirror="m"}', values: 0x30}
@@ -24,5 +25,6 @@ tests:
           - {labels: '{alertname="HighwaterMemoryBudgetExceeded",instance="b"}', value: 1}
           - {labels: '{alertname="HighwaterTransactionHanging",instance="b"}', value: 1}
           - {labels: '{alertname="HighwaterScrubOverdue",instance="b"}', value: 1}
+          - {labels: '{alertname="HighwaterBackupOld"}', value: 1}
           - {labels: '{alertname="HighwaterMirrorLagging"}', value: 1}
           - {labels: '{alertname="HighwaterMirrorIncomplete"}', value: 1}

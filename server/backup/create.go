@@ -1,0 +1,366 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/access"
+	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/objectstore"
+)
+
+// Limits on the bytes of a fetch. Under a rate limit, fetches are small so that the brokers' load is even.
+const (
+	minFetch         = 128 << 10
+	maxFetch         = 4 << 20
+	fetchesPerSecond = 128
+)
+
+// checkpointInterval is the shortest time between checkpoints. Large ones are rarer, so that they take at most a
+// twentieth of the time.
+const checkpointInterval = 10 * time.Second
+
+// Cluster is a connection to a cluster.
+type Cluster struct {
+	Client  *kgo.Client
+	Timeout time.Duration // of each request
+}
+
+// retry calls attempt, with a timeout, until it succeeds, fails for good, or has failed for r.Patience.
+func (r *Repository) retry(ctx context.Context, c Cluster, attempt func(context.Context) error) error {
+	giveUp := time.Now().Add(r.Patience)
+	return admin.Retry(ctx, backoff, func() (bool, error) {
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		err := attempt(limited)
+		code, isCode := errors.AsType[*kerr.Error](err)
+		final := isCode && !code.Retriable || errors.Is(err, access.ErrNoExport)
+		again := err != nil && !final && time.Now().Before(giveUp)
+		if again {
+			r.report(Progress{Retrying: err})
+		}
+		return again, err
+	})
+}
+
+// CreateOptions modify Create.
+type CreateOptions struct {
+	Rate         int64 // bytes per second; 0 for no limit
+	Full         bool  // copy everything, and share no object with earlier backups
+	WithoutUsers bool
+}
+
+// Created is the result of Create.
+type Created struct {
+	Summary
+	Resumed bool     `json:"resumed"` // it continued an interrupted backup
+	Notes   []string `json:"notes,omitempty"`
+}
+
+// creation is one run of Create, and the backup.Environment of its Copier.
+type creation struct {
+	ctx        context.Context
+	repository *Repository
+	cluster    Cluster
+	options    CreateOptions
+	lock       *lock
+	manifest   *manifest
+	result     Created
+
+	uploader     *uploader
+	throttle     throttle
+	began        time.Time
+	checkpointAt time.Time
+}
+
+// Create adds a backup of the cluster. It copies only what the previous backup, or an interrupted one, lacks. After an
+// error, the earlier backups are unchanged.
+func (r *Repository) Create(ctx context.Context, cluster Cluster, options CreateOptions) (*Created, error) {
+	l, err := r.lock(ctx, "create")
+	if err != nil {
+		return nil, err
+	}
+	defer l.release(ctx)
+	c := &creation{
+		ctx: ctx, repository: r, cluster: cluster, options: options, lock: l, throttle: throttle{rate: options.Rate},
+		began: time.Now(), checkpointAt: time.Now().Add(checkpointInterval),
+	}
+	// After an interruption, the uploads have a little time to end, so that the next run can use them.
+	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(checkpointInterval, cancel) })()
+	c.uploader = newUploader(lingering, r, options.Rate)
+
+	if err := c.loadBase(); err != nil {
+		return nil, err
+	}
+	if err := c.readAccess(); err != nil { // A missing permission should not be found only after the copy.
+		return nil, err
+	}
+	if err := c.copyAndCommit(); err != nil {
+		if c.manifest.Summary.NewBytes > 0 && c.checkpoint() == nil {
+			err = fmt.Errorf("%w\nThe next backup continues from what has been copied", err)
+		}
+		c.uploader.running.Wait()
+		return nil, err
+	}
+	c.announce()
+	return &c.result, nil
+}
+
+// loadBase starts the manifest from the checkpoint or the newest backup.
+func (c *creation) loadBase() error {
+	r := c.repository
+	ids, err := r.ids(c.ctx)
+	if err != nil {
+		return err
+	}
+	c.manifest = &manifest{}
+	if len(ids) > 0 {
+		c.manifest.Summary.Previous = ids[len(ids)-1]
+	}
+	previous := c.manifest.Summary.Previous
+	if c.options.Full {
+		return c.loadCluster(previous)
+	}
+
+	base, err := r.readManifest(c.ctx, checkpointKey)
+	c.result.Resumed = err == nil && base.Summary.Previous == previous
+	switch {
+	case c.result.Resumed:
+	case err != nil && !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, ErrDamaged):
+		return err
+	case previous == "":
+		return nil
+	default:
+		base, err = r.readManifest(c.ctx, manifestKey(previous))
+	}
+	if errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("%w\nMake a backup that does not depend on it with --full", err)
+	} else if err != nil {
+		return err
+	}
+	c.manifest.Snapshot = base.Snapshot
+	c.manifest.Snapshot.Offsets = nil
+	return c.dropLostLogs()
+}
+
+// loadCluster takes only the cluster's ID from the previous backup, if there is one and it can be read.
+func (c *creation) loadCluster(previous string) error {
+	if previous == "" {
+		return nil
+	}
+	summary, err := c.repository.readSummary(c.ctx, previous)
+	c.manifest.Snapshot.Cluster = summary.Cluster
+	if errors.Is(err, ErrDamaged) {
+		return nil
+	}
+	return err
+}
+
+// dropLostLogs makes the backup copy again each log for which the base refers to a missing object.
+func (c *creation) dropLostLogs() error {
+	sizes, err := c.repository.readInventory(c.ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range c.manifest.Snapshot.Topics {
+		for partition, l := range t.Logs {
+			at := slices.IndexFunc(l.Chunks, func(chunk backup.Chunk) bool { return sizes.check(&chunk) != nil })
+			if at >= 0 {
+				c.note("%s-%d was copied again, because %v", t.Name, partition, sizes.check(&l.Chunks[at]))
+				*l = backup.Log{}
+			}
+		}
+	}
+	return nil
+}
+
+func (c *creation) note(format string, args ...any) {
+	c.result.Notes = append(c.result.Notes, fmt.Sprintf(format, args...))
+}
+
+// readAccess reads the users, ACLs and quotas.
+func (c *creation) readAccess() error {
+	m, cl := c.manifest, c.cluster.Client
+	err := c.repository.retry(c.ctx, c.cluster, func(ctx context.Context) (err error) {
+		if !c.options.WithoutUsers {
+			m.Users, err = access.ReadUsers(ctx, cl)
+		}
+		if err == nil {
+			m.ACLs, _, err = access.ReadACLs(ctx, cl)
+		}
+		if err == nil {
+			m.Quotas, err = access.ReadQuotas(ctx, cl)
+		}
+		return err
+	})
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return fmt.Errorf("%w: %w", err, backup.ErrDenied)
+	}
+	return err
+}
+
+func (c *creation) copyAndCommit() error {
+	cfg := backup.Config{FetchBytes: maxFetch, Patience: event.Time(c.repository.Patience)}
+	if rate := c.options.Rate; rate > 0 {
+		cfg.FetchBytes = int32(min(max(rate/fetchesPerSecond, minFetch), maxFetch))
+	}
+	if err := backup.NewCopier(c, cfg, &c.manifest.Snapshot).Run(); err != nil {
+		return err
+	}
+	if err := c.readAccess(); err != nil {
+		return err
+	}
+	if err := c.uploader.flush(); err != nil {
+		return err
+	}
+	sizes, err := c.repository.readInventory(c.ctx)
+	if err != nil {
+		return err
+	}
+	if err := sizes.checkAll(c.manifest); err != nil {
+		return err
+	}
+	return c.commit()
+}
+
+// commit writes the manifest under a new ID.
+func (c *creation) commit() error {
+	m, store := c.manifest, c.repository.Store
+	m.summarize()
+	at := m.Summary.Time.Truncate(time.Second)
+	if previous, err := time.Parse(idLayout, m.Summary.Previous); err == nil && !at.After(previous) {
+		at = previous.Add(time.Second)
+	}
+	m.Summary.ID = at.Format(idLayout)
+	data, err := m.encode()
+	if err != nil {
+		return err
+	}
+	if err := c.lock.confirm(c.ctx); err != nil {
+		return err
+	}
+	if err := store.Put(c.ctx, manifestKey(m.Summary.ID), data, objectstore.PutOptions{IfAbsent: true}); err != nil {
+		return err
+	}
+	stored := make([]byte, len(data))
+	if _, err := store.Get(c.ctx, manifestKey(m.Summary.ID), 0, stored); err != nil {
+		return err
+	}
+	if !slices.Equal(stored, data) {
+		return fmt.Errorf("another process has written backup %s: repeat the command", m.Summary.ID)
+	}
+	c.result.Summary = m.Summary
+	_ = store.Delete(c.ctx, []string{checkpointKey}) // The next backup ignores it, because this one is newer.
+	return nil
+}
+
+// announce tells the cluster of the complete backup, for its metric.
+func (c *creation) announce() {
+	err := c.repository.retry(c.ctx, c.cluster, func(ctx context.Context) error {
+		req := backup.Note(metadata.BackupCompleted, c.manifest.Snapshot.TimeMs)
+		resp, err := c.cluster.Client.Request(ctx, protocol.EncodeBackup(req))
+		if err != nil {
+			return err
+		}
+		result := protocol.DecodeBackup(req, resp).Reply.(*event.AlterConfigsReply).Resources[0]
+		return admin.ResponseError(int16(result.Code), &result.Reason)
+	})
+	if err != nil {
+		c.note("the backup is complete, but highwater_backup_age_seconds does not show it: %v", err)
+	}
+}
+
+// checkpoint saves the snapshot for the next run. It has no credentials.
+func (c *creation) checkpoint() error {
+	began, ctx := time.Now(), c.uploader.ctx
+	if err := c.uploader.flush(); err != nil {
+		return err
+	}
+	saved := manifest{Summary: Summary{Previous: c.manifest.Summary.Previous}, Snapshot: c.manifest.Snapshot}
+	saved.Snapshot.Offsets = nil
+	data, err := saved.encode()
+	if err != nil {
+		return err
+	}
+	if err := c.lock.confirm(ctx); err != nil {
+		return err
+	}
+	c.checkpointAt = time.Now().Add(max(checkpointInterval, 20*time.Since(began)))
+	return c.repository.transfer(ctx, func() error {
+		return c.repository.Store.Put(ctx, checkpointKey, data, objectstore.PutOptions{})
+	})
+}
+
+// Call implements backup.Environment.
+func (c *creation) Call(calls []backup.Call) ([]event.MirrorResult, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.cluster.Timeout)
+	defer cancel()
+	results := make([]event.MirrorResult, len(calls))
+	var all sync.WaitGroup
+	for i, call := range calls {
+		all.Go(func() {
+			var to kmsg.Requestor = c.cluster.Client
+			if call.Broker != event.NoNode {
+				to = c.cluster.Client.Broker(int(call.Broker))
+			}
+			if resp, err := to.Request(ctx, protocol.EncodeBackup(call.Request)); err != nil {
+				results[i].Error = err.Error()
+			} else {
+				results[i] = protocol.DecodeBackup(call.Request, resp)
+			}
+		})
+	}
+	all.Wait()
+	return results, c.ctx.Err()
+}
+
+// Store implements backup.Environment.
+func (c *creation) Store(batches [][]byte) (backup.Location, error) {
+	size := 0
+	for _, b := range batches {
+		size += len(b)
+	}
+	if err := c.throttle.wait(c.ctx, size); err != nil {
+		return backup.Location{}, err
+	}
+	c.manifest.Summary.NewBytes += int64(size)
+	return c.uploader.add(batches, size)
+}
+
+// Report implements backup.Environment.
+func (c *creation) Report(remaining int64, resumable bool) error {
+	c.repository.report(Progress{Bytes: c.manifest.Summary.NewBytes, Remaining: remaining})
+	if resumable && time.Now().After(c.checkpointAt) {
+		return c.checkpoint()
+	}
+	return nil
+}
+
+// Now implements backup.Environment.
+func (c *creation) Now() event.Time { return event.Time(time.Since(c.began)) }
+
+// WallMs implements backup.Environment.
+func (c *creation) WallMs() int64 { return time.Now().UnixMilli() }
+
+// Sleep implements backup.Environment.
+func (c *creation) Sleep(d event.Time, cause error) error {
+	if cause != nil {
+		c.repository.report(Progress{Retrying: cause})
+		c.cluster.Client.ForceMetadataRefresh() // a broker may have a new address
+	}
+	return admin.Sleep(c.ctx, time.Duration(d))
+}

@@ -1,0 +1,160 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/objectstore"
+)
+
+// The holder of a lock renews it every lockRenewal, and relies on it for lockValidity. Others ignore it after
+// lockExpiry. The difference allows for clocks that disagree.
+const (
+	lockRenewal  = 10 * time.Second
+	lockValidity = time.Minute
+	lockExpiry   = 3 * time.Minute
+	lockAttempts = 3
+	lockSuffix   = ".json"
+)
+
+// ErrLocked is wrapped by the error for a repository that another process is changing.
+var ErrLocked = errors.New("the location is locked")
+
+// lockHolder is the content of a lock object.
+type lockHolder struct {
+	Operation string    `json:"operation"`
+	Host      string    `json:"host"`
+	PID       int       `json:"pid"`
+	Renewed   time.Time `json:"renewed"`
+}
+
+// lock excludes other changes to a repository. Each contender writes an object of its own and then lists them all, so
+// the store needs no conditional writes.
+type lock struct {
+	store   objectstore.Store
+	key     string
+	holder  lockHolder
+	renewed atomic.Int64 // Unix nanoseconds
+	stop    func()
+}
+
+// lock acquires the lock of r for an operation. The caller must release it.
+func (r *Repository) lock(ctx context.Context, operation string) (*lock, error) {
+	host, _ := os.Hostname() // without it, a dead holder is recognized only by the expiry
+	l := &lock{
+		store: r.Store, key: lockPrefix + rand.Text() + lockSuffix,
+		holder: lockHolder{Operation: operation, Host: host, PID: os.Getpid()}, stop: func() {},
+	}
+	for attempt := 1; ; attempt++ {
+		l.renewed.Store(time.Now().UnixNano())
+		err := l.write(ctx)
+		if err == nil {
+			err = l.checkAlone(ctx)
+		}
+		if err == nil {
+			l.keepRenewing(ctx)
+			return l, nil
+		}
+		l.release(ctx)
+		// Two contenders may have seen each other.
+		if !errors.Is(err, ErrLocked) || attempt == lockAttempts || admin.Sleep(ctx, mathrand.N(time.Second/4)) != nil {
+			return nil, err
+		}
+	}
+}
+
+func (l *lock) write(ctx context.Context) error {
+	holder := l.holder
+	holder.Renewed = time.Now()
+	data, err := json.Marshal(holder)
+	if err != nil {
+		return err
+	}
+	return l.store.Put(ctx, l.key, data, objectstore.PutOptions{})
+}
+
+// checkAlone returns an error if another live process has a lock object. It removes those of the dead.
+func (l *lock) checkAlone(ctx context.Context) error {
+	objects, err := l.store.List(ctx, lockPrefix, "", 0)
+	if err != nil {
+		return err
+	}
+	for _, o := range objects {
+		if o.Key == l.key || !strings.HasSuffix(o.Key, lockSuffix) {
+			continue
+		}
+		var other lockHolder
+		data := make([]byte, maxSummary)
+		n, err := l.store.Get(ctx, o.Key, 0, data)
+		switch {
+		case errors.Is(err, objectstore.ErrNotFound):
+			continue
+		case err != nil:
+			return err
+		case json.Unmarshal(data[:n], &other) != nil:
+			return fmt.Errorf("%w by the unreadable object %s: delete it if no backup or prune is running", ErrLocked, o.Key)
+		case !l.isDead(&other):
+			return fmt.Errorf("%w by highwater backup %s on %s (process %d): wait for it to end; if it has died, its "+
+				"lock %s expires at %s", ErrLocked, other.Operation, other.Host, other.PID, o.Key,
+				other.Renewed.Add(lockExpiry).Format(time.RFC3339))
+		}
+		if err := l.store.Delete(ctx, []string{o.Key}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *lock) isDead(other *lockHolder) bool {
+	isLocal := other.Host == l.holder.Host && other.Host != "" && other.PID > 0
+	return time.Since(other.Renewed) > lockExpiry || isLocal && errors.Is(syscall.Kill(other.PID, 0), syscall.ESRCH)
+}
+
+func (l *lock) keepRenewing(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	l.stop = func() {
+		cancel()
+		<-stopped
+	}
+	go func() {
+		defer close(stopped)
+		for admin.Sleep(ctx, lockRenewal) == nil {
+			began := time.Now()
+			if l.write(ctx) == nil && l.isValid() {
+				l.renewed.Store(began.UnixNano())
+			}
+		}
+	}()
+}
+
+// isValid uses the wall clock, which also runs while the machine is suspended.
+func (l *lock) isValid() bool { return time.Since(time.Unix(0, l.renewed.Load())) < lockValidity }
+
+// confirm returns an error unless the lock is still held. Call it before each step that relies on that.
+func (l *lock) confirm(ctx context.Context) error {
+	if !l.isValid() {
+		return fmt.Errorf("the lock %s could not be renewed for %s, and may have expired: repeat the command",
+			l.key, lockValidity)
+	}
+	_, err := l.store.Get(ctx, l.key, 0, make([]byte, 1))
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return fmt.Errorf("another process has removed the lock %s: repeat the command", l.key)
+	}
+	return err
+}
+
+func (l *lock) release(ctx context.Context) {
+	l.stop()
+	_ = l.store.Delete(context.WithoutCancel(ctx), []string{l.key}) // otherwise it expires
+}

@@ -1,0 +1,347 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/access"
+)
+
+// Parts of a backup that RestoreOptions.Without can name.
+const (
+	PartOffsets = "offsets"
+	PartUsers   = "users"
+	PartACLs    = "acls"
+	PartQuotas  = "quotas"
+)
+
+// ErrInexact is wrapped by the error for a time whose state the backup may not have completely.
+var ErrInexact = errors.New("the backup may lack records of that time")
+
+// RestoreOptions modify Restore.
+type RestoreOptions struct {
+	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else the newest.
+	ID string
+	// Topics, if there are any, are restored into a cluster that may be in use, with their groups' offsets. Otherwise
+	// everything is restored into a cluster without topics.
+	Topics       []string
+	As           string    // the new name of the only topic, or ""
+	Until        time.Time // the zero value for the time of the backup
+	AllowInexact bool      // continue despite ErrInexact
+	Without      []string
+	Replicas     int               // 0 for as many as before, or as there are brokers
+	Configs      map[string]string // override those of every topic
+	Rate         int64             // bytes per second; 0 for no limit
+	DryRun       bool
+}
+
+// Restored is the result of Restore.
+type Restored struct {
+	Backup  string          `json:"backup"`
+	Time    time.Time       `json:"time"` // of the restored state
+	Topics  []RestoredTopic `json:"topics"`
+	Groups  int             `json:"groups"`
+	Offsets int             `json:"offsets"`
+	Users   int             `json:"users"` // that the cluster lacked, as for the next two
+	ACLs    int             `json:"acls"`
+	Quotas  int             `json:"quotas"`
+	Notes   []string        `json:"notes,omitempty"`
+	DryRun  bool            `json:"dry_run"`
+}
+
+// RestoredTopic describes a topic. Records and Bytes include aborted transactions, and omit what an interrupted
+// restore had written.
+type RestoredTopic struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	Replicas   int    `json:"replicas"`
+	Records    int64  `json:"records"`
+	Bytes      int64  `json:"bytes"`
+}
+
+// restoration is one run of Restore.
+type restoration struct {
+	repository *Repository
+	cluster    Cluster
+	options    RestoreOptions
+	manifest   *manifest // with only what is to be restored
+	mirror     string    // the name of the mirror that keeps clients from writing the topics
+	topics     []*targetTopic
+	result     Restored
+}
+
+// Restore brings a backup into a cluster. It changes nothing that the cluster already has. After an error or an
+// interruption the new topics stay read-only, until a Restore with the same options finishes or Cancel removes them.
+func (r *Repository) Restore(ctx context.Context, cluster Cluster, options RestoreOptions) (*Restored, error) {
+	x := &restoration{repository: r, cluster: cluster, options: options}
+	if err := x.load(ctx); err != nil {
+		return nil, err
+	}
+	state, err := x.checkTarget(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := x.selectAccess(ctx); err != nil {
+		return nil, err
+	}
+	if err := x.rewind(ctx); err != nil {
+		return nil, err
+	}
+	x.noteRetention()
+
+	if options.DryRun {
+		err = x.measure(ctx)
+	} else if err = x.apply(ctx, state); err != nil {
+		err = fmt.Errorf("%w\nThe restore of backup %s is unfinished. Repeat the command to continue it, or remove its "+
+			"topics with highwater backup restore --cancel", err, x.result.Backup)
+	}
+	if err != nil {
+		return nil, err
+	}
+	x.summarize()
+	return &x.result, nil
+}
+
+func (x *restoration) note(format string, args ...any) {
+	x.result.Notes = append(x.result.Notes, fmt.Sprintf(format, args...))
+}
+
+// chooseBackup returns the ID of the backup to restore.
+func (x *restoration) chooseBackup(ctx context.Context) (string, error) {
+	r, o := x.repository, &x.options
+	ids, err := r.ids(ctx)
+	if err != nil {
+		return "", err
+	}
+	if o.ID != "" {
+		return o.ID, requireIDs(ids, o.ID)
+	}
+	if err := requireIDs(ids); err != nil {
+		return "", err
+	}
+	for _, id := range ids[:len(ids)-1] {
+		// An ID is never earlier than the second of its backup.
+		if !o.Until.IsZero() && id >= o.Until.UTC().Format(idLayout) {
+			if s, err := r.readSummary(ctx, id); err != nil || !s.Time.Before(o.Until) {
+				return id, err
+			}
+		}
+	}
+	return ids[len(ids)-1], nil
+}
+
+// load reads the manifest, keeps the selected parts of it, and checks that their objects exist.
+func (x *restoration) load(ctx context.Context) error {
+	o := &x.options
+	id, err := x.chooseBackup(ctx)
+	if err != nil {
+		return err
+	}
+	m, err := x.repository.readManifest(ctx, manifestKey(id))
+	if err != nil {
+		return err
+	}
+	for _, name := range o.Topics {
+		if t := m.Snapshot.Topic(name); t == nil || !t.IsRestored() {
+			return fmt.Errorf("backup %s has no topic %q: list its topics with --dry-run and no names", id, name)
+		}
+	}
+	if !o.Until.Before(m.Summary.Time) {
+		o.Until = time.Time{}
+	}
+	selected := func(name string) bool { return len(o.Topics) == 0 || slices.Contains(o.Topics, name) }
+	withOffsets := !slices.Contains(o.Without, PartOffsets)
+	m.Snapshot.Topics = slices.DeleteFunc(m.Snapshot.Topics, func(t *backup.Topic) bool {
+		if t.IsRestored() {
+			return !selected(t.Name)
+		}
+		return o.Until.IsZero() || !withOffsets
+	})
+	m.Snapshot.Offsets = slices.DeleteFunc(m.Snapshot.Offsets, func(offset backup.Offset) bool {
+		return !selected(offset.Topic) || !withOffsets
+	})
+
+	x.manifest, x.result = m, Restored{Backup: id, Time: cmp.Or(o.Until, m.Summary.Time).UTC(), DryRun: o.DryRun}
+	var identity []string // A restore must not continue one that has written other batches.
+	for _, t := range m.Snapshot.Topics {
+		if t.IsRestored() {
+			x.topics = append(x.topics, &targetTopic{source: t, name: cmp.Or(o.As, t.Name)})
+			identity = append(identity, t.Name, t.ID.String())
+		}
+	}
+	identity = append(identity, o.As, fmt.Sprint(x.result.Time.UnixMilli(), withOffsets || o.Until.IsZero()))
+	x.mirror = fmt.Sprintf("%s%s-%08x", mirrorPrefix, id, record.Checksum([]byte(strings.Join(identity, " "))))
+
+	sizes, err := x.repository.readInventory(ctx)
+	if err != nil {
+		return err
+	}
+	return sizes.checkAll(m)
+}
+
+// rewind moves the cut back to the requested time.
+func (x *restoration) rewind(ctx context.Context) error {
+	if x.options.Until.IsZero() {
+		return nil
+	}
+	var buffer []byte
+	bytes := int64(0)
+	read := func(c *backup.Chunk) ([]record.Batch, error) {
+		bytes += c.Size
+		x.repository.report(Progress{Bytes: bytes})
+		return x.repository.readChunk(ctx, c, &buffer)
+	}
+	earlier, inexact, err := x.manifest.Snapshot.Until(x.options.Until.UnixMilli(), read)
+	if err != nil {
+		return err
+	}
+	if len(inexact) > maxProblems {
+		inexact = append(inexact[:maxProblems], fmt.Sprintf("and %d more", len(inexact)-maxProblems))
+	}
+	if len(inexact) > 0 && !x.options.AllowInexact {
+		return fmt.Errorf("%w:\n  %s\nRestore a whole backup, or accept that with --allow-inexact",
+			ErrInexact, strings.Join(inexact, "\n  "))
+	}
+	x.result.Notes = append(x.result.Notes, inexact...)
+	x.manifest.Snapshot = *earlier
+	for _, t := range x.topics {
+		t.source = earlier.Topic(t.source.Name)
+	}
+	return nil
+}
+
+// selectAccess keeps the users, ACLs and quotas that are wanted and that the cluster lacks.
+func (x *restoration) selectAccess(ctx context.Context) error {
+	m, cl := x.manifest, x.cluster.Client
+	wants := func(part string) bool { return len(x.options.Topics) == 0 && !slices.Contains(x.options.Without, part) }
+	if !wants(PartUsers) {
+		m.Users = nil
+	}
+	if !wants(PartACLs) {
+		m.ACLs = nil
+	}
+	if !wants(PartQuotas) {
+		m.Quotas = nil
+	}
+
+	var has manifest
+	enforced := true
+	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) (err error) {
+		if len(m.Users) > 0 {
+			has.Users, err = access.ReadUsers(ctx, cl)
+		}
+		if err == nil && len(m.ACLs) > 0 {
+			has.ACLs, enforced, err = access.ReadACLs(ctx, cl)
+		}
+		if err == nil && len(m.Quotas) > 0 {
+			has.Quotas, err = access.ReadQuotas(ctx, cl)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if !enforced {
+		return fmt.Errorf("the backup has %d ACL(s), but the cluster does not enforce any: set %s on its brokers, or "+
+			"add --without acls", len(m.ACLs), metadata.Authorizer)
+	}
+
+	users := access.Missing(m.Users, has.Users, func(u access.User) string { return u.Name })
+	if kept := len(m.Users) - len(users); kept > 0 {
+		x.note("%d user(s) already exist, and keep their current passwords", kept)
+	}
+	quotas := access.Missing(m.Quotas, has.Quotas, access.QuotaKey)
+	if kept := len(m.Quotas) - len(quotas); kept > 0 {
+		x.note("%d entities already have quotas, and keep them", kept)
+	}
+	m.Users, m.Quotas = users, quotas
+	m.ACLs = access.Missing(m.ACLs, has.ACLs, func(a admin.ACL) admin.ACL { return a })
+	return nil
+}
+
+// apply changes the cluster. The ACLs come before the records that they protect, and the users after everything that
+// their applications need. state is that of the mirror, or "" if it does not exist.
+func (x *restoration) apply(ctx context.Context, state string) error {
+	m, cl := x.manifest, x.cluster.Client
+	step := func(do func(context.Context) error) error { return x.repository.retry(ctx, x.cluster, do) }
+	if err := inSteps(m.ACLs, step, func(ctx context.Context, part []admin.ACL) error {
+		return access.PutACLs(ctx, cl, part)
+	}); err != nil {
+		return err
+	}
+	if state != metadata.MirrorPromoted {
+		if err := x.restoreTopics(ctx); err != nil {
+			return err
+		}
+	}
+	if err := inSteps(m.Quotas, step, func(ctx context.Context, part []admin.Quota) error {
+		return access.PutQuotas(ctx, cl, part)
+	}); err != nil {
+		return err
+	}
+	if err := inSteps(m.Users, step, func(ctx context.Context, part []access.User) error {
+		return access.PutUsers(ctx, cl, part)
+	}); err != nil {
+		return err
+	}
+	return step(func(ctx context.Context) error { return deleteMirror(ctx, x.cluster, x.mirror) })
+}
+
+// inSteps calls put for a few items at a time, so that each step fits within the timeout.
+func inSteps[T any](items []T, step func(func(context.Context) error) error, put func(context.Context, []T) error) error {
+	const itemsPerStep = 100
+	for part := range slices.Chunk(items, itemsPerStep) {
+		if err := step(func(ctx context.Context) error { return put(ctx, part) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measure counts what a restore would write. It reads only the chunks that are restored in part.
+func (x *restoration) measure(ctx context.Context) error {
+	var buffer []byte
+	for _, t := range x.topics {
+		for partition, l := range t.source.Logs {
+			replay := backup.NewReplay(l)
+			t.replays = append(t.replays, replay)
+			for i := range l.Chunks {
+				switch c := &l.Chunks[i]; {
+				case replay.IsWhole(c):
+					replay.Count(c)
+				case replay.Needs(c):
+					batches, err := x.repository.readChunk(ctx, c, &buffer)
+					if err != nil {
+						return inChunk(err, t.source.Name, partition, c)
+					}
+					replay.Add(batches)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (x *restoration) summarize() {
+	m, r := x.manifest, &x.result
+	r.Groups, r.Offsets = countGroups(m.Snapshot.Offsets), len(m.Snapshot.Offsets)
+	r.Users, r.ACLs, r.Quotas = len(m.Users), len(m.ACLs), len(m.Quotas)
+	r.Topics = []RestoredTopic{}
+	for _, t := range x.topics {
+		sum := RestoredTopic{Name: t.name, Partitions: len(t.source.Logs), Replicas: t.replicas}
+		for _, replay := range t.replays {
+			sum.Records += replay.Records
+			sum.Bytes += replay.Bytes
+		}
+		r.Topics = append(r.Topics, sum)
+	}
+}

@@ -1,0 +1,244 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/admin"
+)
+
+// A restore fills parallelLogs logs at a time, and holds two chunks of each in memory.
+const (
+	parallelLogs      = 6
+	batchesPerRequest = 1000
+	bytesPerRequest   = 2 << 20
+)
+
+// logWriter fills one partition.
+type logWriter struct {
+	restoration *restoration
+	topic       *targetTopic
+	id          event.UUID
+	partition   int32
+	log         *backup.Log
+	replay      *backup.Replay
+	throttle    *throttle
+
+	leader int32 // -1 if the leader and end must be looked up
+	end    int64 // of the partition's log
+}
+
+// appendLogs fills all partitions.
+func (x *restoration) appendLogs(ctx context.Context, mirror *restoreMirror) error {
+	var writers []*logWriter
+	total, limit := int64(0), &throttle{rate: x.options.Rate}
+	for _, t := range x.topics {
+		for i, l := range t.source.Logs {
+			t.replays = append(t.replays, backup.NewReplay(l))
+			writers = append(writers, &logWriter{
+				restoration: x, topic: t, id: mirror.topicIDs[t.name], partition: int32(i), log: l, replay: t.replays[i],
+				throttle: limit, leader: -1,
+			})
+			total += l.Bytes()
+		}
+	}
+
+	var next, bytes atomic.Int64
+	advance := func(n int64) { x.repository.report(Progress{Bytes: bytes.Add(n), Total: total}) }
+	workers, ctx := errgroup.WithContext(ctx)
+	for range parallelLogs {
+		workers.Go(func() error {
+			var buffers [2][]byte
+			for i := next.Add(1) - 1; i < int64(len(writers)); i = next.Add(1) - 1 {
+				if err := writers[i].run(ctx, &buffers, advance); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return workers.Wait()
+}
+
+// request calls attempt with the partition's leader, which it looks up again after each failure.
+func (w *logWriter) request(ctx context.Context, attempt func(context.Context, kmsg.Requestor) error) error {
+	x := w.restoration
+	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) (err error) {
+		if w.leader < 0 {
+			err = w.locate(ctx)
+		}
+		if err == nil {
+			err = attempt(ctx, x.cluster.Client.Broker(int(w.leader)))
+		}
+		if err != nil {
+			w.leader = -1
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("restore %s-%d at offset %d: %w", w.topic.name, w.partition, w.end, err)
+	}
+	return nil
+}
+
+// locate finds the partition's leader, and the committed end of its log.
+func (w *logWriter) locate(ctx context.Context) error {
+	cl := w.restoration.cluster.Client
+	describe := kmsg.NewPtrMetadataRequest()
+	describe.Topics = []kmsg.MetadataRequestTopic{{Topic: &w.topic.name}}
+	view, err := describe.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	query := kmsg.ListOffsetsRequestTopicPartition{Partition: w.partition, Timestamp: event.TimestampLatest}
+	for _, t := range view.Topics {
+		for _, p := range t.Partitions {
+			if p.Partition == w.partition && t.TopicID == w.id {
+				w.leader, query.CurrentLeaderEpoch = p.Leader, p.LeaderEpoch
+			}
+		}
+	}
+	if w.leader < 0 {
+		return kerr.LeaderNotAvailable
+	}
+
+	list := kmsg.NewPtrListOffsetsRequest()
+	list.Topics = []kmsg.ListOffsetsRequestTopic{
+		{Topic: w.topic.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{query}},
+	}
+	resp, err := list.RequestWith(ctx, cl.Broker(int(w.leader)))
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				w.end = p.Offset
+			}
+			return kerr.ErrorForCode(p.ErrorCode)
+		}
+	}
+	return kerr.UnknownTopicOrPartition
+}
+
+// run continues the log from its end. It reads each chunk while it appends the one before.
+func (w *logWriter) run(ctx context.Context, buffers *[2][]byte, advance func(bytes int64)) error {
+	if err := w.request(ctx, func(context.Context, kmsg.Requestor) error { return nil }); err != nil {
+		return err
+	}
+	w.replay.End = w.end
+	var ready []record.Batch
+	for i := range w.log.Chunks {
+		c := &w.log.Chunks[i]
+		if w.replay.Needs(c) {
+			var appending errgroup.Group
+			appending.Go(func() error { return w.append(ctx, ready) })
+			batches, err := w.restoration.repository.readChunk(ctx, c, &buffers[0])
+			if err := cmp.Or(appending.Wait(), inChunk(err, w.topic.source.Name, int(w.partition), c)); err != nil {
+				return err
+			}
+			ready = w.replay.Add(batches)
+			buffers[0], buffers[1] = buffers[1], buffers[0]
+		}
+		advance(c.Size)
+	}
+	if err := w.append(ctx, append(ready, w.replay.Finish()...)); err != nil {
+		return err
+	}
+	if w.log.Start == 0 {
+		return nil
+	}
+	return w.request(ctx, w.trim)
+}
+
+// append appends batches, which continue the log.
+func (w *logWriter) append(ctx context.Context, batches []record.Batch) error {
+	for len(batches) > 0 {
+		n, size := 0, 0
+		for n < min(len(batches), batchesPerRequest) && size < bytesPerRequest {
+			size += len(batches[n])
+			n++
+		}
+		if err := w.throttle.wait(ctx, size); err != nil {
+			return err
+		}
+		err := w.request(ctx, func(ctx context.Context, leader kmsg.Requestor) error {
+			return w.produce(ctx, leader, batches[:n])
+		})
+		if err != nil {
+			return err
+		}
+		batches = batches[n:]
+	}
+	return nil
+}
+
+// errUncommitted is a failure to retry: the log has batches of an earlier attempt that are not committed yet.
+var errUncommitted = errors.New("the log does not end where its leader has reported")
+
+// produce sends those of batches that the log lacks. The leader appends a batch only at its own offset, so a repeated
+// request cannot add anything twice.
+func (w *logWriter) produce(ctx context.Context, leader kmsg.Requestor, batches []record.Batch) error {
+	topic := kmsg.ProduceRequestTopic{Topic: w.topic.name, TopicID: w.id}
+	for _, b := range batches {
+		if b.BaseOffset() >= w.end {
+			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: b})
+		}
+	}
+	if len(topic.Partitions) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, int32(w.restoration.cluster.Timeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{topic}
+	req.UnknownTags.Set(kafka.TagRestore, nil)
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == kerr.OffsetOutOfRange.Code {
+				return errUncommitted
+			}
+			if err := admin.ResponseError(p.ErrorCode, p.ErrorMessage); err != nil {
+				return err
+			}
+		}
+	}
+	w.end = batches[len(batches)-1].NextOffset()
+	return nil
+}
+
+// trim sets the log start offset.
+func (w *logWriter) trim(ctx context.Context, leader kmsg.Requestor) error {
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{
+		Topic:      w.topic.name,
+		Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: w.partition, Offset: w.log.Start}},
+	}}
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			// An interrupted restore may already have set the offset and protected the topic.
+			if p.ErrorCode != kerr.PolicyViolation.Code || w.topic.configs[protectionConfig] == "" {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return err
+}

@@ -1,0 +1,401 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+)
+
+// mirrorPrefix starts the name of a restore's mirror.
+const mirrorPrefix = "restore-"
+
+// protectionConfig refuses DeleteRecords, so a restore sets it only after the log start offsets.
+const protectionConfig = "deletion.protection"
+
+// ErrNotEmpty is wrapped by the error for a cluster that has topics which a restore would need or mix with.
+var ErrNotEmpty = errors.New("nothing was changed")
+
+// targetTopic is a topic that is being restored.
+type targetTopic struct {
+	source   *backup.Topic
+	name     string
+	replicas int
+	configs  map[string]string
+	replays  []*backup.Replay // by partition
+}
+
+// restoreMirror is the mirror of a restore, as a broker describes it.
+type restoreMirror struct {
+	metadata.Mirror                       // its State is "" if the mirror does not exist
+	topicIDs        map[string]event.UUID // of the topics that it has created, by name
+}
+
+func describeMirror(ctx context.Context, c Cluster, name string) (m restoreMirror, err error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceType(event.ResourceMirror), ResourceName: name},
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return m, err
+	}
+	m.Name, m.topicIDs = name, map[string]event.UUID{}
+	for _, r := range resp.Resources {
+		if r.ErrorCode != kerr.InvalidRequest.Code { // which means that it does not exist
+			err = cmp.Or(err, admin.ResponseError(r.ErrorCode, r.ErrorMessage))
+		}
+		for _, config := range r.Configs {
+			if config.Value != nil {
+				m.set(config.Name, *config.Value)
+			}
+		}
+	}
+	return m, err
+}
+
+func (m *restoreMirror) set(key, value string) {
+	number, _ := strconv.ParseInt(value, 10, 64) // 0 for the other keys
+	switch topic, isTopic := strings.CutPrefix(key, metadata.MirrorTopicPrefix); {
+	case key == metadata.MirrorState:
+		m.State = value
+	case key == metadata.MirrorID:
+		m.ID = number
+	case key == metadata.MirrorRevision:
+		m.Revision = number
+	case isTopic:
+		var id event.UUID
+		_, _ = hex.Decode(id[:], []byte(value[:min(len(value), 2*len(id))])) // a wrong ID names no topic
+		m.topicIDs[topic] = id
+	}
+}
+
+func deleteMirror(ctx context.Context, c Cluster, name string) error {
+	err := mirrors.Client{Kafka: c.Client, Timeout: c.Timeout}.Delete(ctx, name)
+	if errors.Is(err, mirrors.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// checkTarget checks that the cluster can take the topics, and chooses their replicas and configs. It returns the state
+// of the restore's mirror, or "" unless an earlier run has created it.
+func (x *restoration) checkTarget(ctx context.Context) (state string, err error) {
+	var view *kmsg.MetadataResponse
+	var mirror restoreMirror
+	err = x.repository.retry(ctx, x.cluster, func(ctx context.Context) (err error) {
+		view, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, x.cluster.Client)
+		if err == nil {
+			mirror, err = describeMirror(ctx, x.cluster, x.mirror)
+		}
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("read the cluster's topics and mirrors: %w", err)
+	}
+	if err := x.checkEmpty(view, &mirror); err != nil {
+		return "", err
+	}
+	for _, t := range x.topics {
+		t.replicas = cmp.Or(x.options.Replicas, max(min(t.source.Replicas, len(view.Brokers)), 1))
+		t.configs = map[string]string{}
+		maps.Copy(t.configs, t.source.Configs)
+		if t.name != metadata.SchemasTopic {
+			maps.Copy(t.configs, x.options.Configs)
+		}
+		if _, exists := mirror.topicIDs[t.name]; exists {
+			continue
+		}
+		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.checkConfigs(ctx, t) })
+		if err != nil {
+			return "", fmt.Errorf("topic %s cannot be created: %w\nChange it with --config or --replicas", t.name, err)
+		}
+	}
+	return mirror.State, nil
+}
+
+func (x *restoration) checkEmpty(view *kmsg.MetadataResponse, mirror *restoreMirror) error {
+	var existing []string
+	for _, t := range view.Topics {
+		name := *t.Topic
+		_, isOwn := mirror.topicIDs[name]
+		isNeeded := slices.ContainsFunc(x.topics, func(t *targetTopic) bool { return t.name == name })
+		mustBeEmpty := len(x.options.Topics) == 0 && mirror.State == "" && !metadata.IsCoordinatorTopic(name)
+		if !isOwn && (isNeeded || mustBeEmpty) {
+			existing = append(existing, name)
+		}
+	}
+	if len(existing) == 0 {
+		return nil
+	}
+	slices.Sort(existing)
+	names := strings.Join(existing[:min(len(existing), 5)], ", ")
+	const other = "If an unfinished restore has created them, repeat it with the same arguments, or use --cancel"
+	if len(x.options.Topics) == 0 {
+		return fmt.Errorf("the cluster is not empty: it has %d topic(s), such as %s; %w\nName the topics to restore, "+
+			"or use an empty cluster. %s", len(existing), names, ErrNotEmpty, other)
+	}
+	return fmt.Errorf("%d of the topics already exist, such as %s; %w\nChoose another name with --as. %s",
+		len(existing), names, ErrNotEmpty, other)
+}
+
+// checkConfigs asks whether t can be created, and pins the configs whose defaults here would keep other records.
+func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
+	created, err := x.createTopic(ctx, t, t.configs, true)
+	if err != nil {
+		return err
+	}
+	for _, c := range created.Configs {
+		_, isSet := t.configs[c.Name]
+		if before, found := t.source.Inherited[c.Name]; found && !isSet && c.Value != nil && *c.Value != before {
+			t.configs[c.Name] = before
+		}
+	}
+	return nil
+}
+
+func (x *restoration) createTopic(
+	ctx context.Context, t *targetTopic, configs map[string]string, validateOnly bool,
+) (*kmsg.CreateTopicsResponseTopic, error) {
+	topic := kmsg.CreateTopicsRequestTopic{
+		Topic: t.name, NumPartitions: int32(len(t.source.Logs)), ReplicationFactor: int16(t.replicas),
+	}
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(configs[key])})
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{topic}, validateOnly
+	resp, err := req.RequestWith(ctx, x.cluster.Client)
+	if err != nil {
+		return nil, err
+	}
+	if len(resp.Topics) != 1 {
+		return nil, fmt.Errorf("the response to CreateTopics has %d results", len(resp.Topics))
+	}
+	return &resp.Topics[0], admin.ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
+}
+
+// noteRetention warns of the topics whose retention would delete restored records at once.
+func (x *restoration) noteRetention() {
+	for _, t := range x.topics {
+		config := func(key string) string { return cmp.Or(t.configs[key], t.source.Inherited[key]) }
+		ms, err := strconv.ParseInt(config("retention.ms"), 10, 64)
+		if err != nil || ms < 0 || !strings.Contains(config("cleanup.policy"), "delete") {
+			continue
+		}
+		hasExpired := func(l *backup.Log) bool {
+			return len(l.Chunks) > 0 && l.Chunks[0].MaxTimestamp < time.Now().UnixMilli()-ms
+		}
+		if slices.ContainsFunc(t.source.Logs, hasExpired) {
+			x.note("topic %s has records older than its retention.ms (%d), which the cluster deletes soon; "+
+				"--config retention.ms=-1 keeps them", t.name, ms)
+		}
+	}
+}
+
+// restoreTopics creates and fills the topics, commits the groups' offsets, and makes the topics writable.
+func (x *restoration) restoreTopics(ctx context.Context) error {
+	mirror, err := x.openMirror(ctx)
+	if err != nil {
+		return err
+	}
+	if err := x.appendLogs(ctx, &mirror); err != nil {
+		return err
+	}
+	if err := x.commitOffsets(ctx, &mirror); err != nil {
+		return err
+	}
+	for _, t := range x.topics {
+		if err := x.protect(ctx, t); err != nil {
+			return err
+		}
+	}
+	client := mirrors.Client{Kafka: x.cluster.Client, Timeout: x.cluster.Timeout}
+	return x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
+		return client.SetState(ctx, x.mirror, metadata.MirrorPromoted)
+	})
+}
+
+// errNotVisible is a failure to retry: a change is committed, but the broker that was asked has not applied it.
+var errNotVisible = errors.New("a broker does not have the restore's mirror or topics yet")
+
+// openMirror creates the mirror and those of its topics that do not exist.
+func (x *restoration) openMirror(ctx context.Context) (mirror restoreMirror, err error) {
+	client := mirrors.Client{Kafka: x.cluster.Client, Timeout: x.cluster.Timeout}
+	ensure := func(exists func() bool, create func(context.Context) error) error {
+		return x.repository.retry(ctx, x.cluster, func(ctx context.Context) (err error) {
+			mirror, err = describeMirror(ctx, x.cluster, x.mirror)
+			if err != nil || exists() {
+				return err
+			}
+			return create(ctx)
+		})
+	}
+	err = ensure(func() bool { return mirror.State != "" }, func(ctx context.Context) error {
+		return client.Create(ctx, x.mirror, mirrors.Configs{metadata.MirrorState: new(metadata.MirrorRestoring)})
+	})
+	if err == nil {
+		err = ensure(func() bool { return mirror.State != "" }, func(context.Context) error { return errNotVisible })
+	}
+	if err != nil {
+		return mirror, fmt.Errorf("create mirror %s: %w", x.mirror, err)
+	}
+
+	origin := metadata.Origin{Mirror: x.mirror, MirrorID: mirror.ID, Clusters: []string{x.manifest.Snapshot.Cluster}}
+	for _, t := range x.topics {
+		if _, exists := mirror.topicIDs[t.name]; exists {
+			continue
+		}
+		origin.Topic, origin.CreatedMs = t.source.ID, time.Now().UnixMilli()
+		configs := maps.Clone(t.configs)
+		configs[metadata.OriginConfig] = origin.String()
+		delete(configs, protectionConfig)
+		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
+			_, err := x.createTopic(ctx, t, configs, false)
+			return err
+		})
+		// An attempt that timed out may have created it. Otherwise it is not the mirror's, which the end detects.
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return mirror, fmt.Errorf("create topic %s: %w", t.name, err)
+		}
+	}
+	err = ensure(func() bool { return len(mirror.topicIDs) == len(x.topics) }, func(context.Context) error {
+		return fmt.Errorf("%w, or another client has created one of them", errNotVisible)
+	})
+	return mirror, err
+}
+
+// commitOffsets commits the offsets of each group, as the mirror.
+func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) error {
+	const offsetsPerRequest = 500
+	topics := map[string]*targetTopic{}
+	for _, t := range x.topics {
+		topics[t.source.Name] = t
+	}
+	for offsets := x.manifest.Snapshot.Offsets; len(offsets) > 0; {
+		first, t := offsets[0], topics[offsets[0].Topic]
+		if t == nil { // The group reads the offsets topic.
+			offsets = offsets[1:]
+			continue
+		}
+		topic := kmsg.OffsetCommitRequestTopic{Topic: t.name, TopicID: mirror.topicIDs[t.name]}
+		for len(offsets) > 0 && offsets[0].Group == first.Group && offsets[0].Topic == first.Topic &&
+			len(topic.Partitions) < offsetsPerRequest {
+			o := offsets[0]
+			offsets = offsets[1:]
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+				Partition: o.Partition, Offset: t.replays[o.Partition].Clamp(o.Offset), LeaderEpoch: -1,
+				Metadata: new(string(o.Metadata)),
+			})
+		}
+		req := kmsg.NewPtrOffsetCommitRequest()
+		req.Group, req.MemberID, req.Topics = first.Group, mirror.MemberID(), []kmsg.OffsetCommitRequestTopic{topic}
+		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.commit(ctx, req) })
+		if errors.Is(err, kerr.GroupSubscribedToTopic) {
+			return fmt.Errorf("group %q has members that consume topic %s: stop them, or add --without offsets",
+				first.Group, t.name)
+		} else if err != nil {
+			return fmt.Errorf("commit the offsets of group %q for topic %s: %w", first.Group, t.name, err)
+		}
+	}
+	return nil
+}
+
+func (x *restoration) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
+	resp, err := req.RequestWith(ctx, x.cluster.Client)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return err
+}
+
+// protect sets protectionConfig, if the topic should have it.
+func (x *restoration) protect(ctx context.Context, t *targetTopic) error {
+	value, found := t.configs[protectionConfig]
+	if !found {
+		return nil
+	}
+	return x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
+		change := []kadm.AlterConfig{{Name: protectionConfig, Value: &value}}
+		results, err := kadm.NewClient(x.cluster.Client).AlterTopicConfigs(ctx, change, t.name)
+		for _, r := range results {
+			err = cmp.Or(err, r.Err)
+		}
+		return err
+	})
+}
+
+// Canceled describes an unfinished restore.
+type Canceled struct {
+	Mirror string   `json:"mirror"`
+	Topics []string `json:"topics"`
+}
+
+// Cancel deletes the topics of all unfinished restores, which no client can have written. The ACLs that they have
+// created remain. With dryRun it only lists the topics.
+func Cancel(ctx context.Context, c Cluster, dryRun bool) ([]Canceled, error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{event.ResourceMirror}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list mirrors: %w", err)
+	}
+	canceled := []Canceled{}
+	for _, resource := range resp.ConfigResources {
+		mirror, err := describeMirror(ctx, c, resource.Name)
+		if err != nil {
+			return nil, err
+		}
+		if mirror.State != metadata.MirrorRestoring {
+			continue
+		}
+		canceled = append(canceled, Canceled{mirror.Name, slices.Sorted(maps.Keys(mirror.topicIDs))})
+		if dryRun {
+			continue
+		}
+		if err := mirror.remove(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	return canceled, nil
+}
+
+// remove deletes the topics of m, and then m.
+func (m *restoreMirror) remove(ctx context.Context, c Cluster) error {
+	for name, id := range m.topicIDs {
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}
+		resp, err := req.RequestWith(ctx, c.Client)
+		for i := 0; err == nil && i < len(resp.Topics); i++ {
+			err = admin.ResponseError(resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage)
+		}
+		if err != nil {
+			return fmt.Errorf("delete topic %s: %w", name, err)
+		}
+	}
+	return deleteMirror(ctx, c, m.Name)
+}

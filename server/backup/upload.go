@@ -1,0 +1,126 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/objectstore"
+)
+
+// An uploader holds at most uploads+1 objects in memory.
+const (
+	objectBytes = 16 << 20
+	uploads     = 4
+)
+
+// uploader packs batches into data objects, and writes several at once. One goroutine may use it.
+type uploader struct {
+	ctx        context.Context
+	repository *Repository
+	prefix     string // of this run's objects
+	rate       int64
+
+	number  int
+	current []byte
+	free    chan []byte // has a buffer, which may be nil, for each upload that may start
+	running sync.WaitGroup
+
+	mu  sync.Mutex
+	err error // of the first upload that failed
+}
+
+func newUploader(ctx context.Context, r *Repository, rate int64) *uploader {
+	u := &uploader{
+		ctx: ctx, repository: r, rate: rate, free: make(chan []byte, uploads),
+		prefix: dataPrefix + time.Now().UTC().Format(idLayout) + "-" + rand.Text()[:10] + "/",
+	}
+	for range uploads {
+		u.free <- nil
+	}
+	return u
+}
+
+func (u *uploader) key() string { return fmt.Sprintf("%s%08d", u.prefix, u.number) }
+
+// add appends size bytes of batches to an object.
+func (u *uploader) add(batches [][]byte, size int) (backup.Location, error) {
+	if len(u.current)+size > objectBytes {
+		u.send()
+	}
+	if err := u.failure(); err != nil {
+		return backup.Location{}, err
+	}
+	if u.current == nil {
+		u.current = make([]byte, 0, objectBytes)
+	}
+	at := backup.Location{Object: u.key(), At: int64(len(u.current))}
+	for _, b := range batches {
+		u.current = append(u.current, b...)
+	}
+	return at, nil
+}
+
+// send starts to upload the current object, unless it is empty.
+func (u *uploader) send() {
+	if len(u.current) == 0 {
+		return
+	}
+	key, data, options := u.key(), u.current, objectstore.PutOptions{}
+	if u.rate > 0 {
+		options.Spread = min(time.Duration(len(data))*time.Second/time.Duration(u.rate), time.Second)
+	}
+	u.number++
+	u.current = <-u.free
+	u.running.Go(func() {
+		err := u.repository.transfer(u.ctx, func() error { return u.repository.Store.Put(u.ctx, key, data, options) })
+		u.mu.Lock()
+		if u.err == nil {
+			u.err = err
+		}
+		u.mu.Unlock()
+		u.free <- data[:0]
+	})
+}
+
+func (u *uploader) failure() error {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.err
+}
+
+// flush makes everything that has been added durable.
+func (u *uploader) flush() error {
+	u.send()
+	u.running.Wait()
+	return u.failure()
+}
+
+// throttle limits the bytes per second of all its users. A rate of 0 is no limit.
+type throttle struct {
+	rate int64
+	mu   sync.Mutex
+	next time.Time // when the bytes so far will have been paid for
+}
+
+// maxBurst is the idle time that a throttle gives credit for.
+const maxBurst = 100 * time.Millisecond
+
+// wait pauses for the time that size bytes take.
+func (t *throttle) wait(ctx context.Context, size int) error {
+	if t.rate == 0 {
+		return ctx.Err()
+	}
+	t.mu.Lock()
+	if earliest := time.Now().Add(-maxBurst); t.next.Before(earliest) {
+		t.next = earliest
+	}
+	t.next = t.next.Add(time.Duration(size) * time.Second / time.Duration(t.rate))
+	until := t.next
+	t.mu.Unlock()
+	return admin.Sleep(ctx, time.Until(until))
+}
