@@ -189,8 +189,9 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	maxTimestamp := batch.MaxTimestamp()
-	hasCommitTime := item.Marker != nil && item.Marker.CommittedMs != 0
-	appendTime := limits.LogAppendTime && !item.Mirrored && !hasCommitTime
+	// A marker's timestamp is already a broker's, and that of a commit must be the same in every partition (TX-10).
+	keepsTimestamp := item.Mirrored || batch.Control() && p.replica.Assignment().Level >= event.Level3
+	appendTime := limits.LogAppendTime && !keepsTimestamp
 	if appendTime {
 		maxTimestamp = s.wall
 	}

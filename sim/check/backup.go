@@ -212,15 +212,6 @@ func (r *restore) checkAtomic(txn *committedTxn) {
 		}
 	}
 	if in != nil && out != nil {
-		for _, p := range []*txnPart{in, out} { //DEBUG
-			fmt.Println(r.name, p.log.partition, r.logs[p.log].Cut, r.logs[p.log].Start, r.inexact, txn.preparedAt) //DEBUG
-			for _, b := range committedPath(p.log.partition) { //DEBUG
-				if b.Header.ProducerID() == txn.producer { //DEBUG
-					m, ok := r.history.data[b].Marker() //DEBUG
-					fmt.Println("  ", b.Base, b.AppendedAt, b.Header.ProducerEpoch(), b.Header.MaxTimestamp(), ok, m.Commit, r.whole.logs[p.log].markers[b.Base]) //DEBUG
-				} //DEBUG
-			} //DEBUG
-		} //DEBUG
 		r.report(property.BackupAtomic, []*committedLog{in.log, out.log},
 			"a transaction of producer %d is in %s, with its marker at offset %d, but not in %s, at offset %d",
 			txn.producer, in.log.partition, in.marker.Base, out.log.partition, out.marker.Base)
