@@ -183,6 +183,10 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		if r.Name == "" {
 			return reject(event.CodeInvalidRequest, "Default group resources are not allowed.")
 		}
+	case event.ResourceClientMetrics:
+		if r.Name == "" {
+			return reject(event.CodeInvalidRequest, "A client metrics subscription needs a name.")
+		}
 	case event.ResourceBrokerLogger:
 		return reject(event.CodeInvalidRequest,
 			"Changing logger levels (BROKER_LOGGER) needs IncrementalAlterConfigs.")
@@ -224,6 +228,8 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		parse = metadata.ParseGroupConfig
+	case event.ResourceClientMetrics:
+		parse = metadata.ParseClientMetricsConfig
 	case event.ResourceBroker:
 		parse = metadata.ParseBrokerConfig
 	}
@@ -243,6 +249,8 @@ func (a *configChange) checkKey(key string) *rejection {
 	switch a.kind {
 	case event.ResourceGroup:
 		check = metadata.KnownGroupConfig
+	case event.ResourceClientMetrics:
+		check = metadata.KnownClientMetricsConfig
 	case event.ResourceBroker:
 		check = a.settings.CheckDynamic
 	}
