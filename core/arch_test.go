@@ -109,6 +109,8 @@ var policy = []row{
 	{"server/systest/harness/s3", "server/systest/harness/*", "github.com/minio/minio-go",
 		"the S3 servers of tests are independent of the broker"},
 	{"server/systest/smoke", "server/systest/harness/*", "", "the smoke tests use only clients and the binary"},
+	{"server/systest/backup", "server/admin server/backup server/objectstore server/systest/harness/*",
+		"github.com/twmb/franz-go golang.org/x/sync", "the backup tests use clients, the binary and its output types"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
 		"the deployment tests read the shipped files and run the binary"},
 	{"server/systest/transactions", "linearizability/history server/systest/harness/*", "github.com/twmb/franz-go",
