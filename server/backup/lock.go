@@ -102,7 +102,8 @@ func (l *lock) checkAlone(ctx context.Context) error {
 		case err != nil:
 			return err
 		case json.Unmarshal(data[:n], &other) != nil:
-			return fmt.Errorf("%w by the unreadable object %s: delete it if no backup or prune is running", ErrLocked, o.Key)
+			return fmt.Errorf("%w by the unreadable object %s: delete it if no backup or prune is running",
+				ErrLocked, o.Key)
 		case !l.isDead(&other):
 			return fmt.Errorf("%w by highwater backup %s on %s (process %d): wait for it to end; if it has died, its "+
 				"lock %s expires at %s", ErrLocked, other.Operation, other.Host, other.PID, o.Key,

@@ -117,7 +117,8 @@ func (m *manifest) encode() ([]byte, error) {
 		return nil, err
 	}
 	if len(plain) > maxManifest {
-		return nil, fmt.Errorf("the manifest has %d bytes, more than %d: start again with --full", len(plain), maxManifest)
+		return nil, fmt.Errorf("the manifest has %d bytes, more than %d: start again with --full",
+			len(plain), maxManifest)
 	}
 	var body bytes.Buffer
 	compressor := gzip.NewWriter(&body)

@@ -297,7 +297,9 @@ func (x *restoration) apply(ctx context.Context, state string) error {
 }
 
 // inSteps calls put for a few items at a time, so that each step fits within the timeout.
-func inSteps[T any](items []T, step func(func(context.Context) error) error, put func(context.Context, []T) error) error {
+func inSteps[T any](
+	items []T, step func(func(context.Context) error) error, put func(context.Context, []T) error,
+) error {
 	const itemsPerStep = 100
 	for part := range slices.Chunk(items, itemsPerStep) {
 		if err := step(func(ctx context.Context) error { return put(ctx, part) }); err != nil {

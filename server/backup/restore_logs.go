@@ -193,7 +193,8 @@ func (w *logWriter) produce(ctx context.Context, leader kmsg.Requestor, batches 
 	topic := kmsg.ProduceRequestTopic{Topic: w.topic.name, TopicID: w.id}
 	for _, b := range batches {
 		if b.BaseOffset() >= w.end {
-			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: b})
+			topic.Partitions = append(topic.Partitions,
+				kmsg.ProduceRequestTopicPartition{Partition: w.partition, Records: b})
 		}
 	}
 	if len(topic.Partitions) == 0 {

@@ -152,7 +152,8 @@ func (r *restore) replay(log *committedLog, l *backup.Log) *restoredLog {
 	end, open := int64(0), map[int64][]loggedRecord{}
 	for _, b := range append(batches, to.replay.Finish()...) {
 		if b.BaseOffset() != end {
-			r.w.Failf(property.BackupContent, "%s: %s continues at %d after %d", r.name, log.partition, b.BaseOffset(), end)
+			r.w.Failf(property.BackupContent, "%s: %s continues at %d after %d",
+				r.name, log.partition, b.BaseOffset(), end)
 		}
 		end = b.NextOffset()
 		switch marker, isMarker := b.Marker(); {
@@ -223,7 +224,8 @@ func (r *restore) checkAtomic(txn *committedTxn) {
 func (r *restore) checkComplete(log *committedLog) {
 	p, l := log.partition, r.logs[log]
 	if l.Start > max(p.Trimmed, p.Expired) {
-		r.report(property.BackupContent, []*committedLog{log}, "%s starts at offset %d, which no leader chose", p, l.Start)
+		r.report(property.BackupContent, []*committedLog{log}, "%s starts at offset %d, which no leader chose",
+			p, l.Start)
 	}
 	for i := range log.records {
 		rec := &log.records[i]
@@ -270,7 +272,8 @@ func (r *restore) checkContent(log *committedLog) {
 		removable := rec.offset < p.Rewritten && (later != nil || rec.value == nil || rec.key == nil)
 		switch {
 		case got == nil && !removable:
-			r.report(property.BackupContent, logs, "%s lacks offset %d, which nothing in the cut displaces", p, rec.offset)
+			r.report(property.BackupContent, logs, "%s lacks offset %d, which nothing in the cut displaces",
+				p, rec.offset)
 		case got == nil:
 		case !bytes.Equal(got.key, rec.key) || !bytes.Equal(got.value, rec.value):
 			r.report(property.BackupContent, logs, "%s has another record at offset %d", p, rec.offset)

@@ -65,7 +65,8 @@ func newPipeline() []*stage {
 // start runs the stage as the user app, and starts it again after each error.
 func (s *stage) start(c *cluster, b *background) {
 	options := append([]kgo.Opt{
-		kgo.SeedBrokers(c.Addresses()...), login("app", "old secret"), kgo.TransactionalID(s.to), kgo.ConsumerGroup(s.to),
+		kgo.SeedBrokers(c.Addresses()...), login("app", "old secret"), kgo.TransactionalID(s.to),
+		kgo.ConsumerGroup(s.to),
 		kgo.InstanceID(s.to), kgo.ConsumeTopics(s.from), kgo.DefaultProduceTopic(s.to), kgo.RequireStableFetchOffsets(),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(admin.Every(50 * time.Millisecond).Pause), kgo.FetchMaxWait(200 * time.Millisecond),
@@ -101,7 +102,8 @@ func feed(c *cluster, b *background, acknowledged *atomic.Int64) {
 	b.running.Go(func() {
 		for n := 0; admin.Sleep(b.ctx, 5*time.Millisecond) == nil; n++ {
 			number := []byte(strconv.Itoa(n))
-			cl.TryProduce(b.ctx, &kgo.Record{Topic: "app-input", Key: number, Value: number}, func(_ *kgo.Record, err error) {
+			record := &kgo.Record{Topic: "app-input", Key: number, Value: number}
+			cl.TryProduce(b.ctx, record, func(_ *kgo.Record, err error) {
 				if err == nil {
 					acknowledged.Add(1)
 				}
@@ -169,7 +171,8 @@ func TestDisasterRecovery(t *testing.T) {
 func backUpDuringKills(c *cluster, location string, size int) {
 	t := c.t
 	seconds := max(2, size/(200<<20))
-	line := c.line(fmt.Sprintf("backup create --timeout 5s --retry-for %s --rate %d --to %s", timeout, size/seconds, location))
+	line := c.line(fmt.Sprintf("backup create --timeout 5s --retry-for %s --rate %d --to %s",
+		timeout, size/seconds, location))
 	cmd := process.Command(target.Deadline(t, timeout), highwater, strings.Fields(line)...)
 	var output strings.Builder
 	cmd.Stdout, cmd.Stderr = &output, &output
@@ -242,7 +245,7 @@ func (c *cluster) hasConsumed(group, topic string) error {
 	committed, err := c.admin.FetchOffsets(target.Deadline(c.t, timeout), group)
 	c.read(topic, func(r *kgo.Record) {
 		if o, _ := committed.Lookup(topic, r.Partition); o.At <= r.Offset {
-			err = cmp.Or(err, fmt.Errorf("group %s has not consumed offset %d of %s-%d", group, r.Offset, topic, r.Partition))
+			err = fmt.Errorf("group %s has not consumed offset %d of %s-%d", group, r.Offset, topic, r.Partition)
 		}
 	})
 	return err

@@ -187,7 +187,9 @@ func TestUntil(t *testing.T) {
 	} {
 		c.run(0, "backup restore orders --from file://"+dir+" --as "+name)
 		var got []string
-		c.read(strings.Fields(name)[0], func(r *kgo.Record) { got = append(got, fmt.Sprint(r.Offset, " ", string(r.Value))) })
+		c.read(strings.Fields(name)[0], func(r *kgo.Record) {
+			got = append(got, fmt.Sprint(r.Offset, " ", string(r.Value)))
+		})
 		if !slices.Equal(got, want) {
 			t.Errorf("--as %s has %q, want %q", name, got, want)
 		}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -19,7 +18,6 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/backup"
 	"github.com/highwater-log/highwater/server/objectstore"
-	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -46,7 +44,7 @@ func TestSpeed(t *testing.T) {
 	first := decode[backup.Created](t, source.line("backup create --rate 0 --to "+location))
 	backedUp := time.Since(began)
 
-	store := target.Value(objectstore.Open(objectstore.Config{URL: strings.Fields(location)[0], Endpoint: server.Endpoint()}))
+	store := openStore(server, "speed")
 	stored := func() (bytes int64) {
 		for _, o := range target.Value(store.List(t.Context(), "", "", 0)) {
 			bytes += o.Size
@@ -75,10 +73,15 @@ func TestSpeed(t *testing.T) {
 	}
 }
 
+func openStore(server *s3.Server, prefix string) objectstore.Store {
+	c := objectstore.Config{URL: "s3://" + s3.Bucket + "/" + prefix, Endpoint: server.Endpoint()}
+	return target.Value(objectstore.Open(c))
+}
+
 // plainCopy returns the times to copy size bytes from files to the store, and back to flushed files.
 func plainCopy(t *testing.T, server *s3.Server, size int) (upload, download time.Duration) {
 	dir, ctx := t.TempDir(), target.Deadline(t, timeout)
-	store := target.Value(objectstore.Open(objectstore.Config{URL: "s3://" + s3.Bucket + "/plain", Endpoint: server.Endpoint()}))
+	store := openStore(server, "plain")
 	var names []string
 	for i := range size / plainFileBytes {
 		names = append(names, fmt.Sprint(i))
@@ -164,13 +167,11 @@ func TestLatency(t *testing.T) {
 	measure(func() { time.Sleep(2 * time.Second) }) // connects, and lets the brokers finish writing segments
 	var idle, busy []time.Duration
 	for range 3 {
-		var result process.Result
-		busy = append(busy, measure(func() { result = process.Run(t, timeout, highwater, strings.Fields(c.line(create))...) })...)
-		if result.Code != 0 {
-			t.Fatal(result.Stderr)
-		}
+		began := time.Now()
+		busy = append(busy, measure(func() { c.run(0, create) })...)
+		took := time.Since(began)
 		run(t, 0, "backup prune --keep-last 1 --from"+location)
-		idle = append(idle, measure(func() { time.Sleep(result.Took) })...)
+		idle = append(idle, measure(func() { time.Sleep(took) })...)
 	}
 	p99 := func(latencies []time.Duration) time.Duration {
 		slices.Sort(latencies)

@@ -37,7 +37,8 @@ func (o *backupOptions) addFlags(cmd *cobra.Command, flag string) {
 	o.AddOutputFlag(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&o.location.URL, flag, "", "`URL` of the backups: s3://BUCKET/PREFIX or file:///DIRECTORY")
-	flags.StringVar(&o.location.Endpoint, "endpoint", "", "`URL` of the S3 server (default: $AWS_ENDPOINT_URL, or Amazon S3)")
+	flags.StringVar(&o.location.Endpoint, "endpoint", "",
+		"`URL` of the S3 server (default: $AWS_ENDPOINT_URL, or Amazon S3)")
 	flags.StringVar(&o.location.Region, "region", "", "`REGION` of the bucket")
 	flags.DurationVar(&o.patience, "retry-for", 2*time.Minute, "how long to retry when the cluster or a transfer fails")
 }
@@ -60,7 +61,9 @@ func (o *backupOptions) open(cmd *cobra.Command) (*backup.Repository, error) {
 }
 
 // withCluster opens the repository and the cluster, and calls run with them and the rate in bytes per second.
-func (o *backupOptions) withCluster(cmd *cobra.Command, run func(*backup.Repository, backup.Cluster, int64) error) error {
+func (o *backupOptions) withCluster(
+	cmd *cobra.Command, run func(*backup.Repository, backup.Cluster, int64) error,
+) error {
 	rate, err := cli.ParseSize("--rate", o.rate, 0, 1<<40)
 	if err != nil {
 		return err
@@ -167,7 +170,7 @@ func printCreatedBackup(w io.Writer, c *backup.Created) {
 		cli.Linef(w, "continued an interrupted backup")
 	}
 	printNotes(w, c.Notes)
-	cli.Linef(w, "created backup %s: %d topic(s), %d group(s), %d user(s), %d ACL(s), %d quota(s); %s, of which %s copied now",
+	cli.Linef(w, "created backup %s: %d topic(s), %d group(s), %d user(s), %d ACL(s), %d quota(s); %s, %s new",
 		c.ID, c.Topics, c.Groups, c.Users, c.ACLs, c.Quotas, formatBytes(c.Bytes), formatBytes(c.NewBytes))
 }
 
@@ -223,8 +226,8 @@ func newBackupVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify [ID...] --from URL",
 		Short: "Read backups and check every byte",
-		Long: `Read the named backups, or all, and check their checksums. Data that backups share is read once. No cluster
-is needed. The exit code is 10 if a backup cannot be restored completely.`,
+		Long: `Read the named backups, or all, and check their checksums. Data that backups share is read once.
+No cluster is needed. The exit code is 10 if a backup cannot be restored completely.`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			r, err := o.open(cmd)
 			if err != nil {
@@ -266,8 +269,8 @@ func newBackupPrune() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prune [ID...] --from URL",
 		Short: "Remove backups, and the data that only they need",
-		Long: `Remove the named backups, or each that neither --keep-last nor --keep-since keeps. Those two always keep the
-newest backup. Data that a remaining backup needs is never removed.`,
+		Long: `Remove the named backups, or each that neither --keep-last nor --keep-since keeps. Those two always
+keep the newest backup. Data that a remaining backup needs is never removed.`,
 		Example: `  highwater backup prune --from s3://backups/prod --keep-last 7 --keep-since 30d --dry-run`,
 		RunE: func(cmd *cobra.Command, ids []string) (err error) {
 			hasLast := cmd.Flags().Changed("keep-last")

@@ -116,7 +116,8 @@ func (o *backupRestoreOptions) runCancel(cmd *cobra.Command, topics []string) er
 				verb = "would delete"
 			}
 			for _, c := range canceled {
-				cli.Linef(w, "%s %s and its %d topic(s): %s", verb, c.Mirror, len(c.Topics), strings.Join(c.Topics, ", "))
+				cli.Linef(w, "%s %s and its %d topic(s): %s",
+					verb, c.Mirror, len(c.Topics), strings.Join(c.Topics, ", "))
 			}
 			if len(canceled) == 0 {
 				cli.Linef(w, "no restore is unfinished")
