@@ -39,8 +39,14 @@ func ResponseError(code int16, reason *string) error {
 	if err == nil || reason == nil || *reason == "" || !errors.As(err, &known) {
 		return err
 	}
-	return fmt.Errorf("%s (%s)", *reason, known.Message)
+	return &reasonError{known, *reason}
 }
+
+// reasonError is a Kafka error whose text is the broker's message, followed by the name of the code.
+type reasonError brokerError
+
+func (e *reasonError) Error() string { return e.message + " (" + e.code.Message + ")" }
+func (e *reasonError) Unwrap() error { return e.code }
 
 // PartitionResult is the outcome of a request for one partition. Error is empty on success.
 type PartitionResult struct {

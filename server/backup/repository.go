@@ -200,7 +200,11 @@ func (r *Repository) transfer(ctx context.Context, operation func() error) error
 	giveUp := time.Now().Add(r.Patience)
 	return admin.Retry(ctx, backoff, func() (bool, error) {
 		err := operation()
-		return err != nil && !errors.Is(err, objectstore.ErrNotFound) && time.Now().Before(giveUp), err
+		again := err != nil && !errors.Is(err, objectstore.ErrNotFound) && ctx.Err() == nil && time.Now().Before(giveUp)
+		if again {
+			r.report(Progress{Retrying: err})
+		}
+		return again, err
 	})
 }
 

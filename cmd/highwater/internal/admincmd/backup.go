@@ -101,15 +101,20 @@ type backupProgress struct {
 	began time.Time
 	mu    sync.Mutex
 	shown time.Time
+	cause string // of the last line, if that was about a retry
 }
 
 func (b *backupProgress) show(p backup.Progress) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if time.Since(b.shown) < backupProgressInterval {
+	cause := ""
+	if p.Retrying != nil {
+		cause = p.Retrying.Error()
+	}
+	if time.Since(b.shown) < backupProgressInterval || cause != "" && cause == b.cause {
 		return
 	}
-	b.shown = time.Now()
+	b.shown, b.cause = time.Now(), cause
 	done, rate := formatBytes(p.Bytes), formatBytes(int64(float64(p.Bytes)/time.Since(b.began).Seconds()))
 	switch {
 	case p.Retrying != nil:
