@@ -58,7 +58,8 @@ type backupClient struct {
 	wakeAt   event.Time
 	calls    []*backupCall
 	sent     int
-	doomed   bool
+	cutting  bool
+	doomed   bool // it ends at its next step
 }
 
 // backupCall is a request that the Copier waits for.
@@ -245,7 +246,7 @@ func (b *backupClient) Call(calls []backup.Call) ([]event.MirrorResult, error) {
 	}
 	for _, call := range calls {
 		at := b.now
-		if _, measures := call.Request.(*event.ListOffsets); !b.healed && (measures || b.rand.OneIn(8)) {
+		if b.isDelayed(call.Request) {
 			at += event.Time(b.rand.Below(int(b.setup.Delay/event.Microsecond))) * event.Microsecond
 		}
 		b.calls = append(b.calls, &backupCall{Call: call, sendAt: at, giveUpAt: at + 200*event.Millisecond})
@@ -257,6 +258,25 @@ func (b *backupClient) Call(calls []backup.Call) ([]event.MirrorResult, error) {
 	}
 	b.calls = nil
 	return results, err
+}
+
+// isDelayed decides whether to delay a request. Delays matter most during the cut, which follows DescribeConfigs.
+func (b *backupClient) isDelayed(request event.Body) bool {
+	oneIn := 16
+	switch r := request.(type) {
+	case *event.DescribeConfigs:
+		b.cutting = true
+	case *event.ListOffsets:
+		b.cutting = b.cutting && r.Partitions[0].Timestamp == event.TimestampLatest
+		if b.cutting {
+			oneIn = 3
+		}
+	case *event.Fetch:
+		if b.cutting {
+			oneIn = 3
+		}
+	}
+	return !b.healed && b.rand.OneIn(oneIn)
 }
 
 // Store implements backup.Environment.

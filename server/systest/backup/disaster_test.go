@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -39,11 +41,20 @@ func loginFile(t *testing.T, user, password string) string {
 func startSecure(t *testing.T, nodes int, password string) *cluster {
 	t.Helper()
 	c := start(t, nodes, "listeners=SASL_PLAINTEXT://{address}", authorizer, "super.users=User:admin",
-		"sasl.bootstrap.password.file="+writeFile(t, "password", password))
+		"sasl.bootstrap.password.file="+writeFile(t, "password", password),
+		"listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT")
 	c.ClientOptions = []kgo.Opt{login("admin", password)}
 	c.admin = c.Admin(t)
 	c.flags = append(c.flags, "--command-config", loginFile(t, "admin", password))
 	return c
+}
+
+// asApp returns the options of a client of the user app.
+func asApp(c *cluster) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.SeedBrokers(c.Addresses()...), login("app", "old secret"), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RetryBackoffFn(admin.Every(50 * time.Millisecond).Pause),
+	}
 }
 
 // stage is an exactly-once processor that copies one topic to another.
@@ -64,21 +75,21 @@ func newPipeline() []*stage {
 
 // start runs the stage as the user app, and starts it again after each error.
 func (s *stage) start(c *cluster, b *background) {
-	options := append([]kgo.Opt{
-		kgo.SeedBrokers(c.Addresses()...), login("app", "old secret"), kgo.TransactionalID(s.to),
-		kgo.ConsumerGroup(s.to),
-		kgo.InstanceID(s.to), kgo.ConsumeTopics(s.from), kgo.DefaultProduceTopic(s.to), kgo.RequireStableFetchOffsets(),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(100 * time.Millisecond),
-		kgo.RetryBackoffFn(admin.Every(50 * time.Millisecond).Pause), kgo.FetchMaxWait(200 * time.Millisecond),
-		kgo.WithContext(b.ctx),
-	}, s.options...)
+	options := slices.Concat(asApp(c), s.options, []kgo.Opt{
+		kgo.TransactionalID(s.to), kgo.ConsumerGroup(s.to), kgo.InstanceID(s.to), kgo.ConsumeTopics(s.from),
+		kgo.DefaultProduceTopic(s.to), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxWait(200 * time.Millisecond),
+	})
 	b.running.Go(func() {
 		for admin.Sleep(b.ctx, 50*time.Millisecond) == nil {
 			session := target.Value(kgo.NewGroupTransactSession(options...))
+			closeOnce := sync.OnceFunc(session.Close)
+			detach := context.AfterFunc(b.ctx, closeOnce) // fails the records in flight
 			for s.process(b.ctx, session) == nil {
 				s.commits.Add(1)
 			}
-			session.Close()
+			detach()
+			closeOnce()
 		}
 	})
 }
@@ -98,7 +109,7 @@ func (s *stage) process(ctx context.Context, session *kgo.GroupTransactSession) 
 
 // feed writes distinct numbers to the pipeline's input, and counts those that are acknowledged.
 func feed(c *cluster, b *background, acknowledged *atomic.Int64) {
-	cl := c.Client(c.t, login("app", "old secret"), kgo.WithContext(b.ctx), kgo.MetadataMinAge(100*time.Millisecond))
+	cl := target.Value(kgo.NewClient(asApp(c)...))
 	b.running.Go(func() {
 		for n := 0; admin.Sleep(b.ctx, 5*time.Millisecond) == nil; n++ {
 			number := []byte(strconv.Itoa(n))
@@ -149,8 +160,8 @@ func TestDisasterRecovery(t *testing.T) {
 	if second.NewBytes > int64(size)/2 {
 		t.Errorf("the second backup has copied %d of %d bytes", second.NewBytes, second.Bytes)
 	}
-	source.destroy()
 	clients.stop()
+	source.destroy()
 	run(t, 0, "backup verify --from "+location)
 
 	// One cluster gets the backup that was made during the kills, and the other the incremental one.
@@ -196,7 +207,8 @@ func backUpDuringKills(c *cluster, location string, size int) {
 func checkAccess(c *cluster) {
 	t := c.t
 	run(t, 1, "topic list -b "+c.Bootstrap()+" --command-config "+loginFile(t, "app", "wrong"), "SASL")
-	cl := c.Client(t, login("app", "old secret"))
+	cl := target.Value(kgo.NewClient(asApp(c)...))
+	defer cl.Close()
 	err := cl.ProduceSync(target.Deadline(t, timeout), &kgo.Record{Topic: "history"}).FirstErr()
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Fatalf("a write without an ACL returns %v", err)
