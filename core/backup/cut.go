@@ -263,12 +263,16 @@ func (c *cutter) offsets() (all []Offset) {
 		for _, key := range slices.Sorted(maps.Keys(s.log.Offsets)) {
 			o := s.log.Offsets[key]
 			if !o.Deleted && c.snapshot.logOf(&o) != nil && !strings.HasPrefix(o.Group, metadata.MirrorGroupPrefix) {
+				o.Topic = c.snapshot.topicOf(&o).Name
 				all = append(all, o)
 			}
 		}
 	}
-	slices.SortStableFunc(all, compareOffsets)
-	return all
+	// An offset that is moving to a new name has two records, of which the later counts.
+	slices.SortStableFunc(all, func(a, b Offset) int {
+		return cmp.Or(compareOffsets(a, b), cmp.Compare(b.Position, a.Position))
+	})
+	return slices.CompactFunc(all, func(a, b Offset) bool { return compareOffsets(a, b) == 0 })
 }
 
 func compareOffsets(a, b Offset) int {

@@ -17,8 +17,8 @@ func (rt *Router) deleteRecords(now event.Time, t event.RequestID, req *event.De
 	for i, p := range req.Partitions {
 		// A restore sets the log start offsets of its topics. It names no other topic in the same request.
 		restoring := rt.image.IsRestoring(p.Name)
-		if f := checkWriter(rt.image, rt.identity(t), p.Name); f.Code != event.CodeNone && !restoring {
-			reply.Partitions[i].Code = f.Code
+		if code := checkRecordDeleter(rt.image, rt.identity(t), p.Name); code != event.CodeNone && !restoring {
+			reply.Partitions[i].Code = code
 			continue
 		}
 		at := rt.locate(p.Name, event.UUID{}, p.Partition)

@@ -13,6 +13,7 @@ type ReplicationStats struct {
 	UnderReplicated int   // led partitions whose ISR is smaller than the replica set
 	UnderMinISR     int   // led partitions whose ISR is too small to commit
 	Lag             int64 // records that the slowest follower has not flushed
+	TrashBytes      int64 // in the replicas of deleted topics, as of the last assignment
 	// ISR changes of led partitions since startup.
 	Shrinks, Expansions uint64
 }
@@ -26,23 +27,29 @@ type Diverged struct {
 
 // countRoles recomputes the partition counts after a role change.
 func (s *Shard) countRoles() {
-	s.replication.Led, s.replication.Followed = 0, 0
+	s.replication.Led, s.replication.Followed, s.replication.TrashBytes = 0, 0, 0
 	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
 	for _, sp := range s.store.Partitions() {
 		p := s.partitions[sp.TP()]
 		switch {
 		case p == nil:
+		case p.deleted:
+			s.replication.TrashBytes += p.localBytes()
 		case p.replica.Role() == replica.Follower:
 			s.replication.Followed++
 		case p.replica.Role() == replica.Leader:
 			s.replication.Led++
-			s.replication.add(p.replica)
+			s.replication.add(p)
 		}
 	}
 }
 
-// add counts one led partition.
-func (v *ReplicationStats) add(r *replica.Replica) {
+// add counts one led partition, unless its topic is deleted.
+func (v *ReplicationStats) add(p *partition) {
+	if p.deleted {
+		return
+	}
+	r := p.replica
 	if a := r.Assignment(); len(a.ISR) < len(a.Replicas) {
 		v.UnderReplicated++
 	}

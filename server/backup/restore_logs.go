@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/admin"
@@ -236,7 +237,7 @@ func (w *logWriter) trim(ctx context.Context, leader kmsg.Requestor) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			// An interrupted restore may already have set the offset and protected the topic.
-			if p.ErrorCode != kerr.PolicyViolation.Code || w.topic.configs[protectionConfig] == "" {
+			if p.ErrorCode != kerr.PolicyViolation.Code || w.topic.configs[metadata.DeletionProtection] == "" {
 				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
 			}
 		}

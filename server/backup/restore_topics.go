@@ -26,9 +26,6 @@ import (
 // mirrorPrefix starts the name of a restore's mirror.
 const mirrorPrefix = "restore-"
 
-// protectionConfig refuses DeleteRecords, so a restore sets it only after the log start offsets.
-const protectionConfig = "deletion.protection"
-
 // ErrNotEmpty is wrapped by the error for a cluster that has topics which a restore would need or mix with.
 var ErrNotEmpty = errors.New("nothing was changed")
 
@@ -265,7 +262,7 @@ func (x *restoration) openMirror(ctx context.Context) (mirror restoreMirror, err
 		origin.Topic, origin.CreatedMs = t.source.ID, time.Now().UnixMilli()
 		configs := maps.Clone(t.configs)
 		configs[metadata.OriginConfig] = origin.String()
-		delete(configs, protectionConfig)
+		delete(configs, metadata.DeletionProtection) // It would refuse the DeleteRecords that sets a log start offset.
 		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
 			_, err := x.createTopic(ctx, t, configs, false)
 			return err
@@ -330,14 +327,14 @@ func (x *restoration) commit(ctx context.Context, req *kmsg.OffsetCommitRequest)
 	return err
 }
 
-// protect sets protectionConfig, if the topic should have it.
+// protect sets metadata.DeletionProtection, if the topic should have it.
 func (x *restoration) protect(ctx context.Context, t *targetTopic) error {
-	value, found := t.configs[protectionConfig]
+	value, found := t.configs[metadata.DeletionProtection]
 	if !found {
 		return nil
 	}
 	return x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
-		change := []kadm.AlterConfig{{Name: protectionConfig, Value: &value}}
+		change := []kadm.AlterConfig{{Name: metadata.DeletionProtection, Value: &value}}
 		results, err := kadm.NewClient(x.cluster.Client).AlterTopicConfigs(ctx, change, t.name)
 		for _, r := range results {
 			err = cmp.Or(err, r.Err)

@@ -85,6 +85,14 @@ func (s *Set) Confirm() (err error) {
 
 // MarkReplacement declares that the empty directory root replaces a lost disk.
 func MarkReplacement(root string) error {
+	if err := CheckReplacement(root); err != nil {
+		return err
+	}
+	return writeMarker(root, files.ReplacementName, "")
+}
+
+// CheckReplacement returns the error with which MarkReplacement would refuse root.
+func CheckReplacement(root string) error {
 	stores, err := listStores(root)
 	if err != nil {
 		return fmt.Errorf("%w. Mount the new disk and create the directory first", err)
@@ -92,8 +100,5 @@ func MarkReplacement(root string) error {
 	if len(stores) > 0 {
 		return fmt.Errorf("%s holds broker data, and only an empty directory can be a replacement", root)
 	}
-	if err := files.CheckNotForeign(root); err != nil {
-		return err
-	}
-	return writeMarker(root, files.ReplacementName, "")
+	return files.CheckNotForeign(root)
 }

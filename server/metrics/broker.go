@@ -31,20 +31,21 @@ func (b *Broker) Stripe(id event.ConnID) *Stripe { return &b.stripes[id%numStrip
 
 // Gauges holds values that the server tracks itself and samples at each scrape.
 type Gauges struct {
-	Connections       int
-	InFlight          int   // requests accepted and awaiting a response
-	RequestBytes      int64 // total size of those requests
-	ConnectionBytes   int64 // buffered requests, including partial ones, and responses
-	BuffersUsed       int64 // bytes of core buffers in use
-	BuffersFree       int64 // bytes of core buffers pooled for reuse
-	MemoryBudget      int64 // bytes
-	MemoryExceeded    bool
-	DiskFree          int64 // bytes available to this user on the data file system
-	DiskSize          int64
-	DiskKnown         bool // DiskFree and DiskSize are valid
-	Ready             bool
-	RequestBytesLimit int64
-	Leaderless        int // partitions without a leader; set only on the active controller
+	Connections                  int
+	InFlight                     int   // requests accepted and awaiting a response
+	RequestBytes                 int64 // total size of those requests
+	ConnectionBytes              int64 // buffered requests, including partial ones, and responses
+	BuffersUsed                  int64 // bytes of core buffers in use
+	BuffersFree                  int64 // bytes of core buffers pooled for reuse
+	MemoryBudget                 int64 // bytes
+	MemoryExceeded               bool
+	DiskFree                     int64 // bytes available to this user on the data file system
+	DiskSize                     int64
+	DiskKnown                    bool // DiskFree and DiskSize are valid
+	Ready                        bool
+	RequestBytesLimit            int64
+	Leaderless                   int // partitions without a leader; set only on the active controller
+	TrashTopics, TrashPartitions int // of deleted topics; likewise
 
 	GroupLag *GroupLag // the last measurement; nil if there is none
 }

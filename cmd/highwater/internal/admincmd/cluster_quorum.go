@@ -107,6 +107,7 @@ voters or were removed. A voter that lost its data directory regains its vote au
 
 func newClusterRemoveVoter() *cobra.Command {
 	var c cli.Client
+	var out cli.Output
 	var m admin.MemberID
 	cmd := &cobra.Command{
 		Use:   "remove-voter NODE",
@@ -121,14 +122,25 @@ few of the remaining voters are reachable to form a majority.`,
 				return err
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if err := admin.RemoveVoter(ctx, cl, m); err != nil {
+				report, text := map[string]any{"node": m.Node}, fmt.Sprintf("node %d is no longer a voter", m.Node)
+				if out.IsDryRun() {
+					var voters []admin.QuorumMember
+					voters, err = admin.PreviewRemoveVoter(ctx, cl, m)
+					report["remaining_voters"] = voters
+					text = fmt.Sprintf("would remove voter %d, and leave %d voter(s), of which %d must be reachable",
+						m.Node, len(voters), len(voters)/2+1)
+				} else {
+					err = admin.RemoveVoter(ctx, cl, m)
+				}
+				if err != nil {
 					return err
 				}
-				cli.Linef(cmd.OutOrStdout(), "node %d is no longer a voter", m.Node)
-				return nil
+				return out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
 			})
 		},
 	}
+	out.AddOutputFlag(cmd)
+	out.AddDryRunFlag(cmd, "show the voters that would remain")
 	c.AddClientFlags(cmd)
 	addDirectoryFlag(cmd, &m)
 	return cmd
@@ -136,6 +148,7 @@ few of the remaining voters are reachable to form a majority.`,
 
 func newClusterUnregister() *cobra.Command {
 	var c cli.Client
+	var out cli.Output
 	cmd := &cobra.Command{
 		Use:   "unregister-broker NODE",
 		Short: "Unregister a broker that has been permanently shut down",
@@ -149,14 +162,25 @@ remove-voter.`,
 				return err
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
-				if err := admin.UnregisterBroker(ctx, cl, node); err != nil {
+				report, text := map[string]any{"node": node}, fmt.Sprintf("unregistered broker %d", node)
+				if out.IsDryRun() {
+					var partitions []string
+					partitions, err = admin.PreviewUnregister(ctx, cl, node)
+					report["partitions"] = partitions
+					text = fmt.Sprintf("would unregister broker %d, which still has replicas of %d partition(s)", node,
+						len(partitions))
+				} else {
+					err = admin.UnregisterBroker(ctx, cl, node)
+				}
+				if err != nil {
 					return err
 				}
-				cli.Linef(cmd.OutOrStdout(), "unregistered broker %d", node)
-				return nil
+				return out.Print(cmd.OutOrStdout(), report, func(w io.Writer) { cli.Linef(w, "%s", text) })
 			})
 		},
 	}
+	out.AddOutputFlag(cmd)
+	out.AddDryRunFlag(cmd, "check the broker, and count the partitions that would lack their replica on it")
 	c.AddClientFlags(cmd)
 	return cmd
 }

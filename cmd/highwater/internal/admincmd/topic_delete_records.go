@@ -31,6 +31,9 @@ func newTopicDeleteRecords() *cobra.Command {
 				return err
 			}
 			return c.Do(cmd.Context(), func(ctx context.Context, cl *kgo.Client) error {
+				if out.IsDryRun() {
+					return previewDeleteRecords(ctx, cl, cmd.OutOrStdout(), &out, args[0], offset, partitions)
+				}
 				report, err := admin.DeleteRecords(ctx, cl, args[0], offset, partitions)
 				if err != nil {
 					return cli.TopicError(err, args[0])
@@ -50,6 +53,7 @@ func newTopicDeleteRecords() *cobra.Command {
 	}
 	c.AddClientFlags(cmd)
 	out.AddOutputFlag(cmd)
+	out.AddDryRunFlag(cmd, "show how many offsets each partition would lose")
 	cmd.Flags().StringVar(&before, "before", "", "delete records before this `OFFSET`; end means the high watermark")
 	cmd.Flags().Int32SliceVarP(&partitions, "partition", "p", nil, "partitions to delete from (default: all)")
 	return cmd
@@ -73,4 +77,27 @@ func printStartOffsets(w io.Writer, report []admin.DeleteRecordsResult) {
 			row(f.Partition, f.Start, f.Error)
 		}
 	})
+}
+
+func previewDeleteRecords(
+	ctx context.Context, cl *kgo.Client, w io.Writer, out *cli.Output, topic string, offset int64, partitions []int32,
+) error {
+	previews, err := admin.PreviewDeleteRecords(ctx, cl, topic, offset, partitions)
+	if err != nil {
+		return cli.TopicError(err, topic)
+	}
+	err = out.Print(w, previews, func(w io.Writer) {
+		cli.Table(w, func(row func(columns ...any)) {
+			row("PARTITION", "START", "DELETED OFFSETS", "ERROR")
+			for _, p := range previews {
+				row(p.Partition, p.Start, p.Offsets, p.Error)
+			}
+		})
+	})
+	for _, p := range previews {
+		if err == nil && p.Error != "" {
+			err = cli.WithCode(cli.ExitError, "partition %d of %s: %s", p.Partition, topic, p.Error)
+		}
+	}
+	return err
 }

@@ -1,0 +1,63 @@
+package admincmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+)
+
+// previewPromotion is the dry run of `mirror promote`.
+func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, name, topic string, force bool) error {
+	s, err := c.Describe(cmd.Context(), name)
+	if err != nil {
+		return err
+	}
+	s.Partitions = slices.DeleteFunc(s.Partitions, func(p mirrors.Partition) bool {
+		return topic != "" && p.Topic != topic
+	})
+	if topic != "" && len(s.Partitions) == 0 {
+		return fmt.Errorf("mirror %q does not write topic %q", name, topic)
+	}
+	lag, unknown := int64(0), 0
+	for _, p := range s.Partitions {
+		if p.Records == nil {
+			unknown++
+		} else {
+			lag += *p.Records
+		}
+	}
+	outcome := "wait for"
+	if force {
+		outcome = "lose"
+	}
+	return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
+		printMirrorPartitions(w, s)
+		cli.Linef(w, "would promote %d partition(s), and %s the %d offset(s) that they are known to lack",
+			len(s.Partitions), outcome, lag)
+		if unknown > 0 {
+			cli.Linef(w, "warning: the lag of %d partition(s) is unknown", unknown)
+		}
+	})
+}
+
+// previewDeletion is the dry run of `mirror delete`.
+func (o *mirrorOptions) previewDeletion(cmd *cobra.Command, c mirrors.Client, name string) error {
+	s, err := c.Describe(cmd.Context(), name)
+	if err != nil {
+		return err
+	}
+	if len(s.Partitions) > 0 && s.State != metadata.MirrorPromoted {
+		return fmt.Errorf("mirror %q still writes %d partition(s). Promote it first, or pause it and delete its topics",
+			name, len(s.Partitions))
+	}
+	return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
+		cli.Linef(w, "would delete mirror %s of %s, and keep the %d partition(s) that it has copied", name, s.Source,
+			len(s.Partitions))
+	})
+}
