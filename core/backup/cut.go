@@ -160,7 +160,8 @@ func (c *cutter) include(s *scan, e *ending) {
 	for _, key := range slices.Sorted(maps.Keys(e.Offsets)) {
 		o := e.Offsets[key]
 		s.applyOffset(key, o)
-		if input := c.byLog[c.snapshot.logOf(&o)]; input != nil && o.Offset <= input.limit {
+		_, log := c.snapshot.locate(&o)
+		if input := c.byLog[log]; input != nil && o.Offset <= input.limit {
 			input.consumed = max(input.consumed, o.Offset)
 		}
 	}
@@ -262,8 +263,9 @@ func (c *cutter) offsets() (all []Offset) {
 	for _, s := range c.scans {
 		for _, key := range slices.Sorted(maps.Keys(s.log.Offsets)) {
 			o := s.log.Offsets[key]
-			if !o.Deleted && c.snapshot.logOf(&o) != nil && !strings.HasPrefix(o.Group, metadata.MirrorGroupPrefix) {
-				o.Topic = c.snapshot.topicOf(&o).Name
+			t, _ := c.snapshot.locate(&o)
+			if !o.Deleted && t != nil && !strings.HasPrefix(o.Group, metadata.MirrorGroupPrefix) {
+				o.Topic = t.Name
 				all = append(all, o)
 			}
 		}

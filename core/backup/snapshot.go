@@ -168,11 +168,18 @@ func (s *Snapshot) topicOf(o *Offset) *Topic {
 	return nil
 }
 
-// logOf returns the log that o refers to, or nil if that has been deleted.
-func (s *Snapshot) logOf(o *Offset) *Log {
-	t := s.topicOf(o)
-	if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
-		return nil
+// locate returns the topic and the log that o refers to, or nil if they have been deleted. The ID decides, because the
+// name in an offset's key is out of date for a while after its topic has been deleted or undeleted (ADR 0080).
+func (s *Snapshot) locate(o *Offset) (*Topic, *Log) {
+	t := s.Topic(o.Topic)
+	if !o.TopicID.IsZero() && (t == nil || t.ID != o.TopicID) {
+		t = nil
+		if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == o.TopicID }); i >= 0 {
+			t = s.Topics[i]
+		}
 	}
-	return t.Logs[o.Partition]
+	if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Logs) {
+		return nil, nil
+	}
+	return t, t.Logs[o.Partition]
 }

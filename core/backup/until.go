@@ -120,9 +120,9 @@ func (s *scan) mayLackRecords(firstLate int64) bool {
 // has the offsets after that.
 func (s *Snapshot) findDeletedInput(later []Offset) (inexact []string) {
 	for _, now := range later {
-		l := s.logOf(&now)
+		_, l := s.locate(&now)
 		i, found := slices.BinarySearchFunc(s.Offsets, now, compareOffsets)
-		if found && s.Offsets[i].Offset < min(l.Start, now.Offset) {
+		if found && l != nil && s.Offsets[i].Offset < min(l.Start, now.Offset) {
 			inexact = append(inexact, fmt.Sprintf("%s-%d starts at offset %d, but group %q was then at %d",
 				now.Topic, now.Partition, l.Start, now.Group, s.Offsets[i].Offset))
 		}

@@ -296,64 +296,67 @@ func (r *restore) checkContent(log *committedLog) {
 	}
 }
 
-// inputOf returns the log that an offset refers to, or nil if the snapshot does not have it.
-func (r *restore) inputOf(o *loggedOffset) *committedLog {
-	t := r.snapshot.Topic(o.key.Topic)
-	if t == nil || o.value.TopicID != [16]byte{} && o.value.TopicID != t.ID || int(o.key.Partition) >= len(t.Logs) {
-		return nil
+// inputOf returns the log that an offset refers to and the name of its topic, or nil if the snapshot does not have it.
+func (r *restore) inputOf(o *loggedOffset) (input *committedLog, topic string) {
+	for _, t := range r.snapshot.Topics {
+		matches := o.value.TopicID == t.ID || o.value.TopicID == [16]byte{} && o.key.Topic == t.Name
+		if matches && !o.deleted && int(o.key.Partition) < len(t.Logs) {
+			return r.history.logs[event.TP{Topic: t.ID, Partition: o.key.Partition}], t.Name
+		}
 	}
-	return r.history.logs[event.TP{Topic: t.ID, Partition: o.key.Partition}]
+	return nil, ""
 }
 
-// checkOffsets checks the restored offsets against one partition of the offsets topic. It walks the log backwards. For
-// each key, the restored record must come before any that the cut must have.
+// checkOffsets checks the restored offsets against one partition of the offsets topic, which it walks backwards. A cut
+// may or may not have the records outside transactions that were written during the backup.
 func (r *restore) checkOffsets(log *committedLog) {
-	settled := map[string]bool{}
+	mustFollow, mayFollow := map[string]bool{}, map[string]bool{} // by key: a later record is in the cut, or may be
 	for i := len(log.records) - 1; i >= 0; i-- {
 		rec := &log.records[i]
 		o, isOffset := rec.asOffset()
 		if !isOffset {
 			continue
 		}
-		selected := r.has(log, rec)
+		key, selected := string(rec.key), r.has(log, rec)
+		required := selected && (rec.part != nil || r.isRequired(log, rec))
 		if selected && rec.part != nil {
 			r.checkCausal(log, rec, &o)
 		}
-		if !settled[string(rec.key)] {
-			settled[string(rec.key)] = r.checkOffset(log, rec, &o, selected)
+
+		input, topic := r.inputOf(&o)
+		got := r.restoredOffset(o.key.Group, topic, o.key.Partition)
+		switch {
+		case input == nil:
+			mayFollow[key] = mayFollow[key] || selected
+		case got != nil && got.Position == rec.offset:
+			isValid := selected && !mustFollow[key] && got.Offset == o.value.Offset &&
+				string(got.Metadata) == o.value.Metadata
+			if replay := r.logs[input].replay; !isValid || replay.Clamp(got.Offset) > replay.End {
+				r.report(property.BackupOffsets, []*committedLog{log}, "%+v is not the cut's last commit", *got)
+			}
+		case required && !mustFollow[key] && !mayFollow[key] && (got == nil || got.Position < rec.offset):
+			r.report(property.BackupOffsets, []*committedLog{log},
+				"the record for group %s and %s-%d at offset %d of %s is not restored",
+				o.key.Group, o.key.Topic, o.key.Partition, rec.offset, log.partition)
 		}
+		isRestored := got != nil && got.Position == rec.offset
+		mustFollow[key] = mustFollow[key] || required || isRestored
 	}
 }
 
-// checkOffset reports whether a record explains what has been restored for its key.
-func (r *restore) checkOffset(log *committedLog, rec *loggedRecord, o *loggedOffset, selected bool) (settled bool) {
-	at := slices.IndexFunc(r.snapshot.Offsets, func(x backup.Offset) bool {
-		return x.Group == o.key.Group && x.Topic == o.key.Topic && x.Partition == o.key.Partition
-	})
-	input, logs := r.inputOf(o), []*committedLog{log}
-	switch {
-	case at < 0 && selected && (o.deleted || input == nil):
-		return true
-	case at >= 0 && r.snapshot.Offsets[at].Position == rec.offset:
-		got := r.snapshot.Offsets[at]
-		if !selected || input == nil || got.Offset != o.value.Offset || string(got.Metadata) != o.value.Metadata {
-			r.report(property.BackupOffsets, logs, "%+v is not a commit in the cut", got)
-		} else if replay := r.logs[input].replay; replay.Clamp(got.Offset) > replay.End {
-			r.report(property.BackupOffsets, logs, "%+v is beyond the end of its log, %d", got, replay.End)
+func (r *restore) restoredOffset(group, topic string, partition int32) *backup.Offset {
+	for i := range r.snapshot.Offsets {
+		if o := &r.snapshot.Offsets[i]; o.Group == group && o.Topic == topic && o.Partition == partition {
+			return o
 		}
-		return true
-	case selected && (rec.part != nil || r.isRequired(log, rec)):
-		r.report(property.BackupOffsets, logs, "the record for group %s and %s-%d at offset %d of %s is not restored",
-			o.key.Group, o.key.Topic, o.key.Partition, rec.offset, log.partition)
-		return true
 	}
-	return false
+	return nil
 }
 
 // checkCausal checks that the cut has what a transaction in it can have read: the records below its offset that were
 // committed when it wrote that offset.
 func (r *restore) checkCausal(log *committedLog, commit *loggedRecord, o *loggedOffset) {
-	input := r.inputOf(o)
+	input, _ := r.inputOf(o)
 	if _, known := r.hasPart(commit.part); input == nil || !known {
 		return
 	}
