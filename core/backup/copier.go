@@ -238,7 +238,7 @@ func (c *Copier) copyDecided(seeds []int64) error {
 
 	for i, s := range c.cutter.scans {
 		if s.log.Next > ends[i] {
-			return c.restart(s, "has been truncated")
+			return c.restart(s, true, "has been truncated")
 		}
 		s.decided, s.limit = decided[i], ends[i]
 	}

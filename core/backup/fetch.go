@@ -19,7 +19,8 @@ const (
 // source is what a Copier knows about the partition behind a Log.
 type source struct {
 	leader       event.Leader
-	fetchedEpoch int32    // the leader's epoch in the last successful fetch, or -1
+	fetchedEpoch int32 // the leader's epoch in the last successful fetch, or -1
+	restarted    bool
 	lastRead     *logRead // of the last response with records, or nil
 }
 
@@ -40,10 +41,15 @@ func (l *Log) trim(start int64) {
 	l.Gaps = slices.DeleteFunc(l.Gaps, func(g Gap) bool { return g.Below != 0 && g.Below <= l.Start })
 }
 
-// restart discards the copy of a log, and ends the attempt.
-func (c *Copier) restart(s *scan, condition string) error {
-	*s.log = Log{}
+// restart discards the copy of a log. That ends the attempt, except the first time before the cut: thousands of logs
+// may need it after a long pause between backups.
+func (c *Copier) restart(s *scan, cutting bool, condition string) error {
+	*s.log = Log{Start: s.log.Start, Next: s.log.Start, Epoch: -1}
 	s.pending, s.late = nil, nil
+	if source := c.sources[s.log]; !cutting && !source.restarted {
+		source.restarted = true
+		return nil
+	}
 	return retryf("%s %s, and is copied again", s, condition)
 }
 
@@ -137,9 +143,9 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 	case result.Code != event.CodeNone:
 		return failure(result.Code, "cannot fetch offset %d of %s", l.Next, s)
 	case result.Diverging:
-		return c.restart(s, "has been truncated")
+		return c.restart(s, cutting, "has been truncated")
 	case c.hasMissedRemovals(l, result):
-		return c.restart(s, "has lost tombstones or markers to compaction since it was last copied")
+		return c.restart(s, cutting, "has lost tombstones or markers to compaction since it was last copied")
 	}
 	source := c.sources[l]
 	source.fetchedEpoch = source.leader.Epoch
@@ -149,7 +155,7 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 
 	batches, next, epoch, gap := selectBatches(l, result.Records, end)
 	if len(batches) > 0 && len(l.Chunks) > 0 && record.Batch(batches[0]).BaseOffset() < l.Next {
-		return c.restart(s, "has other batches than before")
+		return c.restart(s, cutting, "has other batches than before")
 	}
 	overtaken := gap >= 0 && cutting
 	if mutant.Enabled(mutant.BackupIgnoresCompaction) {

@@ -156,18 +156,6 @@ func (s *Snapshot) Topic(name string) *Topic {
 	return s.Topics[i]
 }
 
-// topicOf returns the topic that o refers to, or nil if that has been deleted. The offsets of an undeleted topic keep
-// an earlier name until their group is next used (ADR 0080).
-func (s *Snapshot) topicOf(o *Offset) *Topic {
-	if t := s.Topic(o.Topic); o.TopicID.IsZero() || t != nil && t.ID == o.TopicID {
-		return t
-	}
-	if i := slices.IndexFunc(s.Topics, func(t *Topic) bool { return t.ID == o.TopicID }); i >= 0 {
-		return s.Topics[i]
-	}
-	return nil
-}
-
 // locate returns the topic and the log that o refers to, or nil if they have been deleted. The ID decides, because the
 // name in an offset's key is out of date for a while after its topic has been deleted or undeleted (ADR 0080).
 func (s *Snapshot) locate(o *Offset) (*Topic, *Log) {

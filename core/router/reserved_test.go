@@ -115,3 +115,32 @@ func TestReserved_CreateTopicsFailsOnlyTheTopicWithAnOrigin(t *testing.T) {
 		t.Errorf("with another topic: got %q, want %q", got, want)
 	}
 }
+
+func TestReserved_RestoreWritesOnlyRestoringTopics(t *testing.T) {
+	s := withReservedTopics(t)
+	want := func(topic string, restore bool, want event.Code) {
+		t.Helper()
+		s.sent = nil
+		id := s.request(&event.Produce{Acks: -1, Restore: restore, Partitions: []event.ProducePartition{{Name: topic}}})
+		got := event.CodeNone
+		if reply, ok := s.reply[id].(*event.ProduceReply); ok {
+			got = reply.Partitions[0].Code
+		}
+		if routed := len(s.sent) > 0; got != want || routed != (want == event.CodeNone) {
+			t.Errorf("%s with restore=%t: got %s and routed=%t, want %s", topic, restore, got, routed, want)
+		}
+	}
+	for _, topic := range []string{"a", "copy", metadata.OffsetsTopic, metadata.SchemasTopic} {
+		want(topic, true, event.CodePolicyViolation)
+	}
+
+	edit := s.im.Edit()
+	if err := edit.Apply(s.im.Offset()+1, 1, &metadata.ConfigRecord{
+		Type: event.ResourceMirror, Name: "m", Key: metadata.MirrorState, Value: metadata.MirrorRestoring,
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageUpdate{Image: edit.Image()})
+	want("copy", true, event.CodeNone)
+	want("copy", false, event.CodePolicyViolation)
+}

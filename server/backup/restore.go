@@ -152,7 +152,8 @@ func (x *restoration) load(ctx context.Context) error {
 	}
 	for _, name := range o.Topics {
 		if t := m.Snapshot.Topic(name); t == nil || !t.IsRestored() {
-			return fmt.Errorf("backup %s has no topic %q: list its topics with --dry-run and no names", id, name)
+			return fmt.Errorf("backup %s has no topic %q: if it was deleted before, choose an earlier backup with --backup",
+				id, name)
 		}
 	}
 	if !o.Until.Before(m.Summary.Time) {

@@ -52,6 +52,7 @@ func TestSmoke(t *testing.T) {
 			"compaction":    testCompaction,
 			"tiering":       testTiering,
 			"mirror":        testMirror,
+			"backup":        testBackup,
 			"HTTP":          func(t *testing.T, c *target.Cluster) { testHTTP(t, c, url) },
 			"schema":        func(t *testing.T, c *target.Cluster) { testSchema(t, c, url) },
 		} {
@@ -201,6 +202,16 @@ func testMirror(t *testing.T, c *target.Cluster) {
 		return err
 	})
 	consume(t, copied.Client(t, kgo.ConsumeTopics("orders")), "a", "b")
+}
+
+// A topic is restored from a backup beside its original.
+func testBackup(t *testing.T, c *target.Cluster) {
+	c.CreateTopic(t, "invoices", 1)
+	produce(t, c.Client(t), "invoices", "a", "b")
+	location := "file://" + t.TempDir()
+	c.Run(t, 0, "backup create --to "+location)
+	c.Run(t, 0, "backup restore invoices --as restored --from "+location)
+	consume(t, c.Client(t, kgo.ConsumeTopics("restored")), "a", "b")
 }
 
 // The HTTP API writes and reads a message, and the console, metrics and probes are served.

@@ -1,0 +1,289 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// script is an Environment with one broker, whose logs change between the requests of a cut as a test dictates. The
+// simulator reaches these interleavings only rarely.
+type script struct {
+	t      *testing.T
+	logs   map[string][]record.Batch // by topic, with one partition each
+	object []byte
+	now    event.Time
+	epoch  int32
+
+	// after has what happens once the nth reading of the end offsets has covered a topic. The key is "n topic". Reading
+	// 1 is for catching up, 2 for the seeds, 3 for what is decided, and 4 for the ends.
+	after      map[string]func()
+	readings   int
+	committing []func() // each listing of transactions has one in PrepareCommit, and then runs the next of these
+}
+
+const (
+	input  = "a-input"
+	output = "b-output"
+)
+
+var scriptTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, input, output}
+
+func newScript(t *testing.T) *script {
+	return &script{t: t, logs: map[string][]record.Batch{}, after: map[string]func(){}}
+}
+
+func (s *script) end(topic string) int64 {
+	if l := s.logs[topic]; len(l) > 0 {
+		return l[len(l)-1].NextOffset()
+	}
+	return 0
+}
+
+func (s *script) append(topic string, b record.Batch) {
+	b.Stamp(s.end(topic), 0)
+	s.logs[topic] = append(s.logs[topic], b)
+}
+
+// write appends a record. producer is -1 outside transactions.
+func (s *script) write(topic string, producer, ms int64, key, value []byte) {
+	w := record.NewBuilder()
+	w.ProducerID, w.Transactional = producer, producer >= 0
+	w.Add(ms, key, value)
+	s.append(topic, w.Build())
+}
+
+func (s *script) commit(producer, ms int64, topics ...string) {
+	for _, topic := range topics {
+		s.append(topic, record.NewMarker(event.Marker{Producer: event.Producer{ID: producer}, Commit: true}, ms))
+	}
+}
+
+// process commits a transaction that has read the input up to an offset.
+func (s *script) process(producer, ms, offset int64) {
+	key := kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: input}
+	value := kmsg.OffsetCommitValue{Version: 3, Offset: offset}
+	s.write(output, producer, ms, nil, []byte("result"))
+	s.write(metadata.OffsetsTopic, producer, ms, key.AppendTo(nil), value.AppendTo(nil))
+	s.commit(producer, ms, output, metadata.OffsetsTopic)
+}
+
+func (s *script) Call(calls []Call) (results []event.MirrorResult, _ error) {
+	for _, call := range calls {
+		results = append(results, event.MirrorResult{Reply: s.serve(call.Request)})
+	}
+	return results, nil
+}
+
+func (s *script) serve(request event.Body) event.Body {
+	switch req := request.(type) {
+	case *event.Metadata:
+		reply := &event.MetadataReply{ClusterID: "c", Brokers: []event.Broker{{}}}
+		for i, name := range scriptTopics {
+			reply.Topics = append(reply.Topics, event.MetadataTopicReply{
+				Name: name, ID: event.UUID{byte(i + 1)},
+				Partitions: []event.MetadataPartition{{Leader: event.Leader{Epoch: s.epoch}}},
+			})
+		}
+		return reply
+	case *event.DescribeConfigs:
+		return &event.DescribeConfigsReply{Resources: make([]event.ConfigResourceReply, len(req.Resources))}
+	case *event.ListTransactions:
+		if len(s.committing) == 0 {
+			return &event.ListTransactionsReply{}
+		}
+		s.committing[0]()
+		s.committing = s.committing[1:]
+		return &event.ListTransactionsReply{Transactions: []event.ListedTransaction{{ID: "id"}}}
+	case *event.ListOffsets:
+		return s.listOffsets(req)
+	case *event.Fetch:
+		reply := event.NewFetchReply(len(req.Partitions), event.CodeNone)
+		for i, p := range req.Partitions {
+			for _, b := range s.logs[p.Name] {
+				if b.NextOffset() > p.Offset {
+					reply.Partitions[i].Records = append(reply.Partitions[i].Records, b)
+				}
+			}
+		}
+		return reply
+	}
+	return &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}
+}
+
+func (s *script) listOffsets(req *event.ListOffsets) event.Body {
+	reply := event.NewListOffsetsReply(len(req.Partitions), event.CodeNone)
+	latest := req.Partitions[0].Timestamp == event.TimestampLatest
+	if latest {
+		s.readings++
+	}
+	for i, p := range req.Partitions {
+		reply.Partitions[i].Offset = 0
+		if !latest {
+			continue
+		}
+		reply.Partitions[i].Offset = s.end(p.Name)
+		if change := s.after[fmt.Sprint(s.readings, " ", p.Name)]; change != nil {
+			change()
+		}
+	}
+	return reply
+}
+
+func (s *script) Store(batches [][]byte) (Location, error) {
+	at := Location{At: int64(len(s.object))}
+	s.object = append(s.object, slices.Concat(batches...)...)
+	return at, nil
+}
+
+func (*script) Report(int64, bool) error { return nil }
+func (s *script) Now() event.Time        { return s.now }
+func (*script) WallMs() int64            { return 1000 }
+
+func (s *script) Sleep(d event.Time, _ error) error {
+	s.now += d
+	return nil
+}
+
+func (s *script) read(c *Chunk) ([]record.Batch, error) { return c.Batches(s.object[c.At:][:c.Size]) }
+
+func (s *script) backUp(snapshot *Snapshot) *Snapshot {
+	s.t.Helper()
+	if err := NewCopier(s, Config{Patience: event.Second}, snapshot).Run(); err != nil {
+		s.t.Fatal(err)
+	}
+	return snapshot
+}
+
+// want checks the offsets of the restored batches of the input and the output, and the group's offset, or -1.
+func (s *script) want(snapshot *Snapshot, want string) {
+	s.t.Helper()
+	var got []any
+	for _, topic := range []string{input, output} {
+		l, offsets := snapshot.Topic(topic).Logs[0], []int64{}
+		replay := NewReplay(l)
+		for i := range l.Chunks {
+			batches, err := s.read(&l.Chunks[i])
+			if err != nil {
+				s.t.Fatal(err)
+			}
+			for _, b := range slices.DeleteFunc(replay.Add(batches), record.Batch.IsFiller) {
+				offsets = append(offsets, b.BaseOffset())
+			}
+		}
+		got = append(got, offsets)
+	}
+	offset := int64(-1)
+	for _, o := range snapshot.Offsets {
+		offset = o.Offset
+	}
+	if text := fmt.Sprint(append(got, offset)...); text != want {
+		s.t.Errorf("restored %s, want %s", text, want)
+	}
+}
+
+func TestCopier_IncludesTheInputOfASeed(t *testing.T) {
+	s := newScript(t)
+	s.after["2 "+input] = func() { // The seeds have only the second transaction's marker in the output.
+		s.write(input, 1, 10, nil, []byte("x"))
+		s.commit(1, 10, input)
+		s.process(2, 11, 1)
+	}
+	s.want(s.backUp(&Snapshot{}), "[0 1] [0 1] 1")
+}
+
+func TestCopier_OmitsALaterTransactionUntilTheNextBackup(t *testing.T) {
+	s := newScript(t)
+	s.after["3 "+output] = func() {
+		s.write(input, 1, 10, nil, []byte("x"))
+		s.write(output, 1, 10, nil, []byte("x"))
+		s.commit(1, 10, input)
+		s.write(input, -1, 10, nil, []byte("plain"))
+	}
+	snapshot := s.backUp(&Snapshot{})
+	s.want(snapshot, "[2] [] -1")
+
+	s.after["6 "+output] = func() { s.commit(1, 10, output) } // after the next backup's seeds
+	s.want(s.backUp(snapshot), "[0 1 2] [0 1] -1")
+}
+
+func TestCopier_WaitsForTheMarkersOfASeed(t *testing.T) {
+	s := newScript(t)
+	s.write(input, 1, 10, nil, []byte("x"))
+	s.write(output, 1, 10, nil, []byte("x"))
+	s.after["2 "+metadata.OffsetsTopic] = func() {
+		s.commit(1, 10, input)
+		s.committing = []func(){func() {}, func() {}, func() { s.commit(1, 10, output) }}
+	}
+	s.want(s.backUp(&Snapshot{}), "[0 1] [0 1] -1")
+}
+
+func TestCopier_RepeatsACutThatCompactionOvertakes(t *testing.T) {
+	s := newScript(t)
+	s.after["1 "+output] = func() {
+		s.write(input, -1, 10, []byte("k"), []byte("old"))
+		s.write(input, -1, 10, []byte("other"), []byte("x"))
+	}
+	s.after["4 "+output] = func() {
+		s.write(input, -1, 10, []byte("k"), []byte("new"))
+		s.logs[input] = s.logs[input][1:]
+	}
+	snapshot := s.backUp(&Snapshot{})
+	s.want(snapshot, "[1 2] [] -1")
+}
+
+func TestCopier_RepeatsACutAfterALeaderChange(t *testing.T) {
+	s := newScript(t)
+	s.after["4 "+output] = func() { // The ends came from a deposed leader.
+		s.epoch++
+		s.write(input, -1, 10, nil, []byte("x"))
+	}
+	s.want(s.backUp(&Snapshot{}), "[0] [] -1")
+}
+
+func TestCopier_GivesUp(t *testing.T) {
+	s := newScript(t)
+	s.committing = slices.Repeat([]func(){func() {}}, 1000)
+	if err := NewCopier(s, Config{Patience: event.Second}, &Snapshot{}).Run(); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("a transaction that never ends gives %v", err)
+	}
+}
+
+func TestUntil_FollowsInputAgainstTheClocks(t *testing.T) {
+	s := newScript(t)
+	s.write(input, 1, 500, nil, []byte("x"))
+	s.commit(1, 500, input) // by a clock that is ahead
+	s.write(input, -1, 600, nil, []byte("plain"))
+	s.process(2, 20, 3)
+	s.write(input, -1, 700, nil, []byte("plain"))
+	s.process(2, 30, 4)
+	snapshot := s.backUp(&Snapshot{})
+	for ms, want := range map[int64]string{19: "[] [] -1", 20: "[0 1 2] [0 1] 3", 30: "[0 1 2 3] [0 1 2 3] 4"} {
+		earlier, inexact, err := snapshot.Until(ms, s.read)
+		if err != nil || inexact != nil {
+			t.Fatal(inexact, err)
+		}
+		s.want(earlier, want)
+	}
+}
+
+func TestUntil_ReportsAValueThatALaterOneHasDisplaced(t *testing.T) {
+	s := newScript(t)
+	for i, key := range []string{"a", "k", "b", "k"} {
+		s.write(input, -1, int64(10*(i+1)), []byte(key), []byte("x"))
+	}
+	s.logs[input] = slices.Delete(s.logs[input], 1, 2)
+	snapshot := s.backUp(&Snapshot{})
+	for ms, wantInexact := range map[int64]bool{5: false, 25: true, 35: true, 40: false} {
+		if _, inexact, err := snapshot.Until(ms, s.read); err != nil || (inexact != nil) != wantInexact {
+			t.Errorf("until %d: %q, %v", ms, inexact, err)
+		}
+	}
+}
