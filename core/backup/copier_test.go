@@ -13,10 +13,32 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
+// reporter is the part of testing.T that a script uses.
+type reporter interface {
+	Helper()
+	Fatal(args ...any)
+	Errorf(format string, args ...any)
+}
+
+// races has the cuts that a change between two requests could make inconsistent.
+var races = map[string]func(reporter){
+	"input of a seed":   includesTheInputOfASeed,
+	"later transaction": omitsALaterTransactionUntilTheNextBackup,
+	"slow marker":       waitsForTheMarkersOfASeed,
+	"compaction":        repeatsACutThatCompactionOvertakes,
+	"leader change":     repeatsACutAfterALeaderChange,
+}
+
+func TestCopier_Races(t *testing.T) {
+	for name, race := range races {
+		t.Run(name, func(t *testing.T) { race(t) })
+	}
+}
+
 // script is an Environment with one broker, whose logs change between the requests of a cut as a test dictates. The
 // simulator reaches these interleavings only rarely.
 type script struct {
-	t      *testing.T
+	t      reporter
 	logs   map[string][]record.Batch // by topic, with one partition each
 	object []byte
 	now    event.Time
@@ -36,7 +58,7 @@ const (
 
 var scriptTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, input, output}
 
-func newScript(t *testing.T) *script {
+func newScript(t reporter) *script {
 	return &script{t: t, logs: map[string][]record.Batch{}, after: map[string]func(){}}
 }
 
@@ -189,7 +211,7 @@ func (s *script) want(snapshot *Snapshot, want string) {
 	}
 }
 
-func TestCopier_IncludesTheInputOfASeed(t *testing.T) {
+func includesTheInputOfASeed(t reporter) {
 	s := newScript(t)
 	s.after["2 "+input] = func() { // The seeds have only the second transaction's marker in the output.
 		s.write(input, 1, 10, nil, []byte("x"))
@@ -199,7 +221,7 @@ func TestCopier_IncludesTheInputOfASeed(t *testing.T) {
 	s.want(s.backUp(&Snapshot{}), "[0 1] [0 1] 1")
 }
 
-func TestCopier_OmitsALaterTransactionUntilTheNextBackup(t *testing.T) {
+func omitsALaterTransactionUntilTheNextBackup(t reporter) {
 	s := newScript(t)
 	s.after["3 "+output] = func() {
 		s.write(input, 1, 10, nil, []byte("x"))
@@ -214,7 +236,7 @@ func TestCopier_OmitsALaterTransactionUntilTheNextBackup(t *testing.T) {
 	s.want(s.backUp(snapshot), "[0 1 2] [0 1] -1")
 }
 
-func TestCopier_WaitsForTheMarkersOfASeed(t *testing.T) {
+func waitsForTheMarkersOfASeed(t reporter) {
 	s := newScript(t)
 	s.write(input, 1, 10, nil, []byte("x"))
 	s.write(output, 1, 10, nil, []byte("x"))
@@ -225,7 +247,7 @@ func TestCopier_WaitsForTheMarkersOfASeed(t *testing.T) {
 	s.want(s.backUp(&Snapshot{}), "[0 1] [0 1] -1")
 }
 
-func TestCopier_RepeatsACutThatCompactionOvertakes(t *testing.T) {
+func repeatsACutThatCompactionOvertakes(t reporter) {
 	s := newScript(t)
 	s.after["1 "+output] = func() {
 		s.write(input, -1, 10, []byte("k"), []byte("old"))
@@ -239,7 +261,7 @@ func TestCopier_RepeatsACutThatCompactionOvertakes(t *testing.T) {
 	s.want(snapshot, "[1 2] [] -1")
 }
 
-func TestCopier_RepeatsACutAfterALeaderChange(t *testing.T) {
+func repeatsACutAfterALeaderChange(t reporter) {
 	s := newScript(t)
 	s.after["4 "+output] = func() { // The ends came from a deposed leader.
 		s.epoch++

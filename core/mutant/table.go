@@ -11,6 +11,7 @@ const (
 	RaftTests                     // core/raft
 	ReplicaTests                  // core/replica
 	ProgressTests                 // sim/world
+	BackupTests                   // core/backup
 	NoDetector                    // a variant, which every test must accept
 )
 
@@ -187,6 +188,10 @@ func All() []Info {
 		{GroupIgnoresRelease, "group-ignores-release", Simulator, "groups"},
 		{GroupStaticIDUnwritten, "group-static-id-unwritten", Simulator, "groups"},
 		{GroupExpiresEarly, "group-expires-early", Simulator, "groups"},
+		{StreamsSkipsRevocation, "streams-skips-revocation", Simulator, "streams"},
+		{StreamsSharesProcess, "streams-shares-process", Simulator, "streams"},
+		{StreamsCommitAnyTask, "streams-commit-any-task", Simulator, "streams"},
+		{StreamsStandbyUnloaded, "streams-standby-unloaded", Simulator, "streams"},
 		{ShareRespondsEarly, "share-responds-early", Simulator, "share"},
 		{ShareSaveUnwritten, "share-save-unwritten", Simulator, "share"},
 		{ShareSpansForgotten, "share-spans-forgotten", Simulator, "share"},
@@ -271,15 +276,15 @@ func All() []Info {
 		{MirrorIgnoresCommits, "mirror-ignores-commits", Simulator, "mirror"},
 		{MirrorSkipsMarkers, "mirror-skips-markers", Simulator, "mirror"},
 		{BackupMarkersUnstamped, "backup-markers-unstamped", Simulator, "backup"},
-		{BackupSkipsMarkerWait, "backup-skips-marker-wait", Simulator, "backup"},
+		{BackupSkipsMarkerWait, "backup-skips-marker-wait", BackupTests, "backup"},
 		{BackupKeepsLateCommits, "backup-keeps-late-commits", Simulator, "backup"},
-		{BackupIgnoresInput, "backup-ignores-input", Simulator, "backup"},
-		{BackupIgnoresCompaction, "backup-ignores-compaction", Simulator, "backup"},
+		{BackupIgnoresInput, "backup-ignores-input", BackupTests, "backup"},
+		{BackupIgnoresCompaction, "backup-ignores-compaction", BackupTests, "backup"},
 		{BackupMissesTombstones, "backup-misses-tombstones", Simulator, "backup"},
 		{ACLOffsetDeleteReads, "acl-offset-delete-reads", Simulator, "erratic"},
 		{GroupCommitPredatesOwner, "group-commit-predates-owner", Simulator, "erratic"},
 		{GroupLateTxnOverwrites, "group-late-txn-overwrites", Simulator, "erratic"},
-		{ShareSaveNotRepeated, "share-save-not-repeated", Simulator, "mixed"},
+		{ShareExpiryUnsaved, "share-expiry-unsaved", Simulator, "share"},
 		{GroupListIgnoresStates, "group-list-ignores-states", Simulator, "erratic"},
 		{TxnInitIgnoresEpoch, "txn-init-ignores-epoch", Simulator, "erratic"},
 		{TxnIDExpiresEarly, "txn-id-expires-early", Simulator, "erratic"},

@@ -220,6 +220,9 @@ func sizesOf(typ reflect.Type, out *[]int) {
 				sizesOf(f.Elem(), out)
 			}
 		}
+		if f == reflect.TypeFor[*kmsg.StreamsGroupHeartbeatRequestTopology]() { // the only nested struct with arrays
+			sizesOf(f.Elem(), out)
+		}
 	}
 }
 
