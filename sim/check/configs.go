@@ -3,10 +3,12 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -244,6 +246,9 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 		}
 		if req.Resources[i].Name == workload.ScratchTopic {
 			continue // only package reference models replacements, lists and validation
+		}
+		if strings.HasPrefix(req.Resources[i].Name, fault.UndoPrefix) {
+			continue // The name passes from one topic to another, which only package reference models.
 		}
 		for _, op := range req.Resources[i].Ops {
 			cfg := s.setting(req.Resources[i].Type, req.Resources[i].Name, op.Key)
