@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -39,7 +40,9 @@ type Cluster struct {
 	origin     event.Time // the world's time then
 	done       chan struct{}
 	goroutines sync.WaitGroup
-	closeOnce  func() error
+	closing    atomic.Bool
+	finished   chan struct{} // closed once closeErr is set
+	closeErr   error
 	watchdog   watchdog
 
 	mu        sync.Mutex
@@ -59,12 +62,12 @@ type Cluster struct {
 
 // Start returns a cluster whose brokers and topics are ready. It takes no virtual time. The caller must call Close.
 func Start(cfg Config) (*Cluster, error) {
-	c := &Cluster{cfg: cfg, done: make(chan struct{})}
+	c := &Cluster{cfg: cfg, done: make(chan struct{}), finished: make(chan struct{})}
 	if err := c.boot(); err != nil {
 		c.closeListeners()
 		return nil, err
 	}
-	c.began, c.origin, c.timer, c.closeOnce = time.Now(), c.world.Now(), time.NewTimer(0), sync.OnceValue(c.close)
+	c.began, c.origin, c.timer = time.Now(), c.world.Now(), time.NewTimer(0)
 	c.world.SetWall(c.began.UnixMilli())
 	c.history.recording = true
 	c.watchdog.start()
@@ -173,16 +176,23 @@ func (c *Cluster) Clients() []string {
 //   - No partition ended a transaction differently than EndTxn acknowledged (only for version 5 and later).
 //   - No acknowledged OffsetCommit was lost.
 //   - Replicas and metadata agreed, each epoch had one leader, and the cluster recovered.
-func (c *Cluster) Close() error { return c.closeOnce() }
+func (c *Cluster) Close() error { return c.close(true) }
 
-func (c *Cluster) close() error {
-	defer c.watchdog.stop()
-	err := c.shutDown()
-	c.goroutines.Wait()
-	return errors.Join(err, c.awaitInstances())
+// close is Close, but the recovery and the restart are optional unless there is an error.
+func (c *Cluster) close(finalChecks bool) error {
+	if c.closing.CompareAndSwap(false, true) {
+		defer close(c.finished)
+		defer c.watchdog.stop()
+		err := c.shutDown(finalChecks)
+		c.goroutines.Wait()
+		c.closeErr = errors.Join(err, c.awaitInstances())
+	} else {
+		<-c.finished // unlike a sync.Once, this lets virtual time pass
+	}
+	return c.closeErr
 }
 
-func (c *Cluster) shutDown() error {
+func (c *Cluster) shutDown(finalChecks bool) error {
 	c.lock()
 	defer c.mu.Unlock()
 	c.closed, c.closedAt = true, c.elapsed()
@@ -196,9 +206,11 @@ func (c *Cluster) shutDown() error {
 	}
 	err := c.faults.stop()
 	c.network.close()
-	c.world.Settle()
-	for _, group := range c.checkers.Groups() {
-		fetchOffsets(c.world, group)
+	if finalChecks || err != nil {
+		c.world.Settle()
+		for _, group := range c.checkers.Groups() {
+			fetchOffsets(c.world, group)
+		}
 	}
 	c.noteViolation()
 	return errors.Join(c.violation, err)
@@ -241,14 +253,22 @@ func (c *Cluster) lock() {
 // next returns the time of the next event of the world or the injector.
 func (c *Cluster) next() event.Time { return min(c.world.Next(), c.faults.next) }
 
-// timerSlack delays each wake-up, so that it handles many events.
-const timerSlack = event.Millisecond
+// Each wake-up is delayed, so that it handles many events. The delay is a quarter of the time for which the clients
+// have been silent, within these bounds. Only a response that has waited, such as an empty fetch, is that late.
+const (
+	minSlack = 2 * event.Millisecond
+	maxSlack = 250 * event.Millisecond
+)
 
 // unlock sets the timer for the next event and releases the world.
 func (c *Cluster) unlock() {
-	at := min(c.next(), event.Never-timerSlack) + timerSlack
+	at := c.faults.nextAtClient()
+	if next := c.next(); next != event.Never {
+		silent := next - max(c.network.writtenAt, c.network.wokenAt, c.faults.lastEnd)
+		at = min(at, next+min(max(silent/4, minSlack), maxSlack))
+	}
 	if len(c.network.written) > 0 {
-		at = min(at, c.network.writtenAt+timerSlack)
+		at = min(at, c.network.writtenAt+minSlack)
 	}
 	if len(c.network.arrived) > 0 {
 		at = min(at, c.world.Now()+event.Microsecond)
