@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
@@ -63,6 +64,13 @@ func populatedSource() source {
 	n.Mirrors = &mirror.Stats{
 		Mirrors: []mirror.LinkStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
 	}
+	edit := metadata.New(event.UUID{1}).Edit()
+	if err := edit.Apply(1, 1, &metadata.ConfigRecord{
+		Type: event.ResourceBackup, Name: metadata.BackupResource, Key: metadata.BackupCompleted, Value: "1",
+	}); err != nil {
+		panic(err)
+	}
+	n.Image = edit.Image()
 	b.Workers[0].Publish(&n)
 	return source{b, Gauges{
 		DiskKnown: true, DiskFree: 5, DiskSize: 9, Ready: true, Connections: 1, Leaderless: 1,

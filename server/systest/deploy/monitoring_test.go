@@ -85,7 +85,8 @@ func TestMonitoring_Cluster(t *testing.T) {
 	process.Run(t, timeout, highwater, "topic", "create", "strict", "-b", first.Address) // for the panel of errors
 	checkDashboard(t, p, first)
 	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(shipped(t, "monitoring/alerts.yml"), -1) {
-		if !strings.HasPrefix(name, "highwater_mirror_") { // these need a mirror; see server/systest/mirror
+		// These need a mirror or a backup; see server/systest/mirror and server/systest/backup.
+		if !strings.HasPrefix(name, "highwater_mirror_") && !strings.HasPrefix(name, "highwater_backup_") {
 			p.awaitData(t, name)
 		}
 	}
