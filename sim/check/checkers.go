@@ -41,6 +41,7 @@ var checkers = []struct {
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
 	{always, attachCompactionTimes},
 	{func(h *fault.Header) bool { return h.Trash != nil }, attachTrash},
+	{func(h *fault.Header) bool { return h.Backup != nil }, attachBackups},
 	{(*fault.Header).UsesCoordinators, func(r *run) world.Hooks { return coordinators.Hooks(&r.plan.Header) }},
 }
 

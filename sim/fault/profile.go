@@ -89,6 +89,7 @@ const (
 	StreamsCluster      = "streams-clusters"
 	Growth              = "growth"
 	Mirror              = "mirror"
+	Backup              = "backup"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -320,6 +321,10 @@ var profiles = []Profile{
 	{
 		Name: Trash, summary: "like mixed, always with a client that deletes, undeletes and purges topics",
 		base: anyOfMix,
+	},
+	{
+		Name: Backup, summary: "a cluster that is backed up during transactions and compaction",
+		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyBackup,
 	},
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }
