@@ -38,8 +38,8 @@ func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
 		op     event.ConfigOp
 		want   string
 	}{
-		{level2, "back", valid, "level 3"},
-		{level2, "back", set("copy", "acls"), "level 3"},
+		{level2, "back", valid, "highwater.version 3"},
+		{level2, "back", set("copy", "acls"), "highwater.version 3"},
 		{im, "back", set("copy", "acl"), "cannot copy"},
 		{im, "back", set("schema.registry.url", "http://user:password@host"), "basic.auth.user.info"},
 		{im, "m", valid, "running or paused"},
