@@ -87,7 +87,8 @@ var policy = []row{
 	{"core/broker", "core/*", "", "core/broker composes the other core packages"},
 
 	{"docs", "", "", "docs holds only tests that check the pages against the tree"},
-	{"docs/examples/failover/gallery", "", "github.com/twmb/franz-go", "the applications do not know the simulator"},
+	{"docs/examples/failover/gallery", "sim/highwatertest sim/highwatertest/*", "github.com/twmb/franz-go",
+		"an example uses the public packages"},
 	{"docs/examples/failover", "sim/highwatertest sim/highwatertest/* server/systest/harness/target",
 		"github.com/twmb/franz-go", "an example uses the public packages, and real processes for its benchmark"},
 	{"docs/examples/recipes", "sim/highwatertest",
