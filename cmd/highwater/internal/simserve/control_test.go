@@ -120,7 +120,7 @@ func TestControl_RefusesBadInput(t *testing.T) {
 }
 
 func TestServe_StopsAtItsMemoryLimit(t *testing.T) {
-	out, stop := start(t, "--nodes=1", "--topic=t", "--memory=64MiB")
+	out, stop := start(t, "--nodes=1", "--topic=t", "--memory=64MiB", "--fault-interval=0")
 	defer stop()
 	client, err := kgo.NewClient(kgo.SeedBrokers((<-out).Bootstrap), kgo.DefaultProduceTopic("t"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
