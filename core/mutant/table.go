@@ -11,6 +11,7 @@ const (
 	RaftTests                     // core/raft
 	ReplicaTests                  // core/replica
 	ProgressTests                 // sim/world
+	BackupTests                   // core/backup
 	NoDetector                    // a variant, which every test must accept
 )
 
@@ -275,10 +276,10 @@ func All() []Info {
 		{MirrorIgnoresCommits, "mirror-ignores-commits", Simulator, "mirror"},
 		{MirrorSkipsMarkers, "mirror-skips-markers", Simulator, "mirror"},
 		{BackupMarkersUnstamped, "backup-markers-unstamped", Simulator, "backup"},
-		{BackupSkipsMarkerWait, "backup-skips-marker-wait", Simulator, "backup"},
+		{BackupSkipsMarkerWait, "backup-skips-marker-wait", BackupTests, "backup"},
 		{BackupKeepsLateCommits, "backup-keeps-late-commits", Simulator, "backup"},
-		{BackupIgnoresInput, "backup-ignores-input", Simulator, "backup"},
-		{BackupIgnoresCompaction, "backup-ignores-compaction", Simulator, "backup"},
+		{BackupIgnoresInput, "backup-ignores-input", BackupTests, "backup"},
+		{BackupIgnoresCompaction, "backup-ignores-compaction", BackupTests, "backup"},
 		{BackupMissesTombstones, "backup-misses-tombstones", Simulator, "backup"},
 		{ACLOffsetDeleteReads, "acl-offset-delete-reads", Simulator, "erratic"},
 		{GroupCommitPredatesOwner, "group-commit-predates-owner", Simulator, "erratic"},
