@@ -37,8 +37,8 @@ type Environment interface {
 // Config configures a Copier.
 type Config struct {
 	FetchBytes int32 // limit on each response
-	// Patience is how long failures may outweigh progress before the backup is given up.
-	Patience event.Time
+	// RetryFor is how long failures may outweigh progress before the backup is given up.
+	RetryFor event.Time
 }
 
 // Limits on the steps of an attempt.
@@ -117,7 +117,7 @@ func (c *Copier) Run() error {
 
 		failing := c.env.Now() - began - c.copying + backoff
 		wasted = max(wasted-c.copying, 0) + failing
-		if wasted > c.cfg.Patience {
+		if wasted > c.cfg.RetryFor {
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 		if err := c.env.Sleep(backoff, err); err != nil {

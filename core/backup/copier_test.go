@@ -178,7 +178,7 @@ func (s *script) read(c *Chunk) ([]record.Batch, error) { return c.Batches(s.obj
 
 func (s *script) backUp(snapshot *Snapshot) *Snapshot {
 	s.t.Helper()
-	if err := NewCopier(s, Config{Patience: event.Second}, snapshot).Run(); err != nil {
+	if err := NewCopier(s, Config{RetryFor: event.Second}, snapshot).Run(); err != nil {
 		s.t.Fatal(err)
 	}
 	return snapshot
@@ -273,7 +273,7 @@ func repeatsACutAfterALeaderChange(t reporter) {
 func TestCopier_GivesUp(t *testing.T) {
 	s := newScript(t)
 	s.committing = slices.Repeat([]func(){func() {}}, 1000)
-	if err := NewCopier(s, Config{Patience: event.Second}, &Snapshot{}).Run(); !errors.Is(err, ErrUnavailable) {
+	if err := NewCopier(s, Config{RetryFor: event.Second}, &Snapshot{}).Run(); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("a transaction that never ends gives %v", err)
 	}
 }

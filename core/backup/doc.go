@@ -19,8 +19,8 @@
 //	wait --> seeds --> decided --> wait --> ends --> confirm the leaders --> copy up to ends --> close the cut
 //
 // Each wait lasts until the transactions that were prepared have all their markers. A transaction with a marker below
-// seeds is a seed, and its dependencies have one below decided. Any such transaction is complete below ends. If a leader
-// has changed, or compaction has overtaken the last copy, the Copier keeps what it has copied and starts again.
+// seeds is a seed, and its dependencies have one below decided. Any such transaction is complete below ends. If a
+// leader has changed, or compaction has overtaken the last copy, the Copier keeps what it has copied and starts again.
 //
 // Invariants:
 //

@@ -33,8 +33,8 @@ func (c *Chunk) Batches(data []byte) (batches []record.Batch, err error) {
 	return batches, nil
 }
 
-// Replay turns the chunks of a log into the batches of the restored log. Empty batches cover the offsets that compaction
-// has removed or the cut leaves out.
+// Replay turns the chunks of a log into the batches of the restored log. Empty batches cover the offsets that
+// compaction has removed or the cut leaves out.
 type Replay struct {
 	log *Log
 	// End is where the restored log ends so far. To continue an interrupted restore, set it before the first chunk.

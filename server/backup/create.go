@@ -38,9 +38,9 @@ type Cluster struct {
 	Timeout time.Duration // of each request
 }
 
-// retry calls attempt, with a timeout, until it succeeds, fails for good, or has failed for r.Patience.
+// retry calls attempt, with a timeout, until it succeeds, fails for good, or has failed for r.RetryFor.
 func (r *Repository) retry(ctx context.Context, c Cluster, attempt func(context.Context) error) error {
-	giveUp := time.Now().Add(r.Patience)
+	giveUp := time.Now().Add(r.RetryFor)
 	return admin.Retry(ctx, backoff, func() (bool, error) {
 		limited, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
@@ -214,7 +214,7 @@ func (c *creation) readAccess() error {
 }
 
 func (c *creation) copyAndCommit() error {
-	cfg := backup.Config{FetchBytes: maxFetch, Patience: event.Time(c.repository.Patience)}
+	cfg := backup.Config{FetchBytes: maxFetch, RetryFor: event.Time(c.repository.RetryFor)}
 	if rate := c.options.Rate; rate > 0 {
 		cfg.FetchBytes = int32(min(max(rate/fetchesPerSecond, minFetch), maxFetch))
 	}

@@ -34,8 +34,8 @@ var backoff = admin.Backoff{First: 50 * time.Millisecond, Max: time.Second}
 // Repository is the backups of one cluster.
 type Repository struct {
 	Store objectstore.Store
-	// Patience is how long a failing transfer or request is repeated.
-	Patience time.Duration
+	// RetryFor is how long a failing transfer or request is repeated.
+	RetryFor time.Duration
 	// Progress, if not nil, is called often during long work, possibly by several goroutines at once.
 	Progress func(Progress)
 }
@@ -197,7 +197,7 @@ func inChunk(err error, topic string, partition int, c *backup.Chunk) error {
 
 // transfer repeats an operation on a data object while it fails for a reason that may pass.
 func (r *Repository) transfer(ctx context.Context, operation func() error) error {
-	giveUp := time.Now().Add(r.Patience)
+	giveUp := time.Now().Add(r.RetryFor)
 	return admin.Retry(ctx, backoff, func() (bool, error) {
 		err := operation()
 		again := err != nil && !errors.Is(err, objectstore.ErrNotFound) && ctx.Err() == nil && time.Now().Before(giveUp)

@@ -152,7 +152,7 @@ func (x *restoration) load(ctx context.Context) error {
 	}
 	for _, name := range o.Topics {
 		if t := m.Snapshot.Topic(name); t == nil || !t.IsRestored() {
-			return fmt.Errorf("backup %s has no topic %q: if it was deleted before, choose an earlier backup with --backup",
+			return fmt.Errorf("backup %s has no topic %q: if it was deleted, choose an earlier one with --backup",
 				id, name)
 		}
 	}

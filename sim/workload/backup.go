@@ -24,7 +24,7 @@ type Backup struct {
 }
 
 const (
-	backupPatience = 20 * event.Second
+	backupRetryFor = 20 * event.Second
 	// backupObjectBytes is the size from which the client starts another object.
 	backupObjectBytes = 16 << 10
 	// maxBackupCalls limits the requests of one backup during the faults, which must leave events to the other clients.
@@ -161,7 +161,7 @@ func (b *backupClient) begin() {
 	beganAt := b.now
 	b.resume, b.stop = iter.Pull(func(yield func(struct{}) bool) {
 		b.yield = yield
-		cfg := backup.Config{FetchBytes: b.setup.FetchBytes, Patience: backupPatience}
+		cfg := backup.Config{FetchBytes: b.setup.FetchBytes, RetryFor: backupRetryFor}
 		b.failure = backup.NewCopier(b, cfg, b.snapshot).Run()
 		if b.failure == nil || b.rand.OneIn(2) {
 			b.save()

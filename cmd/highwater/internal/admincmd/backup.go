@@ -28,7 +28,7 @@ type backupOptions struct {
 	cli.Output
 	location objectstore.Config
 	flag     string // that has the location's URL
-	patience time.Duration
+	retryFor time.Duration
 	rate     string
 }
 
@@ -40,7 +40,7 @@ func (o *backupOptions) addFlags(cmd *cobra.Command, flag string) {
 	flags.StringVar(&o.location.Endpoint, "endpoint", "",
 		"`URL` of the S3 server (default: $AWS_ENDPOINT_URL, or Amazon S3)")
 	flags.StringVar(&o.location.Region, "region", "", "`REGION` of the bucket")
-	flags.DurationVar(&o.patience, "retry-for", 2*time.Minute, "how long to retry when the cluster or a transfer fails")
+	flags.DurationVar(&o.retryFor, "retry-for", 2*time.Minute, "how long to retry when the cluster or a transfer fails")
 }
 
 func (o *backupOptions) addClusterFlags(cmd *cobra.Command, rate string) {
@@ -57,7 +57,7 @@ func (o *backupOptions) open(cmd *cobra.Command) (*backup.Repository, error) {
 		return nil, cli.Usagef("--%s: %w", o.flag, err)
 	}
 	progress := &backupProgress{w: cmd.ErrOrStderr(), began: time.Now(), shown: time.Now()}
-	return &backup.Repository{Store: store, Patience: o.patience, Progress: progress.show}, nil
+	return &backup.Repository{Store: store, RetryFor: o.retryFor, Progress: progress.show}, nil
 }
 
 // withCluster opens the repository and the cluster, and calls run with them and the rate in bytes per second.
