@@ -236,7 +236,7 @@ func (x *examination) comparePartitions() error {
 	return nil
 }
 
-// Covers reports whether whoever has accepted p has also accepted a later plan, because that discards nothing else.
+// Covers reports whether a later plan discards nothing that p does not list, so that it needs no new confirmation.
 func (p *Plan) Covers(later *Plan) bool {
 	accepted := map[event.UUID]*Topic{}
 	for _, t := range p.Topics {
