@@ -15,6 +15,10 @@ import (
 
 // streamsHeartbeat serves StreamsGroupHeartbeat, with which a member joins, stays and leaves.
 func (c *Coordinator) streamsHeartbeat(req *event.StreamsHeartbeat) event.Body {
+	if len(req.ProcessID) > streams.MaxName || req.Endpoint != nil && len(req.Endpoint.Host) > streams.MaxName {
+		return req.ErrorReply(failure(event.CodeInvalidRequest,
+			"ProcessId and the host of application.server can have at most %d bytes: shorten them.", streams.MaxName))
+	}
 	common := streams.Membership(req)
 	g, rejection := findAs[*streamsGroup](c, req.GroupID, streamsProtocolType)
 	created := g == nil
@@ -272,6 +276,10 @@ func (g *streamsGroup) endpoints() []event.EndpointPartitions {
 // createTimeoutMs is how long the controller may take to create internal topics.
 const createTimeoutMs = 10_000
 
+// maxCreatedTopics limits the topics of one request. The controller refuses all topics of a request with more than
+// 1,000.
+const maxCreatedTopics = 500
+
 // topicCreation is a group's progress in creating its internal topics.
 type topicCreation struct {
 	notBefore event.Time // of the next attempt; event.Never during one
@@ -279,7 +287,7 @@ type topicCreation struct {
 }
 
 // createMissingTopics asks the controller for the missing internal topics, with the permissions of client. The
-// heartbeat does not wait, and a later one finds the topics in the metadata.
+// heartbeat does not wait, and a later one finds the topics in the metadata or asks for the rest.
 func (g *streamsGroup) createMissingTopics(client *event.Identity) {
 	missing := g.currentLayout().Missing
 	if len(missing) == 0 {
@@ -289,6 +297,7 @@ func (g *streamsGroup) createMissingTopics(client *event.Identity) {
 		return
 	}
 	g.creation.notBefore = event.Never
+	missing = missing[:min(len(missing), maxCreatedTopics)]
 	req := &event.CreateTopics{Topics: slices.Clone(missing), TimeoutMs: createTimeoutMs}
 	g.runtime.CreateTopics(client, req, func(reply *event.CreateTopicsReply) {
 		g.creation = topicCreation{}

@@ -87,6 +87,25 @@ func TestStreams_CreatesInternalTopicsAsTheClient(t *testing.T) {
 	h.is("status", a.reply.Statuses, "[]")
 }
 
+func TestStreams_CreatesManyTopicsInSeveralRequests(t *testing.T) {
+	h := newStreamsHarness(t)
+	a := h.thread("a", "p")
+	s := &a.Topology.Subtopologies[0]
+	for i := range 1000 {
+		s.Changelogs = append(s.Changelogs, event.StreamsTopic{Name: strconv.Itoa(i)})
+	}
+	var sizes []int
+	for a.beat() == "[] []" {
+		topics := h.Respond(&event.CreateTopicsReply{}).(*event.Forward).Request.(*event.CreateTopics).Topics
+		sizes = append(sizes, len(topics))
+		for _, topic := range topics {
+			h.CreateTopic(topic.Name, topic.Partitions)
+		}
+	}
+	h.is("topics per request", sizes, "[500 500 1]")
+	h.is("tasks", a.beat(), "[{0 [0 1]}] []")
+}
+
 func TestStreams_ChangesRolesInOneStepAndSurvivesReloads(t *testing.T) {
 	h := newStreamsHarness(t)
 	h.CreateTopic("c", 2)
@@ -152,6 +171,11 @@ func TestStreams_Limits(t *testing.T) {
 		return c
 	}
 	h.is("topology above a record", large(0, coordinatortest.MaxBatch).beat(), event.CodeStreamsInvalidTopology)
+	long := h.thread("a", strings.Repeat("p", 256))
+	long.Endpoint.Host = "p"
+	h.is("long process ID", long.beat(), event.CodeInvalidRequest)
+	long.ProcessID, long.Endpoint.Host = "p", long.ProcessID
+	h.is("long host", long.beat(), event.CodeInvalidRequest)
 	h.is("groups", len(h.c.groups), 0)
 	h.thread("a", "p").beat()
 	h.is("second member", h.thread("b", "p").beat(), event.CodeGroupMaxSizeReached)

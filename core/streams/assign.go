@@ -58,7 +58,7 @@ type thread struct {
 
 type process struct {
 	threads    []*thread
-	tags       []string
+	tags       []int // equal values have equal numbers, which compare in constant time
 	load       int
 	nextThread int
 }
@@ -113,10 +113,11 @@ func newAssignor(l *Layout, members []Member) *assignor {
 	a.spareExtras = extras % len(members)
 
 	byID := map[string]*process{}
+	tagNumbers := map[string]int{}
 	for _, m := range members {
 		p := byID[m.Process]
 		if p == nil {
-			p = &process{tags: m.Tags}
+			p = &process{tags: numbered(m.Tags, tagNumbers)}
 			byID[m.Process] = p
 			a.processes = append(a.processes, p)
 		}
@@ -137,6 +138,18 @@ func newAssignor(l *Layout, members []Member) *assignor {
 		}
 	}
 	return a
+}
+
+// numbered returns the number of each value. It adds new values to numbers.
+func numbered(values []string, numbers map[string]int) []int {
+	result := make([]int, len(values))
+	for i, value := range values {
+		if numbers[value] == 0 {
+			numbers[value] = len(numbers) + 1
+		}
+		result[i] = numbers[value]
+	}
+	return result
 }
 
 // noteState records that th has the state of a task. It returns the task, or nil if that does not exist.
@@ -174,18 +187,32 @@ func (a *assignor) keepActive() {
 			a.activate(t, t.hasState[i])
 		}
 	})
-	a.eachTask(func(t *task) {
-		if t.active != nil || !t.subtopology.stateful {
-			return
+	for _, s := range a.subtopologies {
+		if s.stateful {
+			a.keepInProcess(s)
 		}
-		for _, holder := range t.hasState { // the threads of a process share its state directory
-			siblings := holder.process.threads[:min(window, len(holder.process.threads))]
-			if i := slices.IndexFunc(siblings, func(th *thread) bool { return a.hasRoom(th, t.subtopology) }); i >= 0 {
-				a.activate(t, siblings[i])
-				return
+	}
+}
+
+// keepInProcess gives the unplaced tasks of s to other threads of the processes that have their state. The threads of a
+// process share its state directory.
+func (a *assignor) keepInProcess(s *subtopology) {
+	hasRoom := func(th *thread) bool { return a.hasRoom(th, s) }
+	full := map[*process]bool{} // no thread regains room, so such a process is not searched again
+	for i := range s.tasks {
+		t := &s.tasks[i]
+		for _, holder := range t.hasState {
+			p := holder.process
+			if t.active != nil || full[p] {
+				continue
+			}
+			if j := slices.IndexFunc(p.threads[:min(window, len(p.threads))], hasRoom); j >= 0 {
+				a.activate(t, p.threads[j])
+			} else {
+				full[p] = true
 			}
 		}
-	})
+	}
 }
 
 // hasRoom reports whether th can take another active task of s without unbalancing the assignment.

@@ -236,18 +236,29 @@ func (l *Layout) Size() (tasks, stateful, partitions int) {
 	return tasks, stateful, partitions
 }
 
-// Partitions returns the input partitions of the given tasks, by topic name.
+// Partitions returns the input partitions of the given tasks. It lists a topic once, however many of the
+// subtopologies consume it.
 func (l *Layout) Partitions(tasks []event.TaskIDs) (topics []event.TopicPartitions) {
+	position := map[string]int{}
 	for _, ids := range tasks {
 		s := l.topology.Subtopology(event.TP{Topic: Key(ids.Subtopology, Active)})
 		for _, name := range s.Inputs() {
 			n, _ := slices.BinarySearch(ids.Partitions, l.counts[name]) // the inputs may differ in size
-			if n > 0 {
-				topics = append(topics, event.TopicPartitions{
-					MetadataTopic: event.MetadataTopic{Name: name}, Partitions: ids.Partitions[:n],
-				})
+			if n == 0 {
+				continue
 			}
+			i, listed := position[name]
+			if !listed {
+				i = len(topics)
+				position[name] = i
+				topics = append(topics, event.TopicPartitions{MetadataTopic: event.MetadataTopic{Name: name}})
+			}
+			topics[i].Partitions = append(topics[i].Partitions, ids.Partitions[:n]...)
 		}
+	}
+	for i := range topics {
+		slices.Sort(topics[i].Partitions)
+		topics[i].Partitions = slices.Compact(topics[i].Partitions)
 	}
 	return topics
 }

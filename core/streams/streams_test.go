@@ -30,6 +30,10 @@ func TestNewTopology_RejectsWithRemedy(t *testing.T) {
 		"refer only to its own": {{Sources: in, Copartitioned: []event.CopartitionGroup{{Sources: []int16{1}}}}},
 		"make it the sink":      {{Repartitions: topics{{Name: "r"}}}},
 		"no records reach it":   {{Repartitions: topics{{Name: "r"}}, RepartitionSinks: []string{"r"}}},
+		"shorten it":            {{ID: strings.Repeat("0", MaxName+1), Sources: in}},
+		"has 20001 references":  {{Sources: slices.Repeat(in, maxReferences+1)}},
+		"has 20002 references":  make(subtopologies, maxReferences+2),
+		"has 20003 references":  {{Sources: in, Copartitioned: make([]event.CopartitionGroup, maxReferences+2)}},
 		"only a mirror can set": {{
 			Sources: in, Changelogs: topics{{Name: "c", Configs: []event.ConfigEntry{{Key: metadata.OriginConfig}}}},
 		}},
@@ -77,6 +81,17 @@ func layoutOf(tasks ...int32) *Layout {
 	}
 	topology, _ := NewTopology(spec)
 	return &Layout{topology: topology, tasks: tasks}
+}
+
+func TestPartitions_ListsEachTopicOnce(t *testing.T) {
+	l := layoutOf(4, 4)
+	l.counts = map[string]int32{"in": 3}
+	got := l.Partitions([]event.TaskIDs{
+		{Subtopology: "0", Partitions: []int32{1, 2}}, {Subtopology: "1", Partitions: []int32{0, 2, 3}},
+	})
+	if len(got) != 1 || !slices.Equal(got[0].Partitions, []int32{0, 1, 2}) {
+		t.Errorf("got %v, want the partitions 0, 1 and 2 of one topic", got)
+	}
 }
 
 // reassign replaces each member's previous target.
@@ -176,6 +191,33 @@ func TestAssign_PrefersStateAndOtherTags(t *testing.T) {
 	reassign(l, members, 1)
 	if !slices.Contains(members[heir].Previous, orphan) {
 		t.Errorf("the standby does not take over: its member has %v", members[heir].Previous)
+	}
+}
+
+func TestAssign_PrefersTheProcessWithTheState(t *testing.T) {
+	members := []Member{{Process: "p"}, {Process: "p"}, {Process: "q"}, {Process: "q"}}
+	for partition := range int32(3) {
+		members[2].Stored = append(members[2].Stored, event.TP{Topic: Key("0", Active), Partition: partition})
+	}
+	reassign(layoutOf(4), members, 0)
+	if got := slices.Concat(members[2].Previous, members[3].Previous); !slices.Equal(got, members[2].Stored[:2]) {
+		t.Errorf("the process with the state has %v, want its first two tasks", got)
+	}
+}
+
+// The members have long, equal tags, and every thread of one process reports the state of every task.
+func BenchmarkAssign_CostlyMembers(b *testing.B) {
+	l := layoutOf(10_000)
+	stored := l.Assign(make([]Member, 1), 0)[0]
+	members := make([]Member, 1000)
+	for i := range members {
+		members[i] = Member{Process: strconv.Itoa(i), Tags: []string{strings.Repeat("x", 30_000)}}
+		if i < window {
+			members[i].Process, members[i].Stored = "0", stored
+		}
+	}
+	for b.Loop() {
+		l.Assign(members, 2)
 	}
 }
 

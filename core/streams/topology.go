@@ -18,9 +18,21 @@ type Topology struct {
 	readers map[string][]int   // indexes of the subtopologies that consume each topic
 }
 
+// MaxName limits the bytes of a subtopology ID, a process ID and a host name, which are hashed or repeated for each
+// task. Kafka Streams uses numbers and UUIDs as IDs.
+const MaxName = 255
+
+// maxReferences limits how often a topology names a topic, and so the time that NewTopology and Resolve take.
+const maxReferences = 20_000
+
 // NewTopology validates a topology. The Failure has event.CodeStreamsInvalidTopology, or is zero. The result shares
 // memory with spec.
 func NewTopology(spec *event.Topology) (*Topology, event.Failure) {
+	if n := references(spec); n > maxReferences {
+		return nil, event.Failure{Code: event.CodeStreamsInvalidTopology, Reason: fmt.Sprintf(
+			"The topology has %d references to topics, but at most %d are allowed: divide the application.",
+			n, maxReferences)}
+	}
 	t := &Topology{
 		Topology: event.Topology{Epoch: spec.Epoch, Subtopologies: slices.Clone(spec.Subtopologies)},
 		byKey:    map[event.UUID]int{}, readers: map[string][]int{},
@@ -32,6 +44,18 @@ func NewTopology(spec *event.Topology) (*Topology, event.Failure) {
 		return nil, event.Failure{Code: event.CodeStreamsInvalidTopology, Reason: problem}
 	}
 	return t, event.Failure{}
+}
+
+// references returns how often spec names a topic. An empty subtopology or copartition group counts as one.
+func references(spec *event.Topology) (n int) {
+	for i := range spec.Subtopologies {
+		s := &spec.Subtopologies[i]
+		n += max(1, len(s.Sources)+len(s.Repartitions)+len(s.RepartitionSinks)+len(s.Changelogs))
+		for _, group := range s.Copartitioned {
+			n += max(1, len(group.Sources)+len(group.Repartitions))
+		}
+	}
+	return n
 }
 
 // index fills the lookup tables. It returns what is wrong with t, or "".
@@ -68,6 +92,9 @@ func (t *Topology) index() (problem string) {
 
 // checkSubtopology returns what is wrong with s, as the predicate of a sentence, or "".
 func checkSubtopology(s *event.Subtopology) string {
+	if len(s.ID) > MaxName {
+		return fmt.Sprintf("has an ID of %d bytes: shorten it to %d", len(s.ID), MaxName)
+	}
 	if len(s.Sources)+len(s.Repartitions) == 0 {
 		return "has no source topic: add one"
 	}
