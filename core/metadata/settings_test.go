@@ -83,14 +83,15 @@ func TestSettingsAt_Precedence(t *testing.T) {
 	}
 }
 
-// Broker-only configs are static, except those for dead letters and the cleaner's pace.
+// Broker-only configs are static, except those for dead letters, the trash and the cleaner's pace.
 // Topic defaults are dynamic.
 func TestParseBrokerConfig_FollowsTheTables(t *testing.T) {
 	s := settings(t)
 	for _, d := range brokerTable {
 		_, code, reason := ParseBrokerConfig(event.ConfigEntry{Key: d.Name, Value: d.Default}, s)
 		own := findConfig(slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs()), d.Name) != nil &&
-			!strings.HasPrefix(d.Name, "errors.deadletterqueue.") && d.Name != CleanerBackoff && d.Name != CleanerRate
+			!strings.HasPrefix(d.Name, "errors.deadletterqueue.") && !strings.HasPrefix(d.Name, "topic.trash.") &&
+			d.Name != CleanerBackoff && d.Name != CleanerRate
 		if own != (code == event.CodeInvalidRequest) || own != strings.Contains(reason, "read at start") {
 			t.Errorf("%s: code %d %q", d.Name, code, reason)
 		}

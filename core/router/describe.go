@@ -20,7 +20,8 @@ func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster)
 
 // maxExtraConfigs limits the configs in a response, besides the first description of each topic. Any name is a valid
 // group, and a resource can be repeated with other keys, so a request could otherwise ask for gigabytes.
-const maxExtraConfigs = 20_000
+// It leaves room for a thousand groups.
+const maxExtraConfigs = 40_000
 
 // describeConfigs lists the configurations of topics and of this broker.
 func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
