@@ -18,10 +18,16 @@ const (
 
 // source is what a Copier knows about the partition behind a Log.
 type source struct {
-	leader event.Leader
-	// fetchedEpoch is the leader's epoch in the last successful fetch, or -1. purged is its purged offset then.
-	fetchedEpoch int32
-	purged       int64
+	leader       event.Leader
+	fetchedEpoch int32 // the leader's epoch in the last successful fetch, or -1
+	restarted    bool
+	lastRead     *logRead // of the last response with records, or nil
+}
+
+// logRead identifies the replica that records came from, and the removals that it had made.
+type logRead struct {
+	leaderEpoch int32
+	purged      int64
 }
 
 // trim drops the chunks below a log start offset.
@@ -35,10 +41,15 @@ func (l *Log) trim(start int64) {
 	l.Gaps = slices.DeleteFunc(l.Gaps, func(g Gap) bool { return g.Below != 0 && g.Below <= l.Start })
 }
 
-// restart discards the copy of a log, and ends the attempt.
-func (c *Copier) restart(s *scan, condition string) error {
-	*s.log = Log{}
+// restart discards the copy of a log. That ends the attempt, except the first time before the cut: thousands of logs
+// may need it after a long pause between backups.
+func (c *Copier) restart(s *scan, cutting bool, condition string) error {
+	*s.log = Log{Start: s.log.Start, Next: s.log.Start, Epoch: -1}
 	s.pending, s.late = nil, nil
+	if source := c.sources[s.log]; !cutting && !source.restarted {
+		source.restarted = true
+		return nil
+	}
 	return retryf("%s %s, and is copied again", s, condition)
 }
 
@@ -132,16 +143,19 @@ func (c *Copier) accept(s *scan, result *event.FetchPartitionReply, end, seedEnd
 	case result.Code != event.CodeNone:
 		return failure(result.Code, "cannot fetch offset %d of %s", l.Next, s)
 	case result.Diverging:
-		return c.restart(s, "has been truncated")
+		return c.restart(s, cutting, "has been truncated")
 	case c.hasMissedRemovals(l, result):
-		return c.restart(s, "has lost tombstones or markers to compaction since it was last copied")
+		return c.restart(s, cutting, "has lost tombstones or markers to compaction since it was last copied")
 	}
 	source := c.sources[l]
-	source.fetchedEpoch, source.purged = source.leader.Epoch, result.Purged
+	source.fetchedEpoch = source.leader.Epoch
+	if len(result.Records) > 0 {
+		source.lastRead = &logRead{source.leader.Epoch, result.Purged}
+	}
 
 	batches, next, epoch, gap := selectBatches(l, result.Records, end)
 	if len(batches) > 0 && len(l.Chunks) > 0 && record.Batch(batches[0]).BaseOffset() < l.Next {
-		return c.restart(s, "has other batches than before")
+		return c.restart(s, cutting, "has other batches than before")
 	}
 	overtaken := gap >= 0 && cutting
 	if mutant.Enabled(mutant.BackupIgnoresCompaction) {
@@ -171,11 +185,11 @@ func (c *Copier) hasMissedRemovals(l *Log, result *event.FetchPartitionReply) bo
 	if mutant.Enabled(mutant.BackupMissesTombstones) {
 		return false
 	}
-	if len(l.Chunks) == 0 || result.Purged <= l.Next {
+	if len(l.Chunks) == 0 || len(result.Records) == 0 || result.Purged <= l.Next {
 		return false
 	}
 	source := c.sources[l]
-	unchanged := source.fetchedEpoch == source.leader.Epoch && source.purged == result.Purged
+	unchanged := source.lastRead != nil && *source.lastRead == logRead{source.leader.Epoch, result.Purged}
 	return result.Purged > l.Clean || len(l.Open) > 0 && !unchanged
 }
 
