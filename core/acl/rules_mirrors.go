@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// needsAlter reports whether a change of a mirror needs Alter on the cluster, besides AlterConfigs. A client that sets the
-// source of a mirror that copies users or ACLs can grant any permission, and a failback discards any topic's records.
+// needsAlter reports whether a change of a mirror needs Alter on the cluster, besides AlterConfigs. A client that sets
+// the source of a mirror that copies users or ACLs can grant any permission, and a failback discards records.
 func (a access) needsAlter(change *event.ConfigAlteration) bool {
 	m, _ := a.image.Mirror(change.Name)
 	return m.Copies() || slices.ContainsFunc(change.Ops, func(op event.ConfigOp) bool {
