@@ -47,11 +47,14 @@ func (r *Repository) retry(ctx context.Context, c Cluster, attempt func(context.
 		err := attempt(limited)
 		code, isCode := errors.AsType[*kerr.Error](err)
 		final := isCode && !code.Retriable || errors.Is(err, access.ErrNoExport)
-		again := err != nil && !final && time.Now().Before(giveUp)
-		if again {
-			r.report(Progress{Retrying: err})
+		switch {
+		case err == nil || final || ctx.Err() != nil:
+			return false, err
+		case !time.Now().Before(giveUp):
+			return false, fmt.Errorf("%w: %w", backup.ErrUnavailable, err)
 		}
-		return again, err
+		r.report(Progress{Retrying: err})
+		return true, err
 	})
 }
 
@@ -111,7 +114,7 @@ func (r *Repository) Create(ctx context.Context, cluster Cluster, options Create
 	}
 	if err := c.copyAndCommit(); err != nil {
 		if c.manifest.Summary.NewBytes > 0 && c.checkpoint() == nil {
-			err = fmt.Errorf("%w\nThe next backup continues from what has been copied", err)
+			err = fmt.Errorf("%w\nThe next backup without --full continues from what has been copied", err)
 		}
 		c.uploader.running.Wait()
 		return nil, err

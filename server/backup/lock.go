@@ -36,6 +36,8 @@ type lockHolder struct {
 	Host      string    `json:"host"`
 	PID       int       `json:"pid"`
 	Renewed   time.Time `json:"renewed"`
+	// Namespace identifies the PID namespace on Linux. Containers may share a host name, but not see each other.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // lock excludes other changes to a repository. Each contender writes an object of its own and then lists them all, so
@@ -51,9 +53,11 @@ type lock struct {
 // lock acquires the lock of r for an operation. The caller must release it.
 func (r *Repository) lock(ctx context.Context, operation string) (*lock, error) {
 	host, _ := os.Hostname() // without it, a dead holder is recognized only by the expiry
+	// Other systems have no namespaces.
+	namespace, _ := os.Readlink("/proc/self/ns/pid")
 	l := &lock{
-		store: r.Store, key: lockPrefix + rand.Text() + lockSuffix,
-		holder: lockHolder{Operation: operation, Host: host, PID: os.Getpid()}, stop: func() {},
+		store: r.Store, key: lockPrefix + rand.Text() + lockSuffix, stop: func() {},
+		holder: lockHolder{Operation: operation, Host: host, PID: os.Getpid(), Namespace: namespace},
 	}
 	for attempt := 1; ; attempt++ {
 		l.renewed.Store(time.Now().UnixNano())
@@ -117,7 +121,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 }
 
 func (l *lock) isDead(other *lockHolder) bool {
-	isLocal := other.Host == l.holder.Host && other.Host != "" && other.PID > 0
+	isLocal := other.Host == l.holder.Host && other.Host != "" && other.Namespace == l.holder.Namespace && other.PID > 0
 	return time.Since(other.Renewed) > lockExpiry || isLocal && errors.Is(syscall.Kill(other.PID, 0), syscall.ESRCH)
 }
 
@@ -132,7 +136,8 @@ func (l *lock) keepRenewing(ctx context.Context) {
 		defer close(stopped)
 		for admin.Sleep(ctx, lockRenewal) == nil {
 			began := time.Now()
-			if l.write(ctx) == nil && l.isValid() {
+			// A lock that another process has removed must stay lost, because that process may have pruned.
+			if l.confirm(ctx) == nil && l.write(ctx) == nil && l.isValid() {
 				l.renewed.Store(began.UnixNano())
 			}
 		}

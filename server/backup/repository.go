@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/backup"
-	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -29,7 +28,8 @@ const idLayout = "20060102T150405Z"
 // ErrNotFound is wrapped by the error for a backup that does not exist.
 var ErrNotFound = errors.New("no backup")
 
-var backoff = admin.Backoff{First: 50 * time.Millisecond, Max: time.Second}
+// The first pause is short, because the leaders of a new topic need only a moment.
+var backoff = admin.Backoff{First: 5 * time.Millisecond, Max: time.Second}
 
 // Repository is the backups of one cluster.
 type Repository struct {
@@ -206,21 +206,4 @@ func (r *Repository) transfer(ctx context.Context, operation func() error) error
 		}
 		return again, err
 	})
-}
-
-// readChunk returns the verified batches of c. They alias *buffer, which it enlarges if necessary.
-func (r *Repository) readChunk(ctx context.Context, c *backup.Chunk, buffer *[]byte) ([]record.Batch, error) {
-	*buffer = slices.Grow((*buffer)[:0], int(c.Size))
-	data, n := (*buffer)[:c.Size], 0
-	err := r.transfer(ctx, func() (err error) {
-		n, err = r.Store.Get(ctx, c.Object, c.At, data)
-		return err
-	})
-	switch {
-	case errors.Is(err, objectstore.ErrNotFound):
-		return nil, damaged(c.Object, "it is missing")
-	case err != nil:
-		return nil, err
-	}
-	return c.Batches(data[:n])
 }

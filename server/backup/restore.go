@@ -29,7 +29,8 @@ var ErrInexact = errors.New("the backup may lack records of that time")
 
 // RestoreOptions modify Restore.
 type RestoreOptions struct {
-	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else the newest.
+	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else that of an unfinished
+	// restore with the same options, or else the newest.
 	ID string
 	// Topics, if there are any, are restored into a cluster that may be in use, with their groups' offsets. Otherwise
 	// everything is restored into a cluster without topics.
@@ -82,8 +83,12 @@ type restoration struct {
 // Restore brings a backup into a cluster. It changes nothing that the cluster already has. After an error or an
 // interruption the new topics stay read-only, until a Restore with the same options finishes or Cancel removes them.
 func (r *Repository) Restore(ctx context.Context, cluster Cluster, options RestoreOptions) (*Restored, error) {
-	x := &restoration{repository: r, cluster: cluster, options: options}
-	if err := x.load(ctx); err != nil {
+	x, err := r.findUnfinished(ctx, cluster, options)
+	if err == nil && x == nil {
+		x = &restoration{repository: r, cluster: cluster, options: options}
+		err = x.load(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	state, err := x.checkTarget(ctx)
@@ -109,6 +114,40 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 	}
 	x.summarize()
 	return &x.result, nil
+}
+
+// findUnfinished returns the loaded restoration that an earlier run with the same options has begun, if newer backups
+// have been made since. Otherwise it returns nil.
+func (r *Repository) findUnfinished(ctx context.Context, c Cluster, options RestoreOptions) (*restoration, error) {
+	if options.ID != "" || !options.Until.IsZero() {
+		return nil, nil
+	}
+	ids, err := r.ids(ctx)
+	if err != nil || len(ids) < 2 {
+		return nil, err
+	}
+	var names []string
+	err = r.retry(ctx, c, func(ctx context.Context) (err error) {
+		names, err = listMirrors(ctx, c)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		x := &restoration{repository: r, cluster: c, options: options}
+		x.options.ID, _, _ = strings.Cut(strings.TrimPrefix(name, mirrorPrefix), "-")
+		if !slices.Contains(ids[:len(ids)-1], x.options.ID) {
+			continue
+		}
+		err := x.load(ctx) // An error concerns this restore only if the names match.
+		if x.mirror == name {
+			x.note("continued the unfinished restore of backup %s, although backup %s is newer",
+				x.options.ID, ids[len(ids)-1])
+			return x, err
+		}
+	}
+	return nil, nil
 }
 
 func (x *restoration) note(format string, args ...any) {
@@ -194,13 +233,9 @@ func (x *restoration) rewind(ctx context.Context) error {
 	if x.options.Until.IsZero() {
 		return nil
 	}
-	var buffer []byte
-	bytes := int64(0)
-	read := func(c *backup.Chunk) ([]record.Batch, error) {
-		bytes += c.Size
-		x.repository.report(Progress{Bytes: bytes})
-		return x.repository.readChunk(ctx, c, &buffer)
-	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	read := x.untilReader(ctx)
 	earlier, inexact, err := x.manifest.Snapshot.Until(x.options.Until.UnixMilli(), read)
 	if err != nil {
 		return err
@@ -218,6 +253,35 @@ func (x *restoration) rewind(ctx context.Context) error {
 		t.source = earlier.Topic(t.source.Name)
 	}
 	return nil
+}
+
+// untilReader returns the reader for backup.Snapshot.Until. It reads ahead the chunks that Until needs for any time.
+func (x *restoration) untilReader(ctx context.Context) backup.Reader {
+	var ahead []*backup.Chunk
+	x.manifest.chunks(func(t *backup.Topic, partition int, c *backup.Chunk) {
+		if (c.Transactional || !t.IsRestored()) && c.Base < t.Logs[partition].Cut.End {
+			ahead = append(ahead, c)
+		}
+	})
+	stream, bytes := x.repository.newChunkReader().stream(ctx, ahead), int64(0)
+	var last *chunkRead
+	var buffer []byte
+	return func(c *backup.Chunk) (_ []record.Batch, err error) {
+		bytes += c.Size
+		x.repository.report(Progress{Bytes: bytes})
+		if len(ahead) == 0 || ahead[0] != c {
+			return x.repository.readChunk(ctx, c, &buffer)
+		}
+		ahead = ahead[1:]
+		if last != nil {
+			last.release()
+		}
+		last, err = stream.next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return last.batches, last.err
+	}
 }
 
 // selectAccess keeps the users, ACLs and quotas that are wanted and that the cluster lacks.

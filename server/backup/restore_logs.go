@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,12 +20,25 @@ import (
 	"github.com/highwater-log/highwater/server/admin"
 )
 
-// A restore fills parallelLogs logs at a time, and holds two chunks of each in memory.
+// Limits of a restore. It has one request in flight for each log that it is filling.
 const (
-	parallelLogs      = 6
+	parallelRequests  = 16
 	batchesPerRequest = 1000
-	bytesPerRequest   = 2 << 20
+	// bytesPerRequest leaves room for the framing in the broker's buffer, whose size is a power of two.
+	bytesPerRequest = 4<<20 - 16<<10
 )
+
+// inParallel calls do for several items at a time. The first error cancels the other calls.
+func inParallel[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
+	calls, callCtx := errgroup.WithContext(ctx)
+	calls.SetLimit(parallelRequests)
+	for _, item := range items {
+		if callCtx.Err() == nil {
+			calls.Go(func() error { return do(callCtx, item) })
+		}
+	}
+	return cmp.Or(calls.Wait(), ctx.Err())
+}
 
 // logWriter fills one partition.
 type logWriter struct {
@@ -33,6 +47,7 @@ type logWriter struct {
 	id          event.UUID
 	partition   int32
 	log         *backup.Log
+	bytes       int64 // of the log's chunks
 	replay      *backup.Replay
 	throttle    *throttle
 
@@ -49,27 +64,19 @@ func (x *restoration) appendLogs(ctx context.Context, mirror *restoreMirror) err
 			t.replays = append(t.replays, backup.NewReplay(l))
 			writers = append(writers, &logWriter{
 				restoration: x, topic: t, id: mirror.topicIDs[t.name], partition: int32(i), log: l, replay: t.replays[i],
-				throttle: limit, leader: -1,
+				bytes: l.Bytes(), throttle: limit, leader: -1,
 			})
 			total += l.Bytes()
 		}
 	}
 
-	var next, bytes atomic.Int64
+	// A large log that started last would be filled alone.
+	slices.SortStableFunc(writers, func(a, b *logWriter) int { return cmp.Compare(b.bytes, a.bytes) })
+
+	var bytes atomic.Int64
 	advance := func(n int64) { x.repository.report(Progress{Bytes: bytes.Add(n), Total: total}) }
-	workers, ctx := errgroup.WithContext(ctx)
-	for range parallelLogs {
-		workers.Go(func() error {
-			var buffers [2][]byte
-			for i := next.Add(1) - 1; i < int64(len(writers)); i = next.Add(1) - 1 {
-				if err := writers[i].run(ctx, &buffers, advance); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	return workers.Wait()
+	reader := x.repository.newChunkReader()
+	return inParallel(ctx, writers, func(ctx context.Context, w *logWriter) error { return w.run(ctx, reader, advance) })
 }
 
 // request calls attempt with the partition's leader, which it looks up again after each failure.
@@ -133,28 +140,36 @@ func (w *logWriter) locate(ctx context.Context) error {
 	return kerr.UnknownTopicOrPartition
 }
 
-// run continues the log from its end. It reads each chunk while it appends the one before.
-func (w *logWriter) run(ctx context.Context, buffers *[2][]byte, advance func(bytes int64)) error {
+// run continues the log from its end.
+func (w *logWriter) run(ctx context.Context, reader *chunkReader, advance func(bytes int64)) error {
+	if w.bytes == 0 && w.log.Start == 0 {
+		return nil
+	}
 	if err := w.request(ctx, func(context.Context, kmsg.Requestor) error { return nil }); err != nil {
 		return err
 	}
 	w.replay.End = w.end
-	var ready []record.Batch
+	var needed []*backup.Chunk
 	for i := range w.log.Chunks {
-		c := &w.log.Chunks[i]
-		if w.replay.Needs(c) {
-			var appending errgroup.Group
-			appending.Go(func() error { return w.append(ctx, ready) })
-			batches, err := w.restoration.repository.readChunk(ctx, c, &buffers[0])
-			if err := cmp.Or(appending.Wait(), inChunk(err, w.topic.source.Name, int(w.partition), c)); err != nil {
-				return err
-			}
-			ready = w.replay.Add(batches)
-			buffers[0], buffers[1] = buffers[1], buffers[0]
+		if c := &w.log.Chunks[i]; w.replay.Needs(c) {
+			needed = append(needed, c)
+		} else {
+			advance(c.Size)
 		}
-		advance(c.Size)
 	}
-	if err := w.append(ctx, append(ready, w.replay.Finish()...)); err != nil {
+	stream := reader.stream(ctx, needed)
+	for remaining := len(needed); remaining > 0; {
+		reads, err := w.appendNext(ctx, stream)
+		if err != nil {
+			return err
+		}
+		for _, read := range reads {
+			read.release()
+			advance(read.chunk.Size)
+		}
+		remaining -= len(reads)
+	}
+	if err := w.append(ctx, w.replay.Finish()); err != nil {
 		return err
 	}
 	if w.log.Start == 0 {
@@ -163,11 +178,32 @@ func (w *logWriter) run(ctx context.Context, buffers *[2][]byte, advance func(by
 	return w.request(ctx, w.trim)
 }
 
+// appendNext appends the next chunk, together with those after it that have been read and may fit in the request.
+func (w *logWriter) appendNext(ctx context.Context, stream *chunkStream) (reads []*chunkRead, err error) {
+	read, err := stream.next(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if read.err != nil {
+		return nil, inChunk(read.err, w.topic.source.Name, int(w.partition), read.chunk)
+	}
+	var batches []record.Batch
+	for size := int64(0); read != nil; read = stream.poll() {
+		reads = append(reads, read)
+		batches = append(batches, w.replay.Add(read.batches)...)
+		size += read.chunk.Size
+		if size+read.chunk.Size > bytesPerRequest { // The next chunk probably has a similar size.
+			break
+		}
+	}
+	return reads, w.append(ctx, batches)
+}
+
 // append appends batches, which continue the log.
 func (w *logWriter) append(ctx context.Context, batches []record.Batch) error {
 	for len(batches) > 0 {
-		n, size := 0, 0
-		for n < min(len(batches), batchesPerRequest) && size < bytesPerRequest {
+		n, size := 1, len(batches[0])
+		for n < min(len(batches), batchesPerRequest) && size+len(batches[n]) <= bytesPerRequest {
 			size += len(batches[n])
 			n++
 		}

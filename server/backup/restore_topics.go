@@ -83,8 +83,24 @@ func (m *restoreMirror) set(key, value string) {
 	}
 }
 
+func listMirrors(ctx context.Context, c Cluster) (names []string, err error) {
+	req := kmsg.NewPtrListConfigResourcesRequest()
+	req.ResourceTypes = []int8{event.ResourceMirror}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("list mirrors: %w", err)
+	}
+	for _, resource := range resp.ConfigResources {
+		names = append(names, resource.Name)
+	}
+	return names, nil
+}
+
 func deleteMirror(ctx context.Context, c Cluster, name string) error {
-	err := mirrors.Client{Kafka: c.Client, Timeout: c.Timeout}.Delete(ctx, name)
+	err := mirrors.Client{Kafka: c.Client, Timeout: c.Timeout}.DeleteDefinition(ctx, name)
 	if errors.Is(err, mirrors.ErrNotFound) {
 		return nil
 	}
@@ -109,7 +125,7 @@ func (x *restoration) checkTarget(ctx context.Context) (state string, err error)
 	if err := x.checkEmpty(view, &mirror); err != nil {
 		return "", err
 	}
-	for _, t := range x.topics {
+	return mirror.State, inParallel(ctx, x.topics, func(ctx context.Context, t *targetTopic) error {
 		t.replicas = cmp.Or(x.options.Replicas, max(min(t.source.Replicas, len(view.Brokers)), 1))
 		t.configs = map[string]string{}
 		maps.Copy(t.configs, t.source.Configs)
@@ -117,14 +133,14 @@ func (x *restoration) checkTarget(ctx context.Context) (state string, err error)
 			maps.Copy(t.configs, x.options.Configs)
 		}
 		if _, exists := mirror.topicIDs[t.name]; exists {
-			continue
+			return nil
 		}
 		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.checkConfigs(ctx, t) })
 		if err != nil {
-			return "", fmt.Errorf("topic %s cannot be created: %w\nChange it with --config or --replicas", t.name, err)
+			return fmt.Errorf("topic %s cannot be created: %w\nChange it with --as, --config or --replicas", t.name, err)
 		}
-	}
-	return mirror.State, nil
+		return nil
+	})
 }
 
 func (x *restoration) checkEmpty(view *kmsg.MetadataResponse, mirror *restoreMirror) error {
@@ -254,28 +270,39 @@ func (x *restoration) openMirror(ctx context.Context) (mirror restoreMirror, err
 		return mirror, fmt.Errorf("create mirror %s: %w", x.mirror, err)
 	}
 
-	origin := metadata.Origin{Mirror: x.mirror, MirrorID: mirror.ID, Clusters: []string{x.manifest.Snapshot.Cluster}}
-	for _, t := range x.topics {
-		if _, exists := mirror.topicIDs[t.name]; exists {
-			continue
-		}
-		origin.Topic, origin.CreatedMs = t.source.ID, time.Now().UnixMilli()
-		configs := maps.Clone(t.configs)
-		configs[metadata.OriginConfig] = origin.String()
-		delete(configs, metadata.DeletionProtection) // It would refuse the DeleteRecords that sets a log start offset.
-		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
-			_, err := x.createTopic(ctx, t, configs, false)
-			return err
-		})
-		// An attempt that timed out may have created it. Otherwise it is not the mirror's, which the end detects.
-		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-			return mirror, fmt.Errorf("create topic %s: %w", t.name, err)
-		}
+	err = inParallel(ctx, x.topics, func(ctx context.Context, t *targetTopic) error {
+		return x.addTopic(ctx, &mirror, t)
+	})
+	if err != nil {
+		return mirror, err
 	}
 	err = ensure(func() bool { return len(mirror.topicIDs) == len(x.topics) }, func(context.Context) error {
 		return fmt.Errorf("%w, or another client has created one of them", errNotVisible)
 	})
 	return mirror, err
+}
+
+// addTopic creates t as a topic of the mirror, unless that has it.
+func (x *restoration) addTopic(ctx context.Context, mirror *restoreMirror, t *targetTopic) error {
+	if _, exists := mirror.topicIDs[t.name]; exists {
+		return nil
+	}
+	origin := metadata.Origin{
+		Mirror: x.mirror, MirrorID: mirror.ID, Clusters: []string{x.manifest.Snapshot.Cluster}, Topic: t.source.ID,
+		CreatedMs: time.Now().UnixMilli(),
+	}
+	configs := maps.Clone(t.configs)
+	configs[metadata.OriginConfig] = origin.String()
+	delete(configs, metadata.DeletionProtection) // It would refuse the DeleteRecords that sets a log start offset.
+	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
+		_, err := x.createTopic(ctx, t, configs, false)
+		return err
+	})
+	// An attempt that timed out may have created it. Otherwise it is not the mirror's, which openMirror detects.
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("create topic %s: %w", t.name, err)
+	}
+	return nil
 }
 
 // commitOffsets commits the offsets of each group, as the mirror.
@@ -285,6 +312,7 @@ func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) 
 	for _, t := range x.topics {
 		topics[t.source.Name] = t
 	}
+	var requests []*kmsg.OffsetCommitRequest
 	for offsets := x.manifest.Snapshot.Offsets; len(offsets) > 0; {
 		first, t := offsets[0], topics[offsets[0].Topic]
 		if t == nil { // The group reads the offsets topic.
@@ -303,15 +331,19 @@ func (x *restoration) commitOffsets(ctx context.Context, mirror *restoreMirror) 
 		}
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Group, req.MemberID, req.Topics = first.Group, mirror.MemberID(), []kmsg.OffsetCommitRequestTopic{topic}
+		requests = append(requests, req)
+	}
+	return inParallel(ctx, requests, func(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
+		topic := req.Topics[0].Topic
 		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.commit(ctx, req) })
 		if errors.Is(err, kerr.GroupSubscribedToTopic) {
 			return fmt.Errorf("group %q has members that consume topic %s: stop them, or add --without offsets",
-				first.Group, t.name)
+				req.Group, topic)
 		} else if err != nil {
-			return fmt.Errorf("commit the offsets of group %q for topic %s: %w", first.Group, t.name, err)
+			return fmt.Errorf("commit the offsets of group %q for topic %s: %w", req.Group, topic, err)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func (x *restoration) commit(ctx context.Context, req *kmsg.OffsetCommitRequest) error {
@@ -352,18 +384,13 @@ type Canceled struct {
 // Cancel deletes the topics of all unfinished restores, which no client can have written. The ACLs that they have
 // created remain. With dryRun it only lists the topics.
 func Cancel(ctx context.Context, c Cluster, dryRun bool) ([]Canceled, error) {
-	req := kmsg.NewPtrListConfigResourcesRequest()
-	req.ResourceTypes = []int8{event.ResourceMirror}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	names, err := listMirrors(ctx, c)
 	if err != nil {
-		return nil, fmt.Errorf("list mirrors: %w", err)
+		return nil, err
 	}
 	canceled := []Canceled{}
-	for _, resource := range resp.ConfigResources {
-		mirror, err := describeMirror(ctx, c, resource.Name)
+	for _, name := range names {
+		mirror, err := describeMirror(ctx, c, name)
 		if err != nil {
 			return nil, err
 		}

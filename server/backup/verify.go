@@ -4,19 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/highwater-log/highwater/core/backup"
 )
 
-// Limits of Verify.
-const (
-	verifyReaders = 8
-	maxProblems   = 20 // listed for one backup
-)
+// maxProblems limits the problems that are listed for one backup.
+const maxProblems = 20
 
 // Verdict is the result of verifying one backup.
 type Verdict struct {
@@ -67,26 +60,23 @@ func (r *Repository) verifyChunks(ctx context.Context, m *manifest, checked map[
 			total += c.Size
 		}
 	})
-	var mu sync.Mutex // guards checked
-	var next, bytes atomic.Int64
-	readers, ctx := errgroup.WithContext(ctx)
-	for range verifyReaders {
-		readers.Go(func() error {
-			var buffer []byte
-			for i := next.Add(1) - 1; i < int64(len(unchecked)); i = next.Add(1) - 1 {
-				_, err := r.readChunk(ctx, unchecked[i], &buffer)
-				if err != nil && !errors.Is(err, ErrDamaged) {
-					return err
-				}
-				mu.Lock()
-				checked[*unchecked[i]] = err
-				mu.Unlock()
-				r.report(Progress{Bytes: bytes.Add(unchecked[i].Size), Total: total})
-			}
-			return nil
-		})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, bytes := r.newChunkReader().stream(ctx, unchecked), int64(0)
+	for _, c := range unchecked {
+		read, err := stream.next(ctx)
+		if err != nil {
+			return err
+		}
+		if read.err != nil && !errors.Is(read.err, ErrDamaged) {
+			return read.err
+		}
+		checked[*c] = read.err
+		read.release()
+		bytes += c.Size
+		r.report(Progress{Bytes: bytes, Total: total})
 	}
-	return readers.Wait()
+	return nil
 }
 
 func verdictOf(id string, m *manifest, checked map[backup.Chunk]error) Verdict {

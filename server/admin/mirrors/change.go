@@ -86,17 +86,21 @@ func (c Client) SetState(ctx context.Context, name, state string) error {
 
 // Delete deletes a mirror that has been promoted or has no topics, and its checkpoints.
 func (c Client) Delete(ctx context.Context, name string) error {
-	if _, err := c.definition(ctx, name); err != nil {
-		return err
-	}
-	gone := func(s *Status) bool { return s == nil }
-	if err := c.apply(ctx, name, Configs{metadata.MirrorState: nil}, gone); err != nil {
+	if err := c.DeleteDefinition(ctx, name); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 	defer cancel()
 	_, _ = kadm.NewClient(c.Kafka).DeleteGroup(ctx, metadata.MirrorGroupPrefix+name) // otherwise it expires
 	return nil
+}
+
+// DeleteDefinition is Delete for a mirror that has no checkpoints. It needs no group coordinator.
+func (c Client) DeleteDefinition(ctx context.Context, name string) error {
+	if _, err := c.definition(ctx, name); err != nil {
+		return err
+	}
+	return c.apply(ctx, name, Configs{metadata.MirrorState: nil}, func(s *Status) bool { return s == nil })
 }
 
 // apply commits a change, and waits for the brokers to see it.

@@ -240,7 +240,9 @@ func TestFaults(t *testing.T) {
 	}
 	c.run(1, "backup restore events --as continued --backup "+first.ID+from, "already exist")
 	undo()
-	c.run(0, "backup restore events --as continued"+from)
+	newer := decode[backup.Created](t, c.line("backup create"+to))
+	c.run(0, "backup restore events --as continued"+from, "continued the unfinished restore of backup "+second.ID)
+	run(t, 0, "backup prune "+newer.ID+from)
 	c.wantDigest("continued", c.digest("events"))
 	c.run(0, "topic delete continued")
 
