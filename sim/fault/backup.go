@@ -8,6 +8,9 @@ type BackupSetup struct {
 	Pause      event.Time `json:"pause_ns"` // the longest pause before a backup
 	Delay      event.Time `json:"delay_ns"` // the longest delay of a request, which lets the cluster change during a cut
 	FetchBytes int32      `json:"fetch_bytes"`
+	// Stagger is the longest time between the readings of the partitions' first end offsets in a cut. A transaction can
+	// be a seed without its input only if both commit within that time.
+	Stagger event.Time `json:"stagger_ns,omitempty"`
 }
 
 // drawBackup adds backups to some runs of the profile Mixed, more often with transactions, and to all of Backup.
@@ -22,6 +25,7 @@ func drawBackup(h *Header, p *Profile, s *Seq) {
 	h.Backup = &BackupSetup{
 		Count: s.Between(3, 12), Pause: Pick[event.Time](s, 20, 20, 200, 1000) * event.Millisecond,
 		Delay: Pick[event.Time](s, 5, 100, 400, 1000) * event.Millisecond, FetchBytes: Pick[int32](s, 2<<10, 16<<10, 1<<20),
+		Stagger: Pick[event.Time](s, 0, 500, 3000, 3000) * event.Millisecond,
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/event"
+	coremetadata "github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -29,6 +30,7 @@ const (
 	backupObjectBytes = 16 << 10
 	// maxBackupCalls limits the requests of one backup during the faults, which must leave events to the other clients.
 	maxBackupCalls = 300
+	staggerPoll    = 40 * event.Millisecond
 )
 
 // errInterrupted ends a backup as a kill of its process would.
@@ -59,6 +61,7 @@ type backupClient struct {
 	calls    []*backupCall
 	sent     int
 	cutting  bool
+	seeding  bool // the next ListOffsets reads the seeds
 	doomed   bool // it ends at its next step
 }
 
@@ -240,6 +243,65 @@ func (b *backupClient) wait() error {
 
 // Call implements backup.Environment.
 func (b *backupClient) Call(calls []backup.Call) ([]event.MirrorResult, error) {
+	if len(calls) == 0 {
+		return b.call(calls)
+	}
+	switch r := calls[0].Request.(type) {
+	case *event.DescribeConfigs:
+		b.seeding = true
+	case *event.ListOffsets:
+		readsSeeds := b.seeding && r.Partitions[0].Timestamp == event.TimestampLatest
+		b.seeding = false
+		if readsSeeds && b.setup.Stagger > 0 && !b.healed {
+			return b.callStaggered(calls)
+		}
+	}
+	return b.call(calls)
+}
+
+// callStaggered reads the end offsets of the offsets topic later than the others, as a slow shard would. A run has few
+// transactions that commit offsets, so it repeats the requests until that topic has grown.
+func (b *backupClient) callStaggered(calls []backup.Call) ([]event.MirrorResult, error) {
+	b.cutting = false // Further delays would mostly let a leader change, which discards the cut.
+	results, err := b.call(calls)
+	sent, growth := b.sent, int64(0)
+	wanted := int64(b.rand.Between(2, 6)) // A transaction adds a record and a marker.
+	for giveUpAt := b.now + b.setup.Stagger; growth < wanted && b.now < giveUpAt; b.sent = sent {
+		if err != nil || slices.ContainsFunc(results, listFailed) {
+			break
+		}
+		if err := b.Sleep(staggerPoll, nil); err != nil {
+			return nil, err
+		}
+		later, err := b.call(calls)
+		if err != nil || slices.ContainsFunc(later, listFailed) {
+			return later, err
+		}
+		for i, call := range calls {
+			growth += takeOffsetsTopic(call.Request.(*event.ListOffsets), results[i], later[i])
+		}
+	}
+	return results, err
+}
+
+func listFailed(r event.MirrorResult) bool {
+	return r.Error != "" || slices.ContainsFunc(r.Reply.(*event.ListOffsetsReply).Partitions,
+		func(p event.ListOffsetsPartitionReply) bool { return p.Code != event.CodeNone })
+}
+
+// takeOffsetsTopic copies the end offsets of the offsets topic from a later result, and returns their growth.
+func takeOffsetsTopic(req *event.ListOffsets, result, later event.MirrorResult) (growth int64) {
+	to, from := result.Reply.(*event.ListOffsetsReply).Partitions, later.Reply.(*event.ListOffsetsReply).Partitions
+	for i, p := range req.Partitions {
+		if p.Name == coremetadata.OffsetsTopic {
+			growth += from[i].Offset - to[i].Offset
+			to[i] = from[i]
+		}
+	}
+	return growth
+}
+
+func (b *backupClient) call(calls []backup.Call) ([]event.MirrorResult, error) {
 	b.sent += len(calls)
 	if !b.healed && b.sent > maxBackupCalls {
 		return nil, errInterrupted

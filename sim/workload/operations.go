@@ -26,8 +26,11 @@ func Operations() map[string][]string {
 			DoCreateTopic, DoDeleteTopic, DoUndeleteTopic, DoPurgeTopic, DoProtectTopic, DoDeleteRecords, DoProduce,
 			DoFetch, DoCommit, DoFetchOffsets, DoInitProducer, DoProduceInTxn, DoCommitInTxn, DoCommitTxn, DoAbortTxn,
 		},
-		fault.Processor:  {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
-		fault.Explorer:   {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
-		fault.Transactor: {DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay},
+		fault.Processor: {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
+		fault.Explorer:  {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
+		fault.Transactor: {
+			DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay, DoFirstStage,
+			DoSecondStage,
+		},
 	}
 }

@@ -19,6 +19,10 @@ const (
 	DoLateWrite  = "late-write"  // aborted, with a batch that arrives at about that time
 	DoReplay     = "replay"      // delivers an earlier request again, as a delayed network would
 	doFinalTxn   = "final-txn"   // reads an offset of the group Op.Key, and initializes that transactional ID
+
+	// The stages of a pipeline commit one batch each. They share no partition, so only the input links them.
+	DoFirstStage  = "first-stage"  // writes to the first partition
+	DoSecondStage = "second-stage" // consumes that, and writes to the last partition
 )
 
 func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
@@ -43,6 +47,24 @@ func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
 				op.Key = fmt.Sprintf("once-%d-%d", g.client, i)
 			}
 		}
+		ops = append(ops, op)
+	}
+	if g.h.Backup != nil && g.h.Backup.Stagger > 0 && id != "" && id != "shared" {
+		ops = g.addPipeline(ops, id == "a")
+	}
+	return ops
+}
+
+// addPipeline adds short transactions in quick succession, so that one reads another's output during a backup's cut.
+func (g *generator) addPipeline(ops []fault.Op, isFirst bool) []fault.Op {
+	stage := DoSecondStage
+	if isFirst {
+		stage = DoFirstStage
+	}
+	for range 24 {
+		op := g.drawOp(DoFetch)
+		op.Do, op.Extra, op.Records, op.Bytes = stage, 0, 1, 16
+		op.Pause, op.Variant = event.Time(g.Between(1, 40))*event.Millisecond, uint32(g.Next())
 		ops = append(ops, op)
 	}
 	return ops

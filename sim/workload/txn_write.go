@@ -76,7 +76,7 @@ func (x *transactor) beginTxn() {
 	switch {
 	case x.member != nil:
 		x.consumeAssigned(write)
-	case x.op.Key == "" && x.rand.OneIn(2):
+	case x.op.Do == DoSecondStage, x.op.Do != DoFirstStage && x.op.Key == "" && x.rand.OneIn(2):
 		x.consume(x.id, 0, write)
 	default:
 		write()
@@ -101,11 +101,11 @@ func (x *transactor) write(batches int) {
 		if x.rand.OneIn(4) {
 			x.replay()
 		}
-		x.commitOffsets(func() { x.endTxn(x.op.Do == DoCommitTxn) })
+		commit := x.op.Do == DoCommitTxn || x.op.Do == DoFirstStage || x.op.Do == DoSecondStage
+		x.commitOffsets(func() { x.endTxn(commit) })
 		return
 	}
-	to := destination{topic: &x.c.topics[x.rand.Below(cmp.Or(x.h.TxnTopics(), len(x.c.topics)))]}
-	to.partition = int32(x.rand.Below(int(to.topic.Partitions)))
+	to := x.chooseOutput()
 	x.addPartition(to, func() {
 		x.produce(to, true, x.orAbort(func() { x.write(batches - 1) }))
 		x.keepForReplay()
@@ -113,6 +113,20 @@ func (x *transactor) write(batches int) {
 			x.delayPastAbort(x.pending)
 		}
 	})
+}
+
+// chooseOutput returns the partition for the next batch of the transaction.
+func (x *transactor) chooseOutput() destination {
+	topics := x.c.topics[:cmp.Or(x.h.TxnTopics(), len(x.c.topics))]
+	switch last := &topics[len(topics)-1]; x.op.Do {
+	case DoFirstStage:
+		return destination{topic: &topics[0]}
+	case DoSecondStage:
+		return destination{topic: last, partition: last.Partitions - 1}
+	}
+	to := destination{topic: &topics[x.rand.Below(len(topics))]}
+	to.partition = int32(x.rand.Below(int(to.topic.Partitions)))
+	return to
 }
 
 // delayPastAbort aborts the transaction, and sends its last batch just before or afterwards.
