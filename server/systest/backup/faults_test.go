@@ -117,9 +117,9 @@ func TestContents(t *testing.T) {
 		t.Error("a cluster without a backup reports its age")
 	}
 	source.run(0, "backup create --to file://"+dir)
-	if !strings.Contains(get(t, registry+"/metrics"), metric) {
-		t.Error("the cluster does not report the age of its backup")
-	}
+	target.Until(t, timeout, "the age of the backup", func() bool { // The metrics follow the metadata with a delay.
+		return strings.Contains(get(t, registry+"/metrics"), metric)
+	})
 	source.run(1, "backup restore --from file://"+dir, "the cluster is not empty", "nothing was changed")
 	source.run(1, "backup restore table --from file://"+dir, "already exist", "--as")
 	source.destroy()
