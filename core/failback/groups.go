@@ -2,6 +2,7 @@ package failback
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,10 +12,14 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// Rewind moves a group's offset back to the point of divergence. Otherwise the group would skip the records that
-// replace those that it has read, because a mirror never lowers an offset that was committed locally.
+// Rewind moves a group's offset back to the point of divergence, or to its offset at the source if that is lower.
+// Otherwise the group would skip the records that replace those that it has read, or those whose results are discarded,
+// because a mirror never lowers an offset that was committed locally.
 type Rewind struct {
-	Group     string `json:"group"`
+	Group string `json:"group"`
+	// Share is set for a share group. Its offset is the start offset, and it also forgets the acknowledgements and
+	// delivery counts of later records, so To may equal From.
+	Share     bool   `json:"share"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"`
@@ -23,75 +28,163 @@ type Rewind struct {
 	metadata string
 }
 
-// findRewinds adds the local offsets that lie beyond a point of divergence to the plan.
+// findRewinds adds the local groups whose progress depends on discarded records to the plan.
 func (x *examination) findRewinds() error {
 	if len(x.plan.Topics) == 0 {
 		return nil
 	}
-	groups, err := x.listGroups()
+	groups, isShare, err := x.listGroups()
 	if err != nil {
 		return err
 	}
-	topics := map[string]*Topic{}
+	x.topics = map[string]*Topic{}
 	for _, t := range x.plan.Topics {
-		topics[t.Name] = t
+		x.topics[t.Name] = t
 	}
 	for _, id := range groups {
-		req := &event.OffsetFetch{GroupID: event.GroupID(id), All: true}
-		reply, err := call[*event.OffsetFetchReply](x.request.Local, event.NoNode, req)
-		if err == nil {
-			err = errorOf(reply.Code, "")
+		examine := x.examineGroup
+		if isShare[id] {
+			examine = x.examineShareGroup
 		}
-		if err != nil {
+		if err := examine(id); err != nil {
 			return fmt.Errorf("cannot read the offsets of group %s: %w", id, err)
-		}
-		for _, offsets := range reply.Topics {
-			if t := topics[offsets.Name]; t != nil {
-				x.plan.Rewinds = append(x.plan.Rewinds, t.rewinds(id, offsets.Partitions)...)
-			}
 		}
 	}
 	return nil
 }
 
-// listGroups returns the local groups that commit offsets, and adds the share groups to the plan.
-func (x *examination) listGroups() (groups []string, _ error) {
+// listGroups returns the local groups, except for those of mirrors.
+func (x *examination) listGroups() (groups []string, isShare map[string]bool, _ error) {
+	isShare = map[string]bool{}
 	for _, broker := range x.local.Brokers {
 		reply, err := call[*event.ListGroupsReply](x.request.Local, broker.Node, &event.ListGroups{})
 		if err == nil {
 			err = errorOf(reply.Code, "")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot list the groups of broker %d: %w", broker.Node, err)
+			return nil, nil, fmt.Errorf("cannot list the groups of broker %d: %w", broker.Node, err)
 		}
 		for _, g := range reply.Groups {
-			if strings.EqualFold(g.Type, "share") {
-				x.plan.ShareGroups = append(x.plan.ShareGroups, g.ID)
-			} else if !strings.HasPrefix(g.ID, metadata.MirrorGroupPrefix) {
+			if !strings.HasPrefix(g.ID, metadata.MirrorGroupPrefix) {
 				groups = append(groups, g.ID)
+				isShare[g.ID] = strings.EqualFold(g.Type, "share")
 			}
 		}
 	}
 	slices.Sort(groups)
-	return slices.Compact(groups), nil
+	return slices.Compact(groups), isShare, nil
 }
 
-func (t *Topic) rewinds(group string, offsets []event.PartitionOffset) (list []Rewind) {
+// partition returns a partition of the plan, or nil.
+func (x *examination) partition(topic string, number int32) *Partition {
+	t := x.topics[topic]
+	if t == nil || number < 0 || int(number) >= len(t.Partitions) {
+		return nil
+	}
+	return &t.Partitions[number]
+}
+
+func fetchOffsets(c Cluster, group string) ([]event.TopicOffsets, error) {
+	reply, err := call[*event.OffsetFetchReply](c, event.NoNode,
+		&event.OffsetFetch{GroupID: event.GroupID(group), All: true})
+	if err != nil {
+		return nil, err
+	}
+	return reply.Topics, errorOf(reply.Code, "")
+}
+
+// sourceOffsets returns a group's offsets at the source, if the mirror copies them. The map is never iterated.
+func (x *examination) sourceOffsets(group string) (map[*Partition]int64, error) {
+	found := map[*Partition]int64{}
+	if !x.request.SelectsGroup(group) {
+		return found, nil
+	}
+	topics, err := fetchOffsets(x.request.Source, group)
+	if refusal, ok := errors.AsType[*CodeError](err); ok {
+		if refusal.Code == event.CodeGroupIDNotFound || refusal.Code == event.CodeGroupAuthorizationFailed {
+			return found, nil // The mirror does not see the group either.
+		}
+	}
+	for _, t := range topics {
+		for _, o := range t.Partitions {
+			if p := x.partition(t.Name, o.Partition); p != nil && o.Offset >= 0 {
+				found[p] = o.Offset
+			}
+		}
+	}
+	return found, err
+}
+
+func (x *examination) examineGroup(id string) error {
 	if mutant.Enabled(mutant.FailbackKeepsOffsets) {
 		return nil
 	}
-	for _, o := range offsets {
-		if o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
-			continue
-		}
-		if to := t.Partitions[o.Partition].Divergence; o.Offset > to {
-			list = append(list, Rewind{group, t.Name, o.Partition, o.Offset, to, o.Metadata})
+	topics, err := fetchOffsets(x.request.Local, id)
+	if err != nil || !slices.ContainsFunc(topics, func(t event.TopicOffsets) bool { return x.topics[t.Name] != nil }) {
+		return err
+	}
+	atSource, err := x.sourceOffsets(id)
+	if err != nil {
+		return fmt.Errorf("at the source: %w", err)
+	}
+	for _, t := range topics {
+		for _, o := range t.Partitions {
+			p := x.partition(t.Name, o.Partition)
+			if p == nil {
+				continue
+			}
+			to := p.Divergence
+			if offset, found := atSource[p]; found {
+				to = min(to, offset)
+			}
+			if o.Offset > to {
+				x.plan.Rewinds = append(x.plan.Rewinds, Rewind{
+					Group: id, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to, metadata: o.Metadata,
+				})
+			}
 		}
 	}
-	return list
+	return nil
+}
+
+// examineShareGroup rewinds a share group in every partition that loses records, because the group can have
+// acknowledged some of them whatever its start offset is.
+func (x *examination) examineShareGroup(id string) error {
+	reply, err := call[*event.ShareOffsetsReply](x.request.Local, event.NoNode,
+		&event.ShareOffsets{GroupID: event.GroupID(id), Action: event.DescribeOffsets})
+	if err != nil {
+		return err
+	}
+	for _, t := range reply.Topics {
+		for _, o := range t.Partitions {
+			p := x.partition(t.Name, o.Partition)
+			if p != nil && o.Start >= 0 && max(o.Start, p.End) > p.Divergence {
+				x.plan.Rewinds = append(x.plan.Rewinds, Rewind{
+					Group: id, Share: true, Topic: t.Name, Partition: o.Partition,
+					From: o.Start, To: min(o.Start, p.Divergence),
+				})
+			}
+		}
+	}
+	return errorOf(reply.Code, "")
 }
 
 func (r *Rewind) apply(local Cluster) error {
+	send := r.commit
+	if r.Share {
+		send = r.alterStart
+	}
+	switch code, err := send(local); {
+	case err != nil:
+		return err
+	case code == event.CodeUnknownMemberID, code == event.CodeNonEmptyGroup:
+		return errorOf(code, "it has members in this cluster: stop them")
+	default:
+		return errorOf(code, "")
+	}
+}
+
+func (r *Rewind) commit(local Cluster) (event.Code, error) {
 	reply, err := call[*event.GroupReply](local, event.NoNode, &event.OffsetCommit{
 		GroupID: event.GroupID(r.Group), Generation: -1, Topics: []event.TopicOffsets{{
 			MetadataTopic: event.MetadataTopic{Name: r.Topic},
@@ -99,11 +192,20 @@ func (r *Rewind) apply(local Cluster) error {
 		}},
 	})
 	if err != nil {
-		return err
+		return event.CodeNone, err
 	}
-	code := cmp.Or(reply.Code, reply.Items[0])
-	if code == event.CodeUnknownMemberID {
-		return errorOf(code, "it has members in this cluster: stop them")
+	return cmp.Or(reply.Code, reply.Items[0]), nil
+}
+
+func (r *Rewind) alterStart(local Cluster) (event.Code, error) {
+	reply, err := call[*event.ShareOffsetsReply](local, event.NoNode, &event.ShareOffsets{
+		GroupID: event.GroupID(r.Group), Action: event.AlterOffsets, Topics: []event.ShareTopicOffsets{{
+			MetadataTopic: event.MetadataTopic{Name: r.Topic},
+			Partitions:    []event.ShareOffset{{Partition: r.Partition, Start: r.To}},
+		}},
+	})
+	if err != nil {
+		return event.CodeNone, err
 	}
-	return errorOf(code, "")
+	return reply.Code, nil
 }

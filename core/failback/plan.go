@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -23,6 +24,7 @@ type Request struct {
 	Local, Source Cluster
 	Mirror        string                  // the name of the new mirror
 	Selects       func(topic string) bool // matches the mirror's topics
+	SelectsGroup  func(group string) bool // matches the mirror's groups
 	NowMs         int64                   // Unix milliseconds
 	// Each calls do for 0 to n-1, possibly concurrently, and returns the first error.
 	Each func(n int, do func(i int) error) error
@@ -33,8 +35,6 @@ type Plan struct {
 	Topics  []*Topic  `json:"topics"`
 	Refused []Refusal `json:"refused"`
 	Rewinds []Rewind  `json:"group_offsets"`
-	// ShareGroups lists the local share groups, whose progress is not changed.
-	ShareGroups []string `json:"share_groups"`
 }
 
 // Topic is a local topic that becomes a copy.
@@ -51,6 +51,9 @@ type Refusal struct {
 	Topic  string `json:"topic"`
 	Reason string `json:"reason"` // with the remedy
 }
+
+// ErrChanged is wrapped by the error for a cluster that would now lose more than the accepted plan says.
+var ErrChanged = errors.New("the topics have changed since the plan was shown")
 
 // CodeError is a broker's error code.
 type CodeError struct {
@@ -80,12 +83,13 @@ type examination struct {
 	request       *Request
 	local, source *event.MetadataReply
 	plan          Plan
+	topics        map[string]*Topic // those of plan, by name
 }
 
 // Examine compares the topics that both clusters have and the mirror selects.
 func Examine(request *Request) (_ *Plan, err error) {
 	x := &examination{request: request}
-	x.plan = Plan{Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}, ShareGroups: []string{}}
+	x.plan = Plan{Topics: []*Topic{}, Refused: []Refusal{}, Rewinds: []Rewind{}}
 	x.local, err = call[*event.MetadataReply](request.Local, event.NoNode, &event.Metadata{All: true})
 	if err != nil {
 		return nil, fmt.Errorf("cannot list this cluster's topics: %w", err)
@@ -249,7 +253,8 @@ func (p *Plan) Covers(later *Plan) bool {
 }
 
 // Apply rewinds the groups, and then truncates the topics one at a time and adds them to the mirror, which must exist.
-// In that order, an interruption can only make consumers repeat records.
+// In that order, an interruption can only make consumers repeat records. It stops with ErrChanged at a topic that has
+// been written to since it was examined.
 func (p *Plan) Apply(local Cluster) error {
 	if len(p.Refused) > 0 {
 		invariant.Violated("FB-1: a plan is applied although it refuses topic %s", p.Refused[0].Topic)
@@ -267,7 +272,38 @@ func (p *Plan) Apply(local Cluster) error {
 	return nil
 }
 
+// checkEnds returns ErrChanged unless each partition still ends where it did. Nothing fences producers until the
+// truncation is committed, so this takes only one request for each leader.
+func (t *Topic) checkEnds(local Cluster) error {
+	byLeader := map[event.NodeID][]event.ListOffsetsPartition{}
+	for _, p := range t.Partitions {
+		leader := t.local.Partitions[p.Partition].Leader
+		byLeader[leader.Node] = append(byLeader[leader.Node], event.ListOffsetsPartition{
+			Name: t.Name, Partition: p.Partition, CurrentEpoch: leader.Epoch, Timestamp: event.TimestampLatest,
+		})
+	}
+	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
+		reply, err := call[*event.ListOffsetsReply](local, node, &event.ListOffsets{Partitions: byLeader[node]})
+		if err != nil {
+			return err
+		}
+		for i, asked := range byLeader[node] {
+			switch now, end := reply.Partitions[i], t.Partitions[asked.Partition].End; {
+			case now.Code != event.CodeNone:
+				return errorOf(now.Code, "")
+			case now.Offset != end:
+				return fmt.Errorf("%w: partition %d ends at offset %d instead of %d",
+					ErrChanged, asked.Partition, now.Offset, end)
+			}
+		}
+	}
+	return nil
+}
+
 func (t *Topic) apply(local Cluster) error {
+	if err := t.checkEnds(local); err != nil {
+		return err
+	}
 	f := metadata.Failback{Topic: t.local.ID, Origin: t.origin}
 	for _, p := range t.Partitions {
 		f.Partitions = append(f.Partitions, p.truncation)

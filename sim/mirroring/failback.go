@@ -105,7 +105,7 @@ type caller struct {
 }
 
 func (c caller) Call(broker event.NodeID, req event.Body) event.MirrorResult {
-	resp := c.actor.exchange(c.cluster.Dial, c.actor.route(c.cluster, broker, req), protocol.EncodeBackup(req))
+	resp := c.actor.exchange(c.cluster.Dial, c.actor.route(c.cluster, broker, req), protocol.EncodeFailback(req))
 	if resp == nil {
 		return event.MirrorResult{Error: "no response"}
 	}
@@ -115,7 +115,8 @@ func (c caller) Call(broker event.NodeID, req event.Body) event.MirrorResult {
 func (s *standby) examine(a *actor, refused map[string]bool) (*failback.Plan, error) {
 	return failback.Examine(&failback.Request{
 		Local: caller{a, a.target}, Source: caller{a, s.cluster}, Mirror: failbackName, NowMs: a.wallMs(),
-		Selects: func(topic string) bool { return !refused[topic] },
+		Selects:      func(topic string) bool { return !refused[topic] },
+		SelectsGroup: func(string) bool { return true },
 		Each: func(n int, do func(int) error) (err error) {
 			for i := 0; i < n && err == nil; i++ {
 				err = do(i)

@@ -203,8 +203,37 @@ func (o *operator) repair() {
 			o.repairStopped(at, &c)
 		} else if o.settled && o.isOrphan(at.topic) {
 			o.deleteCopy(at.topic)
+		} else if o.settled && strings.Contains(c.Reason, "leave no room") && o.lacksRoom(at, c.End) {
+			o.checkCopy(at, math.MaxInt64)
+			o.deleteCopy(at.topic)
 		}
 	}
+}
+
+// lacksRoom reports whether the source's history confirms that a copy that ends at offset end cannot skip the deleted
+// records, because it has more open transactions than there are deleted offsets for their abort markers.
+func (r *run) lacksRoom(at place, end int64) bool {
+	l := r.sourceLog(at)
+	if l == nil || l.deleted <= end {
+		return false
+	}
+	open := map[int64]bool{}
+	_, copied := r.target.committed(at)
+	for _, b := range copied.Below(end) {
+		if b.Header.Control() {
+			delete(open, b.Header.ProducerID())
+		} else if b.Header.Transactional() {
+			open[b.Header.ProducerID()] = true
+		}
+	}
+	// The copy continues with the whole batch in which the source's log starts.
+	next := l.deleted
+	for _, b := range l.partition.Branches[len(l.partition.Branches)-1].Committed {
+		if b.Base < next && next < b.Next {
+			next = b.Base
+		}
+	}
+	return next > end && next-end < int64(len(open))
 }
 
 // isOrphan reports whether the source has deleted the topic of a copy.

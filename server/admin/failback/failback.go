@@ -34,7 +34,7 @@ const (
 )
 
 // ErrChanged is wrapped by the error for a cluster that would now lose more than the accepted plan says.
-var ErrChanged = errors.New("the topics have changed since the plan was shown")
+var ErrChanged = core.ErrChanged
 
 // Plan is what a failback will do.
 type Plan struct {
@@ -42,7 +42,8 @@ type Plan struct {
 	// Access describes each local user, ACL and quota that the mirror will replace or delete.
 	Access []string `json:"access_changes"`
 
-	owned string // see event.MirrorCopied
+	owned    string    // see event.MirrorCopied
+	examined time.Time // when the examination ended
 }
 
 // Failback is one run of the command.
@@ -102,7 +103,7 @@ func (f *Failback) cluster(ctx context.Context, client *kgo.Client) cluster {
 		if broker != event.NoNode {
 			to = client.Broker(int(broker))
 		}
-		resp, err := to.Request(ctx, protocol.EncodeBackup(req))
+		resp, err := to.Request(ctx, protocol.EncodeFailback(req))
 		if err != nil {
 			return event.MirrorResult{Error: err.Error()}
 		}
@@ -128,19 +129,31 @@ func (f *Failback) retry(ctx context.Context, try func() error) error {
 	})
 }
 
-func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
-	included, err := regexp.Compile("^(?:" + f.def.Topics + ")$")
+// selector returns a function that matches the names that one flag includes and another does not exclude.
+func selector(flag, include, excludeFlag, exclude string) (func(string) bool, error) {
+	included, err := regexp.Compile("^(?:" + include + ")$")
 	if err != nil {
-		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: "--topics: " + err.Error()}
+		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: flag + ": " + err.Error()}
 	}
-	excluded, err := regexp.Compile("^(?:" + f.def.Exclude + ")$")
+	excluded, err := regexp.Compile("^(?:" + exclude + ")$")
 	if err != nil {
-		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: "--exclude: " + err.Error()}
+		return nil, &core.CodeError{Code: event.CodeInvalidConfig, Reason: excludeFlag + ": " + err.Error()}
+	}
+	return func(name string) bool { return included.MatchString(name) && !excluded.MatchString(name) }, nil
+}
+
+func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
+	topics, err := selector("--topics", f.def.Topics, "--exclude", f.def.Exclude)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := selector("--groups", f.def.Groups, "--exclude-groups", f.def.ExcludeGroups)
+	if err != nil {
+		return nil, err
 	}
 	return core.Examine(&core.Request{
 		Local: f.cluster(ctx, f.local.Kafka), Source: f.cluster(ctx, f.source), Mirror: f.def.Name,
-		Selects: func(topic string) bool { return included.MatchString(topic) && !excluded.MatchString(topic) },
-		NowMs:   time.Now().UnixMilli(), Each: f.each,
+		Selects: topics, SelectsGroup: groups, NowMs: time.Now().UnixMilli(), Each: f.each,
 	})
 }
 
@@ -167,6 +180,7 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 		plan.Plan, err = f.examine(ctx)
 		return err
 	})
+	plan.examined = time.Now()
 	if err != nil || f.exists || len(f.def.Copy) == 0 {
 		return plan, err
 	}
@@ -184,7 +198,15 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 
 // Apply creates the mirror and truncates the topics. It examines them again first, and returns ErrChanged if it would
 // discard anything that accepted does not list. After an error, another run continues where this one has ended.
-func (f *Failback) Apply(ctx context.Context, accepted *Plan) error {
+//
+// Apply cannot stop producers. To notice one that is still running, it begins no sooner than quiet after accepted was
+// made.
+func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duration) error {
+	select {
+	case <-time.After(time.Until(accepted.examined.Add(quiet))):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	defined := false
 	return f.retry(ctx, func() error {
 		plan, err := f.examine(ctx)

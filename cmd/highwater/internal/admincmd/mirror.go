@@ -256,11 +256,11 @@ A promotion cannot be undone.`,
 		"how long the source must stay unchanged; make it longer than its producers ever pause")
 	cmd.Flags().StringVar(&topic, "topic", "", "with --force, promote only this `TOPIC`")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		switch {
+		switch err := checkQuietPeriod(quiet); {
 		case cmd.Flags().Changed("topic") && (topic == "" || !force):
 			return cli.Usagef("--topic needs the name of a topic, and --force")
-		case quiet < time.Second || quiet > time.Hour:
-			return cli.Usagef("--quiet-period is %s, but must be from 1s to 1h", quiet)
+		case err != nil:
+			return err
 		case cmd.Flags().Changed("quiet-period") && quiet >= wait:
 			return cli.Usagef("--wait (%s) must be longer than --quiet-period (%s)", wait, quiet)
 		}
@@ -333,4 +333,11 @@ running mirror, promote it first. To discard them, pause it and delete them firs
 		}
 		return o.printState(cmd, name, "deleted")
 	})
+}
+
+func checkQuietPeriod(quiet time.Duration) error {
+	if quiet < time.Second || quiet > time.Hour {
+		return cli.Usagef("--quiet-period is %s, but must be from 1s to 1h", quiet)
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin/failback"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/mirror"
@@ -22,6 +23,7 @@ func newMirrorFailback() *cobra.Command {
 	o := mirrorOptions{clientOptions: mirror.ClientOptions()}
 	var d mirrorDefinition
 	var yes bool
+	var quiet time.Duration
 	cmd := &cobra.Command{
 		Use:   "failback NAME --source HOST:PORT --topics PATTERN",
 		Short: "Make a former source a mirror of its promoted standby, copying only what it lacks",
@@ -30,14 +32,20 @@ clients first. The command creates a mirror like create, but continues in the to
 truncates each partition to where the standby's copy ended, and discards the records that only this cluster has.
 
 It first shows what it will discard, and then asks for confirmation. Without a terminal it needs --yes. If any
-topic cannot be truncated, it says why, changes nothing and exits with 10. Repeat it after an interruption.`,
+topic cannot be truncated, it says why, changes nothing and exits with 10. It also exits with 10 if a topic is
+written to within --quiet-period, or before its turn. Repeat it after an interruption.`,
 		Example: `  highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --dry-run
   highwater mirror failback west --source west-1:9092 --topics '.*' -b east-1:9092 --copy users,acls,quotas`,
 	}
 	d.addFlags(cmd, "source", "topics")
 	cmd.Flags().BoolVar(&yes, "yes", false, "discard what the plan shows without asking")
+	cmd.Flags().DurationVar(&quiet, "quiet-period", time.Duration(metadata.DefaultQuietPeriod),
+		"how long this cluster's topics must stay unchanged, as evidence that its producers have stopped")
 	o.AddDryRunFlag(cmd, "show exactly what would be discarded")
 	return o.command(cmd, func(c mirrors.Client, name string) error {
+		if err := checkQuietPeriod(quiet); err != nil {
+			return err
+		}
 		f, err := failback.Open(cmd.Context(), c, name, d.configs)
 		if err != nil {
 			return err
@@ -59,14 +67,13 @@ topic cannot be truncated, it says why, changes nothing and exits with 10. Repea
 		case !yes && !confirmFailback(cmd):
 			return cli.Usagef("nothing was changed: confirm the failback, or add --yes")
 		}
-		return o.applyFailback(cmd, c, name, f, plan)
+		return o.reportFailback(cmd, c, name, f.Apply(cmd.Context(), plan, quiet))
 	})
 }
 
-func (o *mirrorOptions) applyFailback(
-	cmd *cobra.Command, c mirrors.Client, name string, f *failback.Failback, plan *failback.Plan,
-) error {
-	switch err := f.Apply(cmd.Context(), plan); {
+// reportFailback reports the outcome of a failback that has returned err.
+func (o *mirrorOptions) reportFailback(cmd *cobra.Command, c mirrors.Client, name string, err error) error {
+	switch {
 	case errors.Is(err, failback.ErrChanged):
 		return cli.WithCode(cli.ExitFinding, "%w: stop this cluster's producers, and repeat the command", err)
 	case err != nil:
@@ -79,8 +86,7 @@ func (o *mirrorOptions) applyFailback(
 
 // confirmFailback asks the user, if the standard input is a terminal.
 func confirmFailback(cmd *cobra.Command) bool {
-	info, err := os.Stdin.Stat()
-	if err != nil || info.Mode()&os.ModeCharDevice == 0 {
+	if !cli.IsTerminal(os.Stdin) {
 		return false
 	}
 	cli.Linef(cmd.ErrOrStderr(), "This cannot be undone. Type yes to continue:")
@@ -131,11 +137,11 @@ func printFailback(w io.Writer, plan *failback.Plan) {
 		}
 	})
 	for _, r := range plan.Rewinds {
-		notes = append(notes, fmt.Sprintf("rewind group %s in %s-%d from offset %d to %d",
-			r.Group, r.Topic, r.Partition, r.From, r.To))
-	}
-	for _, group := range plan.ShareGroups {
-		notes = append(notes, "share group "+group+" keeps its progress: reset it if it has read discarded records")
+		format := "rewind group %s in %s-%d from offset %d to %d"
+		if r.Share {
+			format = "rewind share group %s in %s-%d from offset %d to %d, and forget its later acknowledgements"
+		}
+		notes = append(notes, fmt.Sprintf(format, r.Group, r.Topic, r.Partition, r.From, r.To))
 	}
 	for _, r := range plan.Refused {
 		notes = append(notes, "refused: topic "+r.Topic+": "+r.Reason)

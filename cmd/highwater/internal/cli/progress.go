@@ -24,10 +24,15 @@ type Progress struct {
 func NewProgress(w io.Writer, total uint64) *Progress {
 	p := &Progress{w: w, total: total, began: time.Now()}
 	if f, ok := w.(*os.File); ok {
-		_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-		p.terminal = err == nil
+		p.terminal = IsTerminal(f)
 	}
 	return p
+}
+
+// IsTerminal reports whether f is a terminal.
+func IsTerminal(f *os.File) bool {
+	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	return err == nil
 }
 
 // Step records one completed item.

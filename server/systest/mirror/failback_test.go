@@ -1,0 +1,154 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+func failbackArgs(source *cluster, args ...string) []string {
+	return append([]string{
+		"mirror", "failback", "back", "--source", source.Bootstrap(), "--topics", ".*", "--refresh", "200ms",
+		"--quiet-period", "1s",
+	}, args...)
+}
+
+// promoteCopy copies the topic orders, and promotes the copy by force.
+func promoteCopy(source, copied *cluster) {
+	copied.mirror(0, "m", source, ".*")
+	awaitOffsets(source.t, source, copied, "orders")
+	copied.run(0, "mirror", "promote", "m", "--force")
+}
+
+// share accepts n records of the topic orders in the share group workers. It returns their values, and the member.
+func (c *cluster) share(n int) (values string, member *kgo.Client) {
+	c.t.Helper()
+	member = c.Client(c.t, kgo.ShareGroup("workers"), kgo.ConsumeTopics("orders"))
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
+	defer cancel()
+	for len(values) < n {
+		fetches := member.PollFetches(ctx)
+		target.Must(c.t, ctx.Err())
+		for r := range fetches.RecordsAll() {
+			values += string(r.Value)
+			r.Ack(kgo.AckAccept)
+		}
+	}
+	target.Must(c.t, member.FlushAcks(ctx))
+	return values, member
+}
+
+func TestFailback_RewindsGroups(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.write("orders", 10, "s")
+	promoteCopy(east, west)
+	east.write("orders", 5, "l")
+	west.write("orders", 8, "n")
+
+	// The west has not repeated the work of these groups, whose results the east may discard.
+	for _, group := range []string{"behind", "excluded"} {
+		east.commit(group, 9)
+		west.commit(group, 4)
+	}
+	east.commit("local", 9)
+	east.run(0, "group", "config", "workers", "share.auto.offset.reset=earliest")
+	_, member := east.share(15)
+
+	args := failbackArgs(west, "--yes", "--exclude-groups", "excluded")
+	printed := east.run(1, args...)
+	wantText(t, printed, "rewind group behind in orders-0 from offset 9 to 4", "it has members",
+		"rewind share group workers in orders-0 from offset 15 to 10")
+	if n := strings.Count(printed, "\nrewind "); n != 2 || len(east.read("orders")) != 15 {
+		t.Fatalf("%d groups are rewound, want 2, or records were discarded:\n%s", n, printed)
+	}
+	member.Close()
+	east.run(0, args...)
+	wantSame(t, west, east, "orders")
+	east.awaitCommitted("behind", 4)
+	if got, _ := east.share(3); !strings.HasPrefix(got, "nnn") || len(got) != 8 {
+		t.Errorf("the share group receives %q, want the 8 new records", got)
+	}
+}
+
+func TestFailback_EmptyLogEndsBeyondTheDivergence(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.write("orders", 10, "shared")
+	promoteCopy(east, west)
+	east.write("orders", 5, "lost")
+	west.write("orders", 8, "new")
+	deleted, err := east.adm.DeleteRecords(t.Context(), kadm.OffsetsList{{Topic: "orders", At: 15}}.Offsets())
+	target.Must(t, errors.Join(err, deleted.Error()))
+	east.Brokers[0].Stop(t)
+	east.Brokers[0].Start(t)
+	east.commit("billing", 15)
+
+	wantText(t, east.run(0, failbackArgs(west, "--yes")...), "copied whole", "from offset 15 to 10")
+	if n := wantSame(t, west, east, "orders"); n != 18 {
+		t.Errorf("the topic has %d records, want 18", n)
+	}
+}
+
+func TestCopy_FromKafka(t *testing.T) {
+	nightly(t)
+	properties := []string{authorizer, "super.users=User:ANONYMOUS"}
+	kafka, copied := wrap(t, target.Kafka(t, 1, append(properties, smallCluster...)...)), start(t, 1, properties...)
+	do := func(c *cluster, line string) string { return c.run(0, strings.Fields(line)...) }
+	for _, line := range []string{
+		"acl add --user alice --operation read --topic orders", "acl add --user bob --operation alter --cluster",
+		"quota set --user alice producer_byte_rate=1MB request_percentage=12.5",
+		"quota set --default-user controller_mutation_rate=7", "quota set --default-ip connection_creation_rate=500",
+		"quota set --user alice --client-id app consumer_byte_rate=2MB",
+	} {
+		do(kafka, line)
+	}
+	create := kmsg.NewPtrCreateACLsRequest()
+	for resource, operation := range map[kmsg.ACLResourceType]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeUser:            kmsg.ACLOperationCreateTokens,
+		kmsg.ACLResourceTypeDelegationToken: kmsg.ACLOperationDescribe,
+		kmsg.ACLResourceTypeTransactionalId: 15, // TWO_PHASE_COMMIT (KIP-939)
+		kmsg.ACLResourceTypeGroup:           kmsg.ACLOperationAll,
+	} {
+		create.Creations = append(create.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: resource, ResourceName: "x", ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed,
+			Principal: "Group:ops", Host: "10.0.0.1", Operation: operation, PermissionType: kmsg.ACLPermissionTypeDeny,
+		})
+	}
+	created, err := create.RequestWith(t.Context(), kafka.Client(t))
+	target.Must(t, err)
+	for _, r := range created.Results {
+		target.Must(t, kerr.ErrorForCode(r.ErrorCode))
+	}
+	altered, err := kafka.adm.AlterUserSCRAMs(t.Context(), nil,
+		[]kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: sourcePassword}})
+	target.Must(t, errors.Join(err, altered.Error()))
+
+	awaitSame := func(summary string) {
+		t.Helper()
+		copied.await("m", func(s *mirrors.Status) bool { return s.Healthy() && s.Copied == summary })
+		list := func(c *cluster) string { return do(c, "acl list") + do(c, "quota list") }
+		target.Eventually(t, timeout, func() error {
+			got, want := list(copied), list(kafka)
+			return target.Expect(got == want, "the ACLs and quotas are\n%s\nwant\n%s", got, want)
+		})
+	}
+	copied.mirror(0, "m", kafka, ".*", "--copy", "acls,quotas")
+	awaitSame("6 ACLs, 4 quotas")
+	do(kafka, "acl delete --user alice --operation read --topic orders")
+	do(kafka, "quota delete --default-user controller_mutation_rate")
+	awaitSame("5 ACLs, 3 quotas")
+	wantText(t, copied.run(10, "mirror", "alter", "m", "--copy", "users,acls,quotas"),
+		"only a Highwater source discloses credentials, so remove users from --copy")
+}
