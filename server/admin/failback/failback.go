@@ -39,7 +39,8 @@ var ErrChanged = core.ErrChanged
 // Plan is what a failback will do.
 type Plan struct {
 	*core.Plan
-	// Access describes each local user, ACL and quota that the mirror will replace or delete.
+	// Access describes each local user, ACL and quota that the mirror will replace or delete, or that differs and
+	// stays.
 	Access []string `json:"access_changes"`
 
 	owned    string    // see event.MirrorCopied
@@ -173,15 +174,29 @@ func (f *Failback) each(n int, do func(int) error) error {
 	return group.Wait()
 }
 
+// checkLevel fails if the controller would refuse the truncations, which follow other changes.
+func (f *Failback) checkLevel(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
+	defer cancel()
+	levels, err := admin.DescribeLevels(ctx, f.local.Kafka)
+	if err == nil && levels.Finalized < event.Level3 {
+		return &core.CodeError{Code: event.CodeUnsupportedVersion, Reason: event.Level3.Required("a failback")}
+	}
+	return err
+}
+
 // Plan examines both clusters, and changes nothing.
 func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 	plan := &Plan{Access: []string{}}
 	err := f.retry(ctx, func() (err error) {
+		if err := f.checkLevel(ctx); err != nil {
+			return err
+		}
 		plan.Plan, err = f.examine(ctx)
 		return err
 	})
 	plan.examined = time.Now()
-	if err != nil || f.exists || len(f.def.Copy) == 0 {
+	if err != nil || len(f.def.Copy) == 0 {
 		return plan, err
 	}
 
@@ -191,6 +206,13 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 	claimed, replaced := standby.Claim(ctx, ends, f.def.CopyRequest())
 	if len(claimed.Problems) > 0 {
 		return nil, errors.New(strings.Join(claimed.Problems, "\n"))
+	}
+	if f.exists { // Its coordinator has its own list of the entries that it owns.
+		for _, change := range replaced {
+			plan.Access = append(plan.Access, fmt.Sprintf("mirror %s already exists, so it does not %s unless it has "+
+				"copied that entry: delete the entry here", f.def.Name, change))
+		}
+		return plan, nil
 	}
 	plan.owned, plan.Access = claimed.Owned, append(plan.Access, replaced...)
 	return plan, nil

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -101,6 +102,16 @@ func TestFailback_EmptyLogEndsBeyondTheDivergence(t *testing.T) {
 	}
 }
 
+func TestFailback_WithAnExistingMirrorListsWhatStays(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	promoteCopy(east, west)
+	east.run(0, "user", "set", "revoked", "--password-file", writeFile(t, "secret"))
+	east.mirror(10, "back", west, ".*", "--copy", "users")
+	wantText(t, east.run(0, failbackArgs(west, "--copy", "users", "--dry-run")...), `does not delete user "revoked"`)
+}
+
 func TestCopy_FromKafka(t *testing.T) {
 	nightly(t)
 	properties := []string{authorizer, "super.users=User:ANONYMOUS"}
@@ -138,7 +149,9 @@ func TestCopy_FromKafka(t *testing.T) {
 	awaitSame := func(summary string) {
 		t.Helper()
 		copied.await("m", func(s *mirrors.Status) bool { return s.Healthy() && s.Copied == summary })
-		list := func(c *cluster) string { return do(c, "acl list") + do(c, "quota list") }
+		list := func(c *cluster) string { // Each cluster has its own order.
+			return strings.Join(slices.Sorted(strings.Lines(do(c, "acl list")+do(c, "quota list"))), "")
+		}
 		target.Eventually(t, timeout, func() error {
 			got, want := list(copied), list(kafka)
 			return target.Expect(got == want, "the ACLs and quotas are\n%s\nwant\n%s", got, want)
