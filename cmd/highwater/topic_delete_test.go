@@ -131,7 +131,7 @@ func TestDryRuns(t *testing.T) {
 		"user delete alice":                            "would delete user alice and its 2 credential(s)",
 		"quota delete --user alice producer_byte_rate": "user=alice producer_byte_rate 5 dry run",
 		"txn abort x":                                  "records in: t [0]",
-		"cluster reassign t=2":                         "t-0 [1] [2] [1]",
+		"cluster reassign t=1":                         "t-0 [1] [1] []",
 		"cluster elect":                                "0 partition(s) need an election",
 		"mirror promote m --force":                     "would promote 0 partition(s)",
 		"mirror delete m":                              "would delete mirror m",
@@ -144,6 +144,9 @@ func TestDryRuns(t *testing.T) {
 	}
 	f.run(cli.ExitOK, "running", "mirror list")
 	f.run(cli.ExitError, "above the high watermark 3", "topic delete-records t --before 4 --dry-run")
+	f.run(cli.ExitError, "no broker 2 is registered", "cluster reassign t=2 --dry-run")
+	f.run(cli.ExitError, "broker 1 is named twice", "cluster reassign t=1,1 --dry-run")
+	f.run(cli.ExitError, "named more than once", "cluster reassign t=1 t:0=1 --dry-run")
 	f.run(cli.ExitError, "still running", "cluster unregister-broker 1 --dry-run")
 	f.run(cli.ExitError, "only voter", "cluster remove-voter 1 --dry-run")
 	f.run(cli.ExitError, "the partition has a leader", "cluster elect t --unclean-leader 1 --dry-run")

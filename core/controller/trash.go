@@ -61,6 +61,10 @@ func (c *Controller) undelete(
 	if renamed && metadata.InternalTopic(name) {
 		return nil, reject(event.CodeInvalidTopic, "Topic %q is internal: choose another name.", name)
 	}
+	if renamed && metadata.InternalTopic(t.ClientName()) { // the check above would never let it have its name again
+		return nil, reject(event.CodeInvalidTopic, "Topic %q is internal, and must keep its name: delete the present "+
+			"topic of that name, and then undelete this one.", t.ClientName())
+	}
 
 	records := []metadata.Record{t.NameRecord(name, 0)}
 	// A mirror finds its topics by the names that they have at the source.

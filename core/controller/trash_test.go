@@ -91,6 +91,15 @@ func TestUndelete(t *testing.T) {
 	f.wantTrash()
 }
 
+func TestUndelete_KeepsTheNameOfAnInternalTopic(t *testing.T) {
+	f := newTrashFixture(t)
+	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{f.im.SchemasTopicDefinition(3)}})
+	f.delete(metadata.SchemasTopic)
+	name := f.im.Trash()[0].Name
+	f.alter(event.CodeInvalidTopic, name, metadata.UndeleteKey, "old")
+	f.alter(event.CodeNone, name, metadata.UndeleteKey, metadata.SchemasTopic)
+}
+
 func TestDeletionProtection(t *testing.T) {
 	f := newTrashFixture(t)
 	name := f.create("a", event.ConfigEntry{Key: metadata.DeletionProtection, Value: "true"})

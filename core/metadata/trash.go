@@ -121,8 +121,9 @@ func (s *Settings) PurgeTime(t *Topic) int64 {
 }
 
 // DescribeTrash returns one entry for each deleted topic that had the given name, or for all if it is empty, oldest
-// first. The key is the TrashName. The value has these numbers, separated by spaces: the times of deletion and expiry
-// in Unix milliseconds, the retention.ms that will apply again or -1, and the leader of each partition.
+// first. The key is the TrashName. The value has these fields, separated by spaces: the times of deletion and expiry
+// in Unix milliseconds, the retention.ms that will apply again or -1, and LEADER/REPLICAS/ISR/ELR for each partition,
+// with commas between the brokers of a list.
 func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
 	for _, t := range im.Trash() {
 		if name != "" && name != t.ClientName() {
@@ -135,10 +136,23 @@ func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
 		value := fmt.Appendf(nil, "%d %d %d", t.DeletedMs, s.PurgeTime(t), limits.RetentionMs)
 		for p := range t.Partitions() {
 			value = strconv.AppendInt(append(value, ' '), int64(p.Leader), 10)
+			for _, nodes := range [][]event.NodeID{p.Replicas, p.ISR, p.ELR} {
+				value = appendNodeList(append(value, '/'), nodes)
+			}
 		}
 		out = append(out, event.Config{Key: t.Name, Value: string(value), ReadOnly: true, Type: event.ConfigTypeString})
 	}
 	return out
+}
+
+func appendNodeList(text []byte, nodes []event.NodeID) []byte {
+	for i, node := range nodes {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = strconv.AppendInt(text, int64(node), 10)
+	}
+	return text
 }
 
 func (e *Edit) renameTopic(r *TopicNameRecord) error {

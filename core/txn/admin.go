@@ -19,7 +19,7 @@ func (c *Coordinator) describe(req *event.DescribeTransaction) *event.DescribeTr
 	}
 	return &event.DescribeTransactionReply{
 		State: t.state.String(), Producer: t.producer, TimeoutMs: t.timeoutMs, StartedAt: t.startedAt,
-		Topics: t.partitions.names().byTopic(),
+		Topics: c.presentNames(t.partitions).byTopic(),
 	}
 }
 

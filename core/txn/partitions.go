@@ -56,6 +56,32 @@ func (s partitionSet) names() partitionSet {
 	return slices.Compact(named)
 }
 
+// presentNames is like s.names, but a topic that has been undeleted under another name has that one. Tools take an open
+// transaction for a hanging one, and may abort it in one partition, unless its coordinator lists that partition.
+func (c *Coordinator) presentNames(s partitionSet) partitionSet {
+	image := c.runtime.Image()
+	var named []partition
+	renamed := map[string][]string{} // by first name; only for partitions without an ID
+	if slices.ContainsFunc(s, func(p partition) bool { return p.id.IsZero() && p.topic != metadata.OffsetsTopic }) {
+		for t := range image.Topics() {
+			if first := t.FirstName(); first != t.Name {
+				renamed[first] = append(renamed[first], t.Name)
+			}
+		}
+	}
+	for _, p := range s {
+		if t := image.Topic(p.id); t != nil {
+			p.topic = t.Name
+		} else if p.id.IsZero() {
+			for _, name := range renamed[p.topic] {
+				named = append(named, partition{topic: name, number: p.number})
+			}
+		}
+		named = append(named, partition{topic: p.topic, number: p.number})
+	}
+	return partitionSet(nil).union(named)
+}
+
 func (s *partitionSet) remove(p partition) {
 	if i, found := slices.BinarySearchFunc(*s, p, partition.compare); found {
 		*s = slices.Delete(*s, i, i+1)

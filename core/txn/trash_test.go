@@ -25,6 +25,10 @@ func TestMarkers_FollowDeletedTopics(t *testing.T) {
 			verified := h.do(&event.VerifyTxn{TransactionalID: "x", Producer: epoch(0), TP: reused})
 			h.is("write to the new topic", verified.(*event.TxnResult).Code, event.CodeNone)
 
+			described := h.do(&event.DescribeTransaction{TransactionalID: "x"}).(*event.DescribeTransactionReply)
+			isRenamed := func(t event.TopicPartitions) bool { return t.Name == "other" }
+			h.is("described under the new name", slices.ContainsFunc(described.Topics, isRenamed), undeleted)
+
 			h.Call(end(1, 0, true))
 			var got []event.TP
 			for len(h.Sent) > 0 {

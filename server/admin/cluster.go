@@ -84,6 +84,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
 	c.checkRedundancy(ctx, cl, topics)
+	c.checkTrash(ctx, view.source)
 	return c, topics, nil
 }
 

@@ -30,7 +30,7 @@ type Contents struct {
 func Measure(ctx context.Context, cl *kgo.Client, topics ...Topic) []Contents {
 	starts := listOffsets(ctx, cl, topics, event.TimestampEarliest)
 	ends := listOffsets(ctx, cl, topics, event.TimestampLatest)
-	sizes, unknownSizes := localSizes(ctx, cl, topics)
+	sizes, running, unknownSizes := localSizes(ctx, cl, topics)
 	remote := map[string][]TieredPartition{}
 	for _, p := range DescribeTiering(ctx, cl, topics).Partitions {
 		remote[p.Topic] = append(remote[p.Topic], p)
@@ -47,6 +47,9 @@ func Measure(ctx context.Context, cl *kgo.Client, topics ...Topic) []Contents {
 			} else {
 				c.Unknown = append(c.Unknown, fmt.Sprintf("partition %d has no leader that responds", p.Partition))
 			}
+		}
+		if down := except(t.brokers(), running); len(down) > 0 && len(running) > 0 {
+			c.Unknown = append(c.Unknown, fmt.Sprintf("the replicas on broker(s) %v are down, and not counted", down))
 		}
 		for _, p := range remote[t.Name] {
 			c.RemoteBytes += max(p.RemoteBytes, 0)
@@ -122,19 +125,22 @@ func listOffsets(ctx context.Context, cl *kgo.Client, topics []Topic, timestamp 
 	return offsets
 }
 
-// localSizes returns the bytes of the replicas of topics by name, and the brokers that did not report theirs.
-func localSizes(ctx context.Context, cl *kgo.Client, topics []Topic) (sizes map[string]int64, unknown []string) {
+// localSizes returns the bytes of the replicas of topics by name, the brokers that it asked, and the reasons of those
+// that did not report theirs.
+func localSizes(
+	ctx context.Context, cl *kgo.Client, topics []Topic,
+) (sizes map[string]int64, asked []int32, unknown []string) {
 	sizes, unknown = map[string]int64{}, []string{}
 	brokers, err := kadm.NewClient(cl).ListBrokers(ctx)
 	if err != nil {
-		return sizes, append(unknown, fmt.Sprintf("the brokers cannot be listed: %v", err))
+		return sizes, nil, append(unknown, fmt.Sprintf("the brokers cannot be listed: %v", err))
 	}
 	for _, b := range brokers {
 		if err := addSizes(ctx, cl.Broker(int(b.NodeID)), topics, sizes); err != nil {
 			unknown = append(unknown, fmt.Sprintf("broker %d does not report its sizes: %v", b.NodeID, err))
 		}
 	}
-	return sizes, unknown
+	return sizes, brokers.NodeIDs(), unknown
 }
 
 func addSizes(ctx context.Context, broker *kgo.Broker, topics []Topic, sizes map[string]int64) error {

@@ -15,3 +15,10 @@ func TestMostCompleteLog(t *testing.T) {
 		}
 	}
 }
+
+func TestPreviewElection_PreferredReplicaMustBeInTheISR(t *testing.T) {
+	p := &Partition{Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, ELR: []int32{1}}
+	if e := previewElection("t", p, 1, false); e.Error == "" {
+		t.Errorf("got %+v, want the refusal of the controller", e)
+	}
+}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,7 +98,8 @@ type MovePreview struct {
 	Deleted    []int32 `json:"deleted_replicas"`
 }
 
-// PreviewReassign is the dry run of Reassign. The controller may still refuse a broker that is down.
+// PreviewReassign is the dry run of Reassign. The controller may still refuse a replica on an offline disk, or the
+// removal of one while too few others are in sync.
 func PreviewReassign(ctx context.Context, cl *kgo.Client, moves []Assignment) ([]MovePreview, error) {
 	all, err := ListAssignments(ctx, cl)
 	if err != nil {
@@ -106,6 +108,14 @@ func PreviewReassign(ctx context.Context, cl *kgo.Client, moves []Assignment) ([
 	moving, err := ListReassignments(ctx, cl)
 	if err != nil {
 		return nil, err
+	}
+	registered, err := listBrokers(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	fenced, seen := map[int32]bool{}, map[string]bool{}
+	for _, b := range registered.Brokers {
+		fenced[b.NodeID] = b.IsFenced
 	}
 	current, adding := map[string][]int32{}, map[string][]int32{}
 	for _, a := range all {
@@ -121,13 +131,37 @@ func PreviewReassign(ctx context.Context, cl *kgo.Client, moves []Assignment) ([
 		if p.Before == nil {
 			return nil, fmt.Errorf("partition %s does not exist", &m)
 		}
+		if seen[m.String()] {
+			return nil, fmt.Errorf("partition %s is named more than once", &m)
+		}
+		seen[m.String()] = true
 		if m.Replicas == nil { // a cancellation
 			p.Replicas = except(p.Before, adding[m.String()])
+		} else if err := p.checkReplicas(fenced); err != nil {
+			return nil, fmt.Errorf("partition %s cannot have the replicas %v: %w", &m, m.Replicas, err)
 		}
 		p.Deleted = except(p.Before, p.Replicas)
 		previews = append(previews, p)
 	}
 	return previews, nil
+}
+
+// checkReplicas returns why the controller would refuse p.Replicas. fenced has an entry for each registered broker.
+func (p *MovePreview) checkReplicas(fenced map[int32]bool) error {
+	for i, node := range p.Replicas {
+		switch isFenced, registered := fenced[node]; {
+		case !registered:
+			return fmt.Errorf("no broker %d is registered", node)
+		case slices.Contains(p.Replicas[:i], node):
+			return fmt.Errorf("broker %d is named twice", node)
+		case isFenced && !slices.Contains(p.Before, node):
+			return fmt.Errorf("broker %d is fenced: start it first", node)
+		}
+	}
+	if !slices.ContainsFunc(p.Replicas, func(node int32) bool { return !fenced[node] }) {
+		return errors.New("none of them is running")
+	}
+	return nil
 }
 
 func except(nodes, excluded []int32) []int32 {
@@ -159,45 +193,50 @@ func PreviewElections(ctx context.Context, cl *kgo.Client, list []Selector, uncl
 	if err != nil {
 		return nil, err
 	}
-	selected := map[partitionKey]bool{}
+	moving, _ := ListReassignments(ctx, cl) // unlike an election, this needs DESCRIBE on the cluster
+	selected, removing := map[partitionKey]bool{}, map[partitionKey][]int32{}
 	for _, a := range chosen {
 		selected[partitionKey{a.Topic, a.Partition}] = true
+	}
+	for _, r := range moving {
+		removing[partitionKey{r.Topic, r.Partition}] = r.Removing
 	}
 
 	previews := []ElectionPreview{}
 	for _, t := range topics {
 		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if !selected[partitionKey{t.Name, p.Partition}] || unclean < 0 && p.Leader == p.Replicas[0] {
+			p, to := &t.Partitions[i], unclean
+			key := partitionKey{t.Name, p.Partition}
+			if staying := except(p.Replicas, removing[key]); unclean < 0 && len(staying) > 0 {
+				to = staying[0]
+			}
+			if !selected[key] || unclean < 0 && p.Leader == to {
 				continue
 			}
 			if unclean >= 0 && p.Logs == nil {
 				t.readLogs(ctx, cl)
 			}
-			previews = append(previews, previewElection(t.Name, p, unclean))
+			previews = append(previews, previewElection(t.Name, p, to, unclean >= 0))
 		}
 	}
 	return previews, nil
 }
 
-func previewElection(topic string, p *Partition, unclean int32) ElectionPreview {
-	e := ElectionPreview{PartitionResult{Topic: topic, Partition: p.Partition}, p.Leader, unclean, p.Logs}
-	if unclean < 0 {
-		e.To = p.Replicas[0]
-	}
+func previewElection(topic string, p *Partition, to int32, unclean bool) ElectionPreview {
+	e := ElectionPreview{PartitionResult{Topic: topic, Partition: p.Partition}, p.Leader, to, p.Logs}
 	switch {
 	case !slices.Contains(p.Replicas, e.To) || slices.Contains(p.Offline, e.To):
 		e.Error = fmt.Sprintf("broker %d has no replica that is online", e.To)
-	case unclean >= 0 && p.Leader >= 0:
+	case unclean && p.Leader >= 0:
 		e.Error = "the partition has a leader"
-	case unclean < 0 && !slices.Contains(p.ISR, e.To) && !slices.Contains(p.ELR, e.To):
+	case !unclean && !slices.Contains(p.ISR, e.To):
 		e.Error = fmt.Sprintf("broker %d is not in sync", e.To)
 	}
 	return e
 }
 
 // PreviewRemoveVoter is the dry run of RemoveVoter. It returns the voters that would remain. The controller also
-// requires that a majority of those is reachable.
+// refuses if too many of those have failed within the last seconds.
 func PreviewRemoveVoter(ctx context.Context, cl *kgo.Client, m MemberID) ([]QuorumMember, error) {
 	if _, err := m.resolveDirectory(ctx, cl, true); err != nil {
 		return nil, err
@@ -213,13 +252,23 @@ func PreviewRemoveVoter(ctx context.Context, cl *kgo.Client, m MemberID) ([]Quor
 	case 0:
 		return nil, fmt.Errorf("node %d is the only voter", m.Node)
 	}
+	reachable := 0
+	for _, v := range remaining {
+		if v.Node == q.Leader || v.SinceFetchMs >= 0 && v.SinceFetchMs < maxVoterLagMs {
+			reachable++
+		}
+	}
+	if reachable <= len(remaining)/2 {
+		return nil, fmt.Errorf("only %d of the %d remaining voters are reachable: start the others first", reachable,
+			len(remaining))
+	}
 	return remaining, nil
 }
 
 // PreviewUnregister is the dry run of UnregisterBroker. It returns the partitions that would be left without one of
-// their replicas. The controller also refuses a broker that has the only complete replica of a deleted topic.
+// their replicas, including those of deleted topics.
 func PreviewUnregister(ctx context.Context, cl *kgo.Client, node int32) (partitions []string, err error) {
-	c, err := DescribeCluster(ctx, cl)
+	c, topics, err := describeCluster(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -229,18 +278,25 @@ func PreviewUnregister(ctx context.Context, cl *kgo.Client, node int32) (partiti
 	case !c.Brokers[i].Fenced:
 		return nil, fmt.Errorf("broker %d is still running: stop it first", node)
 	}
-	topics, err := readTopics(ctx, cl)
+	if err := CheckSeesAllTopics(ctx, cl); err != nil {
+		return nil, err
+	}
+	trash, err := readTrash(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
 	partitions = []string{}
-	for _, t := range topics {
+	for _, t := range slices.Concat(topics, trash) {
 		for _, p := range t.Partitions {
 			if !slices.Contains(p.Replicas, node) {
 				continue
 			}
 			partitions = append(partitions, fmt.Sprintf("%s-%d", t.Name, p.Partition))
 			if len(except(slices.Concat(p.ISR, p.ELR), []int32{node})) == 0 {
-				return nil, fmt.Errorf("broker %d is the only eligible replica of %s-%d", node, t.Name, p.Partition)
+				return nil, fmt.Errorf("broker %d is the only eligible replica of %s-%d: restart it, or delete and "+
+					"purge that topic first", node, t.Name, p.Partition)
 			}
 		}
 	}
-	return partitions, err
+	return partitions, nil
 }

@@ -151,13 +151,8 @@ const replicaLogTimeout = 3 * time.Second
 
 // readLogs fills in the log end offset and lag of every replica.
 func (t *Topic) readLogs(ctx context.Context, cl *kgo.Client) {
-	var nodes []int32
-	for i := range t.Partitions {
-		nodes = append(nodes, t.Partitions[i].Replicas...)
-	}
-	slices.Sort(nodes)
 	ends := map[int32]map[int32]ReplicaLog{}
-	for _, node := range slices.Compact(nodes) {
+	for _, node := range t.brokers() {
 		ends[node] = t.readBrokerLogs(ctx, cl, node)
 	}
 	for i := range t.Partitions {
@@ -231,4 +226,13 @@ func readTopicConfigs(ctx context.Context, adm *kadm.Client, topic string) (map[
 		}
 	}
 	return set, nil
+}
+
+// brokers returns those that have a replica of t, in ascending order.
+func (t *Topic) brokers() (nodes []int32) {
+	for i := range t.Partitions {
+		nodes = append(nodes, t.Partitions[i].Replicas...)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }

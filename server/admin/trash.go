@@ -33,16 +33,12 @@ type DeletedTopic struct {
 	// RetentionMs is the retention.ms that applies again once it is undeleted, or -1 for none.
 	RetentionMs int64 `json:"retention_ms"`
 
-	leaders []int32 // by partition; -1 for none
+	partitions []Partition // with only their leaders, replicas, ISR and ELR
 }
 
 // Stored returns d in the form that Measure takes.
 func (d *DeletedTopic) Stored() Topic {
-	t := Topic{Name: trashName(d.Name, d.ID), ID: d.ID}
-	for i, leader := range d.leaders {
-		t.Partitions = append(t.Partitions, Partition{Partition: int32(i), Leader: leader})
-	}
-	return t
+	return Topic{Name: trashName(d.Name, d.ID), ID: d.ID, Partitions: slices.Clone(d.partitions)}
 }
 
 // trashName is metadata.TrashName for an ID in base64.
@@ -108,23 +104,98 @@ func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *Deleted
 
 // parseDeleted decodes an entry of metadata.Settings.DescribeTrash.
 func parseDeleted(c kmsg.DescribeConfigsResponseResourceConfig) (d DeletedTopic, err error) {
-	const leadersFrom = 3
-	var numbers []int64
-	for field := range strings.FieldsSeq((&kadm.Config{Value: c.Value}).MaybeValue()) {
-		n, invalid := strconv.ParseInt(field, 10, 64)
-		numbers, err = append(numbers, n), errors.Join(err, invalid)
+	const partitionsFrom = 3
+	var deletedMs, purgeMs int64
+	value := (&kadm.Config{Value: c.Value}).MaybeValue()
+	fields := strings.Fields(value)
+	_, err = fmt.Sscan(value, &deletedMs, &purgeMs, &d.RetentionMs)
+	for i := partitionsFrom; err == nil && i < len(fields); i++ {
+		p := Partition{Partition: int32(i - partitionsFrom)}
+		err = p.parseDeleted(fields[i])
+		d.partitions = append(d.partitions, p)
 	}
-	if err != nil || len(numbers) < leadersFrom {
-		return d, fmt.Errorf("the broker's description of the deleted topic %s is malformed", c.Name)
+	if err != nil {
+		return d, fmt.Errorf("the broker's description of the deleted topic %s is malformed: %w", c.Name, err)
 	}
 	latest := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // JSON cannot hold a later year
 	d.Name, d.ID = metadata.SplitTrashName(c.Name)
-	d.DeletedAt, d.PurgeAt = time.UnixMilli(numbers[0]).UTC(), time.UnixMilli(min(numbers[1], latest)).UTC()
-	d.RetentionMs = numbers[2]
-	for _, leader := range numbers[leadersFrom:] {
-		d.leaders = append(d.leaders, int32(leader))
-	}
+	d.DeletedAt, d.PurgeAt = time.UnixMilli(deletedMs).UTC(), time.UnixMilli(min(purgeMs, latest)).UTC()
 	return d, nil
+}
+
+// parseDeleted sets the brokers of p from LEADER/REPLICAS/ISR/ELR.
+func (p *Partition) parseDeleted(text string) error {
+	var lists [][]int32
+	for list := range strings.SplitSeq(text, "/") {
+		var nodes []int32
+		for field := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+			node, err := strconv.ParseInt(field, 10, 32)
+			if err != nil {
+				return err
+			}
+			nodes = append(nodes, int32(node))
+		}
+		lists = append(lists, nodes)
+	}
+	if len(lists) < 4 || len(lists[0]) != 1 {
+		return fmt.Errorf("partition %d is %q, not LEADER/REPLICAS/ISR/ELR", p.Partition, text)
+	}
+	p.Leader, p.Replicas, p.ISR, p.ELR = lists[0][0], lists[1], lists[2], lists[3]
+	return nil
+}
+
+// readTrash returns the DeletedTopic.Stored of each deleted topic. A release without a trash has none.
+func readTrash(ctx context.Context, cl kmsg.Requestor) (topics []Topic, err error) {
+	deleted, err := ListDeleted(ctx, cl, "")
+	if err != nil && !errors.Is(err, ErrNoTrash) {
+		return nil, fmt.Errorf("list deleted topics: %w", err)
+	}
+	for i := range deleted {
+		topics = append(topics, deleted[i].Stored())
+	}
+	return topics, nil
+}
+
+// DrainWarning describes the deleted topics that keep a replica on node when it is drained, or returns "".
+func DrainWarning(ctx context.Context, cl *kgo.Client, node int32) (string, error) {
+	trash, err := readTrash(ctx, cl)
+	var names []string
+	for _, t := range trash {
+		if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return slices.Contains(p.Replicas, node) }) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("%d deleted topic(s) keep their replicas on broker %d: %s. Purge them, or undelete them and "+
+		"drain again", len(names), node, summarize(names)), nil
+}
+
+// WarningTrashReplicas is the Finding.ID for deleted partitions that lack a leader or an in-sync replica. It is only a
+// warning, because deleting a topic is the last remedy for such partitions.
+const WarningTrashReplicas = "deleted-partitions-degraded"
+
+// checkTrash adds that warning.
+func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	trash, _ := readTrash(ctx, source) // another finding reports a broker that does not respond
+	var degraded []string
+	for _, t := range trash {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				degraded = append(degraded, fmt.Sprintf("%s-%d (no leader)", t.Name, p.Partition))
+			} else if missing := except(p.Replicas, p.ISR); len(missing) > 0 {
+				degraded = append(degraded, fmt.Sprintf("%s-%d (out of sync: %v)", t.Name, p.Partition, missing))
+			}
+		}
+	}
+	if len(degraded) > 0 {
+		c.Warnings = append(c.Warnings, Finding{WarningTrashReplicas, len(degraded), fmt.Sprintf(
+			"%d partition(s) of deleted topics lack replicas: %s. Start their brokers and wait, or run 'topic purge'",
+			len(degraded), summarize(degraded))})
+	}
 }
 
 // Undelete restores d under a name, and in the same step sets some of its configs. If that name is in use, the error

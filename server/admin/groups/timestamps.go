@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,9 +26,14 @@ const (
 	fetchBytes = 4096
 	// maxSkippedBytes limits the aborted records that one search skips. Further ones count as records to consume.
 	maxSkippedBytes = 256 << 10
+	// maxRemoteWait limits the time for which all searches together wait for records in remote storage.
+	maxRemoteWait = 10 * time.Second
 )
 
-var errReadLimit = errors.New("the limit on bytes read for timestamps is reached")
+var (
+	errReadLimit = errors.New("the limit on bytes read for timestamps is reached")
+	errNotLoaded = errors.New("the leader has not loaded it in time, for example from remote storage")
+)
 
 // position is an offset in one incarnation of a topic.
 type position struct {
@@ -68,7 +74,19 @@ func (t *timestamps) add(at position, leader int32) *lookup {
 	return t.lookups[at]
 }
 
+// fetch completes the lookups. A leader returns remote records only once it has cached them. The first pass makes it
+// load them but does not wait, so that a slow store does not keep the local records from being read.
 func (t *timestamps) fetch(ctx context.Context, cl *kgo.Client) {
+	t.searchAll(ctx, cl, time.Time{}, func(l *lookup) bool { return !l.found })
+	wait := maxRemoteWait
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	t.searchAll(ctx, cl, time.Now().Add(wait), func(l *lookup) bool { return errors.Is(l.err, errNotLoaded) })
+}
+
+// searchAll runs the selected lookups. They wait for remote records until waitUntil.
+func (t *timestamps) searchAll(ctx context.Context, cl *kgo.Client, waitUntil time.Time, selected func(*lookup) bool) {
 	queue := make(chan position)
 	var workers sync.WaitGroup
 	for range concurrentFetches {
@@ -76,14 +94,15 @@ func (t *timestamps) fetch(ctx context.Context, cl *kgo.Client) {
 			codec := kafka.NewCodec(kafka.StoredLimits())
 			for at := range queue {
 				l := t.lookups[at]
-				if err := t.search(ctx, cl.Broker(int(l.leader)), codec, at, l); err != nil {
+				*l = lookup{leader: l.leader}
+				if err := t.search(ctx, cl.Broker(int(l.leader)), codec, at, waitUntil, l); err != nil {
 					l.err = fmt.Errorf("read the record at offset %d: %w", at.offset, err)
 				}
 			}
 		})
 	}
 	for at, l := range t.lookups {
-		if !l.found {
+		if selected(l) {
 			queue <- at
 		}
 	}
@@ -91,9 +110,16 @@ func (t *timestamps) fetch(ctx context.Context, cl *kgo.Client) {
 	workers.Wait()
 }
 
-func (t *timestamps) search(ctx context.Context, leader *kgo.Broker, codec *kafka.Codec, at position, l *lookup) error {
+func (t *timestamps) search(
+	ctx context.Context, leader *kgo.Broker, codec *kafka.Codec, at position, waitUntil time.Time, l *lookup,
+) error {
 	for skipped := 0; t.budget.Load() > 0; {
-		p, err := fetchAt(ctx, leader, at, !l.unstable && skipped < maxSkippedBytes)
+		committed := !l.unstable && skipped < maxSkippedBytes
+		p, err := fetchAt(ctx, leader, at, committed, 0)
+		// The first fetch must not wait, because it may be at the last stable offset.
+		if wait := time.Until(waitUntil); err == nil && wait > 0 && isLoading(p, at.offset, committed) {
+			p, err = fetchAt(ctx, leader, at, committed, wait)
+		}
 		if err != nil {
 			return err
 		}
@@ -122,19 +148,24 @@ func (t *timestamps) search(ctx context.Context, leader *kgo.Broker, codec *kafk
 		case at.offset >= p.LastStableOffset && !l.unstable:
 			l.unstable = true
 		case at.offset == from:
-			return errNoResponse
+			return errNotLoaded
 		}
 	}
 	return errReadLimit
 }
 
+// isLoading reports whether p is empty although the log has records to return at offset.
+func isLoading(p *kmsg.FetchResponseTopicPartition, offset int64, committed bool) bool {
+	return len(p.RecordBatches) == 0 && offset < p.HighWatermark && (!committed || offset < p.LastStableOffset)
+}
+
 func fetchAt(
-	ctx context.Context, leader *kgo.Broker, at position, committed bool,
+	ctx context.Context, leader *kgo.Broker, at position, committed bool, wait time.Duration,
 ) (*kmsg.FetchResponseTopicPartition, error) {
 	want := kmsg.NewFetchRequestTopicPartition()
 	want.Partition, want.FetchOffset, want.PartitionMaxBytes = at.Partition, at.offset, fetchBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = fetchBytes
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, fetchBytes, int32(wait.Milliseconds())
 	if committed {
 		req.IsolationLevel = 1
 	}

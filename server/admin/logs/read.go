@@ -153,13 +153,22 @@ func (c *Cursor) walkBatch(ctx context.Context, b record.Batch, visit func(Recor
 
 // Scan visits the records before the offset end, until visit refuses one or about maxBytes have been fetched.
 func (c *Cursor) Scan(ctx context.Context, cl *kgo.Client, end int64, maxBytes int, visit func(Record) bool) error {
-	const step = 256 << 10
+	const (
+		step       = 256 << 10
+		remoteWait = 5 * time.Second
+	)
 	for limit, more := c.Fetched+maxBytes, true; more && c.Offset < end && c.Fetched < limit; {
 		from := c.Offset
-		err := c.Read(ctx, cl, int32(min(step, maxBytes)), 0, func(r Record) bool {
-			more = r.Offset < end && visit(r)
-			return more
-		})
+		read := func(wait time.Duration) error {
+			return c.Read(ctx, cl, int32(min(step, maxBytes)), wait, func(r Record) bool {
+				more = r.Offset < end && visit(r)
+				return more
+			})
+		}
+		err := read(0)                                              // a wait would be in vain at the last stable offset
+		if err == nil && more && c.Offset == from && from < c.End { // the leader is loading remote records
+			err = read(remoteWait)
+		}
 		if err != nil || c.Offset == from {
 			return err
 		}

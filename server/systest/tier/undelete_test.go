@@ -73,3 +73,31 @@ func TestUndelete(t *testing.T) {
 		return segmentBytes(c.Nodes[0].Data)+segmentBytes(c.Nodes[1].Data)+segmentBytes(c.Nodes[2].Data) < end*valueSize
 	})
 }
+
+// TestTrash_OnABrokerThatLeaves checks what the commands that remove a broker say about its deleted topics.
+func TestTrash_OnABrokerThatLeaves(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3, directory(t))
+	c.CreateTopic(t, "single", 1)
+	c.CreateTopic(t, "triple", 1)
+	c.Run(t, 0, "cluster reassign single=3 --wait 1m")
+	c.Run(t, 0, "topic delete single")
+	c.Run(t, 0, "topic delete triple")
+	eventually := func(code int, line string, texts ...string) {
+		t.Helper()
+		target.Eventually(t, timeout, func() error {
+			_, err := c.Try(t, code, line, texts...)
+			return err
+		})
+	}
+	eventually(0, "cluster drain 3 --dry-run", "2 deleted topic(s) keep their replicas on broker 3")
+
+	c.Nodes[2].Stop(t)
+	eventually(10, "cluster status", admin.WarningTrashReplicas, "(no leader)", "(out of sync: [3])")
+	eventually(1, "cluster unregister-broker 3 --dry-run", "only eligible replica of single@")
+	eventually(0, "topic purge single", "the replicas on broker(s) [3] are down")
+	eventually(0, "cluster unregister-broker 3 --dry-run", "still has replicas of 1 partition(s)")
+	eventually(1, "cluster remove-voter 1 --dry-run", "only 1 of the 2 remaining voters")
+	c.Run(t, 0, "cluster remove-voter 3 --dry-run")
+	c.Run(t, 0, "cluster unregister-broker 3")
+}

@@ -37,6 +37,13 @@ broker keeps serving meanwhile.
 				if err != nil {
 					return err
 				}
+				warning, err := admin.DrainWarning(ctx, cl, node)
+				if err != nil {
+					return err
+				}
+				if warning != "" {
+					cli.Linef(cmd.ErrOrStderr(), "warning: %s", warning)
+				}
 				if planOnly {
 					plan := admin.ReassignmentPlan{Version: 1, Partitions: moves}
 					return r.out.Print(cmd.OutOrStdout(), plan, func(w io.Writer) { printMoves(w, node, all, moves) })

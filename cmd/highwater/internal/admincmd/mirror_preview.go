@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 )
 
@@ -26,6 +27,10 @@ func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, n
 	}
 	lag, unknown := int64(0), 0
 	for _, p := range s.Partitions {
+		if p.State == mirror.Stopped && !force {
+			return fmt.Errorf("mirror %q would not be promoted without --force, because %s-%d has stopped\n"+
+				"Find the reason with: highwater mirror status %[1]s", name, p.Topic, p.Partition)
+		}
 		if p.Records == nil {
 			unknown++
 		} else {
