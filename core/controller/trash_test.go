@@ -93,7 +93,7 @@ func TestUndelete(t *testing.T) {
 
 func TestUndelete_KeepsTheNameOfAnInternalTopic(t *testing.T) {
 	f := newTrashFixture(t)
-	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{f.im.SchemasTopicDefinition(3)}})
+	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{f.im.SchemasTopicDefinition(1)}})
 	f.delete(metadata.SchemasTopic)
 	name := f.im.Trash()[0].Name
 	f.alter(event.CodeInvalidTopic, name, metadata.UndeleteKey, "old")

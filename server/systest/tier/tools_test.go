@@ -3,6 +3,7 @@ package tier
 import (
 	"testing"
 
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -12,16 +13,17 @@ import (
 func TestTools_ReadUncachedRecords(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, directory(t))
+	startsRemotely := func(p admin.TieredPartition) bool { return p.PendingBytes == 0 && p.LocalStart > 0 }
 	for _, name := range []string{"lagging", "browsed"} {
 		c.createTopic(name, 1, 1, "segment.bytes=1048576", "local.retention.bytes=1048576")
 		target.Must(t, c.produce(name, 1, 0, 256))
-		c.await(name, offloaded)
+		c.await(name, startsRemotely)
 	}
 	c.Run(t, 0, "group reset g --topic lagging --to 1")
 	c.Nodes[0].Kill(t) // empties the cache
 	c.Nodes[0].Start(t)
-	c.await("lagging", offloaded)
-	c.await("browsed", offloaded)
+	c.await("lagging", startsRemotely)
+	c.await("browsed", startsRemotely)
 	c.Run(t, 0, "group describe g")
 
 	cl := c.Client(t)

@@ -92,7 +92,7 @@ func TestTrash_OnABrokerThatLeaves(t *testing.T) {
 	}
 	eventually(0, "cluster drain 3 --dry-run", "2 deleted topic(s) keep their replicas on broker 3")
 
-	c.Nodes[2].Stop(t)
+	c.Nodes[2].Kill(t)
 	eventually(10, "cluster status", admin.WarningTrashReplicas, "(no leader)", "(out of sync: [3])")
 	eventually(1, "cluster unregister-broker 3 --dry-run", "only eligible replica of single@")
 	eventually(0, "topic purge single", "the replicas on broker(s) [3] are down")
