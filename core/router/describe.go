@@ -20,7 +20,8 @@ func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster)
 
 // maxExtraConfigs limits the configs in a response, besides the first description of each topic. Any name is a valid
 // group, and a resource can be repeated with other keys, so a request could otherwise ask for gigabytes.
-const maxExtraConfigs = 20_000
+// It leaves room for a thousand groups.
+const maxExtraConfigs = 40_000
 
 // describeConfigs lists the configurations of topics and of this broker.
 func (rt *Router) describeConfigs(req *event.DescribeConfigs) *event.DescribeConfigsReply {
@@ -62,6 +63,9 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 		out.Configs = settings.DescribeTopic(rt.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
 		if all || slices.Contains(r.Keys, metadata.OriginConfig) {
 			out.Configs = describeOrigin(rt.image, r.Name, out.Configs)
+		}
+		if slices.Contains(r.Keys, metadata.PromotedOriginConfig) {
+			out.Configs = describePromotedOrigin(rt.image, r.Name, out.Configs)
 		}
 	case event.ResourceMirror:
 		describeMirror(rt.image, r, &out)
