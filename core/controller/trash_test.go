@@ -93,9 +93,8 @@ func TestUndelete(t *testing.T) {
 
 func TestUndelete_KeepsTheNameOfAnInternalTopic(t *testing.T) {
 	f := newTrashFixture(t)
-	f.decide(&event.CreateTopics{Topics: []event.CreateTopic{f.im.SchemasTopicDefinition(1)}})
+	name := f.create(metadata.SchemasTopic)
 	f.delete(metadata.SchemasTopic)
-	name := f.im.Trash()[0].Name
 	f.alter(event.CodeInvalidTopic, name, metadata.UndeleteKey, "old")
 	f.alter(event.CodeNone, name, metadata.UndeleteKey, metadata.SchemasTopic)
 }
