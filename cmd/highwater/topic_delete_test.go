@@ -62,7 +62,8 @@ func TestUndelete(t *testing.T) {
 	f.run(cli.ExitError, "2 deleted topics had the name", "topic purge t")
 
 	var deleted []admin.DeletedTopic
-	if err := json.Unmarshal([]byte(f.run(cli.ExitOK, "", "topic list --deleted --output json")), &deleted); err != nil {
+	listing := f.run(cli.ExitOK, "", "topic list --deleted --output json")
+	if err := json.Unmarshal([]byte(listing), &deleted); err != nil {
 		t.Fatal(err)
 	}
 	f.run(cli.ExitOK, "would undelete t as old", "topic undelete t --as old --dry-run --id", deleted[0].ID)

@@ -27,8 +27,8 @@
 //	BA-1  A cut has all records, markers and offsets of a transaction, or none. (by construction)
 //	BA-2  A cut has every record and transaction that was acknowledged before the Copier began. (by construction)
 //	BA-3  A cut has the input of its transactions, if they read committed records. (by construction)
-//	BA-4  No record that a cut leaves out has displaced one that it would have. Until reports the logs for which that is
-//	      unknown. (by construction)
+//	BA-4  No record that a cut leaves out has displaced one that it would have. Until reports the logs for which
+//	      that is unknown. (by construction)
 //	BA-5  The chunks of a log are in offset order, and a replayed log has no holes.
 //
 // It does not encode snapshots or copy users, ACLs and quotas; server/backup does.

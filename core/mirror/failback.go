@@ -29,7 +29,7 @@ func (p *partition) resumeTransactions(open []event.ProducerState) {
 		if p.resumed == nil {
 			p.resumed = map[int64]int64{}
 		}
-		p.resumed[copiedProducer(copiedProducer(txn.Producer.ID))] = txn.Producer.ID
+		p.resumed[copiedProducer(copiedProducer(txn.ID))] = txn.ID
 	}
 }
 

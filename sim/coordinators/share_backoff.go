@@ -183,7 +183,8 @@ func (s *shareStep) failUnlessRefused(fetch callKey, v *share.View) {
 		earlier(reply)
 		for _, p := range reply.(*event.ShareFetchReply).Partitions {
 			if p.TP == v.TP && p.Code == event.CodeNone {
-				s.failf(property.ShareBackoff, "share group %q does not read offset %d of %s while offset %d is delayed",
+				s.failf(property.ShareBackoff,
+					"share group %q does not read offset %d of %s while offset %d is delayed",
 					v.Group, endOf(v), v.TP, v.Start)
 			}
 		}

@@ -29,8 +29,8 @@ func newBackupRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore [TOPIC...] --from URL",
 		Short: "Restore a backup into an empty cluster, or some topics into any",
-		Long: `Without names, restore everything into a cluster of any size that has no topics. With names, restore those
-topics and their groups' offsets into a cluster that may be in use. Nothing is overwritten.
+		Long: `Without names, restore everything into a cluster of any size that has no topics. With names, restore
+those topics and their groups' offsets into a cluster that may be in use. Nothing is overwritten.
 
 Records keep their offsets. The topics become writable together, when all is in place. After an
 interruption, repeat the command to continue. Start applications only when it has finished.
