@@ -13,7 +13,8 @@ import (
 // It sees what [Cluster.Records] returns. It is an immutable value.
 //
 // Assertions that compare records identify each by its value, unless ByKey, ByHeader or By says otherwise. They fail if
-// their first topic has no records, so that a test in which nothing happened does not pass.
+// their first topic has no records, or none with that key or header, so that a test that compares nothing does not
+// pass.
 type Assertion struct {
 	kind     string
 	names    []string // topics, after the group for CaughtUp
@@ -70,7 +71,7 @@ func AtLeastOnce(input, output string) Assertion {
 }
 
 // OrderPerKey states that the input records of one key and partition have their first outputs in one partition, in the
-// same order. It ignores missing and repeated outputs, and inputs without a key.
+// same order. It ignores missing and repeated outputs, and inputs without a key, but some input must have one.
 func OrderPerKey(input, output string) Assertion {
 	return Assertion{kind: assertOrder, names: []string{input, output}}
 }

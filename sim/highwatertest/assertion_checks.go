@@ -30,6 +30,10 @@ func onRecords(check func(in, out *identified) *AssertionError) func(*Cluster, A
 		if len(topics[0].ids) == 0 {
 			return &AssertionError{Detail: topics[0].topic + " has no records"}, nil
 		}
+		if a.by != "" && slices.Equal(topics[0].ids, []string{""}) {
+			detail := fmt.Sprintf("no record of %s has an identity by=%s", topics[0].topic, a.by)
+			return &AssertionError{Detail: detail}, nil
+		}
 		return check(topics[0], topics[len(topics)-1]), nil
 	}
 }
@@ -154,6 +158,9 @@ func checkOrder(in, out *identified) *AssertionError {
 	type stream struct {
 		partition int32
 		key       string
+	}
+	if !slices.ContainsFunc(in.ids, func(id string) bool { return in.records[id][0].Key != nil }) {
+		return &AssertionError{Detail: fmt.Sprintf("no record of %s has a key", in.topic)}
 	}
 	previous := map[stream]string{} // the identity of the last input that has an output
 	for _, id := range in.ids {

@@ -169,7 +169,8 @@ func TestReturnError_IsTruthfulForProduce(t *testing.T) {
 				t.Errorf("%+v: the records went from %d to %d", code, before, stored(c))
 			}
 			if !slices.ContainsFunc(c.Timeline().Entries[logged:], func(e ht.Entry) bool {
-				return e.Kind == ht.EntryError && strings.Contains(e.Text, "took effect") == code.TakesEffect
+				return e.Kind == ht.EntryError && strings.Contains(e.Text, "took effect") == code.TakesEffect &&
+					strings.Contains(e.Text, `for Produce of "`)
 			}) {
 				t.Errorf("%+v: the timeline is\n%s", code, c.Timeline().Text(0))
 			}
@@ -360,6 +361,21 @@ func TestTimeline_IsBounded(t *testing.T) {
 		}
 		if got := c.Timeline(); len(got.Entries) != 10_000 || got.Dropped != 5 || got.Entries[0].Text != "5" {
 			t.Errorf("got %d entries from %q, and %d dropped", len(got.Entries), got.Entries[0].Text, got.Dropped)
+		}
+	})
+}
+
+func TestTimeline_KeepsARepeatedSideEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := ht.New(t, ht.Config{Brokers: 1})
+		for i := range 300 {
+			c.Logf("charges order %d.", i)
+			if i == 150 {
+				c.Logf("charges order 70.")
+			}
+		}
+		if text := c.Timeline().Text(50); strings.Count(text, "order 70.") != 2 {
+			t.Errorf("the short timeline lacks a charge of order 70:\n%s", text)
 		}
 	})
 }

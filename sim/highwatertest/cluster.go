@@ -130,17 +130,21 @@ func (c *Cluster) Inject(faults ...Fault) {
 	}
 }
 
-// Validate returns why Inject would reject f, or an error that wraps ErrUnknownClient and lists the clients if f names
-// one that has not connected yet. Inject accepts such a fault, which waits for the client.
-func (c *Cluster) Validate(f Fault) error {
+// Validate returns why Inject would reject one of the faults. If it would not, but one names a client that has not
+// connected yet, the error wraps ErrUnknownClient and lists the clients. Inject accepts such a fault, which waits for
+// the client.
+func (c *Cluster) Validate(faults ...Fault) error {
 	c.lock()
 	defer c.unlock()
-	err := c.faults.admit(f)
-	if err == nil {
-		err = c.network.checkClientsOf(f)
+	for i, f := range faults {
+		if err := c.faults.admit(f, i); err != nil {
+			return fmt.Errorf("fault %q: %w", f, err)
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("fault %q: %w", f, err)
+	for _, f := range faults {
+		if err := c.network.checkClientsOf(f); err != nil {
+			return fmt.Errorf("fault %q: %w", f, err)
+		}
 	}
 	return nil
 }

@@ -279,3 +279,17 @@ func TestParseFault(t *testing.T) {
 		}
 	}
 }
+
+func TestAssertions_FailIfTheyCompareNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := ht.New(t, ht.Config{Brokers: 1, Topics: orders.Topics})
+		produce(newClient(t, c), 1)
+		same := ht.AtLeastOnce("orders", "orders")
+		c.Require(t, time.Second, same)
+		for _, a := range []ht.Assertion{same.ByHeader("typo"), same.ByKey(), ht.OrderPerKey("orders", "orders")} {
+			if err := c.Check(a); !strings.Contains(fmt.Sprint(err), "no record of orders has") {
+				t.Errorf("%s: got %v", a, err)
+			}
+		}
+	})
+}

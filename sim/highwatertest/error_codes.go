@@ -44,6 +44,7 @@ type injectableError struct {
 var (
 	memberAPIs = []kmsg.Key{
 		kmsg.JoinGroup, kmsg.LeaveGroup, kmsg.OffsetFetch, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+		kmsg.StreamsGroupHeartbeat,
 	}
 	// A coordinator that is loading answers these with another code.
 	generationAPIs = []kmsg.Key{kmsg.SyncGroup, kmsg.Heartbeat}

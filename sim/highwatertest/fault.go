@@ -162,8 +162,9 @@ func Isolate(t Target) Fault { return Fault{kind: kindIsolate, target: t} }
 func Disconnect(t Target) Fault { return Fault{kind: kindDisconnect, target: t} }
 
 // ForceRebalance adds a consumer to a stable group. It takes its share of the partitions, reads nothing, and leaves
-// when the fault ends, which is after six seconds by default. The group must use KIP-848, or the classic protocol with
-// one of Kafka's four standard assignors.
+// when the fault ends, which is after six seconds by default. It sends no heartbeats, so it stays for one session
+// timeout at most. Consumer, share and streams groups accept it, but a classic group must use one of Kafka's four
+// standard assignors.
 func ForceRebalance(group string) Fault {
 	return Fault{kind: kindRebalance, target: GroupCoordinator(group)}
 }

@@ -57,7 +57,7 @@ func TestForceRebalance_RevokesAndReturnsPartitions(t *testing.T) {
 func TestReturnError_KeepsTransactionsExact(t *testing.T) {
 	old := kversion.V3_8_0() // has the requests that transaction version 2 no longer needs
 	for api := range kmsg.Key(kmsg.MaxKey + 1) {
-		if len(ht.ErrorCodes(api)) == 0 || api == kmsg.ShareGroupHeartbeat {
+		if len(ht.ErrorCodes(api)) == 0 || api == kmsg.ShareGroupHeartbeat || api == kmsg.StreamsGroupHeartbeat {
 			continue
 		}
 		bubble(t, api.Name(), func(t *testing.T) {
@@ -128,5 +128,96 @@ func TestRecords_ExcludeOpenAndAbortedTransactions(t *testing.T) {
 				t.Errorf("got %d records, want %d", stored(c), want)
 			}
 		}
+	})
+}
+
+// requireLines fails unless the timeline has the texts in this order.
+func requireLines(t *testing.T, c *ht.Cluster, texts ...string) {
+	t.Helper()
+	whole := c.Timeline().Text(0)
+	rest := whole
+	for _, text := range texts {
+		var found bool
+		_, rest, found = strings.Cut(rest, text)
+		if !found {
+			t.Fatalf("%q is missing or out of order:\n%s", text, whole)
+		}
+	}
+}
+
+func TestShareGroup_RebalancesAndSurvivesErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := ht.New(t, ht.Config{Brokers: 1, Topics: map[string]int{"orders": 2}})
+		for _, code := range ht.ErrorCodes(kmsg.ShareGroupHeartbeat) {
+			c.Inject(ht.ReturnError(kmsg.ShareGroupHeartbeat, code.Name))
+		}
+		c.Run("worker", func(ctx context.Context, p *ht.Process) error {
+			client := must(kgo.NewClient(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial), kgo.ShareGroup("g"),
+				kgo.ConsumeTopics("orders")))
+			defer client.Close()
+			for {
+				if err := client.PollFetches(ctx).Err(); err != nil {
+					return err
+				}
+			}
+		})
+		time.Sleep(30 * time.Second)
+		produce(newClient(t, c), 1)
+		time.Sleep(5 * time.Second)
+		c.Inject(ht.ForceRebalance("g"))
+		time.Sleep(20 * time.Second)
+		requireLines(t, c, "injected error NOT_COORDINATOR", "is assigned [orders-0 orders-1]", "at 0, in delivery 1",
+			"asks to accept orders-", "force-rebalance", "is assigned [orders-0]", "is assigned [orders-0 orders-1]")
+	})
+}
+
+// runStreamsMember keeps a member in the streams group g. It reports the tasks that it was last assigned.
+func runStreamsMember(ctx context.Context, p *ht.Process) error {
+	client := must(kgo.NewClient(kgo.SeedBrokers(p.Addrs()...), kgo.Dialer(p.Dial)))
+	defer client.Close()
+	none := []kmsg.TaskIDs{}
+	req := &kmsg.StreamsGroupHeartbeatRequest{
+		Group: "g", MemberID: "m", ProcessID: new("p"), RebalanceTimeoutMillis: 30_000, ActiveTasks: none,
+		StandbyTasks: none, WarmupTasks: none, Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{
+			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{
+				SubtopologyID: "0", SourceTopics: []string{"orders"},
+				StateChangelogTopics: []kmsg.TopicInfo{{
+					Topic: "changelog", ReplicationFactor: 1,
+					Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}},
+				}},
+				CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{
+					{SourceTopics: []int16{0}},
+				},
+			}},
+		},
+	}
+	must((&kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}).RequestWith(ctx, client)) // creates the offsets topic
+	for {
+		resp, err := req.RequestWith(ctx, client.Broker(0)) // franz-go cannot route this API
+		if err != nil {
+			return err
+		}
+		if resp.ErrorCode == 0 {
+			req.MemberEpoch, req.Topology = resp.MemberEpoch, nil
+		}
+		if resp.ActiveTasks != nil {
+			req.ActiveTasks = resp.ActiveTasks
+		}
+		time.Sleep(500 * time.Millisecond)
+	}
+}
+
+func TestStreamsGroup_RebalancesAndSurvivesErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := ht.New(t, ht.Config{Brokers: 1, Topics: map[string]int{"orders": 2}})
+		for _, code := range ht.ErrorCodes(kmsg.StreamsGroupHeartbeat) {
+			c.Inject(ht.ReturnError(kmsg.StreamsGroupHeartbeat, code.Name))
+		}
+		c.Run("counter", runStreamsMember)
+		time.Sleep(20 * time.Second)
+		c.Inject(ht.ForceRebalance("g"), ht.Latency(leader, time.Millisecond).On(ht.Rebalance("g")))
+		time.Sleep(15 * time.Second)
+		requireLines(t, c, "injected error NOT_COORDINATOR", "active tasks [0_0 0_1]", "force-rebalance",
+			"active tasks [0_0]", "active tasks [0_0 0_1]")
 	})
 }

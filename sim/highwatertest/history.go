@@ -147,12 +147,13 @@ func (h *history) onFailure(failure *AssertionError) {
 	h.add(e)
 }
 
-func (h *history) onInjectedError(k *conn, api kmsg.Key, e *injectableError) {
+func (h *history) onInjectedError(k *conn, call world.Call, e *injectableError) {
 	effect := "the request had no effect"
 	if e.takesEffect {
 		effect = "the request took effect"
 	}
-	h.note(k, EntryError, nil, "gets the injected error %s for %s; %s", e.code, api.Name(), effect)
+	h.note(k, EntryError, nil, "gets the injected error %s for %s%s; %s", e.code, kmsg.Key(call.API).Name(),
+		h.subject(call.Request), effect)
 }
 
 func (h *history) onDropped(k *conn, api kmsg.Key) {
@@ -179,6 +180,8 @@ func (h *history) onRequest(k *conn, call world.Call) {
 		}
 	case *event.TxnOffsetCommit:
 		h.producers.set(req.Producer.ID, k.client)
+	case *event.ShareFetch:
+		h.onAcknowledging(k, req)
 	case *event.JoinGroup:
 		if g := h.groups[string(req.GroupID)]; !g.joining && (req.MemberID != "" || !req.RequireMemberID ||
 			req.InstanceID != "") {
@@ -210,6 +213,9 @@ func (h *history) onResponse(k *conn, call world.Call, reply event.Body) {
 	if req, ok := call.Request.(*event.Fetch); ok {
 		h.onFetched(k, req, reply.(*event.FetchReply))
 	}
+	if resp, ok := reply.(*event.ShareFetchReply); ok {
+		h.onAcquired(k, resp)
+	}
 	switch code := errorOf(reply); code {
 	case event.CodeNone:
 		h.onSuccess(k, call.Request, reply)
@@ -225,7 +231,11 @@ func (h *history) subject(request event.Body) string {
 	case *event.Produce:
 		if len(req.Partitions) == 1 {
 			p := &req.Partitions[0]
-			return " to " + h.partition(p.Name, p.ID, p.Partition).String()
+			to := " to " + h.partition(p.Name, p.ID, p.Partition).String()
+			if p.Rejected != event.CodeNone || len(p.Batch) < record.HeaderSize {
+				return to
+			}
+			return " of " + h.sample(p.Batch) + to
 		}
 	case *event.OffsetCommit:
 		return " of " + formatOffsets(h.offsets(req.Topics))
@@ -242,9 +252,11 @@ func (h *history) onSuccess(k *conn, request, reply event.Body) {
 	case *event.SyncGroup:
 		h.onSynced(k, req, reply.(*event.SyncGroupReply))
 	case *event.ConsumerHeartbeat:
-		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply))
+		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply), true)
 	case *event.ShareHeartbeat:
-		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply))
+		h.onHeartbeat(k, string(req.GroupID), reply.(*event.ConsumerHeartbeatReply), false)
+	case *event.StreamsHeartbeat:
+		h.onStreamsHeartbeat(k, string(req.GroupID), reply.(*event.StreamsHeartbeatReply))
 	case *event.LeaveGroup:
 		h.note(k, EntryRebalance, nil, "leaves group %s", req.GroupID)
 	case *event.OffsetCommit:
@@ -284,6 +296,33 @@ func (h *history) onFetched(k *conn, req *event.Fetch, resp *event.FetchReply) {
 	}
 }
 
+// onAcquired records what a member of a share group receives.
+func (h *history) onAcquired(k *conn, resp *event.ShareFetchReply) {
+	for i := range resp.Partitions {
+		p := &resp.Partitions[i]
+		for _, a := range p.Acquired {
+			s := span{h.partition("", p.TP.Topic, p.TP.Partition), a.First, a.Last + 1}
+			h.note(k, EntryFetch, []span{s}, "acquires %s, in delivery %d", s, a.Deliveries)
+		}
+	}
+}
+
+var ackVerbs = map[event.AckType]string{
+	event.AckAccept: "accept", event.AckRelease: "release", event.AckReject: "reject", event.AckRenew: "renew",
+}
+
+// onAcknowledging records the acknowledgements of a member of a share group. A refusal follows as an error.
+func (h *history) onAcknowledging(k *conn, req *event.ShareFetch) {
+	for _, p := range req.Partitions {
+		for _, a := range p.Acks {
+			if verb, ok := ackVerbs[a.Type]; ok {
+				s := span{h.partition("", p.TP.Topic, p.TP.Partition), a.First, a.Last + 1}
+				h.note(k, EntryCommit, []span{s}, "asks to %s %s for group %s", verb, s, req.Group)
+			}
+		}
+	}
+}
+
 func (h *history) onSynced(k *conn, req *event.SyncGroup, resp *event.SyncGroupReply) {
 	var assignment kmsg.ConsumerMemberAssignment
 	if len(resp.Assignment) > 0 && assignment.ReadFrom(resp.Assignment) != nil {
@@ -296,19 +335,36 @@ func (h *history) onSynced(k *conn, req *event.SyncGroup, resp *event.SyncGroupR
 			assigned = append(assigned, partition{t.Topic, number})
 		}
 	}
-	h.onAssigned(k, string(req.GroupID), assigned, fmt.Sprint("generation ", req.Generation))
+	h.onAssigned(k, string(req.GroupID), assigned, fmt.Sprint("generation ", req.Generation), true)
 }
 
-func (h *history) onHeartbeat(k *conn, group string, resp *event.ConsumerHeartbeatReply) {
-	if resp.Epoch < 0 {
+// onEpoch sees the member epoch in the response to a heartbeat.
+func (h *history) onEpoch(k *conn, group string, epoch int32) {
+	if epoch < 0 {
 		h.note(k, EntryRebalance, nil, "leaves group %s", group)
-		return
-	}
-	if resp.Epoch > h.groups[group].epoch {
-		h.groups.set(group, groupState{epoch: resp.Epoch})
+	} else if epoch > h.groups[group].epoch {
+		h.groups.set(group, groupState{epoch: epoch})
 		h.onRebalance(k, group)
 	}
-	if resp.Assignment == nil {
+}
+
+func (h *history) onStreamsHeartbeat(k *conn, group string, resp *event.StreamsHeartbeatReply) {
+	h.onEpoch(k, group, resp.Epoch)
+	if resp.Assigned == nil {
+		return
+	}
+	var tasks []string
+	for _, ids := range resp.Assigned.Active {
+		for _, number := range ids.Partitions {
+			tasks = append(tasks, fmt.Sprintf("%s_%d", ids.Subtopology, number))
+		}
+	}
+	h.note(k, EntryRebalance, nil, "is assigned the active tasks %v in epoch %d of group %s", tasks, resp.Epoch, group)
+}
+
+func (h *history) onHeartbeat(k *conn, group string, resp *event.ConsumerHeartbeatReply, exclusive bool) {
+	h.onEpoch(k, group, resp.Epoch)
+	if resp.Epoch < 0 || resp.Assignment == nil {
 		return
 	}
 	var assigned []partition
@@ -317,15 +373,24 @@ func (h *history) onHeartbeat(k *conn, group string, resp *event.ConsumerHeartbe
 			assigned = append(assigned, h.partition(t.Name, t.ID, number))
 		}
 	}
-	h.onAssigned(k, group, assigned, fmt.Sprint("epoch ", resp.Epoch))
+	h.onAssigned(k, group, assigned, fmt.Sprint("epoch ", resp.Epoch), exclusive)
 }
 
-func (h *history) onAssigned(k *conn, group string, assigned []partition, when string) {
+// onAssigned records an assignment. If each partition has one owner at a time, it names the previous ones.
+func (h *history) onAssigned(k *conn, group string, assigned []partition, when string, exclusive bool) {
 	slices.SortFunc(assigned, partition.compare)
+	e := Entry{Kind: EntryRebalance, Client: k.client, Broker: k.broker}
+	var remarks strings.Builder
 	for _, p := range assigned {
-		h.owners.set(groupPartition{group, p}, k.client)
+		at := groupPartition{group, p}
+		if owner, ok := h.owners[at]; ok && exclusive && owner != k.client {
+			e.handover = true
+			fmt.Fprintf(&remarks, "; takes %s from %s", p, owner)
+		}
+		h.owners.set(at, k.client)
 	}
-	h.note(k, EntryRebalance, nil, "is assigned %v in %s of group %s", assigned, when, group)
+	e.Text = fmt.Sprintf("is assigned %v in %s of group %s%s", assigned, when, group, &remarks)
+	h.add(e)
 }
 
 func (h *history) offsets(topics []event.TopicOffsets) map[partition]int64 {
@@ -394,7 +459,7 @@ func (h *history) onAppend(a ledger.Append) (client string) {
 	if isInternal(p.Name) {
 		return ""
 	}
-	e.Text = fmt.Sprintf("writes %s: %s", s, h.sample(a))
+	e.Text = fmt.Sprintf("writes %s: %s", s, h.sample(b))
 	switch {
 	case b.Transactional():
 		h.producers.set(b.ProducerID(), e.Client)
@@ -409,8 +474,8 @@ func (h *history) onAppend(a ledger.Append) (client string) {
 }
 
 // sample shows the first records of a batch.
-func (h *history) sample(a ledger.Append) string {
-	records, _ := h.cluster.records.decode(a.Replica.Partition, storedBatch{data: a.Data}, listed) // only a hint
+func (h *history) sample(b record.Batch) string {
+	records, _ := h.cluster.records.decode(&ledger.Partition{}, storedBatch{data: b}, listed) // only a hint
 	var list []string
 	for _, r := range records {
 		if r.Key != nil {
@@ -419,7 +484,7 @@ func (h *history) sample(a ledger.Append) string {
 			list = append(list, quote(string(r.Value)))
 		}
 	}
-	if int(a.Data.Count()) > len(records) {
+	if int(b.Count()) > len(records) {
 		list = append(list, "...")
 	}
 	return strings.Join(list, " ")

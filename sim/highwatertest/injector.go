@@ -79,7 +79,7 @@ func (in *injector) add(faults []Fault) {
 		in.seed = rand.Mix2(in.seed, 1)
 		j := &injection{Fault: f, seed: in.seed, state: Pending, due: in.world.Now() + event.Time(f.delay)}
 		in.remember(j)
-		j.obstacle = in.admit(f)
+		j.obstacle = in.admit(f, 0)
 		if j.obstacle != nil {
 			in.skip(j, true)
 			continue
@@ -92,10 +92,10 @@ func (in *injector) add(faults []Fault) {
 	in.poll()
 }
 
-// admit returns why f cannot be injected, or nil.
-func (in *injector) admit(f Fault) error {
-	if len(in.pending)+len(in.active) >= maxFaults {
-		return fmt.Errorf("%d faults are already pending or in effect, which is the limit", maxFaults)
+// admit returns why f cannot be injected after some other faults, or nil. A plain Heal needs no room.
+func (in *injector) admit(f Fault, others int) error {
+	if f != Heal() && len(in.pending)+len(in.active)+others >= maxFaults {
+		return fmt.Errorf("more than %d faults would be pending or in effect: heal, or wait for some", maxFaults)
 	}
 	return f.validate(len(in.cluster.addrs))
 }

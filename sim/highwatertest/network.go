@@ -274,7 +274,7 @@ func (i *interceptor) OnRequest(call world.Call) event.Body {
 		c.history.onRequest(k, call)
 		return nil
 	}
-	c.history.onInjectedError(k, api, j.failure)
+	c.history.onInjectedError(k, call, j.failure)
 	return j.failure.response(call, nil)
 }
 
@@ -297,7 +297,7 @@ func (i *interceptor) OnResponse(call world.Call, reply event.Body) (_ event.Bod
 		c.history.onDropped(k, api)
 		return nil, 0
 	case j != nil:
-		c.history.onInjectedError(k, api, j.failure)
+		c.history.onInjectedError(k, call, j.failure)
 		reply = j.failure.response(call, reply)
 	}
 	if d := k.conditions.throttle; d > 0 && (api == kmsg.Produce || api == kmsg.Fetch) {

@@ -1,16 +1,12 @@
 package highwatertest
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -20,8 +16,6 @@ import (
 const (
 	requestTimeout  = 2 * event.Second
 	restartDowntime = event.Second
-	// rebalanceTime exceeds the default heartbeat intervals of both group protocols, so that all members notice.
-	rebalanceTime = 6 * time.Second
 )
 
 // operation is the progress of such a fault.
@@ -114,91 +108,5 @@ func reassignment(topic string, partition int32, replicas []event.NodeID) kmsg.R
 		Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 			{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{item}},
 		},
-	}
-}
-
-// viewGroup returns the coordinator of the group that t names, and the group's state there.
-func viewGroup(w *world.External, t Target) (broker int, _ group.View, _ error) {
-	coordinator, err := t.resolve(w)
-	if err != nil {
-		return 0, group.View{}, err
-	}
-	if w.Up(coordinator[0]) {
-		groups, _, _ := w.Broker(coordinator[0]).Coordinators(0)
-		for p := range groups.Loaded() {
-			if view := p.State().(*group.Coordinator).View(t.name); len(view.Members) > 0 {
-				return coordinator[0], view, nil
-			}
-		}
-	}
-	return 0, group.View{}, fmt.Errorf("group %q has no members, or its coordinator is not ready", t.name)
-}
-
-// joinGroup returns nil once the fault's consumer is a member of the group.
-func (j *injection) joinGroup(w *world.External) error {
-	broker, view, err := viewGroup(w, j.target)
-	if err != nil {
-		return err
-	}
-	o, name := &j.operation, fmt.Sprintf("force-rebalance-%08x", uint32(j.seed))
-	for _, m := range view.Members {
-		if !strings.HasPrefix(m.MemberID, name) {
-			continue
-		}
-		o.leave = &kmsg.LeaveGroupRequest{Version: 2, Group: view.ID, MemberID: m.MemberID}
-		if !m.Classic {
-			o.leave = &kmsg.ConsumerGroupHeartbeatRequest{
-				Version: 1, Group: view.ID, MemberID: m.MemberID, MemberEpoch: event.EpochLeave,
-				RebalanceTimeoutMillis: -1,
-			}
-		}
-		return nil
-	}
-	if view.State != "Stable" {
-		return fmt.Errorf("group %q is in the state %s, not Stable", view.ID, view.State)
-	}
-	req, err := joinRequest(&view, name)
-	if err != nil {
-		return err
-	}
-	o.send(w, broker, name, req)
-	return errors.New("the coordinator has not added the consumer")
-}
-
-// joinRequest returns a request that joins a group with the subscription of its first member.
-func joinRequest(view *group.View, name string) (kmsg.Request, error) {
-	model := &view.Members[0]
-	if view.Type == "consumer" {
-		req := &kmsg.ConsumerGroupHeartbeatRequest{
-			Version: 1, Group: view.ID, MemberID: name, RebalanceTimeoutMillis: model.RebalanceMs,
-			SubscribedTopicNames: model.Topics, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-		}
-		if model.Regex != "" {
-			req.SubscribedTopicRegex = &model.Regex
-		}
-		return req, nil
-	}
-	// Other assignors need user data that only their own clients can write.
-	standard := []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
-	var subscription kmsg.ConsumerMemberMetadata
-	if view.ProtocolType != "consumer" || !slices.Contains(standard, view.Protocol) ||
-		subscription.ReadFrom(model.Metadata) != nil {
-		return nil, fmt.Errorf("group %q has the type %s and the assignor %q, expected a consumer group that uses "+
-			"KIP-848 or one of %s", view.ID, view.Type, view.Protocol, strings.Join(standard, ", "))
-	}
-	subscription = kmsg.ConsumerMemberMetadata{Topics: subscription.Topics}
-	return &kmsg.JoinGroupRequest{
-		Version: 3, // the last that joins without first asking for a member ID
-		Group:   view.ID, SessionTimeoutMillis: model.SessionMs, RebalanceTimeoutMillis: model.RebalanceMs,
-		ProtocolType: view.ProtocolType,
-		Protocols:    []kmsg.JoinGroupRequestProtocol{{Name: view.Protocol, Metadata: subscription.AppendTo(nil)}},
-	}, nil
-}
-
-// leaveGroup removes the fault's consumer. If the coordinator is unavailable, the consumer's session expires instead.
-func (j *injection) leaveGroup(w *world.External) {
-	j.operation.abandon()
-	if broker, _, err := viewGroup(w, j.target); err == nil {
-		j.operation.send(w, broker, "", j.operation.leave)
 	}
 }

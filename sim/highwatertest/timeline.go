@@ -35,7 +35,7 @@ const (
 	EntryProducer  EntryKind = "producer"  // a client initialized a transactional ID
 	EntryProduce   EntryKind = "produce"   // a leader appended a client's batch
 	EntryFetch     EntryKind = "fetch"     // a broker sent records to a consumer
-	EntryCommit    EntryKind = "commit"    // of offsets or of a transaction
+	EntryCommit    EntryKind = "commit"    // of offsets or of a transaction, or a share consumer's acknowledgement
 	EntryAbort     EntryKind = "abort"     // of a transaction
 	EntryWarning   EntryKind = "warning"   // a commit went backwards, or was for another member's partition
 	EntryError     EntryKind = "error"     // a broker sent an error, or a response was lost
@@ -53,6 +53,7 @@ type Entry struct {
 
 	spans    []span // the records that it concerns
 	internal bool   // it concerns an internal topic
+	handover bool   // a partition has moved to another member of its group
 }
 
 const noBroker = -1
@@ -116,16 +117,36 @@ func (e *Entry) concerns(failure *Entry) bool {
 	return slices.ContainsFunc(e.spans, func(s span) bool { return slices.ContainsFunc(failure.spans, s.overlaps) })
 }
 
-// priorities ranks the entries from 0: by their kind, and their distance from a fault or the records of the failure.
+// loggedTwice returns the texts that were logged exactly twice, which suggests a repeated side effect. If there are
+// many, it returns the first few.
+func (t *Timeline) loggedTwice() (texts []string) {
+	counts := map[string]int{}
+	for _, e := range t.Entries {
+		if e.Kind == EntryLog {
+			counts[e.Text]++
+		}
+	}
+	for _, e := range t.Entries {
+		if e.Kind == EntryLog && counts[e.Text] == 2 && len(texts) < listed && !slices.Contains(texts, e.Text) {
+			texts = append(texts, e.Text)
+		}
+	}
+	return texts
+}
+
+// priorities ranks the entries from 0: by their kind, and their distance from a fault, the records of the failure or a
+// repeated side effect.
 func (t *Timeline) priorities() []int {
-	failure, n := t.failure(), len(t.Entries)
+	failure, twice, n := t.failure(), t.loggedTwice(), len(t.Entries)
 	distance, repeats, seen := make([]int, n), make([]int, n), map[[2]string]int{}
 	for i, e := range t.Entries {
 		line := [2]string{e.Client, e.Text}
 		repeats[i] = max(0, seen[line]-1) // two rounds of a retry loop explain it
 		seen[line]++
 		distance[i] = n - i // the end matters too
-		if repeats[i] == 0 && (e.Kind == EntryFault || e.Kind == EntryWarning || e.concerns(&failure)) {
+		notable := e.Kind == EntryFault || e.Kind == EntryWarning || e.concerns(&failure) ||
+			slices.Contains(twice, e.Text)
+		if repeats[i] == 0 && notable {
 			distance[i] = 0
 		} else if i > 0 {
 			distance[i] = min(distance[i]+4, distance[i-1]+1)
@@ -155,6 +176,8 @@ func (e *Entry) cost(failure *Entry, distance int) int {
 		return 1
 	case e.Kind == EntryFault, e.Kind == EntryWarning:
 		return 2
+	case e.handover:
+		return 3
 	case e.internal:
 		return 20 + 4*distance
 	case e.Kind == EntryProduce, e.Kind == EntryFetch, e.Kind == EntryCommit, e.Kind == EntryLog:

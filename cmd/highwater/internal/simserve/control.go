@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -112,14 +113,19 @@ func (c *control) handler() http.Handler {
 func (route route) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	for _, name := range slices.Sorted(maps.Keys(r.URL.Query())) {
+	query, err := url.ParseQuery(r.URL.RawQuery) // URL.Query would drop a malformed parameter
+	if err != nil {
+		http.Error(w, fmt.Sprintf("the query %q is malformed: %v", r.URL.RawQuery, err), http.StatusBadRequest)
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if !slices.Contains(route.parameters, name) {
 			http.Error(w, fmt.Sprintf("unknown parameter %q: %s takes %q", name, route.pattern, route.parameters),
 				http.StatusBadRequest)
 			return
 		}
 	}
-	err := route.handle(w, r)
+	err = route.handle(w, r)
 	if _, failed := errors.AsType[conflict](err); failed {
 		http.Error(w, err.Error(), http.StatusConflict)
 	} else if err != nil {
@@ -172,14 +178,12 @@ func (c *control) injectAll(faults []ht.Fault, newClients bool) error {
 	if len(faults) > maxFaultsPerRequest {
 		return fmt.Errorf("a request may have at most %d faults, not %d", maxFaultsPerRequest, len(faults))
 	}
-	for _, f := range faults {
-		switch err := c.cluster.Validate(f); {
-		case errors.Is(err, ht.ErrUnknownClient) && newClients:
-		case errors.Is(err, ht.ErrUnknownClient):
-			return fmt.Errorf("%w; set new-clients if it will connect later", err)
-		case err != nil:
-			return err
-		}
+	switch err := c.cluster.Validate(faults...); {
+	case errors.Is(err, ht.ErrUnknownClient) && newClients:
+	case errors.Is(err, ht.ErrUnknownClient):
+		return fmt.Errorf("%w; set new-clients if it will connect later", err)
+	case err != nil:
+		return err
 	}
 	c.cluster.Inject(faults...)
 	return nil

@@ -108,6 +108,7 @@ func TestControl_RefusesBadInput(t *testing.T) {
 		{"POST /assertions", "no-duplicates typo", "typo"},
 		{"POST /assertions?timeout=30", "no-duplicates t", "such as 30s"},
 		{"POST /assertions?timout=30s", "no-duplicates t", `takes \["timeout"\]`},
+		{"POST /assertions?timeout=30s;", "no-duplicates t", "malformed"},
 		{"GET /timeline?format=xml", "", "text, json or html"},
 		{"GET /timeline?limit=-1", "", "number of lines"},
 	} {
@@ -117,6 +118,19 @@ func TestControl_RefusesBadInput(t *testing.T) {
 	e.expect("POST /faults", "pause all", 403, "cross-origin", "Sec-Fetch-Site: cross-site")
 	e.expect("GET /status", "", 200, `"fired":0,"faults":\[\]`)
 	e.expect("POST /faults?new-clients=true", "isolate client:later", 200, `"state":"pending"`)
+}
+
+func TestControl_HealsAtTheLimitOfFaults(t *testing.T) {
+	e, _, stop := startControlled(t, "--nodes=1")
+	defer stop()
+	const later = "heal after=1h optional\n"
+	for range 9 {
+		e.expect("POST /faults", strings.Repeat(later, 100), 200, "")
+	}
+	e.expect("POST /faults", strings.Repeat(later, 99), 200, "")
+	e.expect("POST /faults", "pause all\n"+later, 400, "more than 1000 faults")
+	e.expect("POST /faults", "pause all", 200, `"fired":1,`)
+	e.expect("POST /heal", "", 200, `"pause all","state":"ended"`)
 }
 
 func TestServe_StopsAtItsMemoryLimit(t *testing.T) {

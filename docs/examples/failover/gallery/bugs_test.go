@@ -25,8 +25,8 @@ func TestBugs(t *testing.T) {
 		"TestCommitBeforeProcessing":  {`> .* fetches orders-0`, `> .* commits orders-0`, `is missing from invoices`},
 		"TestRetryWithoutIdempotence": {`> .* without idempotence`, `> .* without idempotence`},
 		"TestStateAfterAbort":         {`asks to abort|transaction aborted`, `writes balances-0`},
-		"TestZombieWriter":            {`! .* fired`, `is assigned`, `without a generation`, `2 times`},
-		"TestCommitAfterRevocation":   {`was last assigned to tracker-.; orders-. goes back from`},
+		"TestZombieWriter":            {`! .* fired`, `takes orders-`, `without a generation`, `2 times`},
+		"TestCommitAfterRevocation":   {`takes orders-`, `was last assigned to tracker-.; orders-. goes back from`},
 		"TestSideEffectAfterCrash":    {`charges for`, `! .* fired`, `gets the offsets`, `charges for`},
 	} {
 		t.Run(test, func(t *testing.T) {
