@@ -91,6 +91,14 @@ func TestUndelete(t *testing.T) {
 	f.wantTrash()
 }
 
+func TestUndelete_KeepsTheNameOfAnInternalTopic(t *testing.T) {
+	f := newTrashFixture(t)
+	name := f.create(metadata.SchemasTopic)
+	f.delete(metadata.SchemasTopic)
+	f.alter(event.CodeInvalidTopic, name, metadata.UndeleteKey, "old")
+	f.alter(event.CodeNone, name, metadata.UndeleteKey, metadata.SchemasTopic)
+}
+
 func TestDeletionProtection(t *testing.T) {
 	f := newTrashFixture(t)
 	name := f.create("a", event.ConfigEntry{Key: metadata.DeletionProtection, Value: "true"})
