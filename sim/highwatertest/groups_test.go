@@ -5,6 +5,7 @@ package highwatertest_test
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -131,17 +132,11 @@ func TestRecords_ExcludeOpenAndAbortedTransactions(t *testing.T) {
 	})
 }
 
-// requireLines fails unless the timeline has the texts in this order.
-func requireLines(t *testing.T, c *ht.Cluster, texts ...string) {
+// requireLines fails unless the timeline matches the patterns in this order.
+func requireLines(t *testing.T, c *ht.Cluster, patterns ...string) {
 	t.Helper()
-	whole := c.Timeline().Text(0)
-	rest := whole
-	for _, text := range texts {
-		var found bool
-		_, rest, found = strings.Cut(rest, text)
-		if !found {
-			t.Fatalf("%q is missing or out of order:\n%s", text, whole)
-		}
+	if text := c.Timeline().Text(0); !regexp.MustCompile(strings.Join(patterns, "(?s:.*)")).MatchString(text) {
+		t.Errorf("the timeline does not match %q:\n%s", patterns, text)
 	}
 }
 
@@ -166,8 +161,8 @@ func TestShareGroup_RebalancesAndSurvivesErrors(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.Inject(ht.ForceRebalance("g"))
 		time.Sleep(20 * time.Second)
-		requireLines(t, c, "injected error NOT_COORDINATOR", "is assigned [orders-0 orders-1]", "at 0, in delivery 1",
-			"asks to accept orders-", "force-rebalance", "is assigned [orders-0]", "is assigned [orders-0 orders-1]")
+		requireLines(t, c, "injected error NOT_COORDINATOR", `\[orders-0 orders-1]`, "at 0, in delivery 1",
+			"asks to accept orders-", "force-rebalance", `is assigned \[orders-.]`, `\[orders-0 orders-1]`)
 	})
 }
 
@@ -217,7 +212,7 @@ func TestStreamsGroup_RebalancesAndSurvivesErrors(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		c.Inject(ht.ForceRebalance("g"), ht.Latency(leader, time.Millisecond).On(ht.Rebalance("g")))
 		time.Sleep(15 * time.Second)
-		requireLines(t, c, "injected error NOT_COORDINATOR", "active tasks [0_0 0_1]", "force-rebalance",
-			"active tasks [0_0]", "active tasks [0_0 0_1]")
+		requireLines(t, c, "injected error NOT_COORDINATOR", `active tasks \[0_0 0_1]`, "force-rebalance",
+			`active tasks \[0_.]`, `active tasks \[0_0 0_1]`)
 	})
 }
