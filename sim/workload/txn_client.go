@@ -25,6 +25,12 @@ const (
 	DoSecondStage = "second-stage" // consumes that, and writes to the last partition
 )
 
+// maxStageFailures ends a pipeline. A partition that has lost its only replica gets a leader only when the clients are
+// done, and retrying every transaction of the pipeline until then would outlast the phase.
+const maxStageFailures = 2
+
+func isStage(op *fault.Op) bool { return op.Do == DoFirstStage || op.Do == DoSecondStage }
+
 func (g *generator) addTransactions(ops []fault.Op) []fault.Op {
 	n, pause, id := 20, 20, g.h.Clients[g.client].Group
 	if g.h.NodeCount() > 1 {
@@ -116,6 +122,7 @@ type transactor struct {
 	// spareAttempts are shared by all requests. They outlast the timeout of any transaction once, but not for every
 	// partition that hangs.
 	spareAttempts int
+	stageFailures int          // requests of the pipeline that have used all their attempts
 	ownID         string       // the transactional ID of operations without a Key
 	member        *MemberState // nil unless the client is a processor
 
@@ -211,6 +218,10 @@ func (x *transactor) start() {
 		x.replay()
 	case doFinalTxn:
 		x.finalTxn()
+	case DoFirstStage, DoSecondStage:
+		if x.stageFailures < maxStageFailures {
+			x.beginTxn()
+		}
 	default:
 		x.beginTxn()
 	}
@@ -291,6 +302,9 @@ func (x *transactor) retry(call *txnCall) bool {
 		return true
 	}
 	call.attempts++
+	if call.attempts == x.maxAttempts && isStage(x.op) {
+		x.stageFailures++
+	}
 	return call.attempts < x.maxAttempts
 }
 

@@ -101,8 +101,7 @@ func (x *transactor) write(batches int) {
 		if x.rand.OneIn(4) {
 			x.replay()
 		}
-		commit := x.op.Do == DoCommitTxn || x.op.Do == DoFirstStage || x.op.Do == DoSecondStage
-		x.commitOffsets(func() { x.endTxn(commit) })
+		x.commitOffsets(func() { x.endTxn(x.op.Do == DoCommitTxn || isStage(x.op)) })
 		return
 	}
 	to := x.chooseOutput()
