@@ -282,7 +282,7 @@ func All() []Info {
 		{BackupMarkersUnstamped, "backup-markers-unstamped", Simulator, "backup"},
 		{BackupSkipsMarkerWait, "backup-skips-marker-wait", BackupTests, "backup"},
 		{BackupKeepsLateCommits, "backup-keeps-late-commits", Simulator, "backup"},
-		{BackupIgnoresInput, "backup-ignores-input", BackupTests, "backup"},
+		{BackupIgnoresInput, "backup-ignores-input", Simulator, "backup"},
 		{BackupIgnoresCompaction, "backup-ignores-compaction", BackupTests, "backup"},
 		{BackupMissesTombstones, "backup-misses-tombstones", Simulator, "backup"},
 		{ACLOffsetDeleteReads, "acl-offset-delete-reads", Simulator, "erratic"},
