@@ -129,15 +129,14 @@ func (w *logWriter) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				w.end = p.Offset
-			}
-			return kerr.ErrorForCode(p.ErrorCode)
-		}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return kerr.UnknownTopicOrPartition
 	}
-	return kerr.UnknownTopicOrPartition
+	result := resp.Topics[0].Partitions[0]
+	if result.ErrorCode == 0 {
+		w.end = result.Offset
+	}
+	return kerr.ErrorForCode(result.ErrorCode)
 }
 
 // run continues the log from its end.

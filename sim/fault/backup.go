@@ -24,8 +24,9 @@ func drawBackup(h *Header, p *Profile, s *Seq) {
 	}
 	h.Backup = &BackupSetup{
 		Count: s.Between(3, 12), Pause: Pick[event.Time](s, 20, 20, 200, 1000) * event.Millisecond,
-		Delay: Pick[event.Time](s, 5, 100, 400, 1000) * event.Millisecond, FetchBytes: Pick[int32](s, 2<<10, 16<<10, 1<<20),
-		Stagger: Pick[event.Time](s, 0, 500, 3000, 3000) * event.Millisecond,
+		Delay:      Pick[event.Time](s, 5, 100, 400, 1000) * event.Millisecond,
+		FetchBytes: Pick[int32](s, 2<<10, 16<<10, 1<<20),
+		Stagger:    Pick[event.Time](s, 0, 500, 3000, 3000) * event.Millisecond,
 	}
 }
 
