@@ -170,8 +170,8 @@ func (c *avroComparison) fields(r, w *avroType) *Incompatibility {
 			case written[from] == nil:
 				from = alias
 			case !read[alias]:
-				return within(f.name, avroMismatch("AMBIGUOUS_ALIAS", "two fields of the writer match: remove the alias",
-					f.name, from+" and "+alias))
+				return within(f.name, avroMismatch("AMBIGUOUS_ALIAS",
+					"two fields of the writer match: remove the alias", f.name, from+" and "+alias))
 			}
 		}
 		if written[from] != nil {

@@ -18,7 +18,7 @@ import (
 
 // avroType is a parsed Avro schema. All uses of a named type share one avroType.
 type avroType struct {
-	kind       string      // a primitive, record, enum, fixed, array, map or union; "" for a name that is not yet linked
+	kind       string      // a primitive, record, enum, fixed, array, map or union; "" for a name until it is linked
 	name       string      // the full name of a named type, and otherwise the kind
 	aliases    []string    // as written
 	size       int64       // bytes of a fixed

@@ -53,7 +53,8 @@ type jsonTarget struct {
 var (
 	subschemaKeywords = strings.Fields("additionalItems additionalProperties allOf anyOf contains contentSchema " +
 		"else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties")
-	subschemaMapKeywords = strings.Fields("$defs definitions dependencies dependentSchemas patternProperties properties")
+	subschemaMapKeywords = strings.Fields("$defs definitions dependencies dependentSchemas patternProperties " +
+		"properties")
 	// annotationKeywords constrain no value.
 	annotationKeywords = strings.Fields("$anchor $comment $id $schema contentEncoding contentMediaType default " +
 		"deprecated description examples format id readOnly title writeOnly")
