@@ -82,7 +82,10 @@ func TestClassicGroup_LargerThanAJournalFrame(t *testing.T) {
 	target.Must(t, target.Value(admin.AlterTopicConfigs(ctx, lower, "__consumer_offsets"))[0].Err)
 	c.Brokers[admin.FindGroupCoordinators(ctx, group)[group].NodeID-1].Kill(t)
 	target.Eventually(t, wait, func() error {
-		groups, err := admin.DescribeGroups(ctx, group)
+		// A franz-go client that has cached the dead coordinator keeps dialing it for DescribeGroups.
+		fresh := c.Admin(t)
+		defer fresh.Close()
+		groups, err := fresh.DescribeGroups(ctx, group)
 		g := groups[group]
 		return cmp.Or(err, g.Err, target.Expect(g.State == "Stable" && len(g.Members) == members,
 			"the group is %s with %d members", g.State, len(g.Members)))
