@@ -48,7 +48,7 @@ func Check(t *testing.T, cfg ht.Config, schedule *rapid.Generator[[]ht.Fault], t
 	seeds := Seed()
 	rapid.Check(t, func(t *rapid.T) {
 		c := testCase{seeds.Draw(t, "seed"), schedule.Draw(t, "faults")}
-		if o := s.judge(c); o.failed() {
+		if o := s.evaluate(c); o.failed() {
 			s.last = c
 			t.Fatalf("%s", o.message)
 		}
@@ -113,8 +113,8 @@ type search struct {
 	last     testCase // the last that rapid was told has failed
 }
 
-// judge returns the outcome of a case for rapid. A case that has failed once always fails.
-func (s *search) judge(c testCase) *outcome {
+// evaluate returns the outcome of a case for rapid. A case that has failed once always fails.
+func (s *search) evaluate(c testCase) *outcome {
 	o := s.outcomes[c.String()]
 	if o != nil {
 		return o

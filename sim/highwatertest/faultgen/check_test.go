@@ -34,7 +34,7 @@ func TestSearch_ShrinksOnlyToTheSameRepeatableFailure(t *testing.T) {
 		{"seed=1; heal after=1s optional", true, 7},
 	} {
 		c, err := parseCase(tc.text, 1)
-		o := s.judge(c)
+		o := s.evaluate(c)
 		if err != nil || c.String() != tc.text || o.failed() != tc.fails || runs != tc.runs {
 			t.Errorf("%s: failed=%t after %d runs, want %t after %d: %v", c, o.failed(), runs, tc.fails, tc.runs, err)
 		}
@@ -43,7 +43,7 @@ func TestSearch_ShrinksOnlyToTheSameRepeatableFailure(t *testing.T) {
 		}
 	}
 	want := "Repeat: " + CaseEnv + "='seed=1; heal after=1s optional' go test"
-	if log := s.judge(s.last).log; !strings.Contains(log, want) {
+	if log := s.evaluate(s.last).log; !strings.Contains(log, want) {
 		t.Errorf("the log lacks %q:\n%s", want, log)
 	}
 }

@@ -24,7 +24,7 @@ const (
 	orders   = 17
 	interval = 500 * time.Millisecond
 	window   = 8 * time.Second // in which faults are due
-	patience = 5 * time.Minute // of virtual time
+	timeout  = 5 * time.Minute // of virtual time
 )
 
 // config returns a cluster whose topic of orders has the given number of partitions.
@@ -46,7 +46,7 @@ func run(c *ht.Cluster, name string, main func(context.Context, Env) error) *ht.
 func publish(t testing.TB, c *ht.Cluster, noIdempotence bool) {
 	select {
 	case <-run(c, "publisher", Publisher{orders, interval, noIdempotence}.Run).Done():
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		t.Fatal("the orders were not published")
 	}
 }
@@ -77,7 +77,7 @@ func TestCommitBeforeProcessing(t *testing.T) {
 	faultgen.Check(t, config(1, "invoices"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "invoicer", Invoicer{CommitFirst: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, patience, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"))
+		c.Require(t, timeout, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"))
 		c.Require(t, 20*time.Second, ht.AtLeastOnce("orders", "invoices"))
 	})
 }
@@ -91,7 +91,7 @@ func TestRetryWithoutIdempotence(t *testing.T) {
 	)
 	faultgen.Check(t, ht.Config{Topics: map[string]int{"orders": 1}}, faults, func(t testing.TB, c *ht.Cluster) {
 		publish(t, c, *bug)
-		c.Require(t, patience, ht.FaultsEnded(), ht.NoDuplicates("orders"))
+		c.Require(t, timeout, ht.FaultsEnded(), ht.NoDuplicates("orders"))
 	})
 }
 
@@ -107,7 +107,7 @@ func TestStateAfterAbort(t *testing.T) {
 	faultgen.Check(t, config(1, "balances"), faults, func(t testing.TB, c *ht.Cluster) {
 		run(c, "bookkeeper", Bookkeeper{KeepAborted: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, patience, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"), ht.NoOpenTransactions())
+		c.Require(t, timeout, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"), ht.NoOpenTransactions())
 		c.Require(t, 0, ht.ExactlyOnce("orders", "balances").By(balance))
 	})
 }
@@ -119,7 +119,7 @@ func TestZombieWriter(t *testing.T) {
 		run(c, "copier-1", Copier{NoGeneration: *bug}.Run)
 		run(c, "copier-2", Copier{NoGeneration: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, patience, ht.FaultsEnded(), ht.ExactlyOnce("orders", "invoices"), ht.NoOpenTransactions())
+		c.Require(t, timeout, ht.FaultsEnded(), ht.ExactlyOnce("orders", "invoices"), ht.NoOpenTransactions())
 	})
 }
 
@@ -130,7 +130,7 @@ func TestCommitAfterRevocation(t *testing.T) {
 		run(c, "tracker-1", Tracker{KeepRevoked: *bug}.Run)
 		run(c, "tracker-2", Tracker{KeepRevoked: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, patience, ht.FaultsEnded(), ht.AtLeastOnce("orders", "invoices"))
+		c.Require(t, timeout, ht.FaultsEnded(), ht.AtLeastOnce("orders", "invoices"))
 		c.Require(t, time.Minute, ht.CaughtUp("shop", "orders"))
 	})
 }
@@ -145,7 +145,7 @@ func TestSideEffectAfterCrash(t *testing.T) {
 		service := &payments{keys: map[string]bool{}, charges: map[string]int{}}
 		run(c, "cashier", Cashier{Charge: service.charge, NoKey: *bug}.Run)
 		publish(t, c, false)
-		c.Require(t, patience, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"))
+		c.Require(t, timeout, ht.FaultsEnded(), ht.CaughtUp("shop", "orders"))
 		for i := range orders {
 			if order := fmt.Sprint("order ", i); service.count(order) != 1 {
 				t.Fatalf("%q was charged %d times", order, service.count(order))
