@@ -78,7 +78,8 @@ func (c *Copier) refresh() error {
 		return err
 	}
 	if c.snapshot.Cluster != "" && c.snapshot.Cluster != view.ClusterID {
-		return fmt.Errorf("the earlier backups are of cluster %s, and this is cluster %s: give it a location of its own",
+		return fmt.Errorf(
+			"the earlier backups are of cluster %s, and this is cluster %s: give it a location of its own",
 			c.snapshot.Cluster, view.ClusterID)
 	}
 	c.snapshot.Cluster = view.ClusterID

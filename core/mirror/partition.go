@@ -321,7 +321,8 @@ func (p *partition) wantedStart() int64 { return min(p.sourceStart, p.progress.E
 // trim deletes the records that the source has deleted.
 func (p *partition) trim() {
 	m, start := p.manager, p.wantedStart()
-	if start == p.progress.End { // An empty log has no batch that names the source's leader epoch, so a checkpoint must.
+	// An empty log has no batch that names the source's leader epoch, so a checkpoint must.
+	if start == p.progress.End {
 		start = min(start, p.saved.End)
 	}
 	if p.trimming || start <= p.logStart || m.now < p.retryAt {

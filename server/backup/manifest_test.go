@@ -44,10 +44,12 @@ func TestManifest_RejectsImpossibleContent(t *testing.T) {
 	for name, change := range map[string]func(*backup.Snapshot, *backup.Log){
 		"object outside the location": func(_ *backup.Snapshot, l *backup.Log) { l.Chunks[0].Object = "data/../../x" },
 		"huge chunk":                  func(_ *backup.Snapshot, l *backup.Log) { l.Chunks[0].Size = 1 << 40 },
-		"overlapping chunks":          func(_ *backup.Snapshot, l *backup.Log) { l.Chunks = slices.Repeat(l.Chunks, 2) },
-		"huge start offset":           func(_ *backup.Snapshot, l *backup.Log) { l.Start = 1 << 62 },
-		"missing log":                 func(s *backup.Snapshot, _ *backup.Log) { s.Topics[0].Logs[0] = nil },
-		"offset without a partition":  func(s *backup.Snapshot, _ *backup.Log) { s.Offsets[0].Partition = 1 },
+		"overlapping chunks": func(_ *backup.Snapshot, l *backup.Log) {
+			l.Chunks = slices.Repeat(l.Chunks, 2)
+		},
+		"huge start offset":          func(_ *backup.Snapshot, l *backup.Log) { l.Start = 1 << 62 },
+		"missing log":                func(s *backup.Snapshot, _ *backup.Log) { s.Topics[0].Logs[0] = nil },
+		"offset without a partition": func(s *backup.Snapshot, _ *backup.Log) { s.Offsets[0].Partition = 1 },
 	} {
 		m := exampleManifest()
 		change(&m.Snapshot, m.Snapshot.Topics[0].Logs[0])

@@ -29,8 +29,8 @@ var ErrInexact = errors.New("the backup may lack records of that time")
 
 // RestoreOptions modify Restore.
 type RestoreOptions struct {
-	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else that of an unfinished
-	// restore with the same options, or else the newest.
+	// ID names the backup. If it is "", Restore uses the oldest backup that reaches Until, or else that of an
+	// unfinished restore with the same options, or else the newest.
 	ID string
 	// Topics, if there are any, are restored into a cluster that may be in use, with their groups' offsets. Otherwise
 	// everything is restored into a cluster without topics.
@@ -106,8 +106,9 @@ func (r *Repository) Restore(ctx context.Context, cluster Cluster, options Resto
 	if options.DryRun {
 		err = x.measure(ctx)
 	} else if err = x.apply(ctx, state); err != nil {
-		err = fmt.Errorf("%w\nThe restore of backup %s is unfinished. Repeat the command to continue it, or remove its "+
-			"topics with highwater backup restore --cancel", err, x.result.Backup)
+		err = fmt.Errorf(
+			"%w\nThe restore of backup %s is unfinished. Repeat the command to continue it, or remove its "+
+				"topics with highwater backup restore --cancel", err, x.result.Backup)
 	}
 	if err != nil {
 		return nil, err

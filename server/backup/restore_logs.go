@@ -63,8 +63,9 @@ func (x *restoration) appendLogs(ctx context.Context, mirror *restoreMirror) err
 		for i, l := range t.source.Logs {
 			t.replays = append(t.replays, backup.NewReplay(l))
 			writers = append(writers, &logWriter{
-				restoration: x, topic: t, id: mirror.topicIDs[t.name], partition: int32(i), log: l, replay: t.replays[i],
-				bytes: l.Bytes(), throttle: limit, leader: -1,
+				restoration: x, topic: t, id: mirror.topicIDs[t.name], partition: int32(i), log: l,
+				replay: t.replays[i],
+				bytes:  l.Bytes(), throttle: limit, leader: -1,
 			})
 			total += l.Bytes()
 		}
@@ -76,7 +77,9 @@ func (x *restoration) appendLogs(ctx context.Context, mirror *restoreMirror) err
 	var bytes atomic.Int64
 	advance := func(n int64) { x.repository.report(Progress{Bytes: bytes.Add(n), Total: total}) }
 	reader := x.repository.newChunkReader()
-	return inParallel(ctx, writers, func(ctx context.Context, w *logWriter) error { return w.run(ctx, reader, advance) })
+	return inParallel(ctx, writers, func(ctx context.Context, w *logWriter) error {
+		return w.run(ctx, reader, advance)
+	})
 }
 
 // request calls attempt with the partition's leader, which it looks up again after each failure.

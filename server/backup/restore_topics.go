@@ -137,7 +137,8 @@ func (x *restoration) checkTarget(ctx context.Context) (state string, err error)
 		}
 		err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error { return x.checkConfigs(ctx, t) })
 		if err != nil {
-			return fmt.Errorf("topic %s cannot be created: %w\nChange it with --as, --config or --replicas", t.name, err)
+			return fmt.Errorf("topic %s cannot be created: %w\nChange it with --as, --config or --replicas",
+				t.name, err)
 		}
 		return nil
 	})

@@ -30,7 +30,8 @@ func parseKey(fields map[string]any) (key jose.JSONWebKey, err error) {
 		if err != nil {
 			return key, fmt.Errorf("the field %q is not base64url: %w", name, err)
 		}
-		if size := coordinateBytes[curve]; size > 0 { // Java's BigInteger omits leading zeros, or adds one for the sign.
+		// Java's BigInteger omits leading zeros, or adds one for the sign.
+		if size := coordinateBytes[curve]; size > 0 {
 			number = bytes.TrimLeft(number, "\x00")
 			number = append(make([]byte, max(size-len(number), 0)), number...)
 		}

@@ -181,7 +181,8 @@ func (r *jsonRepair) subschema(v any, document, base string) {
 // identify removes an ID that is malformed or repeated, and returns the base URL inside o.
 func (r *jsonRepair) identify(o map[string]any, document, base string) string {
 	keys := []string{"$id", "$anchor", "$dynamicAnchor"}
-	if draft, _ := lookUpJSON(r.documents[document], []string{"$schema"}).(string); strings.Contains(draft, "draft-04") {
+	draft, _ := lookUpJSON(r.documents[document], []string{"$schema"}).(string)
+	if strings.Contains(draft, "draft-04") {
 		keys = []string{"id"}
 	}
 	for _, key := range keys {

@@ -112,7 +112,8 @@ func TestHeld_Protobuf(t *testing.T) {
 	testHeld(t, Protobuf, []heldSchema{
 		// Connect's converter writes this without an import: redpanda-data/console, issue 1184.
 		{head + `package shop.orders; message Row { int32 a = 1
-			[(confluent.field_meta) = { params: [{ key: "connect.type", value: "int16" }] }]; }`, "", one, asOne, wrong},
+			[(confluent.field_meta) = { params: [{ key: "connect.type", value: "int16" }] }]; }`,
+			"", one, asOne, wrong},
 		{head + `import "confluent/type/decimal.proto"; import "google/protobuf/timestamp.proto";
 			message Envelope { Value after = 1; message Value {
 				confluent.type.Decimal price = 1 [(confluent.field_meta) = { params: [{ value: "2", key: "scale" }] }];
@@ -120,7 +121,8 @@ func TestHeld_Protobuf(t *testing.T) {
 			"\x00\x0a\x04\x0a\x02\x18\x02", `{"after":{"price":{"scale":2}}}`, one},
 		{proto3("int32 a = 1 [(pii) = true];"), "", one, asOne, wrong},
 		{proto3("int32 a = 1 [(pii) = false];"), "", one, asOne, wrong},
-		{head + `option (owner) = "x"; message M { oneof o { option (x).y = 1; int32 a = 1; } }`, "", one, asOne, wrong},
+		{head + `option (owner) = "x"; message M { oneof o { option (x).y = 1; int32 a = 1; } }`,
+			"", one, asOne, wrong},
 		{proto3("int32 a = 1 [no_such_option = 1];"), "", one, asOne, wrong},
 		{head + `import "validate/validate.proto"; message M { int32 a = 1 [(validate.rules).int32.gt = 0]; }`, "",
 			one, asOne, wrong},
@@ -156,7 +158,8 @@ func TestHeld_JSON(t *testing.T) {
 		{with(`"items":{"type":"text"},"maxLength":"3",`, ""), "not valid", one, one, wrong},
 		{`{"properties":{"a":"integer"},"additionalProperties":false}`, "not valid", one, one, `{"b":1}`},
 		{with("", `"pattern":"\\p{javaLowerCase}++",`), "pattern", one, one, wrong},
-		{with(`"patternProperties":{"(":{}},"additionalProperties":false,`, ""), "pattern", `{"(":1}`, `{"(":1}`, wrong},
+		{with(`"patternProperties":{"(":{}},"additionalProperties":false,`, ""), "pattern",
+			`{"(":1}`, `{"(":1}`, wrong},
 		{with(`"allOf":[{"$ref":"https://a.invalid/b.json#/c"},{"$ref":"#/d"}],`, ""), "not among", one, one, wrong},
 		{`{"$ref":"#/components/a","components":{"a":` + with(`"not":{"not":{"$ref":"#/b"}},`, "") + `}}`, "not among",
 			one, one, wrong},

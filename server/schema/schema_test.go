@@ -233,7 +233,8 @@ func FuzzSchema(f *testing.F) {
 	}
 	f.Add(Avro, `/**/{"type":"enum","name":"a-b.E","aliases":["x"],"symbols":["?"],"default":"?"}`, []byte{0})
 	f.Add(Protobuf, proto3(`enum E {A=1;} oneof o {E a=1 [(confluent.field_meta).doc="d"]; X b=1;}`), []byte{0})
-	f.Add(JSON, `{"$id":"#a","required":["a","a"],"items":[{"$ref":"#a"},{"$ref":"b#/c"},1],"pattern":"("}`, []byte("1"))
+	f.Add(JSON, `{"$id":"#a","required":["a","a"],"items":[{"$ref":"#a"},{"$ref":"b#/c"},1],"pattern":"("}`,
+		[]byte("1"))
 	f.Fuzz(func(t *testing.T, kind, text string, data []byte) {
 		s, err := compileWith(kind, text)
 		report := fmt.Sprint(err)

@@ -122,7 +122,9 @@ func (h *backupHistory) readLog(p *ledger.Partition, prepared map[int64][]*commi
 			log.records = append(log.records, r)
 		}
 	}
-	log.records = slices.DeleteFunc(log.records, func(r loggedRecord) bool { return r.part != nil && r.part.txn == nil })
+	log.records = slices.DeleteFunc(log.records, func(r loggedRecord) bool {
+		return r.part != nil && r.part.txn == nil
+	})
 	return log
 }
 

@@ -6,7 +6,7 @@ import "github.com/highwater-log/highwater/core/event"
 type BackupSetup struct {
 	Count      int        `json:"count"`    // the most backups during the faults
 	Pause      event.Time `json:"pause_ns"` // the longest pause before a backup
-	Delay      event.Time `json:"delay_ns"` // the longest delay of a request, which lets the cluster change during a cut
+	Delay      event.Time `json:"delay_ns"` // the longest delay of a request, so that the cluster changes during a cut
 	FetchBytes int32      `json:"fetch_bytes"`
 	// Stagger is the longest time between the readings of the partitions' first end offsets in a cut. A transaction can
 	// be a seed without its input only if both commit within that time.

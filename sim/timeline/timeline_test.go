@@ -110,7 +110,8 @@ func TestSummary_FollowsTheNamedRecord(t *testing.T) {
 		want, exclude string
 	}{
 		{"transactions", property.AbortedRead, `^appends \S+ in a transaction of .*\(`, `marker of`, `Produce`},
-		{"share", property.ShareRedelivery, `share: acquired`, `; offset \d+ is finished`, `Heartbeat|in a transaction`},
+		{"share", property.ShareRedelivery, `share: acquired`, `; offset \d+ is finished`,
+			`Heartbeat|in a transaction`},
 	} {
 		p, err := world.Generate(1, c.profile)
 		if err != nil {

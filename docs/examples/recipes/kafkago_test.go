@@ -45,7 +45,8 @@ func TestKafkaGo(t *testing.T) {
 		go func() {
 			for ctx.Err() == nil {
 				order, err := reader.FetchMessage(ctx)
-				if err == nil && writer.WriteMessages(ctx, kafka.Message{Topic: "invoices", Value: order.Value}) == nil {
+				invoice := kafka.Message{Topic: "invoices", Value: order.Value}
+				if err == nil && writer.WriteMessages(ctx, invoice) == nil {
 					reader.CommitMessages(ctx, order) // After a failure, the order is read again.
 				}
 			}

@@ -131,7 +131,8 @@ func (c *cluster) read(topic string, visit func(*kgo.Record)) {
 		})
 		return cmp.Or(err, endErr, starts.Error(), ends.Error())
 	})
-	cl := c.Client(c.t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	cl := c.Client(c.t, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.KeepControlRecords())
 	defer cl.Close()
 	for len(remaining) > 0 {
 		fetches := cl.PollFetches(ctx)

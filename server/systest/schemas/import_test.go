@@ -56,7 +56,8 @@ func TestImportedSchemasWorkEverywhere(t *testing.T) {
 			POST /compatibility/subjects/%[1]s-value/versions/3 %[3]s} => 200 "is_compatible":true
 			POST /subjects/%[1]s-value/versions %[5]s} => 409
 			POST /subjects/%[1]s-value/versions %[4]s} => 200 "version":4
-			POST /subjects/%[1]s/versions %[6]s,"references":[{"name":"r","subject":"%[1]s-value","version":3}]} => 200`,
+			POST /subjects/%[1]s/versions %[6]s,"references":[{"name":"r","subject":"%[1]s-value","version":3}]} `+
+			`=> 200`,
 			c.topic, 100+i, body(c.text), body(c.next), body(c.breaking), body(c.user)))
 		target.Value(kadm.NewClient(b.kafka).CreateTopic(t.Context(), 1, 1, map[string]*string{
 			"confluent.value.schema.validation": new("true"), "schema.validation.mode": new("payload"),

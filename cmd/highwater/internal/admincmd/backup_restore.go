@@ -64,7 +64,8 @@ The exit code is 10 if the backup is damaged, or may lack records of the time --
 	flags.BoolVar(&o.restore.AllowInexact, "allow-inexact", false,
 		"with --until, continue although compaction or deletion may have removed records of that time")
 	flags.StringSliceVar(&o.restore.Without, "without", nil, "leave out these `PARTS`: offsets, users, acls, quotas")
-	flags.IntVar(&o.restore.Replicas, "replicas", 0, "replication factor (default: as before, or the number of brokers)")
+	flags.IntVar(&o.restore.Replicas, "replicas", 0,
+		"replication factor (default: as before, or the number of brokers)")
 	flags.StringArrayVar(&o.configs, "config", nil, "set a config of every topic, as `KEY=VALUE`; may be repeated")
 	flags.BoolVar(&o.cancel, "cancel", false, "instead, delete the topics of all unfinished restores")
 	flags.BoolVar(&o.restore.DryRun, "dry-run", false, "show what would be restored, or deleted by --cancel")

@@ -172,7 +172,8 @@ refuses to do that to a transaction that a coordinator still knows.`,
 					if o.IsDryRun() {
 						verb = "Would abort"
 					}
-					cli.Linef(w, "%s the transaction of producer %d in %s-%d.", verb, t.ProducerID, t.Topic, t.Partition)
+					cli.Linef(w, "%s the transaction of producer %d in %s-%d.",
+						verb, t.ProducerID, t.Topic, t.Partition)
 				})
 			}
 			return reportTxn(cmd, &o, func(ctx context.Context, cl *kgo.Client) (transactions.Transaction, error) {

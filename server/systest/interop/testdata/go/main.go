@@ -27,7 +27,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	map[string]func(context.Context){"sarama": runSarama, "kafka-go": runKafkaGo, "franz-go": runFranzGo}[os.Args[1]](ctx)
+	clients := map[string]func(context.Context){"sarama": runSarama, "kafka-go": runKafkaGo, "franz-go": runFranzGo}
+	clients[os.Args[1]](ctx)
 }
 
 func check(err error) {
