@@ -31,7 +31,8 @@ type DescribeQuorumReply struct {
 	HighWatermark int64
 	Voters        []QuorumMember
 	Observers     []QuorumMember
-	BrokenLinks   []Link // between unfenced brokers
+	BrokenLinks   []Link         // between unfenced brokers
+	Healing       *HealingStatus // nil unless the active controller has looked for something to heal
 }
 
 // CountCodes implements Response.

@@ -47,10 +47,11 @@ type LogDirDescription struct {
 	Replicas []ReplicaSize // in no particular order
 }
 
-// ReplicaSize is the size of a replica's local segments.
+// ReplicaSize is the size of a replica's local segments, and its traffic.
 type ReplicaSize struct {
 	PartitionNamed
-	Bytes int64
+	Bytes   int64
+	Traffic Traffic
 }
 
 // AlterReplicaLogDirs asks for replicas to be in particular data directories (KIP-113).

@@ -236,6 +236,7 @@ type Assignment struct {
 	Replicas       []NodeID
 	ISR            []NodeID
 	ELR            []NodeID // eligible leader replicas (KIP-966)
+	Slow           []NodeID // replicas on slow disks, which the leader keeps out of the ISR while it can spare them
 	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
 	// KIP-704).
 	Recovering bool
@@ -247,7 +248,8 @@ type Assignment struct {
 	// shard that hosts the partition there.
 	LeaderAddress string
 	LeaderShard   uint8
-	// Throttled is set if the topic lists this replica, in its current role, for replication throttling.
+	// Throttled is set if the topic lists this replica, in its current role, for replication throttling, or if the
+	// controller is moving the partition.
 	Throttled  bool
 	Deleted    bool // the topic is in the trash: the replica serves no client and appends only markers
 	Mirror     MirrorRole

@@ -84,10 +84,11 @@ func (r *RegisterBrokerReply) Fail(f Failure) {
 type BrokerHeartbeat struct {
 	Broker       NodeID
 	Epoch        int64
-	Offset       int64    // last applied metadata offset
-	WantShutdown bool     // requests controlled shutdown
-	Offline      []UUID   // as in RegisterBroker
-	Unreachable  []NodeID // brokers that do not respond to this broker's requests
+	Offset       int64       // last applied metadata offset
+	WantShutdown bool        // requests controlled shutdown
+	Offline      []UUID      // as in RegisterBroker
+	Unreachable  []NodeID    // brokers that do not respond to this broker's requests
+	Load         *LoadReport // nil in most heartbeats, and below Level3
 }
 
 // Link is the direction between two brokers in which From opens connections and sends requests, and To responds.

@@ -10,8 +10,12 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 	if r.Broker < 0 {
 		return fmt.Errorf("registration has negative broker ID %d", r.Broker)
 	}
-	if old := e.im.Broker(r.Broker); old != nil && r.Epoch <= old.Epoch {
+	old := e.im.Broker(r.Broker)
+	if old != nil && r.Epoch <= old.Epoch {
 		return fmt.Errorf("broker %d registers with epoch %d after epoch %d", r.Broker, r.Epoch, old.Epoch)
+	}
+	if old != nil && old.Slow {
+		e.touchReplicas(r.Broker)
 	}
 	e.im.brokers.put(e.token, r.Broker, &Broker{
 		Node:                 r.Broker,
@@ -24,6 +28,7 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 		InControlledShutdown: r.InControlledShutdown,
 		Directories:          r.Directories,
 		Offline:              r.Offline,
+		Slow:                 r.Slow,
 	})
 	return nil
 }
@@ -61,6 +66,13 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	b.InControlledShutdown, err = changeFlag(b.InControlledShutdown, r.InControlledShutdown)
 	if err != nil {
 		return err
+	}
+	b.Slow, err = changeFlag(b.Slow, r.Slow)
+	if err != nil {
+		return err
+	}
+	if b.Slow != old.Slow { // assignments list the slow replicas
+		e.touchReplicas(b.Node)
 	}
 	if r.Offline != nil {
 		b.Offline = r.Offline

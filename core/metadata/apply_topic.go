@@ -48,6 +48,7 @@ func (e *Edit) removeTopic(r *RemoveTopicRecord) error {
 	}
 	for p := range t.Partitions() {
 		e.removed = append(e.removed, event.TP{Topic: t.ID, Partition: p.Number})
+		e.countHealing(p, -1)
 		if p.Tier.Version > 0 {
 			e.im.purges.put(e.token, t.ID, t.ID)
 		}
@@ -89,12 +90,14 @@ func (e *Edit) createPartition(r *PartitionRecord) error {
 		LastELR:        r.LastELR,
 		Recovering:     r.Recovering == 1,
 		Truncation:     r.Truncation,
+		Cause:          r.Cause,
 
 		LeaderBrokerEpoch: cmp.Or(r.LeaderBrokerEpoch, e.brokerEpoch(r.Leader)),
 	}
 	if err := p.check(); err != nil {
 		return fmt.Errorf("partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}
+	e.countHealing(p, 1)
 	e.putPartition(t, p)
 	return nil
 }
@@ -115,6 +118,9 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 		p.Recovering = r.Recovering == 1
 	}
 	p.Truncation = cmp.Or(r.Truncation, p.Truncation)
+	if r.Adding != nil || r.Removing != nil {
+		p.Cause = r.Cause
+	}
 	replace(&p.ISR, r.ISR)
 	replace(&p.Replicas, r.Replicas)
 	replace(&p.Removing, r.Removing)
@@ -125,6 +131,8 @@ func (e *Edit) changePartition(r *PartitionChangeRecord) error {
 	if err := p.check(); err != nil {
 		return fmt.Errorf("change of partition %d of topic %q: %w", r.Partition, t.Name, err)
 	}
+	e.countHealing(old, -1)
+	e.countHealing(&p, 1)
 	e.putPartition(t, &p)
 	return nil
 }

@@ -53,6 +53,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 		Replicas:          p.Replicas,
 		ISR:               p.ISR,
 		ELR:               p.ELR,
+		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		Tier:              tier,
 		Limits:            limits,

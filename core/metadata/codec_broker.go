@@ -37,6 +37,9 @@ func (b *RegisterBrokerRecord) encode(w *wire.Writer, v int16) {
 		tags.addUUIDs(0, b.Directories)
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
+	if b.Slow {
+		tags.addInt8(tagSlow, 1, 0)
+	}
 	w.Tags(tags...)
 }
 
@@ -64,10 +67,13 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 		b.InControlledShutdown = r.Bool()
 	}
 	for tag, field := range r.Tags() {
-		if tag == 0 && v >= 3 {
+		switch {
+		case tag == 0 && v >= 3:
 			b.Directories = readUUIDs(field)
-		} else if tag == tagOffline {
+		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
+		case tag == tagSlow:
+			b.Slow = field.Int8() != 0
 		}
 	}
 }
@@ -96,6 +102,7 @@ func (b *BrokerRegistrationChangeRecord) encode(w *wire.Writer, v int16) {
 		tags.addUUIDs(2, b.Directories)
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
+	tags.addInt8(tagSlow, b.Slow, 0)
 	w.Tags(tags...)
 }
 
@@ -110,6 +117,8 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 			b.InControlledShutdown = field.Int8()
 		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
+		case tag == tagSlow:
+			b.Slow = field.Int8()
 		case tag == 2 && v >= 2:
 			b.Directories = readUUIDs(field)
 		}

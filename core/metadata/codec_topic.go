@@ -50,6 +50,7 @@ func (p *PartitionRecord) encode(w *wire.Writer, v int16) {
 		tags.add(tagLeaderBrokerEpoch, func(w *wire.Writer) { w.Int64(p.LeaderBrokerEpoch) })
 	}
 	tags.addTruncation(p.Truncation)
+	tags.addInt8(tagCause, int8(p.Cause), 0)
 	w.Tags(tags...)
 }
 
@@ -100,6 +101,8 @@ func (p *PartitionRecord) decode(r *wire.Reader, v int16) {
 			p.LeaderBrokerEpoch = field.Int64()
 		case tag == tagTruncation:
 			p.Truncation = readTruncation(field)
+		case tag == tagCause:
+			p.Cause = event.MoveCause(field.Int8())
 		}
 	}
 }
@@ -124,6 +127,7 @@ func (p *PartitionChangeRecord) encode(w *wire.Writer, v int16) {
 		tags.addUUIDs(8, p.Directories)
 	}
 	tags.addTruncation(p.Truncation)
+	tags.addInt8(tagCause, int8(p.Cause), 0)
 	w.Tags(tags...)
 }
 
@@ -153,6 +157,8 @@ func (p *PartitionChangeRecord) decode(r *wire.Reader, v int16) {
 			p.Directories = readNullableUUIDs(field)
 		case tag == tagTruncation:
 			p.Truncation = readTruncation(field)
+		case tag == tagCause:
+			p.Cause = event.MoveCause(field.Int8())
 		}
 	}
 }

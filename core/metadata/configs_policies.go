@@ -120,8 +120,12 @@ func formatReplica(partition int32, node event.NodeID) string {
 	return strconv.Itoa(int(partition)) + ":" + strconv.Itoa(int(node))
 }
 
-// Throttled reports whether t lists node's replica of p for the throttle of its current role (KIP-73).
+// Throttled reports whether t lists node's replica of p for the throttle of its current role (KIP-73). The
+// controller's own moves are throttled without such a list, so nothing is left to remove when they end.
 func (im *Image) Throttled(t *Topic, p *Partition, node event.NodeID) bool {
+	if p.IsHealing() && (p.Leader == node || slices.Contains(p.Adding, node)) {
+		return true
+	}
 	key := FollowerThrottledReplicas
 	if p.Leader == node {
 		key = LeaderThrottledReplicas
@@ -143,9 +147,10 @@ func (im *Image) Throttled(t *Topic, p *Partition, node event.NodeID) bool {
 // partition gets the whole rate.
 func (im *Image) ThrottleRates(s *Settings, node event.NodeID, shards int) event.ThrottleRates {
 	leader, follower := s.Int64(LeaderThrottledRate), s.Int64(FollowerThrottledRate)
-	if leader == maxInt64 && follower == maxInt64 {
+	if leader == maxInt64 && follower == maxInt64 && im.healingMoves == 0 {
 		return event.ThrottleRates{}
 	}
+	healing := s.Int64(HealingRate)
 	sending, fetching := map[uint8]bool{}, map[uint8]bool{}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
@@ -158,6 +163,13 @@ func (im *Image) ThrottleRates(s *Settings, node event.NodeID, shards int) event
 				busy = fetching
 			default:
 				continue
+			}
+			switch {
+			case !p.IsHealing():
+			case p.Leader == node:
+				leader = min(leader, healing)
+			case slices.Contains(p.Adding, node):
+				follower = min(follower, healing)
 			}
 			shard := ShardOf(event.TP{Topic: t.ID, Partition: p.Number}, shards)
 			if !busy[shard] && im.Throttled(t, p, node) {

@@ -22,6 +22,8 @@ type Image struct {
 	features   sorted[string, int16]
 	nextPID    int64
 
+	healingMoves int // partitions for which IsHealing is true
+
 	credentials sorted[credentialKey, *CredentialRecord]
 	acls        sorted[event.ACL, *ACLRecord]
 	aclIDs      sorted[event.UUID, *ACLRecord]
@@ -51,6 +53,7 @@ type Broker struct {
 	InControlledShutdown bool
 	Directories          []event.UUID
 	Offline              []event.UUID // those of Directories that this incarnation cannot write to
+	Slow                 bool         // its disk is far slower than the others', so it leads only what no other broker can
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.
@@ -82,10 +85,11 @@ type Partition struct {
 	PartitionEpoch    int32
 	Replicas          []event.NodeID // in order of preference
 	ISR               []event.NodeID
-	Adding            []event.NodeID // replicas being added by a reassignment
-	Removing          []event.NodeID // replicas to remove when it completes
-	Directories       []event.UUID   // aligned with Replicas
-	ELR               []event.NodeID // eligible leader replicas, disjoint from ISR (KIP-966)
+	Adding            []event.NodeID  // replicas being added by a reassignment
+	Removing          []event.NodeID  // replicas to remove when it completes
+	Cause             event.MoveCause // of the reassignment; the zero value without one
+	Directories       []event.UUID    // aligned with Replicas
+	ELR               []event.NodeID  // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election
 	Tier              event.TierState

@@ -35,16 +35,22 @@ func RequiredLevel(r Record) event.Level {
 			return configLevel(r.Key, r.Value)
 		}
 	case *PartitionRecord:
-		if r.Truncation != (event.Truncation{}) {
+		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested {
 			return event.Level3
 		}
 	case *PartitionChangeRecord:
-		if r.Truncation != (event.Truncation{}) {
+		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested {
 			return event.Level3
 		}
 	case *RegisterBrokerRecord:
+		if r.Slow {
+			return event.Level3
+		}
 		extended = r.Offline != nil
 	case *BrokerRegistrationChangeRecord:
+		if r.Slow != 0 {
+			return event.Level3
+		}
 		extended = r.Offline != nil
 	}
 	if extended {

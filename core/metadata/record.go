@@ -54,6 +54,7 @@ type RegisterBrokerRecord struct {
 	InControlledShutdown bool
 	Directories          []event.UUID
 	Offline              []event.UUID // see Broker; nil for none
+	Slow                 bool         // only set in snapshots
 }
 
 // UnregisterBrokerRecord removes a broker.
@@ -87,6 +88,7 @@ type PartitionRecord struct {
 	// only set in snapshots taken while the leader was re-registering.
 	LeaderBrokerEpoch int64
 	Truncation        event.Truncation // only set in snapshots
+	Cause             event.MoveCause  // only set in snapshots
 }
 
 // PartitionChangeRecord updates a partition. Nil slices, LeaderUnchanged and RecoveringUnchanged keep the current
@@ -104,6 +106,7 @@ type PartitionChangeRecord struct {
 	ELR         []event.NodeID
 	LastELR     []event.NodeID
 	Truncation  event.Truncation // the zero value keeps the current one
+	Cause       event.MoveCause  // applies only if Adding or Removing is set
 }
 
 // RecoveringUnchanged is the PartitionChangeRecord.Recovering value that keeps the current state.
@@ -140,6 +143,7 @@ type BrokerRegistrationChangeRecord struct {
 	Epoch                int64
 	Fenced               int8
 	InControlledShutdown int8
+	Slow                 int8
 	Directories          []event.UUID // nil means unchanged
 	Offline              []event.UUID // nil means unchanged
 }

@@ -123,7 +123,7 @@ func buildBrokerTable() []ConfigDef {
 	for i := range table {
 		table[i].Static = !slices.Contains(dynamic, table[i].Name)
 	}
-	table = append(table, dynamicBrokerConfigs()...)
+	table = slices.Concat(table, dynamicBrokerConfigs(), healingConfigs())
 	for _, d := range topicConfigs {
 		if d.Broker == "" {
 			continue

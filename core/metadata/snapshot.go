@@ -143,7 +143,7 @@ func (b *Broker) record() Record {
 	return &RegisterBrokerRecord{
 		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features,
 		Rack: b.Rack, Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, Directories: b.Directories,
-		Offline: b.Offline,
+		Offline: b.Offline, Slow: b.Slow,
 	}
 }
 
@@ -151,7 +151,7 @@ func (im *Image) partitionRecord(t *Topic, p *Partition) Record {
 	r := &PartitionRecord{
 		Partition: p.Number, Topic: t.ID, Replicas: p.Replicas, ISR: p.ISR, Removing: p.Removing, Adding: p.Adding,
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
-		ELR: p.ELR, LastELR: p.LastELR, Truncation: p.Truncation,
+		ELR: p.ELR, LastELR: p.LastELR, Truncation: p.Truncation, Cause: p.Cause,
 	}
 	if p.Recovering {
 		r.Recovering = 1

@@ -301,6 +301,18 @@ const (
 	TrashKeepsRetention // retention continues in the trash
 	ProtectionIgnored   // a topic with deletion.protection=true can be deleted
 
+	// Self-healing.
+	HealIgnoresTimeout      // the replicas of a broker are replaced as soon as it is fenced
+	HealIgnoresRacks        // a replacement is chosen without regard to racks
+	HealIgnoresSpace        // a replica moves to a disk that has no room for it
+	HealIgnoresMassLoss     // replicas are replaced although many brokers are down
+	HealIgnoresMaintenance  // replicas move during maintenance
+	HealDropsSourceEarly    // a replica leaves a filling disk before its replacement is in sync
+	HealKeepsLostTarget     // a move waits forever for a target that is lost
+	HealKeepsLostVoter      // a lost voter stays in the quorum after a spare has joined
+	SlowLeaderReturns       // preferred leader elections return leaderships to a slow broker
+	SlowFollowerNeverCounts // a slow follower leaves the ISR even if that stops commits
+
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
 	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact
 	BrokenLinksIgnored      // a broker that others cannot reach keeps its leaderships

@@ -33,6 +33,7 @@ func (c *isrChange) has(n event.NodeID) bool {
 //
 //   - ISR shrink: a member that has lagged for Config.Lag is removed.
 //   - ISR expand: a follower that satisfies canExpandISR is added (REPL4).
+//   - A follower with a slow disk is removed, and not added, while the leader can spare it.
 //   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
 //     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
 func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
@@ -58,6 +59,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 			} else {
 				include = !stepDown && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
 			}
+			include = include && (stepDown || !r.canSpare(now, n))
 		}
 		changed = changed || include != inISR
 		if include {
@@ -75,11 +77,31 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	return r.PendingProposal()
 }
 
+// canSpare reports whether follower n has a slow disk, and commits need not wait for it: the ISR has enough other
+// members that keep up, and at least two, so that a committed record is never on one disk only.
+func (r *Replica) canSpare(now event.Time, n event.NodeID) bool {
+	a := &r.assignment
+	if !slices.Contains(a.Slow, n) {
+		return false
+	}
+	others := 1 // the leader
+	for i := range r.peers {
+		p := &r.peers[i]
+		if slices.Contains(a.ISR, p.node) && !slices.Contains(a.Slow, p.node) && now < r.shrinkISRDeadline(p) {
+			others++
+		}
+	}
+	if mutant.Enabled(mutant.SlowFollowerNeverCounts) {
+		return true
+	}
+	return others >= max(r.MinISR(), 2)
+}
+
 // FullyReplicated reports whether every replica is in the ISR and has flushed the whole log. It is a fast path for
 // the common case in which there is nothing to propose.
 func (r *Replica) FullyReplicated() bool {
 	if r.unfit || r.stalled || r.pendingISR.inFlight || len(r.assignment.ISR) < len(r.assignment.Replicas) ||
-		r.log.Flushed() < r.log.End() {
+		r.log.Flushed() < r.log.End() || len(r.assignment.Slow) > 0 {
 		return false
 	}
 	for i := range r.peers {

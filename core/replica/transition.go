@@ -111,5 +111,6 @@ func cloneAssignment(a event.Assignment) event.Assignment {
 	a.Replicas = slices.Clone(a.Replicas)
 	a.ISR = slices.Clone(a.ISR)
 	a.ELR = slices.Clone(a.ELR)
+	a.Slow = slices.Clone(a.Slow)
 	return a
 }

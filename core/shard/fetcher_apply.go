@@ -118,6 +118,9 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 		}
 		s.store.Append(p.log, b, out)
 		s.count.copied += uint64(len(b))
+		if !p.bulk { // catching up says nothing about the producers
+			p.traffic.written += int64(len(b))
+		}
 		if mutant.Enabled(mutant.ProducersUncopied) {
 			p.producers().Reset()
 		}

@@ -239,6 +239,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	s.count.batches++
 	s.count.records += uint64(batch.Count())
 	s.count.bytes += uint64(len(batch))
+	p.traffic.written += int64(len(batch))
 	p.replica.OnAppended(s.now)
 	s.markUpdated(p)
 	s.queueAck(p, w, i, r, p.log.Log().End(), out)

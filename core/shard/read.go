@@ -175,6 +175,9 @@ func (w *pendingRead) onRead(s *Shard, i int, done *store.ReadDone, out *event.B
 	r.Code = done.Code
 	if done.Code == event.CodeNone {
 		r.Records = done.Batches
+		for _, piece := range r.Records {
+			w.contexts[i].p.traffic.read += int64(len(piece))
+		}
 		r.Purged = w.contexts[i].log.Log().Compaction().Purged
 		w.data.Purged = max(w.data.Purged, r.Purged)
 	}

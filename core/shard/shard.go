@@ -62,6 +62,7 @@ type Shard struct {
 	truncating         []*partition // their assignments wait for a failback's truncation
 	retention          retention
 	space              spaceMonitor
+	load               loadMeter
 	expiry             producerExpiry
 	producerLimits     producerLimits
 	verifier           verifier
@@ -107,6 +108,7 @@ type partition struct {
 	owners     producer.Owners
 	tier       tiering
 	failback   failbackState
+	traffic    trafficMeter
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
@@ -206,6 +208,8 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 		out.SendMachine(ev.From, ev.RequestID, describeProducers(s.partitions, m))
 	case *event.ShardDescribeSizes:
 		out.SendMachine(ev.From, ev.RequestID, describeSizes(s, m, out))
+	case *event.MeasureLoad:
+		out.SendMachine(ev.From, ev.RequestID, s.load.measure(s, m, out))
 	case *event.ProbeMirror:
 		probeMirror(s, ev, m, out)
 	case *event.ShardWatch:

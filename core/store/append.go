@@ -32,6 +32,7 @@ type logWriter struct {
 	flushed      []*Partition    // for the next TakeFlushed
 	flushedSpare []*Partition    // result of the previous TakeFlushed, reused as a buffer
 	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
+	flushTimes   flushTimes
 }
 
 // stage adds an entry for p to the journal's open frame. It returns the frame's sequence number, the journal's copy

@@ -30,6 +30,7 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 	for n < len(lw.inFlight) && lw.inFlight[n].seq < durable {
 		x := &lw.inFlight[n]
 		n++
+		lw.flushTimes.add(x.at, lw.now)
 		if x.p == nil {
 			continue
 		}

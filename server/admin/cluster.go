@@ -26,6 +26,8 @@ type Cluster struct {
 	Findings        []Finding `json:"findings"`
 	// Warnings are risks that may be deliberate. They do not make the cluster unhealthy.
 	Warnings []Finding `json:"warnings"`
+	// Healing is nil for a standalone broker, without an active controller, and for a second after an election.
+	Healing *Healing `json:"healing"`
 }
 
 // Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
@@ -76,7 +78,7 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 			c.addPartition(t.Name, &t.Partitions[i], minISR[t.Name])
 		}
 	}
-	c.Quorum = view.quorum
+	c.Quorum, c.Healing = view.quorum, view.quorum.healing
 	c.probeBrokers(ctx, cl, topics)
 	c.checkLinks(ctx, cl)
 	c.checkHealth()

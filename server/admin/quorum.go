@@ -27,7 +27,8 @@ type Quorum struct {
 	Error         string         `json:"error,omitempty"`
 
 	brokenLinks []event.Link // between unfenced brokers
-	timedOut    bool         // the broker that was asked got no response from the leader
+	healing     *Healing
+	timedOut    bool // the broker that was asked got no response from the leader
 }
 
 // QuorumMember describes a voter or observer. SinceFetchMs and SinceCaughtUpMs are the milliseconds since it last
@@ -69,6 +70,7 @@ func DescribeQuorum(ctx context.Context, cl kmsg.Requestor) (Quorum, error) {
 	p := &resp.Topics[0].Partitions[0]
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Members: []QuorumMember{}}
 	q.brokenLinks = api.BrokenLinks(resp)
+	q.healing = newHealing(api.Healing(resp))
 	q.timedOut = resp.ErrorCode == kerr.RequestTimedOut.Code
 	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		q.Leader, q.Error = -1, err.Error()

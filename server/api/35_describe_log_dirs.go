@@ -39,9 +39,10 @@ func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r, resp, items := as[*event.DescribeLogDirsReply](p, reply), response(p, kmsg.NewPtrDescribeLogDirsResponse), 0
 	resp.ErrorCode = int16(r.Code)
+	_, traffic := tagged(&p.request.(*kmsg.DescribeLogDirsRequest).UnknownTags, tagTraffic, 0)
 	for _, from := range r.Dirs {
 		to := kmsg.NewDescribeLogDirsResponseDir()
-		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas)
+		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas, traffic)
 		if a.host != nil && from.Code == event.CodeNone {
 			to.UsableBytes, to.TotalBytes = a.host.DirSpace(from.Path)
 		}
@@ -51,7 +52,7 @@ func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 }
 
 // sizesByTopic sorts replicas in place and groups them.
-func sizesByTopic(replicas []event.ReplicaSize) (topics []kmsg.DescribeLogDirsResponseDirTopic) {
+func sizesByTopic(replicas []event.ReplicaSize, traffic bool) (topics []kmsg.DescribeLogDirsResponseDirTopic) {
 	slices.SortFunc(replicas, func(a, b event.ReplicaSize) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -60,8 +61,11 @@ func sizesByTopic(replicas []event.ReplicaSize) (topics []kmsg.DescribeLogDirsRe
 			topics = append(topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: r.Name})
 		}
 		t := &topics[len(topics)-1]
-		t.Partitions = append(t.Partitions,
-			kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes})
+		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes}
+		if traffic {
+			setTraffic(&p.UnknownTags, r.Traffic)
+		}
+		t.Partitions = append(t.Partitions, p)
 	}
 	return topics
 }

@@ -74,6 +74,7 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		ends = append(ends, l.From, l.To)
 	}
 	setNodes(&resp.UnknownTags, tagBrokenLinks, ends)
+	setHealing(&resp.UnknownTags, r.Healing)
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
 }
 
@@ -120,6 +121,6 @@ func parseDescribeQuorumResponse(_ event.Body, result kmsg.Response) event.Body 
 		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage),
 		Leader:        event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
 		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
-		BrokenLinks: BrokenLinks(resp),
+		BrokenLinks: BrokenLinks(resp), Healing: Healing(resp),
 	}
 }

@@ -31,6 +31,7 @@ func brokerHeartbeatRequest(sent event.Body) kmsg.Request {
 		req.OfflineLogDirs = append(req.OfflineLogDirs, id)
 	}
 	setNodes(&req.UnknownTags, tagUnreachable, b.Unreachable)
+	setLoad(&req.UnknownTags, b.Load)
 	return req
 }
 
@@ -39,6 +40,7 @@ func decodeBrokerHeartbeat(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	b := &event.BrokerHeartbeat{
 		Broker: event.NodeID(req.BrokerID), Epoch: req.BrokerEpoch, Offset: req.CurrentMetadataOffset,
 		WantShutdown: req.WantShutdown, Unreachable: taggedNodes(&req.UnknownTags, tagUnreachable),
+		Load: taggedLoad(&req.UnknownTags),
 	}
 	for _, id := range req.OfflineLogDirs {
 		b.Offline = append(b.Offline, id)

@@ -21,6 +21,7 @@ const (
 	tagOffset     = 10_006 // int64: offset of the result's last metadata record
 	tagReason     = 10_007 // string: error message
 	// 10_008 to 10_010 belong to replica fetches, and 10_081 to 10_083 to backups. They are defined in net/kafka.
+	// 10_086 to 10_088 are in healing.go.
 	tagOffline       = 10_040 // uuids without a count: the directories that are offline
 	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election

@@ -1,0 +1,89 @@
+package event
+
+// This file defines the load reports from which the active controller heals the cluster, and its status (ADR 0086).
+//
+//	I/O layer --DiskSpace--> metadata manager --MeasureLoad--> shards
+//	                           |          ^-------ShardLoad-----'
+//	                           '--BrokerHeartbeat{Load}--> active controller
+
+// LoadInterval is how often the server sends DiskSpace.
+const LoadInterval = Second
+
+// DiskSpace tells the metadata manager how full the data directories are. Each one makes the broker report its load
+// and, if it is the active controller, look for something to heal. An I/O layer that sends none disables both.
+type DiskSpace struct{ Dirs []DirSpace }
+
+// DirSpace describes the file system of a data directory.
+type DirSpace struct {
+	Shards     []int
+	Free, Size int64 // bytes; Size is not positive if they are unknown
+}
+
+// MeasureLoad asks a shard for a ShardLoad with at most Limit partitions.
+type MeasureLoad struct{ Limit int }
+
+// ShardLoad is the response to MeasureLoad. Its fields are as in LoadReport.
+type ShardLoad struct {
+	Flush      Time
+	Partitions []PartitionLoad
+}
+
+// LoadReport describes one broker during one LoadInterval.
+type LoadReport struct {
+	// Flush is the mean time from an append to its flush, in the slowest shard. It is 0 if nothing was flushed.
+	Flush Time
+	Disks []DiskLoad
+	// Partitions has some of the partitions that the broker leads. Successive reports cover them all.
+	Partitions []PartitionLoad
+}
+
+// DiskLoad describes the file system of a data directory whose size is known.
+type DiskLoad struct {
+	Stores     []UUID // the IDs of its shards, as in RegisterBroker.Directories
+	Free, Size int64  // bytes
+}
+
+// PartitionLoad is the local size and the traffic of one replica.
+type PartitionLoad struct {
+	TP    TP
+	Bytes int64
+	Traffic
+}
+
+// Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages
+// over about a minute.
+type Traffic struct{ WriteRate, ReadRate int64 }
+
+// MoveCause says who started a reassignment, and why. The values are stored in the metadata log.
+type MoveCause int8
+
+// Causes of reassignments.
+const (
+	MoveRequested   MoveCause = iota // by an operator, or to add replicas to an internal topic
+	MoveLostReplica                  // a broker or a disk has been down for too long
+	MoveFillingDisk
+	MoveBalance
+)
+
+// HealingStatus is what the active controller does to heal the cluster. It is immutable.
+type HealingStatus struct {
+	// Paused is why no new action is taken. Its Kind is "" if healing is active.
+	Paused    HealingNote
+	Moves     int32         // reassignments in progress that the controller has started
+	MoveBytes int64         // the size of the replicas that they add
+	Waits     []HealingNote // what is not healed yet, and why
+	Actions   []HealingNote // the latest ones of this controller, oldest first
+}
+
+// HealingNote describes an action, or a reason for taking none.
+type HealingNote struct {
+	Kind   string // a stable name; package heal lists them
+	Broker NodeID // that it concerns, or NoNode
+	Count  int32  // of partitions; 0 if it concerns none
+	Detail string
+	AtMs   int64 // when the action was taken or the wait began, in Unix milliseconds
+}
+
+func (*DiskSpace) body()   {}
+func (*MeasureLoad) body() {}
+func (*ShardLoad) body()   {}

@@ -1,0 +1,63 @@
+package shard
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+)
+
+// trafficWindow is the time over which the traffic of a replica is averaged.
+const trafficWindow = 60 * event.Second
+
+// trafficMeter keeps moving averages of a replica's traffic.
+type trafficMeter struct {
+	written, read int64      // bytes since at
+	at            event.Time // of the last update; 0 before the first
+	window        event.Time // the time that rates covers, at most trafficWindow
+	rates         event.Traffic
+}
+
+// update includes the bytes since the previous update in the rates.
+func (m *trafficMeter) update(now event.Time) {
+	elapsed := now - m.at
+	switch {
+	case m.at == 0: // the bytes so far belong to an unknown time
+	case elapsed < event.Millisecond:
+		return
+	default:
+		kept := max(0, min(m.window, trafficWindow-elapsed))
+		average := func(rate, bytes int64) int64 {
+			return (rate*int64(kept/event.Millisecond) + bytes*1000) / int64((kept+elapsed)/event.Millisecond)
+		}
+		m.rates.WriteRate = average(m.rates.WriteRate, m.written)
+		m.rates.ReadRate = average(m.rates.ReadRate, m.read)
+		m.window = min(kept+elapsed, trafficWindow)
+	}
+	m.written, m.read, m.at = 0, 0, now
+}
+
+// loadMeter answers MeasureLoad. Each response continues with the partition after the last one of the previous.
+type loadMeter struct{ next int }
+
+func (l *loadMeter) measure(s *Shard, m *event.MeasureLoad, out *event.Buf) *event.ShardLoad {
+	load := &event.ShardLoad{}
+	if s.readOnly || !s.readySent {
+		return load
+	}
+	load.Flush = s.store.TakeFlushTime()
+	all := s.store.Partitions()
+	n := min(m.Limit, len(all))
+	out.Touch(n)
+	for range n {
+		l.next = (l.next + 1) % len(all)
+		p := s.partitions[all[l.next].TP()]
+		if p == nil {
+			continue
+		}
+		p.traffic.update(s.now)
+		if p.replica.Role() == replica.Leader {
+			load.Partitions = append(load.Partitions,
+				event.PartitionLoad{TP: p.tp, Bytes: p.localBytes(), Traffic: p.traffic.rates})
+		}
+	}
+	return load
+}
