@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/heal"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -31,6 +32,8 @@ type activeController struct {
 	rebalancer     rebalancer
 	links          linkState
 	trash          trashExpiry
+	healer         *heal.Healer // nil until the first load report
+	healingDue     bool
 	uncleanChecked *metadata.Image // the last image that was searched for unclean elections
 	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }
@@ -149,6 +152,15 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	if len(r.waiting) == 0 && mm.startVoterChange(out) {
 		return true
 	}
+	if len(r.waiting) == 0 {
+		if records := mm.heal(out); len(records) > 0 {
+			stage(records)
+		}
+		if mm.log.End() > r.end {
+			d.round = round{open: true, voterChange: true, end: mm.log.End()}
+			return true
+		}
+	}
 	if len(r.waiting) == 0 && d.growthChecked != mm.image {
 		d.growthChecked = mm.image
 		if records := d.controller.ReplicateInternalTopics(draft); len(records) > 0 {
@@ -196,6 +208,7 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 	}
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
 	d.shutdowns, d.rebalancer, d.links, d.trash = nil, rebalancer{}, linkState{}, trashExpiry{}
+	d.healer, d.healingDue = nil, false
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}

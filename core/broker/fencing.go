@@ -55,7 +55,9 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 	_, leads := mm.log.Leads()
 	if leader := mm.log.Leader().Node; !leads && leader != event.NoNode {
 		mm.active.previous = leader
-		mm.log.SendRequest(leader, mm.newHeartbeat(), out)
+		heartbeat := mm.newHeartbeat()
+		heartbeat.Load = mm.load.takeReport()
+		mm.log.SendRequest(leader, heartbeat, out)
 	}
 }
 
@@ -80,6 +82,9 @@ func (mm *metadataManager) renewSession(from event.ConnID, b *event.BrokerHeartb
 	s.metadata.observe(b.Offset, mm.image.Offset(), mm.now-s.lastSeen >= mm.times.heartbeat/2)
 	s.lastSeen, s.contacted, s.gone, s.conn = mm.now, true, b.WantShutdown, from
 	s.unreachable = b.Unreachable
+	if b.Load != nil {
+		mm.healer().Report(mm.now, known, b.Load)
+	}
 	if known.Fenced { // A ping that was postponed during the outage is obsolete now.
 		s.needsPing = false
 	}

@@ -85,6 +85,7 @@ type metadataManager struct {
 	held             []heldResponse     // responses waiting for their records to be published
 	publisher        publisher
 	eviction         trashEviction
+	load             loadReporter
 }
 
 func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManager {
@@ -165,6 +166,10 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.ready[ev.From.Index] = m
 	case *event.ShardFailed:
 		mm.onShardFailed(int(ev.From.Index))
+	case *event.DiskSpace:
+		mm.onDiskSpace(m, out)
+	case *event.ShardLoad:
+		mm.load.onShardLoad(m)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AlterConfigsReply: // of an eviction, which is repeated if the disk stays full

@@ -30,6 +30,9 @@ type Stats struct {
 	Image *metadata.Image
 	// Mirrors is immutable, and nil if the cluster has no active mirror.
 	Mirrors *mirror.Stats
+	// Healing is nil except on the active controller. HealingActions counts its actions since it was elected.
+	Healing        *event.HealingStatus
+	HealingActions uint64
 }
 
 // Stats returns the worker's statistics without scanning or modifying any state. Call it on the worker's thread.
@@ -42,6 +45,7 @@ func (w *Worker) Stats() Stats {
 		s.Metadata, s.MetadataRepairs, s.MetadataReadOnly, s.Image = w.manager.store.Stats(), w.manager.repairs,
 			w.manager.readOnly,
 			w.manager.image
+		s.Healing, s.HealingActions = w.manager.active.healer.Status(), w.manager.active.healer.Actions()
 		s.Controller = event.UnknownLeader()
 		if l := w.manager.log; l != nil {
 			s.Controller, s.Voters = l.Leader(), l.Voters()

@@ -165,6 +165,7 @@ func (mm *metadataManager) awaitsVote() bool {
 func (mm *metadataManager) describeQuorum() *event.DescribeQuorumReply {
 	r := &event.DescribeQuorumReply{
 		Leader: mm.log.Leader(), HighWatermark: mm.log.HighWatermark(), BrokenLinks: mm.active.links.Broken,
+		Healing: mm.active.healer.Status(),
 	}
 	for _, m := range mm.log.Replicas() {
 		b := mm.image.Broker(m.ID.Node)

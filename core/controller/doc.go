@@ -34,13 +34,15 @@
 //	C-14  Automatic replication of an internal topic only adds replicas, and never changes or undoes an operator's
 //	      reassignment. (by construction)
 //	C-15  A broken link moves a leadership only to an ISR or ELR member, and never leaves a partition leaderless.
+//	C-16  The controller's own moves keep the replication factor, drop no added replica that is electable, and never
+//	      change an operator's reassignment.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it
 // is fenced (fence.go) or stops (controlled_shutdown.go), and takes over leaderless partitions when it returns
 // (register.go). partition_change.go derives the leader, ISR and ELR in all these cases. reassign.go and
 // elect_leaders.go handle reassignments and preferred and unclean elections. links.go moves
-// leaderships away from brokers that others cannot reach.
+// leaderships away from brokers that others cannot reach. heal.go builds the records for core/heal.
 //
 // The package does no I/O, has no clock, and does not balance by load.
 //

@@ -46,10 +46,10 @@ func preferredLeader(p *metadata.Partition) event.NodeID {
 	return except(p.Replicas, p.Removing)[0]
 }
 
-// canElectPreferred reports whether the preferred leader is active and in the ISR, but not the current leader.
+// canElectPreferred reports whether the preferred leader is active, not slow and in the ISR, but does not lead.
 func canElectPreferred(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) bool {
 	n := preferredLeader(p)
-	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number))
+	return p.Leader != n && slices.Contains(p.ISR, n) && canHost(im, n, t.TP(p.Number)) && !avoidsSlow(im, n)
 }
 
 func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) *rejection {
@@ -60,6 +60,9 @@ func rejectPreferredElection(im *metadata.Image, t *metadata.Topic, p *metadata.
 		return reject(event.CodeElectionNotNeeded, "Preferred replica %d is already the leader.", n)
 	case !isActive(im.Broker(n)):
 		return reject(event.CodePreferredLeaderNotAvailable, "Preferred replica %d is fenced or shutting down.", n)
+	case avoidsSlow(im, n):
+		return reject(event.CodePreferredLeaderNotAvailable,
+			"Preferred replica %d is demoted, because its disk is slow: see highwater cluster status.", n)
 	default:
 		return reject(event.CodePreferredLeaderNotAvailable,
 			"Preferred replica %d is not in the ISR: retry when it has caught up.", n)

@@ -53,7 +53,7 @@ type Broker struct {
 	InControlledShutdown bool
 	Directories          []event.UUID
 	Offline              []event.UUID // those of Directories that this incarnation cannot write to
-	Slow                 bool         // its disk is far slower than the others', so it leads only what no other broker can
+	Slow                 bool         // its disk is far slower than those of the other brokers
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/planner"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It
@@ -55,55 +57,33 @@ func CheckSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
 // chooseReplacements picks a replacement broker for each replica on node. stuck lists the partitions for which there
 // is no candidate.
 func chooseReplacements(node int32, brokers []Broker, all []Assignment) (moves []Assignment, stuck []string) {
-	moves = []Assignment{}
-	replicaCount, leaderCount := map[int32]int{}, map[int32]int{} // by broker
-	count := func(s *Assignment, by int) {
-		for _, n := range s.Replicas {
-			replicaCount[n] += by
-		}
-		leaderCount[s.Replicas[0]] += by
+	c := &planner.Cluster{}
+	for _, b := range brokers {
+		c.Brokers = append(c.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Fenced})
 	}
 	for i := range all {
-		count(&all[i], 1)
+		c.Partitions = append(c.Partitions, planner.Partition{Replicas: NodeIDs[event.NodeID](all[i].Replicas)})
 	}
-	racks := map[int32]string{}
-	for _, b := range brokers {
-		racks[b.Node] = b.Rack
-	}
+	moves, pl := []Assignment{}, planner.New(c)
 	for i := range all {
 		s := &all[i]
-		at := slices.Index(s.Replicas, node)
-		if at < 0 {
+		if !slices.Contains(s.Replicas, node) {
 			continue
 		}
-		others := slices.Delete(slices.Clone(s.Replicas), at, at+1)
-		candidates := slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool {
-			return b.Fenced || slices.Contains(s.Replicas, b.Node)
-		})
-		if len(candidates) == 0 {
+		if _, refusal := pl.Replace(i, event.NodeID(node)); refusal != 0 {
 			stuck = append(stuck, s.String())
 			continue
 		}
-		inRack := func(b Broker) (n int) { // other replicas already in b's rack
-			for _, o := range others {
-				if racks[o] == b.Rack {
-					n++
-				}
-			}
-			return n
-		}
-		best := slices.MinFunc(candidates, func(a, b Broker) int {
-			lead := 0
-			if at == 0 {
-				lead = cmp.Compare(leaderCount[a.Node], leaderCount[b.Node])
-			}
-			return cmp.Or(cmp.Compare(inRack(a), inRack(b)), lead,
-				cmp.Compare(replicaCount[a.Node], replicaCount[b.Node]), cmp.Compare(a.Node, b.Node))
-		})
-		next := Assignment{s.Topic, s.Partition, slices.Insert(others, at, best.Node)}
-		count(s, -1)
-		count(&next, 1)
-		moves = append(moves, next)
+		moves = append(moves, Assignment{s.Topic, s.Partition, NodeIDs[int32](pl.Replicas(i))})
 	}
 	return moves, stuck
+}
+
+// NodeIDs converts a list of node IDs between the types of the protocol and of the core.
+func NodeIDs[To, From ~int32](nodes []From) []To {
+	converted := make([]To, len(nodes))
+	for i, n := range nodes {
+		converted[i] = To(n)
+	}
+	return converted
 }

@@ -163,6 +163,7 @@ func (w *Worker) collect(to chan<- prometheus.Metric, number int) {
 	if s.Metadata != (store.Stats{}) {
 		collectStore(to, &s.Metadata, "home")
 		collectQuorum(to, &s.Stats)
+		collectHealing(to, &s.Stats)
 	}
 }
 

@@ -30,6 +30,16 @@ var (
 	sentBytes     = metric("sent_bytes_total", "Bytes sent to clients.")
 )
 
+// Only the active controller has these.
+var (
+	healingMoves     = metric("healing_moves", "Reassignments in progress that the controller has started.")
+	healingMoveBytes = metric("healing_move_bytes", "Size of the replicas that those reassignments add.")
+	healingActions   = metric("healing_actions_total", "Self-healing actions since this controller was elected.")
+	healingPaused    = metric("healing_paused", "1 while self-healing is paused. Absent otherwise.", "reason")
+	healingWaiting   = metric("healing_waiting",
+		"Partitions, or else brokers, that self-healing has not healed yet. Absent without any.", "reason")
+)
+
 // backupAge is the same on every broker.
 var backupAge = metric("backup_age_seconds",
 	"Age of the state that the last complete backup holds. Absent until the cluster has had one.")

@@ -152,6 +152,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
 	go s.watchBudgets()
+	go s.reportDiskSpace()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	go s.watchDependencies(o.LogOutput)

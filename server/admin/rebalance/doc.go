@@ -1,8 +1,8 @@
-// Package rebalance evens out the bytes and leaders of a cluster's brokers.
+// Package rebalance evens out the bytes, traffic and leaders of a cluster's brokers.
 //
 //	Read --> Cluster --> NewPlan --> Plan --> Executor.Run --> throttled reassignments, a few at a time
 //
-// NewPlan is a pure function. Its plans satisfy these properties, which plan_test.go checks:
+// NewPlan is a pure function on top of core/planner. Its plans satisfy these properties, which plan_test.go checks:
 //
 //  1. Every partition keeps its replication factor, and has no replica on an excluded broker.
 //  2. Every partition is spread over the racks as evenly as the brokers allow, even if that prevents a balance.
@@ -11,7 +11,7 @@
 //
 // An Executor keeps no state outside the cluster, so a run can be interrupted and repeated from any machine.
 //
-// The package does not weigh traffic or disk capacity, and does not choose among a broker's disks.
+// The package does not weigh disk capacity, and does not choose among a broker's disks.
 //
-// Start reading at plan.go, then placement.go and execute.go.
+// Start reading at plan.go, then execute.go.
 package rebalance

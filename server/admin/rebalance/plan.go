@@ -2,11 +2,15 @@ package rebalance
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/planner"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -21,12 +25,15 @@ type Broker struct {
 	Node int32
 	Rack string // set on all brokers or on none
 	Free int64  // bytes of disk space; -1 if unknown
+	// Cordoned is set if all its directories are cordoned. It keeps its replicas, but receives none.
+	Cordoned bool
 }
 
 // Partition is a partition's assignment once its current reassignment, if any, has completed.
 type Partition struct {
 	admin.Assignment
-	Bytes int64 // of one replica
+	Bytes   int64 // of one replica
+	Traffic event.Traffic
 }
 
 // Plan lists reassignments and their effect. Its JSON form is also valid input for kafka-reassign-partitions.
@@ -50,6 +57,7 @@ type Load struct {
 	Node     int32  `json:"node"`
 	Rack     string `json:"rack,omitempty"`
 	Excluded bool   `json:"excluded,omitempty"`
+	Cordoned bool   `json:"cordoned,omitempty"`
 	Before   Usage  `json:"before"`
 	After    Usage  `json:"after"`
 }
@@ -59,6 +67,8 @@ type Usage struct {
 	Bytes    int64 `json:"bytes"`
 	Replicas int   `json:"replicas"`
 	Leaders  int   `json:"leaders"`
+	// Traffic is the bytes per second written to the replicas, and read from those that are the preferred leader.
+	Traffic int64 `json:"traffic"`
 }
 
 // Bytes returns how much the plan copies.
@@ -75,36 +85,78 @@ func NewPlan(c *Cluster, tolerance float64) (*Plan, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	pl := newPlacement(c, tolerance)
-	pl.spreadOverRacks()
-	for moved := pl.balanceBytes(); (moved || !pl.within(hostReplicas, 1)) && pl.balanceReplicas(); {
-		pl.balanceBytes()
-	}
-	pl.balanceLeaders()
-
-	plan := &Plan{Version: 1, Moves: []Move{}, Balanced: pl.within(hostBytes, 0)}
-	for _, p := range pl.partitions {
-		to := make([]int32, len(p.hosts))
-		for i, h := range p.hosts {
-			to[i] = h.Node
-		}
-		if !slices.Equal(to, p.Replicas) {
+	pl := planner.New(c.input())
+	plan := &Plan{Version: 1, Moves: []Move{}, Brokers: c.loads(pl)}
+	plan.Balanced = pl.Balance(planner.Goal{Tolerance: int64(math.Round(tolerance * 10_000))})
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if to := admin.NodeIDs[int32](pl.Replicas(i)); !slices.Equal(to, p.Replicas) {
 			plan.Moves = append(plan.Moves, Move{
-				Assignment: admin.Assignment{Topic: p.Topic, Partition: p.Partition.Partition, Replicas: to},
+				Assignment: admin.Assignment{Topic: p.Topic, Partition: p.Partition, Replicas: to},
 				From:       p.Replicas, Bytes: p.Bytes * int64(len(except(to, p.Replicas))),
 			})
 		}
 	}
-	for _, h := range slices.Concat(pl.hosts, pl.excluded) {
-		after := h.usage()
-		if growth := after.Bytes - h.before.Bytes; h.Free >= 0 && growth > h.Free {
-			return nil, fmt.Errorf("broker %d would receive %d bytes, but has only %d free. Add disk space, or "+
-				"exclude it", h.Node, growth, h.Free)
+	for i := range plan.Brokers {
+		l := &plan.Brokers[i]
+		l.After = Usage(pl.Usage(event.NodeID(l.Node)))
+		if err := c.checkLoad(l); err != nil {
+			return nil, err
 		}
-		plan.Brokers = append(plan.Brokers, Load{h.Node, h.Rack, h.excluded, h.before, after})
 	}
-	slices.SortFunc(plan.Brokers, func(a, b Load) int { return cmp.Compare(a.Node, b.Node) })
 	return plan, nil
+}
+
+func (c *Cluster) input() *planner.Cluster {
+	in := &planner.Cluster{}
+	for _, b := range c.Brokers {
+		in.Brokers = append(in.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Cordoned})
+	}
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		hash := sha256.Sum256([]byte(p.String()))
+		in.Partitions = append(in.Partitions, planner.Partition{
+			Replicas: admin.NodeIDs[event.NodeID](p.Replicas), Bytes: p.Bytes, Traffic: p.Traffic,
+			Rank: binary.BigEndian.Uint64(hash[:]),
+		})
+	}
+	return in
+}
+
+// loads lists all brokers by node ID, including the excluded ones, with what they hold in pl as their Before.
+func (c *Cluster) loads(pl *planner.Planner) (loads []Load) {
+	listed := map[int32]bool{}
+	add := func(l Load) {
+		if !listed[l.Node] {
+			l.Before = Usage(pl.Usage(event.NodeID(l.Node)))
+			listed[l.Node], loads = true, append(loads, l)
+		}
+	}
+	for _, b := range c.Brokers {
+		add(Load{Node: b.Node, Rack: b.Rack, Cordoned: b.Cordoned})
+	}
+	for i := range c.Partitions {
+		for _, node := range c.Partitions[i].Replicas {
+			add(Load{Node: node, Excluded: true})
+		}
+	}
+	slices.SortFunc(loads, func(a, b Load) int { return cmp.Compare(a.Node, b.Node) })
+	return loads
+}
+
+// checkLoad fails if a plan leaves replicas on an excluded broker, or overfills another.
+func (c *Cluster) checkLoad(l *Load) error {
+	if l.Excluded && l.After.Replicas > 0 {
+		return fmt.Errorf("%d replica(s) of broker %d could only go to cordoned brokers. Add a broker, or clear "+
+			"cordoned.log.dirs on one", l.After.Replicas, l.Node)
+	}
+	for _, b := range c.Brokers {
+		if growth := l.After.Bytes - l.Before.Bytes; b.Node == l.Node && b.Free >= 0 && growth > b.Free {
+			return fmt.Errorf("broker %d would receive %d bytes, but has only %d free. Add disk space, or exclude it",
+				b.Node, growth, b.Free)
+		}
+	}
+	return nil
 }
 
 func (c *Cluster) validate() error {
@@ -130,12 +182,12 @@ func (c *Cluster) validate() error {
 func (p *Plan) Deviation() (before, after float64) {
 	var total, n float64
 	for _, b := range p.Brokers {
-		if !b.Excluded {
+		if !b.Excluded && !b.Cordoned {
 			total, n = total+float64(b.After.Bytes), n+1
 		}
 	}
 	for _, b := range p.Brokers {
-		if mean := total / n; !b.Excluded && total > 0 {
+		if mean := total / n; !b.Excluded && !b.Cordoned && total > 0 {
 			before = max(before, math.Abs(float64(b.Before.Bytes)/mean-1))
 			after = max(after, math.Abs(float64(b.After.Bytes)/mean-1))
 		}

@@ -30,7 +30,7 @@ func newCluster(n, racks int) *Cluster {
 // add adds a topic whose partitions are placed at random on brokers 1 to on.
 func (c *Cluster) add(r *rand.Rand, topic string, partitions, factor, on int, size func() int64) {
 	for n := range int32(partitions) {
-		p := Partition{admin.Assignment{Topic: topic, Partition: n}, size()}
+		p := Partition{Assignment: admin.Assignment{Topic: topic, Partition: n}, Bytes: size()}
 		for _, i := range r.Perm(on)[:factor] {
 			p.Replicas = append(p.Replicas, int32(i+1))
 		}
@@ -183,8 +183,9 @@ func TestNewPlan_Examples(t *testing.T) {
 	} {
 		c := newCluster(tc.brokers, 0)
 		for i, p := range tc.partitions {
-			c.Partitions = append(c.Partitions,
-				Partition{admin.Assignment{Topic: "t", Partition: int32(i), Replicas: p.on}, p.bytes})
+			c.Partitions = append(c.Partitions, Partition{
+				Assignment: admin.Assignment{Topic: "t", Partition: int32(i), Replicas: p.on}, Bytes: p.bytes,
+			})
 		}
 		plan, got := mustPlan(t, c, 0.1), []string{}
 		for _, b := range plan.Brokers {
@@ -201,6 +202,7 @@ func TestNewPlan_Errors(t *testing.T) {
 		"every broker is excluded":     func(c *Cluster) { c.Brokers = nil },
 		"only 1 broker(s) would":       func(c *Cluster) { c.Brokers = c.Brokers[:1] },
 		"Set broker.rack on all":       func(c *Cluster) { c.Brokers[1].Rack = "a" },
+		"could only go to cordoned":    func(c *Cluster) { c.Brokers, c.Brokers[2].Cordoned = c.Brokers[1:], true },
 		"400 bytes, but has only 399 ": func(c *Cluster) { c.Brokers[2].Free = 399 },
 	} {
 		c := newCluster(3, 0)

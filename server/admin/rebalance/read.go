@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/api"
 )
 
 // Read returns the input of a plan that empties the brokers in exclude. It fails if a partition has no leader, or
@@ -25,24 +27,26 @@ func Read(ctx context.Context, cl *kgo.Client, exclude []int32) (*Cluster, error
 	if err := admin.CheckSeesAllTopics(ctx, cl); err != nil {
 		return nil, err
 	}
-	c, sizes := &Cluster{}, map[partitionID]int64{}
+	c, loads := &Cluster{}, map[partitionID]Partition{}
 	for _, b := range state.Brokers {
 		excluded := slices.Contains(exclude, b.Node)
 		if excluded && (b.Fenced || b.Error != "") {
 			continue
 		}
-		free, err := readSizes(ctx, cl, b.Node, sizes)
-		switch {
+		broker := Broker{Node: b.Node, Rack: b.Rack}
+		switch err := readBroker(ctx, cl, &broker, loads); {
 		case excluded && errors.Is(err, errOffline):
 		case err != nil:
 			return nil, fmt.Errorf("read the replica sizes of broker %d: %w", b.Node, err)
 		case !excluded:
-			c.Brokers = append(c.Brokers, Broker{b.Node, b.Rack, free})
+			c.Brokers = append(c.Brokers, broker)
 		}
 	}
 	all, err := admin.ListAssignments(ctx, cl)
 	for _, a := range all {
-		c.Partitions = append(c.Partitions, Partition{a, sizes[idOf(&a)]})
+		p := loads[idOf(&a)]
+		p.Assignment = a
+		c.Partitions = append(c.Partitions, p)
 	}
 	return c, err
 }
@@ -70,23 +74,39 @@ func checkReady(state *admin.Cluster, exclude []int32) error {
 
 var errOffline = errors.New("a data directory is offline. Replace its disk, or exclude the broker")
 
-// readSizes raises sizes to those of a broker's replicas, and returns its free space or -1.
-func readSizes(ctx context.Context, cl *kgo.Client, node int32, sizes map[partitionID]int64) (free int64, err error) {
-	dirs, err := kadm.NewClient(cl).DescribeBrokerLogDirs(ctx, node, nil)
-	free = -1
-	for _, d := range dirs {
-		if d.Err != nil {
+// readBroker adds the sizes and the traffic of a broker's replicas to loads, and sets its free space.
+func readBroker(ctx context.Context, cl *kgo.Client, b *Broker, loads map[partitionID]Partition) error {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	api.RequestTraffic(req)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(b.Node)))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	b.Free, b.Cordoned = -1, len(resp.Dirs) > 0
+	for _, d := range resp.Dirs {
+		if d.ErrorCode != 0 {
 			err = errOffline
 		}
 		if d.UsableBytes >= 0 {
-			free = max(0, free) + d.UsableBytes
+			b.Free = max(0, b.Free) + d.UsableBytes
 		}
-		d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-			id := partitionID{p.Topic, p.Partition}
-			sizes[id] = max(sizes[id], p.Size)
-		})
+		b.Cordoned = b.Cordoned && d.IsCordoned
+		for _, t := range d.Topics {
+			for i := range t.Partitions {
+				replica := &t.Partitions[i]
+				id, traffic := partitionID{t.Topic, replica.Partition}, api.Traffic(replica)
+				p := loads[id]
+				p.Bytes = max(p.Bytes, replica.Size)
+				p.Traffic.WriteRate = max(p.Traffic.WriteRate, traffic.WriteRate)
+				p.Traffic.ReadRate += traffic.ReadRate
+				loads[id] = p
+			}
+		}
 	}
-	return free, err
+	return err
 }
 
 type partitionID struct {

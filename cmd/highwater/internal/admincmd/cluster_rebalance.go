@@ -32,8 +32,8 @@ func newClusterRebalance() *cobra.Command {
 	c := &rebalancer{}
 	cmd := &cobra.Command{
 		Use:   "rebalance",
-		Short: "Even out bytes and leaders across the brokers",
-		Long: `Print a plan that brings every broker's bytes and leaders close to the mean, and keeps each
+		Short: "Even out bytes, traffic and leaders across the brokers",
+		Long: `Print a plan that brings every broker's bytes, traffic and leaders close to the mean, and keeps each
 partition spread over the racks. Nothing changes without --execute.
 
 --execute runs the plan a few moves at a time, then removes all replication throttles and elects the
@@ -182,11 +182,12 @@ func printRebalancePlan(w io.Writer, plan *rebalance.Plan) {
 
 func printBrokerLoads(w io.Writer, plan *rebalance.Plan) {
 	cli.Table(w, func(row func(...any)) {
-		row("BROKER", "RACK", "SIZE", "REPLICAS", "LEADERS")
+		row("BROKER", "RACK", "SIZE", "REPLICAS", "LEADERS", "TRAFFIC/S")
 		for _, b := range plan.Brokers {
 			row(b.Node, cli.Text(b.Rack), formatPlanSize(b.Before.Bytes)+" -> "+formatPlanSize(b.After.Bytes),
 				fmt.Sprint(b.Before.Replicas, " -> ", b.After.Replicas),
-				fmt.Sprint(b.Before.Leaders, " -> ", b.After.Leaders))
+				fmt.Sprint(b.Before.Leaders, " -> ", b.After.Leaders),
+				formatPlanSize(b.Before.Traffic)+" -> "+formatPlanSize(b.After.Traffic))
 		}
 	})
 	before, after := plan.Deviation()

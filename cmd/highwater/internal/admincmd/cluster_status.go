@@ -55,7 +55,8 @@ scripts:
   internal-topics-few-replicas  offsets, transactions or schemas have fewer replicas than the cluster should give them
 
 The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
-change the exit code.
+change the exit code. Neither do the lines on self-healing, which say what the controller has done, and
+what it is waiting for.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
@@ -155,6 +156,7 @@ func printClusterStatus(w io.Writer, f *admin.Cluster) {
 	for _, warning := range f.Warnings {
 		cli.Linef(w, "warning (%s): %s", warning.ID, warning.Reason)
 	}
+	printHealing(w, f.Healing)
 }
 
 func printFindings(w io.Writer, findings []admin.Finding) {

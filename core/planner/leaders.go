@@ -1,4 +1,4 @@
-package rebalance
+package planner
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 
 // leadership finds partitions whose leader can hand over to a given follower.
 type leadership struct {
-	count map[*host]int64
 	// byPair lists the partitions for each leader and follower. Those that have since got another leader are removed
 	// when they are found.
 	byPair map[[2]*host][]*partition
@@ -15,26 +14,34 @@ type leadership struct {
 
 // balanceLeaders makes the numbers of preferred leaders as equal as the replicas allow, if they are outside the
 // tolerance. It only reorders replicas, which copies nothing.
-func (pl *placement) balanceLeaders() {
-	l := leadership{map[*host]int64{}, map[[2]*host][]*partition{}}
-	for _, p := range slices.SortedFunc(slices.Values(pl.partitions), func(a, b *partition) int {
-		return cmp.Compare(a.rank, b.rank)
-	}) {
-		l.add(p)
-	}
-	if pl.within(func(h *host) int64 { return l.count[h] }, 1) {
+func (b *balancer) balanceLeaders() {
+	if b.within(hostLeaders, 1) || b.exhausted() {
 		return
 	}
-	for hosts := slices.Clone(pl.hosts); ; {
-		slices.SortStableFunc(hosts, func(a, b *host) int { return cmp.Compare(l.count[a], l.count[b]) })
+	l := leadership{map[[2]*host][]*partition{}}
+	byRank := func(p, q *partition) int { return cmp.Or(cmp.Compare(p.Rank, q.Rank), p.index-q.index) }
+	for _, p := range b.sorted(byRank) {
+		if !p.Fixed {
+			l.add(p)
+		}
+	}
+	for hosts := slices.Clone(b.hosts); !b.exhausted(); b.steps += len(hosts) {
+		slices.SortStableFunc(hosts, func(x, y *host) int { return x.usage.Leaders - y.usage.Leaders })
 		if !slices.ContainsFunc(hosts, func(h *host) bool { return l.gainOne(h, hosts) }) {
 			return
 		}
 	}
 }
 
+// prefer makes h, which has a replica, the preferred leader of p.
+func (p *partition) prefer(h *host) {
+	p.count(-1)
+	i := slices.Index(p.hosts, h)
+	p.hosts[0], p.hosts[i] = p.hosts[i], p.hosts[0]
+	p.count(1)
+}
+
 func (l *leadership) add(p *partition) {
-	l.count[p.hosts[0]]++
 	for _, follower := range p.hosts[1:] {
 		pair := [2]*host{p.hosts[0], follower}
 		l.byPair[pair] = append(l.byPair[pair], p)
@@ -65,14 +72,12 @@ func (l *leadership) gainOne(to *host, hosts []*host) bool {
 				continue
 			}
 			next[from], queue = queue[0], append(queue, from)
-			if l.count[from] < l.count[to]+2 {
+			if from.usage.Leaders < to.usage.Leaders+2 {
 				continue
 			}
 			for ; from != to; from = next[from] {
 				p := l.find(from, next[from])
-				i := slices.Index(p.hosts, next[from])
-				p.hosts[0], p.hosts[i] = p.hosts[i], p.hosts[0]
-				l.count[from]--
+				p.prefer(next[from])
 				l.add(p)
 			}
 			return true

@@ -1,0 +1,324 @@
+package heal
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// Healer is the state of one active controller. Create a new one for each epoch of the quorum.
+type Healer struct {
+	controller *controller.Controller
+	started    event.Time
+	skip       int // calls of Run to pass over
+
+	reports map[event.NodeID]*report
+	loads   map[event.TP]event.PartitionLoad // as their leaders last reported them
+	holds   map[event.TP]hold
+	moves   []*move
+	balance balanceState
+
+	status  *event.HealingStatus
+	actions uint64
+}
+
+// report is what the controller knows about the disks of one incarnation of a broker.
+type report struct {
+	epoch   int64
+	at      event.Time
+	disks   []event.DiskLoad
+	filling []event.UUID // the first store of each disk that is being relieved
+	speed   diskSpeed
+}
+
+const (
+	// reportLifetime is for how long a report of free space is trusted.
+	reportLifetime = 5 * event.LoadInterval
+	// partitionsPerRun spaces the passes in a large cluster, since each visits all partitions on the controller's thread.
+	partitionsPerRun = 10_000
+	// maxRecords limits the changes of one pass.
+	maxRecords = 1024
+)
+
+// New returns the Healer of a controller that takes over at now.
+func New(c *controller.Controller, now event.Time) *Healer {
+	return &Healer{
+		controller: c, started: now, reports: map[event.NodeID]*report{}, loads: map[event.TP]event.PartitionLoad{},
+		balance: balanceState{calmSince: now},
+	}
+}
+
+// Report records the load of the registered broker b. It retains load.
+func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadReport) {
+	r := h.reports[b.Node]
+	if r == nil || r.epoch != b.Epoch {
+		r = &report{epoch: b.Epoch}
+		h.reports[b.Node] = r
+	}
+	r.at, r.disks = now, load.Disks
+	if load.Flush > 0 {
+		r.speed.flush, r.speed.measuredAt = load.Flush, now
+	}
+	for _, p := range load.Partitions {
+		h.loads[p.TP] = p
+	}
+}
+
+// Status returns the result of the last pass, or nil before the first. h may be nil.
+func (h *Healer) Status() *event.HealingStatus {
+	if h == nil {
+		return nil
+	}
+	return h.status
+}
+
+// Actions counts the actions that this controller has taken. h may be nil.
+func (h *Healer) Actions() uint64 {
+	if h == nil {
+		return 0
+	}
+	return h.actions
+}
+
+// Input is what a pass decides on.
+type Input struct {
+	Now      event.Time
+	WallMs   int64
+	Image    *metadata.Image    // all of the metadata log, committed
+	Settings *metadata.Settings // with the dynamic configs of Image
+	Outages  *Outages
+	Links    controller.Links
+	Quorum   Quorum
+}
+
+// pass is the state of one call of Run.
+type pass struct {
+	Input
+	h       *Healer
+	out     *event.Buf
+	timeout event.Time // replica.replacement.timeout.ms
+
+	nodes      []*node // the registered brokers by ID, then the unregistered ones that have replicas
+	byID       map[event.NodeID]*node
+	partitions []partition
+
+	records []metadata.Record
+	status  event.HealingStatus
+}
+
+// node is a broker as one pass sees it.
+type node struct {
+	id     event.NodeID
+	broker *metadata.Broker // nil if it is not registered
+	report *report          // nil if there is none from this incarnation
+	disks  []disk           // empty without a recent report
+	outage event.Time       // for how long it has been fenced or has had an offline disk
+	down   int              // its replicas that this affects
+	// copies and copyBytes describe the replicas that reassignments are adding to it.
+	copies    int
+	copyBytes int64
+}
+
+type partition struct {
+	*metadata.Partition
+	topic   *metadata.Topic
+	load    event.PartitionLoad
+	sized   bool // its leader has reported load
+	hold    hold
+	changed bool // by this pass
+}
+
+// Run looks for something to heal, and returns the records to commit. It returns none if it has changed the voters.
+func (h *Healer) Run(in Input, out *event.Buf) []metadata.Record {
+	if h.skip > 0 {
+		h.skip--
+		return nil
+	}
+	v := &pass{Input: in, h: h, out: out, byID: map[event.NodeID]*node{}}
+	v.timeout = v.duration(metadata.ReplacementTimeout)
+	if h.status != nil {
+		v.status.Actions = slices.Clone(h.status.Actions)
+	}
+	v.survey()
+	h.skip = len(v.partitions) / partitionsPerRun
+	out.Touch(len(v.partitions))
+	v.trackMoves()
+	v.checkPause()
+	if v.replaceVoter() { // the quorum takes no other record until that is committed
+		v.keepWaits()
+	} else {
+		v.demoteSlowBrokers()
+		v.withdrawMoves()
+		v.replaceLostReplicas()
+		v.relieveDisks()
+		v.balance()
+		v.describeOutages()
+	}
+	v.publish()
+	return v.records
+}
+
+func (v *pass) duration(config string) event.Time {
+	return event.Time(v.Settings.Int64(config)) * event.Millisecond
+}
+
+// survey lists the brokers and the partitions, and drops what is remembered about those that no longer exist.
+func (v *pass) survey() {
+	h, reports := v.h, map[event.NodeID]*report{}
+	for b := range v.Image.Brokers() {
+		n := v.node(b.Node)
+		n.broker, n.outage = b, v.Outages.of(b)
+		if r := h.reports[b.Node]; r != nil && r.epoch == b.Epoch {
+			reports[b.Node], n.report = r, r
+		}
+		if n.report != nil && v.Now-n.report.at <= reportLifetime {
+			for _, d := range n.report.disks {
+				n.disks = append(n.disks, disk{DiskLoad: d})
+			}
+		}
+	}
+	h.reports = reports
+	for t := range v.Image.StoredTopics() {
+		for meta := range t.Partitions() {
+			p := partition{Partition: meta, topic: t, hold: h.holds[t.TP(meta.Number)]}
+			p.load, p.sized = h.loads[p.tp()]
+			for _, id := range p.Replicas {
+				if n := v.node(id); n.isDown(&p) {
+					n.down++
+				}
+			}
+			v.partitions = append(v.partitions, p)
+		}
+	}
+	if len(h.loads) > len(v.partitions)+len(v.partitions)/8 {
+		h.loads = map[event.TP]event.PartitionLoad{}
+		for i := range v.partitions {
+			if p := &v.partitions[i]; p.sized {
+				h.loads[p.tp()] = p.load
+			}
+		}
+	}
+}
+
+func (v *pass) node(id event.NodeID) *node {
+	if v.byID[id] == nil {
+		v.byID[id] = &node{id: id}
+		v.nodes = append(v.nodes, v.byID[id])
+	}
+	return v.byID[id]
+}
+
+func (p *partition) tp() event.TP { return p.topic.TP(p.Number) }
+
+// isActive reports whether n runs, and is not shutting down.
+func (n *node) isActive() bool {
+	return n.broker != nil && !n.broker.Fenced && !n.broker.InControlledShutdown
+}
+
+// isDown reports whether n's replica of p is on a broker that does not run, or on an offline disk.
+func (n *node) isDown(p *partition) bool {
+	return n.broker == nil || n.broker.Fenced || n.broker.IsOffline(p.tp())
+}
+
+// isOverdue reports whether the outage of n, if it has one, has lasted too long. An operator who unregisters a broker
+// declares that it will not return.
+func (v *pass) isOverdue(n *node) bool {
+	if mutant.Enabled(mutant.HealIgnoresTimeout) {
+		return true
+	}
+	return n.broker == nil || n.outage >= v.timeout
+}
+
+// isLost reports whether broker id's replica of p should be given up.
+func (v *pass) isLost(id event.NodeID, p *partition) bool {
+	n := v.node(id)
+	return n.isDown(p) && v.isOverdue(n)
+}
+
+// faultLimit returns how many brokers may be down at once, and how many there are. A broker that is down counts only
+// while it has replicas.
+func (v *pass) faultLimit() (limit, brokers int) {
+	for _, n := range v.nodes {
+		if n.broker != nil && !n.broker.ControllerOnly() && (!n.broker.Fenced || n.down > 0) {
+			brokers++
+		}
+	}
+	return max(1, brokers*int(v.Settings.Int64(metadata.HealingLostPercent))/100), brokers
+}
+
+// checkPause sets the first reason, if any, for which the pass takes no new action.
+func (v *pass) checkPause() {
+	newest, down := event.Level3, []event.NodeID(nil)
+	for _, n := range v.nodes {
+		if n.broker == nil {
+			continue
+		}
+		newest = max(newest, event.SupportedLevel(n.broker.Features))
+		if n.down > 0 {
+			down = append(down, n.id)
+		}
+	}
+	limit, brokers := v.faultLimit()
+	if mutant.Enabled(mutant.HealIgnoresMassLoss) {
+		limit = brokers
+	}
+	leftMs := v.Settings.Int64(metadata.HealingPausedUntil) - v.WallMs
+	if mutant.Enabled(mutant.HealIgnoresMaintenance) {
+		leftMs = 0
+	}
+	switch {
+	case !v.Settings.Bool(metadata.HealingEnable):
+		v.pause(PauseDisabled, "%s is false", metadata.HealingEnable)
+	case v.Image.Level() < newest:
+		v.pause(PauseUpgrade, "the upgrade from %s %d to %d is not finalized. Upgrade every broker, then run: "+
+			"highwater cluster finalize", event.LevelFeature, v.Image.Level(), newest)
+	case leftMs > 0:
+		v.pause(PauseMaintenance, "maintenance continues for %s. To end it, run: highwater cluster maintenance end",
+			formatSeconds(leftMs/1000))
+	case len(down) > limit:
+		v.out.Hit("heal/mass-loss")
+		v.pause(PauseMassLoss, "%d of %d brokers are down or have an offline disk: %v. Bring them back, unregister "+
+			"those that are gone for good, or raise %s", len(down), brokers, down, metadata.HealingLostPercent)
+	}
+}
+
+func (v *pass) isPaused() bool { return v.status.Paused.Kind != "" }
+
+// describeOutages adds a note for each broker that is down, unless the pass has already explained why it waits.
+func (v *pass) describeOutages() {
+	for _, n := range v.nodes {
+		what := "has been down"
+		if n.broker != nil && !n.broker.Fenced {
+			what = "has had an offline disk"
+		}
+		switch {
+		case n.down > 0 && !v.isOverdue(n):
+			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; its replicas are replaced after %s", n.id, what,
+				formatTime(n.outage), formatTime(v.timeout))
+		case n.down > 0 && v.isPaused():
+			v.waitFor(WaitPaused, n.id, n.down, "the replicas of broker %d are lost, but self-healing is paused", n.id)
+		case n.down == 0 && n.broker != nil && n.broker.Fenced && v.isOverdue(n):
+			v.waitFor(WaitUnregister, n.id, 0, "broker %d is down and has no replicas. If it will not return, run: "+
+				"highwater cluster unregister %d", n.id, n.id)
+		}
+	}
+}
+
+// byUrgency returns the indexes of the partitions that match, those with the fewest in-sync replicas first and those in
+// the trash last.
+func (v *pass) byUrgency(match func(*partition) bool) (indexes []int) {
+	for i := range v.partitions {
+		if match(&v.partitions[i]) {
+			indexes = append(indexes, i)
+		}
+	}
+	slices.SortStableFunc(indexes, func(i, k int) int {
+		p, q := &v.partitions[i], &v.partitions[k]
+		return cmp.Or(cmp.Compare(min(p.topic.DeletedMs, 1), min(q.topic.DeletedMs, 1)), len(p.ISR)-len(q.ISR))
+	})
+	return indexes
+}

@@ -1,0 +1,67 @@
+package heal
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
+
+// Outages measures for how long each broker has been fenced, or has had an offline disk. Every broker keeps one, so the
+// measurement survives a controller failover. The zero value is ready for use.
+type Outages struct {
+	list []outage
+	at   event.Time // of the last observation
+}
+
+type outage struct {
+	node    event.NodeID
+	epoch   int64 // a new registration ends the outage
+	fenced  bool
+	offline int // number of offline stores
+	lasted  event.Time
+}
+
+// maxObservationGap is the most that one observation adds to an outage. A longer gap means that this broker was paused
+// or its clock jumped, and says nothing about the other.
+const maxObservationGap = 2 * event.LoadInterval
+
+// Observe extends the outages that continue in im, and forgets the others. Time counts only if im is current.
+func (o *Outages) Observe(now event.Time, im *metadata.Image, current bool) {
+	elapsed := min(now-o.at, maxObservationGap)
+	if !current {
+		elapsed = 0
+	}
+	var list []outage
+	for b := range im.Brokers() {
+		if !b.Fenced && len(b.Offline) == 0 {
+			continue
+		}
+		next := outage{node: b.Node, epoch: b.Epoch, fenced: b.Fenced, offline: len(b.Offline)}
+		if old := o.find(b.Node); old != nil && old.continuesIn(b) {
+			next.lasted = old.lasted + elapsed
+		}
+		list = append(list, next)
+	}
+	o.list, o.at = list, now
+}
+
+// continuesIn reports whether b is down in the same way. If more of it is down, the outage starts over.
+func (o *outage) continuesIn(b *metadata.Broker) bool {
+	return o.epoch == b.Epoch && o.fenced == b.Fenced && o.offline == len(b.Offline)
+}
+
+func (o *Outages) find(n event.NodeID) *outage {
+	if i := slices.IndexFunc(o.list, func(x outage) bool { return x.node == n }); i >= 0 {
+		return &o.list[i]
+	}
+	return nil
+}
+
+// of returns for how long b has been in its present outage, or 0.
+func (o *Outages) of(b *metadata.Broker) event.Time {
+	if x := o.find(b.Node); x != nil && x.continuesIn(b) {
+		return x.lasted
+	}
+	return 0
+}

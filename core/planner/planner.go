@@ -1,0 +1,221 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// Cluster is the input of a Planner, which does not modify it.
+type Cluster struct {
+	// Brokers may keep their replicas. A replica on any other broker is excluded: it must leave, and does not count for
+	// its rack.
+	Brokers    []Broker
+	Partitions []Partition
+	// DiskOf returns the index in Broker.Room of the disk on which a broker would put Partitions[i], or -1 if the
+	// broker cannot take that partition. If DiskOf is nil, space is not considered.
+	DiskOf func(i int, node event.NodeID) int
+}
+
+// Broker is a broker that may keep its replicas.
+type Broker struct {
+	Node   event.NodeID
+	Rack   string
+	Closed bool    // it receives no replica, and takes no part in balancing
+	Room   []int64 // by disk: the bytes that it may receive
+}
+
+// Partition is a partition's assignment once its current reassignment, if any, has completed.
+type Partition struct {
+	Replicas []event.NodeID // the preferred leader first
+	Bytes    int64          // of one replica
+	event.Traffic
+	// Rank breaks ties. It should be unrelated to names, so that a broker does not receive all partitions of one topic.
+	Rank  uint64
+	Fixed bool // Balance leaves it alone
+}
+
+// Usage is what a broker holds.
+type Usage struct {
+	Bytes    int64
+	Replicas int
+	Leaders  int // replicas that are the preferred leader
+	// Traffic is the bytes per second written to its replicas, and read from those that are the preferred leader.
+	Traffic int64
+}
+
+// Refusal is why a replica cannot move.
+type Refusal uint8
+
+// Refusals. The zero value means that the replica has moved.
+const (
+	NoBroker Refusal = iota + 1 // no other broker may take it
+	NoSpace                     // those that may have no room
+)
+
+// Planner is an assignment that changes one replica at a time.
+type Planner struct {
+	partitions []partition
+	hosts      []*host // those that may receive replicas, by node ID
+	byNode     map[event.NodeID]*host
+	diskOf     func(int, event.NodeID) int
+}
+
+type partition struct {
+	*Partition
+	index  int
+	hosts  []*host // the preferred leader first
+	weight int64   // Bytes, or 0 if moving the partition is no use for the balance of bytes
+}
+
+type host struct {
+	Broker
+	excluded bool
+	usage    Usage
+
+	// These exist only during Balance.
+	replicas []*partition // sorted by compareWeights
+	weight   int64
+	traffic  int64 // the sum of replicaTraffic
+}
+
+// New returns a Planner that starts from the assignment in c.
+func New(c *Cluster) *Planner {
+	pl := &Planner{partitions: make([]partition, len(c.Partitions)), byNode: map[event.NodeID]*host{}, diskOf: c.DiskOf}
+	for _, b := range c.Brokers {
+		b.Room = slices.Clone(b.Room)
+		pl.byNode[b.Node] = &host{Broker: b}
+		if !b.Closed {
+			pl.hosts = append(pl.hosts, pl.byNode[b.Node])
+		}
+	}
+	slices.SortFunc(pl.hosts, func(a, b *host) int { return cmp.Compare(a.Node, b.Node) })
+	for i := range c.Partitions {
+		p := &pl.partitions[i]
+		*p = partition{Partition: &c.Partitions[i], index: i, hosts: make([]*host, len(c.Partitions[i].Replicas))}
+		for k, node := range p.Replicas {
+			if pl.byNode[node] == nil {
+				pl.byNode[node] = &host{Broker: Broker{Node: node}, excluded: true}
+			}
+			p.hosts[k] = pl.byNode[node]
+		}
+		p.count(1)
+	}
+	return pl
+}
+
+// count adds p to the usage of its brokers if sign is 1, and subtracts it if sign is -1.
+func (p *partition) count(sign int) {
+	for _, h := range p.hosts {
+		h.usage.Replicas += sign
+		h.usage.Bytes += int64(sign) * p.Bytes
+		h.usage.Traffic += int64(sign) * p.WriteRate
+	}
+	p.hosts[0].usage.Leaders += sign
+	p.hosts[0].usage.Traffic += int64(sign) * p.ReadRate
+}
+
+// Replicas returns the planned replicas of partition i, with the preferred leader first.
+func (pl *Planner) Replicas(i int) []event.NodeID {
+	nodes := make([]event.NodeID, len(pl.partitions[i].hosts))
+	for k, h := range pl.partitions[i].hosts {
+		nodes[k] = h.Node
+	}
+	return nodes
+}
+
+// Usage returns what a broker holds in the planned assignment.
+func (pl *Planner) Usage(node event.NodeID) Usage {
+	if h := pl.byNode[node]; h != nil {
+		return h.usage
+	}
+	return Usage{}
+}
+
+// Replace moves partition i off broker from, which must have a replica, and returns the broker that takes its place. It
+// prefers the rack with the fewest other replicas, and then the least loaded broker.
+func (pl *Planner) Replace(i int, from event.NodeID) (event.NodeID, Refusal) {
+	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], false)
+}
+
+// Relieve is Replace for a replica that still works. It does not make the partition depend more on one rack.
+func (pl *Planner) Relieve(i int, from event.NodeID) (event.NodeID, Refusal) {
+	return pl.moveToBest(&pl.partitions[i], pl.byNode[from], true)
+}
+
+func (pl *Planner) moveToBest(p *partition, from *host, keepSpread bool) (event.NodeID, Refusal) {
+	var to *host
+	refusal := NoBroker
+	for _, h := range pl.hosts {
+		switch eligible, fits := pl.canTake(p, h); {
+		case !eligible || keepSpread && !p.keepsSpread(from, h):
+		case !fits:
+			refusal = NoSpace
+		case to == nil || p.compareTargets(from, h, to) < 0:
+			to = h
+		}
+	}
+	if to == nil {
+		return event.NoNode, refusal
+	}
+	pl.move(p, from, to)
+	return to.Node, 0
+}
+
+// compareTargets orders two brokers by how well they would replace from.
+func (p *partition) compareTargets(from, a, b *host) int {
+	racks := p.inRack(a.Rack, from) - p.inRack(b.Rack, from)
+	if mutant.Enabled(mutant.HealIgnoresRacks) {
+		racks = 0
+	}
+	bytes, leaders := 0, 0
+	if mean := (a.usage.Bytes + b.usage.Bytes) / int64(max(1, a.usage.Replicas+b.usage.Replicas)); p.Bytes > mean/64 {
+		bytes = cmp.Compare(a.usage.Bytes, b.usage.Bytes) // the emptiest broker would otherwise get all tiny partitions
+	}
+	if p.hosts[0] == from {
+		leaders = a.usage.Leaders - b.usage.Leaders
+	}
+	return cmp.Or(racks, bytes, leaders, a.usage.Replicas-b.usage.Replicas)
+}
+
+// canTake reports whether h could hold a new replica of p, and whether it also has the room.
+func (pl *Planner) canTake(p *partition, h *host) (eligible, fits bool) {
+	if slices.Contains(p.hosts, h) {
+		return false, false
+	}
+	if pl.diskOf == nil {
+		return true, true
+	}
+	disk := pl.diskOf(p.index, h.Node)
+	if mutant.Enabled(mutant.HealIgnoresSpace) {
+		return disk >= 0, disk >= 0
+	}
+	return disk >= 0, disk >= 0 && p.Bytes <= h.Room[disk]
+}
+
+// move replaces from with to among the replicas of p. from gains no room, because its copy stays until the move ends.
+func (pl *Planner) move(p *partition, from, to *host) {
+	p.count(-1)
+	p.hosts[slices.Index(p.hosts, from)] = to
+	p.count(1)
+	if pl.diskOf != nil {
+		to.Room[pl.diskOf(p.index, to.Node)] -= p.Bytes
+	}
+}
+
+// inRack counts the replicas of p in a rack, apart from that on skip and those that must leave.
+func (p *partition) inRack(rack string, skip *host) (n int) {
+	for _, h := range p.hosts {
+		if h != skip && !h.excluded && h.Rack == rack {
+			n++
+		}
+	}
+	return n
+}
+
+// keepsSpread reports whether to can take over from's replica without making p depend more on one rack.
+func (p *partition) keepsSpread(from, to *host) bool {
+	return p.inRack(to.Rack, from) <= p.inRack(from.Rack, from)
+}

@@ -1,0 +1,104 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+)
+
+// minTraffic is the mean bytes per second of a broker below which traffic is not worth a move.
+const minTraffic = 64 << 10
+
+// replicaTraffic returns the traffic that one replica of p accounts for while its leader is not chosen yet.
+func (p *partition) replicaTraffic() int64 { return p.WriteRate + p.ReadRate/int64(len(p.hosts)) }
+
+// leaderTraffic returns the bytes per second that clients exchange with the leader of p.
+func (p *partition) leaderTraffic() int64 { return p.WriteRate + p.ReadRate }
+
+// needsLevelling reports whether a kind of traffic is significant and outside the tolerance. step is the least
+// difference for which two partitions are exchanged.
+func (b *balancer) needsLevelling(load func(*host) int64) (step int64, yes bool) {
+	mean := b.total(load) / int64(len(b.hosts))
+	return max(1, b.tolerated(mean)/64), mean >= minTraffic && !b.within(load, 0)
+}
+
+// balanceTraffic exchanges busy replicas for quiet ones of a similar size, which keeps the balance of bytes and of
+// replicas. It reports whether it moved any.
+func (b *balancer) balanceTraffic() bool {
+	step, needed := b.needsLevelling(hostTraffic)
+	if !needed {
+		return false
+	}
+	lower, upper := b.goal(hostWeight)
+	room := func(from, to *host) int64 { return max(0, min(from.weight-lower, upper-to.weight)) }
+	return b.level(hostTraffic, func(from, to *host) bool {
+		gap := from.traffic - to.traffic
+		busy := slices.DeleteFunc(slices.Clone(from.replicas), func(p *partition) bool {
+			return p.replicaTraffic() < step || !b.canShift(p, from, to)
+		})
+		slices.SortStableFunc(busy, func(p, q *partition) int {
+			return cmp.Compare(q.replicaTraffic(), p.replicaTraffic())
+		})
+		for _, p := range busy {
+			q := nearest(to.replicas, p.weight-room(from, to)-1, p.weight, p.weight+room(to, from)+1,
+				func(q *partition) bool {
+					b.steps++
+					return narrows(p.replicaTraffic()-q.replicaTraffic(), gap, step) && b.canShift(q, to, from)
+				})
+			if q != nil {
+				b.shift(p, from, to)
+				b.shift(q, to, from)
+				return true
+			}
+			if b.exhausted() {
+				break
+			}
+		}
+		return false
+	})
+}
+
+// narrows reports whether passing an amount from one broker to another narrows their gap by at least twice the step.
+func narrows(amount, gap, step int64) bool { return amount >= step && amount <= gap-step }
+
+// balanceLeaderTraffic lets pairs of brokers exchange the leadership of a busy partition for that of a quiet one. It
+// copies nothing, keeps the numbers of leaders, and reports whether it changed any.
+func (b *balancer) balanceLeaderTraffic() bool {
+	led := map[*host]int64{}
+	for i := range b.partitions {
+		led[b.partitions[i].hosts[0]] += b.partitions[i].leaderTraffic()
+	}
+	load := func(h *host) int64 { return led[h] }
+	step, needed := b.needsLevelling(load)
+	return needed && b.level(load, func(from, to *host) bool {
+		gap, quiet := led[from]-led[to], b.ledBy(to, from)
+		for _, p := range slices.Backward(b.ledBy(from, to)) {
+			// The quietest partition whose exchange does not overshoot narrows the gap most for its cost.
+			at, _ := slices.BinarySearchFunc(quiet, p.leaderTraffic()-gap+step, func(q *partition, least int64) int {
+				return cmp.Compare(q.leaderTraffic(), least)
+			})
+			if at == len(quiet) {
+				continue
+			}
+			if amount := p.leaderTraffic() - quiet[at].leaderTraffic(); narrows(amount, gap, step) {
+				p.prefer(to)
+				quiet[at].prefer(from)
+				led[from] -= amount
+				led[to] += amount
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// ledBy returns the partitions with this preferred leader and follower, the quietest first.
+func (b *balancer) ledBy(leader, follower *host) (list []*partition) {
+	b.steps += len(leader.replicas)
+	for _, p := range leader.replicas {
+		if p.hosts[0] == leader && slices.Contains(p.hosts, follower) && !p.Fixed {
+			list = append(list, p)
+		}
+	}
+	slices.SortStableFunc(list, func(p, q *partition) int { return cmp.Compare(p.leaderTraffic(), q.leaderTraffic()) })
+	return list
+}
