@@ -42,6 +42,11 @@ func failBack(im *metadata.Image, m *metadata.Mirror, name, text string) ([]meta
 		record := change.buildRecord()
 		record.Truncation = truncation
 		records = append(records, record)
+		if mustRestartTier(p, truncation) { // The leader activates tiering again, at the start of its empty log.
+			records = append(records, &metadata.TierRecord{
+				TP: t.TP(p.Number), State: event.TierState{Version: p.Tier.Version + 1},
+			})
+		}
 	}
 	return records, nil
 }
@@ -68,6 +73,12 @@ func checkFailback(im *metadata.Image, m *metadata.Mirror, t *metadata.Topic, f 
 	return nil
 }
 
+// mustRestartTier reports whether p is copied again from offset 0, and all of its remote records have been deleted. Its
+// tiered state then holds nothing but a log start offset, which the copy may be below.
+func mustRestartTier(p *metadata.Partition, truncation event.Truncation) bool {
+	return truncation.Offset == 0 && p.Tier.End > 0 && p.Tier.Start == p.Tier.End
+}
+
 func checkTruncation(t *metadata.Topic, p *metadata.Partition, truncation event.Truncation) *rejection {
 	switch {
 	case p.Leader == metadata.NoLeader || truncation.Epoch != p.LeaderEpoch+1:
@@ -76,7 +87,7 @@ func checkTruncation(t *metadata.Topic, p *metadata.Partition, truncation event.
 	case p.IsReassigning():
 		return reject(event.CodeReassignmentInProgress, "%s-%d is being reassigned: wait for that, or cancel it.",
 			t.Name, p.Number)
-	case p.Tier.End > 0 && p.Tier.End >= truncation.Offset:
+	case p.Tier.End > 0 && p.Tier.End >= truncation.Offset && !mustRestartTier(p, truncation):
 		return reject(event.CodePolicyViolation, "%s-%d is in remote storage up to offset %d, and cannot be "+
 			"truncated to offset %d: delete the topic, so that the mirror copies it again.",
 			t.Name, p.Number, p.Tier.End, truncation.Offset)

@@ -54,3 +54,30 @@ func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
 		}
 	}
 }
+
+// Clients cannot see the log start offset of a tiered partition without remote records, so a plan does not refuse it.
+func TestFailBack_RestartsAnEmptyRemoteLog(t *testing.T) {
+	im, _ := withMirror(t)
+	im, _ = changeMirror(im, "m", set("state", "promoted"))
+	im, _ = changeMirror(im, "back", mirrorOps()...)
+	topic := im.TopicNamed("t")
+	f := metadata.Failback{
+		Topic: topic.ID, Origin: metadata.Origin{Mirror: "back", Clusters: []string{"standby"}},
+		Partitions: []event.Truncation{{Epoch: topic.Partition(0).LeaderEpoch + 1}},
+	}
+	failBack := func(start int64) (event.TierState, string) {
+		state := event.TierState{Version: 1, Active: true, Start: start, End: 9}
+		state.Manifest = event.ObjectRef{ID: event.ObjectID{Sequence: 1}, Size: 1}
+		tiered := Draft(im, []metadata.Record{
+			metadata.LevelRecord(event.Level3), &metadata.TierRecord{TP: topic.TP(0), State: state},
+		})
+		done, reason := changeMirror(tiered, "back", set("topic.t", f.String()))
+		return done.TopicNamed("t").Partition(0).Tier, reason
+	}
+	if got, reason := failBack(9); got != (event.TierState{Version: 2}) {
+		t.Errorf("without remote records, the state is %+v: %s", got, reason)
+	}
+	if _, reason := failBack(8); !strings.Contains(reason, "is in remote storage") {
+		t.Errorf("with a remote record, the result is %q", reason)
+	}
+}

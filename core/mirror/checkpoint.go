@@ -37,6 +37,9 @@ type Checkpoint struct {
 	WrittenMs int64
 	State     string
 	Reason    string // for Failing and Stopped
+	// Floor is the epoch of the source's leader that has confirmed End, if Epoch is -1 and End is not 0, and otherwise
+	// 0. An earlier leader of the source may lack the offsets below End without having been truncated.
+	Floor int32
 }
 
 // Range is the offsets [From, To).
@@ -44,6 +47,7 @@ type Range struct{ From, To int64 }
 
 const (
 	checkpointFormat = "1 %s %d %d %d %t %t %t %t %t %t %d %d %d %d %d %s"
+	floorPrefix      = " floor="
 	// maxReason keeps a checkpoint well within the default offset.metadata.max.bytes.
 	maxReason = 500
 	// idleCheckpointMs is how often a checkpoint is written if only its times have changed.
@@ -54,9 +58,13 @@ const (
 
 // Metadata encodes everything but End.
 func (c *Checkpoint) Metadata() string {
-	return fmt.Sprintf(checkpointFormat+"\n%.*s", c.Topic, c.Revision, c.Epoch, c.SourceEnd, c.Started, c.Paused,
+	floor := ""
+	if c.Floor > 0 { // Older releases ignore what follows the state.
+		floor = fmt.Sprint(floorPrefix, c.Floor)
+	}
+	return fmt.Sprintf(checkpointFormat+"%s\n%.*s", c.Topic, c.Revision, c.Epoch, c.SourceEnd, c.Started, c.Paused,
 		c.Settled, c.Drained, c.Open, c.Overtaken, c.Skipped.From, c.Skipped.To, c.SafeMs, c.SyncedMs, c.WrittenMs,
-		c.State, maxReason, c.Reason)
+		c.State, floor, maxReason, c.Reason)
 }
 
 // ParseCheckpoint decodes a committed offset. ok is false if it is not a checkpoint of the given topic.
@@ -67,6 +75,9 @@ func ParseCheckpoint(topic event.UUID, offset int64, text string) (c Checkpoint,
 	_, err := fmt.Sscanf(fields, checkpointFormat, &id, &c.Revision, &c.Epoch, &c.SourceEnd, &c.Started, &c.Paused,
 		&c.Settled, &c.Drained, &c.Open, &c.Overtaken, &c.Skipped.From, &c.Skipped.To, &c.SafeMs, &c.SyncedMs,
 		&c.WrittenMs, &c.State)
+	if _, floor, found := strings.Cut(fields, floorPrefix); found && err == nil {
+		_, err = fmt.Sscan(floor, &c.Floor)
+	}
 	return c, err == nil && offset >= 0 && id == hex.EncodeToString(topic[:])
 }
 

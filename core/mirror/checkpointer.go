@@ -29,6 +29,9 @@ func (p *partition) checkpoint() Checkpoint {
 		invariant.Violated("MI-7: %s has nothing to append, but is committed up to offset %d instead of %d",
 			p.tp, c.End, p.queueEnd)
 	}
+	if c.Epoch >= 0 || c.End == 0 {
+		c.Floor = 0
+	}
 	c.Drained = c.Settled && p.drained()
 	c.State, c.Reason = p.reportedState()
 	return c

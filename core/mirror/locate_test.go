@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 func TestLocate_NeverReturnsToADeposedLeader(t *testing.T) {
@@ -56,5 +57,36 @@ func TestPartition_EmptiesItsLogOnlyAfterACheckpoint(t *testing.T) {
 	p.trim()
 	if !p.trimming {
 		t.Error("the log is not emptied after the checkpoint")
+	}
+}
+
+// A copy that has only skipped offsets has no batch with a leader epoch of the source.
+func TestPartition_FencesADeposedLeaderWithoutAnyBatch(t *testing.T) {
+	m := New(Config{Shards: 1})
+	m.out = &event.Buf{}
+	l := newLink(m)
+	first := newPartition(l, "t", event.TP{}, 0, metadata.Origin{})
+	first.probed, first.position, first.queueEnd, first.lastEpoch, first.progress.End = true, 9, 9, -1, 9
+	s := &stream{manager: m, link: l}
+	s.applyResults(&sentFetch{items: []fetchItem{{partition: first, sourceEpoch: 5}}},
+		[]event.FetchPartitionReply{{HighWatermark: 9, LastStable: 9}})
+
+	next := newPartition(l, "t", event.TP{}, 1, metadata.Origin{})
+	next.restore(first.checkpoint())
+	next.inFlight = 1
+	next.onProbed(&event.MirrorProbed{Start: 9, End: 9})
+	next.sourceLeader = event.Leader{Epoch: 4}
+	s.partitions = []*partition{next}
+	if req, _ := s.buildFetch(1); req.Partitions[0].CurrentEpoch != 5 {
+		t.Errorf("the next leader fetches in epoch %d, want 5", req.Partitions[0].CurrentEpoch)
+	}
+}
+
+func TestPartition_KeepsTheEpochOfARewrittenFiller(t *testing.T) {
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	p.progress.End, p.progress.Epoch = 9, 3
+	p.fitProgressToLog(&event.MirrorProbed{End: 9, Last: record.Filler(4, 9, 0)})
+	if p.progress.Epoch != 3 {
+		t.Errorf("got epoch %d, want the checkpoint's", p.progress.Epoch)
 	}
 }

@@ -186,6 +186,9 @@ func (p *partition) fitProgressToLog(log *event.MirrorProbed) {
 	switch {
 	case p.endsAtTruncation(log):
 		progress.Epoch = p.truncation.SourceEpoch
+		progress.Floor = 0 // It may be from another source.
+	case last != nil && SourceEpoch(last) < 0 && log.End == progress.End:
+		// Compaction has rewritten a filler without its epoch, or neither it nor the checkpoint has one.
 	case last != nil:
 		progress.Epoch = SourceEpoch(last)
 	case log.End != progress.End: // The log is empty, and the checkpoint's epoch belongs to another offset.

@@ -127,7 +127,7 @@ func (s *stream) buildFetch(size int64) (req *event.Fetch, items []fetchItem) {
 			invariant.Violated("MI-1: %s fetches offset %d, but its queue ends at %d", p.tp, p.position, p.queueEnd)
 		}
 		// The epoch fences a source leader from before the last batch, which would wrongly report a truncation.
-		epoch := max(p.sourceLeader.Epoch, p.lastEpoch)
+		epoch := max(p.sourceLeader.Epoch, p.lastEpoch, p.progress.Floor)
 		items = append(items, fetchItem{partition: p, probes: p.probes, sourceEpoch: epoch})
 		req.Partitions = append(req.Partitions, event.FetchPartition{
 			Name: p.topic, ID: p.origin.Topic, Partition: p.tp.Partition, CurrentEpoch: epoch,
@@ -233,6 +233,7 @@ func (s *stream) applyResults(sent *sentFetch, results []event.FetchPartitionRep
 				"copy has epoch %d up to offset %d", result.DivergingEpoch, result.DivergingEnd, p.lastEpoch,
 				p.position))
 		default:
+			p.progress.Floor = it.sourceEpoch
 			p.onFetched(sent, result)
 			hadRecords[p] = len(result.Records) > 0
 		}

@@ -29,7 +29,8 @@ func (p *partition) describeCompaction(a *event.ReplicaResponse, now event.Time)
 }
 
 // shortenFiller makes the first batch start at offset end, if it is a filler that spans that offset. Replicas compact
-// independently, so a follower's log can end inside a run of batches that the leader has removed.
+// independently, so a follower's log can end inside a run of batches that the leader has removed. An empty log
+// can also start inside a filler.
 func shortenFiller(batches []record.Batch, end int64, out *event.Buf) {
 	if len(batches) == 0 {
 		return
@@ -37,6 +38,7 @@ func shortenFiller(batches []record.Batch, end int64, out *event.Buf) {
 	if b := batches[0]; b.IsFiller() && b.BaseOffset() < end && end < b.NextOffset() {
 		out.Hit("shard/filler-shortened")
 		batches[0] = record.Filler(end, b.NextOffset(), b.LeaderEpoch())
+		batches[0].SetProducer(-1, b.BaseSequence()) // A mirror keeps the source's leader epoch there.
 	}
 }
 

@@ -65,7 +65,15 @@ func attachGroups(*run) world.Hooks {
 // attachConfigs uses one checker per node, because metadata reaches nodes at different times.
 func attachConfigs(r *run) world.Hooks {
 	nodes := make([]configChecker, r.plan.Header.NodeCount())
+	var names topicNames
 	return world.Hooks{
+		OnStepped: func(w *world.World, _ int) {
+			for _, name := range names.vacated(w.Ledger().Image()) {
+				for at := range nodes {
+					nodes[at].onVacated(name)
+				}
+			}
+		},
 		OnBoot: func(_ *world.World, node int) { nodes[node].onBoot() },
 		OnEvent: func(_ *world.World, node int, ev *event.Event) {
 			switch ev.Kind {
@@ -190,11 +198,21 @@ func attachRecovery(r *run) world.Hooks {
 			if req, ok := ev.Body.(*event.Produce); ok && ev.Kind == event.KindRequest {
 				restarts.onProduce(w.Event(), req)
 			}
+			if req, ok := ev.Body.(*event.DeleteTopics); ok {
+				for _, t := range req.Topics {
+					restarts.onDelete(t.Name, t.ID)
+				}
+			}
 		},
 		OnBoot: func(w *world.World, node int) {
+			for _, p := range w.Ledger().Partitions() {
+				if p.Deleted { // A deletion by name does not give the ID, which outlasts the name in an undeletion.
+					restarts.onDelete("", p.TP.Topic)
+				}
+			}
 			found, failure := recovery.check(w, node)
 			if failure == (violation{}) {
-				failure = restarts.onBoot(&r.plan.Header, w.Event(), found)
+				failure = restarts.onBoot(w.Event(), found)
 			}
 			report(w, failure, staleFiles(w, node))
 		},

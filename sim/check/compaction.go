@@ -158,6 +158,20 @@ func (h *keyedHistory) last(p ledger.Path) *keyedRecord {
 	return h.records[recordID{p[len(p)-1].Epoch, p.End() - 1}]
 }
 
+// abandonedKeys returns the highest offset of each key among the committed records that unclean elections have taken
+// from the branch of r. Compaction may have removed the key's earlier records. The result is never iterated.
+func (h *keyedHistory) abandonedKeys(r *ledger.Replica) map[string]int64 {
+	keys := map[string]int64{}
+	for _, b := range r.Partition.Abandoned(r.Epoch) {
+		for offset := b.Base; offset < b.Next; offset++ {
+			if lost := h.records[recordID{b.Epoch, offset}]; lost != nil {
+				keys[lost.key] = max(keys[lost.key], offset)
+			}
+		}
+	}
+	return keys
+}
+
 // gapEnd returns the end of the run of offsets that starts at offset and that compaction may have removed. A fetch
 // from offset skips to there, and so fails if that is damaged. h is nil for a partition that is not compacted.
 func (h *keyedHistory) gapEnd(offset int64) int64 {
@@ -291,7 +305,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
-	newest := map[string]*keyedRecord{}
+	newest, abandoned := map[string]*keyedRecord{}, h.abandonedKeys(l)
 	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
 		n, has := newest[r.key], present[r.offset] != nil
 		switch {
@@ -301,6 +315,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 		case !has && r.offset == l.End-1:
 			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
 		case h.transactional:
+		case !has && r.offset < min(l.Rewritten, abandoned[r.key]):
 		case n == nil && !has && !r.tombstone:
 			return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
 		case n == nil:

@@ -3,12 +3,10 @@ package check
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -39,6 +37,7 @@ type partitionBounds struct {
 	lower, upper int32
 	converts     bool                   // it has a compression.type, so a batch may grow
 	deleted      bool                   // the name may now belong to a smaller topic
+	vacatedAt    uint64                 // logical time at which a topic last lost the name
 	reported     map[event.ConnID]int32 // in this incarnation
 }
 
@@ -124,6 +123,35 @@ func (s *configChecker) noteUndeletions(req *event.AlterConfigs) {
 		if r.Type == event.ResourceDeletedTopic && r.Ops[0].Key == metadata.UndeleteKey {
 			c := s.topic(r.Ops[0].Value)
 			c.upper = max(c.upper, 1)
+		}
+	}
+}
+
+// topicNames follows which topic has each name.
+type topicNames struct{ image *metadata.Image }
+
+// vacated returns the names that their topics have lost since the last call.
+func (n *topicNames) vacated(im *metadata.Image) (names []string) {
+	before := n.image
+	n.image = im
+	if before == nil || before == im {
+		return nil
+	}
+	for t := range before.Topics() {
+		if now := im.TopicNamed(t.Name); now == nil || now.ID != t.ID {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// onVacated forgets the configs of a name that its topic has lost. Package reference checks that they follow the topic.
+func (s *configChecker) onVacated(name string) {
+	s.clock++
+	s.topic(name).vacatedAt = s.clock
+	for _, cfg := range s.settings {
+		if cfg.kind == event.ResourceTopic && cfg.name == name {
+			cfg.known = false
 		}
 	}
 }
@@ -247,8 +275,11 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 		if req.Resources[i].Name == workload.ScratchTopic {
 			continue // only package reference models replacements, lists and validation
 		}
-		if strings.HasPrefix(req.Resources[i].Name, fault.UndoPrefix) {
-			continue // The name passes from one topic to another, which only package reference models.
+		if req.Resources[i].Type == event.ResourceDeletedTopic {
+			continue // These are commands, and store nothing.
+		}
+		if req.Resources[i].Type == event.ResourceTopic && s.topic(req.Resources[i].Name).vacatedAt > requestedAt {
+			continue // The change may have applied to a topic that no longer has this name.
 		}
 		for _, op := range req.Resources[i].Ops {
 			cfg := s.setting(req.Resources[i].Type, req.Resources[i].Name, op.Key)

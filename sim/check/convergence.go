@@ -52,7 +52,26 @@ func (c *convergenceChecker) onHealed(w *world.World) {
 // storedBatch is a batch in a segment file.
 type storedBatch struct {
 	base, next int64
-	checksum   uint32 // covers the whole batch
+	checksum   uint32 // covers the whole batch, except for the offsets of a filler
+	filler     bool
+}
+
+func storedBatchOf(b record.Batch) storedBatch {
+	stored := storedBatch{b.BaseOffset(), b.NextOffset(), record.Checksum(b), b.IsFiller()}
+	if stored.filler {
+		same := record.Filler(0, 1, b.LeaderEpoch())
+		same.SetProducer(-1, b.BaseSequence())
+		stored.checksum = record.Checksum(same)
+	}
+	return stored
+}
+
+// from returns b as a replica has it whose log starts at offset. It copies only the rest of a filler.
+func (b storedBatch) from(offset int64) storedBatch {
+	if b.filler {
+		b.base = max(b.base, offset)
+	}
+	return b
 }
 
 // onStopped checks that in-sync replicas have identical batches on disk, from their highest log start offset
@@ -91,7 +110,7 @@ func readSegments(w *world.World, node int) map[event.TP][]storedBatch {
 				break
 			}
 			data = rest
-			logs[f.TP()] = append(logs[f.TP()], storedBatch{b.BaseOffset(), b.NextOffset(), record.Checksum(b)})
+			logs[f.TP()] = append(logs[f.TP()], storedBatchOf(b))
 		}
 	}
 	return logs
@@ -127,7 +146,7 @@ func diffBatches(a, b []storedBatch) string {
 	from := max(a[0].base, b[0].base)
 	a, b = batchesAfter(a, from), batchesAfter(b, from)
 	for i := range min(len(a), len(b)) {
-		if a[i] != b[i] {
+		if a[i].from(from) != b[i].from(from) {
 			return fmt.Sprintf(
 				"the first has batch [%d, %d) with checksum %08x, the second [%d, %d) with checksum %08x",
 				a[i].base, a[i].next, a[i].checksum, b[i].base, b[i].next, b[i].checksum)

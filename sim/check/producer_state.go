@@ -39,18 +39,31 @@ func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *sha
 	if mutant.Enabled(mutant.ProducersUncopied) {
 		return
 	}
-	// A compacted replica may lack the committed batches for which its source removed a producer's earlier ones. Such
-	// a replica cannot be elected.
+	// A compacted replica may lack the committed batches for which its source removed a producer's earlier ones. Only
+	// an unclean election makes such a replica the leader, and those batches are then abandoned.
 	copying := r.Rewritten > 0 && r.End < r.Partition.BranchAt(r.Epoch).Committed.End()
 	now := comparedLog{r.Log, r.Generation, r.Producers}
 	if !r.Known || r.Rebuilding || r.Damaged || copying || c[r] == now {
 		return
 	}
 	c[r] = now
-	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w)); text != "" {
+	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w), abandonedProducers(r)); text != "" {
 		w.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", w.Process(int(r.Node)), r.Partition,
 			r.Start, r.End, text)
 	}
+}
+
+// abandonedProducers returns the producers whose batches below r.Rewritten compaction may have removed because of a
+// later batch or marker that an unclean election has lost. The result is never iterated.
+func abandonedProducers(r *ledger.Replica) map[int64]bool {
+	if r.Rewritten == 0 || len(r.Partition.Branches) == 1 {
+		return nil
+	}
+	producers := map[int64]bool{}
+	for _, b := range r.Partition.Abandoned(r.Epoch) {
+		producers[b.Header.ProducerID()] = true
+	}
+	return producers
 }
 
 // expirableBefore returns the time before which a batch must have been appended for its producer to have expired. It
@@ -88,8 +101,12 @@ func windowsOf(batches ledger.Path) map[int64][]appendedBatch {
 }
 
 // diffProducers describes the first difference between the producer state and the batches of the log, or returns "". A
-// window may lack its oldest batches if they were appended before expirable.
-func diffProducers(held *shard.ReplicaView, batches ledger.Path, expirable event.Time) string {
+// window may lack its oldest batches if they were appended before expirable. Only the uncompacted batches of the
+// abandoned producers are compared.
+func diffProducers(
+	held *shard.ReplicaView, batches ledger.Path, expirable event.Time, abandoned map[int64]bool,
+) string {
+	rewritten := held.Log.Compaction().Rewritten
 	windows := windowsOf(batches)
 	state := map[int64][]producer.Batch{}
 	for b := range held.Producers().Batches() {
@@ -103,7 +120,11 @@ func diffProducers(held *shard.ReplicaView, batches ledger.Path, expirable event
 	}
 	for _, id := range slices.Sorted(maps.Keys(windows)) {
 		got, want := state[id], windows[id]
-		for len(got) > 0 && got[0].End <= held.Log.Compaction().Rewritten && want[0].at < expirable &&
+		if abandoned[id] {
+			got = slices.DeleteFunc(got, func(b producer.Batch) bool { return b.End <= rewritten })
+			want = slices.DeleteFunc(want, func(b appendedBatch) bool { return b.End <= rewritten })
+		}
+		for len(got) > 0 && got[0].End <= rewritten && want[0].at < expirable &&
 			got[0].Base < want[max(len(want)-len(got), 0)].Base {
 			got = got[1:] // compaction removes the last batches of an expired producer, but may keep earlier ones
 		}

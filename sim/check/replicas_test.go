@@ -79,7 +79,7 @@ func TestReplicaChecker(t *testing.T) {
 }
 
 func TestDiffBatches(t *testing.T) {
-	a := []storedBatch{{0, 2, 7}, {2, 3, 8}, {3, 9, 9}}
+	a := []storedBatch{{0, 2, 7, false}, {2, 3, 8, false}, {3, 9, 9, false}}
 	for name, tc := range map[string]struct {
 		b    []storedBatch
 		same bool
@@ -87,9 +87,9 @@ func TestDiffBatches(t *testing.T) {
 		"same":                 {a, true},
 		"begins later":         {a[1:], true},
 		"fully deleted":        {nil, true},
-		"different bytes":      {[]storedBatch{{0, 2, 7}, {2, 3, 1}, {3, 9, 9}}, false},
+		"different bytes":      {[]storedBatch{{0, 2, 7, false}, {2, 3, 1, false}, {3, 9, 9, false}}, false},
 		"ends earlier":         {a[:2], false},
-		"different boundaries": {[]storedBatch{{0, 2, 7}, {2, 9, 8}}, false},
+		"different boundaries": {[]storedBatch{{0, 2, 7, false}, {2, 9, 8, false}}, false},
 	} {
 		if d := diffBatches(a, tc.b); (d == "") != tc.same {
 			t.Errorf("%s: %q", name, d)
@@ -131,8 +131,23 @@ func TestRelaxLeaderAcks(t *testing.T) {
 	}
 }
 
+// A replica whose empty log starts inside a filler copies only the rest of it.
+func TestDiffBatches_AcceptsAShortenedFiller(t *testing.T) {
+	filler := func(base int64, sourceEpoch int32) []storedBatch {
+		b := record.Filler(base, 18, 1)
+		b.SetProducer(-1, -2-sourceEpoch)
+		return []storedBatch{storedBatchOf(b)}
+	}
+	if d := diffBatches(filler(0, 3), filler(7, 3)); d != "" {
+		t.Error(d)
+	}
+	if diffBatches(filler(0, 3), filler(7, -1)) == "" {
+		t.Error("a filler has lost the leader epoch of its mirror's source unnoticed")
+	}
+}
+
 func TestBatchesAfter_IgnoresCorruptDeletedBatches(t *testing.T) {
-	log := []storedBatch{{0, 4, 1}, {4, 8, 2}, {8, 12, 3}, {12, 14, 4}}
+	log := []storedBatch{{0, 4, 1, false}, {4, 8, 2, false}, {8, 12, 3, false}, {12, 14, 4, false}}
 	for from, want := range map[int64]int{0: 0, 4: 1, 5: 1, 8: 2, 12: 3, 13: 3, 14: 4, 20: 4} {
 		if got := batchesAfter(log, from); len(got) != len(log)-want {
 			t.Errorf("after offset %d: got the wrong batches %v", from, got)

@@ -6,7 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -17,6 +16,8 @@ type restartChecker struct {
 	seen    map[fingerprint]uint64 // event number of each batch's latest arrival; never iterated
 	last    *recoveredState        // from the last completed recovery; nil before the first
 	current *recoveredState        // from the recovery in progress
+	// deleted has the names and IDs in DeleteTopics requests. It is never iterated.
+	deleted map[string]bool
 }
 
 // fingerprint identifies a batch by the bytes that the leader does not overwrite.
@@ -62,6 +63,20 @@ func (l *restartChecker) onProduce(eventNum uint64, req *event.Produce) {
 	}
 }
 
+// onDelete records that a topic may have been deleted. Its name or its ID may be zero.
+func (l *restartChecker) onDelete(name string, id event.UUID) {
+	if l.deleted == nil {
+		l.deleted = map[string]bool{}
+	}
+	l.deleted[name] = true
+	l.deleted[id.String()] = !id.IsZero()
+}
+
+// mayBeDeleted reports whether a client has asked to delete the topic of log. It may have been undeleted since.
+func (l *restartChecker) mayBeDeleted(log *logContent) bool {
+	return l.deleted[log.tp.Topic.String()] || log.name != "" && l.deleted[log.name]
+}
+
 func (l *restartChecker) onBatch(eventNum uint64, b []byte) {
 	if l.seen == nil {
 		l.seen = map[fingerprint]uint64{}
@@ -72,7 +87,7 @@ func (l *restartChecker) onBatch(eventNum uint64, b []byte) {
 }
 
 // onBoot checks the content recovered by the boot at eventNum.
-func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) violation {
+func (l *restartChecker) onBoot(eventNum uint64, now *content) violation {
 	l.current = &recoveredState{bootEvent: eventNum, halted: now.halted != ""}
 	if l.current.halted {
 		return violation{}
@@ -82,7 +97,7 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 		keep := recoveredLog{*got, eventNum}
 		if l.last != nil {
 			prev := l.last.find(got.tp)
-			if prev.name == "" && fault.IsUndoTopic(got.name) {
+			if prev.name == "" && l.mayBeDeleted(got) {
 				prev.bootEvent = 0 // it may have been in the trash at every earlier recovery
 			}
 			if f := l.checkLog(got, prev); f != (violation{}) {
@@ -99,7 +114,7 @@ func (l *restartChecker) onBoot(h *fault.Header, eventNum uint64, now *content) 
 		l.current.logs = append(l.current.logs, keep)
 	}
 	l.keepDeleted(now)
-	return l.checkMissingLogs(h, now)
+	return l.checkMissingLogs(now)
 }
 
 // keepDeleted carries over the logs that are missing now but may be undeleted, and must then extend their last state.
@@ -108,7 +123,7 @@ func (l *restartChecker) keepDeleted(now *content) {
 		return
 	}
 	for _, prev := range l.last.logs {
-		if _, ok := now.find(prev.tp); !ok && fault.IsUndoTopic(prev.name) {
+		if _, ok := now.find(prev.tp); !ok && l.mayBeDeleted(&prev.logContent) {
 			l.current.logs = append(l.current.logs, prev)
 		}
 	}
@@ -134,16 +149,14 @@ func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation
 	return violation{}
 }
 
-// checkMissingLogs checks that no log disappeared, except those of topics that the plan deletes.
-func (l *restartChecker) checkMissingLogs(h *fault.Header, now *content) violation {
+// checkMissingLogs checks that no log disappeared, except those of topics that a client has asked to delete.
+func (l *restartChecker) checkMissingLogs(now *content) violation {
 	if l.last == nil {
 		return violation{}
 	}
 	for i := range l.last.logs {
 		prev := &l.last.logs[i]
-		deleted := h.TopicNamed(prev.name).ToDelete || prev.name == workload.ErraticTopic ||
-			prev.name == workload.ChangelogTopic || fault.IsUndoTopic(prev.name)
-		if _, ok := now.find(prev.tp); !ok && !deleted {
+		if _, ok := now.find(prev.tp); !ok && !l.mayBeDeleted(&prev.logContent) {
 			return violation{property.RepeatableRecovery,
 				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}
 		}

@@ -6,7 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // contentOf returns one log of single-record batches, starting at offset 0.
@@ -50,16 +49,16 @@ func TestRestartChecker(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			h := &fault.Header{Topics: []fault.Topic{{Name: "t"}, {Name: "doomed", ToDelete: true}}}
 			var l restartChecker
+			l.onDelete("doomed", event.UUID{})
 			l.onProduce(10, produce(a))
 			l.onProduce(10, produce(b))
-			if f := l.onBoot(h, 20, tt.first); f != (violation{}) {
+			if f := l.onBoot(20, tt.first); f != (violation{}) {
 				t.Fatal(f)
 			}
 			l.onRecovered()
 			l.onProduce(30, produce(c))
-			if f := l.onBoot(h, 40, tt.then); f.invariant != tt.want {
+			if f := l.onBoot(40, tt.then); f.invariant != tt.want {
 				t.Fatalf("want violation %q, got %v", tt.want, f)
 			}
 		})
@@ -72,9 +71,8 @@ func TestRestartChecker_IgnoresInterruptedBoot(t *testing.T) {
 	var l restartChecker
 	l.onProduce(10, produce(a))
 	l.onProduce(10, produce(b))
-	h := &fault.Header{}
 	for _, c := range []*content{contentOf(a), contentOf(a, b), contentOf()} {
-		if f := l.onBoot(h, 20, c); f != (violation{}) {
+		if f := l.onBoot(20, c); f != (violation{}) {
 			t.Fatal(f)
 		}
 	}
@@ -89,18 +87,17 @@ func TestRestartChecker_RepairedLogMustBeComplete(t *testing.T) {
 		want property.Name
 	}{{contentOf(a, b), ""}, {contentOf(a, b, c), ""}, {contentOf(a), property.RepeatableRecovery}, {damaged, ""}} {
 		var l restartChecker
-		h := &fault.Header{}
 		for i, b := range []record.Batch{a, b, c} {
 			l.onProduce(uint64(i), produce(b))
 		}
 		l.onProduce(25, produce(c))
 		for i, now := range []*content{contentOf(a, b), damaged} {
-			if f := l.onBoot(h, uint64(20+10*i), now); f != (violation{}) {
+			if f := l.onBoot(uint64(20+10*i), now); f != (violation{}) {
 				t.Fatal(f)
 			}
 			l.onRecovered()
 		}
-		if f := l.onBoot(h, 40, tt.then); f.invariant != tt.want {
+		if f := l.onBoot(40, tt.then); f.invariant != tt.want {
 			t.Errorf("want violation %q, got %v", tt.want, f)
 		}
 	}

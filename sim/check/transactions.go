@@ -93,13 +93,14 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 	for _, b := range branch.Committed.From(l.end) {
 		l.add(b.Header)
 	}
-	low, high := hw, hw
+	low, high, abandoned := hw, hw, abandonedProducers(r)
 	for _, x := range l.txns {
 		if x.marker >= hw {
 			low = min(low, x.batches[0].BaseOffset())
 		}
 		for _, b := range x.batches {
-			if x.marker > l.end && b.NextOffset() > start {
+			removable := b.NextOffset() <= r.Rewritten && abandoned[b.ProducerID()] // by a lost abort marker
+			if x.marker > l.end && b.NextOffset() > start && !removable {
 				high = min(high, max(b.BaseOffset(), start))
 			}
 		}

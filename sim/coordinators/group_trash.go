@@ -2,6 +2,7 @@ package coordinators
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/group"
@@ -45,14 +46,15 @@ func (s *groupStep) mayDropStaged(o *group.OffsetView) bool {
 }
 
 // offsetFactsByID is offsetFacts for a run with a trash. Below feature level 3, an offset with an expiry time is stored
-// without its topic ID, so a run with an upgrade leaves those out.
+// without its topic ID, so a run with an upgrade identifies those by their other fields.
 func (c *checker) offsetFactsByID(v group.View) facts {
 	var offsets []group.OffsetView
 	for _, o := range v.Offsets {
-		if o.ExpiresAt < 0 || !c.header.Upgrade {
-			o.Topic = o.TopicID.String()
-			offsets = append(offsets, o)
+		o.Topic = o.TopicID.String()
+		if o.ExpiresAt >= 0 && c.header.Upgrade {
+			o.Topic = fmt.Sprintf("any topic (%d until %d)", o.Offset, o.ExpiresAt)
 		}
+		offsets = append(offsets, o)
 	}
 	return offsetFacts(group.View{Offsets: offsets})
 }

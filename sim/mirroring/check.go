@@ -82,8 +82,9 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
 		return e.offset < copied.start || e.offset >= copied.end
 	})
-	for i, branch := range l.branches() {
-		violated, how := compare(&copied, branch, l.compacted, limit < got.end)
+	branches := l.branches()
+	for i := range branches {
+		violated, how := compare(&copied, branches[i:], l.compacted, limit < got.end)
 		if i == 0 || violated == "" {
 			checker, text = violated, how
 		}
@@ -105,9 +106,11 @@ func (r *run) targetHasRetention(name string) bool {
 	return h.Mirror.Tiered && t.Tiered != nil && (!t.RetainsAll() || h.HasLargeSkew())
 }
 
-// compare returns the violated checker and a description, unless got is a valid copy of a prefix of history. If
-// forced is set, a promotion has aborted the transactions that are open at the end of got.
-func compare(got *contents, history []entry, compacted, forced bool) (checker property.Name, text string) {
+// compare returns the violated checker and a description, unless got is a valid copy of a prefix of the first
+// branch, which the earlier ones follow. If forced is set, a promotion has aborted the transactions that are open at the
+// end of got.
+func compare(got *contents, branches [][]entry, compacted, forced bool) (checker property.Name, text string) {
+	history := branches[0]
 	if got.end > int64(len(history)) {
 		return property.MirrorPrefix, fmt.Sprintf("ends at offset %d, but the source has committed only %d", got.end,
 			len(history))
@@ -120,6 +123,7 @@ func compare(got *contents, history []entry, compacted, forced bool) (checker pr
 		}
 	}
 	aborted, superseded := classify(history)
+	markRemovable(history, branches[1:], superseded)
 	if forced {
 		abortOpen(history[:got.end], aborted)
 	}
@@ -184,6 +188,17 @@ func classify(history []entry) (aborted, superseded []bool) {
 		written[e.key] = written[e.key] || !aborted[at]
 	}
 	return aborted, superseded
+}
+
+// markRemovable marks the records of history that were aborted or superseded on an earlier branch. The replica that
+// began the branch of history may have copied them in compacted form.
+func markRemovable(history []entry, earlier [][]entry, removable []bool) {
+	for _, branch := range earlier {
+		aborted, superseded := classify(branch)
+		for at := 0; at < min(len(history), len(branch)) && history[at] == branch[at]; at++ {
+			removable[at] = removable[at] || aborted[at] || superseded[at]
+		}
+	}
 }
 
 // abortOpen marks the records of the transactions that have no marker in prefix.

@@ -134,7 +134,7 @@ func (o *operator) checkRecords(settled bool) {
 			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
 		}
 		if settled && l.forked() {
-			if checker, text := compare(got, l.branches()[0], l.compacted, false); checker == property.MirrorPrefix {
+			if checker, text := compare(got, l.branches(), l.compacted, false); checker == property.MirrorPrefix {
 				o.fail(property.PromotionComplete, "%s follows a branch that the source has lost: it %s", at, text)
 			}
 		}

@@ -67,11 +67,6 @@ func (m *Model) advanceSession(q *request, req *event.Fetch, reply *event.FetchR
 	return s
 }
 
-// responseMemoryWaitMs is how long a fetch waits for response memory before it returns no records. Only in a run with
-// budgets do responses hold that memory until their clients read them. A share fetch holds it until its
-// acquisition is saved.
-const responseMemoryWaitMs = 1000
-
 func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply) {
 	s := m.advanceSession(q, req, reply)
 	if s == nil {
@@ -100,7 +95,8 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	}
 	switch {
 	case f.exceptional || len(q.parts) == 0:
-	case f.empty && (m.w.Plan().Header.Budgets != nil || q.starved) && m.timedOut(q, responseMemoryWaitMs):
+	case f.empty && q.starved:
+		m.w.Hit("check/fetch-starved")
 	case f.empty && f.hadData:
 		m.unless(waiver.Of(waiver.Damage)).failf(property.FetchResponse,
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)

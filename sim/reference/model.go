@@ -25,6 +25,7 @@ type Model struct {
 	wall   int64
 	clock  uint64 // counts state machine steps; orders states and requests
 
+	highestWall int64                   // of any node so far
 	partitions  map[event.TP]*partition // never iterated
 	images      []*metadata.Image       // committed images, by offset
 	creatable   map[string]bool         // topics that a request may have created
@@ -57,6 +58,7 @@ type worker struct {
 	replicas     []*replicaModel   // of the shard
 	nextISRCheck event.Time
 	throttles    throttleModel
+	memory       responseMemory
 	proposing    bool // an AlterPartition request is in flight
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time
@@ -96,11 +98,13 @@ func (m *Model) onBoot(w *world.World, id int) {
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}
+		n.workers[i].memory = responseMemory{reads: map[readKey]event.Time{}, lent: map[*event.Buffer]int{}}
 	}
 }
 
 func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
 	m.w, m.node, m.now, m.wall = w, m.nodes[id], ev.Now, ev.Wall
+	m.highestWall = max(m.highestWall, ev.Wall)
 	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
 		m.node.ioFailed = true
 	}
@@ -117,6 +121,7 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		m.routerStepped(ev, effects)
 	case event.RoleShard:
 		m.shardStepped(ev, effects)
+		m.trackResponseMemory(ev, effects)
 		m.checkISRShrink(ev, effects)
 		m.checkWrites(ev, effects)
 	case event.RoleMetadata:

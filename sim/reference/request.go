@@ -24,8 +24,7 @@ type request struct {
 	latest  int                    // index of the latest committed image on arrival
 	watched event.Time             // when a fetch reached the shards
 	parts   []event.FetchPartition // of a fetch, including those in its session
-	// starved means that a shard had no response memory left for a fetch, while a share fetch could be holding it.
-	starved bool
+	starved bool                   // a shard has waited in vain for response memory that other reads held
 
 	restricted string   // the principal, if ACLs restrict it
 	aclFloor   int      // of the node, on arrival
@@ -55,9 +54,6 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 	if result, ok := ev.Body.(*event.CoordinatorResult); ok && n.requests[ev.RequestID] != nil {
 		n.requests[ev.RequestID].noteListed(result.Reply)
 	}
-	if data, ok := ev.Body.(*event.ShardData); ok && data.MemoryExhausted && n.requests[ev.RequestID] != nil {
-		n.requests[ev.RequestID].starved = m.servesShareFetch()
-	}
 	for i := range effects {
 		e := &effects[i]
 		q := n.requests[e.RequestID]
@@ -79,16 +75,6 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 			m.checkResponse(q, e.Body)
 		}
 	}
-}
-
-// servesShareFetch reports whether a share fetch is in progress on the node.
-func (m *Model) servesShareFetch() bool {
-	for _, q := range m.node.requests {
-		if _, ok := q.body.(*event.ShareFetch); ok {
-			return true
-		}
-	}
-	return false
 }
 
 func (m *Model) checkResponse(q *request, reply event.Body) {
@@ -231,7 +217,7 @@ func (m *Model) explain(
 	states.causes = tried.scopes()
 	switch code {
 	case event.CodeKafkaStorageError:
-		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP))
+		states.causes = append(states.causes, m.local(waiver.Files).In(tried.TP).During(q.event, m.w.Event()))
 		if w.any((*state).hasRemote) { // An unclean election can leave a gap between the remote and the local records.
 			states.causes = append(states.causes, m.local(waiver.Remote).During(q.event, m.w.Event()),
 				waiver.Of(waiver.Records).In(tried.TP))
@@ -241,7 +227,7 @@ func (m *Model) explain(
 			states.causes = append(states.causes, waiver.Of(waiver.Records).In(tried.TP))
 		}
 	case event.CodeInvalidTimestamp:
-		states.causes = append(states.causes, m.local(waiver.Clock))
+		states.causes = append(states.causes, m.local(waiver.Clock).During(q.event, m.w.Event()))
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
 		states.causes = append(states.causes, m.forgotten(w.last()))
 	}

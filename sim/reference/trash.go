@@ -62,10 +62,9 @@ func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 		partitions += int64(other.Count())
 	}
 	displaced := partitions > limits.MaxPartitions && t != trash[len(trash)-1]
-	// The broker that applies the batch first need not be the controller, and their clocks drift.
-	slackMs := 100 + m.w.Plan().Header.ClockSpreadMs()
-	if age := m.wall - t.DeletedMs; !displaced && age+slackMs < limits.RetentionMs {
-		m.unless(waiver.Of(waiver.Clock|waiver.Disk)).failf(property.TrashLifetime,
+	// Any broker may have been the controller that decided, at any earlier time.
+	if age := m.highestWall - t.DeletedMs; !displaced && age < limits.RetentionMs {
+		m.unless(waiver.Of(waiver.Disk)).failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}
 }

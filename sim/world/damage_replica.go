@@ -123,8 +123,7 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	tp, _, _ := n.w.targetPartition(&f.On)
 	n.w.hit("world/replica-corrupted")
-	n.w.waive(waiver.Corrupted, n.scope(waiver.Files).In(tp))
-	n.waiveCopies(waiver.Corrupted, tp)
+	n.waiveCopies(waiver.Corrupted, waiver.Copy|waiver.Files, tp)
 	others := 0
 	for _, o := range n.w.nodes {
 		if o != n && o.hasCorruption(tp) {

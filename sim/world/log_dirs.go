@@ -68,7 +68,7 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 	default:
 		n.wiped, n.dirs.replaced = true, n.dirs.replaced|1<<shard.Index
 		n.disk.LoseFile(event.File{Kind: event.DirStore, Store: shard})
-		n.waiveCopies(waiver.Wiped, event.TP{})
+		n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 	}
 	if hasMetadata {
 		n.loseMetadata()

@@ -33,7 +33,8 @@ func (n *node) scope(loss waiver.Loss) waiver.Scope { return waiver.Of(loss).On(
 func (n *node) waiveFault(f *fault.Fault) {
 	switch f.Do {
 	case fault.DoClockJump, fault.DoClockFreeze:
-		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock))
+		// The waiver covers only the change. Checkers ask whether one lies between the two readings that they compare.
+		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock)).Close(n.w.event)
 	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFull, fault.DoFailDisk, fault.DoBitFlip,
 		fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError, fault.DoTruncate, fault.DoDeleteFile,
 		fault.DoRestore:
@@ -122,9 +123,9 @@ type lostCopies struct {
 	waiver *waiver.Waiver
 }
 
-// waiveCopies lets the node's replica of tp, or all its replicas if tp is zero, lack records until they are restored.
-func (n *node) waiveCopies(kind waiver.Kind, tp event.TP) {
-	n.w.lostCopies = append(n.w.lostCopies, lostCopies{n, tp, n.w.waive(kind, n.scope(waiver.Copy).In(tp))})
+// waiveCopies lets the node's replica of tp, or all its replicas if tp is zero, have a loss until they are restored.
+func (n *node) waiveCopies(kind waiver.Kind, loss waiver.Loss, tp event.TP) {
+	n.w.lostCopies = append(n.w.lostCopies, lostCopies{n, tp, n.w.waive(kind, n.scope(loss).In(tp))})
 }
 
 // settleCopies closes the waivers of the replicas that have been restored.
