@@ -137,7 +137,8 @@ func (f *segmentFile) shrink(size int64) {
 	f.dropExtentsFrom(size)
 	f.durable, f.target = min(f.durable, size), min(f.target, size)
 	if size < f.written {
-		if from := floorBlock(size); from == floorBlock(f.written) && int64(len(f.head)) >= size-from {
+		// At a block boundary no partial block remains, so there is none to rewrite either.
+		if from := floorBlock(size); from < size && from == floorBlock(f.written) && int64(len(f.head)) >= size-from {
 			f.head = f.head[:size-from]
 		} else {
 			f.head, f.headSuspect = nil, false

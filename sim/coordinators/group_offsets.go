@@ -109,7 +109,7 @@ func (s *groupStep) checkOffsets() {
 
 // isDeleted reports whether a purge or the request of the step may delete o.
 func (s *groupStep) isDeleted(o *group.OffsetView) bool {
-	if s.isPurged(o) {
+	if s.isPurged(o) || s.isLeftBehind(o) {
 		return true
 	}
 	switch req := s.request.(type) {

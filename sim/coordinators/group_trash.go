@@ -30,8 +30,27 @@ func byCurrentName(v group.View, im *metadata.Image) *group.View {
 		})
 		return renamed
 	}
-	v.Offsets, v.Staged = rename(v.Offsets), rename(v.Staged)
+	v.Offsets, v.Staged = withoutDisplaced(rename(v.Offsets)), rename(v.Staged)
 	return &v
+}
+
+// withoutDisplaced omits each offset without a topic ID whose name now belongs to the topic of another offset. Below
+// feature level 3, an offset with an expiry time is stored without the ID, and so cannot follow its topic.
+func withoutDisplaced(list []group.OffsetView) []group.OffsetView {
+	return slices.DeleteFunc(slices.Clone(list), func(o group.OffsetView) bool {
+		return o.TopicID.IsZero() && slices.ContainsFunc(list, func(other group.OffsetView) bool {
+			return !other.TopicID.IsZero() && other.Topic == o.Topic && other.Partition == o.Partition
+		})
+	})
+}
+
+// isLeftBehind reports whether o has no topic ID, and shares its key with an offset whose topic has lost that name. The
+// coordinator moves the latter, and deletes the key.
+func (s *groupStep) isLeftBehind(o *group.OffsetView) bool {
+	return o.TopicID.IsZero() && slices.ContainsFunc(s.stored.before.Staged, func(staged group.OffsetView) bool {
+		t := s.image.StoredTopic(staged.TopicID)
+		return staged.Topic == o.Topic && staged.Partition == o.Partition && t != nil && t.Name != o.Topic
+	})
 }
 
 // isPurged reports whether the run has a trash, and the topic of o has left it for good.

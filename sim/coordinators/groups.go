@@ -142,7 +142,8 @@ func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *
 
 // checkChanges checks how the step has changed the group, and adopts its new state.
 func (s *groupStep) checkChanges() {
-	if !reflect.DeepEqual(s.before, s.after) {
+	changed := !reflect.DeepEqual(s.before, s.after)
+	if changed {
 		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") {
 			s.failf(property.GroupFencing, "%v must fail with %s, but changes the group", s.request, s.rejection)
 		}
@@ -151,6 +152,8 @@ func (s *groupStep) checkChanges() {
 		s.checkOffsets()
 		s.checkStaged()
 		s.checkShareStates()
+	}
+	if changed || len(s.stored.before.Offsets) != len(s.stored.after.Offsets) { // The views omit displaced offsets.
 		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.stored.after)
 	}
 	s.checkOffsetOrder()

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -64,5 +65,15 @@ func TestLedger_BranchesOnlyAfterUncleanElection(t *testing.T) {
 		if allowed && (b != p.BranchAt(1) || b.Offset != 2 || b.Opened != 2 || b.Settled != math.MaxUint64) {
 			t.Errorf("got branch %+v, want an unsettled one from offset 2 and event 2", b)
 		}
+	}
+}
+
+func TestPartition_ListsAbandonedBatches(t *testing.T) {
+	l := New(2, nil, allowBranches(true))
+	p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
+	lead(l, p, 0, 0, old)
+	lead(l, p, 1, 1, grow(old[:3], 4))
+	if got := p.Abandoned(1); !slices.Equal(got, old[3:]) || len(p.Abandoned(0)) != 0 {
+		t.Errorf("the second branch has abandoned %v, want %v; the first %v", got, old[3:], p.Abandoned(0))
 	}
 }

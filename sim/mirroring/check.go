@@ -107,8 +107,8 @@ func (r *run) targetHasRetention(name string) bool {
 }
 
 // compare returns the violated checker and a description, unless got is a valid copy of a prefix of the first
-// branch, which the earlier ones follow. If forced is set, a promotion has aborted the transactions that are open at the
-// end of got.
+// branch, which the earlier ones follow. If forced is set, a promotion has aborted the transactions that are open at
+// the end of got.
 func compare(got *contents, branches [][]entry, compacted, forced bool) (checker property.Name, text string) {
 	history := branches[0]
 	if got.end > int64(len(history)) {

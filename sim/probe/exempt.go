@@ -10,6 +10,7 @@ var Exempt = map[string]string{
 	"check/assigned-before-topic":            "needs a consumer group; the witness of a plan in sim/regress",
 	"check/displaced-batch-forgotten":        "rare; the witness of a plan in sim/regress",
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
+	"check/fetch-starved":                    "needs clients that hold all response memory of a shard for a second",
 	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",
