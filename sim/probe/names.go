@@ -32,6 +32,7 @@ var Names = []string{
 	"check/assigned-before-topic",
 	"check/displaced-batch-forgotten",
 	"check/divergence-awaits-manifest",
+	"check/fetch-starved",
 	"check/follower-starts-above-leader",
 	"check/future-timestamp-deleted",
 	"check/halt-cleared-by-power-loss",
