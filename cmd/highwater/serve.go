@@ -163,6 +163,7 @@ func (s *serveOptions) serve(cmd *cobra.Command, c config.Config) error {
 	server, err := node.Start(c, node.Options{
 		Log: log, Fatal: fatal, Stop: cmd.Context().Done(), OwnsRuntime: os.Getenv("GOMEMLIMIT") == "",
 		Schemas: o.openSchemas, Level: level, LogOutput: s.stderr, HTTPCertificates: o.certificates,
+		WriteMetrics: o.writeMetrics,
 	})
 	if halted := (*node.Halted)(nil); errors.As(err, &halted) && halted.Code == event.HaltClean {
 		log.Info("stopped", "reason", halted.Text)

@@ -146,6 +146,8 @@ func (o *monitoring) attach(s *node.Server) error {
 	return o.registry.Register(metrics.NewCollector(s))
 }
 
+func (o *monitoring) writeMetrics(w io.Writer) error { return metrics.WriteText(w, o.registry) }
+
 func (o *monitoring) close() {
 	if o.listener != nil {
 		o.listener.Close()

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
 )
 
 // Cluster executes client requests.
@@ -118,7 +120,8 @@ func (x *examination) selectTopics() error {
 	for i := range x.local.Topics {
 		local := &x.local.Topics[i]
 		internal := metadata.InternalTopic(local.Name) && local.Name != metadata.SchemasTopic
-		if internal || atSource[local.Name] == nil || !x.request.Selects(local.Name) {
+		canary := strings.HasPrefix(local.Name, mirror.CanaryTopicPrefix)
+		if internal || canary || atSource[local.Name] == nil || !x.request.Selects(local.Name) {
 			continue
 		}
 		if err := x.addTopic(&Topic{Name: local.Name, local: local, source: atSource[local.Name]}); err != nil {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -71,8 +72,13 @@ func isInternal(topic *event.MetadataTopicReply) bool {
 	if topic.Name == metadata.SchemasTopic { // Mirrored records refer to its schemas.
 		return false
 	}
-	return topic.Internal || metadata.InternalTopic(topic.Name) || topic.Name == remoteLogMetadataTopic
+	return topic.Internal || metadata.InternalTopic(topic.Name) || topic.Name == remoteLogMetadataTopic ||
+		strings.HasPrefix(topic.Name, CanaryTopicPrefix)
 }
+
+// CanaryTopicPrefix begins the name of every topic of `highwater canary`. Such a topic belongs to its cluster, whose
+// canary replaces it at will, so it is not copied.
+const CanaryTopicPrefix = "__canary"
 
 // owns reports whether this mirror has created the named topic.
 func (r *round) owns(topic string) bool {

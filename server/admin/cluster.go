@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/diagnostics"
 )
 
 // Cluster is the state of a cluster as reported by its brokers. Partitions are listed as "topic-partition".
@@ -26,6 +28,8 @@ type Cluster struct {
 	Findings        []Finding `json:"findings"`
 	// Warnings are risks that may be deliberate. They do not make the cluster unhealthy.
 	Warnings []Finding `json:"warnings"`
+	// Canaries has the newest report of each canary.
+	Canaries []diagnostics.ReceivedReport `json:"canaries,omitempty"`
 }
 
 // Broker describes a registered broker. It is fenced if the active controller has no recent heartbeat from it.
@@ -40,6 +44,8 @@ type Broker struct {
 	Error    string `json:"error,omitempty"`  // why a request to Address failed
 
 	Conditions []Condition `json:"conditions,omitempty"`
+
+	mayDescribe bool // the broker allows the caller DESCRIBE on the cluster
 }
 
 // DescribeCluster collects the state of the brokers, partitions and metadata quorum, and runs the health checks. An
@@ -81,6 +87,8 @@ func describeCluster(ctx context.Context, cl *kgo.Client) (*Cluster, []Topic, er
 	c.checkLinks(ctx, cl)
 	c.checkHealth()
 	c.checkConditions()
+	c.readCanaries(ctx, cl)
+	c.checkCanaries()
 	c.checkDeadLetters(ctx, cl)
 	c.checkTiering(ctx, cl, topics)
 	c.checkRedundancy(ctx, cl, topics)

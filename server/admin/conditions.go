@@ -24,11 +24,13 @@ type Condition struct {
 // readConditions asks the broker for its conditions.
 func (b *Broker) readConditions(ctx context.Context, cl *kgo.Client) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
 	api.RequestConditions(req)
 	resp, err := req.RequestWith(ctx, cl.Broker(int(b.Node)))
 	if err != nil {
 		return err
 	}
+	b.mayDescribe = resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0
 	for _, c := range api.Conditions(resp) {
 		b.Conditions = append(b.Conditions, Condition{c.Kind.ID, c.Subject, c.Detail, c.Since.UTC(), c.Kind.Remedy})
 	}

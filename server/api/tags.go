@@ -27,6 +27,7 @@ const (
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
 	tagConditions    = 10_050 // DescribeCluster: see conditions.go
+	tagDiagnostics   = 10_088 // DescribeCluster: see diagnostics.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch

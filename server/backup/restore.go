@@ -11,6 +11,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
@@ -199,7 +200,12 @@ func (x *restoration) load(ctx context.Context) error {
 	if !o.Until.Before(m.Summary.Time) {
 		o.Until = time.Time{}
 	}
-	selected := func(name string) bool { return len(o.Topics) == 0 || slices.Contains(o.Topics, name) }
+	selected := func(name string) bool {
+		if len(o.Topics) > 0 {
+			return slices.Contains(o.Topics, name)
+		}
+		return !strings.HasPrefix(name, mirror.CanaryTopicPrefix) // the target may have its own canary
+	}
 	withOffsets := !slices.Contains(o.Without, PartOffsets)
 	m.Snapshot.Topics = slices.DeleteFunc(m.Snapshot.Topics, func(t *backup.Topic) bool {
 		if t.IsRestored() {

@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/conn"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/quota"
 	"github.com/highwater-log/highwater/server/sasl"
@@ -38,7 +39,8 @@ type connection struct {
 	shard     int             // the shard that a broker fetches from; 0 for its other connections
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
-	silent    *list.Element // in clients.silent, whose mutex guards it
+	activity  diagnostics.Activity // for `cluster clients`
+	silent    *list.Element        // in clients.silent, whose mutex guards it
 
 	mu       sync.Mutex
 	canRead  sync.Cond // the reader waits here under back-pressure

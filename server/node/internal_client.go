@@ -36,15 +36,22 @@ func (s *Server) DialAs(principal, host string) func(ctx context.Context, networ
 			}
 			return near, nil
 		}
-		socket, err := s.peers.Dial(ctx, node, address)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
-			return nil, errors.Join(err, socket.Close())
-		}
-		return socket, nil
+		return s.dialPeerAs(ctx, node, address, client)
 	}
+}
+
+// dialPeerAs connects to the inter-broker listener of another node, which then serves the connection as client's.
+func (s *Server) dialPeerAs(
+	ctx context.Context, node event.NodeID, address string, client *event.Identity,
+) (net.Conn, error) {
+	socket, err := s.peers.Dial(ctx, node, address)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
+		return nil, errors.Join(err, socket.Close())
+	}
+	return socket, nil
 }
 
 // brokerAt returns the broker that internal clients know by address, or event.NoNode.

@@ -223,6 +223,9 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}
+		if _, ok := out.Body.(*event.DescribeCluster); ok {
+			c.answerDiagnostics(&out)
+		}
 		switch {
 		case out.Close:
 			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}

@@ -51,6 +51,7 @@ func (c *connection) loginStep(ctx context.Context) (response []byte, err error)
 	case <-ctx.Done():
 		return nil, errors.New("cannot authenticate clients: the broker is starting or stopping")
 	}
+	c.noteClientNames(frame)
 	image := c.worker.image.Load()
 	if !c.session.Admits(frame) {
 		return c.session.Step(ctx, image, frame)

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/logdirs"
@@ -69,6 +70,7 @@ type Server struct {
 	groupLag         atomic.Pointer[metrics.GroupLag]
 	warnings         *rateLimitedLog
 	conditions       *condition.Table // local problems, for `cluster status`
+	diagnostics      *diagnostics.Service
 	stopping         atomic.Bool
 	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
 	dirsClosed       bool                  // guarded by closing
@@ -111,6 +113,8 @@ type Options struct {
 	LogOutput *blocking.Writer
 	// HTTPCertificates, if not nil, are reloaded and watched together with those of the other listeners.
 	HTTPCertificates *certs.Store
+	// WriteMetrics, if not nil, writes the metrics of the process for `debug bundle`.
+	WriteMetrics func(io.Writer) error
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -143,6 +147,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
+	s.diagnostics = s.newDiagnostics(o.WriteMetrics)
 	if o.Schemas != nil {
 		s.schemas = o.Schemas(s)
 	}

@@ -42,6 +42,7 @@ func (c *connection) startMetering() {
 			}
 		}
 		c.usage = c.server.counters.Principals.Of(c.identity.Principal)
+		c.beginActivity()
 	}
 }
 
@@ -81,12 +82,15 @@ func (c *connection) countRequests(taken []request) {
 	}
 	produced := 0
 	for i := range taken {
+		c.noteClientNames(taken[i].frame)
 		if frame := taken[i].frame; len(frame) >= 2 && kafka.KeyOf(frame) == kafka.KeyProduce {
 			produced += len(frame)
 		}
 	}
 	c.usage.Requests.Add(uint64(len(taken)))
 	c.usage.ProducedBytes.Add(uint64(produced))
+	c.activity.Requests.Add(uint64(len(taken)))
+	c.activity.ProducedBytes.Add(uint64(produced))
 }
 
 // awaitUnmuted blocks the reader until the throttle time has passed or the connection closes. No read deadline runs
@@ -130,6 +134,7 @@ func (c *connection) admit(a *api.API, r *request, out *api.Outcome, began event
 func (c *connection) encodeMetered(a *api.API, r *request, reply event.Body) (bufs [][]byte, closing bool) {
 	if n := quota.FetchedBytes(reply); n > 0 && c.usage != nil {
 		c.usage.FetchedBytes.Add(uint64(n))
+		c.activity.FetchedBytes.Add(uint64(n))
 	}
 	if r.quota == nil {
 		return a.Encode(r.pending, reply)

@@ -43,21 +43,9 @@ const clientID = "highwater"
 // Reach waits up to the timeout for any bootstrap broker to respond. It returns the bootstrap addresses with that
 // broker first and without those that hang, and a Dialer that works until ctx is done.
 func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err error) {
-	if c.Timeout <= 0 {
-		return nil, nil, Usagef("--timeout must be positive, not %s", c.Timeout)
-	}
-	if len(c.Bootstrap) == 0 {
-		return nil, nil, Usagef("--bootstrap-server needs at least one address")
-	}
-	for _, b := range c.Bootstrap {
-		if _, err := config.ParseAddress(b); err != nil {
-			return nil, nil, Usagef("--bootstrap-server: %w", err)
-		}
-	}
-	d = &Dialer{ctx: ctx, timeout: c.Timeout, probes: make(map[string]*probe)}
-	d.security, err = loadSecurity(c.Config)
+	d, err = c.newDialer(ctx)
 	if err != nil {
-		return nil, nil, Usagef("client configuration: %w", err)
+		return nil, nil, err
 	}
 	first, err := d.firstResponder(c.Bootstrap)
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
@@ -70,6 +58,28 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 		c.dialer = d
 	}
 	return d.withoutHung(slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first])), d, nil
+}
+
+// newDialer checks the flags and loads the security settings.
+func (c *Client) newDialer(ctx context.Context) (*Dialer, error) {
+	if c.Timeout <= 0 {
+		return nil, Usagef("--timeout must be positive, not %s", c.Timeout)
+	}
+	if len(c.Bootstrap) == 0 {
+		return nil, Usagef("--bootstrap-server needs at least one address")
+	}
+	for _, b := range c.Bootstrap {
+		if _, err := config.ParseAddress(b); err != nil {
+			return nil, Usagef("--bootstrap-server: %w", err)
+		}
+	}
+	d := &Dialer{ctx: ctx, timeout: c.Timeout, probes: make(map[string]*probe)}
+	var err error
+	d.security, err = loadSecurity(c.Config)
+	if err != nil {
+		return nil, Usagef("client configuration: %w", err)
+	}
+	return d, nil
 }
 
 // Open connects to the cluster. The client's requests fail once ctx is done, and the caller must close it.

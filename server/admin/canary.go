@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/diagnostics"
+)
+
+// Values of Finding.ID that come from the reports of canaries.
+const (
+	FindingCanaryFailing   = "canary-failing"
+	FindingCanaryViolation = "canary-violation"
+	WarningCanarySilent    = "canary-silent"
+	WarningCanaryUnprobed  = "canary-unprobed"
+)
+
+// readCanaries sets Canaries to the newest report of each canary that any reachable broker has.
+func (c *Cluster) readCanaries(ctx context.Context, cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	received := make([][]diagnostics.ReceivedReport, len(c.Brokers))
+	var queries sync.WaitGroup
+	for i, b := range c.Brokers {
+		if !b.mayDescribe || b.Error != "" {
+			continue
+		}
+		queries.Go(func() {
+			content, err := Diagnose(ctx, cl.Broker(int(b.Node)), &diagnostics.Query{Subject: diagnostics.SubjectCanaries})
+			if err != nil || json.Unmarshal(content, &received[i]) != nil {
+				received[i] = nil // canaries are optional, and the other brokers have the same reports
+			}
+		})
+	}
+	queries.Wait()
+	newest := map[string]diagnostics.ReceivedReport{}
+	for _, r := range slices.Concat(received...) {
+		if old, known := newest[r.Topic]; !known || r.AgeMs < old.AgeMs {
+			newest[r.Topic] = r
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(newest)) {
+		c.Canaries = append(c.Canaries, newest[topic])
+	}
+}
+
+// checkCanaries adds the findings and warnings for Canaries. Of an old report, only the violations still count.
+func (c *Cluster) checkCanaries() {
+	var failing, violations, silent, unprobed []string
+	for _, r := range c.Canaries {
+		for _, v := range r.Violations {
+			violations = append(violations, fmt.Sprintf("%s: %d record(s) %s, last at %s (%s)",
+				r.Topic, v.Records, v.Kind, v.At.UTC().Format(time.RFC3339), v.Detail))
+		}
+		if age := milliseconds(r.AgeMs); age > diagnostics.CanarySilentAfter {
+			silent = append(silent, fmt.Sprintf("%s for %s", r.Topic, age.Round(time.Second)))
+			continue
+		}
+		if r.Problem != "" {
+			failing = append(failing, r.Topic+": "+r.Problem)
+		}
+		for _, b := range r.Brokers {
+			if b.Problem != "" {
+				failing = append(failing, fmt.Sprintf("%s, broker %d: %s", r.Topic, b.Node, b.Problem))
+			}
+			if b.Unprobed {
+				unprobed = append(unprobed, fmt.Sprintf("broker %d (%s)", b.Node, r.Topic))
+			}
+		}
+	}
+	add := func(to *[]Finding, id string, items []string, format string) {
+		if len(items) > 0 {
+			*to = append(*to, Finding{id, len(items), fmt.Sprintf(format, printable(summarize(items)))})
+		}
+	}
+	add(&c.Findings, FindingCanaryViolation, violations, "%s. Unless an unclean election or a deletion of records "+
+		"explains this, run 'debug bundle' now and report it")
+	add(&c.Findings, FindingCanaryFailing, failing, "%s. Other clients probably fail in the same way")
+	add(&c.Warnings, WarningCanarySilent, silent, "no report from the canary of %s. Start it, or delete its topic")
+	add(&c.Warnings, WarningCanaryUnprobed, unprobed,
+		"no canary record passes through %s, which leads no partition of that topic")
+}
+
+// printable removes what could disturb a terminal from text that a client has written.
+func printable(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return ' '
+	}, text)
+}

@@ -1,0 +1,94 @@
+package diagnostics
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// Subject selects what a Query asks for.
+type Subject string
+
+// Subjects and their results. Profiles are in the format of `go tool pprof`.
+const (
+	SubjectClients    Subject = "clients"       // Clients as JSON
+	SubjectCanaries   Subject = "canaries"      // a list of ReceivedReport as JSON
+	SubjectReport     Subject = "canary-report" // stores Query.Report, and has an empty result
+	SubjectProcess    Subject = "process"       // JSON: identity, clock and health checks
+	SubjectConfig     Subject = "config"        // JSON: the static configuration, without secrets
+	SubjectMetrics    Subject = "metrics"       // Prometheus text format
+	SubjectEvents     Subject = "events"        // text: each worker's recent events and effects
+	SubjectGoroutines Subject = "goroutines"    // text: stacks without arguments
+	SubjectHeap       Subject = "heap"          // a profile
+	SubjectCPU        Subject = "cpu"           // a profile over Query.WindowMs
+)
+
+// Query is a request for diagnostics. It is sent as JSON.
+type Query struct {
+	Subject Subject `json:"subject"`
+	// Node, if set, asks the receiver to pass the query on to that node, which may lack a client listener.
+	Node *int32 `json:"node,omitempty"`
+	// WindowMs is how long to measure, for SubjectClients and SubjectCPU. It is at most MaxWindow.
+	WindowMs int64 `json:"window_ms,omitempty"`
+	// Filter applies to SubjectClients.
+	Filter ClientFilter `json:"filter,omitzero"`
+	// Report is set for SubjectReport.
+	Report *CanaryReport `json:"report,omitempty"`
+}
+
+// Window returns WindowMs as a duration.
+func (q *Query) Window() time.Duration { return time.Duration(q.WindowMs) * time.Millisecond }
+
+// Limits of queries and results.
+const (
+	MaxWindow      = time.Minute
+	maxQueryBytes  = 256 << 10
+	maxResultBytes = 32 << 20 // before compression
+)
+
+// Decompress returns the content of a result.
+func Decompress(result []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(result))
+	if err != nil {
+		return nil, fmt.Errorf("decompress diagnostics: %w", err)
+	}
+	var content bytes.Buffer
+	if _, err := io.Copy(&limitedWriter{&content, maxResultBytes}, r); err != nil {
+		return nil, fmt.Errorf("decompress diagnostics: %w", err)
+	}
+	return content.Bytes(), nil
+}
+
+// compress returns what write produces as a result.
+func compress(write func(io.Writer) error) ([]byte, error) {
+	var result bytes.Buffer
+	w := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(w)
+	w.Reset(&result)
+	defer w.Reset(io.Discard) // the pool must not keep the result
+	if err := write(&limitedWriter{w, maxResultBytes}); err != nil {
+		return nil, err
+	}
+	err := w.Close()
+	return result.Bytes(), err
+}
+
+// compressors saves about a megabyte of allocations for each result.
+var compressors = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }}
+
+// limitedWriter fails instead of writing more than left bytes.
+type limitedWriter struct {
+	w    io.Writer
+	left int
+}
+
+func (l *limitedWriter) Write(p []byte) (int, error) {
+	if len(p) > l.left {
+		return 0, fmt.Errorf("the result exceeds %d MiB", maxResultBytes>>20)
+	}
+	l.left -= len(p)
+	return l.w.Write(p)
+}
