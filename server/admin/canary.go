@@ -35,7 +35,8 @@ func (c *Cluster) readCanaries(ctx context.Context, cl *kgo.Client) {
 			continue
 		}
 		queries.Go(func() {
-			content, err := Diagnose(ctx, cl.Broker(int(b.Node)), &diagnostics.Query{Subject: diagnostics.SubjectCanaries})
+			q := &diagnostics.Query{Subject: diagnostics.SubjectCanaries}
+			content, err := Diagnose(ctx, cl.Broker(int(b.Node)), q)
 			if err != nil || json.Unmarshal(content, &received[i]) != nil {
 				received[i] = nil // canaries are optional, and the other brokers have the same reports
 			}

@@ -67,7 +67,8 @@ var ErrNoResponse = errors.New("no response")
 
 // DiagnoseThrough is DiagnoseAt for the broker that dial connects to.
 func DiagnoseThrough(
-	ctx context.Context, q *diagnostics.Query, dial func(ctx context.Context, network, address string) (net.Conn, error),
+	ctx context.Context, q *diagnostics.Query,
+	dial func(ctx context.Context, network, address string) (net.Conn, error),
 ) ([]byte, error) {
 	const timeout = 10 * time.Second
 	return DiagnoseAt(ctx, []kgo.Opt{kgo.Dialer(dial), kgo.ClientID("highwater")}, "peer.invalid:9092", timeout, q)

@@ -47,7 +47,7 @@ are listed and the exit code is 10.`,
 	l.out.AddOutputFlag(cmd)
 	cmd.Flags().DurationVar(&l.window, "window", 2*time.Second, "how long to measure the rates")
 	cmd.Flags().Int32Var(&l.broker, "broker", 0, "list only the clients of `BROKER`")
-	cmd.Flags().StringVar(&l.filter.Principal, "principal", "", "list only the clients of `PRINCIPAL`, such as User:alice")
+	cmd.Flags().StringVar(&l.filter.Principal, "principal", "", "list only the clients of `User:NAME`")
 	cmd.Flags().StringVar(&l.filter.ClientID, "client-id", "", "list only the clients with this `ID`")
 	cmd.Flags().IntVar(&l.filter.Limit, "limit", 100, "maximum `NUMBER` of clients to list for each broker")
 	return cmd
