@@ -55,9 +55,7 @@ func (v *pass) balance() {
 // isCalm reports whether every replica is in sync and measured, and nothing moves or needs healing.
 func (v *pass) isCalm() bool {
 	busy := func(p partition) bool { return len(p.ISR) < len(p.Replicas) || p.IsReassigning() || !p.sized }
-	unwell := func(n *node) bool {
-		return n.down > 0 || n.isActive() && (n.broker.Slow || !n.broker.ControllerOnly() && len(n.disks) == 0)
-	}
+	unwell := func(n *node) bool { return n.down > 0 || n.lacksReport() || n.isActive() && n.broker.Slow }
 	return !v.isPaused() && len(v.records) == 0 && !slices.ContainsFunc(v.nodes, unwell) &&
 		!slices.ContainsFunc(v.partitions, busy)
 }

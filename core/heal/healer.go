@@ -303,7 +303,7 @@ func (v *pass) describeOutages() {
 			v.waitFor(WaitPaused, n.id, n.down, "the replicas of broker %d are lost, but self-healing is paused", n.id)
 		case n.down == 0 && n.broker != nil && n.broker.Fenced && v.isOverdue(n):
 			v.waitFor(WaitUnregister, n.id, 0, "broker %d is down and has no replicas. If it will not return, run: "+
-				"highwater cluster unregister %d", n.id, n.id)
+				"highwater cluster unregister-broker %d", n.id, n.id)
 		}
 	}
 }

@@ -76,10 +76,18 @@ func (v *pass) waitsForSource(p *partition, from event.NodeID) bool {
 		v.waitFor(WaitNoLeader, from, 1, "%s has no leader to copy from. For details, run: highwater cluster elect", p)
 	case !p.sized:
 		v.waitFor(WaitNoReport, from, 1, "broker %d has not reported the size of %s yet", p.Leader, p)
+	case v.Now < v.h.started+reportLifetime && slices.ContainsFunc(v.nodes, (*node).lacksReport):
+		v.waitFor(WaitNoReport, from, 1, "%s should leave broker %d, but a new controller waits for the reports of "+
+			"all brokers", p, from)
 	default:
 		return false
 	}
 	return true
+}
+
+// lacksReport reports whether n might be a target, but its free space is unknown.
+func (n *node) lacksReport() bool {
+	return n.isActive() && !n.broker.ControllerOnly() && len(n.disks) == 0
 }
 
 // waitsForTarget reports whether the planner's result does not let p move off broker from now, and notes why.

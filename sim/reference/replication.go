@@ -140,6 +140,12 @@ func (m *Model) checkDivergence(f *event.ReplicaFetched) {
 // replicaLag is replica.lag.time.max.ms in simulated brokers.
 const replicaLag = 2 * event.Second
 
+// sparesSlowFollower reports whether the leader knows that follower id is marked as slow, and q keeps enough others.
+func (m *Model) sparesSlowFollower(r *replicaModel, q *event.ISRProposal, id event.NodeID) bool {
+	held, ok := m.broker().Replica(r.TP)
+	return ok && slices.Contains(held.Replica.Assignment().Slow, id) && len(q.ISR) >= max(2, held.Replica.MinISR())
+}
+
 // checkProposals checks that a leader adds only caught-up followers to the ISR, and gives members time to catch up.
 func (m *Model) checkProposals(req *event.AlterPartition) {
 	for _, q := range req.Partitions {
@@ -159,10 +165,11 @@ func (m *Model) checkProposals(req *event.AlterPartition) {
 		}
 		for _, id := range s.isr {
 			stays := slices.ContainsFunc(q.ISR, func(o event.ISRMember) bool { return o.Node == id })
-			if !stays && id != m.node.id {
-				m.checkRemoval(r, s, id)
+			if stays || id == m.node.id || m.sparesSlowFollower(r, &q, id) {
+				continue
 			}
-			if !stays && id != m.node.id && m.now < s.epochSince+replicaLag {
+			m.checkRemoval(r, s, id)
+			if m.now < s.epochSince+replicaLag {
 				m.failf(property.ReplicationRules,
 					"%s: leader removes broker %d from the ISR only %d ms into its epoch", r, id,
 					(m.now-s.epochSince)/event.Millisecond)

@@ -18,7 +18,7 @@ func (n *node) mayLoseDisk() bool {
 	for _, other := range w.nodes {
 		if other.wiped || other.dirs.lostMetadata || other == n {
 			lost++
-			if other.id < voters {
+			if other.id < voters || w.plan.Header.Healing != nil { // which may make any node a voter
 				lostVoters++
 			}
 		}
@@ -42,7 +42,7 @@ func (n *node) wipe() (applied bool) {
 		return false
 	}
 	w.hit("world/disk-wiped")
-	n.waiveCopies(waiver.Wiped, event.TP{})
+	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
 	if w.deletesData {
 		n.disk.KeepHistory()
