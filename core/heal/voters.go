@@ -56,7 +56,9 @@ func (v *pass) replaceVoter() bool {
 	case lost.Node == event.NoNode:
 		return false
 	case v.isPaused():
-		v.waitFor(WaitPaused, lost.Node, 0, "voter %d is lost, but self-healing is paused", lost.Node)
+		if n := v.byID[lost.Node]; n == nil || n.down == 0 { // otherwise its replicas have a note
+			v.waitFor(WaitPaused, lost.Node, 0, "voter %d is lost, but self-healing is paused", lost.Node)
+		}
 		return false
 	case !add:
 		return v.changeVoter(lost, false, lost.Node)

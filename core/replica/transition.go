@@ -21,7 +21,7 @@ func (r *Replica) Assign(now event.Time, a event.Assignment, brokerEpoch int64) 
 		}
 		// Configuration changes do not bump any epoch.
 		r.assignment.Limits, r.assignment.Level, r.assignment.Mirror = a.Limits, a.Level, a.Mirror
-		r.assignment.Name, r.assignment.Deleted = a.Name, a.Deleted
+		r.assignment.Name, r.assignment.Deleted, r.assignment.Slow = a.Name, a.Deleted, slices.Clone(a.Slow)
 		r.advanceHW()
 		return false
 	}

@@ -201,7 +201,8 @@ func isElected(im *metadata.Image, req *event.ElectLeaders, got *event.Partition
 	case event.CodeNone, event.CodeElectionNotNeeded:
 		return p != nil && (p.Leader == replicas[0] || req.Unclean && p.Leader != metadata.NoLeader)
 	case event.CodePreferredLeaderNotAvailable:
-		return p != nil && (!slices.Contains(p.ISR, replicas[0]) || im.Broker(replicas[0]).InControlledShutdown)
+		return p != nil && (!slices.Contains(p.ISR, replicas[0]) || im.Broker(replicas[0]).InControlledShutdown ||
+			im.Broker(replicas[0]).Slow)
 	}
 	return true
 }
