@@ -174,6 +174,7 @@ var policy = []row{
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
 	{"server/platform", "", "golang.org/x/sys", "system calls do not depend on their users"},
+	{"server/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
 	{"server/condition", "", "", "conditions are independent of their reporters"},
 	{"server/health", "", "", "health checks are independent of what they report on"},

@@ -16,17 +16,12 @@ func Combine(first, second uint32, n int64) uint32 {
 // castagnoliBits is the bit-reversed generator polynomial without its leading term.
 const castagnoliBits = 0x82f63b78
 
-// product multiplies two polynomials modulo the generator.
+// product multiplies two polynomials modulo the generator. It uses masks, because branches on these bits would be
+// mispredicted half of the time.
 func product(a, b uint32) (p uint32) {
 	for ; a != 0; a <<= 1 {
-		if a&(1<<31) != 0 {
-			p ^= b
-		}
-		carry := b & 1
-		b >>= 1
-		if carry != 0 {
-			b ^= castagnoliBits
-		}
+		p ^= b & -(a >> 31)
+		b = b>>1 ^ castagnoliBits&-(b&1)
 	}
 	return p
 }

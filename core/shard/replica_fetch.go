@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
@@ -48,10 +50,12 @@ type pendingReplicaFetch struct {
 // serveSession responds to the waiting request of f, up to its MaxBytes. Records are sent before they are durable on
 // the leader, so that both disks flush in parallel. Partitions that have waited longest go first, so none starves.
 func (s *Shard) serveSession(f *session, out *event.Buf) {
+	expected := min(len(f.updated), 256) // a long queue may not fit in MaxBytes
 	x := &pendingReplicaFetch{
-		from: f.from, requestID: f.requestID, contexts: make([]readContext, len(f.ready)), remaining: 1,
+		from: f.from, requestID: f.requestID, remaining: 1,
+		contexts: make([]readContext, len(f.ready), len(f.ready)+expected),
 	}
-	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, f.ready
+	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, slices.Grow(f.ready, expected)
 	left := int64(f.request.MaxBytes)
 	f.readyBytes = 0
 	x.follower = f.node

@@ -38,7 +38,7 @@ func NewSubmitter(r *Ring) (*Submitter, error) {
 func (s *Submitter) run() {
 	defer close(s.closed)
 	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	sys.ShortenTimeSlice() // the thread keeps it, so it is never unlocked and ends with the goroutine
 	for {
 		switch err := sys.SubmitLoop(s.ring.fd, s.doorbell, s.ring.sqHead, s.ring.sqTail); {
 		case err == nil:

@@ -19,4 +19,5 @@ func Register(int, uint32, unsafe.Pointer, uint32) error { return unix.ENOSYS }
 func Eventfd() (int, error)                              { return -1, unix.ENOSYS }
 func Doorbell() (int, error)                             { return -1, unix.ENOSYS }
 func Notify(int, uint64) error                           { return unix.ENOSYS }
+func ShortenTimeSlice()                                  {}
 func SubmitLoop(int, int, *uint32, *uint32) error        { return unix.ENOSYS }

@@ -2,6 +2,7 @@ package sys
 
 import (
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +17,15 @@ func Notify(fd int, n uint64) error {
 		return errno
 	}
 	return nil
+}
+
+// ShortenTimeSlice asks the kernel for the shortest time slice for the calling thread, which then preempts a running
+// thread when it wakes. Its share of the CPU does not change. Kernels before Linux 6.12 ignore the request.
+func ShortenTimeSlice() {
+	if attr, err := unix.SchedGetAttr(0, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
+		attr.Runtime = uint64(100 * time.Microsecond)
+		_ = unix.SchedSetAttr(0, attr, 0) // only a hint
+	}
 }
 
 // SubmitLoop submits the SQEs between *head and *tail of ring fd, and does so again whenever doorbell is notified. It

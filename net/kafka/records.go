@@ -82,6 +82,60 @@ func (r *Records) Next() (rec Record, ok bool) {
 		return rec, false
 	}
 	r.next++
+	if !r.keep {
+		if rec, ok := r.nextBuffered(); ok {
+			return rec, true
+		}
+	}
+	return r.nextStreamed()
+}
+
+// nextBuffered consumes the next record if it is valid and completely buffered, which nearly all are. Otherwise it
+// consumes nothing, and nextStreamed decides. It is several times faster, because its state stays in registers.
+func (r *Records) nextBuffered() (rec Record, ok bool) {
+	length, at := shortVarint(r.data, 0)
+	spare := len(r.data) - at - length
+	// Near the end of the window, the decompressor may have an error that must be reported first.
+	if length <= 0 || spare < 0 || r.source != nil && spare < binary.MaxVarintLen64 {
+		return rec, false
+	}
+	p := r.data[:at+length]
+	delta, at := shortVarint(p, at+1) // after the attributes
+	offset, at := shortVarint(p, at)
+	key, at := shortVarint(p, at)
+	value, at := shortVarint(p, at+max(key, 0))
+	headers, at := shortVarint(p, at+max(value, 0))
+	ok = key >= -1 && value >= -1 && headers >= 0
+	for ; ok && headers > 0; headers-- {
+		var name, content int
+		name, at = shortVarint(p, at)
+		content, at = shortVarint(p, at+max(name, 0))
+		at += max(content, 0)
+		ok = name >= 0 && content >= -1 && at <= len(p)
+	}
+	if !ok || at != len(p) {
+		return rec, false
+	}
+	r.data, r.largest = r.data[at:], max(r.largest, int32(length))
+	return Record{OffsetDelta: int32(offset), TimestampDelta: int64(delta), NullKey: key == -1}, true
+}
+
+// shortVarint returns the zigzag varint at p[at:] and the index that follows it. If the varint is incomplete or has
+// more than four bytes, next is beyond the end of p, so that all later calls fail too.
+func shortVarint(p []byte, at int) (v, next int) {
+	for shift := 0; uint(at) < uint(len(p)) && shift < 28; shift += 7 {
+		b := int(p[at])
+		at++
+		v |= b & 0x7f << shift
+		if b < 0x80 {
+			return v>>1 ^ -(v & 1), at
+		}
+	}
+	return 0, len(p) + 1
+}
+
+// nextStreamed reads the next record field by field, and reports what is wrong with an invalid one.
+func (r *Records) nextStreamed() (rec Record, ok bool) {
 	r.left = binary.MaxVarintLen64
 	length := r.int32()
 	if length < 0 {

@@ -28,8 +28,9 @@ type Limits struct {
 	Exceeded bool  // evicting is not enough, so clients must slow down
 }
 
-// FreeLimit returns the bytes that a pool should keep for reuse under a budget.
-func FreeLimit(budget int64) int64 { return min(budget/16, 128<<20) }
+// FreeLimit returns the bytes that a pool should keep for reuse under a budget. A checkpoint releases hundreds of
+// megabytes at once, which are needed again before the next one.
+func FreeLimit(budget int64) int64 { return min(budget/16, 1<<30) }
 
 // plan gives the caches what all other uses leave, less a margin for growth until the next measurement.
 func plan(budget int64, u Usage) Limits {

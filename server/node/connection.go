@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -23,7 +22,6 @@ import (
 type connection struct {
 	id       event.ConnID
 	socket   net.Conn
-	raw      syscall.RawConn // for non-blocking writes; may be nil
 	server   *Server
 	worker   *loop
 	source   netip.Addr
@@ -103,9 +101,6 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	c.canRead.L = &c.mu
 	c.granted = make(chan struct{}, 1)
 	c.upload.Client, c.account.Unreserved = c, admission.UnreservedBytes
-	if s, ok := socket.(syscall.Conn); ok {
-		c.raw, _ = s.SyscallConn() // nil disables inline writes
-	}
 	return c
 }
 

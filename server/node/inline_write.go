@@ -3,9 +3,8 @@ package node
 import (
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/highwater-log/highwater/net/admission"
+	"github.com/highwater-log/highwater/server/socket"
 )
 
 // Limits on a write that bypasses the writer goroutine, because copying into the socket delays the caller. A replica
@@ -37,11 +36,12 @@ func (c *connection) writeInline() {
 func (c *connection) trySend() bool {
 	l := c.nextOutput()
 	if l.size > 0 {
-		if c.raw == nil || len(l.bufs) > maxInlineBuffers || l.size > maxInlineBytes ||
+		plain, ok := c.socket.(*socket.Conn)
+		if !ok || len(l.bufs) > maxInlineBuffers || l.size > maxInlineBytes ||
 			c.setWriteTimeout(time.Duration(admission.WriteTimeout(maxInlineBytes))) != nil {
 			return false
 		}
-		n := c.tryWrite(l.bufs)
+		n := plain.TryWrite(l.bufs)
 		c.counters.Sent(int64(n))
 		l.advance(n)
 		if l.size > 0 {
@@ -51,14 +51,4 @@ func (c *connection) trySend() bool {
 	c.server.returnBuffers(l.held)
 	*l = output{}
 	return true
-}
-
-// tryWrite writes as much of p as the socket accepts without blocking. It ignores errors: the writer goroutine
-// retries and gets the same error.
-func (c *connection) tryWrite(p [][]byte) (n int) {
-	_ = c.raw.Write(func(fd uintptr) (done bool) {
-		n, _ = unix.Writev(int(fd), p)
-		return true
-	})
-	return max(n, 0)
 }

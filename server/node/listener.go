@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/sasl"
+	"github.com/highwater-log/highwater/server/socket"
 )
 
 // acceptBackoff is the delay after Accept fails, for example when file descriptors run out.
@@ -105,7 +106,7 @@ func (s *Server) acceptAll() {
 func (s *Server) accept(l *listener) {
 	defer s.recoverFatal()
 	for {
-		socket, err := l.Accept()
+		accepted, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
@@ -114,14 +115,15 @@ func (s *Server) accept(l *listener) {
 			time.Sleep(acceptBackoff)
 			continue
 		}
+		accepted = socket.Wrap(accepted)
 		if l.tls != nil {
-			socket = l.tls.Server(socket)
+			accepted = l.tls.Server(accepted)
 		}
 		if l == s.peerListener {
-			s.acceptPeer(socket)
+			s.acceptPeer(accepted)
 			continue
 		}
-		c := newConnection(socket, s, false)
+		c := newConnection(accepted, s, false)
 		c.listener = l
 		s.start(c)
 	}

@@ -164,8 +164,8 @@ func TestTrace_KeepsTheLastLinesAndNoPayload(t *testing.T) {
 	if strings.Contains(text.String(), "secret") || !strings.Contains(lines[1], "bytes=60") {
 		t.Errorf("got line %q, want the payload size but not its content", lines[1])
 	}
-	for i := range tr.lines {
-		if tr.lines[i].event.Data != nil {
+	for i := range tr.details {
+		if tr.details[i].event.Data != nil {
 			t.Fatal("the trace retains a payload")
 		}
 	}

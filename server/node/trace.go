@@ -16,51 +16,79 @@ const traceLines = 512
 // trace is a ring buffer of recent events and effects, for crash reports. Recording does not allocate or retain
 // payloads; lines are formatted only when dumped.
 type trace struct {
-	mu    sync.Mutex
-	lines [traceLines]traceLine
-	next  int // index to write next; the oldest line once full
-	count uint64
+	mu      sync.Mutex
+	lines   [traceLines]traceLine
+	details [traceLines]traceDetail // valid for the lines that are not brief
+	next    int                     // index to write next; the oldest line once full
+	count   uint64
 }
 
-// traceLine holds an effect if effect.Op is set and otherwise an event, in both cases without payload. The unused
-// field is left stale, because recording is on the hot path.
+// traceLine is an effect if op is set, and otherwise an event. Every request adds several brief lines, so they are
+// small enough for the ring to stay in the processor's cache.
 type traceLine struct {
+	op        event.Op
+	kind      event.Kind
+	brief     bool // the line has everything that is printed
+	more      bool
+	to, from  event.Machine
+	now       event.Time
+	requestID event.RequestID
+	body      reflect.Type // nil if there is no body
+}
+
+// traceDetail holds a line's event or effect without its payload. The other field is stale.
+type traceDetail struct {
 	event  event.Event
 	effect event.Effect
 	bytes  int
-	body   reflect.Type // nil if there is no body
 }
 
 func (t *trace) addEvent(ev *event.Event) {
+	brief := ev.Kind == event.KindRequest || ev.Kind == event.KindMessage
 	t.mu.Lock()
-	l := t.line()
-	l.effect.Op = event.OpNone
-	l.event, l.bytes, l.body = *ev, len(ev.Data), reflect.TypeOf(ev.Body)
-	l.event.Data, l.event.Files, l.event.Body = nil, nil, nil
-	t.mu.Unlock()
+	defer t.mu.Unlock()
+	if !brief {
+		d := &t.details[t.next]
+		d.event, d.bytes = *ev, len(ev.Data)
+		d.event.Data, d.event.Files, d.event.Body = nil, nil, nil
+	}
+	t.add(traceLine{
+		kind: ev.Kind, brief: brief, more: ev.More, to: ev.To, from: ev.From, now: ev.Now, requestID: ev.RequestID,
+		body: reflect.TypeOf(ev.Body),
+	})
 }
 
 func (t *trace) addEffect(e *event.Effect) {
+	brief := e.Op == event.OpReply || e.Op == event.OpSendMachine
 	t.mu.Lock()
-	l := t.line()
-	l.bytes, l.body = len(e.Data), reflect.TypeOf(e.Body)
-	if e.Memory != nil {
-		l.bytes = len(e.Memory.Bytes)
+	defer t.mu.Unlock()
+	if !brief {
+		d := &t.details[t.next]
+		d.effect, d.bytes = *e, len(e.Data)
+		d.effect.Data, d.effect.Body, d.effect.Memory = nil, nil, nil
+		if e.Memory != nil {
+			d.bytes = len(e.Memory.Bytes)
+		}
 	}
-	if e.Op == event.OpReply {
-		l.effect.Op, l.effect.RequestID = e.Op, e.RequestID // the only fields printed for a reply
-	} else {
-		l.effect = *e
-		l.effect.Data, l.effect.Body, l.effect.Memory = nil, nil, nil
-	}
-	t.mu.Unlock()
+	t.add(traceLine{op: e.Op, brief: brief, to: e.Machine, requestID: e.RequestID, body: reflect.TypeOf(e.Body)})
 }
 
-func (t *trace) line() *traceLine {
-	l := &t.lines[t.next]
+func (t *trace) add(l traceLine) {
+	t.lines[t.next] = l
 	t.next = (t.next + 1) % traceLines
 	t.count++
-	return l
+}
+
+// detail returns the event or effect of line i.
+func (t *trace) detail(i int) traceDetail {
+	l := &t.lines[i]
+	if !l.brief {
+		return t.details[i]
+	}
+	return traceDetail{
+		event:  event.Event{Kind: l.kind, More: l.more, To: l.to, From: l.from, Now: l.now, RequestID: l.requestID},
+		effect: event.Effect{Op: l.op, Machine: l.to, RequestID: l.requestID},
+	}
 }
 
 // dump writes the trace, oldest line first. It ignores write errors, since the process is usually about to exit.
@@ -76,19 +104,20 @@ func (t *trace) render(w *strings.Builder) {
 	shown := min(t.count, traceLines)
 	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.count)
 	for i := range int(shown) {
-		l := &t.lines[(t.next+traceLines-int(shown)+i)%traceLines]
+		at := (t.next + traceLines - int(shown) + i) % traceLines
+		l, d := &t.lines[at], t.detail(at)
 		mark, text := ">", ""
-		if l.effect.Op != event.OpNone {
-			mark, text = "  <", l.effect.String()
+		if l.op != event.OpNone {
+			mark, text = "  <", d.effect.String()
 		} else {
-			text = l.event.String()
+			text = d.event.String()
 		}
 		fmt.Fprintf(w, "%s %s", mark, text)
 		if l.body != nil {
 			fmt.Fprintf(w, " %s", l.body.Elem().Name())
 		}
-		if l.bytes > 0 {
-			fmt.Fprintf(w, " bytes=%d", l.bytes)
+		if d.bytes > 0 {
+			fmt.Fprintf(w, " bytes=%d", d.bytes)
 		}
 		fmt.Fprintln(w)
 	}

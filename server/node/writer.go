@@ -9,7 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/api"
-	"github.com/highwater-log/highwater/server/certs"
 )
 
 // writeLoop encodes and sends replies until the connection closes.
@@ -209,12 +208,8 @@ func (l *output) front(limit int) (bufs [][]byte, size int) {
 
 // write blocks until the socket has accepted all of bufs.
 func (c *connection) write(bufs [][]byte) error {
-	if secure, ok := c.socket.(*certs.Conn); ok {
-		return secure.WriteBuffers(bufs)
-	}
-	if len(bufs) == 1 {
-		_, err := c.socket.Write(bufs[0])
-		return err
+	if vectored, ok := c.socket.(interface{ WriteBuffers([][]byte) error }); ok {
+		return vectored.WriteBuffers(bufs)
 	}
 	out := net.Buffers(bufs)
 	_, err := out.WriteTo(c.socket)

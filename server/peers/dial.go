@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/platform"
+	"github.com/highwater-log/highwater/server/socket"
 )
 
 // dialTimeout limits a connection attempt. A refused connection fails immediately.
@@ -44,9 +45,9 @@ func (p *Peers) connect(ctx context.Context, address string) (_ net.Conn, failur
 	for i, ip := range ips {
 		d := dialer()
 		d.Timeout = time.Until(deadline) / time.Duration(len(ips)-i)
-		socket, err := d.DialContext(ctx, "tcp", net.JoinHostPort(ip.Unmap().String(), port))
+		dialed, err := d.DialContext(ctx, "tcp", net.JoinHostPort(ip.Unmap().String(), port))
 		if err == nil {
-			return socket, nil
+			return socket.Wrap(dialed), nil
 		}
 		failure = cmp.Or(failure, err)
 	}
