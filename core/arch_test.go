@@ -128,7 +128,7 @@ var policy = []row{
 	{"server/systest/torture", "core/record linearizability/* server/systest/damage server/systest/harness/*",
 		"github.com/twmb/franz-go",
 		"torture tests use the record format and the harness, not broker internals"},
-	{"server/admin", "core/event core/metadata net/kafka server/api server/config server/sasl",
+	{"server/admin", "core/event core/metadata net/kafka server/api server/config server/diagnostics server/sasl",
 		"github.com/twmb/franz-go",
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
@@ -168,8 +168,8 @@ var policy = []row{
 		"github.com/twmb/franz-go golang.org/x/sync", "a failback is a Kafka client of both clusters"},
 	{"server/admin/access", "core/event core/metadata net/kafka server/admin", "github.com/twmb/franz-go",
 		"users, ACLs and quotas are copied by a Kafka client"},
-	{"server/backup", "core/backup core/event core/metadata core/record net/kafka server/admin server/admin/* " +
-		"server/mirror/protocol server/objectstore", "github.com/twmb/franz-go golang.org/x/sync",
+	{"server/backup", "core/backup core/event core/metadata core/mirror core/record net/kafka server/admin " +
+		"server/admin/* server/mirror/protocol server/objectstore", "github.com/twmb/franz-go golang.org/x/sync",
 		"backup and restore are Kafka clients that also use an object store"},
 	{"server/admin/mirrors", "core/event core/metadata core/mirror server/admin", "github.com/twmb/franz-go",
 		"mirror administration is a Kafka client, which shares only names and formats with the core"},
@@ -177,6 +177,7 @@ var policy = []row{
 	{"server/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
 	{"server/condition", "", "", "conditions are independent of their reporters"},
+	{"server/diagnostics", "core/event core/mirror", "", "diagnostics read a broker only through functions"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/event core/fair core/record net/kafka server/admin server/admin/* server/http/* " +
@@ -184,7 +185,7 @@ var policy = []row{
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},
 	{"server/metrics", "core/event core/metadata core/store core/shard core/tier core/broker core/mirror net/kafka",
-		"github.com/prometheus/client_golang github.com/twmb/franz-go/pkg/kerr",
+		"github.com/prometheus github.com/twmb/franz-go/pkg/kerr",
 		"metrics reads core statistics, and is the only server package that links the metrics library"},
 	{"server/*", "core/* net/* io_uring/* server/*",
 		"golang.org/x/sys github.com/dustin/go-humanize",
