@@ -137,6 +137,8 @@ var policy = []row{
 	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose golang.org/x/oauth2",
 		"authentication needs only the metadata image, and is the only user of the SCRAM, JWT and OAuth libraries"},
+	{"server/admin/disks", "server/api", "github.com/twmb/franz-go",
+		"balancing disks needs only the requests of a client"},
 	{"server/admin/deadletters", "core/event core/metadata server/admin server/admin/*", "github.com/twmb/franz-go",
 		"dead-letter administration is a Kafka client, which shares only names with the core"},
 	{"server/admin/rebalance", "core/event core/metadata server/admin", "github.com/twmb/franz-go",

@@ -116,7 +116,7 @@ func (s *serveOptions) run(cmd *cobra.Command) error {
 		if h, ok := errors.AsType[*node.Halted](err); !ok || !h.Restart || cmd.Context().Err() != nil {
 			break
 		}
-		slog.Warn("restarting to fetch the metadata log from the quorum", "error", err)
+		slog.Warn("restarting to fetch a damaged store from the other brokers", "error", err)
 		err = s.serve(cmd, c)
 	}
 	if h, ok := errors.AsType[*node.Halted](err); ok && len(c.Quorum) > 1 &&
@@ -126,7 +126,7 @@ func (s *serveOptions) run(cmd *cobra.Command) error {
 	return err
 }
 
-// maxRestarts limits how often one process starts again after its metadata store has failed.
+// maxRestarts limits how often one process starts again after one of its stores has failed.
 const maxRestarts = 3
 
 // clusterRecoveryAdvice overrides the store's recovery advice, which assumes a single broker. A restored backup keeps

@@ -106,6 +106,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	draft, r := mm.image, round{open: true, end: mm.log.End(), progressAt: mm.now}
 	stage := func(records []metadata.Record) {
+		controller.AssignShards(draft, records)
 		draft = controller.Draft(draft, records)
 		r.waiting = append(r.waiting, mm.buildBatches(records)...)
 	}
@@ -196,6 +197,7 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 	}
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
 	d.shutdowns, d.rebalancer, d.links, d.trash = nil, rebalancer{}, linkState{}, trashExpiry{}
+	mm.layout.retryAt = 0
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}

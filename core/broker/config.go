@@ -49,6 +49,12 @@ type Config struct {
 	Shards   []store.Config
 	// LogDirs places each shard in a data directory. If it is empty, all are in one.
 	LogDirs []event.LogDir
+	// RegistersLayout makes the broker register LogDirs from level 3. Without it, the broker cannot gain shards, move
+	// replicas between them or cordon single directories.
+	RegistersLayout bool
+	// RebuildsShards makes a cluster member run without a shard that cannot be recovered, and stop once that shard can
+	// be replaced; see Broker.ReplaceableShards.
+	RebuildsShards bool
 	// MaxLevel, if not 0, makes the broker act as a release that supports only that feature level.
 	MaxLevel event.Level
 	// RecoveryEpoch is described in metalog.Config.
@@ -123,7 +129,7 @@ func Production(rng controller.Rand) Config {
 		Lag: 2 * event.Second, StartWait: 10 * event.Second, CreateWait: event.Second, IDWait: 5 * event.Second,
 		MaxParked: 4096, MaxPartitions: 10_000, MaxTopics: 1000, MaxSessions: 1000, MaxSessionPartitions: 100_000,
 		SessionIdle:      120 * event.Second,
-		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20,
+		MaxResponseBytes: 512 << 20, SnapshotBytes: 8 << 20, CatchUpBytes: 1 << 20, RegistersLayout: true,
 	}
 	c.generateIDs(rng)
 	return c

@@ -48,6 +48,8 @@ type metadataManager struct {
 
 	logDirs []event.LogDir
 	offline []bool // by shard: its disk is missing or has failed
+	layout  layoutState
+	rebuild rebuildState
 	fault   MetadataFault
 	level   levelGate
 	// recoveryEpoch is Config.RecoveryEpoch until the controller has acted on it.
@@ -99,8 +101,9 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		publisher:     publisher{cleaner: cleanerPace(settings, len(cfg.Shards))},
 		snapshotBytes: cfg.SnapshotBytes,
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
-		logDirs:       cfg.LogDirs, offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
-		level: levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
+		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
+		layout: layoutState{enabled: cfg.RegistersLayout},
+		level:  levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards), MaxLevel: cfg.MaxLevel,
@@ -165,6 +168,7 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 		mm.ready[ev.From.Index] = m
 	case *event.ShardFailed:
 		mm.onShardFailed(int(ev.From.Index))
+		mm.noteDamage(int(ev.From.Index), m.Damage, out)
 	case *event.DiskFull:
 		mm.evictTrash(int(ev.From.Index), out)
 	case *event.AlterConfigsReply: // of an eviction, which is repeated if the disk stays full
@@ -286,6 +290,9 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 		mm.confirmImage()
 		mm.maybeHeartbeat(out)
 		mm.checkMetadataSpace(out)
+		if mm.registerLayout(out) || mm.stopForRebuild(out) {
+			return true
+		}
 	case mm.phase == serving && mm.advanceControlledShutdown(out):
 		return true
 	}

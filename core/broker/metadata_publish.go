@@ -15,6 +15,8 @@ import (
 //
 //	ShardAssign to affected shards --> all ShardAssigned --> ImageUpdate to routers --> all ImageAdopted --> responses
 //
+// A replica that moves is assigned to its new shard only after the former one has acknowledged its removal.
+//
 // At most one image is in flight. Records applied meanwhile are published with the next one.
 type publisher struct {
 	stage    publishStage
@@ -22,10 +24,11 @@ type publisher struct {
 	image    *metadata.Image // the image in flight, or the last one published
 	touched  []event.TP      // partitions changed since image
 	removed  []event.TP
-	throttle event.ThrottleRates // as last sent to the shards
-	cleaner  event.CleanerPace   // likewise, or as the shards were created
-	purges   []event.UUID        // as last sent to shard 0
-	all      bool                // the next publication must be a full assignment
+	throttle event.ThrottleRates  // as last sent to the shards
+	cleaner  event.CleanerPace    // likewise, or as the shards were created
+	purges   []event.UUID         // as last sent to shard 0
+	moved    []*event.ShardAssign // by shard: the replicas that it gets from other shards; nil if there are none
+	all      bool                 // the next publication must be a full assignment
 }
 
 type publishStage uint8
@@ -81,6 +84,8 @@ func (mm *metadataManager) publish(out *event.Buf) bool {
 		mm.sendAssignments(false, distinct(p.touched), distinct(p.removed), out)
 	case awaitingAcks:
 		return false
+	case p.moved != nil:
+		mm.assignMoved(out)
 	case p.stage == toShards:
 		p.stage = toRouters
 		for i := range mm.shards {
@@ -127,14 +132,13 @@ func (mm *metadataManager) releaseResponses(out *event.Buf) bool {
 
 // sendAssignments sends each shard its changed and removed partitions. A full assignment goes to every shard, even if
 // empty; a delta goes only to affected shards. A delta also includes partitions that were just reassigned away from
-// this broker.
+// this broker, and removes those that moved from their former shard.
 func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.TP, out *event.Buf) {
 	previous := mm.publisher.image
 	mm.publisher.stage, mm.publisher.image = toShards, mm.image
 	mm.publisher.touched, mm.publisher.removed, mm.publisher.all = nil, nil, false
 	parts, settings := make([]*event.ShardAssign, mm.shards), mm.settings.At(mm.image, mm.node)
-	at := func(tp event.TP) *event.ShardAssign {
-		s := metadata.ShardOf(tp, mm.shards)
+	at := func(s uint8) *event.ShardAssign {
 		if parts[s] == nil {
 			parts[s] = &event.ShardAssign{}
 		}
@@ -144,18 +148,29 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	for _, tp := range changed {
 		a, ok := mm.image.Assignment(tp, settings)
 		if ok && (slices.Contains(a.Replicas, mm.node) || !full && hasReplica(previous, tp, mm.node)) {
+			t, p := mm.image.StoredPartition(tp)
 			if leader := mm.image.Broker(a.Leader); leader != nil && a.Leader != mm.node {
 				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),
-					metadata.ShardOf(tp, lifecycle.Shards(leader))
+					mm.image.ShardOf(a.Leader, lifecycle.Shards(leader), t.ID, p)
 			}
-			t, p := mm.image.StoredPartition(tp)
 			a.Throttled = mm.image.Throttled(t, p, mm.node)
-			m := at(tp)
-			m.Assign = append(m.Assign, a)
+			s := mm.shardIn(mm.image, tp)
+			if !full && hasReplica(previous, tp, mm.node) {
+				switch was := mm.shardIn(previous, tp); {
+				case !slices.Contains(a.Replicas, mm.node):
+					s = was
+				case was != s:
+					out.Hit("broker/replica-moved")
+					at(was).Removed = append(at(was).Removed, tp)
+					mm.publisher.deferMoved(s, mm.shards, a)
+					continue
+				}
+			}
+			at(s).Assign = append(at(s).Assign, a)
 		}
 	}
 	for _, tp := range removed {
-		m := at(tp)
+		m := at(mm.shardIn(previous, tp))
 		m.Removed = append(m.Removed, tp)
 	}
 	throttle := mm.image.ThrottleRates(settings, mm.node, mm.shards)
@@ -182,14 +197,49 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		if m == nil {
 			continue
 		}
-		m.Throttle, m.Cluster = throttle, mm.image.ClusterID()
-		m.Cleaner = newPace
-		if s == 0 {
-			m.Purges = purges
-		}
-		m.Full, m.BrokerEpoch, m.RemoteRecords = full, mm.image.Broker(mm.node).Epoch, remoteRecords
-		mm.publisher.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
+		m.Full, m.Cleaner, m.RemoteRecords = full, newPace, remoteRecords
+		mm.sendToShard(s, m, out)
 	}
+}
+
+// deferMoved saves the assignment of a replica that moves to shard s.
+func (p *publisher) deferMoved(s uint8, shards int, a event.Assignment) {
+	if p.moved == nil {
+		p.moved = make([]*event.ShardAssign, shards)
+	}
+	if p.moved[s] == nil {
+		p.moved[s] = &event.ShardAssign{}
+	}
+	p.moved[s].Assign = append(p.moved[s].Assign, a)
+}
+
+// assignMoved sends the assignments that deferMoved has saved.
+func (mm *metadataManager) assignMoved(out *event.Buf) {
+	for s, m := range mm.publisher.moved {
+		if m != nil {
+			mm.sendToShard(s, m, out)
+		}
+	}
+	mm.publisher.moved = nil
+}
+
+// sendToShard adds the state that accompanies every assignment to m, and sends it.
+func (mm *metadataManager) sendToShard(s int, m *event.ShardAssign, out *event.Buf) {
+	p := &mm.publisher
+	m.Throttle, m.Cluster, m.BrokerEpoch = p.throttle, p.image.ClusterID(), p.image.Broker(mm.node).Epoch
+	if s == 0 {
+		m.Purges = p.purges
+	}
+	p.send(event.Machine{Role: event.RoleShard, Index: uint8(s)}, m, out)
+}
+
+// shardIn returns the local shard that owns tp according to im, which need not have the partition.
+func (mm *metadataManager) shardIn(im *metadata.Image, tp event.TP) uint8 {
+	_, p := im.StoredPartition(tp)
+	if p == nil {
+		return metadata.HashShard(tp, mm.shards)
+	}
+	return im.ShardOf(mm.node, mm.shards, tp.Topic, p)
 }
 
 // hasReplica reports whether broker n has a replica of tp in im.

@@ -40,10 +40,21 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 		return false
 	}
 	r.next = mm.now + registrationRetry
+	queued := mm.sendRegistration(out)
+	if queued {
+		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this
+	}
+	return queued
+}
+
+// sendRegistration sends the registration to the active controller, if one is known. It reports whether that is this
+// broker.
+func (mm *metadataManager) sendRegistration(out *event.Buf) (queued bool) {
 	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
 	if mm.image.Level() >= event.Level2 {
 		q.Offline = mm.offlineStores()
 	}
+	q.Layout = mm.currentLayout()
 	if me := mm.image.Broker(mm.node); me != nil {
 		q.Previous = me.Epoch
 	}
@@ -55,11 +66,8 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 		mm.active.queue = append(mm.active.queue, request{
 			from: mm.node, origin: event.MetadataManager, requestID: event.RequestID{Seq: mm.requestSeq}, body: q,
 		})
-		r.next = event.Never // the local queue is lost only on an epoch change, which reschedules this
 	case leader != event.NoNode:
 		mm.log.SendRequest(leader, q, out)
-	default:
-		return false
 	}
 	return leads
 }

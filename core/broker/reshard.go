@@ -34,14 +34,20 @@ func NeedsReshard(hard store.HardState, shards int) bool {
 	return !hard.Cluster.IsZero() && (hard.ReshardTo != 0 || max(1, int(hard.Shards)) != shards)
 }
 
+// AddsShards reports whether a broker changes to the given shard count by adding empty shards rather than by
+// resharding, which only a standalone broker with one data directory can do. several is set if it has more.
+func AddsShards(hard store.HardState, shards int, several bool) bool {
+	return hard.ReshardTo == 0 && shards > max(1, int(hard.Shards)) && (several || len(hard.BootstrapVoters) > 0)
+}
+
 // NewReshard prepares to reshard a directory to cfg's shard count; hard is the hard state of its metadata store. An
 // interrupted reshard is finished with its recorded count instead, so check NeedsReshard again afterwards. It returns
 // an error for a cluster member, which cannot start without its peers.
 func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 	if len(hard.BootstrapVoters) > 0 && hard.ReshardTo == 0 {
 		return nil,
-			fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with "+
-				"num.shards=%d", hard.Shards, hard.Shards)
+			fmt.Errorf("the data directory has %d shards, and a cluster member cannot have fewer: start it with "+
+				"num.shards=%d or more", hard.Shards, hard.Shards)
 	}
 	m := &Reshard{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}
 	if hard.ReshardTo != 0 {
@@ -55,7 +61,7 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 	}
 	m.stores = store.NewReshard(store.ReshardConfig{
 		Metadata: cfg.Metadata, Shards: all.Shards, To: m.to, Set: uuid(cfg.Rand),
-		Place: func(tp event.TP, shards int) int { return int(metadata.ShardOf(tp, shards)) },
+		Place: func(tp event.TP, shards int) int { return int(metadata.HashShard(tp, shards)) },
 	})
 	if hard.ReshardTo != 0 {
 		return m, nil
@@ -101,6 +107,11 @@ func (m *Reshard) Step(ev *event.Event, out *event.Buf) {
 // advance moves to the next stage if the current one is complete.
 func (m *Reshard) advance(ev *event.Event, out *event.Buf) {
 	if m.old != nil && !m.stopSent && m.halt.Op == event.OpNone && m.old.Ready() {
+		if m.old.Image().RequiredShards(m.old.manager.node) > 0 {
+			m.end(event.HaltRefused, fmt.Sprintf("the broker's replicas are assigned to particular shards, so it "+
+				"cannot be resharded. Start with num.shards=%d", m.from), out)
+			return
+		}
 		m.stopSent = true
 		stop := *ev
 		stop.Kind = event.KindStop

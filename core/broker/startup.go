@@ -47,7 +47,7 @@ func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 	case hard.ReshardTo != 0:
 		return fmt.Sprintf("the data directory is being resharded from %d to %d shards; resharding must finish "+
 			"before the broker starts", hard.Shards, hard.ReshardTo)
-	case n != 0 && n != mm.shards:
+	case n > mm.shards, n != 0 && n < mm.shards && !mm.layout.enabled:
 		return shardCountMismatch(n, mm.shards)
 	case len(hard.BootstrapVoters) > 0 && mm.standalone():
 		return fmt.Sprintf("the data directory belongs to a cluster member, but controller.quorum.voters is not "+
@@ -126,12 +126,20 @@ func (mm *metadataManager) saveIncarnations(out *event.Buf) bool {
 		return false
 	}
 	mm.warnIfReplaced(out)
+	if me := mm.image.Broker(mm.node); me != nil && mm.gainsShards(me) {
+		out.Hit("broker/shards-added")
+	}
 	incarnations := make([]uint64, len(mm.ready))
 	copy(incarnations, mm.store.Hard().ShardIncarnations)
 	for i, ready := range mm.ready {
 		incarnations[i] = cmp.Or(ready.Incarnation, incarnations[i]) // a missing shard has none
 	}
-	mm.awaitedSave = mm.store.SaveHard(func(hard *store.HardState) { hard.ShardIncarnations = incarnations }, out)
+	mm.awaitedSave = mm.store.SaveHard(func(hard *store.HardState) {
+		hard.ShardIncarnations = incarnations
+		if hard.Shards != 0 || mm.shards > 1 { // 0 stands for one shard
+			hard.Shards = int32(mm.shards)
+		}
+	}, out)
 	mm.phase = savingIncarnations
 	return true
 }

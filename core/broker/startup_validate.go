@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,7 +18,7 @@ func (mm *metadataManager) directories() []event.UUID {
 	me := mm.image.Broker(mm.node)
 	for i, ready := range mm.ready {
 		id := ready.Directory
-		if id.IsZero() && me != nil && len(me.Directories) == 1+mm.shards {
+		if id.IsZero() && me != nil && 1+i < len(me.Directories) {
 			id = me.Directories[1+i] // a missing shard may return with its records
 		}
 		ids = append(ids, id)
@@ -30,6 +31,9 @@ func (mm *metadataManager) directories() []event.UUID {
 // delete every partition as a stray.
 func (mm *metadataManager) storeMismatch() string {
 	me := mm.image.Broker(mm.node)
+	if reason := mm.shardCountProblem(me); reason != "" {
+		return reason
+	}
 	if me == nil {
 		for i, ready := range mm.ready {
 			if ready.Directory.IsZero() {
@@ -48,10 +52,10 @@ func (mm *metadataManager) storeMismatch() string {
 		return ""
 	}
 	if mm.isReturning(me) {
-		return mm.checkLogEpochs()
+		return cmp.Or(mm.misplacedCopy(), mm.checkLogEpochs())
 	}
 	set := mm.store.Hard().Set // after resharding, shard IDs derive from this and may not be registered yet
-	if n := lifecycle.Shards(me); set.IsZero() && n != mm.shards {
+	if n := lifecycle.Shards(me); set.IsZero() && n > mm.shards {
 		return shardCountMismatch(n, mm.shards)
 	}
 	// A cluster member has caught up from the quorum, so any metadata store will do.
@@ -69,13 +73,19 @@ func (mm *metadataManager) storeMismatch() string {
 
 // shardMismatch returns why shard i cannot be used by the broker that registered as me, or "".
 func (mm *metadataManager) shardMismatch(me *metadata.Broker, i int) string {
-	ready, set, sameCount := mm.ready[i], mm.store.Hard().Set, len(me.Directories) == 1+mm.shards
-	replaced := logDirOf(mm.logDirs, i).Replacement && len(ready.Found) == 0
+	ready, set, dir := mm.ready[i], mm.store.Hard().Set, logDirOf(mm.logDirs, i)
+	kept := len(me.Directories) == 1+mm.shards || mm.gainsShards(me) // the registered shards keep their numbers
+	added := kept && i >= me.ShardCount()
+	replaced := (dir.Replacement || slices.Contains(dir.SetAside, i)) && len(ready.Found) == 0
 	switch {
-	case sameCount && ready.Directory == me.Directories[1+i],
+	case added && len(ready.Found) == 0 && !ready.Directory.IsZero(),
+		kept && !added && ready.Directory == me.Directories[1+i],
 		!set.IsZero() && ready.Directory == store.SetDirectory(set, i):
 		return ""
-	case !sameCount || !replaced && !ready.Directory.IsZero():
+	case added && ready.Directory.IsZero():
+		return fmt.Sprintf("shard-%d is being added, but its directory is missing or damaged. Mount its disk, or "+
+			"run 'highwater storage replace' on an empty directory", i)
+	case added || !kept || !replaced && !ready.Directory.IsZero():
 		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
 			"records. Restore the shard-%d directory of this data directory", i, i)
 	case mm.image.Level() < event.Level2: // a level 1 controller would keep the shard's replicas electable
@@ -106,7 +116,7 @@ func (mm *metadataManager) isReturning(me *metadata.Broker) bool {
 	foreign := func(ready *event.ShardReady) bool {
 		return ready.Directory.IsZero() || len(ready.Found) > 0 && !slices.ContainsFunc(ready.Found, known)
 	}
-	return !mm.standalone() && len(mm.store.Hard().ShardIncarnations) == mm.shards &&
+	return !mm.standalone() && len(mm.store.Hard().ShardIncarnations) > 0 &&
 		!slices.ContainsFunc(mm.directories(), registered) && !slices.ContainsFunc(mm.ready, foreign)
 }
 

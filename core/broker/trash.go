@@ -106,7 +106,7 @@ func (mm *metadataManager) evictTrash(shard int, out *event.Buf) {
 func (mm *metadataManager) sharesDirectory(t *metadata.Topic, shard int) bool {
 	neighbors := logDirOf(mm.logDirs, shard).Shards
 	for p := range t.Partitions() {
-		owner := int(metadata.ShardOf(t.TP(p.Number), mm.shards))
+		owner := int(mm.image.ShardOf(mm.node, mm.shards, t.ID, p))
 		if slices.Contains(p.Replicas, mm.node) && (len(mm.logDirs) <= 1 || slices.Contains(neighbors, owner)) {
 			return true
 		}

@@ -29,6 +29,9 @@ func (c *Controller) AlterConfigs(im *metadata.Image, req *event.AlterConfigs) (
 		if len(changes) > 0 && r.Type == event.ResourceTopic {
 			rej = c.checkTiering(draft, Draft(draft, changes), r.Name)
 		}
+		if len(changes) > 0 && r.Type == event.ResourceBroker {
+			rej = checkCordonChange(draft, r.Name, changes)
+		}
 		if len(changes) > 0 && (r.Type == event.ResourceTopic || r.Type == event.ResourceBroker ||
 			r.Type == event.ResourceBrokerLogger) {
 			elrChanges := clearStaleELRs(Draft(draft, changes), r)
@@ -93,6 +96,7 @@ type configChange struct {
 	name     string
 	set      []event.ConfigEntry // the resource's overrides before the change
 	records  []metadata.Record
+	cordoned string // the effective cordoned.log.dirs of a broker resource
 }
 
 // alterResource validates all operations on one resource and returns records for those that change a value.
@@ -117,6 +121,9 @@ func (c *Controller) alterResource(
 	a := &configChange{
 		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name,
 		set: slices.DeleteFunc(slices.Clone(im.Configs(r.Type, r.Name)), isOrigin), // which no request may remove
+	}
+	if b := brokerNamed(im, r.Name); b != nil && r.Type == event.ResourceBroker {
+		a.cordoned = im.Cordoned(b)
 	}
 	if mutant.Enabled(mutant.ConfigReset) {
 		replace = true
@@ -158,6 +165,15 @@ func (c *Controller) alterLogger(im *metadata.Image, r *event.ConfigAlteration) 
 	return c.alterResource(im, broker, false)
 }
 
+// brokerNamed returns the registered broker whose ID has the canonical decimal form name, or nil.
+func brokerNamed(im *metadata.Image, name string) *metadata.Broker {
+	id, err := strconv.ParseInt(name, 10, 32)
+	if err != nil || strconv.FormatInt(id, 10) != name {
+		return nil
+	}
+	return im.Broker(event.NodeID(id))
+}
+
 // checkResource rejects a resource that does not exist or cannot be configured.
 func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 	switch r.Type {
@@ -176,8 +192,7 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		if r.Name == "" {
 			return nil
 		}
-		id, err := strconv.ParseInt(r.Name, 10, 32)
-		if err != nil || strconv.FormatInt(id, 10) != r.Name || im.Broker(event.NodeID(id)) == nil {
+		if brokerNamed(im, r.Name) == nil {
 			return reject(event.CodeInvalidRequest,
 				"No broker %q is registered: use a broker ID, or \"\" for all brokers.",
 				r.Name)
@@ -218,6 +233,9 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 				op.Key, limit)
 		}
 		now, ok := a.settings.List(a.kind, op.Key, a.set)
+		if op.Key == metadata.CordonedDirs { // the controller's own value says nothing about another broker
+			now = a.cordoned
+		}
 		if !ok {
 			return reject(event.CodeInvalidConfig,
 				"Cannot append to or subtract from configuration %s: it is not a list.",

@@ -102,6 +102,9 @@ func (c *Controller) placeNewPartitions(
 ) ([][]event.NodeID, *rejection) {
 	more, replicas := int(t.Count-topic.Count()), int(topic.ReplicationFactor())
 	if t.Assignment == nil {
+		if rej := checkCordons(im, replicas); rej != nil {
+			return nil, rej
+		}
 		brokers := activeBrokers(im)
 		if len(brokers) == 0 || replicas > im.DataBrokerCount() {
 			return nil, reject(event.CodeInvalidReplicationFactor,
@@ -117,7 +120,7 @@ func (c *Controller) placeNewPartitions(
 	plan := make([][]event.NodeID, more)
 	for i, nodes := range t.Assignment {
 		number := topic.Count() + int32(i)
-		if rej := checkReplicas(im, event.PartitionAssignment{Partition: number, Replicas: nodes}); rej != nil {
+		if rej := checkReplicas(im, event.PartitionAssignment{Partition: number, Replicas: nodes}, nil); rej != nil {
 			return nil, rej
 		}
 		if len(nodes) != replicas {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -14,7 +15,7 @@ func canHost(im *metadata.Image, n event.NodeID, tp event.TP) bool {
 	if mutant.Enabled(mutant.OfflineShardLeads) {
 		return isActive(b)
 	}
-	return isActive(b) && !b.IsOffline(tp)
+	return isActive(b) && !im.IsOffline(n, tp)
 }
 
 // MarkOffline records the failed shards that a heartbeat reports, and treats their replicas like those of a fenced
@@ -33,15 +34,35 @@ func (c *Controller) MarkOffline(im *metadata.Image, h *event.BrokerHeartbeat) [
 }
 
 // lostReplica reports whether a broker that was registered as old, and now registers with r, has lost its copy of tp.
-// Resharding changes the number and the IDs of the shards, but keeps the metadata store.
-func lostReplica(old *metadata.Broker, r *event.RegisterBroker, tp event.TP) bool {
+// Resharding changes the number and the IDs of the shards, but keeps the metadata store. A broker that gains shards
+// keeps each replica in its store.
+func lostReplica(im *metadata.Image, old *metadata.Broker, r *event.RegisterBroker, tp event.TP) bool {
 	if mutant.Enabled(mutant.ReplacedShardTrusted) {
 		return !sameDirectory(old, r)
 	}
-	if len(old.Directories) != len(r.Directories) || len(r.Directories) < 2 {
+	next := &metadata.Broker{Node: r.Broker, Directories: r.Directories, Layout: r.Layout}
+	if len(old.Directories) != len(r.Directories) && next.HashedShards() == 0 || len(r.Directories) < 2 {
 		return !sameDirectory(old, r)
 	}
-	return metadata.StoreOf(old.Directories, tp) != metadata.StoreOf(r.Directories, tp)
+	_, p := im.StoredPartition(tp)
+	return old.StoreOf(tp.Topic, p) != next.StoreOf(tp.Topic, p)
+}
+
+// checkLayout returns why the layout of r does not fit its stores, or "".
+func checkLayout(r *event.RegisterBroker) string {
+	if r.Layout == nil {
+		return ""
+	}
+	var listed []int
+	for _, d := range r.Layout.Dirs {
+		listed = append(listed, d.Shards...)
+	}
+	slices.Sort(listed)
+	n := len(r.Directories) - 1
+	if n < 1 || len(listed) != n || len(slices.Compact(listed)) != n || listed[n-1] != n-1 || r.Layout.Hashed > n {
+		return fmt.Sprintf("the directories of broker %d do not list each of its %d shards once", r.Broker, n)
+	}
+	return ""
 }
 
 // sharesStore reports whether r has any of b's stores. If so, b's process has exited, because only one process can use

@@ -45,6 +45,8 @@ func (c *Controller) dispatch(
 		return c.AlterPartition(im, req)
 	case *event.AlterPartitionReassignments:
 		return c.AlterPartitionReassignments(im, req)
+	case *event.AlterReplicaLogDirs:
+		return c.MoveReplicas(im, from, req)
 	case *event.ElectLeaders:
 		return c.ElectLeaders(im, req)
 	case *event.UpdateFeatures:

@@ -34,6 +34,9 @@
 //	C-14  Automatic replication of an internal topic only adds replicas, and never changes or undoes an operator's
 //	      reassignment. (by construction)
 //	C-15  A broken link moves a leadership only to an ISR or ELR member, and never leaves a partition leaderless.
+//	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
+//	C-21  A replica moves to another shard only while other replicas lead and accept writes. It leaves the ISR, and
+//	      the leader epoch changes.
 //
 // A new partition's active replicas form its ISR, and the first one leads (create_topics.go). The leader then
 // requests each ISR shrink or expand (alter_partition.go). A broker loses its leaderships and ISR memberships when it

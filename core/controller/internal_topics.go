@@ -92,7 +92,7 @@ func (c *Controller) ReplicateInternalTopics(im *metadata.Image) (records []meta
 // take one. It prefers the racks with the fewest replicas of p, and otherwise rotates by partition.
 func extendReplicas(im *metadata.Image, t *metadata.Topic, p *metadata.Partition, factor int) []event.NodeID {
 	candidates := slices.DeleteFunc(activeBrokers(im), func(b *metadata.Broker) bool {
-		return slices.Contains(p.Replicas, b.Node) || b.IsOffline(t.TP(p.Number))
+		return slices.Contains(p.Replicas, b.Node) || im.IsOffline(b.Node, t.TP(p.Number))
 	})
 	if len(p.Replicas)+len(candidates) < factor {
 		return nil

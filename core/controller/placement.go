@@ -19,7 +19,7 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 	if replicas == -1 {
 		replicas = c.cfg.Settings.Int32(metadata.DefaultReplicas)
 	}
-	brokers := activeBrokers(im)
+	brokers, cordons := activeBrokers(im), checkCordons(im, int(replicas))
 	switch {
 	case replicas <= 0:
 		return nil, reject(event.CodeInvalidReplicationFactor,
@@ -30,6 +30,8 @@ func (c *Controller) placeTopic(im *metadata.Image, t *event.CreateTopic, budget
 	case int64(partitions) > int64(budget):
 		return nil, reject(event.CodePolicyViolation, "A request may create at most %d partitions.",
 			c.cfg.MaxPartitions)
+	case cordons != nil:
+		return nil, cordons
 	case len(brokers) == 0:
 		return nil, reject(event.CodeInvalidReplicationFactor, "All brokers are fenced or shutting down.")
 	case int(replicas) > im.DataBrokerCount():
@@ -50,7 +52,7 @@ func (c *Controller) placeReplicas(
 	}
 	var inactive []event.NodeID
 	for b := range im.Brokers() {
-		if !isActive(b) && !b.ControllerOnly() {
+		if !isActive(b) && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
 			inactive = append(inactive, b.Node)
 		}
 	}
@@ -65,9 +67,10 @@ func (c *Controller) placeReplicas(
 // isActive reports whether b may become leader or join an ISR.
 func isActive(b *metadata.Broker) bool { return b != nil && !b.Fenced && !b.InControlledShutdown }
 
+// activeBrokers returns the active brokers that accept new replicas.
 func activeBrokers(im *metadata.Image) (brokers []*metadata.Broker) {
 	for b := range im.Brokers() {
-		if isActive(b) && !b.ControllerOnly() {
+		if isActive(b) && !b.ControllerOnly() && !im.IsCordoned(b.Node) {
 			brokers = append(brokers, b)
 		}
 	}
@@ -90,7 +93,7 @@ func placeManually(im *metadata.Image, t *event.CreateTopic, budget int) ([][]ev
 			return nil, reject(event.CodeInvalidReplicaAssignment,
 				"Partitions must be numbered from 0, each once; partition %d is not.", a.Partition)
 		}
-		if rej := checkReplicas(im, a); rej != nil {
+		if rej := checkReplicas(im, a, nil); rej != nil {
 			return nil, rej
 		}
 		if len(a.Replicas) != len(t.Assignment[0].Replicas) {
@@ -102,7 +105,24 @@ func placeManually(im *metadata.Image, t *event.CreateTopic, budget int) ([][]ev
 	return plan, nil
 }
 
-func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
+// checkCordons rejects a replication factor that only cordoned brokers put out of reach.
+func checkCordons(im *metadata.Image, replicas int) *rejection {
+	var cordoned []event.NodeID
+	for b := range im.Brokers() {
+		if !b.ControllerOnly() && im.IsCordoned(b.Node) {
+			cordoned = append(cordoned, b.Node)
+		}
+	}
+	if open := im.DataBrokerCount() - len(cordoned); len(cordoned) > 0 && replicas > open {
+		return reject(event.CodeInvalidReplicationFactor, "Replication factor %d is larger than the %d broker(s) that "+
+			"accept replicas: all log directories of brokers %v are cordoned. Change their %s.",
+			replicas, open, cordoned, metadata.CordonedDirs)
+	}
+	return nil
+}
+
+// checkReplicas validates a manual assignment. existing lists the replicas that the partition has.
+func checkReplicas(im *metadata.Image, a event.PartitionAssignment, existing []event.NodeID) *rejection {
 	if len(a.Replicas) == 0 {
 		return reject(event.CodeInvalidReplicaAssignment, "Partition %d has no replicas.", a.Partition)
 	}
@@ -114,6 +134,10 @@ func checkReplicas(im *metadata.Image, a event.PartitionAssignment) *rejection {
 		if im.Broker(node).ControllerOnly() {
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d names node %d, which has process.roles=controller.", a.Partition, node)
+		}
+		if im.IsCordoned(node) && !slices.Contains(existing, node) {
+			return reject(event.CodeInvalidReplicaAssignment,
+				"Partition %d names broker %d, but all its log directories are cordoned.", a.Partition, node)
 		}
 		if slices.Contains(a.Replicas[:i], node) {
 			return reject(event.CodeInvalidReplicaAssignment, "Partition %d names broker %d twice.", a.Partition, node)

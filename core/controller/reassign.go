@@ -114,13 +114,14 @@ func reassign(
 // checkTargetReplicas validates the requested replicas. An inactive broker may keep a replica but cannot get a new
 // one, because the reassignment might never complete.
 func checkTargetReplicas(im *metadata.Image, p *metadata.Partition, r *event.Reassignment, keepFactor bool) *rejection {
-	if rej := checkReplicas(im, event.PartitionAssignment{Partition: r.Partition, Replicas: r.Replicas}); rej != nil {
+	assignment := event.PartitionAssignment{Partition: r.Partition, Replicas: r.Replicas}
+	if rej := checkReplicas(im, assignment, p.Replicas); rej != nil {
 		return rej
 	}
 	for _, n := range r.Replicas {
 		switch b := im.Broker(n); {
 		case slices.Contains(p.Replicas, n):
-		case b.IsOffline(im.TopicNamed(r.Name).TP(r.Partition)):
+		case im.IsOffline(n, im.TopicNamed(r.Name).TP(r.Partition)):
 			return reject(event.CodeInvalidReplicaAssignment,
 				"Partition %d of topic %q cannot be moved to broker %d, whose disk for it is offline: replace that "+
 					"first.", r.Partition, r.Name, n)

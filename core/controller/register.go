@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -57,12 +58,16 @@ func (c *Controller) Register(
 			"the cluster is finalized at %s %d, but broker %d supports only %d. Start it with the newer release",
 			event.LevelFeature, im.Level(), r.Broker, supported)}
 	}
-	if reason := checkRoles(im, r); reason != "" {
+	if reason := cmp.Or(checkRoles(im, r), checkLayout(r)); reason != "" {
 		return nil, &event.RegisterBrokerReply{Code: event.CodeInvalidRequest, Epoch: -1, Reason: reason}
 	}
 	records := c.bootstrapRecords(im, r.Broker)
 	if im.FeatureLevel(metadata.VersionFeature) == 0 && supported > event.Level1 { // a new cluster
 		records = append(records, metadata.LevelRecord(min(supported, event.MaxLevel)))
+	}
+	layout := r.Layout
+	if Draft(im, records).Level() < event.Level3 {
+		layout = nil
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
 	restarted := fresh && old != nil
@@ -70,17 +75,21 @@ func (c *Controller) Register(
 		restarted = false
 	}
 	if restarted {
-		lost := func(tp event.TP) bool { return lostReplica(old, r, tp) }
+		lost := func(tp event.TP) bool { return lostReplica(im, old, r, tp) }
 		records = append(records, removeFromISRAndELR(im, r.Broker, lost)...) // while the old stores are on record
 	}
 	epoch := im.Offset() + 1 + int64(len(records))
 	if fresh {
 		records = append(records, &metadata.RegisterBrokerRecord{
 			Broker: r.Broker, Incarnation: r.Incarnation, Epoch: epoch, Endpoints: r.Endpoints, Features: r.Features,
-			Rack: r.Rack, Directories: r.Directories, Offline: r.Offline,
+			Rack: r.Rack, Directories: r.Directories, Offline: r.Offline, Layout: layout,
 		})
 	} else {
 		epoch = old.Epoch
+		if old.Layout == nil && layout != nil { // the cluster has reached level 3 since
+			change := &metadata.BrokerRegistrationChangeRecord{Broker: r.Broker, Epoch: epoch, Layout: layout}
+			records = append(records, change)
+		}
 	}
 	if len(r.Offline) > 0 {
 		records = append(records, deactivateBroker(Draft(im, records), r.Broker)...)

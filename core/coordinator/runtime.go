@@ -157,7 +157,8 @@ func (r *Runtime) onImage(image *metadata.Image) {
 	}
 	for assignment := range topic.Partitions() {
 		tp := event.TP{Topic: topic.ID, Partition: assignment.Number}
-		led := assignment.Leader == r.cfg.Node && metadata.ShardOf(tp, r.cfg.Shards) == r.cfg.Shard
+		led := assignment.Leader == r.cfg.Node &&
+			image.ShardOf(r.cfg.Node, r.cfg.Shards, topic.ID, assignment) == r.cfg.Shard
 		if led && r.partitions[tp.Partition] == nil {
 			r.partitions[tp.Partition] = r.load(tp, assignment.LeaderEpoch)
 		}

@@ -1,5 +1,7 @@
 package event
 
+import "strconv"
+
 // Error codes of AlterReplicaLogDirs.
 const (
 	CodeReplicaNotAvailable Code = 9
@@ -12,12 +14,27 @@ type LogDir struct {
 	Shards      []int
 	Offline     string // why it was unusable at startup, or ""
 	Replacement bool   // an operator has declared that its shards start empty, in place of lost ones
+	SetAside    []int  // those of Shards that start empty, because their damaged stores were set aside
+}
+
+// ShardPath returns the path of one of d's shards. DescribeLogDirs and AlterReplicaLogDirs use it to name the shard.
+func (d *LogDir) ShardPath(shard int) string { return d.Path + "/shard-" + strconv.Itoa(shard) }
+
+// Layout is the part of a broker's registration with which the controller chooses shards for replicas (ADR 0087). It
+// is immutable.
+type Layout struct {
+	Dirs     []LogDir // only Path and Shards are set
+	Cordoned string   // cordoned.log.dirs in the broker's configuration file
+	// Hashed is the shard count before the broker first gained shards, or 0 if it never has. A replica for which the
+	// controller chose no shard is in one of those.
+	Hashed int
 }
 
 // DescribeLogDirs lists this broker's replicas by data directory (KIP-113).
 type DescribeLogDirs struct {
 	All        bool
 	Partitions []PartitionNamed // unless All is set
+	ByShard    bool             // describe each shard as a directory, a Highwater extension
 }
 
 // Descriptor implements Request.
@@ -44,6 +61,7 @@ func (r *DescribeLogDirsReply) CountCodes(c CodeCounter) {
 type LogDirDescription struct {
 	Path     string
 	Code     Code          // CodeKafkaStorageError if it is missing or has failed
+	Cordoned bool          // it gets no new replicas (KIP-1066)
 	Replicas []ReplicaSize // in no particular order
 }
 
@@ -63,7 +81,9 @@ type ReplicaLogDir struct {
 }
 
 // Descriptor implements Request.
-func (*AlterReplicaLogDirs) Descriptor() Descriptor { return Descriptor{Route: RouteLocal} }
+func (*AlterReplicaLogDirs) Descriptor() Descriptor {
+	return Descriptor{Route: RouteLocal, Timeout: DefaultTimeout} // the router forwards it if a replica may move
+}
 
 // ErrorReply implements Rejectable.
 func (r *AlterReplicaLogDirs) ErrorReply(f Failure) Body {
@@ -80,6 +100,9 @@ func (r *AlterReplicaLogDirsReply) CountCodes(c CodeCounter) {
 	}
 }
 
+// Fail implements ControllerReply.
+func (r *AlterReplicaLogDirsReply) Fail(f Failure) { r.Codes = repeat(f.Code, len(r.Codes)) }
+
 // ShardDescribeSizes carries one shard's part of a DescribeLogDirs request.
 type ShardDescribeSizes struct {
 	All bool
@@ -93,8 +116,10 @@ type ShardDescribedSizes struct {
 }
 
 // ShardFailed tells the metadata manager that a shard cannot write until the broker restarts. A shard whose directory
-// is missing sends it instead of ShardReady.
-type ShardFailed struct{}
+// is missing, or whose store is damaged, sends it instead of ShardReady.
+type ShardFailed struct {
+	Damage string // why the store cannot be recovered; "" if the disk is missing or has failed
+}
 
 func (*DescribeLogDirs) body()          {}
 func (*DescribeLogDirsReply) body()     {}

@@ -62,8 +62,9 @@ type RegisterBroker struct {
 	Features    []Feature
 	Rack        string // "" for none
 	Directories []UUID
-	Offline     []UUID // those of Directories that are missing or have failed
-	Previous    int64  // the latest epoch of this broker in its own metadata; 0 for none
+	Offline     []UUID  // those of Directories that are missing or have failed
+	Previous    int64   // the latest epoch of this broker in its own metadata; 0 for none
+	Layout      *Layout // nil below Level3
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.

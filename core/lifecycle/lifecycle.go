@@ -61,7 +61,7 @@ type Identity struct {
 	Incarnation event.UUID // random for each start
 	Endpoints   []event.Endpoint
 	Rack        string      // "" for none
-	Shards      int         // shard count, for metadata.ShardOf
+	Shards      int         // shard count, for metadata.Image.ShardOf
 	MaxLevel    event.Level // newest supported feature level; 0 for event.MaxLevel
 }
 

@@ -24,6 +24,7 @@ func (e *Edit) registerBroker(r *RegisterBrokerRecord) error {
 		InControlledShutdown: r.InControlledShutdown,
 		Directories:          r.Directories,
 		Offline:              r.Offline,
+		Layout:               r.Layout,
 	})
 	return nil
 }
@@ -64,6 +65,9 @@ func (e *Edit) changeBroker(r *BrokerRegistrationChangeRecord) error {
 	}
 	if r.Offline != nil {
 		b.Offline = r.Offline
+	}
+	if r.Layout != nil {
+		b.Layout = r.Layout
 	}
 	if r.Directories != nil {
 		b.Directories = r.Directories

@@ -37,6 +37,7 @@ func (b *RegisterBrokerRecord) encode(w *wire.Writer, v int16) {
 		tags.addUUIDs(0, b.Directories)
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
+	tags.addLayout(b.Layout)
 	w.Tags(tags...)
 }
 
@@ -64,10 +65,13 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 		b.InControlledShutdown = r.Bool()
 	}
 	for tag, field := range r.Tags() {
-		if tag == 0 && v >= 3 {
+		switch {
+		case tag == 0 && v >= 3:
 			b.Directories = readUUIDs(field)
-		} else if tag == tagOffline {
+		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
+		case tag == tagLayout:
+			b.Layout = readLayout(field)
 		}
 	}
 }
@@ -96,6 +100,7 @@ func (b *BrokerRegistrationChangeRecord) encode(w *wire.Writer, v int16) {
 		tags.addUUIDs(2, b.Directories)
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
+	tags.addLayout(b.Layout)
 	w.Tags(tags...)
 }
 
@@ -110,6 +115,8 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 			b.InControlledShutdown = field.Int8()
 		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
+		case tag == tagLayout:
+			b.Layout = readLayout(field)
 		case tag == 2 && v >= 2:
 			b.Directories = readUUIDs(field)
 		}
@@ -128,4 +135,46 @@ func (p *ProducerIDsRecord) decode(r *wire.Reader, _ int16) {
 	p.Epoch = r.Int64()
 	p.Next = r.Int64()
 	r.SkipTags()
+}
+
+// addLayout adds a layout whose default is nil.
+func (t *tagSet) addLayout(l *event.Layout) {
+	if l != nil {
+		t.add(tagLayout, func(w *wire.Writer) { w.Raw(EncodeLayout(l)) })
+	}
+}
+
+// EncodeLayout returns l as it appears in a registration request or record.
+func EncodeLayout(l *event.Layout) []byte {
+	w := wire.NewWriter(nil)
+	w.Uint16(uint16(l.Hashed))
+	w.CompactString(l.Cordoned)
+	w.CompactArray(len(l.Dirs))
+	for _, d := range l.Dirs {
+		w.CompactString(d.Path)
+		w.CompactArray(len(d.Shards))
+		for _, shard := range d.Shards {
+			w.Int8(int8(shard))
+		}
+	}
+	return w.Bytes()
+}
+
+// DecodeLayout reverses EncodeLayout.
+func DecodeLayout(p []byte) (*event.Layout, error) {
+	r := wire.NewReader(p)
+	l := readLayout(r)
+	return l, r.End()
+}
+
+func readLayout(r *wire.Reader) *event.Layout {
+	l := &event.Layout{Hashed: int(r.Uint16()), Cordoned: r.CompactString()}
+	for range r.CompactArray(2) {
+		d := event.LogDir{Path: r.CompactString()}
+		for range r.CompactArray(1) {
+			d.Shards = append(d.Shards, int(uint8(r.Int8())))
+		}
+		l.Dirs = append(l.Dirs, d)
+	}
+	return l
 }

@@ -35,6 +35,10 @@ func dynamicBrokerConfigs() []ConfigDef {
 	}
 	return []ConfigDef{
 		{
+			Name: CordonedDirs, Type: event.ConfigTypeList,
+			Doc: "Directories of log.dirs that get no new replicas, or * for all. It can be set only per broker.",
+		},
+		{
 			Name: "log.cleaner.io.buffer.load.factor", Type: event.ConfigTypeDouble, Default: "0.9",
 			Doc: ignored + "the log cleaner's key map has a fixed size per key.",
 		},
@@ -54,7 +58,8 @@ func dynamicBrokerConfigs() []ConfigDef {
 				". The value in the file also limits all out-of-sync replicas with a large backlog, even while a "+
 				"dynamic value is set. In-sync replicas are not throttled."),
 		rate("replica.alter.log.dirs.io.max.bytes.per.second", FileSyntax{},
-			ignored+"replicas do not move between directories."),
+			ignored+"a replica that moves between directories is fetched from its leader, under "+
+				FollowerThrottledRate+"."),
 		threads("background.threads", "10"), threads("log.cleaner.threads", "1"), threads("num.io.threads", "8"),
 		threads("num.network.threads", "3"), threads("num.recovery.threads.per.data.dir", "2"),
 		threads("num.replica.fetchers", "1"),
@@ -159,7 +164,7 @@ func (im *Image) ThrottleRates(s *Settings, node event.NodeID, shards int) event
 			default:
 				continue
 			}
-			shard := ShardOf(event.TP{Topic: t.ID, Partition: p.Number}, shards)
+			shard := im.ShardOf(node, shards, t.ID, p)
 			if !busy[shard] && im.Throttled(t, p, node) {
 				busy[shard] = true
 			}

@@ -50,7 +50,8 @@ type Broker struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
-	Offline              []event.UUID // those of Directories that this incarnation cannot write to
+	Offline              []event.UUID  // those of Directories that this incarnation cannot write to
+	Layout               *event.Layout // nil if it registered none, as below level 3
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.
@@ -84,7 +85,7 @@ type Partition struct {
 	ISR               []event.NodeID
 	Adding            []event.NodeID // replicas being added by a reassignment
 	Removing          []event.NodeID // replicas to remove when it completes
-	Directories       []event.UUID   // aligned with Replicas
+	Directories       []event.UUID   // aligned with Replicas; see ShardDirectory
 	ELR               []event.NodeID // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election

@@ -35,16 +35,22 @@ func RequiredLevel(r Record) event.Level {
 			return configLevel(r.Key, r.Value)
 		}
 	case *PartitionRecord:
-		if r.Truncation != (event.Truncation{}) {
+		if r.Truncation != (event.Truncation{}) || slices.ContainsFunc(r.Directories, namesShard) {
 			return event.Level3
 		}
 	case *PartitionChangeRecord:
-		if r.Truncation != (event.Truncation{}) {
+		if r.Truncation != (event.Truncation{}) || slices.ContainsFunc(r.Directories, namesShard) {
 			return event.Level3
 		}
 	case *RegisterBrokerRecord:
+		if r.Layout != nil {
+			return event.Level3
+		}
 		extended = r.Offline != nil
 	case *BrokerRegistrationChangeRecord:
+		if r.Layout != nil {
+			return event.Level3
+		}
 		extended = r.Offline != nil
 	}
 	if extended {

@@ -56,10 +56,10 @@ func normalizeName(name string) string { return strings.ReplaceAll(name, ".", "_
 // IDString renders an id as Kafka's tools do: 22 characters of URL-safe base64 without padding.
 func IDString(id event.UUID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ShardOf returns the shard that owns tp on a broker with the given shard count. All brokers must compute the same
-// result. Partitions are assigned round-robin, starting at the FNV-1a hash of the topic ID, which balances both large
-// topics and many small ones.
-func ShardOf(tp event.TP, shards int) uint8 {
+// HashShard returns the default shard of tp among the given number; Image.ShardOf returns the actual one. All brokers
+// must compute the same result. Partitions are assigned round-robin, starting at the FNV-1a hash of the topic ID, which
+// balances both large topics and many small ones.
+func HashShard(tp event.TP, shards int) uint8 {
 	h := uint64(14695981039346656037)
 	for _, c := range tp.Topic {
 		h = (h ^ uint64(c)) * 1099511628211

@@ -33,11 +33,11 @@ func TestIDString_IsKafkasForm(t *testing.T) {
 	}
 }
 
-func TestShardOf_SpreadsPartitions(t *testing.T) {
+func TestHashShard_SpreadsPartitions(t *testing.T) {
 	for topic := range byte(50) {
 		var of [4]int // partitions per shard
 		for p := range int32(10) {
-			of[ShardOf(event.TP{Topic: event.UUID{topic, 2, 3}, Partition: p}, 4)]++
+			of[HashShard(event.TP{Topic: event.UUID{topic, 2, 3}, Partition: p}, 4)]++
 		}
 		if least, most := slices.Min(of[:]), slices.Max(of[:]); least < 2 || most > 3 {
 			t.Errorf("topic %d: got %v partitions per shard, want 2 or 3 each", topic, of)
@@ -45,7 +45,7 @@ func TestShardOf_SpreadsPartitions(t *testing.T) {
 	}
 	var first [4]int // single-partition topics per shard
 	for i := range 4000 {
-		first[ShardOf(event.TP{Topic: event.UUID{byte(i), byte(i >> 8), 9}}, 4)]++
+		first[HashShard(event.TP{Topic: event.UUID{byte(i), byte(i >> 8), 9}}, 4)]++
 	}
 	for s, n := range first {
 		if n < 800 || n > 1200 {
@@ -58,7 +58,7 @@ func TestShardOf_SpreadsPartitions(t *testing.T) {
 		shards    int
 		want      uint8
 	}{{0, 256, 58}, {7, 256, 65}, {300, 256, 102}, {7, 3, 1}} {
-		if got := ShardOf(event.TP{Topic: event.UUID{1, 2, 3}, Partition: at.partition}, at.shards); got != at.want {
+		if got := HashShard(event.TP{Topic: event.UUID{1, 2, 3}, Partition: at.partition}, at.shards); got != at.want {
 			t.Errorf("the hash changed: partition %d with %d shards maps to shard %d", at.partition, at.shards, got)
 		}
 	}

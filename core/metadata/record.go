@@ -53,7 +53,8 @@ type RegisterBrokerRecord struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
-	Offline              []event.UUID // see Broker; nil for none
+	Offline              []event.UUID  // see Broker; nil for none
+	Layout               *event.Layout // see Broker; nil for none
 }
 
 // UnregisterBrokerRecord removes a broker.
@@ -140,8 +141,9 @@ type BrokerRegistrationChangeRecord struct {
 	Epoch                int64
 	Fenced               int8
 	InControlledShutdown int8
-	Directories          []event.UUID // nil means unchanged
-	Offline              []event.UUID // nil means unchanged
+	Directories          []event.UUID  // nil means unchanged
+	Offline              []event.UUID  // nil means unchanged
+	Layout               *event.Layout // nil means unchanged
 }
 
 // NoOpRecord changes nothing but the image's offset.

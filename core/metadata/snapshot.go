@@ -143,7 +143,7 @@ func (b *Broker) record() Record {
 	return &RegisterBrokerRecord{
 		Broker: b.Node, Epoch: b.Epoch, Incarnation: b.Incarnation, Endpoints: b.Endpoints, Features: b.Features,
 		Rack: b.Rack, Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, Directories: b.Directories,
-		Offline: b.Offline,
+		Offline: b.Offline, Layout: b.Layout,
 	}
 }
 

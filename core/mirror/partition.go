@@ -31,6 +31,7 @@ type partition struct {
 	topic          string
 	tp             event.TP
 	leaderEpoch    int32
+	shardIndex     uint8 // constant within the leader epoch
 	origin         metadata.Origin
 	truncation     event.Truncation // of the topic's last failback
 	tombstoneMs    int64            // delete.retention.ms
@@ -81,12 +82,15 @@ type partition struct {
 }
 
 func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin metadata.Origin) *partition {
+	m := l.manager
+	_, assignment := m.image.StoredPartition(tp)
 	return &partition{
-		manager:       l.manager,
+		manager:       m,
 		link:          l,
 		topic:         topic,
 		tp:            tp,
 		leaderEpoch:   leaderEpoch,
+		shardIndex:    m.image.ShardOf(m.cfg.Node, m.cfg.Shards, tp.Topic, assignment),
 		origin:        origin,
 		sourceLeader:  event.UnknownLeader(),
 		newestLeader:  event.UnknownLeader(),
@@ -125,7 +129,7 @@ func (p *partition) resumeStream() {
 }
 
 func (p *partition) shard() event.Machine {
-	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(p.tp, p.manager.cfg.Shards)}
+	return event.Machine{Role: event.RoleShard, Index: p.shardIndex}
 }
 
 // advance sends the shard whatever is due.

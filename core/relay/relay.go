@@ -176,7 +176,7 @@ func (r *Relay) deliver(req request, topic *metadata.Topic, partition *metadata.
 func (r *Relay) localMessage(
 	body event.Rejectable, topic *metadata.Topic, partition *metadata.Partition,
 ) (to event.Machine, message event.Body) {
-	shard := metadata.ShardOf(event.TP{Topic: topic.ID, Partition: partition.Number}, r.cfg.Shards)
+	shard := r.image.ShardOf(r.cfg.Node, r.cfg.Shards, topic.ID, partition)
 	role := event.RoleTransactions
 	switch body := body.(type) {
 	case *event.ShareOp:

@@ -137,7 +137,7 @@ func (w *coordinatorWait) call(
 		w.results = append(w.results, req.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
 		return
 	}
-	shard := metadata.ShardOf(event.TP{Topic: topic.ID, Partition: p.Number}, rt.cfg.Shards)
+	shard := uint8(rt.shardOf(topic.ID, p))
 	role := event.RoleGroups
 	if topic.Name == metadata.TransactionsTopic {
 		role = event.RoleTransactions

@@ -34,7 +34,7 @@ func newFanInFixture(t *testing.T) (s *fixture, request []int32) {
 
 func fanInShardOf(p int32) event.Machine {
 	return event.Machine{
-		Role: event.RoleShard, Index: metadata.ShardOf(event.TP{Topic: topicA, Partition: p}, fanInShards),
+		Role: event.RoleShard, Index: metadata.HashShard(event.TP{Topic: topicA, Partition: p}, fanInShards),
 	}
 }
 

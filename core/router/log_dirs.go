@@ -11,6 +11,7 @@ import (
 type logDirsWait struct {
 	gather
 	result event.DescribeLogDirsReply
+	dirOf  []int // by shard: index into result.Dirs
 }
 
 func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs, out *event.Buf) {
@@ -28,20 +29,29 @@ func (rt *Router) describeLogDirs(t event.RequestID, req *event.DescribeLogDirs,
 			parts[at.shard].TP = append(parts[at.shard].TP, at.tp)
 		}
 	}
-	w := &logDirsWait{}
+	w := &logDirsWait{dirOf: make([]int, rt.cfg.Shards)}
 	w.gather = gather{requestID: t, reply: &w.result}
 	for _, d := range rt.cfg.LogDirs {
-		described := event.LogDirDescription{Path: d.Path}
+		described := event.LogDirDescription{Path: d.Path, Cordoned: rt.image.IsDirCordoned(rt.cfg.Node, d.Path)}
 		if d.Offline != "" {
 			described.Code = event.CodeKafkaStorageError
 		}
-		w.result.Dirs = append(w.result.Dirs, described)
+		for _, shard := range d.Shards {
+			w.dirOf[shard] = len(w.result.Dirs)
+			if req.ByShard {
+				described.Path = d.ShardPath(shard)
+				w.result.Dirs = append(w.result.Dirs, described)
+			}
+		}
+		if !req.ByShard {
+			w.result.Dirs = append(w.result.Dirs, described)
+		}
 	}
 	scatter(rt, w, &w.gather, parts, out)
 }
 
 func (w *logDirsWait) onDescribed(rt *Router, ev *event.Event, m *event.ShardDescribedSizes, out *event.Buf) {
-	d := &w.result.Dirs[rt.logDirOf(int(ev.From.Index))]
+	d := &w.result.Dirs[w.dirOf[ev.From.Index]]
 	d.Replicas = append(d.Replicas, m.Replicas...)
 	if m.Failed {
 		d.Code = event.CodeKafkaStorageError
@@ -52,14 +62,15 @@ func (w *logDirsWait) onDescribed(rt *Router, ev *event.Event, m *event.ShardDes
 	}
 }
 
-// logDirOf returns the index of the directory that holds a shard.
-func (rt *Router) logDirOf(shard int) int {
-	return slices.IndexFunc(rt.cfg.LogDirs, func(d event.LogDir) bool { return slices.Contains(d.Shards, shard) })
-}
-
-// alterReplicaLogDirs accepts only the directory that a replica is in, because its shard determines that. Kafka's
-// reassignment tool retries REPLICA_NOT_AVAILABLE until the replica exists.
-func (rt *Router) alterReplicaLogDirs(req *event.AlterReplicaLogDirs) *event.AlterReplicaLogDirsReply {
+// alterReplicaLogDirs passes req to the controller, which can move replicas once this broker has registered its layout.
+// Until then it accepts only the directory that a replica is in.
+func (rt *Router) alterReplicaLogDirs(
+	now event.Time, t event.RequestID, req *event.AlterReplicaLogDirs, out *event.Buf,
+) {
+	if me := rt.image.Broker(rt.cfg.Node); me != nil && me.Layout != nil {
+		rt.sendToController(now, t, req, out)
+		return
+	}
 	codes := make([]event.Code, len(req.Replicas))
 	for i, r := range req.Replicas {
 		path := strings.TrimSuffix(r.Path, "/")
@@ -71,9 +82,9 @@ func (rt *Router) alterReplicaLogDirs(req *event.AlterReplicaLogDirs) *event.Alt
 			codes[i] = event.CodeKafkaStorageError
 		case at.code != event.CodeNone:
 			codes[i] = event.CodeReplicaNotAvailable
-		case rt.logDirOf(at.shard) != dir:
+		case !slices.Contains(rt.cfg.LogDirs[dir].Shards, at.shard):
 			codes[i] = event.CodePolicyViolation
 		}
 	}
-	return &event.AlterReplicaLogDirsReply{Codes: codes}
+	out.Reply(t, &event.AlterReplicaLogDirsReply{Codes: codes})
 }

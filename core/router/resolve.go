@@ -85,10 +85,16 @@ func (rt *Router) locateReplica(name string, id event.UUID, partition int32) loc
 	if at.code != event.CodeNotLeaderOrFollower {
 		return at
 	}
-	if _, p := rt.image.Partition(at.tp); !slices.Contains(p.Replicas, rt.cfg.Node) {
+	_, p := rt.image.Partition(at.tp)
+	if !slices.Contains(p.Replicas, rt.cfg.Node) {
 		return at
 	}
-	return location{topic: at.topic, tp: at.tp, shard: int(metadata.ShardOf(at.tp, rt.cfg.Shards)), leader: at.leader}
+	return location{topic: at.topic, tp: at.tp, shard: rt.shardOf(at.tp.Topic, p), leader: at.leader}
+}
+
+// shardOf returns the local shard that owns partition p of a topic.
+func (rt *Router) shardOf(topic event.UUID, p *metadata.Partition) int {
+	return int(rt.image.ShardOf(rt.cfg.Node, rt.cfg.Shards, topic, p))
 }
 
 // locate resolves a partition that this broker leads.
@@ -106,8 +112,7 @@ func (rt *Router) locate(name string, id event.UUID, partition int32) location {
 		return location{topic: t.Name, tp: tp, code: event.CodeNotLeaderOrFollower,
 			leader: event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}}
 	}
-	shard := int(metadata.ShardOf(tp, rt.cfg.Shards))
-	return location{topic: t.Name, tp: tp, shard: shard, leader: event.UnknownLeader()}
+	return location{topic: t.Name, tp: tp, shard: rt.shardOf(t.ID, p), leader: event.UnknownLeader()}
 }
 
 // locateDeleted resolves a replica that this broker has of a topic in the trash. Only the requests that measure a topic
@@ -117,9 +122,9 @@ func (rt *Router) locateDeleted(trashName string, partition int32) (at location,
 	if t == nil || t.Partition(partition) == nil {
 		return at, false
 	}
-	tp := t.TP(partition)
-	at = location{topic: t.Name, tp: tp, shard: int(metadata.ShardOf(tp, rt.cfg.Shards)), leader: event.UnknownLeader()}
-	if !slices.Contains(t.Partition(partition).Replicas, rt.cfg.Node) {
+	p := t.Partition(partition)
+	at = location{topic: t.Name, tp: t.TP(partition), shard: rt.shardOf(t.ID, p), leader: event.UnknownLeader()}
+	if !slices.Contains(p.Replicas, rt.cfg.Node) {
 		at.code = event.CodeNotLeaderOrFollower
 	}
 	return at, true

@@ -189,7 +189,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	case *event.CheckIdentity:
 		out.Reply(t, req.Reply(rt.image.ClusterID(), rt.cfg.Node))
 	case *event.AlterReplicaLogDirs:
-		out.Reply(t, rt.alterReplicaLogDirs(req))
+		rt.alterReplicaLogDirs(now, t, req, out)
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(t, req))
 	case *event.ListPartitionReassignments:

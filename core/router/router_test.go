@@ -160,7 +160,7 @@ func (s *fixture) expectNoMessages() {
 }
 
 func shardOf(p int32) event.Machine {
-	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(event.TP{Topic: topicA, Partition: p}, 2)}
+	return event.Machine{Role: event.RoleShard, Index: metadata.HashShard(event.TP{Topic: topicA, Partition: p}, 2)}
 }
 
 // partitionPerShard returns one partition of "a" on each of the two shards.

@@ -14,7 +14,7 @@ func (s *Shard) enterReadOnly(out *event.Buf) {
 	out.Hit("shard/read-only")
 	s.readOnly = true
 	if s.cfg.FailsAlone {
-		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardFailed{})
+		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardFailed{Damage: s.unrecoverable})
 	}
 	for _, sp := range s.store.Partitions() {
 		if p := s.partitions[sp.TP()]; p != nil {

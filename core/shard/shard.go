@@ -21,6 +21,8 @@ type Config struct {
 	Shards int          // number of shards on this broker
 	// FailsAlone is set if the broker has other data directories, and so outlives a failure of this shard.
 	FailsAlone bool
+	// Rebuildable is set if other brokers can restore a damaged store. The shard then goes offline instead of halting.
+	Rebuildable bool
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
 	Producers      ProducerConfig
@@ -46,6 +48,7 @@ type Shard struct {
 	wall             int64
 	readySent        bool         // ShardReady was sent
 	readOnly         bool         // the store is read-only, and pending writes have been failed
+	unrecoverable    string       // why the store could not be opened, if the shard is offline for that reason
 	terminated       bool         // the store refused to open, failed or stopped
 	earlyAssignments []assignment // received before the store was ready
 	brokerEpoch      int64
@@ -162,7 +165,9 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	case event.KindStart:
 		s.store.Open(ev.Now, out)
 	case event.KindIODone:
-		s.store.OnIO(ev, out)
+		if s.unrecoverable == "" { // otherwise the operation belongs to the store that was abandoned
+			s.store.OnIO(ev, out)
+		}
 	case event.KindTick:
 		s.store.OnTick(ev.Now, out)
 		s.expireRequests(out)
@@ -300,6 +305,10 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 			s.onStoreReady(out)
 		}
 	case store.Refused:
+		if r := s.store.Refusal(); s.cfg.Rebuildable && !r.Newer && r.Code != event.HaltDisk {
+			s.abandonStore(r.Text, out)
+			return
+		}
 		s.terminated = true
 		out.Halt(s.store.Refusal().Code, s.store.Refusal().Text)
 	case store.ReadOnly:
@@ -313,6 +322,16 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 		s.terminated = true
 		out.SendMachine(event.MetadataManager, event.RequestID{}, &event.ShardStopped{})
 	}
+}
+
+// abandonStore takes the shard offline, as if its directory were missing. The damaged files stay as they are.
+func (s *Shard) abandonStore(reason string, out *event.Buf) {
+	out.Hit("shard/store-abandoned")
+	s.cfg.Store.Offline, s.cfg.FailsAlone, s.unrecoverable = reason, true, reason
+	s.store = store.New(s.cfg.Store)
+	s.store.Open(s.now, out)
+	s.cleaner = newCleaner(s)
+	s.enterReadOnly(out)
 }
 
 // onStoreReady reports the recovered logs to the metadata manager and applies the queued assignments.

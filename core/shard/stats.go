@@ -8,6 +8,9 @@ import (
 
 // Stats is a snapshot of a shard's metrics.
 type Stats struct {
+	// Unrecoverable is why the store could not be opened, if the shard is offline for that reason.
+	Unrecoverable string
+
 	Replication        ReplicationStats
 	Stopped            Recent[Diverged] // followers that stopped fetching because committed records diverged
 	UncleanTruncations Recent[Diverged] // followers that discarded records after an unclean leader election (REPL8)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // idleTime is how long a partition without requests stays loaded.
@@ -18,6 +17,7 @@ type partition struct {
 	task        task
 	tp          event.TP
 	leaderEpoch int32
+	shardIndex  uint8   // constant within the leader epoch
 	charged     account // counted in Manager.memory
 
 	window   window     // has no spans until the state is loaded
@@ -58,6 +58,7 @@ func (g *group) openPartition(tp event.TP) *partition {
 		group:       g,
 		tp:          tp,
 		leaderEpoch: assignment.LeaderEpoch,
+		shardIndex:  m.image.ShardOf(m.cfg.Node, m.cfg.Shards, tp.Topic, assignment),
 		usedAt:      m.now,
 		retry:       newRetry(),
 		watched:     noEnd,
@@ -173,7 +174,7 @@ func (p *partition) fitWindowToLog(offset int64, log *event.FetchPartitionReply)
 }
 
 func (p *partition) shard() event.Machine {
-	return event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(p.tp, p.manager.cfg.Shards)}
+	return event.Machine{Role: event.RoleShard, Index: p.shardIndex}
 }
 
 func (p *partition) fetchItem(offset int64) event.ShardFetchItem {

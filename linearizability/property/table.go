@@ -72,6 +72,7 @@ const (
 	ReplicationThrottle Name = "replication-throttle"
 	FeatureLevel        Name = "feature-level"
 	DiskIsolation       Name = "disk-isolation"
+	ShardPlacement      Name = "shard-placement"
 
 	// The steps of coordinators and share managers.
 	GroupFencing           Name = "group-fencing"
@@ -324,6 +325,9 @@ var table = []Property{
 		Statement: "A feature level is used only once all brokers support it and the user has stored it."},
 	{Name: DiskIsolation, Was: "O106", KillsMutants: true,
 		Statement: "Replicas on a replaced disk are not electable, and directories are described correctly."},
+	{Name: ShardPlacement, KillsMutants: true,
+		Statement: "Added shards move no replica, cordoned directories get none, and no move or rebuild discards a " +
+			"copy that its partition depends on."},
 
 	{Name: GroupFencing, KillsMutants: true,
 		Statement: "A group rejects a request exactly if its member ID, instance ID, generation, epoch or partitions " +

@@ -16,6 +16,7 @@ type LogDir struct {
 	Broker     int32  `json:"broker"`
 	Path       string `json:"path"`
 	Offline    bool   `json:"offline"`
+	Cordoned   bool   `json:"cordoned"`
 	Replicas   int    `json:"replicas"`
 	Bytes      int64  `json:"bytes"`
 	FreeBytes  int64  `json:"free_bytes"`
@@ -35,7 +36,7 @@ func DescribeLogDirs(ctx context.Context, cl *kgo.Client) (dirs []LogDir, err er
 		for _, from := range resp.Dirs {
 			d := LogDir{
 				Broker: shard.Meta.NodeID, Path: from.Dir, Offline: from.ErrorCode != 0, FreeBytes: from.UsableBytes,
-				TotalBytes: from.TotalBytes,
+				TotalBytes: from.TotalBytes, Cordoned: from.IsCordoned,
 			}
 			for _, t := range from.Topics {
 				for _, p := range t.Partitions {

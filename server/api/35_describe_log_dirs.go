@@ -15,7 +15,7 @@ import (
 //	v2   flexible
 //	v3   top-level error (KIP-784)
 //	v4   total and usable bytes (KIP-827)
-//	v5   whether a directory is cordoned, which none is
+//	v5   whether a directory is cordoned (KIP-1066)
 func describeLogDirs() handler {
 	return handler{
 		key:     kafka.KeyDescribeLogDirs,
@@ -25,9 +25,13 @@ func describeLogDirs() handler {
 	}
 }
 
+// DescribeShards makes a broker describe each of its shards as a directory, whose path AlterReplicaLogDirs accepts.
+func DescribeShards(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(tagByShard, nil) }
+
 func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeLogDirsRequest)
 	body := &event.DescribeLogDirs{All: req.Topics == nil}
+	_, body.ByShard = tagged(&req.UnknownTags, tagByShard, 0)
 	for _, topic := range req.Topics {
 		for _, n := range topic.Partitions {
 			body.Partitions = append(body.Partitions, event.PartitionNamed{Name: topic.Topic, Partition: n})
@@ -42,6 +46,7 @@ func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 	for _, from := range r.Dirs {
 		to := kmsg.NewDescribeLogDirsResponseDir()
 		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas)
+		to.IsCordoned = from.Cordoned
 		if a.host != nil && from.Code == event.CodeNone {
 			to.UsableBytes, to.TotalBytes = a.host.DirSpace(from.Path)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -51,6 +52,9 @@ func brokerRegistrationRequest(sent event.Body) kmsg.Request {
 		offline = append(offline, id[:]...)
 	}
 	setString(&req.UnknownTags, tagOffline, string(offline))
+	if b.Layout != nil {
+		req.UnknownTags.Set(tagLayout, metadata.EncodeLayout(b.Layout))
+	}
 	return req
 }
 
@@ -84,6 +88,13 @@ func decodeBrokerRegistration(_ *API, p *Pending) (event.Body, kmsg.Response) {
 			return nil, nil
 		}
 		b.Offline = append(b.Offline, event.UUID(id))
+	}
+	if data := taggedString(&req.UnknownTags, tagLayout); data != "" {
+		var err error
+		b.Layout, err = metadata.DecodeLayout([]byte(data))
+		if err != nil {
+			return nil, nil
+		}
 	}
 	return b, nil
 }

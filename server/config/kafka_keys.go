@@ -165,9 +165,4 @@ var kafkaKeys = []kafkaKey{
 		strict:   true,
 		harmless: strings.Fields(`false`),
 	},
-	{
-		reason: "a partition's shard determines its directory, so new replicas cannot avoid one",
-		names:  strings.Fields(`cordoned.log.dirs`),
-		strict: true,
-	},
 }

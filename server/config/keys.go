@@ -126,8 +126,9 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
-				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. After a " +
-				"change, the broker reshards the directory at startup.",
+				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. Each " +
+				"directory gets at least one. A standalone broker with one directory is resharded after a change. " +
+				"Any other broker can only gain shards, which start empty.",
 			set: func(c *Config, v string) error { return parseInt(&c.Shards, v, 0, broker.MaxShards) }},
 		{Name: JournalSize, Type: "bytes", Default: "268435456",
 			Doc: "Size of each shard's journal (write-ahead log), in bytes. Limits both the data replayed at " +

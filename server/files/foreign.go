@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"strings"
 )
 
 // Entries that package logdirs keeps beside the stores.
@@ -12,6 +13,13 @@ const (
 	OwnerName       = "owner"          // names the broker, in each of several data directories
 	ReplacementName = "replacement"    // allows lost shards to be created in this directory
 	DiscardedName   = "home.discarded" // the last metadata store that was set aside
+)
+
+// Suffixes of the name of a shard's store, for the entries that package logdirs keeps while it replaces that store.
+const (
+	ReplacementSuffix = ".replacement" // allows the shard to be created again
+	DiscardedSuffix   = ".discarded"   // the store that the broker set aside, and deletes once it is rebuilt
+	DamagedSuffix     = ".damaged"     // the store that an operator set aside
 )
 
 // Foreign is the error for a directory that contains unrelated files and no store.
@@ -59,6 +67,12 @@ func CheckNotForeign(root string) error {
 
 // isInitialEntry reports whether name is expected in a data directory that has no store yet.
 func isInitialEntry(name string) bool {
+	for _, suffix := range []string{ReplacementSuffix, DiscardedSuffix, DamagedSuffix} {
+		if store, found := strings.CutSuffix(name, suffix); found {
+			_, ok := ParseStore(store)
+			return ok
+		}
+	}
 	return name == lockName || name == probeName || name == "lost+found" || name == OwnerName ||
-		name == ReplacementName || name == DiscardedName
+		name == ReplacementName
 }

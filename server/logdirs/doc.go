@@ -8,6 +8,9 @@
 // directory alone is not enough, because the mount point of a missing disk looks the same. A cluster member's metadata
 // store is only a replica, and is created again if it is missing or damaged.
 //
+// A directory that is added while every shard is present gets new, empty shards. A shard's damaged store is renamed,
+// and a marker allows that shard alone to be created again.
+//
 // The core compares the IDs of the stores with the broker's registration, so a mistake here cannot make an empty shard
 // pass for a full one.
 package logdirs

@@ -66,19 +66,24 @@ func (s *Set) checkOwner(d *dir) error {
 	return nil
 }
 
-// Confirm updates the marker files once the broker has registered with these directories.
-func (s *Set) Confirm() (err error) {
+// Confirm updates the marker files once the broker has registered with these directories. assigned is set if its
+// replicas are assigned to particular shards. The owner file then stays even in a single directory, which prevents
+// resharding.
+func (s *Set) Confirm(assigned bool) (err error) {
 	for _, d := range s.dirs {
 		switch {
 		case d.Offline != "":
 			continue
-		case len(s.dirs) > 1 && (len(d.Shards) > 0 || d == s.home):
+		case (len(s.dirs) > 1 || assigned && s.owned > 0) && (len(d.Shards) > 0 || d == s.home):
 			owner := fmt.Sprintf(ownerFormat, s.cfg.Node, len(s.shards))
 			err = errors.Join(err, writeMarker(d.Path, files.OwnerName, owner))
 		default:
 			err = errors.Join(err, removeMarker(d.Path, files.OwnerName))
 		}
 		err = errors.Join(err, removeMarker(d.Path, files.ReplacementName), removeMarker(d.Path, recoveryName))
+		for _, i := range d.SetAside {
+			err = errors.Join(err, removeMarker(d.Path, shardName(i)+files.ReplacementSuffix))
+		}
 	}
 	return err
 }

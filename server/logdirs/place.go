@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/files"
 )
 
 // ShardCount returns the shard count for a broker without a metadata store: that of its existing shards, or else
@@ -28,30 +30,70 @@ func (s *Set) forShards(match func(*dir) bool) []*dir {
 	return slices.DeleteFunc(slices.Clone(s.dirs), func(d *dir) bool { return d.metadataOnly || !match(d) })
 }
 
-// ReshardError is the refusal to change the shard count of several directories, which have the given count.
-func ReshardError(shards int) error {
-	return fmt.Errorf("the data directories have %d shards, and only a single directory can be resharded. Start "+
-		"with num.shards=%[1]d", shards)
+// Extend returns n, raised so that the directories without a shard get some, up to limit. If n comes from num.shards,
+// it is raised only to one shard per directory.
+func (s *Set) Extend(n int, configured bool, limit int) int {
+	was, dirs := s.recorded(), s.forShards(func(*dir) bool { return true })
+	switch {
+	case was == 0 && !s.used():
+		return max(n, len(dirs))
+	case configured && n < was && was <= len(dirs): // it was raised at an earlier start
+		n = was
+	}
+	complete := true
+	for i := range was {
+		complete = complete && len(s.holding(shardMachine(i))) > 0
+	}
+	inUse := func(m event.Machine) bool { return m.Role == event.RoleShard && int(m.Index) < was }
+	vacant := len(s.forShards(func(d *dir) bool { return d.Offline == "" && !slices.ContainsFunc(d.stores, inUse) }))
+	if n < was || !complete || vacant == len(dirs) || s.hard.Level < event.Level3 || s.hard.ReshardTo != 0 {
+		return n
+	}
+	want := was + vacant*max(1, was/(len(dirs)-vacant))
+	if configured {
+		want = min(was+vacant, len(dirs))
+	}
+	return max(n, min(want, limit))
+}
+
+// recorded returns the shard count of the last start, or 0 if it is unknown.
+func (s *Set) recorded() int {
+	if s.hard.Cluster.IsZero() {
+		return s.owned
+	}
+	return max(1, int(s.hard.Shards))
+}
+
+// CheckShardCount returns why a broker cannot change from was shards to n, or nil. hard is the state of its metadata
+// store, and several is set if it has more than one directory.
+func CheckShardCount(hard *store.HardState, was, n int, several bool) error {
+	switch {
+	case n == was || hard.ReshardTo != 0 || !several && len(hard.BootstrapVoters) == 0:
+		return nil
+	case n < was:
+		return fmt.Errorf("the broker has %d shards, and only a standalone broker with one data directory can have "+
+			"fewer. Start with num.shards=%[1]d or more, and list all its directories in log.dirs. Nothing was "+
+			"modified", was)
+	case len(hard.ShardIncarnations) > 0 && hard.Level < event.Level3:
+		return fmt.Errorf("the broker has %d shards. Start with num.shards=%[1]d. %s", was,
+			event.Level3.Required("more shards"))
+	}
+	return nil
 }
 
 // Place assigns each of n shards to a directory, and logs the directories that need attention.
 func (s *Set) Place(n int) error {
-	if was := cmp.Or(int(s.hard.Shards), s.owned, n); was != n && s.Several() {
-		return ReshardError(was)
+	was := cmp.Or(s.recorded(), n)
+	if err := CheckShardCount(&s.hard, was, n, s.Several()); err != nil {
+		return err
 	}
-	s.shards = make([]*dir, n)
-	var missing []int
-	for i := range n {
-		m := event.Machine{Role: event.RoleShard, Index: uint8(i)}
-		switch found := s.holding(m); len(found) {
-		case 0:
-			missing = append(missing, i)
-		case 1:
-			s.assign(i, found[0])
-		default:
-			return fmt.Errorf("shard-%d is in both %s and %s. Remove the copy that this broker did not use last",
-				i, found[0].Path, found[1].Path)
-		}
+	s.shards, s.firstAdded = make([]*dir, n), n
+	if s.Several() || len(s.hard.BootstrapVoters) > 0 {
+		s.firstAdded = was
+	}
+	missing, err := s.locateShards()
+	if err != nil {
+		return err
 	}
 	if len(missing) > 0 {
 		targets, err := s.targets(missing)
@@ -65,6 +107,34 @@ func (s *Set) Place(n int) error {
 	s.logPlacement()
 	return nil
 }
+
+// locateShards assigns the shards that exist or were set aside to their directories, and returns the others.
+func (s *Set) locateShards() (missing []int, err error) {
+	for i := range s.shards {
+		found := s.holding(shardMachine(i))
+		marked := func(d *dir) bool { return d.Offline == "" && exists(d.Path, shardName(i)+files.ReplacementSuffix) }
+		if len(found) == 0 {
+			found = s.forShards(marked)
+		}
+		switch len(found) {
+		case 0:
+			missing = append(missing, i)
+		case 1:
+			s.assign(i, found[0])
+			if marked(found[0]) {
+				found[0].SetAside = append(found[0].SetAside, i)
+			}
+		default:
+			return nil, fmt.Errorf("shard-%d is in both %s and %s. Remove the copy that this broker did not use last",
+				i, found[0].Path, found[1].Path)
+		}
+	}
+	return missing, nil
+}
+
+func shardMachine(i int) event.Machine { return event.Machine{Role: event.RoleShard, Index: uint8(i)} }
+
+func shardName(i int) string { return event.File{Kind: event.DirStore, Store: shardMachine(i)}.Path() }
 
 func (s *Set) holding(m event.Machine) []*dir {
 	return slices.DeleteFunc(slices.Clone(s.dirs), func(d *dir) bool { return !slices.Contains(d.stores, m) })
@@ -81,8 +151,15 @@ func (s *Set) targets(missing []int) ([]*dir, error) {
 		}
 		return s.forShards(func(*dir) bool { return true }), nil
 	}
+	switch {
+	case missing[0] >= s.firstAdded:
+		return s.forShards(func(d *dir) bool { return d.Offline == "" }), nil
+	case s.firstAdded < len(s.shards):
+		return nil, fmt.Errorf("no shard can be added while shard-%d is missing. Mount its disk, or start with "+
+			"num.shards=%d. Nothing was modified", missing[0], s.firstAdded)
+	}
 	marked := s.forShards(func(d *dir) bool { return d.Replacement })
-	vacant := s.forShards(func(d *dir) bool { return !d.Replacement && len(d.stores) == 0 })
+	vacant := s.forShards(func(d *dir) bool { return !d.Replacement && len(d.stores)+len(d.Shards) == 0 })
 	switch {
 	case len(marked) > 0 && len(vacant) > 0:
 		return nil, fmt.Errorf("%s is marked as a replacement, but some of the missing shards %v may belong to %s. "+
@@ -99,6 +176,17 @@ func (s *Set) targets(missing []int) ([]*dir, error) {
 	return vacant, nil
 }
 
+// UnusedRemedy tells an operator how to make the broker use a directory that has no shard.
+const UnusedRemedy = "raise or unset num.shards and restart the broker, at feature level 3 or later"
+
+// Unused returns the paths of the usable directories that hold no store.
+func (s *Set) Unused() (paths []string) {
+	for _, d := range s.forShards(func(d *dir) bool { return d.Offline == "" && len(d.Shards) == 0 && d != s.home }) {
+		paths = append(paths, d.Path)
+	}
+	return paths
+}
+
 func (s *Set) logPlacement() {
 	for _, d := range s.dirs {
 		switch log := s.cfg.Log.With("data", d.Path, "shards", d.Shards); {
@@ -106,7 +194,12 @@ func (s *Set) logPlacement() {
 			log.Error("data directory is offline, and so are its replicas. Mount its disk, or run 'highwater storage "+
 				"replace DIR' on a new one, then restart the broker", "reason", d.Offline)
 		case len(d.Shards) == 0 && d != s.home:
-			log.Warn("data directory is unused: see docs/operating/disks.md for how to move a store to it")
+			log.Warn("data directory has no shard: " + UnusedRemedy)
+		case slices.ContainsFunc(d.Shards, func(i int) bool { return i >= s.firstAdded }):
+			log.Info("adding shards: new replicas prefer them, and 'highwater cluster log-dirs balance' moves others",
+				"from", s.firstAdded, "to", len(s.shards))
+		case len(d.SetAside) > 0:
+			log.Warn("damaged shards were set aside: their replicas are copied from other brokers", "new", d.SetAside)
 		case d.Replacement:
 			log.Warn("data directory is a replacement: its replicas are copied from other brokers")
 		}

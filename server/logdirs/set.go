@@ -38,6 +38,8 @@ type Set struct {
 	hard   store.HardState // of that store; zero if it is new or invalid
 	shards []*dir          // by shard
 	owned  int             // shard count in the owner files; 0 if there is none
+	// firstAdded is the index of the first shard that this start adds, or the shard count.
+	firstAdded int
 }
 
 // Open locks the directories and finds the metadata store. One of several directories may be unusable.
@@ -150,15 +152,22 @@ func (s *Set) Dirs() (list []event.LogDir) {
 	return list
 }
 
-// Root returns the directory in which m's store is expected to exist, or "" if it is offline or being replaced.
+// Root returns the directory in which m's store is expected to exist, or "" if it is offline, new or being replaced.
 func (s *Set) Root(m event.Machine) string {
-	if m == event.MetadataManager || !s.Several() {
+	i := int(m.Index)
+	if m == event.MetadataManager || i >= len(s.shards) { // resharding removes such a shard
 		return s.home.Path
 	}
-	if d := s.shards[m.Index]; d.Offline == "" && !d.Replacement {
-		return d.Path
+	d := s.shards[i]
+	if d.Offline != "" || d.Replacement && s.Several() || i >= s.firstAdded || slices.Contains(d.SetAside, i) {
+		return ""
 	}
-	return ""
+	return d.Path
+}
+
+// RebuildsShards returns the value for broker.Config.RebuildsShards. A new metadata store has no level yet.
+func (s *Set) RebuildsShards() bool {
+	return s.cfg.Member && (s.hard.Level >= event.Level3 || s.hard.Cluster.IsZero())
 }
 
 // Space returns the free and total bytes of a directory's file system, or -1 if they are unknown.

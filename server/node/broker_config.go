@@ -58,7 +58,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Replicas = s.config.DefaultReplicas()
 	c.SetShards(shards, entropy{})
-	c.LogDirs = s.dirs.Dirs()
+	c.LogDirs, c.RebuildsShards = s.dirs.Dirs(), s.dirs.RebuildsShards()
 	c.RecoveryEpoch = s.dirs.RecoveryEpoch()
 	if c.RecoveryEpoch != 0 {
 		s.log.Warn("recovering the metadata quorum: this broker becomes the only voter", "epoch", c.RecoveryEpoch)
@@ -106,8 +106,13 @@ const maxDefaultShards = 16
 
 // shardCount returns the number of shards to run, given the metadata store's hard state. num.shards takes precedence.
 // Otherwise a new directory gets one shard per CPU, an interrupted resharding keeps its target, and any other
-// directory keeps its count.
+// directory keeps its count. The count then grows for directories that would have no shard.
 func (s *Server) shardCount(hard store.HardState) int {
+	limit := min(broker.MaxShards, s.config.Memory.MaxShards())
+	return s.dirs.Extend(s.baseShardCount(hard), s.config.Shards != 0, limit)
+}
+
+func (s *Server) baseShardCount(hard store.HardState) int {
 	switch {
 	case s.config.Shards != 0:
 		return s.config.Shards

@@ -41,6 +41,9 @@ func CheckConfig(c *config.Config) (errs []error) {
 	if _, err := bootstrapCredentials(c); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
+	if err := checkCordoned(c); err != nil {
+		errs = append(errs, err)
+	}
 	if _, err := openRemoteStorage(c); err != nil {
 		errs = append(errs, err)
 	}
@@ -114,8 +117,12 @@ func checkHardState(c *config.Config, paths []string) (errs []error) {
 		if err := checkOwner(&hard, event.NodeID(c.NodeID)); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", path, err))
 		}
-		if len(paths) > 1 && c.Shards != 0 && c.Shards != recordedShards(hard) {
-			errs = append(errs, logdirs.ReshardError(recordedShards(hard)))
+		was := recordedShards(hard)
+		if c.Shards == 0 || c.Shards < was && was <= len(c.DataDirs()) { // each directory keeps its shard
+			continue
+		}
+		if err := logdirs.CheckShardCount(&hard, was, c.Shards, len(paths) > 1); err != nil {
+			errs = append(errs, err)
 		}
 	}
 	return errs

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"github.com/highwater-log/highwater/core/broker"
@@ -18,6 +19,7 @@ type dirState struct {
 	root     func(event.Machine) string // "" for a shard that is not expected to exist
 	shards   int
 	member   bool            // the metadata store may be missing
+	assigned bool            // the controller may have assigned replicas to other shards than those of HashShard
 	machines []event.Machine // the metadata store, then the shards
 	stores   []store.Examination
 }
@@ -33,6 +35,10 @@ func (s *Server) validateDataDir(shards int) error {
 		return err
 	}
 	x.member = s.hasOtherVoters()
+	x.assigned = x.assigned || x.member || s.dirs.Several()
+	if s.dirs.RebuildsShards() {
+		x.omitDamagedShards()
+	}
 	for _, s := range x.stores {
 		if s.Refusal != nil {
 			return &Halted{Code: s.Refusal.Code, Text: s.Refusal.Text}
@@ -96,7 +102,17 @@ func readDirState(root func(event.Machine) string, shards int) (*dirState, error
 		}
 		x.stores = append(x.stores, store.Examine(small))
 	}
+	x.assigned = len(x.stores[0].Hard.BootstrapVoters) > 0
 	return x, nil
+}
+
+// omitDamagedShards leaves out the shards that the broker takes offline when it fails to open them.
+func (x *dirState) omitDamagedShards() {
+	for i := len(x.stores) - 1; i > 0; i-- {
+		if r := x.stores[i].Refusal; r != nil && !r.Newer {
+			x.stores, x.machines = slices.Delete(x.stores, i, i+1), slices.Delete(x.machines, i, i+1)
+		}
+	}
 }
 
 // findMismatch describes the first inconsistency between individually valid stores, or returns "".
@@ -158,15 +174,18 @@ func (x *dirState) findMissingStore() (string, error) {
 
 // findMisplacedPartition reports a partition stored in the wrong shard, which means that shard directories were
 // swapped or come from another broker. If the broker started, it would treat the partition as lost and delete the
-// misplaced copy.
+// misplaced copy. Where only the metadata tells the shards of replicas, the core compares the stores' IDs instead.
 func (x *dirState) findMisplacedPartition() (string, error) {
+	if x.assigned {
+		return "", nil
+	}
 	for _, m := range x.machines[1:] {
 		held, err := files.ListPartitions(x.root(m), m)
 		if err != nil {
 			return "", wrapReadError(err)
 		}
 		for _, tp := range held {
-			if owner := (event.Machine{Role: event.RoleShard, Index: metadata.ShardOf(tp, x.shards)}); owner != m {
+			if owner := (event.Machine{Role: event.RoleShard, Index: metadata.HashShard(tp, x.shards)}); owner != m {
 				return fmt.Sprintf("%s contains partition %s, which belongs to %s: shard directories were swapped "+
 					"or come from another broker. Restore this broker's %s directory",
 					storeDir(m), tp, storeDir(owner), storeDir(m)), nil

@@ -48,6 +48,7 @@ func (s *Server) watchDependencies(logOutput *blocking.Writer) {
 			}
 			stalled[i] = problem != ""
 		}
+		s.reportDirs()
 		for name, store := range s.certificates() {
 			s.setCondition(certificatesFailing, "listener "+name, store.Problem())
 		}

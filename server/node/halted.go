@@ -6,7 +6,7 @@ import "github.com/highwater-log/highwater/core/event"
 type Halted struct {
 	Code event.HaltCode
 	Text string
-	// Restart means that only the metadata store failed, and that a new Server would fetch it from the quorum.
+	// Restart means that a new Server would fetch what was damaged from other brokers: the metadata store or a shard.
 	Restart bool
 }
 

@@ -2,17 +2,44 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/blocking"
+	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/logdirs"
 	"github.com/highwater-log/highwater/server/metrics"
 )
+
+// The conditions of data directories and shards.
+var (
+	directoryUnused = condition.Kind{ID: "directory-unused", Remedy: "To use it, " + logdirs.UnusedRemedy + "."}
+	shardDamaged    = condition.Kind{ID: "shard-damaged", Remedy: "The broker rebuilds it once other brokers lead " +
+		"all its partitions. For those that have no other copy, restore the files and restart the broker, or give " +
+		"them up with `highwater storage replace DIR --shard N`."}
+)
+
+// reportDirs renews the conditions of the data directories and shards.
+func (s *Server) reportDirs() {
+	for _, path := range s.dirs.Unused() {
+		s.conditions.Report(directoryUnused, path, "it has no shard")
+	}
+	for i, w := range s.counters.Workers {
+		if reason := w.Read().Shard.Unrecoverable; reason != "" {
+			s.conditions.Report(shardDamaged, new(s.dirOf(i)).ShardPath(i), reason)
+		}
+	}
+}
 
 func (s *Server) openDirs() (*logdirs.Set, error) {
 	return logdirs.Open(logdirs.Config{
@@ -42,17 +69,25 @@ func (s *Server) hasOtherVoters() bool {
 func (s *Server) confirmDirs() {
 	select {
 	case <-s.state.ready:
-		if err := s.dirs.Confirm(); err != nil {
+		im := s.Image()
+		assigned := im == nil || im.RequiredShards(event.NodeID(s.config.NodeID)) > 0
+		if err := s.dirs.Confirm(assigned); err != nil {
 			s.log.Warn("cannot update the marker files of the data directories", "error", err)
 		}
 	case <-s.state.halt:
 	}
 }
 
-// prepareRestart reports whether the broker can continue with a new metadata store.
+// prepareRestart reports whether the broker can continue with a new metadata store or new shards.
 func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 	switch fault := s.broker.MetadataFault(); {
 	case !s.hasOtherVoters() || s.dirs.RecoveryEpoch() != 0:
+	case h.Code == event.HaltClean && len(s.broker.ReplaceableShards()) > 0:
+		for _, shard := range s.broker.ReplaceableShards() {
+			err = errors.Join(err, s.dirs.DiscardShard(shard))
+		}
+		h.Text = fmt.Sprintf("damaged shards %v were set aside", s.broker.ReplaceableShards())
+		restart = err == nil && !s.stopping.Load()
 	case fault == broker.MetadataDamaged:
 		err = s.dirs.DiscardMetadata(h.Text)
 		restart = err == nil
@@ -60,6 +95,62 @@ func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 		restart = s.dirs.Several()
 	}
 	return restart, err
+}
+
+// removeDiscardedShards deletes each damaged store that was set aside, once it is no longer a useful copy.
+func (s *Server) removeDiscardedShards() {
+	for shards := s.dirs.Discarded(); len(shards) > 0; {
+		select {
+		case <-s.state.halt:
+			return
+		case <-time.After(pollInterval):
+		}
+		shards = slices.DeleteFunc(shards, func(shard int) bool {
+			if !s.mayRemoveDiscarded(shard) {
+				return false
+			}
+			if err := s.dirs.RemoveDiscarded(shard); err != nil {
+				s.log.Warn("cannot delete the damaged store of a rebuilt shard", "shard", shard, "error", err)
+			} else {
+				s.log.Info("deleted the damaged store of a rebuilt shard", "shard", shard)
+			}
+			return true
+		})
+	}
+}
+
+// mayRemoveDiscarded reports whether each partition of a shard is fully in sync. If the disk is nearly full, so that
+// the rebuild needs the space, it is enough that another broker leads the partition.
+func (s *Server) mayRemoveDiscarded(shard int) bool {
+	im, node := s.Image(), event.NodeID(s.config.NodeID)
+	if im == nil || im.Broker(node).IsShardOffline(shard) {
+		return false
+	}
+	free, size := s.DirSpace(s.dirOf(shard).Path)
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			here := slices.Contains(p.Replicas, node) && int(im.Broker(node).ShardOf(t.ID, p)) == shard
+			ledElsewhere := p.Leader != metadata.NoLeader && p.Leader != node
+			if here && len(p.ISR) < len(p.Replicas) && (!ledElsewhere || size <= 0 || free > size/10) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkCordoned rejects a cordoned.log.dirs that does not name directories of log.dirs by their absolute paths.
+func checkCordoned(c *config.Config) error {
+	paths := c.DataDirs()
+	for i := range paths {
+		if abs, err := filepath.Abs(paths[i]); err == nil { // otherwise opening the directory reports the error
+			paths[i] = abs
+		}
+	}
+	if reason := metadata.CheckCordoned(c.Value(metadata.CordonedDirs), paths); reason != "" {
+		return errors.New(strings.TrimSuffix(reason, "."))
+	}
+	return nil
 }
 
 // DataDir returns the absolute paths of the data directories, separated by commas.

@@ -119,6 +119,9 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
+	if err := checkCordoned(&c); err != nil {
+		return nil, err
+	}
 	s := newServer(c, o)
 	err := s.openObjectStore()
 	if err != nil {
@@ -213,7 +216,7 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	if err := s.dirs.Place(shards); err != nil {
 		return nil, err
 	}
-	needsReshard := broker.NeedsReshard(hard, shards)
+	needsReshard := broker.NeedsReshard(hard, shards) && !broker.AddsShards(hard, shards, s.dirs.Several())
 	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
 		return nil, err
 	}
@@ -279,6 +282,7 @@ func (s *Server) run() {
 	}
 	var confirming sync.WaitGroup
 	confirming.Go(s.confirmDirs)
+	confirming.Go(s.removeDiscardedShards)
 	loops.Wait()
 	s.cancel()
 	halted := s.state.reason()
@@ -304,7 +308,7 @@ func (s *Server) run() {
 		halted.Restart = restart
 	}
 	errs = append(errs, err)
-	if halted.Code != event.HaltClean {
+	if halted.Code != event.HaltClean || halted.Restart {
 		errs = append([]error{halted}, errs...)
 	}
 	s.err = errors.Join(errs...)

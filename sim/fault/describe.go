@@ -33,6 +33,8 @@ var actions = map[string]string{
 	DoRestore:     "stale backup restored",
 	DoFailDisk:    "one disk failed",
 	DoUnmount:     "one disk missing",
+	DoAddDisk:     "a disk added",
+	DoLoseJournal: "a journal deleted",
 	DoNewDisk:     "one disk replaced",
 	DoNewMetadata: "metadata store lost",
 	DoWipe:        "disk wiped",

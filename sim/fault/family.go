@@ -19,28 +19,29 @@ const (
 	RedundantDamage Family = "slot"       // damage to data that is mirrored or can be rebuilt
 	FatalDamage     Family = "spoil"      // damage to data with no other copy on the disk
 	NoSpace         Family = "no-space"
-	StaleRestore    Family = "put-back"  // partial restores from an old backup
-	Truncation      Family = "shorten"   // truncated or deleted files
-	DirectDamage    Family = "left"      // damage to direct writes that recovery must read
-	Partition       Family = "partition" // network partitions
-	PeerNet         Family = "peer-net"  // reset, silent or delayed inter-broker connections
-	Wipe            Family = "wipe"      // empty disks for a minority of nodes
-	Swap            Family = "swap"      // disks exchanged between nodes
-	Leader          Family = "leader"    // faults on successive quorum leaders
-	VoteCrash       Family = "promise"   // crashes while epochs and votes are being saved
-	Replica         Family = "replica"   // faults on a partition's leader, followers or last ISR member
-	Blackout        Family = "blackout"  // all nodes crash at once
-	ReplicaDamage   Family = "decay"     // corruption on several replicas, leaving one intact copy
-	LiveDamage      Family = "creep"     // segment damage while the broker runs
-	Boundary        Family = "boundary"  // extreme sizes in the header and operations; adds no faults
-	Churn           Family = "churn"     // quick leader changes that leave divergent logs
-	JournalDamage   Family = "journal"   // damage to frames that recovery must replay
-	RarePath        Family = "rare-path" // faults on a node that has just hit a probe
-	ReplicaCut      Family = "cut-off"   // partitions that separate a replica from its peers
-	DiskLoss        Family = "disk-loss" // one of several disks fails, is missing or is replaced
-	Rolling         Family = "rolling"   // clean restarts of all nodes in turn
-	StaleLeader     Family = "unclean"   // crashes that lead to the unclean election of a replica that is far behind
-	BrokenLink      Family = "link"      // connections blocked in one direction, or between one pair of nodes
+	StaleRestore    Family = "put-back"    // partial restores from an old backup
+	Truncation      Family = "shorten"     // truncated or deleted files
+	DirectDamage    Family = "left"        // damage to direct writes that recovery must read
+	Partition       Family = "partition"   // network partitions
+	PeerNet         Family = "peer-net"    // reset, silent or delayed inter-broker connections
+	Wipe            Family = "wipe"        // empty disks for a minority of nodes
+	Swap            Family = "swap"        // disks exchanged between nodes
+	Leader          Family = "leader"      // faults on successive quorum leaders
+	VoteCrash       Family = "promise"     // crashes while epochs and votes are being saved
+	Replica         Family = "replica"     // faults on a partition's leader, followers or last ISR member
+	Blackout        Family = "blackout"    // all nodes crash at once
+	ReplicaDamage   Family = "decay"       // corruption on several replicas, leaving one intact copy
+	LiveDamage      Family = "creep"       // segment damage while the broker runs
+	Boundary        Family = "boundary"    // extreme sizes in the header and operations; adds no faults
+	Churn           Family = "churn"       // quick leader changes that leave divergent logs
+	JournalDamage   Family = "journal"     // damage to frames that recovery must replay
+	RarePath        Family = "rare-path"   // faults on a node that has just hit a probe
+	ReplicaCut      Family = "cut-off"     // partitions that separate a replica from its peers
+	DiskLoss        Family = "disk-loss"   // one of several disks fails, is missing or is replaced
+	DiskChange      Family = "disk-change" // a node gains a disk, or loses the journal of a shard
+	Rolling         Family = "rolling"     // clean restarts of all nodes in turn
+	StaleLeader     Family = "unclean"     // crashes that lead to the unclean election of a replica that is far behind
+	BrokenLink      Family = "link"        // connections blocked in one direction, or between one pair of nodes
 )
 
 // familySpec describes how to generate a family.
@@ -89,6 +90,7 @@ var families = []familySpec{
 	{Rolling, StreamRolling, 10_600, (*generator).addRollingRestarts},
 	{StaleLeader, StreamStaleLeader, 13_600, (*generator).addStaleLeader},
 	{BrokenLink, StreamBrokenLink, 13_700, (*generator).addBrokenLinks},
+	{DiskChange, StreamDiskChange, 18_700, (*generator).addDiskChanges},
 }
 
 func specOf(f Family) *familySpec {

@@ -77,6 +77,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	if p.LogDirs {
 		drawLogDirs(&h, NewRand(seed, StreamDiskLoss, 1).Seq())
+		h.DiskChanges = p.Enabled(seed, DiskChange)
 	}
 	h.Level, h.Upgrade = event.MaxLevel, p.Upgrade
 	if p.Upgrade {

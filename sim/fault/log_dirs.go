@@ -10,6 +10,12 @@ const (
 	DoNewMetadata = "refetch"   // a node boots without its metadata store
 )
 
+// Actions that need Header.DiskChanges.
+const (
+	DoAddDisk     = "add-disk"     // a node has another disk and shard from its next boot
+	DoLoseJournal = "lose-journal" // a node boots without the journal of one shard
+)
+
 // drawLogDirs gives each broker several shards, on separate disks.
 func drawLogDirs(h *Header, s *Seq) {
 	h.LogDirs, h.Shards, h.VoterChanges = true, Pick(s, 2, 2, 3), false
@@ -31,6 +37,25 @@ func (g *generator) addDiskLosses() {
 			Do: Pick(g.Seq, DoUnmount, DoUnmount, DoNewDisk, DoNewMetadata), Seed: seed,
 			On: Trigger{Point: AtBoot, Nth: 1, After: first.ID},
 		})
+	}
+}
+
+// addDiskChanges restarts nodes with an added disk or without a journal, and often interrupts what follows.
+func (g *generator) addDiskChanges() {
+	n := g.Between(2, 5)
+	for i := range n {
+		on := Trigger{Point: AtEvent, Nth: 600 + g.within(2*g.want.Events/g.nodes, i, n)}
+		if g.OneIn(3) {
+			crash := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
+			crash.On = on
+			g.add(Fault{Do: DoLoseJournal, Seed: g.Next(), On: Trigger{Point: AtBoot, Nth: 1, After: crash.ID}})
+			continue
+		}
+		added := g.add(Fault{Do: DoAddDisk, For: event.Time(g.LogBetween(1, 100)) * event.Millisecond, On: on}).ID
+		if g.OneIn(2) {
+			crash := g.addCrash(Pick(g.Seq, DoKill, DoPowerLoss))
+			crash.On = Trigger{Point: AtEvent, Nth: g.Between(1, 600), After: added}
+		}
 	}
 }
 

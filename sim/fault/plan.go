@@ -56,6 +56,8 @@ type Header struct {
 	SessionIdle event.Time `json:"session_idle_ns,omitempty"`
 	// LogDirs puts each store on a disk of its own.
 	LogDirs bool `json:"log_dirs,omitempty"`
+	// DiskChanges, with LogDirs, lets brokers gain disks, move replicas between them, cordon one and rebuild a shard.
+	DiskChanges bool `json:"disk_changes,omitempty"`
 	// Level is the newest feature level that the brokers support. Use NewLevel to read it.
 	Level event.Level `json:"level,omitempty"`
 	// Upgrade makes the brokers start as an older release. Each restart may upgrade or roll back.

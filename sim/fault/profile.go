@@ -215,6 +215,12 @@ var profiles = []Profile{
 		},
 	},
 	{
+		Name: "disk-changes", summary: "like disk-loss, with added and cordoned disks, moves and lost journals",
+		Cluster: true, Replicated: true, LogDirs: true, Families: []Chance{
+			{DiskChange, 1, 1}, {DiskLoss, 1, 3}, {Crash, 1, 2}, {Replica, 1, 3}, {Partition, 1, 3}, {BootCrash, 1, 3},
+		},
+	},
+	{
 		Name: Upgrade, summary: "like disk-loss, with rolling upgrades, rollbacks and finalization",
 		Cluster: true, Replicated: true, LogDirs: true, Upgrade: true, Families: []Chance{
 			{Rolling, 1, 1}, {DiskLoss, 1, 2}, {Crash, 1, 2}, {Partition, 1, 4}, {Blackout, 1, 4}, {SlowDisk, 1, 4},

@@ -67,6 +67,7 @@ const (
 	StreamRolling
 	StreamStaleLeader
 	StreamBrokenLink
+	StreamDiskChange
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

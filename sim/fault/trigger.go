@@ -174,7 +174,7 @@ func isFallbackPoint(do string, p Point) bool {
 	switch do {
 	case DoWriteError, DoSyncError:
 		return p == AtSubmit
-	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap, DoUnmount, DoNewDisk, DoNewMetadata:
+	case DoRestore, DoTruncate, DoDeleteFile, DoWipe, DoSwap, DoUnmount, DoNewDisk, DoNewMetadata, DoLoseJournal:
 		return p == AtBoot
 	}
 	return p == AtEvent

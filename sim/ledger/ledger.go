@@ -118,8 +118,9 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 		for meta := range t.Partitions() {
 			p := l.Declare(t.TP(meta.Number), t.FirstName())
 			changed := p.assigned != nil && !slices.Equal(p.assigned, meta.Replicas)
-			p.Reassigned = p.Reassigned || changed || meta.IsReassigning()
-			p.assigned = meta.Replicas
+			moved := p.assigned != nil && !slices.Equal(p.directories, meta.Directories)
+			p.Reassigned = p.Reassigned || changed || moved || meta.IsReassigning()
+			p.assigned, p.directories = meta.Replicas, meta.Directories
 		}
 	}
 	return true

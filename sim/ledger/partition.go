@@ -16,14 +16,15 @@ type Partition struct {
 	Branches    []*Branch  // oldest first; never empty
 	Elections   []Election // in the order in which the leaders took over
 	LeaderEpoch int32      // highest in Elections, or -1
-	Reassigned  bool       // its set of replicas has changed or has been about to
+	Reassigned  bool       // its set of replicas or their shards have changed, or have been about to
 	Deleted     bool       // some image since CreatedAt has lacked its topic
 	Rewritten   int64      // some replica has compacted the records below this offset
 	Trimmed     int64      // highest local log start offset that a leader has chosen
 	Expired     int64      // highest log start offset that a leader has chosen for the retention of a tiered log
 
-	batches  map[position]*Batch // never iterated
-	assigned []event.NodeID      // in the newest image
+	batches     map[position]*Batch // never iterated
+	assigned    []event.NodeID      // in the newest image
+	directories []event.UUID        // those of assigned
 }
 
 // position identifies a batch, because each leader epoch has one writer.

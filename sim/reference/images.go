@@ -3,6 +3,7 @@ package reference
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -38,6 +39,7 @@ func (m *Model) Applying(data []byte) {
 // observeImage compares a new image of the current node, which may come from a snapshot, with the model's.
 func (m *Model) observeImage() {
 	im := m.broker().Image()
+	m.checkReplaceableShards(im)
 	if im == m.node.image || im == nil || im.Offset() < 0 {
 		return
 	}
@@ -97,7 +99,8 @@ func sameBroker(a, b *metadata.Broker) bool {
 	return b != nil && a.Node == b.Node && a.Epoch == b.Epoch && a.Incarnation == b.Incarnation && a.Rack == b.Rack &&
 		a.Fenced == b.Fenced && a.InControlledShutdown == b.InControlledShutdown &&
 		slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features) &&
-		slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Offline, b.Offline)
+		slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Offline, b.Offline) &&
+		reflect.DeepEqual(a.Layout, b.Layout)
 }
 
 func samePartition(p, q *metadata.Partition) bool {
@@ -136,6 +139,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 			_, old := before.StoredPartition(part.TP)
 			need := min(minISR, len(p.Replicas)-len(p.Adding))
 			m.checkStoreChanges(before, im, part.TP)
+			m.checkShardChoice(before, im, part)
 			var causes []waiver.Scope
 			rule := brokenRule(im, part.TP, p, need)
 			if rule == "" && old != nil && !samePartition(old, p) {

@@ -13,7 +13,7 @@ import (
 
 // isDown reports whether a replica's broker is fenced or its disk is offline.
 func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
-	return isFenced(im, id) || im.Broker(id).IsOffline(tp)
+	return isFenced(im, id) || im.IsOffline(id, tp)
 }
 
 // checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).
@@ -25,7 +25,7 @@ func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		was, is := before.Broker(id), im.Broker(id)
-		if was != nil && is != nil && metadata.StoreOf(was.Directories, tp) != metadata.StoreOf(is.Directories, tp) {
+		if was != nil && is != nil && was.StoreOf(tp.Topic, old) != is.StoreOf(tp.Topic, p) {
 			m.unless(m.ongoing(waiver.Election, m.partitions[tp])).failf(property.DiskIsolation,
 				"broker %d stays electable for %s although its shard is new: %+v", id, tp, p)
 		}
@@ -46,7 +46,7 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	want := make([][]event.PartitionNamed, shards)
 	for t := range im.Topics() {
 		for p := range t.Partitions() {
-			name, i := event.PartitionNamed{Name: t.Name, Partition: p.Number}, metadata.ShardOf(t.TP(p.Number), shards)
+			name, i := event.PartitionNamed{Name: t.Name, Partition: p.Number}, im.ShardOf(m.node.id, shards, t.ID, p)
 			if slices.Contains(p.Replicas, m.node.id) && (req.All || slices.Contains(req.Partitions, name)) {
 				want[i] = append(want[i], name)
 			}
@@ -63,6 +63,9 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 		}
 		stray := func(r event.ReplicaSize) bool { return !slices.Contains(want[i], r.PartitionNamed) }
 		offline := slices.Contains(me.Offline, me.Directories[1+i])
+		if d.Cordoned != isCordoned(im, m.node.id, i) {
+			m.failf(property.ShardPlacement, "describes directory %d with cordoned=%t", i, d.Cordoned)
+		}
 		if d.Code != event.CodeNone || offline || d.Path != world.LogDirPath(i) || len(d.Replicas) != len(want[i]) ||
 			slices.ContainsFunc(d.Replicas, stray) {
 			m.failf(property.DiskIsolation, "describes directory %d as %+v, expected offline=%t and %v", i, d, offline,
@@ -74,6 +77,9 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 // checkReplicaMoves checks that AlterReplicaLogDirs accepts exactly the directory of each replica's shard.
 func (m *Model) checkReplicaMoves(req *event.AlterReplicaLogDirs, reply *event.AlterReplicaLogDirsReply) {
 	im, shards := m.routerImage(), len(m.node.workers)
+	if m.w.Plan().Header.DiskChanges {
+		return // the controller decides, and checkShardChoice checks its records
+	}
 	for i := 0; im != nil && i < len(req.Replicas); i++ {
 		r, got, want := &req.Replicas[i], reply.Codes[i], event.CodeLogDirNotFound
 		p, _ := targetReplicas(im, r.PartitionNamed)
@@ -82,7 +88,7 @@ func (m *Model) checkReplicaMoves(req *event.AlterReplicaLogDirs, reply *event.A
 			case strings.TrimSuffix(r.Path, "/") != world.LogDirPath(dir):
 			case p == nil || !slices.Contains(p.Replicas, m.node.id):
 				want = event.CodeReplicaNotAvailable
-			case int(metadata.ShardOf(im.TopicNamed(r.Name).TP(r.Partition), shards)) != dir:
+			case int(im.ShardOf(m.node.id, shards, im.TopicNamed(r.Name).ID, p)) != dir:
 				want = event.CodePolicyViolation
 			default:
 				want = event.CodeNone

@@ -37,18 +37,19 @@ type Model struct {
 
 // node is what the model knows of one host.
 type node struct {
-	id       event.NodeID
-	workers  []worker
-	requests map[event.RequestID]*request // never iterated
-	sessions map[event.ConnID]*session    // never iterated
-	image    *metadata.Image
-	stores   map[event.Machine]*storeWrites // never iterated
-	voter    voterState
-	fencing  fencingState
-	ioFailed bool // a disk operation of this incarnation has failed
-	stopped  bool // this incarnation has shut down cleanly
-	wasClean bool // the previous one did
-	aclFloor int  // index of the oldest image that may authorize a new request
+	id         event.NodeID
+	workers    []worker
+	requests   map[event.RequestID]*request // never iterated
+	sessions   map[event.ConnID]*session    // never iterated
+	image      *metadata.Image
+	stores     map[event.Machine]*storeWrites // never iterated
+	voter      voterState
+	fencing    fencingState
+	ioFailed   bool // a disk operation of this incarnation has failed
+	rebuilding bool // the broker has offered damaged shards for replacement
+	stopped    bool // this incarnation has shut down cleanly
+	wasClean   bool // the previous one did
+	aclFloor   int  // index of the oldest image that may authorize a new request
 }
 
 // worker is what the model knows of one router and its shard.

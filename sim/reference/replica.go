@@ -62,13 +62,22 @@ func (r *replicaModel) statesSince(clock uint64) []*state {
 	return r.states[i:]
 }
 
-func (m *Model) workerOf(tp event.TP) *worker {
-	return &m.node.workers[metadata.ShardOf(tp, len(m.node.workers))]
+// shardOf returns the shard of the current node that has a replica of tp, or else the one that should.
+func (m *Model) shardOf(tp event.TP) int {
+	for i := range m.node.workers {
+		if _, ok := m.broker().Shard(i).Replica(tp); ok {
+			return i
+		}
+	}
+	if _, p := m.latestImage().StoredPartition(tp); p != nil {
+		return int(m.latestImage().ShardOf(m.node.id, len(m.node.workers), tp.Topic, p))
+	}
+	return int(metadata.HashShard(tp, len(m.node.workers)))
 }
 
-func (m *Model) storeOf(tp event.TP) *store.Store {
-	return m.broker().Shard(int(metadata.ShardOf(tp, len(m.node.workers)))).Store()
-}
+func (m *Model) workerOf(tp event.TP) *worker { return &m.node.workers[m.shardOf(tp)] }
+
+func (m *Model) storeOf(tp event.TP) *store.Store { return m.broker().Shard(m.shardOf(tp)).Store() }
 
 func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 	if !ev.More {
@@ -93,13 +102,17 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 func (m *Model) onChange(_ *world.World, c ledger.Change) {
 	tp := c.Replica.Partition.TP
 	r := &m.partition(tp, c.Replica.Partition.Name).replicas[m.node.id]
-	w, prev := m.workerOf(tp), r.current()
+	prev := r.current()
 	if c.View == nil {
-		w.replicas = slices.DeleteFunc(w.replicas, func(other *replicaModel) bool { return other == r })
+		for i := range m.node.workers {
+			w := &m.node.workers[i]
+			w.replicas = slices.DeleteFunc(w.replicas, func(other *replicaModel) bool { return other == r })
+		}
 		r.states, r.last = append(r.states, &state{clock: m.clock}), nil
 		return
 	}
 	if prev.Log == nil {
+		w := m.workerOf(tp)
 		w.replicas = append(w.replicas, r)
 	}
 	a := c.View.Replica.Assignment()

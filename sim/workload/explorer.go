@@ -102,6 +102,13 @@ func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
 	if op.Do == DoFinalize || op.Do == DoDescribeLogDirs {
 		return e.operate(op, &c.topics[op.Topic]), c.defaultBroker
 	}
+	if op.Do == DoMoveReplicas || op.Do == DoCordon {
+		to := c.leader(&c.topics[op.Topic], 0)
+		if !c.ensureConnected(to) || e.OneIn(2) {
+			to = c.defaultBroker
+		}
+		return e.changeDisks(op, &c.topics[op.Topic]), to
+	}
 	index := op.Topic
 	scratch, kind, now := len(c.topics)-1, e.Below(20), c.wallMs+int64(m.Now/event.Millisecond)
 	if !c.topics[scratch].known && kind >= 10 {

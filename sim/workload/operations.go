@@ -27,7 +27,7 @@ func Operations() map[string][]string {
 			DoFetch, DoCommit, DoFetchOffsets, DoInitProducer, DoProduceInTxn, DoCommitInTxn, DoCommitTxn, DoAbortTxn,
 		},
 		fault.Processor: {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
-		fault.Explorer:  {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs},
+		fault.Explorer:  {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs, DoMoveReplicas, DoCordon},
 		fault.Transactor: {
 			DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay, DoFirstStage,
 			DoSecondStage,

@@ -1,7 +1,9 @@
 package workload
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,6 +15,8 @@ import (
 const (
 	DoFinalize        = "finalize"
 	DoDescribeLogDirs = "describe-log-dirs"
+	DoMoveReplicas    = "move-replicas"
+	DoCordon          = "cordon"
 )
 
 // AddOperator adds an explorer that keeps describing the data directories and trying to finalize the newest level.
@@ -25,6 +29,9 @@ func AddOperator(p *fault.Plan) {
 		}
 		if h.Upgrade && s.OneIn(2) {
 			op.Do = DoFinalize
+		}
+		if h.DiskChanges && op.Do != DoFinalize {
+			op.Do = fault.Pick(s, DoDescribeLogDirs, DoMoveReplicas, DoMoveReplicas, DoCordon)
 		}
 		p.Ops = append(p.Ops, op)
 	}
@@ -42,6 +49,24 @@ func (e *explorer) operate(op *fault.Op, t *topic) experiment {
 		want:    codes(event.CodeNone, event.CodeInvalidUpdateVersion),
 		outcome: func(r kmsg.Response) int16 { return r.(*kmsg.UpdateFeaturesResponse).ErrorCode },
 	}
+}
+
+// changeDisks moves replicas of t to one disk of a broker, or cordons at most one disk. The disk need not exist.
+func (e *explorer) changeDisks(op *fault.Op, t *topic) experiment {
+	if op.Do == DoMoveReplicas {
+		dir := kmsg.AlterReplicaLogDirsRequestDir{
+			Dir:    fmt.Sprintf("/disk-%d", e.Below(4)),
+			Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: t.Name, Partitions: e.partitions(t)}},
+		}
+		return experiment{req: &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{dir}}}
+	}
+	value := fault.Pick(e.Seq, "", "/disk-0", "/disk-1", "/disk-2")
+	return experiment{req: &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(e.Below(e.header.NodeCount())),
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cordoned.log.dirs", Value: &value}},
+		}},
+	}}
 }
 
 func finalizeRequest(level event.Level) *kmsg.UpdateFeaturesRequest {

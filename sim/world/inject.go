@@ -65,6 +65,10 @@ func (n *node) applyFault(f *fault.Fault, io event.IOID) (applied bool) {
 		return n.wipe()
 	case fault.DoFailDisk, fault.DoUnmount, fault.DoNewDisk, fault.DoNewMetadata:
 		return n.applyDirFault(f)
+	case fault.DoAddDisk:
+		return n.addDisk(f)
+	case fault.DoLoseJournal:
+		return n.loseJournal(f)
 	case fault.DoSwap:
 		return n.swapDisks(f)
 	case fault.DoPartition:

@@ -16,6 +16,8 @@ type dirFaults struct {
 	missing      uint64         // in this incarnation
 	unmounted    *waiver.Waiver // for missing
 	replaced     uint64         // since the node was last ready
+	damaged      uint64         // their journals are lost
+	setAside     uint64         // since the node was last ready
 	lostMetadata bool           // at some point, and with it the node's vote
 }
 
@@ -37,6 +39,9 @@ func (n *node) logDirs() (dirs []event.LogDir) {
 		if n.dirs.missing>>i&1 != 0 {
 			d.Offline = "the directory is empty"
 		}
+		if n.dirs.setAside>>i&1 != 0 {
+			d.SetAside = d.Shards
+		}
 		dirs = append(dirs, d)
 	}
 	return dirs
@@ -57,6 +62,8 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 		return true
 	case f.Do == fault.DoNewMetadata:
 		return n.loseMetadata()
+	case n.dirs.damaged|n.dirs.setAside != 0:
+		return false
 	case !n.dirs.established || n.dirs.replaced != 0 && f.Do == fault.DoUnmount: // the server refuses the latter
 		return false
 	case f.Do == fault.DoUnmount:
@@ -93,5 +100,6 @@ func (n *node) failIfStoreFailed(e *event.Effect) {
 
 // confirmDirs is called when the node becomes ready.
 func (n *node) confirmDirs() {
-	n.dirs.replaced, n.dirs.established = 0, n.broker.Image().Level() >= event.Level2
+	n.dirs.replaced, n.dirs.setAside = 0, 0
+	n.dirs.established = n.broker.Image().Level() >= event.Level2
 }

@@ -24,6 +24,7 @@ type node struct {
 	disk  *disk.Disk
 	clock clock
 	dirs  dirFaults
+	added addedDisks
 
 	incarnation      int // counts boots, starting at 1
 	up               bool
@@ -98,6 +99,7 @@ func (n *node) boot() {
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
 	n.pausedUntil = 0
 	n.remountDirs()
+	n.changeDisks()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
 	n.heap = &heap{free: &w.free}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
@@ -159,6 +161,7 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 			event.ConfigEntry{Key: "producer.id.expiration.check.interval.ms", Value: strconv.FormatInt(ms/2+1, 10)})
 	}
 	c.LogDirs, c.MaxLevel = n.logDirs(), n.w.Release(n.id)
+	n.configureDiskChanges(&c)
 	c.SnapshotPiece = n.w.plan.Header.SnapshotPiece
 	c.SessionIdle = cmp.Or(n.w.plan.Header.SessionIdle, c.SessionIdle)
 	c.SetShards(n.shards(), rand.New(rand.Mix2(seed, rand.Label("shards"))))

@@ -17,7 +17,7 @@ func MetadataHardState(d *disk.Disk) store.HardState {
 }
 
 // shards returns the shard count of the current incarnation.
-func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.incarnation) }
+func (n *node) shards() int { return n.w.plan.Header.WorkersOf(n.incarnation) + n.added.mounted }
 
 // Shards returns the number of shards, and thus workers, of a node's current incarnation.
 func (w *World) Shards(node int) int { return w.nodes[node].shards() }
@@ -33,7 +33,7 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, randKey).At(draw)
 	n.stages++
 	n.reshard, n.workers = nil, nil
-	if broker.NeedsReshard(hard, n.shards()) {
+	if broker.NeedsReshard(hard, n.shards()) && !broker.AddsShards(hard, n.shards(), n.w.plan.Header.LogDirs) {
 		m, err := broker.NewReshard(n.config(seed, false), hard)
 		if err != nil {
 			n.w.Fail(property.InvalidPlan, "broker configuration: "+err.Error())
@@ -58,7 +58,8 @@ func (n *node) createWorkers(hard store.HardState) bool {
 // checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger
 // (no-false-staleness).
 func (n *node) checkShardIncarnations(hard *store.HardState) {
-	if n.restore != nil || n.dirs.replaced != 0 || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
+	replaced := n.dirs.replaced|n.dirs.setAside != 0
+	if n.restore != nil || replaced || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a fault may have replaced or destroyed a hard state
 	}
 	for i := range n.shards() {

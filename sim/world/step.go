@@ -177,6 +177,9 @@ func (n *node) halt(e *event.Effect) {
 	})
 	switch e.Halt {
 	case event.HaltClean:
+		if n.restartForRebuild() {
+			return
+		}
 		if w.phase != phaseStop && !n.stopping {
 			w.Fail(property.UnexpectedHalt, "the broker shut down without being asked to: "+e.Text)
 		}

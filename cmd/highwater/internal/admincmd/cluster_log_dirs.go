@@ -42,6 +42,7 @@ func newClusterLogDirs() *cobra.Command {
 	}
 	client.AddClientFlags(cmd)
 	out.AddOutputFlag(cmd)
+	cmd.AddCommand(newLogDirsBalance())
 	return cmd
 }
 
@@ -58,6 +59,8 @@ func printLogDirs(w io.Writer, dirs []admin.LogDir) {
 			state := "online"
 			if d.Offline {
 				state = "offline"
+			} else if d.Cordoned {
+				state = "cordoned"
 			}
 			row(d.Broker, cmp.Or(d.Path, "-"), state, d.Replicas, size(d.Bytes), size(d.FreeBytes), size(d.TotalBytes))
 		}

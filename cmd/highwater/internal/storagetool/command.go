@@ -16,14 +16,22 @@ func NewCommand() *cobra.Command {
 
 func newReplace() *cobra.Command {
 	var out cli.Output
+	var shard uint8
 	cmd := &cobra.Command{
 		Use:   "replace DIR",
 		Short: "Declare that an empty directory replaces a lost one of log.dirs",
 		Long: `At its next start, the broker creates its missing shards in DIR and copies their replicas from other
-brokers. The lost disk cannot be used again after that, so partitions that had no other replica are lost.`,
+brokers. The lost disk cannot be used again after that, so partitions that had no other replica are lost.
+
+With --shard, DIR is in use and the broker is stopped. Only that shard is created again, and its damaged
+store is kept as shard-N.damaged. A cluster member needs this only if the shard holds the last copy of a
+partition.`,
 		Example: "  highwater storage replace /mnt/nvme2/highwater",
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("shard") {
+				return replaceShard(cmd, &out, args[0], int(shard))
+			}
 			mark, outcome := logdirs.MarkReplacement, "is marked as a replacement. Restart the broker to fill it."
 			if out.IsDryRun() {
 				mark, outcome = logdirs.CheckReplacement, "is empty, and can be marked as a replacement."
@@ -38,7 +46,19 @@ brokers. The lost disk cannot be used again after that, so partitions that had n
 	}
 	out.AddOutputFlag(cmd)
 	out.AddDryRunFlag(cmd, "only check that DIR can be a replacement")
+	cmd.Flags().Uint8Var(&shard, "shard", 0, "replace only the damaged shard with this `NUMBER`")
+	cmd.MarkFlagsMutuallyExclusive("shard", "dry-run")
 	return cmd
+}
+
+func replaceShard(cmd *cobra.Command, out *cli.Output, dir string, shard int) error {
+	kept, err := logdirs.ReplaceShard(dir, shard)
+	if err != nil {
+		return err
+	}
+	return out.Print(cmd.OutOrStdout(), map[string]string{"replacement": dir, "kept": kept}, func(w io.Writer) {
+		cli.Linef(w, "shard-%d starts empty. Its former store is now %s. Start the broker to fill it.", shard, kept)
+	})
 }
 
 func newRecover() *cobra.Command {

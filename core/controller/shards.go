@@ -1,0 +1,215 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
+)
+
+// shardChooser chooses the shards of the new replicas of one decision. Its maps are never iterated.
+type shardChooser struct {
+	im     *metadata.Image
+	loads  map[event.NodeID][]int // replicas by shard; counted on first use
+	chosen map[replicaID]event.UUID
+}
+
+type replicaID struct {
+	tp   event.TP
+	node event.NodeID
+}
+
+func newShardChooser(im *metadata.Image) *shardChooser {
+	return &shardChooser{im: im, loads: map[event.NodeID][]int{}, chosen: map[replicaID]event.UUID{}}
+}
+
+// AssignShards completes the records of a decision on im, in place: it chooses a shard for each new replica on a broker
+// where metadata.HashShard would ignore an added shard, or could select a cordoned or offline one (C-20).
+func AssignShards(im *metadata.Image, records []metadata.Record) {
+	c := newShardChooser(im)
+	for _, r := range records {
+		switch r := r.(type) {
+		case *metadata.PartitionRecord:
+			c.assign(event.TP{Topic: r.Topic, Partition: r.Partition}, r.Replicas, r.Directories)
+		case *metadata.PartitionChangeRecord:
+			c.assign(event.TP{Topic: r.Topic, Partition: r.Partition}, r.Replicas, r.Directories)
+		}
+	}
+}
+
+// assign sets the directories of those replicas that tp does not have yet.
+func (c *shardChooser) assign(tp event.TP, replicas []event.NodeID, directories []event.UUID) {
+	for i, n := range replicas {
+		b := c.im.Broker(n)
+		if b == nil || b.Layout == nil {
+			continue
+		}
+		if _, p := c.im.StoredPartition(tp); p != nil && slices.Contains(p.Replicas, n) {
+			continue
+		}
+		open := c.im.OpenShards(b)
+		if mutant.Enabled(mutant.CordonIgnored) {
+			open = nil
+		}
+		if len(open) == 0 || len(open) == b.ShardCount() && b.Layout.Hashed == 0 && len(b.Offline) == 0 {
+			continue
+		}
+		id := replicaID{tp, n}
+		if c.chosen[id].IsZero() {
+			c.chosen[id] = metadata.ShardDirectory(c.choose(b, open))
+		}
+		directories[i] = c.chosen[id]
+	}
+}
+
+// choose counts a new replica in one of the candidates, and returns that shard. It prefers one that is online, then the
+// directory with the fewest replicas, as Kafka does, and then the shard with the fewest.
+func (c *shardChooser) choose(b *metadata.Broker, candidates []int) uint8 {
+	if online := slices.DeleteFunc(slices.Clone(candidates), b.IsShardOffline); len(online) > 0 {
+		candidates = online
+	}
+	load := c.load(b)
+	inDir := make([]int, len(load))
+	for _, d := range b.Layout.Dirs {
+		total := 0
+		for _, shard := range d.Shards {
+			total += load[shard]
+		}
+		for _, shard := range d.Shards {
+			inDir[shard] = total
+		}
+	}
+	best := slices.MinFunc(candidates, func(x, y int) int { return cmp.Or(inDir[x]-inDir[y], load[x]-load[y]) })
+	load[best]++
+	return uint8(best)
+}
+
+// load returns the number of replicas in each shard of b.
+func (c *shardChooser) load(b *metadata.Broker) []int {
+	if load := c.loads[b.Node]; load != nil {
+		return load
+	}
+	load := make([]int, b.ShardCount())
+	for t := range c.im.StoredTopics() {
+		for p := range t.Partitions() {
+			if slices.Contains(p.Replicas, b.Node) {
+				load[b.ShardOf(t.ID, p)]++
+			}
+		}
+	}
+	c.loads[b.Node] = load
+	return load
+}
+
+// MoveReplicas handles an AlterReplicaLogDirs request that broker from received (KIP-113). A replica that moves leaves
+// the ISR, starts empty in its new shard and fetches the log from the leader.
+func (c *Controller) MoveReplicas(
+	im *metadata.Image, from event.NodeID, req *event.AlterReplicaLogDirs,
+) (records []metadata.Record, reply *event.AlterReplicaLogDirsReply) {
+	reply = &event.AlterReplicaLogDirsReply{Codes: make([]event.Code, len(req.Replicas))}
+	b, chooser, budget := im.Broker(from), newShardChooser(im), c.cfg.MaxBytes
+	if b == nil || b.Layout == nil {
+		reply.Fail(event.Failure{Code: event.CodeReplicaNotAvailable})
+		return nil, reply
+	}
+	for i, r := range req.Replicas {
+		changes, code := moveReplica(im, chooser, b, r)
+		if encodedSize(changes) > budget {
+			changes, code = nil, event.CodeReplicaNotAvailable // Kafka's tool retries it
+		}
+		reply.Codes[i] = code
+		if len(changes) > 0 {
+			budget -= encodedSize(changes)
+			im, records = Draft(im, changes), append(records, changes...)
+		}
+	}
+	return records, reply
+}
+
+// moveReplica returns the record that moves a replica of b, unless it is in place. The other replicas must be in sync,
+// and enough to accept writes, because the move deletes this one (C-21).
+func moveReplica(
+	im *metadata.Image, chooser *shardChooser, b *metadata.Broker, r event.ReplicaLogDir,
+) ([]metadata.Record, event.Code) {
+	dir, shards := shardsAt(b.Layout, strings.TrimSuffix(r.Path, "/"))
+	online := slices.DeleteFunc(slices.Clone(shards), b.IsShardOffline)
+	t, p, unknown := partitionNamed(im, r.PartitionNamed)
+	switch {
+	case len(shards) == 0:
+		return nil, event.CodeLogDirNotFound
+	case len(online) == 0:
+		return nil, event.CodeKafkaStorageError
+	case im.IsDirCordoned(b.Node, dir):
+		return nil, event.CodeInvalidReplicaAssignment
+	case unknown != nil || !slices.Contains(p.Replicas, b.Node):
+		return nil, event.CodeReplicaNotAvailable
+	case slices.Contains(online, int(b.ShardOf(t.ID, p))):
+		return nil, event.CodeNone
+	}
+	s := newPartitionChange(im.MinISR(), t, p)
+	others := without(originalReplicas(p), b.Node)
+	lags := func(n event.NodeID) bool { return !slices.Contains(p.ISR, n) || !s.canHost(im, n) }
+	switch {
+	case len(others) < max(1, s.minISR):
+		return nil, event.CodePolicyViolation
+	case slices.ContainsFunc(others, lags):
+		return nil, event.CodeReplicaNotAvailable
+	}
+	s.setISR(without(p.ISR, b.Node))
+	if p.Leader == b.Node || p.Leader == metadata.NoLeader {
+		s.electLeader(im, p.Replicas)
+	}
+	if s.leader == metadata.NoLeader || s.inISROrELR(b.Node) {
+		invariant.Violated("C-21: moving the replica of %s on broker %d leaves leader %d, ISR %v and ELR %v",
+			t.TP(p.Number), b.Node, s.leader, s.isr, s.elr)
+	}
+	if mutant.Enabled(mutant.MovedReplicaTrusted) {
+		s.isr = p.ISR
+	}
+	s.bumpLeaderEpoch = true // the fetches of the old shard must not bring the replica back into the ISR
+	change := s.buildRecord()
+	change.Directories = make([]event.UUID, len(p.Replicas))
+	copy(change.Directories, p.Directories)
+	change.Directories[slices.Index(p.Replicas, b.Node)] = metadata.ShardDirectory(chooser.choose(b, online))
+	return []metadata.Record{change}, event.CodeNone
+}
+
+// shardsAt returns the shards that path names, which is that of a directory or of one shard, and their directory.
+func shardsAt(l *event.Layout, path string) (dir string, shards []int) {
+	for i := range l.Dirs {
+		d := &l.Dirs[i]
+		if d.Path == path {
+			return d.Path, d.Shards
+		}
+		if at := slices.IndexFunc(d.Shards, func(shard int) bool { return d.ShardPath(shard) == path }); at >= 0 {
+			return d.Path, d.Shards[at : at+1]
+		}
+	}
+	return "", nil
+}
+
+// checkCordonChange validates cordoned.log.dirs among the changes to the broker resource with the given name.
+func checkCordonChange(im *metadata.Image, name string, changes []metadata.Record) *rejection {
+	for _, change := range changes {
+		r, ok := change.(*metadata.ConfigRecord)
+		if !ok || r.Key != metadata.CordonedDirs || r.Null || im.Level() < event.Level3 { // Decide checks the level
+			continue
+		}
+		b := brokerNamed(im, name)
+		if b == nil {
+			return reject(event.CodeInvalidRequest, "%s cannot be a cluster default: name a broker.", r.Key)
+		}
+		var paths []string
+		for i := 0; b.Layout != nil && i < len(b.Layout.Dirs); i++ {
+			paths = append(paths, b.Layout.Dirs[i].Path)
+		}
+		if reason := metadata.CheckCordoned(r.Value, paths); reason != "" {
+			return &rejection{event.CodeInvalidRequest, reason}
+		}
+	}
+	return nil
+}

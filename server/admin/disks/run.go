@@ -1,0 +1,201 @@
+package disks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// Brokers returns the IDs of the running brokers in order.
+func Brokers(ctx context.Context, cl *kgo.Client) (ids []int32, err error) {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range resp.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// Read returns the shards of a broker that are online.
+func Read(ctx context.Context, cl *kgo.Client, broker int32) (shards []Shard, err error) {
+	partitions, err := readPartitions(ctx, cl, broker)
+	if err != nil {
+		return nil, err
+	}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	api.DescribeShards(req)
+	resp, err := req.RequestWith(ctx, cl.Broker(int(broker)))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("describe the directories of broker %d: %w", broker, err)
+	}
+	for _, d := range resp.Dirs {
+		s := Shard{Path: d.Dir, Cordoned: d.IsCordoned}
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				r := Replica{Topic: t.Topic, Partition: p.Partition, Bytes: p.Size}
+				r.Fixed = len(partitions[r.String()].Replicas) < 2
+				s.Replicas = append(s.Replicas, r)
+			}
+		}
+		if d.ErrorCode == 0 {
+			shards = append(shards, s)
+		}
+	}
+	return shards, nil
+}
+
+// readPartitions returns a broker's view of all partitions, by Replica.String.
+func readPartitions(
+	ctx context.Context, cl *kgo.Client, broker int32,
+) (map[string]kmsg.MetadataResponseTopicPartition, error) {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl.Broker(int(broker)))
+	if err != nil {
+		return nil, fmt.Errorf("read the metadata of broker %d: %w", broker, err)
+	}
+	all := map[string]kmsg.MetadataResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic != nil {
+				all[Replica{Topic: *t.Topic, Partition: p.Partition}.String()] = p
+			}
+		}
+	}
+	return all, nil
+}
+
+// Executor runs moves.
+type Executor struct {
+	Client   *kgo.Client
+	MaxMoves int           // replicas that are out of sync at a time
+	Timeout  time.Duration // of one request
+	// Report is called when a move has ended. problem is why it was skipped, or "".
+	Report func(m Move, problem string)
+}
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// stallLimit is how long a broker may neither finish a move nor change the size of a moving replica.
+	stallLimit = 5 * time.Minute
+)
+
+// Run makes the moves, which must belong to one broker, and waits until their replicas are in sync again. It skips
+// those that the controller refuses.
+func (e *Executor) Run(ctx context.Context, moves []Move) error {
+	var copying []Move
+	progressAt, copied := time.Now(), int64(0)
+	for len(moves)+len(copying) > 0 {
+		for ; len(moves) > 0 && len(copying) < e.MaxMoves; moves = moves[1:] {
+			problem, err := e.start(ctx, moves[0])
+			if err != nil {
+				return err
+			}
+			if problem != "" {
+				e.Report(moves[0], problem)
+				continue
+			}
+			copying, progressAt = append(copying, moves[0]), time.Now()
+		}
+		left, size, err := e.poll(ctx, copying)
+		switch {
+		case err != nil:
+			return err
+		case size != copied || len(left) < len(copying):
+			progressAt = time.Now()
+		case len(left) > 0 && time.Since(progressAt) > stallLimit:
+			return fmt.Errorf("broker %d has copied nothing of %s for %s: see 'highwater cluster status'",
+				left[0].Broker, left[0].Replica, stallLimit)
+		}
+		copying, copied = left, size
+	}
+	return nil
+}
+
+// start requests a move, and returns why the controller refuses it, or "". The broker responds once its own metadata
+// shows the replica out of sync.
+func (e *Executor) start(ctx context.Context, m Move) (problem string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	topics := []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: m.Topic, Partitions: []int32{m.Partition}}}
+	req := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: m.To, Topics: topics}}}
+	resp, err := req.RequestWith(ctx, e.Client.Broker(int(m.Broker)))
+	if err == nil && (len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1) {
+		err = errors.New("the response does not name the partition")
+	}
+	if err == nil {
+		err = kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	}
+	switch {
+	case err == nil:
+		return "", nil
+	case errors.Is(err, kerr.PolicyViolation):
+		return "its other replicas are fewer than min.insync.replicas", nil
+	case errors.Is(err, kerr.ReplicaNotAvailable):
+		return "another replica is out of sync, or this one no longer exists", nil
+	case errors.Is(err, kerr.LogDirNotFound):
+		err = errors.New("the broker has no such shard, or the cluster is below feature level 3")
+	}
+	return "", fmt.Errorf("move %s to %s on broker %d: %w", m.Replica, m.To, m.Broker, err)
+}
+
+// poll waits briefly, and reports the moves that are complete. It returns the others, and their size in bytes.
+func (e *Executor) poll(ctx context.Context, copying []Move) (left []Move, size int64, err error) {
+	if len(copying) == 0 {
+		return nil, 0, nil
+	}
+	select {
+	case <-ctx.Done():
+		return nil, 0, ctx.Err()
+	case <-time.After(pollInterval):
+	}
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	broker := copying[0].Broker
+	partitions, err := readPartitions(ctx, e.Client, broker)
+	if err != nil {
+		return nil, 0, err
+	}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	for _, m := range copying {
+		if p := partitions[m.String()]; slices.Contains(p.ISR, broker) || !slices.Contains(p.Replicas, broker) {
+			e.Report(m, "")
+			continue
+		}
+		left = append(left, m)
+		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{
+			Topic: m.Topic, Partitions: []int32{m.Partition},
+		})
+	}
+	if len(left) > 0 {
+		size, err = totalSize(ctx, e.Client.Broker(int(broker)), req)
+	}
+	return left, size, err
+}
+
+func totalSize(ctx context.Context, broker *kgo.Broker, req *kmsg.DescribeLogDirsRequest) (size int64, err error) {
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return 0, fmt.Errorf("read the sizes of the moving replicas: %w", err)
+	}
+	for _, d := range resp.Dirs {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				size += p.Size
+			}
+		}
+	}
+	return size, nil
+}

@@ -1,0 +1,88 @@
+package world
+
+import (
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// This file plays the operator and the server in runs with fault.Header.DiskChanges.
+
+// addedDisks counts the disks that a node has gained, each with one shard.
+type addedDisks struct {
+	mounted int
+	ordered int // mounted from the next boot
+}
+
+const maxAddedDisks = 3
+
+func (n *node) configureDiskChanges(c *broker.Config) {
+	c.RegistersLayout, c.RebuildsShards = n.w.plan.Header.DiskChanges, n.dirs.damaged != 0
+}
+
+// mayChangeDisks reports whether the node's data directory records the level that allows it.
+func (n *node) mayChangeDisks() bool {
+	return n.w.plan.Header.DiskChanges && n.swapped == nil && MetadataHardState(n.disk).Level >= event.Level3
+}
+
+// addDisk restarts the node with another disk.
+func (n *node) addDisk(f *fault.Fault) (applied bool) {
+	if !n.mayChangeDisks() || n.added.ordered == maxAddedDisks {
+		return false
+	}
+	n.added.ordered++
+	n.requestStop(f)
+	return true
+}
+
+// changeDisks prepares the disks for a boot. Once the faults have ended, the operator gives up on a damaged shard that
+// the broker has not replaced.
+func (n *node) changeDisks() {
+	if n.added.mounted < n.added.ordered {
+		n.added.mounted, n.dirs.established = n.added.ordered, false
+	}
+	for i := 0; n.w.phase != phaseChaos && i < n.shards(); i++ {
+		if n.dirs.damaged>>i&1 != 0 {
+			n.setAside(i)
+		}
+	}
+	if n.dirs.damaged != 0 {
+		n.dirs.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
+	}
+}
+
+// loseJournal deletes the journal of one shard.
+func (n *node) loseJournal(f *fault.Fault) (applied bool) {
+	d := &n.dirs
+	if !n.mayChangeDisks() || !d.established || d.missing|d.replaced|d.damaged|d.setAside != 0 || !n.mayLoseDisk() {
+		return false
+	}
+	shard := event.Machine{Role: event.RoleShard, Index: uint8(f.Seed % uint64(n.shards()))}
+	n.disk.LoseFile(event.File{Kind: event.DirJournal, Store: shard})
+	n.wiped, d.damaged = true, 1<<shard.Index
+	d.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
+	n.waiveCopies(waiver.Wiped, event.TP{})
+	return true
+}
+
+// restartForRebuild restarts a broker that has stopped to have shards replaced, and reports whether it did.
+func (n *node) restartForRebuild() bool {
+	shards := n.broker.ReplaceableShards()
+	if len(shards) == 0 {
+		return false
+	}
+	n.restart(disk.Crash{}, 10*event.Millisecond)
+	for _, i := range shards {
+		n.setAside(i)
+	}
+	return true
+}
+
+func (n *node) setAside(shard int) {
+	n.disk.LoseFile(event.File{Kind: event.DirStore, Store: event.Machine{Role: event.RoleShard, Index: uint8(shard)}})
+	n.dirs.damaged &^= 1 << shard
+	n.dirs.setAside |= 1 << shard
+	n.waiveCopies(waiver.Wiped, event.TP{})
+}
