@@ -38,6 +38,9 @@ func (b *RegisterBrokerRecord) encode(w *wire.Writer, v int16) {
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
 	tags.addLayout(b.Layout)
+	if b.Slow {
+		tags.addInt8(tagSlow, 1, 0)
+	}
 	w.Tags(tags...)
 }
 
@@ -72,6 +75,8 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 			b.Offline = readUUIDs(field)
 		case tag == tagLayout:
 			b.Layout = readLayout(field)
+		case tag == tagSlow:
+			b.Slow = field.Int8() != 0
 		}
 	}
 }
@@ -101,6 +106,7 @@ func (b *BrokerRegistrationChangeRecord) encode(w *wire.Writer, v int16) {
 	}
 	tags.addUUIDs(tagOffline, b.Offline)
 	tags.addLayout(b.Layout)
+	tags.addInt8(tagSlow, b.Slow, 0)
 	w.Tags(tags...)
 }
 
@@ -117,6 +123,8 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 			b.Offline = readUUIDs(field)
 		case tag == tagLayout:
 			b.Layout = readLayout(field)
+		case tag == tagSlow:
+			b.Slow = field.Int8()
 		case tag == 2 && v >= 2:
 			b.Directories = readUUIDs(field)
 		}

@@ -41,6 +41,7 @@ type counters struct {
 // Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
 	return Stats{
+		Unrecoverable:      s.unrecoverable,
 		Replication:        s.replication,
 		Stopped:            s.stopped,
 		UncleanTruncations: s.uncleanTruncations,

@@ -145,7 +145,7 @@ func (c *diskBalancer) runMoves(cmd *cobra.Command, moves []disks.Move) error {
 		}
 	}
 	if skipped > 0 {
-		return cli.WithCode(cli.ExitFinding, fmt.Sprintf("%d of %d moves were skipped", skipped, len(moves)))
+		return cli.WithCode(cli.ExitFinding, "%d of %d moves were skipped", skipped, len(moves))
 	}
 	return nil
 }
