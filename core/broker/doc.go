@@ -39,8 +39,9 @@
 // broker.
 //
 // The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
-// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Changing the
-// shard count is an offline step before startup (reshard.go).
+// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Resharding is an
+// offline step before startup (reshard.go). A broker can also gain empty shards (layout.go) and replace a damaged one
+// (rebuild.go).
 //
 // Invariants:
 //
@@ -53,7 +54,7 @@
 //	K-4  A halted worker does nothing further.
 //	K-5  Batches received in one turn share a group commit: every store owner stepped in a turn is notified of its
 //	     end.
-//	K-6  A broker refuses to start unless its ID, shard count and stores match the directory's registration, or
+//	K-6  A broker refuses to start unless its ID and its stores, apart from added ones, match its registration, or
 //	     none of its stores is registered.
 //	K-7  No partition log has a leader epoch that is missing from the metadata log, because shards learn only of
 //	     durable epochs. If one does, the broker refuses to start, on every attempt.

@@ -46,7 +46,7 @@ func AddsShards(hard store.HardState, shards int, several bool) bool {
 func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 	if len(hard.BootstrapVoters) > 0 && hard.ReshardTo == 0 {
 		return nil,
-			fmt.Errorf("the data directory has %d shards, and a cluster member cannot have fewer: start it with "+
+			fmt.Errorf("the data directory has %d shards, and a cluster member cannot be resharded: start it with "+
 				"num.shards=%d or more", hard.Shards, hard.Shards)
 	}
 	m := &Reshard{from: max(1, int(hard.Shards)), to: len(cfg.Shards)}

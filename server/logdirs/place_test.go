@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // place describes where three shards and the metadata go, or returns the error.
@@ -90,5 +93,39 @@ func TestCompareUse_IgnoresOfflineShards(t *testing.T) {
 	first.Hard.ShardIncarnations, fetched.Hard.ShardIncarnations = []uint64{5, 5}, []uint64{0, 6}
 	if compareUse(first, fetched) >= 0 || compareUse(fetched, first) <= 0 {
 		t.Error("the fetched copy is not the more recent one")
+	}
+}
+
+// Two directories have two shards each, and a third is empty.
+func TestExtend(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		n          int
+		configured bool
+		level      event.Level
+		lost       bool // shard 3 is missing, so the empty directory may be its mount point
+		want       string
+	}{
+		{"automatic", 4, false, event.Level3, false, "[0 2] [1 3] [4 5]"},
+		{"num.shards unchanged", 4, true, event.Level3, false, "[0 2] [1 3] []"},
+		{"num.shards raised", 7, true, event.Level3, false, "[0 2 6] [1 3] [4 5]"},
+		{"num.shards lowered", 3, true, event.Level3, false, "Start with num.shards=4 or more"},
+		{"level 2", 4, false, event.Level2, false, "[0 2] [1 3] []"},
+		{"raised at level 2", 6, true, event.Level2, false, "level 3"},
+		{"unmounted", 4, false, event.Level3, true, "[0 2] [1] [3]"},
+		{"raised while unmounted", 6, true, event.Level3, true, "while shard-3 is missing"},
+	} {
+		s := &Set{cfg: Config{Log: slog.New(slog.DiscardHandler)}, dirs: []*dir{{}, {}, {}}}
+		s.hard = store.HardState{Cluster: event.UUID{1}, Shards: 4, Level: c.level, ShardIncarnations: []uint64{1}}
+		for i := range 4 {
+			if i < 3 || !c.lost {
+				s.dirs[i%2].stores = append(s.dirs[i%2].stores, shardMachine(i))
+			}
+		}
+		err := s.Place(s.Extend(c.n, c.configured, 64))
+		got := fmt.Sprint(err, s.dirs[0].Shards, s.dirs[1].Shards, s.dirs[2].Shards)
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
 	}
 }

@@ -44,6 +44,8 @@ scripts:
   pool-full                     a client is refused, because a pool of memory, connections or groups is full
   dead-letters-blocked          a share group cannot write to its dead-letter topic, and will stall
   remote-storage-failing        tiered storage cannot upload, delete or read objects
+  directory-unused              a directory of log.dirs has no shard
+  shard-damaged                 a shard cannot be recovered, and waits to be rebuilt
   disk-stalled                  a disk has not completed a read or write for 10s
   log-output-blocked            a broker cannot write to its standard error
   certificate-reload-failing    a broker cannot read or use its TLS files, and keeps the previous ones

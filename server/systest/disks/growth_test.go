@@ -1,0 +1,175 @@
+package disks
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/systest/harness/ledger"
+	"github.com/highwater-log/highwater/server/systest/harness/process"
+	"github.com/highwater-log/highwater/server/systest/harness/target"
+)
+
+// replicasByDir returns the number of replicas in each directory of broker 1.
+func (c *cluster) replicasByDir() (counts []int) {
+	c.Helper()
+	var report struct {
+		Dirs []struct{ Broker, Replicas int }
+	}
+	target.Must(c, json.Unmarshal([]byte(c.await("cluster log-dirs --output json", 0, "")), &report))
+	for _, d := range report.Dirs {
+		if d.Broker == 1 {
+			counts = append(counts, d.Replicas)
+		}
+	}
+	return counts
+}
+
+func (c *cluster) awaitReplicasByDir(want ...int) {
+	c.Helper()
+	target.Eventually(c, timeout, func() error {
+		if got := c.replicasByDir(); !slices.Equal(got, want) {
+			return fmt.Errorf("the directories of broker 1 have %v replicas, want %v", got, want)
+		}
+		return nil
+	})
+}
+
+// cordon sets cordoned.log.dirs of broker 1.
+func (c *cluster) cordon(value string) error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addresses()...))
+	target.Must(c, err)
+	defer cl.Close()
+	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "cordoned.log.dirs", Value: &value}}
+	results, err := kadm.NewClient(cl).AlterBrokerConfigs(target.Deadline(c, timeout), change, 1)
+	target.Must(c, err)
+	return results[0].Err
+}
+
+// fill writes ten records to each of the partitions of topic, and returns a function that checks them.
+func (c *cluster) fill(topic string, partitions int) (check func()) {
+	l, err := ledger.New(ledger.Config{
+		Address: c.Bootstrap(), Topic: topic, Partitions: partitions, Clients: 1, Window: 1,
+	})
+	target.Must(c, err)
+	c.Cleanup(l.Close)
+	for p := range partitions {
+		target.Must(c, l.Send(target.Deadline(c, timeout), 10, p))
+	}
+	return func() {
+		c.Helper()
+		if v, err := l.Check(target.Deadline(c, timeout)); err != nil || !v.OK() || v.Read != 10*partitions {
+			c.Fatalf("topic %s: got %v and error %v, want %d records", topic, v, err, 10*partitions)
+		}
+	}
+}
+
+// A single broker spreads new partitions over an added disk as Kafka does, and refuses to give it up.
+func TestAddedDisk_SingleBroker(t *testing.T) {
+	t.Parallel()
+	dirs := process.DataDirs(t, 3)
+	c := &cluster{T: t, Cluster: target.Start(t, highwater, target.Options{
+		Data: []string{dirs[0] + "," + dirs[1]}, Args: []string{"--shards", "2"},
+		Properties: []string{"journal.bytes=67108864", "log.reserve.bytes=0"},
+	})}
+	b := c.Brokers[0]
+	c.await("topic create old --partitions 4", 0, "")
+	checkOld := c.fill("old", 4)
+	b.Kill(t)
+	b.Data = strings.Join(dirs, ",")
+	b.Start(t)
+	c.await("topic create new --partitions 12", 0, "")
+	c.awaitReplicasByDir(6, 5, 5)
+	checkNew := c.fill("new", 12)
+
+	b.Kill(t)
+	b.Data = dirs[0] + "," + dirs[1]
+	c.expectRefusal(b, "Start with num.shards=3 or more, and list all its directories")
+	b.Data = strings.Join(dirs, ",")
+	b.Start(t)
+	checkOld()
+	checkNew()
+}
+
+// A member under load gains a disk and then cores, fills them, and empties a cordoned disk.
+func TestAddedDisk_Member(t *testing.T) {
+	t.Parallel()
+	dirs := process.DataDirs(t, 7)
+	c := startOnPairs(t, dirs)
+	b := c.Brokers[0]
+	b.Kill(t)
+	b.Data += "," + dirs[6]
+	b.Start(t)
+	c.awaitHealthy()
+	c.awaitReplicasByDir(3, 3, 0)
+	c.await("cluster log-dirs balance --broker 1 --execute", 0, "2 of 2")
+	c.awaitReplicasByDir(2, 2, 2)
+
+	b.Stop(t)
+	b.AddArgs("--shards", "6")
+	b.Start(t)
+	c.awaitHealthy()
+	if c.cordon("/missing") == nil {
+		t.Error("a directory that the broker does not have was cordoned")
+	}
+	target.Must(c, c.cordon(dirs[0]))
+	c.await("cluster log-dirs", 0, "cordoned")
+	c.await("topic create later --partitions 6", 0, "")
+	c.awaitReplicasByDir(2, 5, 5)
+	checkLater := c.fill("later", 6)
+	c.await("cluster log-dirs balance --broker 1 --execute", 0, "")
+	if counts := c.replicasByDir(); counts[0] != 0 {
+		t.Errorf("the directories have %v replicas, want none in the cordoned one", counts)
+	}
+
+	c.await("cluster reassign load=1 --wait 1m", 0, "") // only the moved replicas remain
+	c.await("cluster reassign later=1 --wait 1m", 0, "")
+	target.Must(c, c.cordon("*"))
+	c.await("topic create refused", 1, "cordoned")
+	b.Kill(t)
+	b.Start(t)
+	c.verify()
+	checkLater()
+}
+
+// A member rebuilds a shard whose journal was deleted, but not while that has the only copy of a partition.
+func TestDeletedJournal(t *testing.T) {
+	t.Parallel()
+	c := start(t, highwater, process.DataDirs(t, 3))
+	b := c.Brokers[0]
+	journal := filepath.Join(b.Data, "shard-1", "journal")
+	b.Kill(t)
+	target.Must(c, os.Remove(filepath.Join(journal, "00000000")))
+	b.Launch(t)
+	c.expectOutput(b, "deleted the damaged store of a rebuilt shard")
+	c.awaitHealthy()
+
+	c.await("topic create single --partitions 2 --replication-factor 1", 0, "")
+	c.await("cluster reassign single=1 --wait 1m", 0, "")
+	checkSingle := c.fill("single", 2)
+	b.Kill(t)
+	target.Must(c, os.Rename(journal, b.Data+".journal"))
+	b.Start(t)
+	c.await("cluster status", 10, "storage replace DIR --shard N")
+	c.verify()
+	b.Stop(t)
+	target.Must(c, os.Rename(b.Data+".journal", journal))
+	b.Start(t)
+	c.awaitHealthy()
+	checkSingle()
+
+	b.Kill(t)
+	target.Must(c, os.RemoveAll(journal))
+	c.await("storage replace "+b.Data+" --shard 1", 0, "shard-1.damaged")
+	b.Start(t)
+	c.await("cluster status", 10, "1 of 8 partitions have no leader")
+	c.await("cluster reassign load=1 --wait 1m", 0, "") // only the rebuilt replicas remain
+	c.verify()
+}
