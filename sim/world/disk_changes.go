@@ -49,8 +49,14 @@ func (n *node) changeDisks() {
 		}
 	}
 	if n.dirs.damaged != 0 {
-		n.dirs.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
+		n.runWithoutShard()
 	}
+}
+
+// runWithoutShard accepts that a shard is offline in this incarnation, which the operator ends after a while.
+func (n *node) runWithoutShard() {
+	n.dirs.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
+	n.scheduleRestart()
 }
 
 // loseJournal deletes the journal of one shard.
@@ -62,7 +68,7 @@ func (n *node) loseJournal(f *fault.Fault) (applied bool) {
 	shard := event.Machine{Role: event.RoleShard, Index: uint8(f.Seed % uint64(n.shards()))}
 	n.disk.LoseFile(event.File{Kind: event.DirJournal, Store: shard})
 	n.wiped, d.damaged = true, 1<<shard.Index
-	d.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
+	n.runWithoutShard()
 	n.waiveCopies(waiver.Wiped, event.TP{})
 	return true
 }

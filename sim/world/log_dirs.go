@@ -68,8 +68,7 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 		return false
 	case f.Do == fault.DoUnmount:
 		n.dirs.missing = 1 << shard.Index
-		n.dirs.unmounted = n.w.waive(waiver.DiskFault, n.scope(waiver.Files))
-		n.scheduleRestart()
+		n.runWithoutShard()
 	case !n.mayLoseDisk():
 		return false
 	default:
