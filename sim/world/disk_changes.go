@@ -69,7 +69,7 @@ func (n *node) loseJournal(f *fault.Fault) (applied bool) {
 	n.disk.LoseFile(event.File{Kind: event.DirJournal, Store: shard})
 	n.wiped, d.damaged = true, 1<<shard.Index
 	n.runWithoutShard()
-	n.waiveCopies(waiver.Wiped, event.TP{})
+	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 	return true
 }
 
@@ -90,5 +90,5 @@ func (n *node) setAside(shard int) {
 	n.disk.LoseFile(event.File{Kind: event.DirStore, Store: event.Machine{Role: event.RoleShard, Index: uint8(shard)}})
 	n.dirs.damaged &^= 1 << shard
 	n.dirs.setAside |= 1 << shard
-	n.waiveCopies(waiver.Wiped, event.TP{})
+	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 }
