@@ -53,8 +53,9 @@ type RegisterBrokerRecord struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
-	Offline              []event.UUID // see Broker; nil for none
-	Slow                 bool         // only set in snapshots
+	Offline              []event.UUID  // see Broker; nil for none
+	Slow                 bool          // only set in snapshots
+	Layout               *event.Layout // see Broker; nil for none
 }
 
 // UnregisterBrokerRecord removes a broker.
@@ -144,8 +145,9 @@ type BrokerRegistrationChangeRecord struct {
 	Fenced               int8
 	InControlledShutdown int8
 	Slow                 int8
-	Directories          []event.UUID // nil means unchanged
-	Offline              []event.UUID // nil means unchanged
+	Directories          []event.UUID  // nil means unchanged
+	Offline              []event.UUID  // nil means unchanged
+	Layout               *event.Layout // nil means unchanged
 }
 
 // NoOpRecord changes nothing but the image's offset.
