@@ -21,10 +21,10 @@ func TargetReplicas(p *metadata.Partition) []event.NodeID {
 }
 
 // Move starts, redirects or cancels one of the controller's own reassignments. to must keep the replication factor, and
-// every added replica that is in the ISR or the ELR (C-16).
+// every added replica that is in the ISR or the ELR (C-16). It returns nil if nothing changes.
 func (c *Controller) Move(
 	im *metadata.Image, t *metadata.Topic, p *metadata.Partition, to []event.NodeID, cause event.MoveCause,
-) []metadata.Record {
+) *metadata.PartitionChangeRecord {
 	dropped := intersect(except(p.Adding, to), slices.Concat(p.ISR, p.ELR))
 	if len(to) != len(originalReplicas(p)) || len(dropped) > 0 || p.IsReassigning() && !p.IsHealing() {
 		invariant.Violated("C-16: the controller moves %s-%d to %v from %+v", t.Name, p.Number, to, *p)
@@ -35,12 +35,14 @@ func (c *Controller) Move(
 		s.placement.removing = []event.NodeID{}
 		s.setReplicas(im, to)
 	}
-	records := s.appendIfChanged(nil)
-	if len(records) > 0 && len(s.placement.adding) > 0 {
-		r := records[0].(*metadata.PartitionChangeRecord)
+	if len(s.appendIfChanged(nil)) == 0 {
+		return nil
+	}
+	r := s.buildRecord()
+	if len(s.placement.adding) > 0 {
 		r.Adding, r.Cause = s.placement.adding, cause
 	}
-	return records
+	return r
 }
 
 // MarkSlow returns the record that sets or clears metadata.Broker.Slow.

@@ -44,7 +44,34 @@ func (v *pass) storeOf(n *node, p *partition) event.UUID {
 	if n.broker == nil {
 		return event.UUID{}
 	}
-	return metadata.StoreOf(n.broker.Directories, p.tp())
+	if shard, chosen := n.newShard(p); chosen {
+		return n.broker.Directories[1+int(shard)]
+	}
+	return n.broker.StoreOf(p.topic.ID, p.Partition)
+}
+
+// emptiestShards returns those of the choices that are online and on the disk with the most free space. It returns nil
+// if there is no such disk.
+func (n *node) emptiestShards(choices []int) (shards []int) {
+	best := -1
+	for _, shard := range choices {
+		switch i := n.diskWith(n.broker.Directories[1+shard]); {
+		case i < 0 || n.broker.IsShardOffline(shard):
+		case i == best:
+			shards = append(shards, shard)
+		case best < 0 || n.disks[i].Free > n.disks[best].Free:
+			best, shards = i, []int{shard}
+		}
+	}
+	return shards
+}
+
+// newShard returns the shard for a new replica of p on n. chosen is false if n has a replica, or hashing decides.
+func (n *node) newShard(p *partition) (shard uint8, chosen bool) {
+	if len(n.shards) == 0 || slices.Contains(p.Replicas, n.id) {
+		return 0, false
+	}
+	return uint8(n.shards[metadata.HashShard(p.tp(), len(n.shards))]), true
 }
 
 func (v *pass) storesOf(p *partition, nodes []event.NodeID) (stores []event.UUID) {
@@ -65,7 +92,7 @@ func (v *pass) diskOf(id event.NodeID, p *partition) *disk {
 
 // targetDisk implements planner.Cluster.DiskOf.
 func (v *pass) targetDisk(n *node, p *partition) int {
-	if n.isDown(p) {
+	if v.isDown(n, p) || len(n.shards) == 0 && len(controller.ShardChoices(v.Image, n.broker)) > 0 {
 		return -1
 	}
 	return n.diskWith(v.storeOf(n, p))

@@ -116,6 +116,7 @@ type node struct {
 	broker *metadata.Broker // nil if it is not registered
 	report *report          // nil if there is none from this incarnation
 	disks  []disk           // empty without a recent report
+	shards []int            // where the controller chooses: those that get new replicas, all on one disk
 	outage event.Time       // for how long it has been fenced or has had an offline disk
 	down   int              // its replicas that this affects
 	// copies and copyBytes describe the replicas that reassignments are adding to it.
@@ -179,6 +180,7 @@ func (v *pass) survey() {
 			for _, d := range n.report.disks {
 				n.disks = append(n.disks, disk{DiskLoad: d})
 			}
+			n.shards = n.emptiestShards(controller.ShardChoices(v.Image, b))
 		}
 	}
 	h.reports = reports
@@ -187,7 +189,7 @@ func (v *pass) survey() {
 			p := partition{Partition: meta, topic: t, hold: h.holds[t.TP(meta.Number)]}
 			p.load, p.sized = h.loads[p.tp()]
 			for _, id := range p.Replicas {
-				if n := v.node(id); n.isDown(&p) {
+				if n := v.node(id); v.isDown(n, &p) {
 					n.down++
 				}
 			}
@@ -220,8 +222,8 @@ func (n *node) isActive() bool {
 }
 
 // isDown reports whether n's replica of p is on a broker that does not run, or on an offline disk.
-func (n *node) isDown(p *partition) bool {
-	return n.broker == nil || n.broker.Fenced || n.broker.IsOffline(p.tp())
+func (v *pass) isDown(n *node, p *partition) bool {
+	return n.broker == nil || n.broker.Fenced || v.Image.IsOffline(n.id, p.tp())
 }
 
 // isOverdue reports whether the outage of n, if it has one, has lasted too long. An operator who unregisters a broker
@@ -236,7 +238,7 @@ func (v *pass) isOverdue(n *node) bool {
 // isLost reports whether broker id's replica of p should be given up.
 func (v *pass) isLost(id event.NodeID, p *partition) bool {
 	n := v.node(id)
-	return n.isDown(p) && v.isOverdue(n)
+	return v.isDown(n, p) && v.isOverdue(n)
 }
 
 // faultLimit returns how many brokers may be down at once, and how many there are. A broker that is down counts only

@@ -118,7 +118,14 @@ func (v *pass) endMove(p *partition, m *move) {
 
 // setTarget makes the controller move p to the given replicas.
 func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause) {
-	v.records = append(v.records, v.h.controller.Move(v.Image, p.topic, p.Partition, to, cause)...)
+	if r := v.h.controller.Move(v.Image, p.topic, p.Partition, to, cause); r != nil {
+		for i, id := range r.Replicas {
+			if shard, chosen := v.node(id).newShard(p); chosen {
+				r.Directories[i] = metadata.ShardDirectory(shard)
+			}
+		}
+		v.records = append(v.records, r)
+	}
 	p.changed = true
 	v.h.holds[p.tp()] = hold{until: v.Now + v.timeout}
 	if p.IsHealing() {
@@ -214,7 +221,8 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 
 // canReceive reports whether n is fit for new replicas.
 func (v *pass) canReceive(n *node) bool {
-	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Links.Demoted, n.id)
+	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Links.Demoted, n.id) &&
+		!v.Image.IsCordoned(n.id)
 }
 
 // except returns the elements of list that are not in other.

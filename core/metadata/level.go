@@ -35,20 +35,22 @@ func RequiredLevel(r Record) event.Level {
 			return configLevel(r.Key, r.Value)
 		}
 	case *PartitionRecord:
-		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested {
+		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested ||
+			slices.ContainsFunc(r.Directories, namesShard) {
 			return event.Level3
 		}
 	case *PartitionChangeRecord:
-		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested {
+		if r.Truncation != (event.Truncation{}) || r.Cause != event.MoveRequested ||
+			slices.ContainsFunc(r.Directories, namesShard) {
 			return event.Level3
 		}
 	case *RegisterBrokerRecord:
-		if r.Slow {
+		if r.Slow || r.Layout != nil {
 			return event.Level3
 		}
 		extended = r.Offline != nil
 	case *BrokerRegistrationChangeRecord:
-		if r.Slow != 0 {
+		if r.Slow != 0 || r.Layout != nil {
 			return event.Level3
 		}
 		extended = r.Offline != nil

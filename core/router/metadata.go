@@ -126,7 +126,7 @@ func describePartition(im *metadata.Image, t *metadata.Topic, p *metadata.Partit
 		Recovering: p.Recovering,
 	}
 	for _, node := range p.Replicas {
-		if b := im.Broker(node); b == nil || b.Fenced || b.IsOffline(t.TP(p.Number)) {
+		if b := im.Broker(node); b == nil || b.Fenced || im.IsOffline(node, t.TP(p.Number)) {
 			r.Offline = append(r.Offline, node)
 		}
 	}

@@ -33,9 +33,9 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	if err != nil {
 		return nil, nil, err
 	}
-	moves, stuck := chooseReplacements(node, c.Brokers, current)
+	moves, stuck := chooseReplacements(node, c.Brokers, cordonedBrokers(ctx, cl), current)
 	if len(stuck) > 0 {
-		return nil, nil, fmt.Errorf("%d partition(s) already have a replica on every other live broker: %s\n"+
+		return nil, nil, fmt.Errorf("%d partition(s) already have a replica on every other live, uncordoned broker: %s\n"+
 			"Add a broker, or lower their replication factor with: highwater cluster reassign",
 			len(stuck), summarize(stuck))
 	}
@@ -54,12 +54,28 @@ func CheckSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
 	return err
 }
 
+// cordonedBrokers returns the brokers whose directories are all cordoned.
+func cordonedBrokers(ctx context.Context, cl *kgo.Client) map[int32]bool {
+	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
+	defer cancel()
+	dirs, _ := DescribeLogDirs(ctx, cl) // without them, the controller rejects a cordoned broker and says so
+	cordoned := map[int32]bool{}
+	for _, d := range dirs {
+		all, seen := cordoned[d.Broker]
+		cordoned[d.Broker] = d.Cordoned && (all || !seen)
+	}
+	return cordoned
+}
+
 // chooseReplacements picks a replacement broker for each replica on node. stuck lists the partitions for which there
 // is no candidate.
-func chooseReplacements(node int32, brokers []Broker, all []Assignment) (moves []Assignment, stuck []string) {
+func chooseReplacements(
+	node int32, brokers []Broker, cordoned map[int32]bool, all []Assignment,
+) (moves []Assignment, stuck []string) {
 	c := &planner.Cluster{}
 	for _, b := range brokers {
-		c.Brokers = append(c.Brokers, planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Fenced})
+		c.Brokers = append(c.Brokers,
+			planner.Broker{Node: event.NodeID(b.Node), Rack: b.Rack, Closed: b.Fenced || cordoned[b.Node]})
 	}
 	for i := range all {
 		c.Partitions = append(c.Partitions, planner.Partition{Replicas: NodeIDs[event.NodeID](all[i].Replicas)})

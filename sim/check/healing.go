@@ -102,6 +102,8 @@ func (c *healingChecker) checkCause(
 		problem = "while too many brokers are down"
 	case slices.ContainsFunc(added, func(n event.NodeID) bool { return !c.hadRoom[n] }):
 		problem = "although a target has never had room"
+	case slices.ContainsFunc(added, before.IsCordoned):
+		problem = "although a target is cordoned"
 	case p.Cause == event.MoveLostReplica && slices.ContainsFunc(without(p.Removing, old.Removing),
 		func(n event.NodeID) bool { return !c.isOverdue(w, before.Broker(n)) }):
 		problem = "before the former have been down for the timeout"

@@ -53,7 +53,7 @@ func TooManyDown(im *metadata.Image, percent int64) bool {
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			for _, id := range p.Replicas {
-				if b := im.Broker(id); b != nil && (b.Fenced || b.IsOffline(t.TP(p.Number))) {
+				if b := im.Broker(id); b != nil && (b.Fenced || im.IsOffline(id, t.TP(p.Number))) {
 					down[id] = true
 				}
 			}
@@ -80,7 +80,7 @@ func (f *healingFeature) spares(w *World, im *metadata.Image, t *metadata.Topic,
 	for _, n := range w.nodes {
 		id := event.NodeID(n.id)
 		if n.up && !slices.Contains(p.Replicas, id) && !im.Broker(id).Slow && len(im.Broker(id).Offline) == 0 &&
-			f.used(w, n.id) <= limit {
+			!im.IsCordoned(id) && f.used(w, n.id) <= limit {
 			ids = append(ids, n.id)
 		}
 	}
