@@ -38,7 +38,7 @@ type report struct {
 const (
 	// reportLifetime is for how long a report of free space is trusted.
 	reportLifetime = 5 * event.LoadInterval
-	// partitionsPerRun spaces the passes in a large cluster, since each visits all partitions on the controller's thread.
+	// partitionsPerRun spaces the passes in a large cluster, since each visits all partitions.
 	partitionsPerRun = 10_000
 	// maxRecords limits the changes of one pass.
 	maxRecords = 1024

@@ -129,7 +129,8 @@ func (v *pass) moveLeaders() {
 		}
 		records := v.h.controller.AvoidSlowLeader(v.Image, p.topic, p.Partition, v.Links)
 		if len(records) == 0 {
-			v.waitFor(WaitSlowLeader, p.Leader, 1, "broker %d is slow, but no other replica of %s can lead", p.Leader, p)
+			v.waitFor(WaitSlowLeader, p.Leader, 1, "broker %d is slow, but no other replica of %s can lead",
+				p.Leader, p)
 			continue
 		}
 		v.records, p.changed = append(v.records, records...), true

@@ -18,6 +18,7 @@ type balancer struct {
 	*Planner
 	Goal
 	moves, steps int
+	byWeight     []*partition // sorted by compareWeights
 }
 
 // maxRounds limits how often Balance starts over because levelling the traffic has opened up other moves.
@@ -53,7 +54,10 @@ func hostLeaders(h *host) int64  { return int64(h.usage.Leaders) }
 func hostTraffic(h *host) int64  { return h.traffic }
 
 func compareWeights(a, b *partition) int {
-	return cmp.Or(cmp.Compare(a.weight, b.weight), cmp.Compare(a.Rank, b.Rank), a.index-b.index)
+	if a.weight != b.weight {
+		return cmp.Compare(a.weight, b.weight)
+	}
+	return cmp.Or(cmp.Compare(a.Rank, b.Rank), a.index-b.index)
 }
 
 // tolerated returns the tolerance's share of n, rounded down.
@@ -84,7 +88,8 @@ func (b *balancer) weigh() {
 			p.weight = p.Bytes
 		}
 	}
-	for _, p := range b.sorted(compareWeights) {
+	b.byWeight = b.sorted(compareWeights)
+	for _, p := range b.byWeight {
 		for _, h := range p.hosts {
 			h.replicas = append(h.replicas, p)
 			h.weight += p.weight
@@ -125,7 +130,7 @@ func (b *balancer) canShift(p *partition, from, to *host) bool {
 
 // spreadOverRacks moves the replicas that are on an excluded broker, or that share a rack needlessly.
 func (b *balancer) spreadOverRacks() {
-	for _, p := range b.sorted(func(p, q *partition) int { return compareWeights(q, p) }) { // the largest first
+	for _, p := range slices.Backward(b.byWeight) {
 		for !p.Fixed && !b.exhausted() && b.spreadOne(p) {
 		}
 	}

@@ -15,13 +15,20 @@ type leadership struct {
 // balanceLeaders makes the numbers of preferred leaders as equal as the replicas allow, if they are outside the
 // tolerance. It only reorders replicas, which copies nothing.
 func (b *balancer) balanceLeaders() {
-	if b.within(hostLeaders, 1) || b.exhausted() {
+	if !b.within(hostLeaders, 1) {
+		b.levelLeaders(func(*partition) bool { return true })
+	}
+}
+
+// levelLeaders is balanceLeaders for any imbalance, using only some partitions.
+func (b *balancer) levelLeaders(usable func(*partition) bool) {
+	if b.exhausted() {
 		return
 	}
 	l := leadership{map[[2]*host][]*partition{}}
 	byRank := func(p, q *partition) int { return cmp.Or(cmp.Compare(p.Rank, q.Rank), p.index-q.index) }
 	for _, p := range b.sorted(byRank) {
-		if !p.Fixed {
+		if !p.Fixed && usable(p) {
 			l.add(p)
 		}
 	}

@@ -60,35 +60,53 @@ func (b *balancer) balanceTraffic() bool {
 // narrows reports whether passing an amount from one broker to another narrows their gap by at least twice the step.
 func narrows(amount, gap, step int64) bool { return amount >= step && amount <= gap-step }
 
-// balanceLeaderTraffic lets pairs of brokers exchange the leadership of a busy partition for that of a quiet one. It
-// copies nothing, keeps the numbers of leaders, and reports whether it changed any.
-func (b *balancer) balanceLeaderTraffic() bool {
+// balanceLeaderTraffic hands over the leadership of busy partitions, and restores the numbers of leaders with quiet
+// ones. It copies nothing, and reports whether it changed any leader.
+func (b *balancer) balanceLeaderTraffic() (changed bool) {
 	led := map[*host]int64{}
-	for i := range b.partitions {
-		led[b.partitions[i].hosts[0]] += b.partitions[i].leaderTraffic()
-	}
 	load := func(h *host) int64 { return led[h] }
-	step, needed := b.needsLevelling(load)
-	return needed && b.level(load, func(from, to *host) bool {
-		gap, quiet := led[from]-led[to], b.ledBy(to, from)
-		for _, p := range slices.Backward(b.ledBy(from, to)) {
-			// The quietest partition whose exchange does not overshoot narrows the gap most for its cost.
-			at, _ := slices.BinarySearchFunc(quiet, p.leaderTraffic()-gap+step, func(q *partition, least int64) int {
-				return cmp.Compare(q.leaderTraffic(), least)
-			})
-			if at == len(quiet) {
-				continue
-			}
-			if amount := p.leaderTraffic() - quiet[at].leaderTraffic(); narrows(amount, gap, step) {
-				p.prefer(to)
-				quiet[at].prefer(from)
-				led[from] -= amount
-				led[to] += amount
-				return true
-			}
+	for round := range maxRounds {
+		clear(led)
+		for i := range b.partitions {
+			led[b.partitions[i].hosts[0]] += b.partitions[i].leaderTraffic()
 		}
-		return false
-	})
+		step, needed := b.needsLevelling(load)
+		handOver := func(from, to *host) bool {
+			amount := b.handOver(from, to, led[from]-led[to], step)
+			led[from] -= amount
+			led[to] += amount
+			return amount > 0
+		}
+		if round == 0 && !needed || !b.level(load, handOver) {
+			break
+		}
+		changed = true
+		b.levelLeaders(func(p *partition) bool { return p.leaderTraffic() < step })
+	}
+	return changed
+}
+
+// handOver makes to the preferred leader of a busy partition of from, and returns the traffic that this passes on, or
+// 0. If the numbers of leaders would leave the tolerance, from gets a quieter partition in exchange.
+func (b *balancer) handOver(from, to *host, gap, step int64) int64 {
+	lower, upper := b.goal(hostLeaders)
+	free, quiet := hostLeaders(from) > lower && hostLeaders(to) < upper, b.ledBy(to, from)
+	for _, p := range slices.Backward(b.ledBy(from, to)) {
+		if free && narrows(p.leaderTraffic(), gap, step) {
+			p.prefer(to)
+			return p.leaderTraffic()
+		}
+		// Take the quietest partition whose exchange does not overshoot.
+		at, _ := slices.BinarySearchFunc(quiet, p.leaderTraffic()-gap+step, func(q *partition, least int64) int {
+			return cmp.Compare(q.leaderTraffic(), least)
+		})
+		if at < len(quiet) && narrows(p.leaderTraffic()-quiet[at].leaderTraffic(), gap, step) {
+			p.prefer(to)
+			quiet[at].prefer(from)
+			return p.leaderTraffic() - quiet[at].leaderTraffic()
+		}
+	}
+	return 0
 }
 
 // ledBy returns the partitions with this preferred leader and follower, the quietest first.

@@ -35,8 +35,8 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 	}
 	moves, stuck := chooseReplacements(node, c.Brokers, cordonedBrokers(ctx, cl), current)
 	if len(stuck) > 0 {
-		return nil, nil, fmt.Errorf("%d partition(s) already have a replica on every other live, uncordoned broker: %s\n"+
-			"Add a broker, or lower their replication factor with: highwater cluster reassign",
+		return nil, nil, fmt.Errorf("%d partition(s) already have a replica on every other live broker that is not "+
+			"cordoned: %s\nAdd a broker, or lower their replication factor with: highwater cluster reassign",
 			len(stuck), summarize(stuck))
 	}
 	return moves, current, nil

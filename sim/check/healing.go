@@ -48,7 +48,8 @@ func (c *healingChecker) onStepped(w *world.World, _ int) {
 				break
 			}
 			// Several changes in one batch may include an operator's.
-			if _, old := before.StoredPartition(t.TP(p.Number)); old != nil && p.PartitionEpoch == old.PartitionEpoch+1 {
+			_, old := before.StoredPartition(t.TP(p.Number))
+			if old != nil && p.PartitionEpoch == old.PartitionEpoch+1 {
 				report(w, checkCopies(t, old, p))
 				report(w, c.checkCause(w, before, t, old, p))
 			}

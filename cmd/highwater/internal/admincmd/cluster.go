@@ -14,7 +14,8 @@ func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
 		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(),
-		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance(), newClusterMaintenance())
+		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance(),
+		newClusterMaintenance())
 }
 
 func parseSelector(arg string) (admin.Selector, error) {

@@ -1,0 +1,412 @@
+package heal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
+)
+
+const (
+	diskSize = 1000 << 20
+	timeout  = 10 // seconds
+)
+
+// cluster is a controller with brokers whose replicas copy only when a test says so. Each partition has 10 MiB.
+type cluster struct {
+	t        *testing.T
+	c        *controller.Controller
+	settings *metadata.Settings
+	im       *metadata.Image
+	healer   *Healer
+	outages  Outages
+	now      event.Time
+	voters   []event.NodeID
+	other    map[event.NodeID]int64 // percent of the disk that other files use
+	flush    map[event.NodeID]event.Time
+	log      []string
+}
+
+// newCluster registers a broker for each letter in racks, from ID 1, and creates the topic "t".
+func newCluster(t *testing.T, racks string, replicas ...[]event.NodeID) *cluster {
+	settings, err := metadata.NewSettings(
+		[]event.ConfigEntry{{Key: metadata.ReplacementTimeout, Value: fmt.Sprint(timeout * 1000)}}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := &cluster{
+		t: t, settings: settings, im: metadata.New(event.UUID{1}), now: event.Second,
+		other: map[event.NodeID]int64{}, flush: map[event.NodeID]event.Time{},
+		c: controller.New(controller.Config{
+			Settings: settings, Rand: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 1000, MaxTopics: 10,
+		}),
+	}
+	x.failOver()
+	for i, rack := range racks {
+		id := byte(i + 1)
+		records, _ := x.c.Register(x.im, &event.RegisterBroker{
+			Broker: event.NodeID(id), Incarnation: event.UUID{id}, Rack: string(rack),
+			Directories: []event.UUID{{1, id}, {2, id}}, Endpoints: []event.Endpoint{{Host: "h", Port: 1}},
+			Features: []event.Feature{{Name: event.LevelFeature, Max: int16(event.Level3)}},
+			Layout:   &event.Layout{Dirs: []event.LogDir{{Path: "/data", Shards: []int{0}}}},
+		})
+		x.apply(records...)
+	}
+	topic := event.CreateTopic{Name: "t", Partitions: -1, Replicas: -1}
+	for i, r := range replicas {
+		topic.Assignment = append(topic.Assignment, event.PartitionAssignment{Partition: int32(i), Replicas: r})
+	}
+	records, _ := x.c.CreateTopics(x.im, &event.CreateTopics{Topics: []event.CreateTopic{topic}})
+	x.apply(records...)
+	return x
+}
+
+func on(ids ...event.NodeID) []event.NodeID { return ids }
+
+func (x *cluster) apply(records ...metadata.Record) { x.im = controller.Draft(x.im, records) }
+func (x *cluster) failOver()                        { x.healer = New(x.c, x.now) }
+func (x *cluster) fence(n event.NodeID, yes bool)   { x.apply(x.c.Fence(x.im, n, yes)...) }
+
+func (x *cluster) set(broker, key, value string) {
+	x.apply(&metadata.ConfigRecord{Type: event.ResourceBroker, Name: broker, Key: key, Value: value})
+}
+
+func (x *cluster) reassign(r event.Reassignment) {
+	r.Name = "t"
+	records, _ := x.c.AlterPartitionReassignments(x.im,
+		&event.AlterPartitionReassignments{Partitions: []event.Reassignment{r}})
+	x.apply(records...)
+}
+
+func (x *cluster) Members() (members []Member) {
+	for b := range x.im.Brokers() {
+		id := event.VoterID{Node: b.Node, Directory: b.Directories[0]}
+		members = append(members, Member{ID: id, IsVoter: slices.Contains(x.voters, b.Node), CaughtUp: !b.Fenced})
+	}
+	return members
+}
+
+func (x *cluster) Rejoining() []event.NodeID { return nil }
+
+func (x *cluster) Change(id event.VoterID, add bool) string {
+	x.voters = except(x.voters, on(id.Node))
+	if add {
+		x.voters = append(x.voters, id.Node)
+	}
+	return ""
+}
+
+// run lets every running broker report, and the controller decide, once per second.
+func (x *cluster) run(seconds int) {
+	const size = 10 << 20
+	for range seconds {
+		x.now += event.Second
+		for b := range x.im.Brokers() {
+			disk := event.DiskLoad{Stores: b.Directories[1:], Size: diskSize}
+			disk.Free = diskSize / 100 * (100 - x.other[b.Node])
+			report := &event.LoadReport{Flush: max(x.flush[b.Node], event.Millisecond)}
+			t := x.im.TopicNamed("t")
+			for p := range t.Partitions() {
+				if slices.Contains(p.Replicas, b.Node) && !slices.Contains(p.Adding, b.Node) {
+					disk.Free -= size
+				}
+				if p.Leader == b.Node {
+					report.Partitions = append(report.Partitions, event.PartitionLoad{TP: t.TP(p.Number), Bytes: size})
+				}
+			}
+			if report.Disks = append(report.Disks, disk); !b.Fenced {
+				x.healer.Report(x.now, b, report)
+			}
+		}
+		x.outages.Observe(x.now, x.im, true)
+		var out event.Buf
+		x.apply(x.healer.Run(Input{
+			Now: x.now, WallMs: int64(x.now / event.Millisecond), Image: x.im, Settings: x.settings.At(x.im, 1),
+			Outages: &x.outages, Quorum: x,
+		}, &out)...)
+		for _, a := range out.Audits() {
+			x.log = append(x.log, a.Request)
+		}
+	}
+}
+
+// catchUp brings every running replica into its ISR.
+func (x *cluster) catchUp() {
+	t := x.im.TopicNamed("t")
+	for p := range t.Partitions() {
+		q := event.ISRProposal{TP: t.TP(p.Number), LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+		for _, n := range p.Replicas {
+			if b := x.im.Broker(n); b != nil && !b.Fenced {
+				q.ISR = append(q.ISR, event.ISRMember{Node: n, BrokerEpoch: b.Epoch})
+			}
+		}
+		records, _ := x.c.AlterPartition(x.im, &event.AlterPartition{
+			Broker: p.Leader, Epoch: p.LeaderBrokerEpoch, Partitions: []event.ISRProposal{q},
+		})
+		x.apply(records...)
+	}
+}
+
+// expect compares the target replicas, with + after a partition that the controller is moving, and the kinds of the
+// pause and the waits.
+func (x *cluster) expect(replicas, notes string) {
+	x.t.Helper()
+	var got, kinds []string
+	for p := range x.im.TopicNamed("t").Partitions() {
+		got = append(got, fmt.Sprint(controller.TargetReplicas(p))+map[bool]string{true: "+"}[p.IsHealing()])
+	}
+	status := x.healer.Status()
+	for _, n := range append([]event.HealingNote{status.Paused}, status.Waits...) {
+		kinds = append(kinds, n.Kind)
+	}
+	if strings.Join(got, "") != replicas || strings.TrimSpace(strings.Join(kinds, " ")) != notes {
+		x.t.Fatalf("got %s and %+v, want %s and %q", strings.Join(got, ""), status, replicas, notes)
+	}
+}
+
+func (x *cluster) logged(request string) (n int) {
+	return len(x.log) - len(except(x.log, []string{request}))
+}
+
+func TestLostBroker(t *testing.T) {
+	x := newCluster(t, "abcac", on(1, 2, 3), on(3, 2, 4))
+	x.fence(3, true)
+	x.run(timeout - 2)
+	x.failOver() // which does not restart the timeout
+	x.run(2)
+	x.expect("[1 2 3][3 2 4]", WaitOutage)
+	x.run(1)
+	x.expect("[1 2 5]+[5 2 4]+", "")
+	if s := x.healer.Status(); s.Moves != 2 || s.MoveBytes != 20<<20 || s.Actions[0].Count != 2 {
+		t.Errorf("got %+v", s)
+	}
+	if rates := x.im.ThrottleRates(x.settings, 5, 1); rates != (event.ThrottleRates{Follower: 100 << 20}) {
+		t.Errorf("the target has the throttles %+v", rates)
+	}
+	x.failOver()
+	x.run(1)
+	x.catchUp()
+	x.run(3)
+	x.expect("[1 2 5][5 2 4]", WaitUnregister)
+	if rates := x.im.ThrottleRates(x.settings, 5, 1); rates != (event.ThrottleRates{}) || x.im.HealingMoves() != 0 {
+		t.Errorf("the throttles %+v are left", rates)
+	}
+	if x.logged("self-healing: "+ActionFinish) != 2 || x.logged("self-healing waits: "+WaitUnregister) != 1 {
+		t.Errorf("logged %q", x.log)
+	}
+}
+
+func TestLostBroker_Waits(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(x *cluster)
+		notes  string
+		undo   func(x *cluster)
+	}{
+		"disabled": {
+			func(x *cluster) { x.set("", metadata.HealingEnable, "false") }, "disabled paused",
+			func(x *cluster) { x.set("", metadata.HealingEnable, "true") },
+		},
+		"maintenance": {
+			func(x *cluster) { x.set("", metadata.HealingPausedUntil, "40000") }, "maintenance paused",
+			func(x *cluster) { x.run(10) },
+		},
+		"upgrade": {
+			func(x *cluster) { x.apply(metadata.LevelRecord(event.Level2)) }, "upgrade paused",
+			func(x *cluster) { x.apply(metadata.LevelRecord(event.Level3)) },
+		},
+		"two brokers": {
+			func(x *cluster) { x.fence(2, true) }, "too-many-down paused paused",
+			func(x *cluster) { x.fence(2, false) },
+		},
+		"no spare": {
+			func(x *cluster) { x.fence(4, true) }, "no-spare-broker broker-empty",
+			func(x *cluster) { x.fence(4, false) },
+		},
+		"cordoned": {
+			func(x *cluster) { x.set("4", metadata.CordonedDirs, "*") }, "no-spare-broker",
+			func(x *cluster) { x.set("4", metadata.CordonedDirs, "") },
+		},
+		"no space": {func(x *cluster) { x.other[4] = 85 }, "no-space", func(x *cluster) { x.other[4] = 84 }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, "aaaa", on(1, 2, 3))
+			c.before(x)
+			x.fence(3, true)
+			x.run(3 * timeout)
+			x.expect("[1 2 3]", c.notes)
+			c.undo(x)
+			x.run(1)
+			x.expect("[1 2 4]+", "")
+		})
+	}
+}
+
+func TestLostBroker_CountsCopiesAgainstSpace(t *testing.T) {
+	x := newCluster(t, "aaa", slices.Repeat([][]event.NodeID{on(1, 2)}, 3)...)
+	x.other[3] = 83
+	x.fence(2, true)
+	x.run(2 * timeout)
+	x.expect("[1 3]+[1 3]+[1 2]", WaitNoSpace)
+	x.other[3] = 90
+	x.run(1)
+	x.expect("[1 2][1 2][1 2]", "no-space nothing-to-move")
+}
+
+func TestFlappingBroker(t *testing.T) {
+	x := newCluster(t, "aaaa", on(1, 2, 3))
+	for range 10 {
+		x.fence(3, true)
+		x.run(timeout - 1)
+		x.fence(3, false)
+		x.run(1)
+	}
+	x.expect("[1 2 3]", "")
+}
+
+func TestMoveInProgress(t *testing.T) {
+	start := func(t *testing.T) *cluster {
+		x := newCluster(t, "aaaaaaa", on(1, 2, 3))
+		x.fence(3, true)
+		x.run(timeout + 1)
+		x.expect("[1 2 4]+", "")
+		return x
+	}
+	t.Run("the broker returns", func(t *testing.T) {
+		x := start(t)
+		x.fence(3, false)
+		x.run(2)
+		x.catchUp()
+		x.run(3 * timeout)
+		x.expect("[1 2 4]", "")
+	})
+	t.Run("the target is lost", func(t *testing.T) {
+		x := start(t)
+		x.fence(4, true)
+		x.run(timeout + 2)
+		x.expect("[1 2 5]+", WaitUnregister)
+	})
+	t.Run("another replica is lost", func(t *testing.T) {
+		x := start(t)
+		x.set("", metadata.HealingLostPercent, "50")
+		x.fence(2, true)
+		x.catchUp()
+		x.run(timeout)
+		x.expect("[1 2 4]+", "replica-out-of-sync broker-down")
+		x.run(1)
+		x.catchUp()
+		x.run(1)
+		x.expect("[1 5 4]", "broker-empty broker-empty")
+	})
+	t.Run("the copy stalls", func(t *testing.T) {
+		x := start(t)
+		x.run(2 * timeout)
+		x.expect("[1 2 4]+", WaitStalled)
+	})
+	t.Run("an operator cancels", func(t *testing.T) {
+		x := start(t)
+		x.reassign(event.Reassignment{Cancel: true})
+		x.run(timeout)
+		x.expect("[1 2 3]", WaitOperator)
+		x.run(1)
+		x.expect("[1 2 4]+", "")
+	})
+	t.Run("an operator redirects", func(t *testing.T) {
+		x := start(t)
+		x.reassign(event.Reassignment{Replicas: on(1, 3, 6)})
+		x.run(3 * timeout)
+		x.expect("[1 3 6]", WaitOperator)
+	})
+}
+
+func TestLostVoter(t *testing.T) {
+	x := newCluster(t, "abcac", on(1, 2))
+	x.voters = on(1, 2, 3)
+	x.fence(3, true)
+	x.run(timeout + 1)
+	x.failOver()
+	x.run(timeout)
+	if !slices.Equal(x.voters, on(1, 2, 5)) {
+		t.Errorf("the voters are %v", x.voters)
+	}
+	x.fence(4, true)
+	x.fence(5, true)
+	x.run(2 * timeout)
+	x.expect("[1 2]", "no-spare-voter broker-empty broker-empty broker-empty")
+}
+
+func TestFillingDisk(t *testing.T) {
+	x := newCluster(t, "abab", slices.Repeat([][]event.NodeID{on(1, 2)}, 8)...)
+	x.other[1], x.other[3] = 81, 77
+	x.run(timeout)
+	x.expect(strings.Repeat("[1 2]", 8), "")
+	x.other[1] = 82 // 90% with its replicas; broker 4 has room, but is in the rack of broker 2
+	x.run(1)
+	x.expect(strings.Repeat("[3 2]+", 3)+strings.Repeat("[1 2]", 5), WaitNoSpace)
+	x.other[3] = 50
+	for range 3 * timeout {
+		x.catchUp()
+		x.run(1)
+	}
+	x.expect(strings.Repeat("[3 2]", 5)+strings.Repeat("[1 2]", 3), "")
+}
+
+func TestSlowDisk(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	slowFor := func() (seconds int) {
+		for ; x.im.Broker(1).Slow; seconds++ {
+			x.run(1)
+		}
+		return seconds
+	}
+	x.flush = map[event.NodeID]event.Time{1: 200 * event.Millisecond, 2: 30 * event.Millisecond}
+	x.run(60)
+	x.expect("[1 2 3]", "")
+	x.flush[2] = 0
+	x.run(20)
+	x.expect("[1 2 3]", WaitSlowDisk)
+	x.apply(x.c.Rebalance(x.im, x.im, controller.Links{}, 10)...)
+	if p := x.im.TopicNamed("t").Partition(0); p.Leader != 2 {
+		t.Fatalf("got %+v", p)
+	}
+	x.flush[1] = 0
+	first := slowFor()
+	x.flush[1] = 200 * event.Millisecond
+	x.run(20)
+	x.flush[1] = 0
+	if second := slowFor(); first != 60 || second != 120 {
+		t.Errorf("the broker stayed demoted for %d s and then for %d s", first, second)
+	}
+}
+
+func TestBalance(t *testing.T) {
+	x := newCluster(t, "aaaa", slices.Repeat([][]event.NodeID{on(1, 2)}, 40)...)
+	x.run(320)
+	x.expect(strings.Repeat("[1 2]", 40), "")
+	x.set("", metadata.AutoBalanceEnable, "true")
+	x.set("", metadata.AutoBalanceInterval, "10000")
+	for range 100 {
+		x.run(1)
+		x.catchUp()
+	}
+	actions, replicas, leaders := x.healer.Actions(), map[event.NodeID]int{}, map[event.NodeID]int{}
+	for p := range x.im.TopicNamed("t").Partitions() {
+		leaders[p.Replicas[0]]++
+		for _, n := range p.Replicas {
+			replicas[n]++
+		}
+	}
+	for _, n := range on(1, 2, 3, 4) {
+		if replicas[n] < 16 || replicas[n] > 24 || leaders[n] < 8 || leaders[n] > 12 {
+			t.Errorf("broker %d has %d replicas and %d leaders", n, replicas[n], leaders[n])
+		}
+	}
+	x.run(100)
+	if x.healer.Actions() != actions {
+		t.Error("a balanced cluster keeps moving")
+	}
+}
