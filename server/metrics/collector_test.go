@@ -61,6 +61,9 @@ func populatedSource() source {
 	}
 	n.Shard.ReplicatedBytes, n.Shard.Stopped.Total, n.Shard.Repaired.Total = 80, 1, 2
 	n.Shard.Mismatches.Total, n.Shard.UncleanTruncations.Total = 3, 4
+	n.Healing = &event.HealingStatus{
+		Paused: event.HealingNote{Kind: "maintenance"}, Waits: []event.HealingNote{{Kind: "paused", Count: 2}},
+	}
 	n.Mirrors = &mirror.Stats{
 		Mirrors: []mirror.LinkStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
 	}
