@@ -18,6 +18,8 @@ const UndoPrefix = "undo-"
 type TrashLimits struct {
 	RetentionMs   int64 `json:"retention_ms"`   // topic.trash.retention.ms
 	MaxPartitions int64 `json:"max_partitions"` // topic.trash.max.partitions
+	// SameBatches makes the Undeleter's transactional batches depend only on their producer and sequence number.
+	SameBatches bool `json:"same_batches,omitempty"`
 }
 
 // TrashDayMs is the default of topic.trash.retention.ms, which no run reaches without a fault of the clock.

@@ -198,7 +198,7 @@ func (u *undeleter) continueAfter(code int16, next func()) int16 {
 	return code
 }
 
-// produce writes a new batch. A transactional one is sent once, because another attempt would be a different batch.
+// produce writes a new batch. A transactional one is sent once, because each attempt takes a sequence number.
 func (u *undeleter) produce(name string, id event.UUID, leader int, transactional bool) {
 	if !u.c.ensureConnected(leader) {
 		return
@@ -212,7 +212,14 @@ func (u *undeleter) produce(name string, id event.UUID, leader int, transactiona
 		u.finish(0)
 	}
 	u.values++
-	value := history.NewValue(u.c.id, u.values).Append(nil, u.LogBetween(30, 3000))
+	number, size := u.values, u.LogBetween(30, 3000)
+	if transactional && u.h.Trash.SameBatches {
+		// The leader may know another topic by this name, which has already received the sequence number. It takes the
+		// batch for a retry, so the batch must be one.
+		number = 1<<32 | uint64(w.ProducerEpoch)<<16 | uint64(w.BaseSequence)
+		size = fault.NewRand(u.h.Seed, fault.StreamWorkload, number).Seq().LogBetween(30, 3000)
+	}
+	value := history.NewValue(u.c.id, number).Append(nil, size)
 	w.Add(u.c.wallMs+int64(u.now.Now/event.Millisecond), nil, value)
 	req.Topics = []kmsg.ProduceRequestTopic{
 		{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: w.Build()}}},

@@ -27,6 +27,7 @@ func AddUndeleter(p *fault.Plan) {
 	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
 	h.Erratic = cmp.Or(h.Erratic, &fault.ErraticLimits{}) // it configures the coordinators
 	h.Trash = &fault.TrashLimits{RetentionMs: fault.TrashDayMs, MaxPartitions: fault.Pick[int64](s, 2, 100, 100)}
+	h.Trash.SameBatches = true
 	if s.OneIn(4) {
 		h.Trash.RetentionMs = int64(s.LogBetween(20, 500) * h.NodeCount())
 	}
