@@ -45,11 +45,11 @@ func withoutDisplaced(list []group.OffsetView) []group.OffsetView {
 }
 
 // isLeftBehind reports whether o has no topic ID, and shares its key with an offset whose topic has lost that name. The
-// coordinator moves the latter, and deletes the key.
+// coordinator deletes the key when it moves the latter, or overwrites it if that topic is purged.
 func (s *groupStep) isLeftBehind(o *group.OffsetView) bool {
 	return o.TopicID.IsZero() && slices.ContainsFunc(s.stored.before.Staged, func(staged group.OffsetView) bool {
 		t := s.image.StoredTopic(staged.TopicID)
-		return staged.Topic == o.Topic && staged.Partition == o.Partition && t != nil && t.Name != o.Topic
+		return staged.Topic == o.Topic && staged.Partition == o.Partition && (t == nil || t.Name != o.Topic)
 	})
 }
 

@@ -103,6 +103,7 @@ func (w *World) onArrival(l *link, d netsim.Direction, at event.Time) {
 		w.scheduleArrivals(l)
 		return
 	}
+	w.arrivals++
 	if d == netsim.ToNode {
 		w.deliverToNode(l)
 	} else {

@@ -81,20 +81,25 @@ func (w *World) advancePhase() {
 		w.restartPhaseLimits()
 	}
 	if w.phase != phaseChaos && w.phase != phaseEnd &&
-		(w.now > w.phaseAt+settleTime || w.event > w.phaseEv+settleEvents) {
+		(w.now > w.phaseAt+settleTime || w.work() > w.phaseWork+settleEvents) {
 		w.Fail(property.Liveness,
 			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
 }
 
+// work returns the number of events so far, without the arrivals of bytes. A network that splits messages and has a
+// small window needs up to one arrival for each byte, however well the brokers behave.
+func (w *World) work() uint64 { return w.event - w.arrivals }
+
 // restartPhaseLimits makes the time and event limits of the current phase count from now.
 func (w *World) restartPhaseLimits() {
 	w.phaseAt = w.now
-	w.phaseEv = w.event
+	w.phaseWork = w.work()
 }
 
 func (w *World) enterPhase(p phase) {
-	w.phase, w.phaseAt, w.phaseEv, w.healthySince, w.leaderSeen, w.quietSince = p, w.now, w.event, 0, false, 0
+	w.phase, w.healthySince, w.leaderSeen, w.quietSince = p, 0, false, 0
+	w.restartPhaseLimits()
 	w.trace.Note(w.event, w.now, w.nodes[0].id, w.nodes[0].incarnation, "phase", uint64(p), 0, p.String)
 }
 

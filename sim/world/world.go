@@ -26,7 +26,7 @@ const (
 	chaosEvents  = 60_000             // the chaos phase ends here even if clients are unfinished
 	chaosTime    = 120 * event.Second // likewise
 	settleTime   = 120 * event.Second // a later phase that exceeds a settle limit fails the liveness check
-	settleEvents = 400_000
+	settleEvents = 400_000            // as World.work counts them
 )
 
 // Options controls how a run is observed. It does not affect the digest.
@@ -65,7 +65,8 @@ type World struct {
 	clients      []*client
 	phase        phase
 	phaseAt      event.Time
-	phaseEv      uint64
+	phaseWork    uint64     // the result of work when the limits of the phase last began
+	arrivals     uint64     // events that have delivered bytes
 	healedAt     event.Time // end of the chaos phase; 0 until then
 	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
 	leaderSeen   bool       // the quorum has had a leader since then
