@@ -16,6 +16,9 @@ const (
 	maxCachedName = 255
 )
 
+// maxExplained limits the denials of one request whose reasons name the missing permission, because those are long.
+const maxExplained = 100
+
 // Guard applies a Policy to requests and caches the results. It belongs to one state machine. A nil Guard allows
 // everything.
 type Guard struct {
@@ -90,7 +93,7 @@ func (g *Guard) CheckFetch(
 	a, code := access{g, im, client}, event.CodeNone
 	for i := range parts {
 		if p := &parts[i]; i == 0 || p.ID != parts[i-1].ID || p.Name != parts[i-1].Name {
-			code = a.topicOrID(event.ACLRead, p.Name, p.ID)
+			code = a.topicOrID(event.ACLRead, p.Name, p.ID).Code
 		}
 		if code != event.CodeNone {
 			deny(i, code)
@@ -145,60 +148,71 @@ func (a access) mayOnCluster(op event.ACLOperation) bool {
 }
 func (a access) seesTopic(name string) bool { return a.may(event.ACLDescribe, event.ACLTopic, name) }
 
-// require returns CodeNone, or notes a denial and returns code.
-func (a access) require(op event.ACLOperation, kind event.ACLResource, name string, code event.Code) event.Code {
+// require returns the zero Failure, or notes a denial and returns it.
+func (a access) require(op event.ACLOperation, kind event.ACLResource, name string) event.Failure {
+	return a.requireAs(op, kind, name, name)
+}
+
+// requireAs is require for a resource whose name the client has not sent. The reason calls it shown, which may be "".
+func (a access) requireAs(op event.ACLOperation, kind event.ACLResource, name, shown string) event.Failure {
 	if a.may(op, kind, name) {
-		return event.CodeNone
+		return event.Failure{}
 	}
 	a.guard.denials++
 	if a.guard.denials == 1 {
 		a.guard.firstDenial = fmt.Sprintf("%s on %s %.255s", op, kind, name)
 	}
-	return code
+	f := event.Failure{Code: DenialCode(kind), Reason: "The ACLs do not allow this operation."}
+	if a.guard.denials <= maxExplained {
+		f.Reason = Denial{Principal: a.client.Principal, Operation: op, Resource: kind, Name: shown}.String()
+	}
+	return f
 }
 
-func (a access) cluster(op event.ACLOperation) event.Code {
-	return a.require(op, event.ACLCluster, event.ACLClusterName, event.CodeClusterAuthorizationFailed)
+func (a access) cluster(op event.ACLOperation) event.Failure {
+	return a.require(op, event.ACLCluster, event.ACLClusterName)
 }
 
-func (a access) group(op event.ACLOperation, id string) event.Code {
-	return a.require(op, event.ACLGroup, id, event.CodeGroupAuthorizationFailed)
+func (a access) group(op event.ACLOperation, id string) event.Failure {
+	return a.require(op, event.ACLGroup, id)
 }
 
-func (a access) transaction(op event.ACLOperation, id string) event.Code {
-	return a.require(op, event.ACLTransactionalID, id, event.CodeTxnIDAuthorizationFailed)
+func (a access) transaction(op event.ACLOperation, id string) event.Failure {
+	return a.require(op, event.ACLTransactionalID, id)
 }
 
-func (a access) topic(op event.ACLOperation, name string) event.Code {
-	return a.require(op, event.ACLTopic, name, event.CodeTopicAuthorizationFailed)
+func (a access) topic(op event.ACLOperation, name string) event.Failure {
+	return a.require(op, event.ACLTopic, name)
 }
 
-// topicOrID rejects an unknown ID itself, because the component that serves the request may have a newer image.
-func (a access) topicOrID(op event.ACLOperation, name string, id event.UUID) event.Code {
+// topicOrID rejects an unknown ID itself, because the component that serves the request may have a newer image. The
+// reason names a topic with a known ID only if the client may describe it.
+func (a access) topicOrID(op event.ACLOperation, name string, id event.UUID) event.Failure {
 	if id.IsZero() {
 		return a.topic(op, name)
 	}
-	if t := a.image.Topic(id); t != nil {
+	switch t := a.image.Topic(id); {
+	case t == nil:
+		return event.Failure{Code: event.CodeUnknownTopicID, Reason: noSuchTopic}
+	case a.may(op, event.ACLTopic, t.Name):
+		return event.Failure{}
+	case a.seesTopic(t.Name):
 		return a.topic(op, t.Name)
+	default:
+		return a.requireAs(op, event.ACLTopic, t.Name, "")
 	}
-	return event.CodeUnknownTopicID
 }
+
+const noSuchTopic = "The topic does not exist."
 
 func serve(req event.Request) Decision { return Decision{Request: req} }
 
-// whole serves req if code is CodeNone, and fails all of it otherwise.
-func whole(req event.Request, code event.Code) Decision {
-	if code == event.CodeNone {
+// whole serves req if f is the zero Failure, and fails all of it otherwise.
+func whole(req event.Request, f event.Failure) Decision {
+	if f.Code == event.CodeNone {
 		return serve(req)
 	}
-	return Decision{Reply: req.(event.Rejectable).ErrorReply(event.Failure{Code: code, Reason: reason(code)})}
-}
-
-func reason(code event.Code) string {
-	if code == event.CodeUnknownTopicID || code == event.CodeUnknownTopicOrPartition {
-		return "The topic does not exist."
-	}
-	return "The ACLs do not allow this operation."
+	return Decision{Reply: req.(event.Rejectable).ErrorReply(f)}
 }
 
 // then adds an edit of the response, if d has a request to serve.
@@ -209,29 +223,29 @@ func then[P event.Body](d Decision, edit func(P)) Decision {
 	return d
 }
 
-// split returns the items that pass check, and the code of every item. If all pass, it returns no codes and does not
-// allocate.
-func split[I any](items []I, check func(*I) event.Code) (allowed []I, codes []event.Code) {
+// split returns the items that pass check, and the failure of every item. If all pass, it returns no failures and does
+// not allocate.
+func split[I any](items []I, check func(*I) event.Failure) (allowed []I, failures []event.Failure) {
 	allowed = items
 	for i := range items {
-		switch code := check(&items[i]); {
-		case code != event.CodeNone:
-			if codes == nil {
-				allowed, codes = items[:i:i], make([]event.Code, len(items))
+		switch f := check(&items[i]); {
+		case f.Code != event.CodeNone:
+			if failures == nil {
+				allowed, failures = items[:i:i], make([]event.Failure, len(items))
 			}
-			codes[i] = code
-		case codes != nil:
+			failures[i] = f
+		case failures != nil:
 			allowed = append(allowed, items[i])
 		}
 	}
-	return allowed, codes
+	return allowed, failures
 }
 
 // merge reverses split for the results.
-func merge[R any](served []R, codes []event.Code, denied func(i int) R) []R {
-	all := make([]R, len(codes))
-	for i, code := range codes {
-		if code == event.CodeNone {
+func merge[R any](served []R, failures []event.Failure, denied func(i int) R) []R {
+	all := make([]R, len(failures))
+	for i, f := range failures {
+		if f.Code == event.CodeNone {
 			all[i], served = served[0], served[1:]
 		} else {
 			all[i] = denied(i)
@@ -243,18 +257,19 @@ func merge[R any](served []R, codes []event.Code, denied func(i int) R) []R {
 // PerItem serves the items of req that pass check. items and results locate the parallel lists of the request Q and
 // its response P, and denied builds the result of any other item.
 func PerItem[Q, P, I, R any](
-	req *Q, items func(*Q) *[]I, results func(*P) *[]R, check func(*I) event.Code, denied func(*I, event.Code) R,
+	req *Q, items func(*Q) *[]I, results func(*P) *[]R, check func(*I) event.Failure,
+	denied func(*I, event.Failure) R,
 ) Decision {
 	all := *items(req)
-	allowed, codes := split(all, check)
-	if codes == nil {
+	allowed, failures := split(all, check)
+	if failures == nil {
 		return serve(any(req).(event.Request))
 	}
 	part := new(*req)
 	*items(part) = allowed
 	d := then(serve(any(part).(event.Request)), func(reply event.Body) {
 		list := results(any(reply).(*P))
-		*list = merge(*list, codes, func(i int) R { return denied(&all[i], codes[i]) })
+		*list = merge(*list, failures, func(i int) R { return denied(&all[i], failures[i]) })
 	})
 	if empty, ok := d.Request.(event.Rejectable); ok && len(allowed) == 0 {
 		reply := empty.ErrorReply(event.Failure{})

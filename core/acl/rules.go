@@ -126,8 +126,8 @@ func (a access) screenKeyed(req event.KeyedRequest) Decision {
 		part := new(*req)
 		return a.commitOffsets(part, &part.Topics)
 	case *event.TxnOffsetCommit:
-		if code := a.transaction(event.ACLWrite, string(req.TransactionalID)); code != event.CodeNone {
-			return whole(req, code)
+		if f := a.transaction(event.ACLWrite, string(req.TransactionalID)); f.Code != event.CodeNone {
+			return whole(req, f)
 		}
 		part := new(*req)
 		return a.commitOffsets(part, &part.Topics)

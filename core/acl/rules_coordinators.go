@@ -12,7 +12,7 @@ func (a access) findCoordinator(req *event.FindCoordinator) Decision {
 	return PerItem(req,
 		func(q *event.FindCoordinator) *[]string { return &q.Keys },
 		func(p *event.FindCoordinatorReply) *[]event.CoordinatorReply { return &p.Coordinators },
-		func(item *string) event.Code {
+		func(item *string) event.Failure {
 			switch req.Type {
 			case 0:
 				return a.group(event.ACLDescribe, *item)
@@ -21,8 +21,8 @@ func (a access) findCoordinator(req *event.FindCoordinator) Decision {
 			}
 			return a.cluster(event.ACLClusterAction)
 		},
-		func(item *string, code event.Code) event.CoordinatorReply {
-			return event.CoordinatorReply{Code: code, Reason: reason(code), Key: *item, Node: event.NoNode, Port: -1}
+		func(item *string, f event.Failure) event.CoordinatorReply {
+			return event.CoordinatorReply{Code: f.Code, Reason: f.Reason, Key: *item, Node: event.NoNode, Port: -1}
 		})
 }
 
@@ -71,11 +71,11 @@ func (a access) listTransactions(req *event.ListTransactions) Decision {
 
 // heartbeat checks the named topics. The coordinator checks those that match a regular expression.
 func (a access) heartbeat(req event.KeyedRequest, topics []string) Decision {
-	code := a.group(event.ACLRead, req.CoordinatorKey())
-	for i := 0; code == event.CodeNone && i < len(topics); i++ {
-		code = a.topic(event.ACLDescribe, topics[i])
+	f := a.group(event.ACLRead, req.CoordinatorKey())
+	for i := 0; f.Code == event.CodeNone && i < len(topics); i++ {
+		f = a.topic(event.ACLDescribe, topics[i])
 	}
-	return whole(req, code)
+	return whole(req, f)
 }
 
 func (a access) hidden(t event.TopicPartitions) bool { return !a.seesTopic(t.Name) }
@@ -87,7 +87,7 @@ func (a access) describeConsumerGroup(req event.KeyedRequest) Decision {
 		if slices.ContainsFunc(r.Members, func(m event.ConsumerMember) bool {
 			return slices.ContainsFunc(m.Assignment, a.hidden) || slices.ContainsFunc(m.Target, a.hidden)
 		}) {
-			*r = event.DescribeConsumerGroupReply{Failure: groupHasHiddenTopics()}
+			*r = event.DescribeConsumerGroupReply{Failure: a.groupHasHiddenTopics()}
 		}
 	})
 }
@@ -97,37 +97,49 @@ func (a access) describeStreamsGroup(req *event.DescribeStreamsGroup) Decision {
 	return then(whole(req, a.group(event.ACLDescribe, id)), func(r *event.DescribeStreamsGroupReply) {
 		r.Denied = ^a.operations(event.ACLGroup, id)
 		if slices.ContainsFunc(r.Topology.Topics(), func(name string) bool { return !a.seesTopic(name) }) {
-			*r = event.DescribeStreamsGroupReply{Failure: groupHasHiddenTopics()}
+			*r = event.DescribeStreamsGroupReply{Failure: a.groupHasHiddenTopics()}
 		}
 	})
 }
 
-func groupHasHiddenTopics() event.Failure {
-	return event.Failure{
-		Code: event.CodeTopicAuthorizationFailed, Reason: "The group has topics that the client may not describe.",
-	}
+func (a access) groupHasHiddenTopics() event.Failure {
+	hidden := Denial{Principal: a.client.Principal, Operation: event.ACLDescribe, Resource: event.ACLTopic}
+	return event.Failure{Code: event.CodeTopicAuthorizationFailed, Reason: hidden.String()}
 }
 
 // splitTopics is split with a code for each partition.
-func splitTopics[T any](topics []T, check func(*T) (_ event.Code, partitions int)) (allowed []T, codes []event.Code) {
+func splitTopics[T any](
+	topics []T, check func(*T) (_ event.Failure, partitions int),
+) (allowed []T, codes []event.Code) {
 	for i := range topics {
-		code, partitions := check(&topics[i])
-		if code == event.CodeNone {
+		f, partitions := check(&topics[i])
+		if f.Code == event.CodeNone {
 			allowed = append(allowed, topics[i])
 		}
 		for range partitions {
-			codes = append(codes, code)
+			codes = append(codes, f.Code)
 		}
 	}
 	return allowed, codes
 }
 
+// mergeCodes reverses splitTopics for the codes of a response.
+func mergeCodes(served, codes []event.Code) []event.Code {
+	all := slices.Clone(codes)
+	for i, code := range codes {
+		if code == event.CodeNone {
+			all[i], served = served[0], served[1:]
+		}
+	}
+	return all
+}
+
 // commitOffsets screens a copy of a request, and removes the denied topics from it.
 func (a access) commitOffsets(part event.KeyedRequest, topics *[]event.TopicOffsets) Decision {
-	if code := a.group(event.ACLRead, part.CoordinatorKey()); code != event.CodeNone {
-		return whole(part, code)
+	if f := a.group(event.ACLRead, part.CoordinatorKey()); f.Code != event.CodeNone {
+		return whole(part, f)
 	}
-	allowed, codes := splitTopics(*topics, func(t *event.TopicOffsets) (event.Code, int) {
+	allowed, codes := splitTopics(*topics, func(t *event.TopicOffsets) (event.Failure, int) {
 		return a.topicOrID(event.ACLRead, t.Name, t.ID), len(t.Partitions)
 	})
 	switch len(allowed) {
@@ -141,7 +153,7 @@ func (a access) commitOffsets(part event.KeyedRequest, topics *[]event.TopicOffs
 		if r.Code != event.CodeNone { // the wire format has no error for the whole request
 			*r = event.GroupReply{Items: slices.Repeat([]event.Code{r.Code}, len(codes))}
 		}
-		r.Items = merge(r.Items, codes, func(i int) event.Code { return codes[i] })
+		r.Items = mergeCodes(r.Items, codes)
 	})
 }
 
@@ -150,31 +162,31 @@ func (a access) deleteOffsets(req *event.OffsetDelete) Decision {
 	if mutant.Enabled(mutant.ACLOffsetDeleteReads) {
 		op = event.ACLRead
 	}
-	if code := a.group(op, string(req.GroupID)); code != event.CodeNone {
-		return whole(req, code)
+	if f := a.group(op, string(req.GroupID)); f.Code != event.CodeNone {
+		return whole(req, f)
 	}
-	allowed, codes := splitTopics(req.Topics, func(t *event.TopicPartitions) (event.Code, int) {
+	allowed, codes := splitTopics(req.Topics, func(t *event.TopicPartitions) (event.Failure, int) {
 		return a.topicOrID(event.ACLRead, t.Name, t.ID), len(t.Partitions)
 	})
 	return then(serve(&event.OffsetDelete{GroupID: req.GroupID, Topics: allowed}), func(r *event.GroupReply) {
 		if r.Code == event.CodeNone {
-			r.Items = merge(r.Items, codes, func(i int) event.Code { return codes[i] })
+			r.Items = mergeCodes(r.Items, codes)
 		}
 	})
 }
 
 func (a access) fetchOffsets(req *event.OffsetFetch) Decision {
-	if code := a.group(event.ACLDescribe, string(req.GroupID)); code != event.CodeNone {
-		return whole(req, code)
+	if f := a.group(event.ACLDescribe, string(req.GroupID)); f.Code != event.CodeNone {
+		return whole(req, f)
 	}
-	allowed, codes := split(req.Topics, func(t *event.TopicPartitions) event.Code {
+	allowed, failures := split(req.Topics, func(t *event.TopicPartitions) event.Failure {
 		return a.topicOrID(event.ACLDescribe, t.Name, t.ID)
 	})
 	denied := func(i int) event.TopicOffsets {
 		t := event.TopicOffsets{MetadataTopic: req.Topics[i].MetadataTopic}
 		for _, p := range req.Topics[i].Partitions {
 			t.Partitions = append(t.Partitions,
-				event.PartitionOffset{Partition: p, LeaderEpoch: -1, Offset: -1, Code: codes[i]})
+				event.PartitionOffset{Partition: p, LeaderEpoch: -1, Offset: -1, Code: failures[i].Code})
 		}
 		return t
 	}
@@ -183,8 +195,8 @@ func (a access) fetchOffsets(req *event.OffsetFetch) Decision {
 	return then(serve(part), func(r *event.OffsetFetchReply) {
 		if req.All {
 			r.Topics = slices.DeleteFunc(r.Topics, func(t event.TopicOffsets) bool { return !a.seesTopic(t.Name) })
-		} else if r.Code == event.CodeNone && codes != nil {
-			r.Topics = merge(r.Topics, codes, denied)
+		} else if r.Code == event.CodeNone && failures != nil {
+			r.Topics = merge(r.Topics, failures, denied)
 		}
 	})
 }
@@ -203,10 +215,10 @@ func (a access) addPartitions(req *event.AddPartitionsToTxn) Decision {
 	if req.ForBrokers {
 		return whole(req, a.cluster(event.ACLClusterAction))
 	}
-	if code := a.transaction(event.ACLWrite, string(req.TransactionalID)); code != event.CodeNone {
-		return whole(req, code)
+	if f := a.transaction(event.ACLWrite, string(req.TransactionalID)); f.Code != event.CodeNone {
+		return whole(req, f)
 	}
-	allowed, codes := splitTopics(req.Topics, func(t *event.TopicPartitions) (event.Code, int) {
+	allowed, codes := splitTopics(req.Topics, func(t *event.TopicPartitions) (event.Failure, int) {
 		return a.topicOrID(event.ACLWrite, t.Name, t.ID), len(t.Partitions)
 	})
 	if len(allowed) == len(req.Topics) {

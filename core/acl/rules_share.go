@@ -13,7 +13,7 @@ func (g *Guard) CheckShareFetch(im *metadata.Image, req *event.ShareFetch, topic
 		return event.CodeNone
 	}
 	defer g.auditDenials(req.Identity, req, out)
-	return access{g, im, req.Identity}.topic(event.ACLRead, topic)
+	return access{g, im, req.Identity}.topic(event.ACLRead, topic).Code
 }
 
 func (a access) shareOffsets(req *event.ShareOffsets) Decision {
@@ -24,25 +24,27 @@ func (a access) shareOffsets(req *event.ShareOffsets) Decision {
 	case event.DeleteOffsets:
 		onGroup = event.ACLDelete
 	}
-	if code := a.group(onGroup, string(req.GroupID)); code != event.CodeNone {
-		return whole(req, code)
+	if f := a.group(onGroup, string(req.GroupID)); f.Code != event.CodeNone {
+		return whole(req, f)
 	}
-	allowed, codes := split(req.Topics, func(t *event.ShareTopicOffsets) event.Code { return a.topic(onTopic, t.Name) })
+	allowed, failures := split(req.Topics, func(t *event.ShareTopicOffsets) event.Failure {
+		return a.topic(onTopic, t.Name)
+	})
 	part := new(*req)
 	part.Topics = allowed
 	return then(serve(part), func(r *event.ShareOffsetsReply) {
 		if req.Topics == nil {
 			r.Topics = slices.DeleteFunc(r.Topics, func(t event.ShareTopicOffsets) bool { return !a.seesTopic(t.Name) })
-		} else if codes != nil {
+		} else if failures != nil {
 			if r.Code != event.CodeNone { // denials are reported even then
 				r.Topics = slices.Clone(allowed)
 				for i := range r.Topics {
 					r.Topics[i].Code = r.Code
 				}
 			}
-			r.Topics = merge(r.Topics, codes, func(i int) event.ShareTopicOffsets {
+			r.Topics = merge(r.Topics, failures, func(i int) event.ShareTopicOffsets {
 				t := req.Topics[i]
-				t.Code = codes[i]
+				t.Code = failures[i].Code
 				return t
 			})
 		}

@@ -10,21 +10,27 @@ import (
 
 func (a access) produce(req *event.Produce) Decision {
 	if req.Restore {
-		if code := a.cluster(event.ACLAlter); code != event.CodeNone {
-			return whole(req, code)
+		if f := a.cluster(event.ACLAlter); f.Code != event.CodeNone {
+			return whole(req, f)
 		}
 	}
 	if req.Txn != nil {
-		if code := a.transaction(event.ACLWrite, string(req.Txn.ID)); code != event.CodeNone {
-			return whole(req, code)
+		if f := a.transaction(event.ACLWrite, string(req.Txn.ID)); f.Code != event.CodeNone {
+			return whole(req, f)
 		}
 	}
 	return PerItem(req,
 		func(q *event.Produce) *[]event.ProducePartition { return &q.Partitions },
 		func(p *event.ProduceReply) *[]event.ProducePartitionReply { return &p.Partitions },
-		func(item *event.ProducePartition) event.Code { return a.topicOrID(event.ACLWrite, item.Name, item.ID) },
-		func(_ *event.ProducePartition, code event.Code) event.ProducePartitionReply {
-			return event.ProduceResult(code)
+		func(item *event.ProducePartition) event.Failure {
+			return a.topicOrID(event.ACLWrite, item.Name, item.ID)
+		},
+		func(_ *event.ProducePartition, f event.Failure) event.ProducePartitionReply {
+			result := event.ProduceResult(f.Code)
+			if f.Code != event.CodeUnknownTopicID {
+				result.Reason = f.Reason
+			}
+			return result
 		})
 }
 
@@ -32,12 +38,12 @@ func (a access) listOffsets(req *event.ListOffsets) Decision {
 	return PerItem(req,
 		func(q *event.ListOffsets) *[]event.ListOffsetsPartition { return &q.Partitions },
 		func(p *event.ListOffsetsReply) *[]event.ListOffsetsPartitionReply { return &p.Partitions },
-		func(item *event.ListOffsetsPartition) event.Code {
+		func(item *event.ListOffsetsPartition) event.Failure {
 			name, _ := metadata.SplitTrashName(item.Name)
 			return a.topicOrID(event.ACLDescribe, name, item.ID)
 		},
-		func(_ *event.ListOffsetsPartition, code event.Code) event.ListOffsetsPartitionReply {
-			return event.NewListOffsetsReply(1, code).Partitions[0]
+		func(_ *event.ListOffsetsPartition, f event.Failure) event.ListOffsetsPartitionReply {
+			return event.NewListOffsetsReply(1, f.Code).Partitions[0]
 		})
 }
 
@@ -48,9 +54,9 @@ func (a access) epochEnds(req *event.OffsetForLeaderEpoch) Decision {
 	return PerItem(req,
 		func(q *event.OffsetForLeaderEpoch) *[]event.EpochPartition { return &q.Partitions },
 		func(p *event.OffsetForLeaderEpochReply) *[]event.EpochEnd { return &p.Partitions },
-		func(item *event.EpochPartition) event.Code { return a.topic(event.ACLDescribe, item.Name) },
-		func(_ *event.EpochPartition, code event.Code) event.EpochEnd {
-			return event.EpochEnd{Code: code, Epoch: -1, End: -1}
+		func(item *event.EpochPartition) event.Failure { return a.topic(event.ACLDescribe, item.Name) },
+		func(_ *event.EpochPartition, f event.Failure) event.EpochEnd {
+			return event.EpochEnd{Code: f.Code, Epoch: -1, End: -1}
 		})
 }
 
@@ -58,9 +64,9 @@ func (a access) deleteRecords(req *event.DeleteRecords) Decision {
 	return PerItem(req,
 		func(q *event.DeleteRecords) *[]event.DeleteRecordsPartition { return &q.Partitions },
 		func(p *event.DeleteRecordsReply) *[]event.DeleteRecordsPartitionReply { return &p.Partitions },
-		func(item *event.DeleteRecordsPartition) event.Code { return a.topic(event.ACLDelete, item.Name) },
-		func(_ *event.DeleteRecordsPartition, code event.Code) event.DeleteRecordsPartitionReply {
-			return event.DeleteRecordsPartitionReply{Code: code, LowWatermark: -1}
+		func(item *event.DeleteRecordsPartition) event.Failure { return a.topic(event.ACLDelete, item.Name) },
+		func(_ *event.DeleteRecordsPartition, f event.Failure) event.DeleteRecordsPartitionReply {
+			return event.DeleteRecordsPartitionReply{Code: f.Code, LowWatermark: -1}
 		})
 }
 
@@ -68,9 +74,9 @@ func (a access) describeProducers(req *event.DescribeProducers) Decision {
 	return PerItem(req,
 		func(q *event.DescribeProducers) *[]event.ProducersPartition { return &q.Partitions },
 		func(p *event.DescribeProducersReply) *[]event.PartitionProducers { return &p.Partitions },
-		func(item *event.ProducersPartition) event.Code { return a.topic(event.ACLRead, item.Name) },
-		func(_ *event.ProducersPartition, code event.Code) event.PartitionProducers {
-			return event.PartitionProducers{Code: code}
+		func(item *event.ProducersPartition) event.Failure { return a.topic(event.ACLRead, item.Name) },
+		func(_ *event.ProducersPartition, f event.Failure) event.PartitionProducers {
+			return event.PartitionProducers{Code: f.Code}
 		})
 }
 
@@ -79,15 +85,15 @@ func (a access) metadata(req *event.Metadata) Decision {
 	d := PerItem(req,
 		func(q *event.Metadata) *[]event.MetadataTopic { return &q.Topics },
 		func(p *event.MetadataReply) *[]event.MetadataTopicReply { return &p.Topics },
-		func(item *event.MetadataTopic) event.Code {
-			code := a.topicOrID(event.ACLDescribe, item.Name, item.ID)
-			if code == event.CodeNone && creates && item.ID.IsZero() && a.image.TopicNamed(item.Name) == nil {
+		func(item *event.MetadataTopic) event.Failure {
+			f := a.topicOrID(event.ACLDescribe, item.Name, item.ID)
+			if f.Code == event.CodeNone && creates && item.ID.IsZero() && a.image.TopicNamed(item.Name) == nil {
 				return a.create(item.Name)
 			}
-			return code
+			return f
 		},
-		func(item *event.MetadataTopic, code event.Code) event.MetadataTopicReply {
-			return event.MetadataTopicReply{Code: code, Name: item.Name, ID: item.ID}
+		func(item *event.MetadataTopic, f event.Failure) event.MetadataTopicReply {
+			return event.MetadataTopicReply{Code: f.Code, Name: item.Name, ID: item.ID}
 		})
 	return then(d, func(r *event.MetadataReply) {
 		r.Denied = a.deniedOnCluster()
@@ -118,7 +124,7 @@ func (a access) describeTopics(req *event.DescribeTopicPartitions) Decision {
 	}
 	var denied []event.MetadataTopicReply
 	for _, name := range req.Names {
-		if code := a.topic(event.ACLDescribe, name); code == event.CodeNone {
+		if code := a.topic(event.ACLDescribe, name).Code; code == event.CodeNone {
 			part.Names = append(part.Names, name)
 		} else if name >= req.From.Name {
 			denied = append(denied, event.MetadataTopicReply{Code: code, Name: name})
@@ -130,9 +136,9 @@ func (a access) describeTopics(req *event.DescribeTopicPartitions) Decision {
 	})
 }
 
-func (a access) create(name string) event.Code {
+func (a access) create(name string) event.Failure {
 	if a.mayOnCluster(event.ACLCreate) {
-		return event.CodeNone
+		return event.Failure{}
 	}
 	return a.topic(event.ACLCreate, name)
 }
@@ -141,14 +147,14 @@ func (a access) createTopics(req *event.CreateTopics) Decision {
 	d := PerItem(req,
 		func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
 		func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
-		func(item *event.CreateTopic) event.Code {
+		func(item *event.CreateTopic) event.Failure {
 			if item.Restore != nil { // it gives access to any records in remote storage
 				return cmp.Or(a.cluster(event.ACLAlter), a.create(item.Name))
 			}
 			return a.create(item.Name)
 		},
-		func(item *event.CreateTopic, code event.Code) event.CreateTopicReply {
-			return event.CreateTopicReply{Code: code, Reason: reason(code), Name: item.Name}
+		func(item *event.CreateTopic, f event.Failure) event.CreateTopicReply {
+			return event.CreateTopicReply{Code: f.Code, Reason: f.Reason, Name: item.Name}
 		})
 	return then(d, func(r *event.CreateTopicsReply) {
 		for i, t := range r.Topics {
@@ -163,9 +169,9 @@ func (a access) autoCreate(req *event.AutoCreate) Decision {
 	return PerItem(req,
 		func(q *event.AutoCreate) *[]string { return &q.Names },
 		func(p *event.AutoCreated) *[]event.Code { return &p.Codes },
-		func(item *string) event.Code { return a.create(*item) },
-		func(_ *string, code event.Code) event.Code {
-			return code
+		func(item *string) event.Failure { return a.create(*item) },
+		func(_ *string, f event.Failure) event.Code {
+			return f.Code
 		})
 }
 
@@ -176,21 +182,21 @@ func (a access) deleteTopics(req *event.DeleteTopics) Decision {
 	return PerItem(req,
 		func(q *event.DeleteTopics) *[]event.MetadataTopic { return &q.Topics },
 		func(p *event.DeleteTopicsReply) *[]event.DeleteTopicReply { return &p.Topics },
-		func(item *event.MetadataTopic) event.Code {
-			code := a.topicOrID(event.ACLDelete, item.Name, item.ID)
-			if code == event.CodeNone && item.ID.IsZero() {
+		func(item *event.MetadataTopic) event.Failure {
+			f := a.topicOrID(event.ACLDelete, item.Name, item.ID)
+			if f.Code == event.CodeNone && item.ID.IsZero() {
 				return a.topic(event.ACLDescribe, item.Name)
 			}
-			return code
+			return f
 		},
-		func(item *event.MetadataTopic, code event.Code) event.DeleteTopicReply {
+		func(item *event.MetadataTopic, f event.Failure) event.DeleteTopicReply {
 			name := item.Name
 			if t := a.image.Topic(item.ID); t != nil && a.seesTopic(t.Name) {
 				name = t.Name
 			} else if item.ID.IsZero() && a.seesTopic(name) && a.image.TopicNamed(name) == nil {
-				code = event.CodeUnknownTopicOrPartition
+				f = event.Failure{Code: event.CodeUnknownTopicOrPartition, Reason: noSuchTopic}
 			}
-			return event.DeleteTopicReply{Code: code, Reason: reason(code), Name: name, ID: item.ID}
+			return event.DeleteTopicReply{Code: f.Code, Reason: f.Reason, Name: name, ID: item.ID}
 		})
 }
 
@@ -198,53 +204,52 @@ func (a access) createPartitions(req *event.CreatePartitions) Decision {
 	return PerItem(req,
 		func(q *event.CreatePartitions) *[]event.CreatePartitionsTopic { return &q.Topics },
 		func(p *event.CreatePartitionsReply) *[]event.CreatePartitionsResult { return &p.Topics },
-		func(item *event.CreatePartitionsTopic) event.Code { return a.topic(event.ACLAlter, item.Name) },
-		func(item *event.CreatePartitionsTopic, code event.Code) event.CreatePartitionsResult {
-			return event.CreatePartitionsResult{Code: code, Reason: reason(code), Name: item.Name}
+		func(item *event.CreatePartitionsTopic) event.Failure { return a.topic(event.ACLAlter, item.Name) },
+		func(item *event.CreatePartitionsTopic, f event.Failure) event.CreatePartitionsResult {
+			return event.CreatePartitionsResult{Code: f.Code, Reason: f.Reason, Name: item.Name}
 		})
 }
 
-func (a access) config(op event.ACLOperation, kind int8, name string) event.Code {
+func (a access) config(op event.ACLOperation, kind int8, name string) event.Failure {
 	switch kind {
 	case event.ResourceTopic:
 		return a.topic(op, name)
 	case event.ResourceGroup:
 		return a.group(op, name)
 	case event.ResourceBackup:
-		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
-			a.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
+		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic), a.describesAll(event.ACLTransactionalID))
 	}
 	return a.cluster(op)
 }
 
-// describesAll returns code unless the client may describe every resource of a kind, existing or not. Listings omit
+// describesAll fails unless the client may describe every resource of a kind, existing or not. Listings omit
 // the others without an error, which would leave a backup incomplete.
-func (a access) describesAll(kind event.ACLResource, code event.Code) event.Code {
+func (a access) describesAll(kind event.ACLResource) event.Failure {
 	for r := range a.image.ACLs() {
 		if r.Resource != kind {
 			continue
 		}
 		for _, name := range [...]string{r.Name, r.Name + unlisted} {
-			if a.require(event.ACLDescribe, kind, name, code) != event.CodeNone {
-				return code
+			if f := a.requireAs(event.ACLDescribe, kind, name, event.ACLWildcard); f.Code != event.CodeNone {
+				return f
 			}
 		}
 	}
-	return a.require(event.ACLDescribe, kind, unlisted, code)
+	return a.requireAs(event.ACLDescribe, kind, unlisted, event.ACLWildcard)
 }
 
 func (a access) describeConfigs(req *event.DescribeConfigs) Decision {
 	d := PerItem(req,
 		func(q *event.DescribeConfigs) *[]event.ConfigResource { return &q.Resources },
 		func(p *event.DescribeConfigsReply) *[]event.ConfigResourceReply { return &p.Resources },
-		func(item *event.ConfigResource) event.Code {
+		func(item *event.ConfigResource) event.Failure {
 			if item.Type == event.ResourceDeletedTopic { // filterTrash removes what the client may not see
-				return event.CodeNone
+				return event.Failure{}
 			}
 			return a.config(event.ACLDescribeConfigs, item.Type, item.Name)
 		},
-		func(item *event.ConfigResource, code event.Code) event.ConfigResourceReply {
-			return event.ConfigResourceReply{Code: code, Reason: reason(code), Type: item.Type, Name: item.Name}
+		func(item *event.ConfigResource, f event.Failure) event.ConfigResourceReply {
+			return event.ConfigResourceReply{Code: f.Code, Reason: f.Reason, Type: item.Type, Name: item.Name}
 		})
 	return then(d, a.filterTrash)
 }
@@ -253,7 +258,7 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 	return PerItem(req,
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
-		func(item *event.ConfigAlteration) event.Code {
+		func(item *event.ConfigAlteration) event.Failure {
 			if item.Type == event.ResourceMirror && a.needsAlter(item) && !a.mayOnCluster(event.ACLAlter) {
 				return a.cluster(event.ACLAlter)
 			}
@@ -262,7 +267,7 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 			}
 			return a.config(event.ACLAlterConfigs, item.Type, item.Name)
 		},
-		func(item *event.ConfigAlteration, code event.Code) event.ConfigAlterationReply {
-			return event.ConfigAlterationReply{Code: code, Reason: reason(code), Type: item.Type, Name: item.Name}
+		func(item *event.ConfigAlteration, f event.Failure) event.ConfigAlterationReply {
+			return event.ConfigAlterationReply{Code: f.Code, Reason: f.Reason, Type: item.Type, Name: item.Name}
 		})
 }

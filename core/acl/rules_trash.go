@@ -24,23 +24,23 @@ func (a access) filterTrash(reply *event.DescribeConfigsReply) {
 
 // alterDeletedTopic requires DELETE for a purge. To undelete, the client must also be allowed to create the topic. If
 // it chooses another name, and so other ACLs, it must be allowed to read the records.
-func (a access) alterDeletedTopic(r *event.ConfigAlteration) event.Code {
+func (a access) alterDeletedTopic(r *event.ConfigAlteration) event.Failure {
 	name, _ := metadata.SplitTrashName(r.Name)
-	code := event.CodeNone
+	var f event.Failure
 	if !a.mayOnCluster(event.ACLDelete) {
-		code = a.topic(event.ACLDelete, name)
+		f = a.topic(event.ACLDelete, name)
 	}
 	if len(r.Ops) == 0 || r.Ops[0].Key != metadata.UndeleteKey {
-		return code
+		return f
 	}
 
 	newName := r.Ops[0].Value
-	code = cmp.Or(code, a.create(newName))
+	f = cmp.Or(f, a.create(newName))
 	if newName != name {
-		code = cmp.Or(code, a.topic(event.ACLRead, name))
+		f = cmp.Or(f, a.topic(event.ACLRead, name))
 	}
 	if len(r.Ops) > 1 {
-		code = cmp.Or(code, a.topic(event.ACLAlterConfigs, newName))
+		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, newName))
 	}
-	return code
+	return f
 }

@@ -35,6 +35,13 @@ type streamsGroup struct {
 	shutdownBy    string                         // the member that has asked all to stop, or ""
 	initialDelay  coordinator.Timer
 	creation      topicCreation
+	oversized     oversizedAssignment
+}
+
+// oversizedAssignment remembers a refusal, because computing the assignment again for the same epoch would not help.
+type oversizedAssignment struct {
+	epoch   int32
+	failure event.Failure // zero if no assignment has been refused
 }
 
 // streamsProcess is what a member reports about its process. It is never modified.

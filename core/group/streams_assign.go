@@ -54,6 +54,8 @@ func (g *streamsGroup) assignIfDue() (delay string, _ event.Failure) {
 		return "initial rebalance delay", event.Failure{}
 	case g.assignedRecently(g.configured(g.kind.assignmentInterval)):
 		return "assignment interval", event.Failure{}
+	case g.oversized.epoch == g.epoch && g.oversized.failure.Code != event.CodeNone:
+		return "", g.oversized.failure
 	}
 
 	layout := g.currentLayout()
@@ -72,8 +74,9 @@ func (g *streamsGroup) assignIfDue() (delay string, _ event.Failure) {
 	var targets []partitions
 	for _, target := range layout.Assign(g.assignorInput(members), g.placement.standbys) {
 		if g.recordSize(target) > g.runtime.MaxRecord()/2 {
-			return "", failure(event.CodeUnknownServer,
-				"An assignment of %d tasks is too large to store: add members to the group.", len(target))
+			g.oversized = oversizedAssignment{g.epoch, failure(event.CodeUnknownServer,
+				"An assignment of %d tasks is too large to store: add members to the group.", len(target))}
+			return "", g.oversized.failure
 		}
 		targets = append(targets, target)
 	}

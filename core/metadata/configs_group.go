@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,7 +106,7 @@ func ParseGroupConfig(c event.ConfigEntry, s *Settings) (value string, code even
 	}
 	value, reason = d.Parse(c.Value)
 	if reason == "" {
-		reason = cmp.Or(checkShareConfig(c.Key, value), checkStreamsConfig(c.Key, c.Value))
+		reason = checkShareConfig(c.Key, value)
 	}
 	if reason != "" {
 		return "", event.CodeInvalidConfig, reason

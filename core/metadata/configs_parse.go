@@ -25,6 +25,9 @@ func (d *ConfigDef) Parse(text string) (value, reason string) {
 	if !d.supports(value) {
 		return "", fmt.Sprintf("%s=%s is not supported yet: %s.", d.Name, value, d.Reason)
 	}
+	if reason := checkStreamsConfig(d.Name, text); reason != "" {
+		return "", reason
+	}
 	return value, ""
 }
 

@@ -53,7 +53,7 @@ func streamsConfigs() []ConfigDef {
 		groupNumber(streamsWarmups, "2", between(0, 20), "Ignored: as in Kafka 4.4, no warm-up tasks are assigned."),
 		{
 			Name: StreamsRackTags, Broker: "group." + StreamsRackTags, Type: event.ConfigTypeList,
-			Doc: "Client tags whose values should differ between a task and its standby tasks.",
+			Doc: "Client tags whose values should differ between a task and its standby tasks; at most 8.",
 		},
 		groupNumber(StreamsSessionTimeout, "45000", between(45_000, 60_000),
 			"Milliseconds without a heartbeat after which a streams group member is removed."),
@@ -77,7 +77,7 @@ const maxRackTags = 8
 
 // checkStreamsConfig returns why a value is invalid, for the configs whose rules a Rule cannot express.
 func checkStreamsConfig(key, value string) string {
-	if key != StreamsRackTags || value == "" {
+	if strings.TrimPrefix(key, "group.") != StreamsRackTags || value == "" {
 		return ""
 	}
 	tags := slices.Sorted(strings.SplitSeq(strings.ReplaceAll(value, " ", ""), ","))

@@ -67,7 +67,8 @@ type ServerConfigs struct {
 	// Described lists the configs that only the server reads. The core reports them, and refuses to change them. One
 	// of type event.ConfigTypePassword must have no value, so that no secret enters the core or its traces.
 	Described []event.Config
-	// Defaults replace the defaults of static configs of the core, for example to fit a memory budget.
+	// Defaults replace the defaults of the core's static configs and of MaxConnections, for example to fit a memory
+	// budget.
 	Defaults []event.ConfigEntry
 	// Unimplemented, if not nil, returns why Highwater lacks a broker config that Kafka has, or "" for any other key.
 	Unimplemented func(key string) string
@@ -85,7 +86,7 @@ func (s *Settings) WithServer(server ServerConfigs) (*Settings, error) {
 	}
 	for _, c := range server.Defaults {
 		d := findConfig(with.table, c.Key)
-		if d == nil || !d.Static {
+		if d == nil || !d.Static && d.Name != MaxConnections {
 			return nil, fmt.Errorf("the default of %s cannot be replaced: it is not a static config of the core", c.Key)
 		}
 		value, reason := s.parse(d, c.Value)

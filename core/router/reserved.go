@@ -101,18 +101,17 @@ func screenReserved(im *metadata.Image, client *event.Identity, req event.Reques
 		return acl.PerItem(req,
 			func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
 			func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
-			func(topic *event.CreateTopic) event.Code { return checkNoOrigin(im, topic).Code },
-			func(topic *event.CreateTopic, code event.Code) event.CreateTopicReply {
-				return event.CreateTopicReply{Code: code, Reason: checkNoOrigin(im, topic).Reason, Name: topic.Name}
+			func(topic *event.CreateTopic) event.Failure { return checkNoOrigin(im, topic) },
+			func(topic *event.CreateTopic, f event.Failure) event.CreateTopicReply {
+				return event.CreateTopicReply{Code: f.Code, Reason: f.Reason, Name: topic.Name}
 			})
 	case *event.CreatePartitions:
 		return acl.PerItem(req,
 			func(q *event.CreatePartitions) *[]event.CreatePartitionsTopic { return &q.Topics },
 			func(p *event.CreatePartitionsReply) *[]event.CreatePartitionsResult { return &p.Topics },
-			func(topic *event.CreatePartitionsTopic) event.Code { return checkNotMirrored(im, topic.Name).Code },
-			func(topic *event.CreatePartitionsTopic, code event.Code) event.CreatePartitionsResult {
-				reason := checkNotMirrored(im, topic.Name).Reason
-				return event.CreatePartitionsResult{Code: code, Reason: reason, Name: topic.Name}
+			func(topic *event.CreatePartitionsTopic) event.Failure { return checkNotMirrored(im, topic.Name) },
+			func(topic *event.CreatePartitionsTopic, f event.Failure) event.CreatePartitionsResult {
+				return event.CreatePartitionsResult{Code: f.Code, Reason: f.Reason, Name: topic.Name}
 			})
 	}
 	if keyed, ok := req.(event.KeyedRequest); ok {

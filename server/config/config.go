@@ -38,7 +38,6 @@ type Config struct {
 	ScrubRate   int64         // maximum scrub bytes per second, per broker
 
 	MaxRequestBytes int32
-	MaxConnections  int
 	MaxIdle         time.Duration // idle time after which a connection is closed
 
 	MaxConnectionsPerIP int

@@ -108,7 +108,7 @@ func TestEffective_ExplainsWhyAKeyIsNotDynamic(t *testing.T) {
 	}
 	for key, want := range map[string]string{
 		"cordoned.log.dirs": "does not implement", "sasl.kerberos.service.name": "does not implement",
-		"max.connections": "only read at startup", "max.connections.per.ip": "only read at startup",
+		"max.connections": "", "max.connections.per.ip": "only read at startup",
 		"log.cleaner.backoff.ms": "", "sasl.kerberos.min.time.before.relogin": "", "log.cleaner.backof.ms": "Unknown",
 	} {
 		if _, got := settings.CheckDynamic(key); !strings.Contains(got, want) || want == "" && got != "" {

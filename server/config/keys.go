@@ -43,7 +43,7 @@ const (
 	Rack        = "broker.rack"
 	Quorum      = "controller.quorum.voters"
 	MaxRequest  = "socket.request.max.bytes"
-	MaxConns    = "max.connections"
+	MaxConns    = metadata.MaxConnections
 	MaxIdle     = "connections.max.idle.ms"
 	JournalSize = "journal.bytes"
 	DiskReserve = "log.reserve.bytes"
@@ -161,9 +161,6 @@ func serverKeys() []Key {
 		{Name: MaxRequest, Type: "bytes", Default: "104857600", Kafka: MaxRequest, reportAs: event.ConfigTypeInt,
 			Doc: "Maximum request size, in bytes. A connection that sends a larger request is closed.",
 			set: func(c *Config, v string) error { return parseBytes(&c.MaxRequestBytes, v, 4096, math.MaxInt32) }},
-		{Name: MaxConns, Type: "int", Default: "10000", Kafka: MaxConns,
-			Doc: "Maximum number of client connections. Further connections are closed immediately.",
-			set: func(c *Config, v string) error { return parseInt(&c.MaxConnections, v, 1, math.MaxInt32) }},
 		{Name: MaxIdle, Type: "milliseconds", Default: "600000", Kafka: MaxIdle,
 			Doc: "Milliseconds of inactivity after which a connection is closed.",
 			set: func(c *Config, v string) error {

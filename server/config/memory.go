@@ -89,8 +89,7 @@ func (c *Config) FitMemory(shards int) error {
 		}
 	}
 	if !c.IsSet(MaxConns) {
-		c.MaxConnections = min(c.MaxConnections, int(c.Memory.Of(memoryConnections)/connectionMemory))
-		c.Adjust(MaxConns, c.MaxConnections)
+		c.Adjust(MaxConns, min(c.Int64(MaxConns), c.Memory.Of(memoryConnections)/connectionMemory))
 	}
 	c.Adjust(MemoryMax, int64(c.Memory))
 	c.Adjust(Shards, shards)

@@ -96,7 +96,7 @@ func (s *Server) effectiveConfig(c *broker.Config, advertised []config.Listener)
 	if strings.HasPrefix(s.disk.Name(), config.LoopUring) {
 		effective.Adjust(config.DiskLoop, config.LoopUring)
 	}
-	effective.Adjust(config.MaxConns, min(files.MaxConnections(), s.config.MaxConnections))
+	effective.Adjust(config.MaxConns, min(int64(files.MaxConnections()), s.config.Int64(config.MaxConns)))
 	return &effective
 }
 

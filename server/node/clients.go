@@ -3,6 +3,7 @@ package node
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -14,9 +15,9 @@ type clients struct {
 
 	mu      sync.Mutex
 	next    event.ConnID
-	open    int // open client connections
-	limit   int
-	brokers int // open inter-broker connections
+	open    int          // open client connections
+	limit   atomic.Int64 // of open; read without mu too
+	brokers int          // open inter-broker connections
 	// silent holds the connections on client listeners that have sent no request, oldest first.
 	silent list.List
 	// stopped rejects all new connections.
@@ -44,7 +45,8 @@ type queuedReply struct {
 }
 
 func newClients(limit, workers int, returnBuffers func([]*event.Buffer)) *clients {
-	cs := &clients{limit: limit}
+	cs := &clients{}
+	cs.limit.Store(int64(limit))
 	for range workers {
 		cs.groups = append(cs.groups, newConnGroup(returnBuffers))
 	}
@@ -66,7 +68,8 @@ func (cs *clients) add(c *connection, setup func()) (reason metrics.RejectReason
 	switch {
 	case cs.stopped:
 		return metrics.Stopping, false
-	case c.broker && cs.brokers >= maxBrokerConns, !c.broker && cs.open >= cs.limit && !cs.evictSilent():
+	case c.broker && cs.brokers >= maxBrokerConns,
+		!c.broker && int64(cs.open) >= cs.limit.Load() && !cs.evictSilent():
 		return metrics.TooMany, false
 	}
 	cs.next++

@@ -176,7 +176,11 @@ func (s *Server) checkAdvertisedAddresses() {
 	}
 }
 
-// watchConfigs applies the dynamic logging.level, and logs each topic for which unclean elections become enabled.
+// minDynamicConnections keeps a dynamic max.connections from locking out the client that would change it again.
+const minDynamicConnections = 16
+
+// watchConfigs applies the dynamic logging.level and max.connections, and logs each topic for which unclean elections
+// become enabled.
 func (s *Server) watchConfigs(static *metadata.Settings, level *slog.LevelVar) {
 	defer s.recoverFatal()
 	ticker := time.NewTicker(pollInterval)
@@ -196,6 +200,8 @@ func (s *Server) watchConfigs(static *metadata.Settings, level *slog.LevelVar) {
 		if level != nil {
 			_ = level.UnmarshalText([]byte(now.String(metadata.LoggingLevel))) // validated when it was set
 		}
+		least := min(minDynamicConnections, static.Int64(config.MaxConns))
+		s.clients.limit.Store(min(max(now.Int64(config.MaxConns), least), int64(files.MaxConnections())))
 		var topics []string
 		for t := range im.Topics() {
 			if now.AllowsUncleanElection(im, t) && (last.Topic(t.ID) == nil || !before.AllowsUncleanElection(last, t)) {

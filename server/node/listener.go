@@ -195,7 +195,7 @@ func (s *Server) reject(socket net.Conn, reason metrics.RejectReason, broker boo
 	case reason == metrics.TooMany:
 		s.reportConnectionsFull()
 		s.warnings.warn("total limit", "connection rejected: max.connections reached", "client", client,
-			"limit", s.clients.limit)
+			"limit", s.clients.limit.Load())
 	case reason == metrics.TooManyPerIP:
 		s.warnings.warn("per-IP limit", "connection rejected: max.connections.per.ip reached", "client", client,
 			"limit", s.config.MaxConnectionsPerIP)

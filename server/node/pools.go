@@ -77,7 +77,7 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 	shares := &s.connectionShares
 	shares.mu.Lock()
 	defer shares.mu.Unlock()
-	shares.pool.Limit = int64(s.clients.limit)
+	shares.pool.Limit = s.clients.limit.Load()
 	if !shares.pool.Admit(s.PrincipalShare(), principal, 1) {
 		s.ReportShortage(connectionPool, shares.pool.Shortage)
 		return nil, &closeError{metrics.ConnectionQuota, fmt.Sprintf(
@@ -94,6 +94,6 @@ func (c *connection) joinConnectionPool() (leave func(), err error) {
 
 // reportConnectionsFull reports a connection that was rejected at max.connections, before its principal was known.
 func (s *Server) reportConnectionsFull() {
-	detail := fmt.Sprintf("all %d are in use (%s)", s.clients.limit, config.MaxConns)
+	detail := fmt.Sprintf("all %d are in use (%s)", s.clients.limit.Load(), config.MaxConns)
 	s.conditions.Report(poolFull, connectionPool, detail)
 }

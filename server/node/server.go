@@ -259,7 +259,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 
 // maxConnections returns max.connections, reduced to fit the open file limit.
 func (s *Server) maxConnections() int {
-	limit, configured := files.MaxConnections(), s.config.MaxConnections
+	limit, configured := files.MaxConnections(), int(s.config.Int64(config.MaxConns))
 	if limit < configured {
 		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
 			"configured", configured)
