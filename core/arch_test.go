@@ -133,7 +133,8 @@ var policy = []row{
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
-	{"server/admin/logs", "core/record net/kafka", "github.com/twmb/franz-go", "the log reader is a Kafka client"},
+	{"server/admin/logs", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
+		"the log reader is a Kafka client"},
 	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose golang.org/x/oauth2",
 		"authentication needs only the metadata image, and is the only user of the SCRAM, JWT and OAuth libraries"},
@@ -149,7 +150,7 @@ var policy = []row{
 		"github.com/jhump/protoreflect google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
-		"server/admin core/fair", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
+		"server/admin core/fair core/acl", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
 	{"server/objectstore", "core/event", "github.com/minio/minio-go",
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",

@@ -69,5 +69,6 @@ simulator.`,
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
+	cli.ExplainDenials(root)
 	return root
 }

@@ -6,5 +6,6 @@
 // and a request without a rule is refused. Each router screens every request before it serves it, and the active
 // controller screens forwarded requests again, against the latest metadata.
 //
-// A decision about a name does not depend on whether the resource exists.
+// A decision about a name does not depend on whether the resource exists. Its reason names the missing permission
+// (denial.go), but no resource that the client has not named and may not describe.
 package acl

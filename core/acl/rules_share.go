@@ -7,13 +7,15 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// CheckShareFetch returns an error code unless the sender of req may read the named topic.
-func (g *Guard) CheckShareFetch(im *metadata.Image, req *event.ShareFetch, topic string, out *event.Buf) event.Code {
+// CheckShareFetch fails unless the sender of req may read the topic.
+func (g *Guard) CheckShareFetch(
+	im *metadata.Image, req *event.ShareFetch, topic event.UUID, out *event.Buf,
+) event.Failure {
 	if g == nil || g.policy.exempt(req.Identity) {
-		return event.CodeNone
+		return event.Failure{}
 	}
 	defer g.auditDenials(req.Identity, req, out)
-	return access{g, im, req.Identity}.topic(event.ACLRead, topic).Code
+	return access{g, im, req.Identity}.topicOrID(event.ACLRead, "", topic)
 }
 
 func (a access) shareOffsets(req *event.ShareOffsets) Decision {
@@ -44,7 +46,7 @@ func (a access) shareOffsets(req *event.ShareOffsets) Decision {
 			}
 			r.Topics = merge(r.Topics, failures, func(i int) event.ShareTopicOffsets {
 				t := req.Topics[i]
-				t.Code = failures[i].Code
+				t.Code, t.Reason = failures[i].Code, failures[i].Reason
 				return t
 			})
 		}

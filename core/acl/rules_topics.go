@@ -11,12 +11,12 @@ import (
 func (a access) produce(req *event.Produce) Decision {
 	if req.Restore {
 		if f := a.cluster(event.ACLAlter); f.Code != event.CodeNone {
-			return whole(req, f)
+			return denyProduce(req, f)
 		}
 	}
 	if req.Txn != nil {
 		if f := a.transaction(event.ACLWrite, string(req.Txn.ID)); f.Code != event.CodeNone {
-			return whole(req, f)
+			return denyProduce(req, f)
 		}
 	}
 	return PerItem(req,
@@ -32,6 +32,15 @@ func (a access) produce(req *event.Produce) Decision {
 			}
 			return result
 		})
+}
+
+// denyProduce fails all of req. The response has a message only for each partition, so the first ones get the reason.
+func denyProduce(req *event.Produce, f event.Failure) Decision {
+	reply := event.NewProduceReply(len(req.Partitions), f.Code)
+	for i := range min(len(reply.Partitions), maxExplained) {
+		reply.Partitions[i].Reason = f.Reason
+	}
+	return Decision{Reply: reply}
 }
 
 func (a access) listOffsets(req *event.ListOffsets) Decision {
@@ -76,7 +85,7 @@ func (a access) describeProducers(req *event.DescribeProducers) Decision {
 		func(p *event.DescribeProducersReply) *[]event.PartitionProducers { return &p.Partitions },
 		func(item *event.ProducersPartition) event.Failure { return a.topic(event.ACLRead, item.Name) },
 		func(_ *event.ProducersPartition, f event.Failure) event.PartitionProducers {
-			return event.PartitionProducers{Code: f.Code}
+			return event.PartitionProducers{Code: f.Code, Reason: f.Reason}
 		})
 }
 

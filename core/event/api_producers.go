@@ -32,6 +32,7 @@ func (r *DescribeProducersReply) CountCodes(c CodeCounter) {
 // PartitionProducers is the result for one partition.
 type PartitionProducers struct {
 	Code      Code
+	Reason    string
 	Producers []ProducerState
 }
 

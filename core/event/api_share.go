@@ -49,6 +49,7 @@ const (
 type ShareTopicOffsets struct {
 	MetadataTopic
 	Code       Code
+	Reason     string
 	Partitions []ShareOffset
 }
 
@@ -141,6 +142,7 @@ type ShareFetchReply struct {
 type ShareFetchResult struct {
 	TP       TP
 	Code     Code
+	Reason   string // of Code, for a denial
 	Ack      Failure
 	Leader   Leader
 	Records  [][]byte

@@ -12,6 +12,7 @@ import (
 
 func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster) *event.DescribeClusterReply {
 	return &event.DescribeClusterReply{
+		Principal:  rt.principal(t.Conn),
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
 		Brokers:    rt.brokers(t, req.IncludeFenced),

@@ -158,11 +158,11 @@ func (r *request) setAccessError(it *item) {
 		return
 	}
 
-	denial := m.guard.CheckShareFetch(m.image, r.body, topic.Name, m.out)
+	denial := m.guard.CheckShareFetch(m.image, r.body, topic.ID, m.out)
 	assignment := topic.Partition(result.TP.Partition)
 	switch {
-	case denial != event.CodeNone:
-		result.Code = denial
+	case denial.Code != event.CodeNone:
+		result.Code, result.Reason = denial.Code, denial.Reason
 	case assignment == nil:
 		result.Code = event.CodeUnknownTopicOrPartition
 	case assignment.Leader != m.cfg.Node:

@@ -36,7 +36,7 @@ func EncodeShareFetch(h Header, reply *event.ShareFetchReply) [][]byte {
 func (e *fetchEncoder) sharePartition(p *event.ShareFetchResult, withRecords bool) {
 	e.int32(p.TP.Partition)
 	if withRecords {
-		e.failure(event.Failure{Code: p.Code})
+		e.failure(event.Failure{Code: p.Code, Reason: p.Reason})
 	}
 	e.failure(p.Ack)
 	e.int32(int32(p.Leader.Node))

@@ -3,6 +3,8 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,10 +17,30 @@ type ACL struct {
 	Principal  string                      `json:"principal"`
 	Host       string                      `json:"host"`
 	Permission kmsg.ACLPermissionType      `json:"permission"`
-	Operation  kmsg.ACLOperation           `json:"operation"`
+	Operation  Operation                   `json:"operation"`
 	Resource   kmsg.ACLResourceType        `json:"resource_type"`
 	Pattern    kmsg.ACLResourcePatternType `json:"pattern_type"`
 	Name       string                      `json:"name"`
+}
+
+// Operation is the operation of an ACL. Unlike kmsg.ACLOperation, it has a name for TWO_PHASE_COMMIT (KIP-939).
+type Operation event.ACLOperation
+
+func (o Operation) String() string { return event.ACLOperation(o).String() }
+
+// MarshalText implements encoding.TextMarshaler.
+func (o Operation) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. It ignores case and the separators between words.
+func (o *Operation) UnmarshalText(text []byte) error {
+	joined := strings.NewReplacer("_", "", "-", "", ".", "")
+	for op := Operation(event.ACLAny); op <= Operation(event.ACLTwoPhaseCommit); op++ {
+		if strings.EqualFold(joined.Replace(op.String()), joined.Replace(strings.TrimSpace(string(text)))) {
+			*o = op
+			return nil
+		}
+	}
+	return fmt.Errorf("%q is not an ACL operation", text)
 }
 
 func optional(s string) *string {
@@ -32,7 +54,7 @@ func (a ACL) filter() kmsg.DeleteACLsRequestFilter {
 	return kmsg.DeleteACLsRequestFilter{
 		ResourceName: optional(a.Name), Principal: optional(a.Principal), Host: optional(a.Host),
 		ResourceType: max(a.Resource, event.ACLAny), ResourcePatternType: max(a.Pattern, event.ACLAny),
-		Operation: max(a.Operation, event.ACLAny), PermissionType: max(a.Permission, event.ACLAny),
+		Operation: kmsg.ACLOperation(max(a.Operation, event.ACLAny)), PermissionType: max(a.Permission, event.ACLAny),
 	}
 }
 
@@ -42,7 +64,8 @@ func CreateACLs(ctx context.Context, cl *kgo.Client, acls ...ACL) ([]ACL, error)
 	for _, a := range acls {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: a.Resource, ResourceName: a.Name, ResourcePatternType: a.Pattern,
-			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
+			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation),
+			PermissionType: a.Permission,
 		})
 	}
 	resp, err := req.RequestWith(ctx, cl)
@@ -73,7 +96,7 @@ func ACLs(ctx context.Context, cl *kgo.Client, filters ...ACL) ([]ACL, error) {
 		for _, r := range resp.Resources {
 			for _, a := range r.ACLs {
 				found = append(found, ACL{
-					a.Principal, a.Host, a.PermissionType, a.Operation,
+					a.Principal, a.Host, a.PermissionType, Operation(a.Operation),
 					r.ResourceType, r.ResourcePatternType, r.ResourceName,
 				})
 			}
@@ -98,8 +121,8 @@ func DeleteACLs(ctx context.Context, cl *kgo.Client, filters ...ACL) ([]ACL, err
 		for _, a := range r.MatchingACLs {
 			err = cmp.Or(err, ResponseError(a.ErrorCode, a.ErrorMessage))
 			deleted = append(deleted, ACL{
-				a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourceType, a.ResourcePatternType,
-				a.ResourceName,
+				a.Principal, a.Host, a.PermissionType, Operation(a.Operation), a.ResourceType,
+				a.ResourcePatternType, a.ResourceName,
 			})
 		}
 	}

@@ -79,7 +79,12 @@ func (h *failoverHook) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duratio
 // OnBrokerRead implements kgo.HookBrokerRead. Without it, a coordinator that hangs would be noticed only after a second
 // timeout, that of the next connection.
 func (h *failoverHook) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	if err != nil && key == kmsg.OffsetFetch.Int16() {
-		h.client.ForceMetadataRefresh()
+	switch kmsg.Key(key) {
+	case kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
+		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DeleteGroups, kmsg.DescribeTransactions:
+		if err != nil {
+			h.client.ForceMetadataRefresh()
+		}
+	default:
 	}
 }

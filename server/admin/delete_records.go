@@ -51,12 +51,12 @@ func DeleteRecords(
 		case !ok:
 			f.Error = "no response"
 		case errors.Is(r.Err, kerr.OffsetOutOfRange):
-			f.Error = "the offset is above the high watermark: " + r.Err.Error()
+			f.Error = "the offset is above the high watermark: " + ErrorText(r.Err)
 		case errors.Is(r.Err, kerr.PolicyViolation):
 			configs, _ := TopicConfigs(ctx, cl, topic) // they only explain the error
-			f.Error = strings.TrimPrefix(RecordsRefusal(configs)+": "+r.Err.Error(), ": ")
+			f.Error = strings.TrimPrefix(RecordsRefusal(configs)+": "+ErrorText(r.Err), ": ")
 		case r.Err != nil:
-			f.Error = r.Err.Error()
+			f.Error = ErrorText(r.Err)
 		default:
 			f.Start = r.LowWatermark
 		}

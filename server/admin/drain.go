@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It
@@ -41,13 +42,13 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 }
 
 // CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
-// topics without an error, so a broker would look empty while it still holds their replicas.
+// topics without an error, so a broker would look empty while it still holds their replicas. It asks for the invalid
+// name *, which only an ACL for all topics covers.
 func CheckSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(event.ACLWildcard)}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return errors.New("this user may not describe all topics, so some replicas could be missed\n" +
-			"Run the command as a super user, or allow DESCRIBE on the topic '*'")
+		return errors.New("this user may not describe all topics, so some replicas could be missed")
 	}
 	return err
 }

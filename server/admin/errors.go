@@ -57,7 +57,7 @@ type PartitionResult struct {
 
 func (v *PartitionResult) setError(code int16, reason *string) {
 	if err := ResponseError(code, reason); err != nil {
-		v.Error = err.Error()
+		v.Error = ErrorText(err)
 	}
 }
 

@@ -30,12 +30,12 @@ func (c *Cluster) probeBrokers(ctx context.Context, cl *kgo.Client, topics []Top
 		}
 		probes.Go(func() {
 			if err := b.readConditions(ctx, cl); err != nil {
-				b.Error = err.Error()
+				b.Error = ErrorText(err)
 				return
 			}
 			resp, err := probeRequest(b.Node, topics, event.TimestampWritable).RequestWith(ctx, cl.Broker(int(b.Node)))
 			if err != nil {
-				b.Error = err.Error()
+				b.Error = ErrorText(err)
 				return
 			}
 			unwritable[i] = c.unwritablePartitions(b.Node, resp)

@@ -73,7 +73,7 @@ func DescribeQuorum(ctx context.Context, cl kmsg.Requestor) (Quorum, error) {
 	q.healing = newHealing(api.Healing(resp))
 	q.timedOut = resp.ErrorCode == kerr.RequestTimedOut.Code
 	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		q.Leader, q.Error = -1, err.Error()
+		q.Leader, q.Error = -1, ErrorText(err)
 	}
 	end, now := int64(-1), int64(-1) // the leader's log end and clock; its own last fetch time is always now
 	for _, s := range p.CurrentVoters {

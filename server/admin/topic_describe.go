@@ -79,7 +79,7 @@ func DescribeTopic(ctx context.Context, cl *kgo.Client, name string) (Topic, err
 			p.HighWatermark = o.Offset
 		case p.Error != "":
 		case ok:
-			p.Error = o.Err.Error()
+			p.Error = ErrorText(o.Err)
 		default:
 			p.Error = fmt.Sprintf("no response from broker %d", p.Leader)
 		}
@@ -133,7 +133,7 @@ func (t *Topic) addPartitions(partitions []kmsg.DescribeTopicPartitionsResponseT
 			Offline: from.OfflineReplicas, Start: -1, HighWatermark: -1, End: -1,
 		}
 		if err := kerr.ErrorForCode(from.ErrorCode); err != nil {
-			p.Error = err.Error()
+			p.Error = ErrorText(err)
 		}
 		t.Partitions = append(t.Partitions, p)
 		t.ReplicationFactor = max(t.ReplicationFactor, len(p.Replicas))
@@ -192,7 +192,7 @@ func (t *Topic) readBrokerLogs(ctx context.Context, cl *kgo.Client, node int32) 
 	resp, err := req.RequestWith(ctx, cl.Broker(int(node)))
 	if err != nil {
 		for n := range logs {
-			logs[n] = ReplicaLog{Node: node, End: -1, Epoch: -1, Error: err.Error()}
+			logs[n] = ReplicaLog{Node: node, End: -1, Epoch: -1, Error: ErrorText(err)}
 		}
 		return logs
 	}
@@ -200,7 +200,7 @@ func (t *Topic) readBrokerLogs(ctx context.Context, cl *kgo.Client, node int32) 
 		for _, p := range respTopic.Partitions {
 			l := ReplicaLog{Node: node, End: p.Offset, Epoch: p.LeaderEpoch}
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				l.Error = err.Error()
+				l.Error = ErrorText(err)
 			}
 			logs[p.Partition] = l
 		}

@@ -64,5 +64,16 @@ func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 	if _, asked := tagged(&req.UnknownTags, tagConditions, 0); asked && r.Denied&(1<<event.ACLDescribe) == 0 {
 		setConditions(&resp.UnknownTags, a.conditions.List())
 	}
+	if _, asked := tagged(&req.UnknownTags, tagPrincipal, 0); asked {
+		resp.UnknownTags.Set(tagPrincipal, []byte(r.Principal))
+	}
 	return p.reply(resp, len(r.Brokers))
+}
+
+// RequestPrincipal makes req ask for the principal that the broker has derived from the client's credentials.
+func RequestPrincipal(req *kmsg.DescribeClusterRequest) { req.UnknownTags.Set(tagPrincipal, nil) }
+
+// Principal returns the principal in resp, or "" if it has none.
+func Principal(resp *kmsg.DescribeClusterResponse) string {
+	return taggedString(&resp.UnknownTags, tagPrincipal)
 }

@@ -48,7 +48,7 @@ func encodeDescribeProducers(_ *API, p *Pending, reply event.Body) (bufs [][]byt
 		for j, n := range from.Partitions {
 			r, part := results[0], &to.Partitions[j]
 			results = results[1:]
-			part.Partition, part.ErrorCode = n, int16(r.Code)
+			part.Partition, part.ErrorCode, part.ErrorMessage = n, int16(r.Code), text(r.Reason)
 			part.ActiveProducers = make([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, len(r.Producers))
 			for k, s := range r.Producers {
 				part.ActiveProducers[k] = kmsg.DescribeProducersResponseTopicPartitionActiveProducer{

@@ -30,8 +30,9 @@ func encodeDeleteShareGroupOffsets(_ *API, p *Pending, reply event.Body) (bufs [
 	r, resp := as[*event.ShareOffsetsReply](p, reply), response(p, kmsg.NewPtrDeleteShareGroupOffsetsResponse)
 	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	for _, t := range r.Topics {
-		resp.Topics = append(resp.Topics,
-			kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Name, TopicID: t.ID, ErrorCode: int16(t.Code)})
+		resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{
+			Topic: t.Name, TopicID: t.ID, ErrorCode: int16(t.Code), ErrorMessage: text(t.Reason),
+		})
 	}
 	return p.reply(resp, len(resp.Topics))
 }

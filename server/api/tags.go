@@ -28,6 +28,7 @@ const (
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
 	tagConditions    = 10_050 // DescribeCluster: see conditions.go
+	tagPrincipal     = 10_090 // DescribeCluster: empty in the request, and the client's principal in the response
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch

@@ -208,7 +208,7 @@ func (c *Caller) closeIfIdle(key clientKey, cl *client) {
 
 // explain adds a remedy to an error. It omits local port numbers, so that the text of a lasting error stays the same.
 func explain(err error) string {
-	text := err.Error()
+	text := admin.ErrorText(err)
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
 		text = fmt.Sprintf("%s: %v", op.Addr, op.Err)
 	}
@@ -225,8 +225,8 @@ func explain(err error) string {
 		return "the listener does not use SASL" + remedy("security.protocol")
 	case plaintext:
 		return "the listener does not use TLS" + remedy("security.protocol")
-	case strings.Contains(text, "speaking to a tls endpoint"): // franz-go has no type for this
-		return "the listener requires TLS" + remedy("security.protocol")
+	case strings.Contains(text, admin.TextNeedsTLS): // franz-go has no type for this
+		return admin.TextNeedsTLS + remedy("security.protocol")
 	case untrusted:
 		return "the broker's certificate is signed by an unknown authority" + remedy("ssl.truststore.location")
 	case misnamed:

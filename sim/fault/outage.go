@@ -16,6 +16,8 @@ type Outage struct {
 	Refuse bool `json:"refuse,omitempty"`
 	// For is the least duration. The outage also lasts until every operation has succeeded three times.
 	For event.Time `json:"for_ns,omitempty"`
+	// Share adds canaries that consume in share groups.
+	Share bool `json:"share,omitempty"`
 }
 
 // The values of Outage.Kind. Clients can reach every broker that runs.
@@ -63,6 +65,8 @@ func DrawOutage(h *Header) {
 	if s.OneIn(8) && h.NodeCount() == 3 { // long enough for a demotion to expire, and for a leader rebalance
 		h.Outage.For = 20 * event.Second
 	}
+	mayLackMemory := h.Share != nil && h.Share.Memory > 0 // a canary's session could be refused
+	h.Outage.Share = !mayLackMemory && (h.Outage.Kind == OutageLink || s.OneIn(4))
 }
 
 // validate accepts a nil outage.

@@ -36,6 +36,7 @@ const (
 	CanaryCommit      CanaryOp = "offset commit"
 	CanaryTransaction CanaryOp = "transaction"
 	CanaryRebalance   CanaryOp = "rebalance"
+	CanaryShare       CanaryOp = "share delivery"
 )
 
 // Canary is a client that measures progress. It retries every request until it succeeds, and records no history. Like
@@ -46,7 +47,7 @@ type Canary struct {
 	Op  CanaryOp
 	Key string // the group or transactional ID
 	// Partitions are the partitions of CanaryTopic that it writes to in turn. A transaction without any only gets a
-	// producer ID.
+	// producer ID, and a share delivery only joins its group.
 	Partitions []int32
 	Bytes      int        // the least size of its records
 	Timeout    event.Time // of its requests; 0 for CanaryTimeout
@@ -65,6 +66,7 @@ type Canary struct {
 	brokers   map[canaryRoute]int // never iterated
 	producer  event.Producer      // the ID is -1 if it must be initialized
 	memberID  string
+	topicID   [16]byte // of CanaryTopic, from the last lookup of a leader
 }
 
 // canaryRoute is the coordinator of a key or, without a key, the leader of a partition of CanaryTopic.
@@ -191,6 +193,7 @@ func (k *Canary) lookUp(to canaryRoute) {
 			return int16(event.CodeLeaderNotAvailable)
 		}
 		k.brokers[to] = leaders[to.partition]
+		k.topicID = response.(*kmsg.MetadataResponse).Topics[0].TopicID
 		return 0
 	})
 }
@@ -228,6 +231,8 @@ func (k *Canary) start() {
 		k.beginTransaction()
 	case CanaryRebalance:
 		k.join()
+	case CanaryShare:
+		k.joinShareGroup()
 	}
 }
 
@@ -288,8 +293,11 @@ func (k *Canary) createInternalTopic(keyType int8) {
 		func(r *kmsg.FindCoordinatorResponse) int16 { return ifSucceeded(r.ErrorCode, configure) })
 }
 
+// partition returns the partition of CanaryTopic that the current operation writes to.
+func (k *Canary) partition() int32 { return k.Partitions[k.Successes%len(k.Partitions)] }
+
 func (k *Canary) produce(handle func(code int16) int16) {
-	partition, w := k.Partitions[k.Successes%len(k.Partitions)], record.NewBuilder()
+	partition, w := k.partition(), record.NewBuilder()
 	if k.Op == CanaryTransaction {
 		w.ProducerID, w.ProducerEpoch, w.BaseSequence = k.producer.ID, k.producer.Epoch, 0
 		w.Transactional = true

@@ -61,9 +61,17 @@ type canary struct {
 	partition int32
 }
 
+// writesAnywhere reports whether the canary also depends on the available partitions of the canary topic, in turn.
+func (k canary) writesAnywhere() bool {
+	return k.Op == workload.CanaryTransaction || k.Op == workload.CanaryShare
+}
+
 func (f *outageFeature) configure(c *brokerSetup) {
 	c.configureGroupCoordinator()
 	c.set("transaction.state.log.num.partitions", "2")
+	if h := c.header; h.Outage.Share && h.Share == nil && h.Erratic == nil { // otherwise their features do it
+		c.configureShareGroups()
+	}
 	if c.header.Outage.Kind == fault.OutageHungDisk {
 		for i := range c.Shards {
 			c.Shards[i].ProbeAfter = broker.DiskProbeInterval
@@ -151,7 +159,11 @@ func (f *outageFeature) addCanaries(w *World) {
 		{workload.CanaryCommit, metadata.OffsetsTopic},
 		{workload.CanaryRebalance, metadata.OffsetsTopic},
 		{workload.CanaryTransaction, metadata.TransactionsTopic},
+		{workload.CanaryShare, metadata.OffsetsTopic},
 	} {
+		if kind.op == workload.CanaryShare && (!w.plan.Header.Outage.Share || w.Image(0).Level() < event.Level2) {
+			continue
+		}
 		t := w.Image(0).TopicNamed(kind.topic)
 		for p := range t.Partitions() {
 			k := &workload.Canary{Op: kind.op}
@@ -199,14 +211,14 @@ func (f *outageFeature) startCanaries(w *World) {
 	// On a slow network, a transactional ID that expires quickly does so before its first batch, even without a fault.
 	expiresFirst := h.Erratic != nil && h.Erratic.IDExpirationMs > 0 &&
 		event.Time(h.Erratic.IDExpirationMs)*event.Millisecond < 10*w.peerRoundTrip()
-	if len(available) == 0 || expiresFirst {
-		f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool { return k.Op == workload.CanaryTransaction })
-	}
+	f.canaries = slices.DeleteFunc(f.canaries, func(k canary) bool {
+		return k.writesAnywhere() && len(available) == 0 || k.Op == workload.CanaryTransaction && expiresFirst
+	})
 	f.findAffected(w)
 	w.enterPhase(phaseLiveness)
 	f.begins = w.now + event.Time(f.rand.LogBetween(1, 50))*w.peerRoundTrip()/10
 	for _, k := range f.canaries {
-		if k.Op == workload.CanaryTransaction {
+		if k.writesAnywhere() {
 			first := f.rand.Below(len(available))
 			k.Partitions = slices.Concat(available[first:], available[:first])
 		}

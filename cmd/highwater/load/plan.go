@@ -29,6 +29,8 @@ type Plan struct {
 
 	// Dial, if not nil, opens all connections.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// AdminDial, if not nil, replaces Dial for the connections that carry no load.
+	AdminDial func(ctx context.Context, network, address string) (net.Conn, error)
 	// SASL holds the mechanism, if any. Only franz-go clients reauthenticate.
 	SASL []sasl.Mechanism
 
@@ -37,7 +39,11 @@ type Plan struct {
 
 // adminClient returns a client whose requests fail once ctx is done.
 func (p *Plan) adminClient(ctx context.Context) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.Dialer(p.Dial), kgo.WithContext(ctx),
+	dial := p.Dial
+	if p.AdminDial != nil {
+		dial = p.AdminDial
+	}
+	return kgo.NewClient(kgo.SeedBrokers(p.Seeds...), kgo.ClientID(clientID), kgo.Dialer(dial), kgo.WithContext(ctx),
 		kgo.SASL(p.SASL...), kgo.RetryTimeout(p.Timeout), kgo.MetadataMinAge(10*time.Millisecond))
 }
 

@@ -106,7 +106,7 @@ func (f *Failback) cluster(ctx context.Context, client *kgo.Client) cluster {
 		}
 		resp, err := to.Request(ctx, protocol.EncodeFailback(req))
 		if err != nil {
-			return event.MirrorResult{Error: err.Error()}
+			return event.MirrorResult{Error: admin.ErrorText(err)}
 		}
 		return protocol.DecodeFailback(req, resp)
 	}
@@ -202,7 +202,7 @@ func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
 	defer cancel()
-	ends := standby.Ends{Source: f.source, Target: f.local.Kafka, Explain: error.Error}
+	ends := standby.Ends{Source: f.source, Target: f.local.Kafka, Explain: admin.ErrorText}
 	claimed, replaced := standby.Claim(ctx, ends, f.def.CopyRequest())
 	if len(claimed.Problems) > 0 {
 		return nil, errors.New(strings.Join(claimed.Problems, "\n"))

@@ -28,6 +28,9 @@ func Delete(ctx context.Context, cl *kgo.Client, names []string, dryRun bool) []
 		fetchOffsets(ctx, cl, described)
 	}
 	for i, d := range described {
+		if belongsToMirror(d.Group) {
+			d.fail(errMirror)
+		}
 		d.requireEmpty()
 		results[i] = DeleteResult{Group: d.Group, Failure: d.Failure}
 		for _, p := range d.Partitions {

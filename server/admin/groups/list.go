@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -41,7 +42,8 @@ func (p Pattern) matches(name string) bool {
 	return p.re == nil || slices.Equal(p.re.FindStringIndex(name), []int{0, len(name)})
 }
 
-// List returns the groups that match, sorted by name. If a broker fails, it returns the others' groups and an error.
+// List returns the groups that match, sorted by name, without those of mirrors. If a broker fails, it returns the
+// others' groups and an error.
 func List(ctx context.Context, cl *kgo.Client, pattern Pattern) ([]Listing, error) {
 	list := []Listing{}
 	var errs []error
@@ -55,7 +57,7 @@ func List(ctx context.Context, cl *kgo.Client, pattern Pattern) ([]Listing, erro
 		if resp, ok := shard.Resp.(*kmsg.ListGroupsResponse); ok && err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 			for _, g := range resp.Groups {
-				if pattern.matches(g.Group) {
+				if pattern.matches(g.Group) && !belongsToMirror(g.Group) {
 					list = append(list, Listing{g.Group, g.GroupType, g.ProtocolType, g.GroupState, shard.Meta.NodeID})
 				}
 			}
@@ -68,6 +70,9 @@ func List(ctx context.Context, cl *kgo.Client, pattern Pattern) ([]Listing, erro
 	// Two brokers can list a group while its coordinator moves.
 	return slices.CompactFunc(list, func(a, b Listing) bool { return a.Group == b.Group }), errors.Join(errs...)
 }
+
+// belongsToMirror reports whether a group holds the checkpoints of a mirror, instead of a consumer's position.
+func belongsToMirror(group string) bool { return strings.HasPrefix(group, metadata.MirrorGroupPrefix) }
 
 // Names returns the names of the listed groups.
 func Names(list []Listing) (names []string) {
@@ -86,7 +91,7 @@ type Failure struct {
 // fail records err, unless it is nil or there is an earlier error.
 func (f *Failure) fail(err error) {
 	if f.Err == nil && err != nil {
-		f.Err, f.Message = err, err.Error()
+		f.Err, f.Message = err, admin.ErrorText(err)
 	}
 }
 
@@ -96,6 +101,8 @@ var (
 	// ErrActive is wrapped by the error for a change to a group that has members.
 	ErrActive = errors.New("the group has members")
 
+	errMirror = fmt.Errorf("%w: the group holds the progress of a mirror, and 'highwater mirror delete' removes it",
+		admin.ErrInvalidArgument)
 	errNoResponse = errors.New("the broker's response omits it")
 )
 

@@ -14,6 +14,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // A partition is hot if it has hotRatio times the mean of the other partitions' records, and at least hotMinimum.
@@ -122,7 +124,7 @@ func (l *Load) sample(ctx context.Context, cl *kgo.Client, t *Topic, start int64
 			return l.Sampled < limit
 		})
 		if err != nil {
-			l.Error = err.Error()
+			l.Error = admin.ErrorText(err)
 		}
 	}
 	l.Keys = slices.SortedFunc(maps.Values(keys), func(a, b *Key) int {

@@ -54,7 +54,9 @@ type Status struct {
 	Problems []string `json:"problems"` // what cannot be mirrored
 	Notes    []string `json:"notes"`    // what is deliberately not mirrored
 	Waiting  string   `json:"waiting,omitempty"`
-	Lag               // the total in records and the largest in seconds; unknown if that of any partition is
+	// Lag is the total in records and the largest in seconds. It is unknown if that of any partition is, or if the
+	// mirror has found no partition because it cannot examine its source.
+	Lag
 	// Unhealthy counts the partitions that are failing, stopped or unreported.
 	Unhealthy  int         `json:"unhealthy_partitions"`
 	Partitions []Partition `json:"partitions"`
@@ -195,7 +197,8 @@ func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*S
 	case resp.Resources[0].ErrorCode == kerr.InvalidRequest.Code:
 		return nil, fmt.Errorf("mirror %q %w", name, ErrNotFound)
 	case resp.Resources[0].ErrorCode != 0:
-		return nil, fmt.Errorf("describe mirror %q: %w", name, kerr.ErrorForCode(resp.Resources[0].ErrorCode))
+		return nil, fmt.Errorf("describe mirror %q: %w", name,
+			admin.ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage))
 	}
 	s, values := &Status{Name: name, Partitions: []Partition{}}, map[string]string{metadata.MirrorGroups: ".*"}
 	for _, c := range resp.Resources[0].Configs {
@@ -267,7 +270,9 @@ func (s *Status) addProgress(offsets kadm.OffsetResponses, nowMs int64) {
 			seconds = nil
 		}
 	}
-	s.Lag = Lag{records, seconds}
+	if sawSource := s.Checked && len(s.Problems) == 0; sawSource || len(s.Partitions) > 0 {
+		s.Lag = Lag{records, seconds}
+	}
 }
 
 func (s *Status) addCheckpoint(p *Partition, c *mirror.Checkpoint, nowMs int64) {

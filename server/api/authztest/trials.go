@@ -186,7 +186,7 @@ func Allow(host string, op event.ACLOperation, resource event.ACLResource, name 
 	}
 	return admin.ACL{
 		Principal: event.ACLEveryone, Host: host, Permission: kmsg.ACLPermissionTypeAllow, Name: name,
-		Operation: kmsg.ACLOperation(op), Resource: kmsg.ACLResourceType(resource),
+		Operation: admin.Operation(op), Resource: kmsg.ACLResourceType(resource),
 		Pattern: kmsg.ACLResourcePatternTypeLiteral,
 	}
 }

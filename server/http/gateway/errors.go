@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,13 +48,10 @@ func Classify(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e
 	}
-	e := &Error{Status: http.StatusServiceUnavailable, Name: "BROKER_NOT_AVAILABLE", Message: err.Error()}
+	e := &Error{Status: http.StatusServiceUnavailable, Name: "BROKER_NOT_AVAILABLE", Message: admin.ErrorText(err)}
 	switch code, ok := errors.AsType[*kerr.Error](err); {
 	case ok:
 		e.Status, e.Name = statusOf(code), code.Message
-		if code == kerr.UnknownTopicOrPartition { // the stock description suggests that another broker has it
-			e.Message = strings.Replace(e.Message, code.Error(), "not found", 1)
-		}
 	case errors.Is(err, admin.ErrInvalidArgument):
 		e.Status, e.Name = http.StatusBadRequest, kerr.InvalidRequest.Message
 	case errors.Is(err, groups.ErrNotFound):
@@ -64,7 +60,6 @@ func Classify(err error) *Error {
 		e.Status, e.Name = http.StatusConflict, kerr.NonEmptyGroup.Message
 	case errors.Is(err, context.DeadlineExceeded):
 		e.Name = kerr.RequestTimedOut.Message
-		e.Message = strings.Replace(e.Message, context.DeadlineExceeded.Error(), "a broker did not respond in time", 1)
 	}
 	return e
 }

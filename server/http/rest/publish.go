@@ -17,8 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
@@ -54,8 +56,10 @@ var errUnacknowledged = errors.New("the leader has not acknowledged the batch")
 
 func publish(w http.ResponseWriter, r *gateway.Request) error {
 	if topic := r.PathValue("topic"); !r.Allowed(event.ACLTopic, topic, event.ACLWrite) { // before the body is read
-		return fmt.Errorf("%s needs an ACL that allows WRITE on topic %.300q: %w", r.Caller.Principal, topic,
-			kerr.TopicAuthorizationFailed)
+		denial := acl.Denial{
+			Principal: r.Caller.Principal, Operation: event.ACLWrite, Resource: event.ACLTopic, Name: topic,
+		}
+		return admin.ResponseError(kerr.TopicAuthorizationFailed.Code, new(denial.String()))
 	}
 	p := &publication{Acks: "all", batches: map[int32]*batch{}}
 	if err := p.prepare(r); err != nil {

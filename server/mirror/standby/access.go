@@ -121,7 +121,7 @@ func (p *pass) readSuperUsers(ctx context.Context) (principals []string, _ error
 
 func altersCluster(a admin.ACL) bool {
 	return a.Resource == kmsg.ACLResourceTypeCluster &&
-		(a.Operation == kmsg.ACLOperationAlter || a.Operation == kmsg.ACLOperationAll)
+		(a.Operation == admin.Operation(event.ACLAlter) || a.Operation == admin.Operation(event.ACLAll))
 }
 
 // isOwnGrant reports whether an ACL of the target allows Alter on the cluster, and has not been copied.

@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/schema"
@@ -205,7 +206,8 @@ func resource(subject string) (event.ACLResource, string) {
 
 func (c *call) require(op event.ACLOperation, subject string) error {
 	if kind, name := resource(subject); !c.Allowed(kind, name, op) {
-		return errorf(codeDenied, "%s needs an ACL that allows %s on %s %s.", c.Caller.Principal, op, kind, name)
+		return errorf(codeDenied, "%s",
+			acl.Denial{Principal: c.Caller.Principal, Operation: op, Resource: kind, Name: name})
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func newACLSubcommand(
 }
 
 const operationNames = "read, write, create, delete, alter, describe, describe-configs, alter-configs, " +
-	"cluster-action, idempotent-write or all"
+	"cluster-action, idempotent-write, two-phase-commit or all"
 
 // parse returns an ACL or a filter for each combination of resource and operation.
 func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
@@ -126,8 +126,8 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		return resources, nil
 	}
 	for _, name := range o.operations {
-		op, err := kmsg.ParseACLOperation(name)
-		if err != nil {
+		var op admin.Operation
+		if err := op.UnmarshalText([]byte(name)); err != nil {
 			return nil, fmt.Errorf("operation %q is not %s", name, operationNames)
 		}
 		for _, a := range resources {

@@ -13,7 +13,7 @@ import (
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
-		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(),
+		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterConfig(),
 		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance())
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -116,7 +117,8 @@ func (o *restoreOptions) run(cmd *cobra.Command, names []string) error {
 		r.Partitions, err = o.Restore(ctx, t, r.Topic)
 		r.Restored = err == nil && !o.DryRun
 		if err != nil {
-			r.Error, failures = err.Error(), append(failures, fmt.Errorf("topic %q is not restored: %w", r.Topic, err))
+			r.Error = admin.ErrorText(err)
+			failures = append(failures, fmt.Errorf("topic %q is not restored: %w", r.Topic, err))
 		}
 		results = append(results, r)
 	}

@@ -222,7 +222,7 @@ func (r *runner) ping(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.plan.Seeds, r.plan.Dial, r.plan.SASL = seeds, d.Dial, d.SASL()
+	r.plan.Seeds, r.plan.Dial, r.plan.AdminDial, r.plan.SASL = seeds, d.Dial, d.DialWatched, d.SASL()
 	return nil
 }
 

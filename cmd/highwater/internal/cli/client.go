@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -60,12 +58,11 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 		return nil, nil, Usagef("client configuration: %w", err)
 	}
 	first, err := d.firstResponder(c.Bootstrap)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		err = fmt.Errorf("%w\nCheck that security.protocol in --command-config matches the broker's listener", err)
-	}
 	if err != nil {
-		return nil, nil, c.Explain(err)
+		return nil, nil, c.Explain(d.security.explain(err))
 	}
+	d.denials = denialsOf(ctx)
+	d.denials.setBroker(d, c.Bootstrap[first])
 	if c.dialer == nil {
 		c.dialer = d
 	}
@@ -81,7 +78,7 @@ func (c *Client) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 	// A short timeout must not be spent in one pause.
 	backoff := admin.Backoff{First: 40 * time.Millisecond, Max: min(2560*time.Millisecond, c.Timeout/10)}
 	base := []kgo.Opt{
-		kgo.SeedBrokers(seeds...), kgo.Dialer(d.Dial), kgo.SASL(d.SASL()...),
+		kgo.SeedBrokers(seeds...), kgo.Dialer(d.DialWatched), kgo.SASL(d.SASL()...),
 		kgo.RetryTimeout(c.Timeout), kgo.RetryBackoffFn(backoff.Pause),
 	}
 	return admin.NewClient(ctx, clientID, append(base, opts...)...)

@@ -30,6 +30,7 @@ type Dialer struct {
 	ctx      context.Context // ends the probes
 	timeout  time.Duration
 	security security
+	denials  *denials
 
 	mu     sync.Mutex
 	probes map[string]*probe // by address
@@ -122,6 +123,16 @@ func (d *Dialer) Dial(ctx context.Context, network, address string) (net.Conn, e
 		return nil, ctx.Err()
 	}
 	return nil, fmt.Errorf("broker %s does not respond: %w", address, os.ErrDeadlineExceeded)
+}
+
+// DialWatched is like Dial, but the command's error will name the permissions that the connection was denied. That
+// costs a copy of each small request and response.
+func (d *Dialer) DialWatched(ctx context.Context, network, address string) (net.Conn, error) {
+	c, err := d.Dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return &watchedConn{Conn: c, denials: d.denials, requests: map[int32][]byte{}}, nil
 }
 
 // SASL returns the mechanism, if any, with which the caller must authenticate the connections from Dial.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // Exit codes. Scripts rely on them.
@@ -52,7 +54,7 @@ func ReportError(w io.Writer, err error) int {
 	case errors.Is(err, context.DeadlineExceeded):
 		code = ExitTimeout
 	}
-	Linef(w, "highwater: %s", err)
+	Linef(w, "highwater: %s", admin.ErrorText(err))
 	if code == ExitUsage {
 		Linef(w, "Run 'highwater --help' or 'highwater COMMAND --help' for usage.")
 	}

@@ -7,17 +7,21 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/sasl"
@@ -202,4 +206,25 @@ func (p properties) tokenSource() (func() (string, error), error) {
 		return nil, fmt.Errorf("%s needs %s and %s", keyTokenEndpoint, keyClientID, keyClientSecret)
 	}
 	return sasl.TokenSource(p[keyTokenEndpoint], p[keyClientID], p[keyClientSecret], p[keyScope])
+}
+
+// explain adds a remedy to the error of a first request, if the security settings may have caused it.
+func (s security) explain(err error) error {
+	protocol := cmp.Or(s.properties[keyProtocol], "PLAINTEXT")
+	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	switch text := admin.ErrorText(err); {
+	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return fmt.Errorf("%w\nCheck the credentials and %s in --command-config", err, keyMechanism)
+	case untrusted:
+		return fmt.Errorf("%w\nCheck %s in --command-config, and the broker's host name", err, config.Truststore)
+	case strings.Contains(text, "remote error: tls: "): // crypto/tls has no type for an alert
+		return fmt.Errorf("%w\nCheck %s in --command-config, and that the address is not the inter-broker listener",
+			err, config.Keystore)
+	case plaintext, errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE),
+		errors.Is(err, kerr.IllegalSaslState), strings.Contains(text, admin.TextNeedsTLS):
+		return fmt.Errorf("%w\nThis client uses %s. Check that %s in --command-config matches the broker's listener, "+
+			"and that the address is not the inter-broker listener", err, protocol, keyProtocol)
+	}
+	return err
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // consumer is one run of `consume`.
@@ -102,13 +104,15 @@ func (c *consumer) run(cmd *cobra.Command) (err error) {
 	}
 	if c.decode || c.registry != "" {
 		d, err := newDecoder(c.registry, &c.Client, func(err error) {
-			cli.Linef(cmd.ErrOrStderr(), "highwater: %v", err)
+			cli.Linef(cmd.ErrOrStderr(), "highwater: %s", admin.ErrorText(err))
 		})
 		if err != nil {
 			return err
 		}
 		c.decoder = func(r *kgo.Record) error { return d.Decode(cmd.Context(), r) }
 	}
+	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLTopic, c.topic)
+	cli.WillNeed(cmd.Context(), event.ACLRead, event.ACLGroup, c.group)
 	if err := c.DoAdmin(cmd.Context(), c.resolveOffsets); err != nil {
 		return err
 	}

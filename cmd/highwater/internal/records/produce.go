@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // producer is one run of `produce`.
@@ -26,6 +28,8 @@ type producer struct {
 	keyDelim string
 	acks     string
 	codec    string
+	// partition receives every record, unless it is -1.
+	partition int32
 
 	fail context.CancelCauseFunc // ends the run; the first cause wins
 
@@ -47,8 +51,9 @@ func NewProduceCommand() *cobra.Command {
 		Use:   "produce TOPIC",
 		Short: "Append the lines of standard input to a topic",
 		Long: `Each line becomes one record. With --key-delim, the text before the delimiter is the key, and keys
-map to the same partitions as in Kafka's Java client. The command exits once all records are
-acknowledged, or at the first failure. A record that is not acknowledged within --timeout is a failure.`,
+map to the same partitions as in Kafka's Java client. --partition sends all records to one partition of
+an existing topic instead. The command exits once all records are acknowledged, or at the first failure.
+A record that is not acknowledged within --timeout is a failure.`,
 		Example: `  echo hello | highwater produce greetings
   seq 1 100000 | highwater produce numbers -z zstd
   printf 'anna:1\nbert:2\n' | highwater produce scores --key-delim :`,
@@ -62,6 +67,8 @@ acknowledged, or at the first failure. A record that is not acknowledged within 
 	p.AddOutputFlag(cmd)
 	cmd.Flags().StringVar(&p.keyDelim, "key-delim", "",
 		"delimiter between key and value in each line (default: no keys)")
+	cmd.Flags().Int32VarP(&p.partition, "partition", "p", -1,
+		"partition for all records, whatever their keys; -1 chooses by key")
 	cmd.Flags().StringVar(&p.acks, "acks", "all", "required acknowledgements: all, 1 or 0")
 	cmd.Flags().StringVarP(&p.codec, "compression", "z", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	return cmd
@@ -75,11 +82,15 @@ func (p *producer) run(cmd *cobra.Command) error {
 	ctx, fail := context.WithCancelCause(cmd.Context())
 	defer fail(nil)
 	p.fail = fail
+	cli.WillNeed(ctx, event.ACLWrite, event.ACLTopic, p.topic)
 	cl, err := p.Open(ctx, opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+	if err := p.checkPartition(ctx, cl); err != nil {
+		return err
+	}
 	done := make(chan error, 1)
 	go func() { // a read from standard input cannot be canceled
 		done <- errors.Join(p.produceLines(ctx, cl, cmd.InOrStdin()), cl.Flush(ctx))
@@ -100,7 +111,32 @@ func (p *producer) run(cmd *cobra.Command) error {
 	}))
 }
 
+// checkPartition fails if --partition names a partition that the topic lacks. It creates no topic.
+func (p *producer) checkPartition(ctx context.Context, cl *kgo.Client) error {
+	if p.partition < 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	t, err := admin.FindTopic(ctx, cl, p.topic)
+	if err != nil {
+		return p.ExplainTopic(err, p.topic)
+	}
+	if int(p.partition) >= len(t.Partitions) {
+		return fmt.Errorf("topic %q has no partition %d: its partitions are 0 to %d",
+			p.topic, p.partition, len(t.Partitions)-1)
+	}
+	return nil
+}
+
 func (p *producer) options() ([]kgo.Opt, error) {
+	partitioner := javaPartitioner()
+	switch {
+	case p.partition < -1:
+		return nil, cli.Usagef("--partition must be a partition number or -1, not %d", p.partition)
+	case p.partition >= 0:
+		partitioner = kgo.ManualPartitioner()
+	}
 	acks, ok := map[string]kgo.Acks{
 		"all": kgo.AllISRAcks(), "-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck(),
 	}[p.acks]
@@ -118,7 +154,7 @@ func (p *producer) options() ([]kgo.Opt, error) {
 		kgo.DefaultProduceTopic(p.topic),
 		kgo.RequiredAcks(acks),
 		kgo.ProducerBatchCompression(codec),
-		kgo.RecordPartitioner(javaPartitioner()),
+		kgo.RecordPartitioner(partitioner),
 		kgo.MaxBufferedBytes(64 << 20),
 		kgo.AllowAutoTopicCreation(),
 	}
@@ -146,6 +182,7 @@ func (p *producer) produceLines(ctx context.Context, cl *kgo.Client, in io.Reade
 			if group == nil || time.Since(group.began) > lineGroupSpan {
 				group = p.newLineGroup(number)
 			}
+			record.Partition = max(p.partition, 0) // only the manual partitioner reads it
 			unacked := &group.unacked
 			unacked.Add(1)
 			cl.Produce(ctx, record, func(r *kgo.Record, err error) {

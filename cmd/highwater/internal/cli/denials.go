@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/acl"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/api"
+)
+
+// Many responses have no field for a message, and the client library drops most of the others. So the connections of a
+// command note its denials (watched_conn.go), and its error lists them (ADR 0090).
+
+const (
+	// maxDenials limits the permissions that one error lists.
+	maxDenials = 10
+	// lookupTimeout limits the requests that complete the denials.
+	lookupTimeout = 3 * time.Second
+)
+
+// denial is a permission that a broker has refused.
+type denial struct {
+	acl.Denial          // without the principal; zero if only the message describes it
+	topicID    [16]byte // stands for a missing name
+	message    string   // the broker's, if that names the permission
+}
+
+// denials collects the denials of one command. It is safe for concurrent use.
+type denials struct {
+	mu      sync.Mutex
+	seen    []denial
+	needed  []acl.Denial // see WillNeed
+	dialer  *Dialer
+	address string // of a broker that has responded
+}
+
+type denialsKey struct{}
+
+// denialsOf returns the denials of the command that ctx belongs to.
+func denialsOf(ctx context.Context) *denials {
+	if ds, ok := ctx.Value(denialsKey{}).(*denials); ok {
+		return ds
+	}
+	return &denials{}
+}
+
+// ExplainDenials makes the errors of cmd and of all its subcommands name the permissions that brokers have denied.
+func ExplainDenials(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		ExplainDenials(sub)
+	}
+	run := cmd.RunE
+	if run == nil {
+		return
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ds := &denials{}
+		ctx := context.WithValue(cmd.Context(), denialsKey{}, ds)
+		cmd.SetContext(ctx)
+		return ds.explain(ctx, run(cmd, args))
+	}
+}
+
+// WillNeed declares a permission that the command of ctx cannot do without, and that implies DESCRIBE. If the command
+// is denied DESCRIBE on that resource, its error asks for this permission at once.
+func WillNeed(ctx context.Context, op event.ACLOperation, kind event.ACLResource, name string) {
+	ds := denialsOf(ctx)
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.needed = append(ds.needed, acl.Denial{Operation: op, Resource: kind, Name: name})
+}
+
+func (ds *denials) setBroker(d *Dialer, address string) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.dialer, ds.address = d, address
+}
+
+func (ds *denials) add(d denial) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if len(ds.seen) < maxDenials && !slices.Contains(ds.seen, d) {
+		ds.seen = append(ds.seen, d)
+	}
+}
+
+// deniedError is an error with a text that names the missing permissions.
+type deniedError struct {
+	text  string
+	cause error
+}
+
+func (e *deniedError) Error() string { return e.text }
+func (e *deniedError) Unwrap() error { return e.cause }
+
+// explain adds a line to err for each denial that it does not name yet. A finding is no failure of the command, so the
+// denials that it has tolerated are left out.
+func (ds *denials) explain(ctx context.Context, err error) error {
+	ds.mu.Lock()
+	seen, needed, dialer, address := slices.Clone(ds.seen), ds.needed, ds.dialer, ds.address
+	ds.mu.Unlock()
+	if err == nil || len(seen) == 0 {
+		return err
+	}
+	text := admin.ErrorText(err)
+	coded, _ := errors.AsType[*CodedError](err)
+	if coded != nil && coded.Code == ExitFinding && !strings.Contains(text, "AUTHORIZATION_FAILED") {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	cl, invalid := admin.NewClient(ctx, clientID,
+		kgo.SeedBrokers(address), kgo.Dialer(dialer.connect), kgo.SASL(dialer.SASL()...))
+	if invalid != nil {
+		return err
+	}
+	defer cl.Close()
+	broker := cl.SeedBrokers()[0]
+	principal := ownPrincipal(ctx, broker)
+	for _, d := range seen {
+		line := d.message
+		if d.Operation != 0 {
+			missing := d.complete(ctx, broker, needed)
+			missing.Principal = principal
+			line = missing.String()
+		}
+		if d.message != "" {
+			text = strings.ReplaceAll(text, d.message, line)
+		}
+		if !strings.Contains(text, line) {
+			text += "\n" + line
+		}
+	}
+	return &deniedError{text, err}
+}
+
+// ownPrincipal returns the client's principal, which a certificate or a token does not show, or "" after a failure.
+func ownPrincipal(ctx context.Context, broker kmsg.Requestor) string {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	api.RequestPrincipal(req)
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return ""
+	}
+	return api.Principal(resp)
+}
+
+// complete returns the permission to ask for.
+func (d *denial) complete(ctx context.Context, broker kmsg.Requestor, needed []acl.Denial) acl.Denial {
+	missing := d.Denial
+	if missing.Name == "" && d.topicID != [16]byte{} {
+		missing.Name, _ = lookUpTopic(ctx, broker, kmsg.MetadataRequestTopic{TopicID: d.topicID})
+	}
+	if missing.Operation == event.ACLCreate { // The response is the same if the topic exists, but is hidden.
+		if _, absent := lookUpTopic(ctx, broker, kmsg.MetadataRequestTopic{Topic: &missing.Name}); absent {
+			return missing
+		}
+		missing.Operation = event.ACLDescribe
+	}
+	for _, need := range needed {
+		implied := missing.Operation == event.ACLDescribe && missing.Name == need.Name
+		unnamed := missing.Operation == need.Operation && missing.Name == ""
+		if missing.Resource == need.Resource && (implied || unnamed) {
+			return need
+		}
+	}
+	return missing
+}
+
+// lookUpTopic returns the name of a topic, or "" if that is hidden, and whether the topic is known not to exist.
+func lookUpTopic(ctx context.Context, broker kmsg.Requestor, t kmsg.MetadataRequestTopic) (name string, absent bool) {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{t}}).RequestWith(ctx, broker)
+	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].Topic == nil {
+		return "", false
+	}
+	return *resp.Topics[0].Topic, resp.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
+}
