@@ -65,7 +65,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	}
 	login("alice", password)
 	run(cli.ExitOK, "", "topic list")
-	run(cli.ExitError, "ACLs do not allow", "acl add --user alice --operation all --cluster")
+	run(cli.ExitError, "User:alice lacks ALTER on the cluster", "acl add --user alice --operation all --cluster")
 	login("", "") // the file's user
 	run(cli.ExitOK, "PREFIXED", "acl add --user alice --operation create,describe-configs --topic a. --prefixed")
 	run(cli.ExitOK, `"operation": "CREATE"`, "acl list --topic a.b --output json")

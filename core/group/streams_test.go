@@ -216,3 +216,25 @@ func TestStreams_SurvivesForgedRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestStreams_ComputesAnOversizedAssignmentOnce(t *testing.T) {
+	const tasks = 6000
+	h := newStreamsHarness(t)
+	h.CreateTopic("wide", tasks)
+	join := func(id string) string {
+		c := h.thread(id, id)
+		c.Topology.Subtopologies = []event.Subtopology{{ID: "0", Sources: []string{"wide"}}}
+		c.beat()
+		return c.reply.Reason
+	}
+	h.is("refused", strings.Contains(join("a"), "too large to store"), true)
+
+	g := h.c.groups["g"].membership.(*streamsGroup)
+	var refusal event.Failure
+	allocations := testing.AllocsPerRun(1, func() { _, refusal = g.assignIfDue() })
+	h.is("refused again", refusal.Code, event.CodeUnknownServer)
+	h.is("allocations", allocations, 0)
+	join("b")
+	join("c")
+	h.is("with more members", join("d"), "")
+}

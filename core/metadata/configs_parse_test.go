@@ -48,3 +48,12 @@ func TestSettings_ApplyParsedValues(t *testing.T) {
 		t.Error("True was read as false")
 	}
 }
+
+func TestRackTags_AreLimitedInTheBrokersDefaultToo(t *testing.T) {
+	for tags, valid := range map[string]bool{"": true, "a,b,c,d,e,f,g,h": true, "a,b,c,d,e,f,g,h,i": false} {
+		_, err := NewSettings([]event.ConfigEntry{{Key: "group." + StreamsRackTags, Value: tags}}, 0)
+		if (err == nil) != valid {
+			t.Errorf("tags %q: %v", tags, err)
+		}
+	}
+}

@@ -136,3 +136,34 @@ func TestOpenTransaction_IsReportedAfterARestart(t *testing.T) {
 		t.Errorf("stats %+v after the marker, want zero", r.s.Stats().Transactions)
 	}
 }
+
+// A commit has one timestamp in all its partitions (TX-10), whatever their timestamp type.
+func TestMarker_KeepsItsTimestampWithLogAppendTime(t *testing.T) {
+	const committedMs = 2000
+	r := newTxnHarness(t, event.ProduceTxn{ID: "a"})
+	r.limits.LogAppendTime = true
+	r.partitionEpoch++
+	a := r.assignment(1)
+	a.Level = event.Level3
+	r.step(event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager,
+		Body: &event.ShardAssign{BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
+	})
+	stamped := func(item event.ShardProduceItem) bool {
+		r.send(item).drainIO()
+		for _, e := range r.take() {
+			if m, ok := e.Body.(*event.ShardProduced); ok && m.Results[0].Code == event.CodeNone {
+				return m.Results[0].LogAppendTime != -1
+			}
+		}
+		t.Fatal("the batch was not appended")
+		return false
+	}
+	if !stamped(event.ShardProduceItem{Batch: batch(1, 1, -1, 0)}) {
+		t.Error("a client's batch has kept its timestamp")
+	}
+	m := event.Marker{Producer: event.Producer{ID: 7}, Commit: true}
+	if stamped(event.ShardProduceItem{Batch: record.NewMarker(m, committedMs), Internal: true, Marker: &m}) {
+		t.Error("the marker has lost the time of its commit")
+	}
+}

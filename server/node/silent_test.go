@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 func TestSilentConnection_MaySpeakLater(t *testing.T) {
@@ -46,5 +48,32 @@ func TestSilentConnection_OldestGivesWayAtTheLimit(t *testing.T) {
 	}
 	if responds(t, dialRaw(t, s), apiVersions(1)) {
 		t.Error("a connection was admitted above the limit")
+	}
+}
+
+func TestMaxConnections_IsDynamic(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, t.TempDir(), "max.connections=100")
+	adm := kadm.NewClient(dialClient(t, s))
+	change := func(c kadm.AlterConfig, want int64) {
+		must(0, must(adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{c}))[0].Err)
+		for deadline := time.Now().Add(20 * time.Second); s.clients.limit.Load() != want; {
+			if time.Now().After(deadline) {
+				t.Fatalf("the limit is %d, want %d", s.clients.limit.Load(), want)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	change(kadm.AlterConfig{Name: "max.connections", Value: new("1")}, minDynamicConnections)
+	admitted := 0
+	for admitted <= minDynamicConnections && responds(t, dialRaw(t, s), apiVersions(1)) {
+		admitted++
+	}
+	if admitted == 0 || admitted >= minDynamicConnections {
+		t.Errorf("%d connections were admitted beside those of the admin client", admitted)
+	}
+	change(kadm.AlterConfig{Name: "max.connections", Op: kadm.DeleteConfig}, 100)
+	if !responds(t, dialRaw(t, s), apiVersions(1)) {
+		t.Error("no connection is admitted after the override was removed")
 	}
 }

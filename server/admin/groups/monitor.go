@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -67,7 +65,7 @@ func (m *Monitor) Measure(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	listed.Groups = slices.DeleteFunc(listed.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-		return strings.HasPrefix(g.Group, metadata.MirrorGroupPrefix) // holds checkpoints, not a consumer's position
+		return belongsToMirror(g.Group)
 	})
 	types := map[string]string{}
 	for _, g := range listed.Groups {

@@ -57,8 +57,8 @@ var stallFaults = []stallFault{
 	{name: "A and B cannot connect to each other", blocked: "A>B B>A"},
 }
 
-// stalls holds the longest stall of produce, offset commit and transaction.
-type stalls [3]time.Duration
+// stalls holds the longest stall of produce, offset commit, transaction and share delivery.
+type stalls [4]time.Duration
 
 func TestStalls_ControllerInboundBlocked(t *testing.T) {
 	testsize.Require(t, testsize.CI, "blocks links between real brokers")
@@ -75,12 +75,13 @@ func TestNightly_Stalls(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				s := measureStalls(t, f, 25*time.Second) // long enough for several leader rebalances
-				rows[i] = fmt.Sprintf("| %s | %.1f s | %.1f s | %.1f s |\n",
-					f.name, s[0].Seconds(), s[1].Seconds(), s[2].Seconds())
+				rows[i] = fmt.Sprintf("| %s | %.1f s | %.1f s | %.1f s | %.1f s |\n",
+					f.name, s[0].Seconds(), s[1].Seconds(), s[2].Seconds(), s[3].Seconds())
 			})
 		}
 	})
-	table := "| Fault | Produce | Offset commit | Transaction |\n|---|---|---|---|\n" + strings.Join(rows, "")
+	table := "| Fault | Produce | Offset commit | Transaction | Share group |\n|---|---|---|---|---|\n" +
+		strings.Join(rows, "")
 	t.Log("\n" + table)
 	if !golden.Updating() || t.Failed() || slices.Contains(rows, "") {
 		return
@@ -138,7 +139,7 @@ func measureStalls(t *testing.T, f stallFault, lasts time.Duration) (longest sta
 				client.name, stall, controller, err)
 		}
 	}
-	t.Logf("longest stalls of produce, offset commit and transaction: %v", longest)
+	t.Logf("longest stalls of produce, offset commit, transaction and share delivery: %v", longest)
 	if len(links) == 0 {
 		return longest
 	}
@@ -228,19 +229,22 @@ func startStallLoad(t *testing.T, c *target.Cluster, impatient bool) *stallLoad 
 		})
 		id := keyCoordinatedBy(t, i+1, adm.FindTxnCoordinators)
 		start(2, fmt.Sprint("the transactional ID of broker ", i+1), writeTransaction, kgo.TransactionalID(id))
+		shared := keyCoordinatedBy(t, i+1, adm.FindGroupCoordinators, group)
+		start(3, fmt.Sprint("the share group of broker ", i+1), acceptFromEveryPartition,
+			kgo.ShareGroup(shared), kgo.ConsumeTopics(stallTopic), kgo.FetchMaxWait(100*time.Millisecond))
 	}
 	return load
 }
 
-// keyCoordinatedBy returns a group or transactional ID whose coordinator is the given broker.
+// keyCoordinatedBy returns a group or transactional ID whose coordinator is the given broker, and that is not taken.
 func keyCoordinatedBy(
-	t *testing.T, node int32, find func(context.Context, ...string) kadm.FindCoordinatorResponses,
+	t *testing.T, node int32, find func(context.Context, ...string) kadm.FindCoordinatorResponses, taken ...string,
 ) (key string) {
 	t.Helper()
 	keys := strings.Split("abcdefghijklmnopqrstuvwxyz", "")
 	target.Until(t, time.Minute, fmt.Sprint("a coordinator on broker ", node), func() bool {
 		for _, found := range find(t.Context(), keys...) {
-			if found.Err == nil && found.NodeID == node {
+			if found.Err == nil && found.NodeID == node && !slices.Contains(taken, found.Name) {
 				key = found.Name
 			}
 		}
@@ -259,6 +263,20 @@ func writeTransaction(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	return cl.EndTransaction(ctx, kgo.TryCommit)
+}
+
+// acceptFromEveryPartition receives and accepts records until it has had some from each partition.
+func acceptFromEveryPartition(ctx context.Context, cl *kgo.Client) error {
+	for received := map[int32]bool{}; len(received) < 3 && ctx.Err() == nil; {
+		for r := range cl.PollFetches(ctx).RecordsAll() {
+			received[r.Partition] = true
+			r.Ack(kgo.AckAccept)
+		}
+		if err := cl.FlushAcks(ctx); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 func (l *stallLoad) resetStalls() {

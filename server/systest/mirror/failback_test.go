@@ -165,3 +165,45 @@ func TestCopy_FromKafka(t *testing.T) {
 	wantText(t, copied.run(10, "mirror", "alter", "m", "--copy", "users,acls,quotas"),
 		"only a Highwater source discloses credentials, so remove users from --copy")
 }
+
+func TestPromote_DryRun(t *testing.T) {
+	t.Parallel()
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.write("orders", 10, "shared")
+	west.mirror(0, "m", east, "orders")
+	west.await("m", func(s *mirrors.Status) bool { return len(s.Partitions) == 1 && s.Records != nil && *s.Records == 0 })
+	wantText(t, west.run(0, "mirror", "promote", "m", "--dry-run"),
+		"would promote 1 partition(s), and wait for the 0 offset(s)", "nothing was changed")
+	wantText(t, west.run(1, "mirror", "promote", "m", "--dry-run", "--topic", "other"), "does not write topic")
+	east.write("orders", 5, "later")
+	wantSame(t, east, west, "orders") // it is still a mirror
+
+	east.deleteTopic("orders")
+	east.CreateTopic(t, "orders", 1)
+	west.awaitPartition("m", "orders", "stopped", "")
+	wantText(t, west.run(1, "mirror", "promote", "m", "--dry-run"), "would not be promoted without --force")
+	wantText(t, west.run(0, "mirror", "promote", "m", "--dry-run", "--force"), "would promote 1 partition(s), and lose")
+	west.await("m", func(s *mirrors.Status) bool { return s.State == "running" })
+}
+
+// A leader returns no remote records until it has loaded them. The mirror and the search for the divergence must both
+// wait for that.
+func TestFailback_ReadsRemoteRecords(t *testing.T) {
+	t.Parallel()
+	east := start(t, 1)
+	west := start(t, 1, "remote.storage.url=file://"+t.TempDir(), "remote.log.manager.task.interval.ms=200")
+	east.CreateTopic(t, "orders", 1, "segment.bytes=65536")
+	east.write("orders", 1000, strings.Repeat("s", 100))
+	promoteCopy(east, west)
+	east.write("orders", 5, "lost")
+	west.run(0, "topic", "alter", "orders",
+		"--config", "remote.storage.enable=true", "--config", "local.retention.bytes=1")
+	west.write("orders", 4000, strings.Repeat("n", 100))
+	west.awaitRemote("orders")
+
+	wantText(t, east.run(0, failbackArgs(west, "--yes")...), "discards 5 record(s)")
+	if n := wantSame(t, west, east, "orders"); n != 5000 {
+		t.Errorf("the topic has %d records, want 5000", n)
+	}
+}

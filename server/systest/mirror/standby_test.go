@@ -250,10 +250,10 @@ func TestCopy_FollowsTheSourceAndKeepsWhatIsLocal(t *testing.T) {
 	definition := []string{"--source-config", east.login, "--copy", "users,acls,quotas", "--schema-registry", east.url}
 	weak := *west.cluster
 	weak.flags = []string{"--command-config", loginFile(t, "dave", "west")}
-	wantText(t, weak.mirror(1, "m", east.cluster, "orders", definition...), "ACLs do not allow")
+	wantText(t, weak.mirror(1, "m", east.cluster, "orders", definition...), "lacks ALTER on the cluster")
 	wantText(t, west.mirror(10, "m", east.cluster, "orders", definition...), "User:ops keeps its own password",
 		`user "carol" differs from the source's`, "ID 1 belongs to another schema")
-	wantText(t, weak.run(1, "mirror", "alter", "m", "--max-rate", "1MB"), "ACLs do not allow")
+	wantText(t, weak.run(1, "mirror", "alter", "m", "--max-rate", "1MB"), "lacks ALTER on the cluster")
 	west.awaitLogin("carol", "west", true)
 	west.awaitLogin("alice", "first", true)
 

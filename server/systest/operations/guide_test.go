@@ -55,7 +55,7 @@ func TestGuide(t *testing.T) {
 	o.addHost(5, highwater, t.TempDir(), t.TempDir())
 
 	o.follow("Install three brokers")
-	o.follow("Install three brokers")
+	o.follow("Add an application")
 	o.startLoad()
 	if previous != "" {
 		o.upgrade(previous)
@@ -63,7 +63,12 @@ func TestGuide(t *testing.T) {
 		for _, heading := range []string{"Upgrade", "Roll back", "Finalize the upgrade"} {
 			delete(o.guide, heading)
 		}
-		o.sh("restart 1; hw cluster status --wait 1m")
+	}
+	for _, heading := range []string{
+		"Reach the metrics and the console", "Add an application", "Check health and logs",
+		"Inspect topics and groups", "Inspect topics and groups", "Change a setting", "Restart a broker", "Back up",
+	} {
+		o.follow(heading)
 	}
 	o.follow("Add two brokers")
 	o.interruptRebalance()
