@@ -63,7 +63,7 @@ var clientArguments = map[string][]string{
 	"schema register":           {"t-value DIR/schema.avsc"},
 	"tier restore":              {"--from file://DIR/backups"},
 	"tier status":               {"t"},
-	"tier verify":               {"t --from file://DIR/backups"},
+	"tier verify":               {"t"},
 	"topic alter":               {"t --partitions 2", "t --config retention.ms=-1"},
 	"topic create":              {"new"},
 	"topic delete":              {"doomed"},
@@ -221,8 +221,8 @@ func TestEveryClientCommand_ExplainsItsFailure(t *testing.T) {
 	}
 }
 
-// needNoACL lists the command lines that show what their user may see, or that end before they need a permission.
-var needNoACL = regexp.MustCompile(`^(topic list|group list|txn list|cluster features)$|^tier restore`)
+// needNoACL lists the command lines that show only what their user may see.
+var needNoACL = regexp.MustCompile(`^(topic list|group list|txn list|cluster features)$`)
 
 var grant = regexp.MustCompile("User:alice lacks [A-Z_]+ on [^`\n]+ `highwater (acl add --user alice [^`]+)`")
 
@@ -237,8 +237,10 @@ func TestEveryClientCommand_NamesTheACLsThatItLacks(t *testing.T) {
 			address = b.http
 		}
 		for progress := true; progress; {
-			code, output := b.run(line, address, "alice")
-			t.Logf("%s: exit %d\n%s", line.text, code, output)
+			_, output := b.run(line, address, "alice")
+			if strings.HasPrefix(line.text, "bench") { // it insists on creating its topic
+				b.run(clientLine{text: "topic delete bench --purge"}, b.sasl, "admin")
+			}
 			progress = false
 			for _, match := range grant.FindAllStringSubmatch(output, -1) {
 				progress = progress || !granted[match[1]]

@@ -68,8 +68,9 @@ func (r *GroupBatchReply) CountCodes(c CodeCounter) {
 // GroupReply is the response to a request that returns only error codes. If Code is CodeNone, Items has one code
 // for each member or partition of the request.
 type GroupReply struct {
-	Code  Code
-	Items []Code
+	Code   Code
+	Reason string // only for DeleteGroup
+	Items  []Code
 }
 
 // CountCodes implements Response.
@@ -194,7 +195,7 @@ func (r *DescribeGroupReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 type DeleteGroup struct{ GroupID }
 
 // ErrorReply implements Rejectable.
-func (*DeleteGroup) ErrorReply(f Failure) Body { return &GroupReply{Code: f.Code} }
+func (*DeleteGroup) ErrorReply(f Failure) Body { return &GroupReply{Code: f.Code, Reason: f.Reason} }
 
 // ListGroups lists the groups that this broker coordinates. The filters are sorted and in lower case; an empty filter
 // matches every group.

@@ -132,13 +132,14 @@ func (*ListPartitionReassignments) Descriptor() Descriptor {
 
 // ErrorReply implements Rejectable.
 func (*ListPartitionReassignments) ErrorReply(f Failure) Body {
-	return &ListPartitionReassignmentsReply{Code: f.Code}
+	return &ListPartitionReassignmentsReply{Code: f.Code, Reason: f.Reason}
 }
 
 // ListPartitionReassignmentsReply lists the ongoing reassignments in request order, or by topic name for a request
 // with All.
 type ListPartitionReassignmentsReply struct {
 	Code       Code
+	Reason     string
 	Partitions []OngoingReassignment
 }
 

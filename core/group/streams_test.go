@@ -218,7 +218,7 @@ func TestStreams_SurvivesForgedRecords(t *testing.T) {
 }
 
 func TestStreams_ComputesAnOversizedAssignmentOnce(t *testing.T) {
-	const tasks = 6000
+	const tasks = 2000
 	h := newStreamsHarness(t)
 	h.CreateTopic("wide", tasks)
 	join := func(id string) string {

@@ -31,6 +31,7 @@ func encodeDeleteGroups(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 	resp.Groups = make([]kmsg.DeleteGroupsResponseGroup, len(req.Groups))
 	for i, r := range groupResults[*event.GroupReply](p, reply, len(req.Groups)) {
 		resp.Groups[i].Group, resp.Groups[i].ErrorCode = req.Groups[i], int16(r.Code)
+		resp.Groups[i].ErrorMessage = text(r.Reason)
 	}
 	return p.reply(resp, len(resp.Groups))
 }

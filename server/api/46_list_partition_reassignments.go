@@ -27,7 +27,7 @@ func listPartitionReassignments() handler {
 func encodeListReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r := as[*event.ListPartitionReassignmentsReply](p, reply)
 	moving, resp := r.Partitions, response(p, kmsg.NewPtrListPartitionReassignmentsResponse)
-	resp.ErrorCode = int16(r.Code)
+	resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 	for i := range moving {
 		from, n := &moving[i], len(resp.Topics)-1
 		if n < 0 || resp.Topics[n].Topic != from.Name {

@@ -2,9 +2,12 @@ package node
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -33,6 +36,13 @@ func dialTenant(t *testing.T, s *Server, host string) net.Conn {
 	return socket
 }
 
+// explains reports whether resp names the missing permission, if any part of it with the code has a message field.
+func explains(resp kmsg.Response, code event.Code) bool {
+	text := string(must(json.Marshal(resp)))
+	hasField := regexp.MustCompile(fmt.Sprintf(`"ErrorCode":%d,[^{}]*"ErrorMessage"`, code)).MatchString(text)
+	return !hasField || strings.Contains(text, "User:tenant lacks ")
+}
+
 func TestACLs_EveryAPIAllowedAndDenied(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, t.TempDir(), aclSettings...)
@@ -42,12 +52,20 @@ func TestACLs_EveryAPIAllowedAndDenied(t *testing.T) {
 	must(admin.CreateACLs(t.Context(), cl, acls...))
 	must(kadm.NewClient(cl).DescribeTransactions(t.Context(), authztest.Name)) // starts the coordinator
 	sockets, stranger := map[string]net.Conn{}, dialTenant(t, s, tenantHost)
+	newest := map[kmsg.Key]int16{}
+	for _, trial := range trials {
+		newest[trial.Key] = max(newest[trial.Key], trial.Version)
+	}
 	for _, trial := range trials {
 		if sockets[trial.Host] == nil {
 			sockets[trial.Host] = dialTenant(t, s, trial.Host)
 		}
 		req := fixture.Request(trial)
-		trial.Check(t, authztest.OutcomeOf(roundTrip[kmsg.Response](t, sockets[trial.Host], req)))
+		resp := roundTrip[kmsg.Response](t, sockets[trial.Host], req)
+		trial.Check(t, authztest.OutcomeOf(resp))
+		if trial.Want != event.CodeNone && trial.Version == newest[trial.Key] && !explains(resp, trial.Want) {
+			t.Errorf("%s: a message field lacks the missing permission: %+v", trial.Name, resp)
+		}
 		if !trial.Mixed {
 			continue
 		}

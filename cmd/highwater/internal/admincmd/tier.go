@@ -80,7 +80,8 @@ func (o *tierOptions) describe(
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(topics, func(t admin.Topic) bool { return t.Name == name }) {
-			return nil, nil, cli.TopicError(kerr.UnknownTopicOrPartition, name)
+			_, err := admin.FindTopic(ctx, cl, name) // tells a hidden topic from a missing one
+			return nil, nil, cli.TopicError(cmp.Or(err, error(kerr.UnknownTopicOrPartition)), name)
 		}
 	}
 	topics = slices.DeleteFunc(topics, func(t admin.Topic) bool {

@@ -39,6 +39,10 @@ func newTopicCreate() *cobra.Command {
 				if err != nil {
 					return cli.TopicError(err, args[0])
 				}
+				if created.NumPartitions < 0 { // the user may not describe the topic's configs
+					cli.Linef(cmd.OutOrStdout(), "created %s", args[0])
+					return nil
+				}
 				cli.Linef(cmd.OutOrStdout(), "created %s with %d partition(s), replication factor %d",
 					args[0], created.NumPartitions, created.ReplicationFactor)
 				return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -190,6 +191,9 @@ func selectDeleted(ctx context.Context, cl *kgo.Client, name, id string, all boo
 	}
 	deleted = slices.DeleteFunc(deleted, func(d admin.DeletedTopic) bool { return id != "" && d.ID != id })
 	if len(deleted) == 0 {
+		if _, err := admin.FindTopic(ctx, cl, name); errors.Is(err, kerr.TopicAuthorizationFailed) {
+			return nil, fmt.Errorf("look for topic %q in the trash: %w", name, err)
+		}
 		return nil, fmt.Errorf("the trash has no such topic %q that this user may describe\n"+
 			"List its topics with: highwater topic list --deleted", name)
 	}

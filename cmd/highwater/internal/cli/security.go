@@ -212,12 +212,12 @@ func (p properties) tokenSource() (func() (string, error), error) {
 func (s security) explain(err error) error {
 	protocol := cmp.Or(s.properties[keyProtocol], "PLAINTEXT")
 	_, plaintext := errors.AsType[tls.RecordHeaderError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, untrusted := errors.AsType[x509.UnknownAuthorityError](err)
 	switch text := admin.ErrorText(err); {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return fmt.Errorf("%w\nCheck the credentials and %s in --command-config", err, keyMechanism)
 	case untrusted:
-		return fmt.Errorf("%w\nCheck %s in --command-config, and the broker's host name", err, config.Truststore)
+		return fmt.Errorf("%w\nCheck %s in --command-config", err, config.Truststore)
 	case strings.Contains(text, "remote error: tls: "): // crypto/tls has no type for an alert
 		return fmt.Errorf("%w\nCheck %s in --command-config, and that the address is not the inter-broker listener",
 			err, config.Keystore)
