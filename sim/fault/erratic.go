@@ -35,10 +35,13 @@ func (h *Header) TransactionalIDExpiration() int64 {
 
 // ShareSession returns the session timeout of the members of share groups, in milliseconds.
 func (h *Header) ShareSession() int32 {
-	if h.Share == nil {
-		return h.GroupSession()
+	switch {
+	case h.Share != nil:
+		return 2000
+	case h.Erratic == nil && h.Outage != nil && h.Outage.Share: // only canaries, which send no periodic heartbeats
+		return 60_000
 	}
-	return 2000
+	return h.GroupSession()
 }
 
 // ShareDeliveries returns the delivery limit of share groups.

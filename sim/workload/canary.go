@@ -232,7 +232,7 @@ func (k *Canary) start() {
 	case CanaryRebalance:
 		k.join()
 	case CanaryShare:
-		k.joinShareGroup()
+		k.beginShareDelivery()
 	}
 }
 

@@ -8,23 +8,25 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// joinShareGroup begins a share delivery: the canary joins its group, writes a record, acquires records and accepts
-// them. The partition's leader must load and save the group's state at the coordinator, often on another broker.
-func (k *Canary) joinShareGroup() {
+// beginShareDelivery writes a record, joins the canary's group, acquires records and accepts them. The partition's
+// leader must load and save the group's state at the coordinator, which is often on another broker.
+func (k *Canary) beginShareDelivery() {
+	if len(k.Partitions) == 0 {
+		k.joinShareGroup(func() {})
+		return
+	}
+	k.produce(func(code int16) int16 { return ifSucceeded(code, func() { k.joinShareGroup(k.acquire) }) })
+}
+
+func (k *Canary) joinShareGroup(next func()) {
 	canaryRequest(k, canaryRoute{key: k.Key}, &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: k.Key, MemberID: k.Key, SubscribedTopicNames: []string{CanaryTopic},
-	}, func(r *kmsg.ShareGroupHeartbeatResponse) int16 {
-		if r.ErrorCode == 0 && len(k.Partitions) > 0 {
-			k.produce(func(code int16) int16 { return ifSucceeded(code, k.acquire) })
-		}
-		return r.ErrorCode
-	})
+	}, func(r *kmsg.ShareGroupHeartbeatResponse) int16 { return ifSucceeded(r.ErrorCode, next) })
 }
 
 // restartShareDelivery begins again, because the member or its session may have ended. It returns code.
 func (k *Canary) restartShareDelivery(code int16) int16 {
-	delete(k.brokers, k.pending.to)
-	k.joinShareGroup()
+	k.beginShareDelivery()
 	return code
 }
 

@@ -13,11 +13,7 @@ import (
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
-<<<<<<< HEAD
-		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterConfig(),
-=======
-		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(),
->>>>>>> next
+		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(), newClusterConfig(),
 		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance())
 }
 
