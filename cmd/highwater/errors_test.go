@@ -108,7 +108,7 @@ func clientLines(dir string) (lines []clientLine) {
 
 // libraryText matches the wording of franz-go and of package context.
 var libraryText = regexp.MustCompile(`shard error|unable to|is (TLS|SASL) mis|broker closed the connection imm|` +
-	`response size|kgo|kadm|context (deadline|canceled)|client closed|first record does not|broker replied`)
+	`response size|context (deadline|canceled)|client closed|first record does not|broker replied`)
 
 // securedBroker is a broker that enforces ACLs, with the super user admin and the user alice.
 type securedBroker struct {

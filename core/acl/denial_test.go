@@ -12,7 +12,7 @@ func TestDenial_String(t *testing.T) {
 	for d, want := range map[Denial]string{
 		{"User:u", event.ACLRead, event.ACLTopic, "t"}: "User:u lacks READ on topic t. " + GrantPrefix +
 			"highwater acl add --user u --operation read --topic t`",
-		{"Role:r", event.ACLAlterConfigs, event.ACLCluster, ""}: "--principal Role:r --operation alter-configs --cluster`",
+		{"G:r", event.ACLAlterConfigs, event.ACLCluster, ""}:    "--principal G:r --operation alter-configs --cluster`",
 		{"User:CN=a b", event.ACLRead, event.ACLGroup, "x';$y"}: `'CN=a b' --operation read --group 'x'\'';$y'`,
 		{"", event.ACLWrite, event.ACLTransactionalID, "*"}:     "--user NAME --operation write --transactional-id '*'",
 		{"User:u", event.ACLRead, event.ACLGroup, "a\x1b[2J"}:   "READ on a group. ",

@@ -226,7 +226,8 @@ func (a access) config(op event.ACLOperation, kind int8, name string) event.Fail
 	case event.ResourceGroup:
 		return a.group(op, name)
 	case event.ResourceBackup:
-		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic), a.describesAll(event.ACLTransactionalID))
+		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
+			a.describesAll(event.ACLTransactionalID))
 	}
 	return a.cluster(op)
 }

@@ -13,7 +13,8 @@ func TestOperation_SurvivesJSON(t *testing.T) {
 	for op := event.ACLAll; op <= event.ACLTwoPhaseCommit; op++ {
 		var got Operation
 		text, _ := json.Marshal(Operation(op))
-		if err := json.Unmarshal(text, &got); err != nil || got != Operation(op) || strings.Contains(got.String(), "UNK") {
+		err := json.Unmarshal(text, &got)
+		if err != nil || got != Operation(op) || strings.Contains(got.String(), "UNK") {
 			t.Errorf("operation %d is written as %s, and read as %d: %v", op, text, got, err)
 		}
 	}

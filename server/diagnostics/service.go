@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -107,22 +108,25 @@ func parseQuery(query []byte) (*Query, error) {
 
 // authorize returns why client may not ask q, or the zero Failure.
 func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
-	op, name := event.ACLAlter, "ALTER"
+	op := event.ACLAlter
 	switch q.Subject {
 	case SubjectReport:
 		if s.sources.Allows(client, event.ACLWrite, event.ACLTopic, q.Report.Topic) {
 			return event.Failure{}
 		}
-		return event.Failure{Code: event.CodeTopicAuthorizationFailed,
-			Reason: fmt.Sprintf("%s needs WRITE on the topic %.249s", client.Principal, q.Report.Topic)}
+		return denied(client, event.ACLWrite, event.ACLTopic, q.Report.Topic)
 	case SubjectClients, SubjectCanaries:
-		op, name = event.ACLDescribe, "DESCRIBE"
+		op = event.ACLDescribe
 	}
 	if s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
 		return event.Failure{}
 	}
-	return event.Failure{Code: event.CodeClusterAuthorizationFailed,
-		Reason: fmt.Sprintf("%s needs %s on the cluster", client.Principal, name)}
+	return denied(client, op, event.ACLCluster, event.ACLClusterName)
+}
+
+func denied(client *event.Identity, op event.ACLOperation, kind event.ACLResource, name string) event.Failure {
+	d := acl.Denial{Principal: client.Principal, Operation: op, Resource: kind, Name: name}
+	return event.Failure{Code: acl.DenialCode(kind), Reason: d.String()}
 }
 
 // charge reports whether a result of size bytes may be sent now.

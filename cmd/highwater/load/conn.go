@@ -118,6 +118,16 @@ func (w *brokerConn) readResponse() ([]byte, error) {
 	return body, err
 }
 
-func partitionError(partition int32, code int16) error {
-	return fmt.Errorf("partition %d: %w", partition, kerr.ErrorForCode(code))
+// PartitionError is the failure of a write to a partition, or of a read from it.
+type PartitionError struct {
+	Partition int32
+	Reading   bool
+	Err       error
+}
+
+func (e *PartitionError) Error() string { return fmt.Sprintf("partition %d: %v", e.Partition, e.Err) }
+func (e *PartitionError) Unwrap() error { return e.Err }
+
+func writeError(partition int32, code int16) error {
+	return &PartitionError{Partition: partition, Err: kerr.ErrorForCode(code)}
 }

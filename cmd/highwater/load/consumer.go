@@ -224,7 +224,7 @@ func (c *consumer) handleResponse(p []byte, now int64) error {
 				return io.ErrUnexpectedEOF
 			}
 			if code != 0 {
-				return partitionError(partition, code)
+				return &PartitionError{Partition: partition, Reading: true, Err: kerr.ErrorForCode(code)}
 			}
 			if len(records) == 0 {
 				continue

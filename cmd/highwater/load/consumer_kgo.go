@@ -106,7 +106,7 @@ func (c *kgoConsumer) run(ctx context.Context) error {
 			return ctx.Err() // the end of the window is not an error
 		}
 		for _, failed := range fetches.Errors() {
-			return fmt.Errorf("partition %d: %w", failed.Partition, failed.Err)
+			return &PartitionError{Partition: failed.Partition, Reading: true, Err: failed.Err}
 		}
 		if err := c.handleFetches(&fetches); err != nil {
 			return err

@@ -322,7 +322,7 @@ func (p *producer) handleResponses(buf []byte) (taken int, err error) {
 			return 0, fmt.Errorf("got a response to request %d for partition %d, expected request %d for partition %d",
 				correlation, partition, int32(number), sent)
 		case code != 0:
-			return 0, partitionError(partition, code)
+			return 0, writeError(partition, code)
 		}
 		number++
 		taken += p.reply.size
@@ -350,7 +350,7 @@ func (p *producer) writeEndMarkers() error {
 			return fmt.Errorf("write end marker: %w", err)
 		}
 		if code := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode; code != 0 {
-			return fmt.Errorf("write end marker: %w", partitionError(c.Partition, code))
+			return fmt.Errorf("write end marker: %w", writeError(c.Partition, code))
 		}
 	}
 	return nil

@@ -148,7 +148,7 @@ func (p *kgoProducer) acked(r *kgo.Record, sent int64, err error) {
 	p.mu.Lock()
 	if err != nil {
 		if p.failed == nil {
-			p.failed = fmt.Errorf("partition %d: %w", r.Partition, err)
+			p.failed = &PartitionError{Partition: r.Partition, Err: err}
 		}
 	} else {
 		one := Counts{Records: 1, Bytes: size, Batches: size}

@@ -172,7 +172,9 @@ func TestPromote_DryRun(t *testing.T) {
 	east.CreateTopic(t, "orders", 1)
 	east.write("orders", 10, "shared")
 	west.mirror(0, "m", east, "orders")
-	west.await("m", func(s *mirrors.Status) bool { return len(s.Partitions) == 1 && s.Records != nil && *s.Records == 0 })
+	west.await("m", func(s *mirrors.Status) bool {
+		return len(s.Partitions) == 1 && s.Records != nil && *s.Records == 0
+	})
 	wantText(t, west.run(0, "mirror", "promote", "m", "--dry-run"),
 		"would promote 1 partition(s), and wait for the 0 offset(s)", "nothing was changed")
 	wantText(t, west.run(1, "mirror", "promote", "m", "--dry-run", "--topic", "other"), "does not write topic")

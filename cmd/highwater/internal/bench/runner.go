@@ -16,11 +16,13 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/platform"
 )
@@ -313,6 +315,13 @@ func (r *runner) explain(err error) error {
 	c := cli.Client{Bootstrap: r.plan.Seeds, Timeout: r.timeout}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return cli.WithCode(cli.ExitTimeout, "%w", err)
+	}
+	// The connections that carry the load are not watched for denials, because that would slow them.
+	if failed, ok := errors.AsType[*load.PartitionError](err); ok && errors.Is(err, kerr.TopicAuthorizationFailed) {
+		if failed.Reading {
+			return cli.Denied(err, event.ACLRead, event.ACLTopic, r.plan.Topic)
+		}
+		return cli.Denied(err, event.ACLWrite, event.ACLTopic, r.plan.Topic)
 	}
 	return c.Explain(err)
 }

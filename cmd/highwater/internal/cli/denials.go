@@ -95,10 +95,16 @@ func (ds *denials) add(d denial) {
 	}
 }
 
-// deniedError is an error with a text that names the missing permissions.
+// deniedError is an error that is due to missing permissions.
 type deniedError struct {
-	text  string
-	cause error
+	text    string
+	cause   error
+	missing acl.Denial // zero if text names them
+}
+
+// Denied marks err as due to a permission, for a denial on a connection that is not watched.
+func Denied(err error, op event.ACLOperation, kind event.ACLResource, name string) error {
+	return &deniedError{err.Error(), err, acl.Denial{Operation: op, Resource: kind, Name: name}}
 }
 
 func (e *deniedError) Error() string { return e.text }
@@ -107,10 +113,13 @@ func (e *deniedError) Unwrap() error { return e.cause }
 // explain adds a line to err for each denial that it does not name yet. A finding is no failure of the command, so the
 // denials that it has tolerated are left out.
 func (ds *denials) explain(ctx context.Context, err error) error {
+	if marked, ok := errors.AsType[*deniedError](err); ok {
+		ds.add(denial{Denial: marked.missing})
+	}
 	ds.mu.Lock()
 	seen, needed, dialer, address := slices.Clone(ds.seen), ds.needed, ds.dialer, ds.address
 	ds.mu.Unlock()
-	if err == nil || len(seen) == 0 {
+	if err == nil || len(seen) == 0 || dialer == nil {
 		return err
 	}
 	text := admin.ErrorText(err)
@@ -143,7 +152,7 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 			text += "\n" + line
 		}
 	}
-	return &deniedError{text, err}
+	return &deniedError{text: text, cause: err}
 }
 
 // ownPrincipal returns the client's principal, which a certificate or a token does not show, or "" after a failure.
