@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -21,6 +22,8 @@ type rebuildState struct {
 	damaged     []int
 	replaceable []int           // those of damaged for which the broker stops
 	checked     *metadata.Image // the last image that was searched for only copies
+	// notBefore is when the leaders that died before this broker registered are certain to be fenced.
+	notBefore event.Time
 }
 
 // ReplaceableShards returns the damaged shards for which the broker has stopped. Call it after a clean halt.
@@ -43,6 +46,10 @@ func (mm *metadataManager) noteDamage(shard int, reason string, out *event.Buf) 
 func (mm *metadataManager) stopForRebuild(out *event.Buf) bool {
 	r := &mm.rebuild
 	if len(r.damaged) == 0 || r.checked == mm.image || mm.image.Level() < event.Level3 {
+		return false
+	}
+	r.notBefore = cmp.Or(r.notBefore, mm.now+2*mm.times.session)
+	if mm.now < r.notBefore { // heartbeats provide the ticks
 		return false
 	}
 	r.checked = mm.image

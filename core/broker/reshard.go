@@ -70,7 +70,8 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 		return m, nil
 	}
 	was := cfg
-	was.Quorum, was.Address = nil, "" // a standalone broker that is about to grow does so afterwards
+	was.Quorum, was.Address = nil, ""            // a standalone broker that is about to grow does so afterwards
+	was.LogDirs, was.RebuildsShards = nil, false // LogDirs lists the new shards
 	was.Shards, was.draining = all.Shards[:m.from:m.from], true
 	var err error
 	m.old, err = New(was)

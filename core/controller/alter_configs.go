@@ -234,7 +234,7 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 		}
 		now, ok := a.settings.List(a.kind, op.Key, a.set)
 		if op.Key == metadata.CordonedDirs { // the controller's own value says nothing about another broker
-			now = a.cordoned
+			now, op.Value = a.cordoned, trimSlashes(op.Value)
 		}
 		if !ok {
 			return reject(event.CodeInvalidConfig,
@@ -244,6 +244,9 @@ func (a *configChange) apply(op event.ConfigOp) *rejection {
 		value = editList(now, op.Value, op.Op == event.ConfigAppend)
 	default:
 		return reject(event.CodeInvalidRequest, "Unknown operation %d on configuration %s.", op.Op, op.Key)
+	}
+	if op.Key == metadata.CordonedDirs {
+		value = trimSlashes(value)
 	}
 	parse := metadata.ParseTopicConfig
 	switch a.kind {

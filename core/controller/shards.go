@@ -213,3 +213,12 @@ func checkCordonChange(im *metadata.Image, name string, changes []metadata.Recor
 	}
 	return nil
 }
+
+// trimSlashes removes the trailing slashes from a list of paths. log.dirs may have them, but registered paths do not.
+func trimSlashes(list string) string {
+	paths := strings.Split(list, ",")
+	for i, path := range paths {
+		paths[i] = cmp.Or(strings.TrimRight(path, "/ "), path)
+	}
+	return strings.Join(paths, ",")
+}

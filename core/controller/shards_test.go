@@ -81,7 +81,7 @@ func TestAssignShards_FillsAddedShardAndAvoidsCordon(t *testing.T) {
 	}
 	d.create(event.CreateTopic{Name: "new", Partitions: 12, Replicas: 3})
 	d.expectLoad(6, 5, 5)
-	d.cordon("1", event.ConfigSet, "/b")
+	d.cordon("1", event.ConfigSet, "/b/")
 	d.create(event.CreateTopic{Name: "later", Partitions: 5, Replicas: 3})
 	d.expectLoad(8, 5, 8)
 }

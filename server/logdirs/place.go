@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,7 +69,9 @@ func (s *Set) recorded() int {
 // store, and several is set if it has more than one directory.
 func CheckShardCount(hard *store.HardState, was, n int, several bool) error {
 	switch {
-	case n == was || hard.ReshardTo != 0 || !several && len(hard.BootstrapVoters) == 0:
+	case hard.ReshardTo != 0 && several:
+		return errors.New("resharding was interrupted. Start once with only the original data directory")
+	case n == was || !several && len(hard.BootstrapVoters) == 0:
 		return nil
 	case n < was:
 		return fmt.Errorf("the broker has %d shards, and only a standalone broker with one data directory can have "+

@@ -41,7 +41,7 @@ func CheckConfig(c *config.Config) (errs []error) {
 	if _, err := bootstrapCredentials(c); err != nil {
 		errs = append(errs, fmt.Errorf("%s: %w", config.BootstrapPassword, err))
 	}
-	if err := checkCordoned(c); err != nil {
+	if err := resolveCordoned(new(*c)); err != nil {
 		errs = append(errs, err)
 	}
 	if _, err := openRemoteStorage(c); err != nil {

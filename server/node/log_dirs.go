@@ -139,18 +139,28 @@ func (s *Server) mayRemoveDiscarded(shard int) bool {
 	return true
 }
 
-// checkCordoned rejects a cordoned.log.dirs that does not name directories of log.dirs by their absolute paths.
-func checkCordoned(c *config.Config) error {
-	paths := c.DataDirs()
-	for i := range paths {
-		if abs, err := filepath.Abs(paths[i]); err == nil { // otherwise opening the directory reports the error
-			paths[i] = abs
-		}
+// resolveCordoned converts cordoned.log.dirs to the absolute paths that the core knows, and checks it against log.dirs.
+func resolveCordoned(c *config.Config) error {
+	value := c.Value(metadata.CordonedDirs)
+	if value == "" {
+		return nil
 	}
-	if reason := metadata.CheckCordoned(c.Value(metadata.CordonedDirs), paths); reason != "" {
+	value = strings.Join(absolutePaths(strings.Split(value, ",")), ",")
+	c.Adjust(metadata.CordonedDirs, value)
+	if reason := metadata.CheckCordoned(value, absolutePaths(c.DataDirs())); reason != "" {
 		return errors.New(strings.TrimSuffix(reason, "."))
 	}
 	return nil
+}
+
+// absolutePaths converts paths in place. It keeps "*", and a path that opening the directory will reject.
+func absolutePaths(paths []string) []string {
+	for i, path := range paths {
+		if abs, err := filepath.Abs(path); err == nil && path != "*" {
+			paths[i] = abs
+		}
+	}
+	return paths
 }
 
 // DataDir returns the absolute paths of the data directories, separated by commas.

@@ -123,7 +123,7 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
-	if err := checkCordoned(&c); err != nil {
+	if err := resolveCordoned(&c); err != nil {
 		return nil, err
 	}
 	s := newServer(c, o)
