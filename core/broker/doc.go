@@ -63,6 +63,7 @@
 //	K-9  Controlled shutdown stops the shards only when all local state machines know the new leaders, a majority of
 //	     voters is unreachable, or the timeout expires.
 //	K-20  A broker registers only with a shard count that has every shard to which its replicas are assigned.
+//	      (by construction)
 //	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //
 // Start reading at worker.go, then metadata_manager.go.

@@ -111,7 +111,7 @@ func TestExtend(t *testing.T) {
 		{"num.shards raised", 7, true, event.Level3, false, "[0 2 6] [1 3] [4 5]"},
 		{"num.shards lowered", 3, true, event.Level3, false, "Start with num.shards=4 or more"},
 		{"level 2", 4, false, event.Level2, false, "[0 2] [1 3] []"},
-		{"raised at level 2", 6, true, event.Level2, false, "level 3"},
+		{"raised at level 2", 6, true, event.Level2, false, "below highwater.version 3"},
 		{"unmounted", 4, false, event.Level3, true, "[0 2] [1] [3]"},
 		{"raised while unmounted", 6, true, event.Level3, true, "while shard-3 is missing"},
 	} {

@@ -118,6 +118,7 @@ func (m *Model) noteReceived(ev *event.Event, f *event.ReplicaFetched) {
 func (m *Model) noteCopied(tp event.TP, b record.Batch) {
 	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
 		if key, ok := m.throttledCopy(tp, m.node.id); ok {
+			m.worker = m.shardOf(tp) // Stepped sets it only after the step
 			m.chargeCopy(key, m.node.workers[m.worker].throttles.received[tp], b.BaseOffset(), len(b), rate)
 		}
 	}
