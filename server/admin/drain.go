@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,13 +42,13 @@ func PlanDrain(ctx context.Context, cl *kgo.Client, node int32) (moves, current 
 }
 
 // CheckSeesAllTopics returns an error unless the user may describe a topic of any name. Metadata omits the other
-// topics without an error, so a broker would look empty while it still holds their replicas.
+// topics without an error, so a broker would look empty while it still holds their replicas. It asks for the invalid
+// name *, which only an ACL for all topics covers.
 func CheckSeesAllTopics(ctx context.Context, cl *kgo.Client) error {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(rand.Text())}}}
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(event.ACLWildcard)}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return errors.New("this user may not describe all topics, so some replicas could be missed\n" +
-			"Run the command as a super user, or allow DESCRIBE on the topic '*'")
+		return errors.New("this user may not describe all topics, so some replicas could be missed")
 	}
 	return err
 }
