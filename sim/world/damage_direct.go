@@ -25,15 +25,8 @@ func (n *node) pickDirectBlock(f *fault.Fault) (blockRef, bool) {
 // provenDirectBlocks returns the blocks of m's recent direct writes that later journal frames prove durable. Recovery
 // cannot mistake damage to them for a torn write.
 func (n *node) provenDirectBlocks(m event.Machine) (blocks []blockRef) {
-	var chunks []journal.ChunkImage
-	for _, info := range n.disk.Files() {
-		if info.File.Kind == event.FileChunk && info.File.Store == m {
-			data, _ := n.disk.Image(info.File)
-			chunks = append(chunks, journal.ChunkImage{Number: info.File.Base, Data: data})
-		}
-	}
 	super := store.Examine(readControlFiles(n.disk, m)).Hard.Super
-	frames, durable := journal.Scan(super.Secret, chunks), uint64(0)
+	frames, durable := journal.Scan(super.Secret, n.journalChunks(m)), uint64(0)
 	for i := range frames {
 		if frames[i].Incarnation == super.Incarnation {
 			durable = max(durable, frames[i].Durable)
@@ -58,6 +51,33 @@ func (n *node) provenDirectBlocks(m event.Machine) (blocks []blockRef) {
 		return true
 	})
 	return blocks
+}
+
+func (n *node) journalChunks(m event.Machine) (chunks []journal.ChunkImage) {
+	for _, info := range n.disk.Files() {
+		if info.File.Kind == event.FileChunk && info.File.Store == m {
+			data, _ := n.disk.Image(info.File)
+			chunks = append(chunks, journal.ChunkImage{Number: info.File.Base, Data: data})
+		}
+	}
+	return chunks
+}
+
+// replaysDirectWrite reports whether a recovery would now verify a direct write of some of the given records of a
+// segment.
+func (n *node) replaysDirectWrite(segment event.File, records offsetRange) bool {
+	x := store.Examine(readControlFiles(n.disk, segment.Store))
+	for _, f := range journal.Scan(x.Hard.Super.Secret, n.journalChunks(segment.Store)) {
+		if f.Incarnation != x.Hard.Super.Incarnation || f.Seq < x.ReplayFrom {
+			continue
+		}
+		for _, e := range f.Entries {
+			if e.Kind == journal.EntryDirect && e.TP == segment.TP() && records.overlaps(offsetRange{e.Base, e.End}) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // hasDirectEntry reports whether an entry describes a direct write of tp that starts within a block of byte off of

@@ -73,7 +73,8 @@ func (w *World) targetPartition(t *fault.Trigger) (tp event.TP, inSync []event.N
 }
 
 // affectedOffsets returns the records that n must fetch again if the block is damaged. For a segment these are the
-// batches near the block. For a journal frame or a compacted log it is the whole log, which is copied again.
+// batches near the block. For a journal frame or a compacted log it is the whole log, which is copied again. So it is
+// for a direct write that no checkpoint covers yet, because after a crash that counts as a lost journal entry.
 func (n *node) affectedOffsets(tp event.TP, at blockRef) offsetRange {
 	held, _ := n.w.Replica(event.NodeID(n.id), tp)
 	if held.Log == nil {
@@ -93,6 +94,9 @@ func (n *node) affectedOffsets(tp event.TP, at blockRef) offsetRange {
 			lost.from, lost.to = min(lost.from, b.BaseOffset()), b.NextOffset()
 		}
 		pos, rest = pos+int64(len(b)), next
+	}
+	if lost.to > held.Log.Flushed() || n.replaysDirectWrite(at.file, lost) {
+		return offsetRange{0, held.Log.End()}
 	}
 	return lost
 }
