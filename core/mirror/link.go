@@ -108,6 +108,7 @@ func (l *link) updatePartitions(topics []*metadata.Topic) {
 				delete(unmatched, tp)
 			} else {
 				p = newPartition(l, topic.Name, tp, assignment.LeaderEpoch, origin)
+				p.shardIndex = m.image.ShardOf(m.cfg.Node, m.cfg.Shards, topic.ID, assignment)
 				l.refreshAt = m.now
 			}
 			p.tombstoneMs = compaction.DeleteRetentionMs

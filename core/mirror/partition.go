@@ -82,15 +82,12 @@ type partition struct {
 }
 
 func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin metadata.Origin) *partition {
-	m := l.manager
-	_, assignment := m.image.StoredPartition(tp)
 	return &partition{
-		manager:       m,
+		manager:       l.manager,
 		link:          l,
 		topic:         topic,
 		tp:            tp,
 		leaderEpoch:   leaderEpoch,
-		shardIndex:    m.image.ShardOf(m.cfg.Node, m.cfg.Shards, tp.Topic, assignment),
 		origin:        origin,
 		sourceLeader:  event.UnknownLeader(),
 		newestLeader:  event.UnknownLeader(),

@@ -205,7 +205,8 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 					if o.Visible < got.LowWatermark {
 						return false
 					}
-					behind := r.keeping(o.isr, got.LowWatermark, waiver.Of(waiver.Copy).During(q.event, m.w.Event()))
+					isr := m.withoutMoved(r.partition, o.isr)
+					behind := r.keeping(isr, got.LowWatermark, waiver.Of(waiver.Copy).During(q.event, m.w.Event()))
 					lost = append(lost, behind...)
 					return len(behind) == 0
 				})
@@ -214,6 +215,14 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 			m.unless(lost...).failf(property.OffsetResponse, "DeleteRecords of %+v got %+v, but %s", p, got, states)
 		}
 	}
+}
+
+// withoutMoved returns isr without the replicas that have since started empty in another shard, and cannot lead.
+func (m *Model) withoutMoved(p *partition, isr []event.NodeID) []event.NodeID {
+	_, latest := m.latestImage().StoredPartition(p.TP)
+	return slices.DeleteFunc(slices.Clone(isr), func(id event.NodeID) bool {
+		return p.replicas[id].removed && latest != nil && !isElectable(latest, id)
+	})
 }
 
 // keeping returns lost for each of the given replicas that has not deleted the records below offset.
