@@ -160,6 +160,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
 	go s.watchBudgets()
+	go s.reportDiskSpace()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
 	go s.watchDependencies(o.LogOutput)
@@ -267,7 +268,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 
 // maxConnections returns max.connections, reduced to fit the open file limit.
 func (s *Server) maxConnections() int {
-	limit, configured := files.MaxConnections(), s.config.MaxConnections
+	limit, configured := files.MaxConnections(), int(s.config.Int64(config.MaxConns))
 	if limit < configured {
 		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
 			"configured", configured)

@@ -13,8 +13,9 @@ import (
 func newCluster() *cobra.Command {
 	return cli.Group("cluster", "Inspect a cluster, change its membership and reassign partitions",
 		newClusterStatus(), newClusterDescribe(), newClusterQuorum(), newClusterAddVoter(), newClusterRemoveVoter(),
-		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(),
-		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance())
+		newClusterFeatures(), newClusterFinalize(), newClusterLogDirs(), newClusterClients(), newClusterConfig(),
+		newClusterUnregister(), newClusterReassign(), newClusterElect(), newClusterDrain(), newClusterRebalance(),
+		newClusterMaintenance())
 }
 
 func parseSelector(arg string) (admin.Selector, error) {

@@ -1,0 +1,283 @@
+package world
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/quorum"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
+)
+
+const (
+	// reportInterval is half of the server's, to match the short timeouts.
+	reportInterval = event.LoadInterval / 2
+	// healingDeadline is how long the controller may take to heal a lasting fault, once the timeout has passed.
+	healingDeadline = 60 * event.Second
+	// slowFlush is what fault.HealSlow adds to each flush.
+	slowFlush = 100 * event.Millisecond
+	// The percentages of a disk in use that docs/operating/self-healing.md gives for the default configuration.
+	fullPercent, crampedPercent, roomyPercent = 90, 87, 80
+)
+
+// healingFeature sends the brokers the reports of disk space that drive self-healing. Once the cluster has converged,
+// it injects a lasting fault, and requires the controller to heal it (healing-converges).
+type healingFeature struct {
+	featureDefaults
+	stage      healingStage
+	room       topicRoom
+	nextReport event.Time
+	canaries   []*workload.Canary
+
+	victims    []int
+	otherFiles int64           // bytes on the disk of the first victim
+	before     *metadata.Image // when the fault began
+	struckAt   event.Time      // of the last part of the fault
+	followedUp bool            // the part that waits for a move is over
+	healedAt   event.Time      // since when nothing has been left to heal; 0 if something is
+}
+
+type healingStage uint8
+
+const (
+	healingNotStarted healingStage = iota
+	healingSetup                   // the topic of the canaries is being created
+	healingActive
+	healingEnding // the fault is over, and the controller undoes what it can
+	healingOver   // the reports have ended, so that the final reads see no move
+)
+
+func (f *healingFeature) configure(c *brokerSetup) {
+	x := c.header.Healing
+	c.setInt(metadata.ReplacementTimeout, x.TimeoutMs)
+	c.setInt(metadata.HealingRate, x.Rate)
+	c.setInt(metadata.HealingLostPercent, x.LostPercent)
+	c.setInt(metadata.HealingSlowFlush, 20)
+	c.setInt(metadata.HealingSlowTimeout, 500)
+	if x.Balance {
+		c.set(metadata.AutoBalanceEnable, "true")
+		c.setInt(metadata.AutoBalanceInterval, 1000)
+	}
+	if x.Maintenance {
+		c.setInt(metadata.HealingPausedUntil, 1<<50)
+	}
+	f.room = topicRoom{c.MaxTopics, c.MaxPartitions}
+}
+
+func (f *healingFeature) afterEvent(w *World) {
+	if f.stage == healingActive && !f.followedUp {
+		f.followUp(w)
+	}
+	if w.now < f.nextReport || f.stage == healingOver {
+		return
+	}
+	f.nextReport = w.now + reportInterval
+	for _, n := range w.nodes {
+		if n.listening() && n.ready && w.now >= n.workers[0].pausedUntil {
+			size := w.plan.Header.Healing.DiskBytes
+			dir := event.DirSpace{Size: size, Free: size - f.used(w, n.id)}
+			for shard := range n.workers {
+				dir.Shards = append(dir.Shards, shard)
+			}
+			n.workers[0].push(event.Event{
+				Kind: event.KindMessage, To: event.MetadataManager, Body: &event.DiskSpace{Dirs: []event.DirSpace{dir}},
+			})
+		}
+	}
+	if f.stage == healingActive {
+		f.checkProgress(w)
+	}
+}
+
+// used returns the bytes in use on a node's disk.
+func (f *healingFeature) used(w *World, node int) int64 {
+	x, other := w.plan.Header.Healing, int64(0)
+	switch {
+	case w.phase == phaseChaos && node == x.Victim && x.FillAt > 0 && w.now >= x.FillAt:
+		other = x.DiskBytes / 100 * (fullPercent + 1)
+	case f.stage == healingActive && node == f.victims[0] && f.otherFiles > 0:
+		other = f.otherFiles
+	case x.Cramped != nil && node == *x.Cramped:
+		other = x.DiskBytes / 100 * crampedPercent
+	}
+	return other + w.logBytes(node, event.TP{})
+}
+
+// logBytes returns the size of a node's replica of tp, or of all its replicas if tp is zero.
+func (w *World) logBytes(node int, tp event.TP) (bytes int64) {
+	for held := range w.Replicas(node) {
+		for _, s := range held.Log.Segments() {
+			if tp == held.TP || tp == (event.TP{}) {
+				bytes += s.Size
+			}
+		}
+	}
+	return bytes
+}
+
+// pending moves to the next stage each time the clients have finished and the cluster has converged.
+func (f *healingFeature) pending(w *World) string {
+	switch {
+	case f.stage == healingOver && w.now >= f.nextReport:
+		return ""
+	case f.stage == healingOver:
+	case !w.allNodes((*node).healthy) || w.now < w.pausesEnd:
+		return "a pause or a clock drift must end before the fault that must be healed"
+	case slices.ContainsFunc(slices.Collect(w.Image(0).Brokers()), func(b *metadata.Broker) bool { return b.Slow }):
+		return "a broker is still marked as slow"
+	case f.stage == healingEnding || !f.isPossible(w):
+		f.stage, f.nextReport = healingOver, w.now+2*reportInterval+4*w.peerRoundTrip()
+	case f.stage == healingNotStarted:
+		f.stage = healingSetup
+		w.restartPhaseLimits()
+		w.resetSilentPeers()
+		setup := &workload.Canary{Op: workload.CanaryTopicSetup}
+		w.startClient(workload.NewCanary(len(w.clients), &w.plan.Header, setup))
+	default:
+		f.begin(w)
+	}
+	return "self-healing has not been tested"
+}
+
+// isPossible reports whether the topic of the canaries fits, and the cluster is able to heal the fault.
+func (f *healingFeature) isPossible(w *World) bool {
+	fits := f.stage != healingNotStarted || f.room.fits(w, 1, len(w.nodes))
+	return fits && !w.hasDamagedDisk() && w.Image(0).Level() >= event.Level3 && f.nextVictim(w) >= 0
+}
+
+// nextVictim returns a further node that the fault can hit, or -1.
+func (f *healingFeature) nextVictim(w *World) int {
+	x := w.plan.Header.Healing
+	for i := range w.nodes {
+		if id := (x.Victim + i) % len(w.nodes); x.Fault == fault.HealFilling || f.canSpare(w, id) {
+			return id
+		}
+	}
+	return -1
+}
+
+// canSpare reports whether the metadata quorum has a majority without the victims and node id.
+func (f *healingFeature) canSpare(w *World, id int) bool {
+	leader := w.activeController()
+	if leader < 0 || slices.Contains(f.victims, id) {
+		return false
+	}
+	log, _ := w.nodes[leader].broker.Quorum()
+	left := 0
+	for _, v := range log.Voters() {
+		replaced := !v.Directory.IsZero() && v.Directory != MetadataHardState(w.nodes[v.Node].disk).Directory
+		if !replaced && int(v.Node) != id && !slices.Contains(f.victims, int(v.Node)) {
+			left++
+		}
+	}
+	return left >= quorum.Majority(len(log.Voters())) && len(log.RejoiningVoters()) == 0
+}
+
+// begin starts a producer for each partition of the canary topic, and injects the fault.
+func (f *healingFeature) begin(w *World) {
+	x := w.plan.Header.Healing
+	f.victims, f.before = []int{f.nextVictim(w)}, w.Image(0)
+	f.stage, f.struckAt = healingActive, w.now
+	w.enterPhase(phaseLiveness)
+	for p := range f.before.TopicNamed(workload.CanaryTopic).Partitions() {
+		k := &workload.Canary{Op: workload.CanaryProduce, Partitions: []int32{p.Number}}
+		client := workload.NewCanary(len(w.clients), &w.plan.Header, k)
+		k.Repeat(w.now, int(p.Number)%len(w.nodes))
+		f.canaries = append(f.canaries, k)
+		w.startClient(client)
+	}
+	switch x.Fault {
+	case fault.HealSlow:
+		w.nodes[f.victims[0]].flushDelay = slowFlush
+	case fault.HealFilling:
+		f.otherFiles = x.DiskBytes/100*fullPercent - w.logBytes(f.victims[0], event.TP{})/2
+	case fault.HealLostPair:
+		if second := f.nextVictim(w); second >= 0 {
+			f.victims = append(f.victims, second)
+		}
+		fallthrough
+	default:
+		for _, id := range f.victims {
+			f.crash(w, id, 100*settleTime)
+		}
+	}
+}
+
+func (f *healingFeature) crash(w *World, id int, downtime event.Time) {
+	x := &fault.Fault{Do: fault.DoKill, For: downtime, Seed: w.event}
+	if w.event%2 == 0 {
+		x.Do = fault.DoPowerLoss
+	}
+	f.struckAt = w.now
+	w.nodes[id].inject(x, fault.Occurrence{Point: fault.AtEvent}, 0)
+}
+
+// followUp injects the second part of a fault as soon as the controller has started to replace a replica.
+func (f *healingFeature) followUp(w *World) {
+	im, target := w.ledger.Image(), -1
+	if im.HealingMoves() == 0 {
+		return
+	}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			if p.Cause == event.MoveLostReplica {
+				target = int(p.Adding[0])
+			}
+		}
+	}
+	if target < 0 {
+		return
+	}
+	f.followedUp = true
+	switch leader := w.activeController(); w.plan.Header.Healing.Fault {
+	case fault.HealLostTarget:
+		if f.canSpare(w, target) {
+			w.hit("world/move-loses-target")
+			f.victims = append(f.victims, target)
+			f.crash(w, target, 100*settleTime)
+		}
+	case fault.HealFailover:
+		if leader >= 0 {
+			w.hit("world/move-loses-controller")
+			f.crash(w, leader, event.Time(w.event%3000)*event.Millisecond)
+		}
+	case fault.HealReturns:
+		w.hit("world/lost-broker-returns")
+		w.nodes[f.victims[0]].boot()
+	}
+}
+
+// checkProgress ends the fault once it is healed and has stayed so, and fails the run if that takes too long.
+func (f *healingFeature) checkProgress(w *World) {
+	x := w.plan.Header.Healing
+	w.renewPhaseLimits()
+	timeout := event.Time(x.TimeoutMs) * event.Millisecond
+	stable := 2 * event.Second
+	switch {
+	case x.Fault == fault.HealSlow:
+		stable = 11 * event.Second // two checks for preferred leaders
+	case x.Balance:
+		stable = timeout + 3*event.Second
+	}
+	problem := f.describeUnhealed(w, w.ledger.Image())
+	switch {
+	case problem != "" && w.now > f.struckAt+timeout+healingDeadline:
+		w.Failf(property.HealingConverges, "%d s after the fault %q of brokers %v, %s",
+			(w.now-f.struckAt)/event.Second, x.Fault, f.victims, problem)
+	case problem != "":
+		f.healedAt = 0
+	case f.healedAt == 0:
+		f.healedAt = w.now
+	case w.now >= max(f.healedAt, f.struckAt+timeout)+stable:
+		f.checkRacks(w, w.ledger.Image())
+		f.stage = healingEnding
+		w.nodes[f.victims[0]].flushDelay = 0
+		for _, k := range f.canaries {
+			k.Stop()
+		}
+		w.enterPhase(phaseHeal)
+		w.heal()
+	}
+}
