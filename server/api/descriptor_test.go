@@ -72,8 +72,9 @@ func TestDescriptors_AreComplete(t *testing.T) {
 			t.Fatal("no route")
 		}
 		controller := d.Route == event.RouteController
-		if forwardable(p.Key()) != controller {
-			t.Fatalf("handler has a sender: got %v, want %v", !controller, controller)
+		_, moves := req.(*event.AlterReplicaLogDirs) // the router forwards it once the broker has a layout
+		if want := controller || moves; forwardable(p.Key()) != want {
+			t.Fatalf("handler has a sender: got %v, want %v", !want, want)
 		}
 		if controller && (d.Timeout <= 0 || d.TimeoutReason == "") {
 			t.Errorf("got %+v, want a Timeout and a TimeoutReason", d)
