@@ -3,6 +3,8 @@ package admin
 import (
 	"cmp"
 	"context"
+	"net/netip"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +21,13 @@ type ACL struct {
 	Resource   kmsg.ACLResourceType        `json:"resource_type"`
 	Pattern    kmsg.ACLResourcePatternType `json:"pattern_type"`
 	Name       string                      `json:"name"`
+}
+
+// HostCanMatch reports whether a.Host is the wildcard, an IP address or a CIDR range. Brokers accept a host name too,
+// but it matches no client.
+func (a ACL) HostCanMatch() bool {
+	_, err := netip.ParseAddr(a.Host)
+	return err == nil || a.Host == event.ACLWildcard || strings.Contains(a.Host, "/")
 }
 
 func optional(s string) *string {

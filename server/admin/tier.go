@@ -40,6 +40,8 @@ type Tiering struct {
 	// Unknown lists the partitions, tiered or not, whose leader gave no report, each with the reason.
 	Unknown  []string  `json:"unknown"`
 	Findings []Finding `json:"findings"`
+	// Incomplete has the topics with a partition in Unknown.
+	Incomplete map[string]bool `json:"-"`
 }
 
 // DescribeTiering asks the leaders of topics for the state of tiered storage.
@@ -47,6 +49,7 @@ func DescribeTiering(ctx context.Context, cl *kgo.Client, topics []Topic) *Tieri
 	ctx, cancel := context.WithTimeout(ctx, replicaLogTimeout)
 	defer cancel()
 	t := &Tiering{Partitions: []TieredPartition{}, Unknown: []string{}, Findings: []Finding{}}
+	t.Incomplete = map[string]bool{}
 	leaders := map[int32]bool{}
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
@@ -60,7 +63,11 @@ func DescribeTiering(ctx context.Context, cl *kgo.Client, topics []Topic) *Tieri
 			found, unknown := describeLed(ctx, cl, leader, topics)
 			mu.Lock()
 			defer mu.Unlock()
-			t.Partitions, t.Unknown = append(t.Partitions, found...), append(t.Unknown, unknown...)
+			t.Partitions = append(t.Partitions, found...)
+			for _, p := range unknown {
+				t.Unknown = append(t.Unknown, fmt.Sprintf("%s-%d (%s)", p.Topic, p.Partition, p.Error))
+				t.Incomplete[p.Topic] = true
+			}
 		})
 	}
 	probes.Wait()
@@ -77,7 +84,7 @@ func DescribeTiering(ctx context.Context, cl *kgo.Client, topics []Topic) *Tieri
 
 func describeLed(
 	ctx context.Context, cl *kgo.Client, leader int32, topics []Topic,
-) (found []TieredPartition, unknown []string) {
+) (found []TieredPartition, unknown []PartitionResult) {
 	req := probeRequest(leader, topics, event.TimestampTierStatus)
 	resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
 	if leader < 0 {
@@ -86,7 +93,7 @@ func describeLed(
 	if err != nil {
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {
-				unknown = append(unknown, fmt.Sprintf("%s-%d (%v)", t.Topic, p.Partition, err))
+				unknown = append(unknown, PartitionResult{t.Topic, p.Partition, err.Error()})
 			}
 		}
 		return nil, unknown
@@ -101,7 +108,7 @@ func describeLed(
 				})
 			} else if p.ErrorCode != 0 {
 				reason := kerr.TypedErrorForCode(p.ErrorCode).Message
-				unknown = append(unknown, fmt.Sprintf("%s-%d (%s)", t.Topic, p.Partition, reason))
+				unknown = append(unknown, PartitionResult{t.Topic, p.Partition, reason})
 			}
 		}
 	}

@@ -41,6 +41,42 @@ func (d *DeletedTopic) Stored() Topic {
 	return Topic{Name: trashName(d.Name, d.ID), ID: d.ID, Partitions: slices.Clone(d.partitions)}
 }
 
+// MeasuredTopic is a deleted topic with its contents.
+type MeasuredTopic struct {
+	DeletedTopic
+	Contents
+}
+
+// MeasureDeleted is Measure for deleted topics.
+func MeasureDeleted(ctx context.Context, cl *kgo.Client, deleted ...DeletedTopic) []MeasuredTopic {
+	stored, measured := make([]Topic, len(deleted)), make([]MeasuredTopic, len(deleted))
+	for i := range deleted {
+		stored[i] = deleted[i].Stored()
+	}
+	for i, c := range Measure(ctx, cl, stored...) {
+		measured[i] = MeasuredTopic{deleted[i], c}
+	}
+	return measured
+}
+
+// CheckRetention returns how many offsets retention may delete as soon as t is undeleted. chosen, unless it is nil, is
+// the retention.ms that the user has chosen, and replaces t.RetentionMs. Without it, CheckRetention fails if nothing
+// would remain.
+func (t *MeasuredTopic) CheckRetention(ctx context.Context, cl *kgo.Client, chosen *string) (expired int64, err error) {
+	if chosen != nil {
+		t.RetentionMs, _ = strconv.ParseInt(*chosen, 10, 64) // the controller rejects what is not a number
+	}
+	if t.RetentionMs < 0 {
+		return 0, nil
+	}
+	expired = OffsetsBefore(ctx, cl, t.Stored(), time.Now().UnixMilli()-t.RetentionMs)
+	if chosen == nil && expired > 0 && expired >= t.Offsets {
+		err = fmt.Errorf("every record of %q is older than retention.ms=%d, and would be deleted again at once",
+			t.Name, t.RetentionMs)
+	}
+	return expired, err
+}
+
 // trashName is metadata.TrashName for an ID in base64.
 func trashName(name, id string) string { return name + "@" + id }
 

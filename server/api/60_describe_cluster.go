@@ -61,6 +61,9 @@ func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 		to.NodeID, to.Host, to.Port, to.Rack, to.IsFenced = int32(b.Node), b.Host, b.Port, text(b.Rack), b.Fenced
 		resp.Brokers = append(resp.Brokers, to)
 	}
+	if r.Denied&(1<<event.ACLDescribe) == 0 {
+		a.reportTraffic(req, resp)
+	}
 	if _, asked := tagged(&req.UnknownTags, tagConditions, 0); asked && r.Denied&(1<<event.ACLDescribe) == 0 {
 		setConditions(&resp.UnknownTags, a.conditions.List())
 	}

@@ -25,6 +25,8 @@ type Config struct {
 	Host Host
 	// Conditions holds the local problems of the broker. It may be nil.
 	Conditions *condition.Table
+	// Traffic returns the recent traffic of the broker, as metrics.Broker.EncodeTraffic does. It may be nil.
+	Traffic func() []byte
 }
 
 // Host provides the parts of responses that do not pass through the core.
@@ -42,6 +44,7 @@ type API struct {
 
 	host         Host
 	conditions   *condition.Table
+	traffic      func() []byte
 	codec        *kafka.Codec
 	lease        codecLease
 	checkedLease codecLease
@@ -166,7 +169,7 @@ func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
 		host: config.Host, lease: codecLease{pool: config.Codecs}, checkedLease: codecLease{pool: config.CheckedCodecs},
-		conditions: config.Conditions,
+		conditions: config.Conditions, traffic: config.Traffic,
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/server/condition"
 )
 
-func TestDescribeCluster_ConditionsNeedRequestAndPermission(t *testing.T) {
+func TestDescribeCluster_ConditionsAndTrafficNeedRequestAndPermission(t *testing.T) {
 	table := &condition.Table{}
 	table.Report(condition.Kind{ID: "disk-stalled"}, "/data", "no response")
 	for _, tc := range []struct {
@@ -25,14 +25,18 @@ func TestDescribeCluster_ConditionsNeedRequestAndPermission(t *testing.T) {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		if tc.asks {
 			RequestConditions(req)
+			RequestTraffic(req)
 		}
-		a := New(Config{Conditions: table})
+		a := New(Config{Conditions: table, Traffic: func() []byte { return []byte{1} }})
 		out := a.Decode(event.RequestID{}, kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
 		bufs, _ := a.Encode(out.Pending, &event.DescribeClusterReply{Denied: tc.denied})
 		resp := kmsg.NewPtrDescribeClusterResponse()
 		const header = 4 + 4 + 1 // length, correlation ID, tags
 		if err := resp.ReadFrom(bufs[0][header:]); err != nil {
 			t.Fatal(err)
+		}
+		if got, _ := Traffic(resp); len(got) != tc.want {
+			t.Errorf("%s: traffic = %v, want %d byte(s)", tc.name, got, tc.want)
 		}
 		if got := Conditions(resp); len(got) != tc.want {
 			t.Errorf("%s: conditions = %+v, want %d", tc.name, got, tc.want)

@@ -29,6 +29,8 @@ const (
 	tagConditions    = 10_050 // DescribeCluster: see conditions.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
 
+	tagTraffic = 10_059 // DescribeCluster: see traffic.go
+
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
 	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
 	tagBrokenLinks = 10_062 // pairs of int32 without a count: a broker, and one that it cannot reach

@@ -11,6 +11,7 @@ type Broker struct {
 	stripes [numStripes]Stripe
 	errors  errorCounts
 	peers   peers
+	traffic trafficHistory
 }
 
 // New returns zeroed counters for a broker with the given number of workers.

@@ -154,6 +154,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.watchBudgets()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
@@ -174,6 +175,7 @@ func newServer(c config.Config, o Options) *Server {
 	s.listingBudget.Pool.Limit, s.listingBudget.Share = requestBytes, s.PrincipalShare
 	s.conditions = &condition.Table{}
 	s.apiConfig.Host, s.apiConfig.Conditions = s, s.conditions
+	s.apiConfig.Traffic = func() []byte { return s.counters.EncodeTraffic() } // the counters do not exist yet
 	s.limits.Frame, s.limits.Memory, s.limits.EstimateResponse = int(c.MaxRequestBytes), &chunkPool{},
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -21,7 +21,10 @@ import (
 	"github.com/highwater-log/highwater/server/admin/logs"
 )
 
-// Client performs the operations. Kafka must have been created with ClientOptions.
+// TopicPrefix precedes the name of a topic in the default name of its dead-letter topic.
+const TopicPrefix = "dlq."
+
+// Client performs the operations. For those that write, Kafka must have been created with ClientOptions.
 type Client struct {
 	Kafka   *kgo.Client
 	Timeout time.Duration // for each page of a dead-letter topic
@@ -96,14 +99,19 @@ type Selection struct {
 // List returns the selected letters by partition and offset.
 func (c Client) List(ctx context.Context, s Selection) ([]Letter, error) {
 	list := []Letter{}
-	err := c.scan(ctx, s, func(_ context.Context, page []Letter) error {
+	err := c.Visit(ctx, s, func(l Letter) { list = append(list, l) })
+	return list, err
+}
+
+// Visit calls visit for each letter that List would return.
+func (c Client) Visit(ctx context.Context, s Selection, visit func(Letter)) error {
+	return c.scan(ctx, s, func(_ context.Context, page []Letter) error {
 		for _, l := range page {
 			l.content = nil
-			list = append(list, l)
+			visit(l)
 		}
 		return nil
 	})
-	return list, err
 }
 
 // Limits of a page.

@@ -48,7 +48,7 @@ func (c Client) Skip(ctx context.Context, o SkipOptions) (*Letter, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the configs of group %q: %w", o.Group, err)
 		}
-		o.To = cmp.Or(configs[metadata.DeadLetterTopicName], "dlq."+o.Source.Topic)
+		o.To = cmp.Or(configs[metadata.DeadLetterTopicName], TopicPrefix+o.Source.Topic)
 	}
 	if o.To == o.Source.Topic {
 		return nil, fmt.Errorf("%w: %s cannot be its own dead-letter topic", admin.ErrInvalidArgument, o.To)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -39,6 +40,12 @@ type Filter struct {
 
 // List describes the matching IDs, in order. It fails if any coordinator is unavailable.
 func List(ctx context.Context, cl *kgo.Client, f Filter) ([]Transaction, error) {
+	list, _, err := ListFirst(ctx, cl, f, math.MaxInt)
+	return list, err
+}
+
+// ListFirst is List for at most n IDs. It also returns how many match.
+func ListFirst(ctx context.Context, cl *kgo.Client, f Filter, n int) (list []Transaction, total int, err error) {
 	adm := kadm.NewClient(cl)
 	listed, err := adm.ListTransactionsByTxPattern(ctx, f.ProducerIDs, f.States, f.Pattern)
 	if failed, ok := errors.AsType[*kadm.ShardErrors](err); ok &&
@@ -46,9 +53,11 @@ func List(ctx context.Context, cl *kgo.Client, f Filter) ([]Transaction, error) 
 		listed, err = adm.ListTransactionsByTxPattern(ctx, f.ProducerIDs, f.States, f.Pattern)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list transactions: %w", err)
+		return nil, 0, fmt.Errorf("list transactions: %w", err)
 	}
-	return describe(ctx, cl, listed.TransactionalIDs())
+	ids := listed.TransactionalIDs()
+	list, err = describe(ctx, cl, ids[:min(n, len(ids))])
+	return list, len(ids), err
 }
 
 // Describe describes one ID.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/http/gateway"
-	"github.com/highwater-log/highwater/server/metrics"
 )
 
 //go:embed static
@@ -21,7 +21,7 @@ var static embed.FS
 // Broker is the local broker, as server/node implements it.
 type Broker interface {
 	Done() <-chan struct{}
-	Counts() *metrics.Broker
+	Image() *metadata.Image
 	AdvertisedAddresses(node int32) []string
 	DialInternal(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -47,11 +47,10 @@ type console struct {
 // pageTimeout limits operations that would otherwise wait for a failed broker.
 const pageTimeout = 8 * time.Second
 
-// Mount adds the console's routes to g, and records the history for its charts until the broker stops.
+// Mount adds the console's routes to g, and records the history of lag until the broker stops.
 func Mount(g *gateway.Gateway, o Options) {
 	c := &console{Options: o}
-	go c.every(trafficInterval, c.sampleTraffic)
-	go c.every(o.LagInterval, c.sampleLag)
+	go c.recordLag()
 	files, _ := fs.Sub(static, "static") // the name is valid
 	g.HandleStatic("GET /{$}", http.HandlerFunc(serveRoot))
 	g.HandleStatic("GET /console/", http.StripPrefix("/console", http.FileServerFS(files)))
@@ -71,6 +70,31 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleJSON("DELETE /console/api/groups/{group}", deleteGroup)
 	g.HandleJSON("GET /console/api/mirrors", listMirrors)
 	g.HandleJSON("GET /console/api/mirrors/{mirror}", describeMirror)
+	g.HandleJSON("GET /console/api/disks", listDisks)
+	g.HandleJSON("GET /console/api/reassignments", listReassignments)
+	g.HandleJSON("POST /console/api/reassignments/plan", planReassignment)
+	g.HandleJSON("POST /console/api/reassignments", reassign)
+	g.HandleJSON("GET /console/api/transactions", listTransactions)
+	g.HandleJSON("POST /console/api/transactions/abort", abortTransaction)
+	g.HandleJSON("GET /console/api/topics/{topic}/transactions", listOpenTransactions)
+	g.HandleJSON("POST /console/api/topics/{topic}/transactions/abort", abortHangingTransaction)
+	g.HandleJSON("GET /console/api/dead-letters", listDeadLetterTopics)
+	g.HandleJSON("GET /console/api/dead-letters/{topic}", listDeadLetters)
+	g.HandleJSON("POST /console/api/dead-letters/{topic}/redrive", redrive)
+	g.HandleJSON("GET /console/api/tiering", listTieredTopics)
+	g.HandleJSON("GET /console/api/tiering/{topic}", describeTieredTopic)
+	g.HandleJSON("GET /console/api/backups", c.describeBackups)
+	g.HandleJSON("GET /console/api/trash", listDeleted)
+	g.HandleJSON("POST /console/api/trash/{topic}/undelete", undelete)
+	g.HandleJSON("POST /console/api/trash/{topic}/purge", purge)
+	g.HandleJSON("GET /console/api/users", listUsers)
+	g.HandleJSON("POST /console/api/users", setPassword)
+	g.HandleJSON("DELETE /console/api/users", deleteUser)
+	g.HandleJSON("GET /console/api/acls", listACLs)
+	g.HandleJSON("POST /console/api/acls", createACLs)
+	g.HandleJSON("DELETE /console/api/acls", deleteACL)
+	g.HandleJSON("GET /console/api/quotas", listQuotas)
+	g.HandleJSON("POST /console/api/quotas", alterQuota)
 }
 
 // serveRoot sends browsers to the console. Other clients get 200, with which tools check for a schema registry.
@@ -92,9 +116,13 @@ var remedies = map[string]string{
 	admin.FindingNoController: "Start a majority of the voters, and check the network between them.",
 	admin.FindingBrokerFenced: "Start the broker, or read its log. If it will not return, move its replicas with " +
 		"`highwater cluster drain NODE`.",
-	admin.FindingUnreachable: "Check the process, and the network between the brokers.",
-	admin.FindingLinkBroken:  "Repair the network or the firewall rule. Leaderships return by themselves.",
-	admin.FindingUnwritable:  "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
+	admin.FindingUnreachable:        "Check the process, and the network between the brokers.",
+	admin.FindingLinkBroken:         "Repair the network or the firewall rule. Leaderships return by themselves.",
+	admin.FindingDiskOffline:        "Replace the disk, and restart the broker. The Brokers page lists the disks.",
+	admin.FindingDeadLettersBlocked: "Repair the dead-letter topic, or name another one with `highwater group config`.",
+	admin.FindingRemoteStorage: "Check the object store and the brokers' credentials. Records stay on local disks " +
+		"until they are uploaded.",
+	admin.FindingUnwritable: "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
 	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
 		"replica can lead.",
 	admin.FindingRecovering:      "Keep all replicas running until they have caught up.",
@@ -110,7 +138,7 @@ var remedies = map[string]string{
 }
 
 func (c *console) cluster(r *gateway.Request) (any, error) {
-	if err := requireDescribeCluster(r); err != nil {
+	if err := requireOnCluster(r, event.ACLDescribe, "see its brokers and health"); err != nil {
 		return nil, err
 	}
 	cluster, err := admin.DescribeCluster(r.Context(), r.Kafka())
@@ -129,10 +157,11 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 	}{cluster, remedies}, nil
 }
 
-func requireDescribeCluster(r *gateway.Request) error {
-	if r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribe) {
-		return nil
+func listDisks(r *gateway.Request) (any, error) {
+	if err := requireOnCluster(r, event.ACLDescribe, "see its disks"); err != nil {
+		return nil, err
 	}
-	return gateway.Errorf(http.StatusForbidden, "CLUSTER_AUTHORIZATION_FAILED",
-		"%s needs the DESCRIBE permission on the cluster to see its brokers and health", r.Caller.Principal)
+	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	defer cancel()
+	return admin.DescribeLogDirs(ctx, r.Kafka())
 }

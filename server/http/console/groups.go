@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/server/admin/groups"
 	"github.com/highwater-log/highwater/server/http/gateway"
@@ -27,20 +26,17 @@ func listGroups(r *gateway.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout/2)
 	defer cancel()
 	list, err := groups.List(ctx, r.Kafka(), groups.Pattern{})
-	filter := strings.ToLower(r.URL.Query().Get("filter"))
-	list = slices.DeleteFunc(list, func(l groups.Listing) bool {
-		return !strings.Contains(strings.ToLower(l.Group), filter)
-	})
-	described, warnings := measureGroups(r, groups.Names(list[:min(len(list), listedGroups)])...)
+	found := filterRows(r, list, listedGroups, func(l groups.Listing) string { return l.Group })
+	described, warnings := measureGroups(r, groups.Names(found.Rows)...)
 	rows := make([]row, len(described))
 	for i, d := range described {
 		topics := []string{}
 		for _, p := range d.Partitions {
 			topics = append(topics, p.Topic)
 		}
-		rows[i] = row{list[i], d.Lag, d.Failure, len(d.Members), slices.Compact(topics), warnings[i]}
+		rows[i] = row{found.Rows[i], d.Lag, d.Failure, len(d.Members), slices.Compact(topics), warnings[i]}
 	}
-	return map[string]any{"groups": rows, "total": len(list), "incomplete": err != nil}, nil
+	return map[string]any{"rows": rows, "total": found.Total, "incomplete": err != nil}, nil
 }
 
 func measureGroups(r *gateway.Request, names ...string) (described []groups.Description, warnings [][]string) {

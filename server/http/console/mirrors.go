@@ -5,11 +5,15 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
 func listMirrors(r *gateway.Request) (any, error) {
+	if err := requireOnCluster(r, event.ACLDescribeConfigs, "see its mirrors"); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
 	defer cancel()
 	list, err := mirrors.List(ctx, r.Kafka())

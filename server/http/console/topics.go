@@ -3,25 +3,79 @@ package console
 import (
 	"cmp"
 	"math"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
-func measure(r *gateway.Request, topics ...*logs.Topic) (starts, ends, sizes logs.Values) {
-	ctx, cl := r.Context(), r.Kafka()
+// traits are the configs of a topic that change how a page presents it.
+type traits struct{ compacted, tiered, deadLetters bool }
+
+// readTraits returns traits by topic. It omits the topics whose configs are unavailable or hidden from the caller.
+func readTraits(r *gateway.Request, topics []*logs.Topic) map[string]traits {
+	const policy = "cleanup.policy"
+	req, found := kmsg.NewPtrDescribeConfigsRequest(), map[string]traits{}
+	for _, t := range topics {
+		if r.Allowed(event.ACLTopic, t.Name, event.ACLDescribeConfigs) { // a denial would be written to the audit log
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name,
+				ConfigNames: []string{policy, metadata.RemoteEnable, metadata.DeadLetterEnable},
+			})
+		}
+	}
+	resp, err := req.RequestWith(r.Context(), r.Kafka().SeedBrokers()[0])
+	if err != nil {
+		return found
+	}
+	for _, topic := range resp.Resources {
+		values := map[string]string{}
+		for _, c := range topic.Configs {
+			values[c.Name] = strings.ToLower(*cmp.Or(c.Value, new("")))
+		}
+		if topic.ErrorCode == 0 {
+			found[topic.ResourceName] = traits{
+				compacted: strings.Contains(values[policy], "compact"), tiered: values[metadata.RemoteEnable] == "true",
+				deadLetters: values[metadata.DeadLetterEnable] == "true",
+			}
+		}
+	}
+	return found
+}
+
+// measurement describes some topics. Only tiered topics have remote sizes.
+type measurement struct {
+	starts, ends, sizes, remoteSizes logs.Values
+	traits                           map[string]traits
+}
+
+func measure(r *gateway.Request, topics ...*logs.Topic) *measurement {
+	ctx, cl, m := r.Context(), r.Kafka(), &measurement{traits: readTraits(r, topics)}
 	var requests sync.WaitGroup
-	requests.Go(func() { starts = logs.Offsets(ctx, cl, logs.Earliest, topics...) })
-	requests.Go(func() { ends = logs.Offsets(ctx, cl, logs.Latest, topics...) })
-	sizes = logs.Sizes(ctx, cl, topics...)
+	requests.Go(func() { m.starts = logs.Offsets(ctx, cl, logs.Earliest, topics...) })
+	requests.Go(func() { m.ends = logs.Offsets(ctx, cl, logs.Latest, topics...) })
+	requests.Go(func() { m.remoteSizes = remoteSizes(topics, m.traits, describeTiering(ctx, cl, topics, m.traits)) })
+	m.sizes = logs.Sizes(ctx, cl, topics...)
 	requests.Wait()
-	return starts, ends, sizes
+	return m
+}
+
+// extent returns the sums of a topic's partitions [low, high).
+func (m *measurement) extent(topic string, low, high int) extent {
+	total := func(v logs.Values) *int64 { return sum(v[topic][low:high]...) }
+	e := extent{Start: total(m.starts), End: total(m.ends), Bytes: total(m.sizes), Tiered: m.remoteSizes[topic] != nil}
+	if e.Tiered {
+		e.RemoteBytes = total(m.remoteSizes)
+	}
+	return e
 }
 
 // sum returns nil if a value is unknown.
@@ -40,13 +94,17 @@ func sum(values ...int64) *int64 {
 type extent struct {
 	Start *int64 `json:"start"`
 	End   *int64 `json:"end"`
-	Bytes *int64 `json:"bytes"`
+	Bytes *int64 `json:"bytes"` // on the leader's disk
+	// Tiered is set if there is remote storage. Remote and local storage can hold the same records.
+	Tiered      bool   `json:"tiered"`
+	RemoteBytes *int64 `json:"remote_bytes"`
 }
 
 func listTopics(r *gateway.Request) (any, error) {
 	type row struct {
 		Name            string `json:"name"`
 		Internal        bool   `json:"internal"`
+		Compacted       bool   `json:"compacted"`
 		Partitions      int    `json:"partitions"`
 		Replicas        int    `json:"replicas"`
 		Offline         int    `json:"offline"`
@@ -57,11 +115,12 @@ func listTopics(r *gateway.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	starts, ends, sizes := measure(r, topics...)
+	m := measure(r, topics...)
 	rows := make([]row, len(topics))
 	for i, t := range topics {
 		rows[i] = row{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions)}
-		rows[i].extent = extent{sum(starts[t.Name]...), sum(ends[t.Name]...), sum(sizes[t.Name]...)}
+		rows[i].extent = m.extent(t.Name, 0, len(t.Partitions))
+		rows[i].Compacted = m.traits[t.Name].compacted
 		for _, p := range t.Partitions {
 			rows[i].Replicas = max(rows[i].Replicas, len(p.Replicas))
 			if p.Leader < 0 {
@@ -83,12 +142,12 @@ func describeTopic(r *gateway.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	starts, ends, sizes := measure(r, t)
+	m := measure(r, t)
 	rows := make([]row, len(t.Partitions))
 	for i, p := range t.Partitions {
-		rows[i] = row{p, extent{sum(starts[t.Name][i]), sum(ends[t.Name][i]), sum(sizes[t.Name][i])}}
+		rows[i] = row{p, m.extent(t.Name, i, i+1)}
 	}
-	return rows, nil
+	return map[string]any{"partitions": rows, "compacted": m.traits[t.Name].compacted}, nil
 }
 
 func createTopic(r *gateway.Request) (any, error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -104,7 +103,6 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 	}
 	base := o.base(cmd.Name())
 	resources := o.resources(base)
-	_, notAddress := netip.ParseAddr(o.host)
 	switch adding := cmd.Name() == "add"; {
 	case slices.Contains(slices.Concat(o.topics, o.groups, o.transactions), ""):
 		return nil, errors.New("a resource name is empty")
@@ -112,7 +110,7 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		return nil, errors.New("use either --user or --principal")
 	case adding && (base.Principal == "" || resources == nil || o.operations == nil):
 		return nil, errors.New("needs --user, --operation, and --topic, --group, --transactional-id or --cluster")
-	case adding && base.Host != event.ACLWildcard && notAddress != nil && !strings.Contains(o.host, "/"):
+	case adding && !base.HostCanMatch():
 		return nil, fmt.Errorf("--host %s would never match: use an IP address or a CIDR range", o.host)
 	case cmd.Name() == "delete" && base.Principal == "" && resources == nil:
 		return nil, errors.New("needs a principal or a resource")

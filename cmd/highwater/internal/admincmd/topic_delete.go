@@ -136,33 +136,16 @@ func printContents(w io.Writer, c *admin.Contents) {
 	}
 }
 
-// measuredTopic is a deleted topic with its contents.
-type measuredTopic struct {
-	admin.DeletedTopic
-	admin.Contents
-}
-
-func measureDeleted(ctx context.Context, cl *kgo.Client, deleted ...admin.DeletedTopic) []measuredTopic {
-	stored, measured := make([]admin.Topic, len(deleted)), make([]measuredTopic, len(deleted))
-	for i := range deleted {
-		stored[i] = deleted[i].Stored()
-	}
-	for i, c := range admin.Measure(ctx, cl, stored...) {
-		measured[i] = measuredTopic{deleted[i], c}
-	}
-	return measured
-}
-
 func listDeleted(ctx context.Context, cl *kgo.Client, w io.Writer, out *cli.Output) error {
 	deleted, err := admin.ListDeleted(ctx, cl, "")
 	if err != nil {
 		return err
 	}
-	topics := measureDeleted(ctx, cl, deleted...)
+	topics := admin.MeasureDeleted(ctx, cl, deleted...)
 	return out.Print(w, topics, func(w io.Writer) { printDeleted(w, topics) })
 }
 
-func printDeleted(w io.Writer, topics []measuredTopic) {
+func printDeleted(w io.Writer, topics []admin.MeasuredTopic) {
 	if len(topics) == 0 {
 		cli.Linef(w, "no deleted topics")
 		return
@@ -183,7 +166,7 @@ func printDeleted(w io.Writer, topics []measuredTopic) {
 
 // selectDeleted returns the deleted topic with a name and, unless that is empty, an ID. There must be exactly one,
 // unless all is set.
-func selectDeleted(ctx context.Context, cl *kgo.Client, name, id string, all bool) ([]measuredTopic, error) {
+func selectDeleted(ctx context.Context, cl *kgo.Client, name, id string, all bool) ([]admin.MeasuredTopic, error) {
 	deleted, err := admin.ListDeleted(ctx, cl, name)
 	if err != nil {
 		return nil, err
@@ -193,7 +176,7 @@ func selectDeleted(ctx context.Context, cl *kgo.Client, name, id string, all boo
 		return nil, fmt.Errorf("the trash has no such topic %q that this user may describe\n"+
 			"List its topics with: highwater topic list --deleted", name)
 	}
-	topics := measureDeleted(ctx, cl, deleted...)
+	topics := admin.MeasureDeleted(ctx, cl, deleted...)
 	if len(topics) > 1 && !all {
 		var list strings.Builder
 		printDeleted(&list, topics)

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,7 +17,7 @@ import (
 
 // undeletion is the result of `topic undelete`.
 type undeletion struct {
-	measuredTopic
+	admin.MeasuredTopic
 	As     string `json:"as"`
 	DryRun bool   `json:"dry_run"`
 	// Expired counts the offsets that are older than retention.ms.
@@ -51,9 +49,10 @@ requires --config retention.ms.`,
 		if err != nil {
 			return err
 		}
-		u := undeletion{measuredTopic: topics[0], As: cmp.Or(as, name), DryRun: o.IsDryRun()}
-		if err := u.checkRetention(ctx, cl, configs["retention.ms"]); err != nil {
-			return err
+		u := undeletion{MeasuredTopic: topics[0], As: cmp.Or(as, name), DryRun: o.IsDryRun()}
+		u.Expired, err = u.CheckRetention(ctx, cl, configs["retention.ms"])
+		if err != nil {
+			return fmt.Errorf("%w\nChoose a retention, as with: --config retention.ms=-1", err)
 		}
 		switch err := admin.Undelete(ctx, cl, &u.DeletedTopic, u.As, configs, u.DryRun); {
 		case errors.Is(err, kerr.TopicAlreadyExists):
@@ -70,21 +69,4 @@ requires --config retention.ms.`,
 			}
 		})
 	})
-}
-
-// checkRetention counts the expired offsets. It refuses to restore only such offsets, unless the user has chosen the
-// retention.
-func (u *undeletion) checkRetention(ctx context.Context, cl *kgo.Client, chosen *string) error {
-	if chosen != nil {
-		u.RetentionMs, _ = strconv.ParseInt(*chosen, 10, 64) // the controller rejects what is not a number
-	}
-	if u.RetentionMs < 0 {
-		return nil
-	}
-	u.Expired = admin.OffsetsBefore(ctx, cl, u.Stored(), time.Now().UnixMilli()-u.RetentionMs)
-	if chosen == nil && u.Expired > 0 && u.Expired >= u.Offsets {
-		return fmt.Errorf("every record of %q is older than retention.ms=%d, and would be deleted again at once\n"+
-			"Choose a retention, as with: --config retention.ms=-1", u.Name, u.RetentionMs)
-	}
-	return nil
 }

@@ -3,10 +3,16 @@
 import {api, base64, credentials} from './api.js';
 import {button, dependent, fill, h, input, label, link, notice, select, svg, values} from './ui.js';
 
-const names = ['overview', 'brokers', 'topics', 'groups', 'mirrors'];
+const sections = {
+  Cluster: ['overview', 'brokers', 'reassignments'],
+  Data: ['topics', 'groups', 'schemas', 'transactions', 'dead-letters'],
+  Storage: ['tiering', 'mirrors', 'backups', 'trash'],
+  Access: ['users', 'acls', 'quotas'],
+};
+const names = Object.values(sections).flat();
 
 const pages = new Map(await Promise.all(names.map(async name => [name, await import(`./pages/${name}.js`)])));
-const [main, nav, footer] = ['main', 'nav', 'footer'].map(tag => document.querySelector(tag));
+const [main, nav, footer, menu] = ['main', 'nav', 'footer', '.menu'].map(tag => document.querySelector(tag));
 let session, current;
 
 // View is one visit to a page. Its requests and timers end when the user leaves.
@@ -19,6 +25,7 @@ class View {
   get closed() { return this.#abort.signal.aborted; }
   close() { this.#abort.abort(); }
   reload() { navigate(); }
+  open(hash) { history.pushState(null, '', hash); navigate(); }
   api(url, options) { return api(url, {...options, signal: this.#abort.signal}); }
 
   // show sets the content. parent is a link that precedes the title.
@@ -34,9 +41,13 @@ class View {
       await task();
       this.#failures.delete(task);
     } catch (error) {
-      this.#failures.set(task, error.message);
+      this.#failures.set(task, error);
     }
-    fill(this.#alerts, [...new Set(this.#failures.values())].map(message => notice('bad', message)));
+    if (this.closed) return;
+    const errors = new Map([...this.#failures.values()].map(error => [error.message, error.status]));
+    fill(this.#alerts, [...errors].map(([message, status]) =>
+      status === 403 ? notice('warn', 'Permission denied', message) : notice('bad', message)));
+    main.classList.toggle('failed', errors.size > 0);
   }
 
   // poll repeats task while the tab is visible, and less often if it is slow.
@@ -53,8 +64,11 @@ class View {
 function navigate() {
   if (!session) return;
   const [first, ...rest] = location.hash.slice(2).split('/'), name = first || names[0];
-  fill(nav, [...pages].map(([id, page]) => h('a', {href: `#/${id}`, 'aria-current': id === name && 'page'},
-    svg('svg', {viewBox: '0 0 24 24', 'aria-hidden': true}, svg('path', {d: page.icon})), page.title)));
+  const entry = id => h('a', {href: `#/${id}`, 'aria-current': id === name && 'page'},
+    svg('svg', {viewBox: '0 0 24 24', 'aria-hidden': true}, svg('path', {d: pages.get(id).icon})), pages.get(id).title);
+  fill(nav, Object.entries(sections).map(([heading, ids]) => h('', h('h2', heading), ids.map(entry))));
+  menu.ariaExpanded = false;
+  main.classList.remove('failed');
   current?.close();
   current = new View();
   current.show({title: 'Page not found'}, link('#/', 'Go to the overview'));
@@ -100,6 +114,7 @@ async function start() {
   navigate();
 }
 
+menu.onclick = () => { menu.ariaExpanded = menu.ariaExpanded !== 'true'; };
 addEventListener('hashchange', navigate);
 addEventListener('unauthenticated', () => signIn(Boolean(credentials.get())));
 start();

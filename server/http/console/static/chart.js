@@ -19,6 +19,13 @@ function runs(points) {
   return all.filter(run => run.length);
 }
 
+// trafficSeries returns one field of a broker's samples, with a gap where it has none.
+export function trafficSeries(samples, field) {
+  const longest = 15000; // three intervals
+  return samples.flatMap((s, i) =>
+    [...s.time - samples[i - 1]?.time > longest ? [[s.time - 1, null]] : [], [s.time, s[field]]]);
+}
+
 // chart returns a card whose method show takes up to five series as {name: [[milliseconds, value], ...]}.
 // The vertical axis reaches at least `least`.
 export function chart(title, format, least) {
@@ -39,8 +46,7 @@ export function chart(title, format, least) {
     const most = ceiling(Math.max(least, ...points.map(p => p[1])));
     const x = t => left + (edge - left) * (t - start) / (end - start), y = v => bottom - (bottom - top) * v / most;
     const distance = p => Math.abs(x(p[0]) - (pointer ?? edge));
-    const nearest = list => list.reduce((a, b) => distance(b) < distance(a) ? b : a, list[0]);
-    const [at] = nearest(points);
+    const [at] = points.reduce((a, b) => distance(b) < distance(a) ? b : a);
     fill(plot,
       [0, most / 2, most].map(v => [
         svg('line', {x1: left, x2: edge, y1: y(v), y2: y(v)}),
@@ -55,7 +61,7 @@ export function chart(title, format, least) {
           svg('path', {class: 'area', d: `${d}V${bottom}H${x(run[0][0])}`}), svg('path', {class: 'line', d}));
       })));
     fill(legend, series.map(([name, list], i) =>
-      h(`span.legend.series${i}`, `${name} `, h('b', format(nearest(list)?.[1])))));
+      h(`span.legend.series${i}`, `${name} `, h('b', format(list.find(([t]) => t === at)?.[1])))));
   }
 
   const card = h('section.card.chart', h('.row', h('h2.grow', title), legend), plot);

@@ -10,6 +10,7 @@ const integer = new Intl.NumberFormat('en', {maximumFractionDigits: 0});
 
 export const count = known(integer.format);
 export const compact = known(new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format);
+export const decimal = known(new Intl.NumberFormat('en', {maximumSignificantDigits: 6}).format);
 export const percent = known(n => `${(100 * n).toFixed(1)}%`);
 export const bytes = scaled(['B', 'kB', 'MB', 'GB', 'TB', 'PB'].map((name, i) => [1000 ** i, name]), '0 B');
 export const byteRate = known(n => `${bytes(n)}/s`);
@@ -21,6 +22,8 @@ export function time(ms) {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
   return ms < 0 || isNaN(local) ? String(ms) : local.toISOString().replace('T', ' ').slice(0, -1);
 }
+
+export const minute = ms => time(ms).slice(0, -7);
 
 // indented lays out JSON without changing its tokens: JSON.stringify would round large numbers.
 export function indented(text) {

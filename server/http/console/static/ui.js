@@ -9,7 +9,7 @@ export function fill(element, ...children) {
 function build(element, classes, children) {
   if (classes.length) element.setAttribute('class', classes.join(' '));
   for (const [name, value] of Object.entries(children[0]?.constructor === Object ? children.shift() : {})) {
-    if (name.startsWith('on')) element.addEventListener(name.slice(2), value);
+    if (name.startsWith('on')) element[name] = value;
     else if (value != null && value !== false) element.setAttribute(name, value);
   }
   return fill(element, children);
@@ -55,6 +55,7 @@ export function dependent(control, labels) {
 // column describes a column that sorts and filters by value(row), and shows render(value, row).
 export const column = (title, value, render = v => v, style = '') => ({title, value, render, style});
 export const numeric = (title, value, render = count) => column(title, value, render, 'number');
+export const rowActions = render => column('', () => '', (_, row) => render(row), 'actions');
 
 const pageRows = 50;
 const collator = new Intl.Collator('en', {numeric: true});
@@ -69,7 +70,9 @@ export function table(title, columns, {empty = 'None', search = false, tools, so
     [sort, order] = [i, sort === i ? -order : 1];
     turn(0);
   })));
-  const body = h('tbody'), status = h('.empty', 'Loading…'), range = h('span.muted.grow');
+  const body = h('tbody');
+  const status = h('.empty', h('span.loading', 'Loading…'), h('span.unavailable', 'Not available'));
+  const range = h('span.muted.grow');
   const previous = button('Previous', () => turn(page - 1)), next = button('Next', () => turn(page + 1));
   const pager = h('.row.pager', {hidden: true}, range, previous, next);
 
@@ -92,16 +95,21 @@ export function table(title, columns, {empty = 'None', search = false, tools, so
     next.disabled = first + pageRows >= found.length;
   }
 
+  body.onpointerover = ({target}) => { // shows what a cell cuts off
+    if (target.scrollWidth > target.clientWidth && target.matches('td')) target.title = target.textContent;
+  };
   const card = h('section.card.table', h('.row', h('h2.grow', title), tools, search && filter),
     h('.scroll', h('table', h('thead', h('tr', heads)), body)), status, pager);
   return Object.assign(card, {show(all) { rows = all; render(true); return card; }});
 }
 
-// patch keeps unchanged cells, and so the focus and the selection. A button's handler belongs to its row.
+// patch keeps unchanged cells, and so the focus and the selection. A kept button takes the handler of its new row,
+// which can differ in what no cell shows.
 function patch(old, fresh) {
-  if (old.isEqualNode(fresh)) return;
   [...fresh.cells].forEach((td, i) => {
-    if (!td.isEqualNode(old.cells[i]) || td.querySelector('button')) old.cells[i].replaceWith(td);
+    const cell = old.cells[i], buttons = td.querySelectorAll('button');
+    if (!td.isEqualNode(cell)) cell.replaceWith(td);
+    else cell.querySelectorAll('button').forEach((kept, j) => { kept.onclick = buttons[j].onclick; });
   });
 }
 
@@ -127,9 +135,9 @@ export function dialog(title, content, {action, dismiss = 'Cancel', tone = '', s
 }
 
 // confirmDeletion calls remove once the user has typed the name.
-export function confirmDeletion(name, consequence, remove) {
-  dialog(`Delete ${name}?`, [h('p', consequence), input('Type the name to confirm', 'typed')], {
-    action: 'Delete', tone: 'bad',
+export function confirmDeletion(name, consequence, remove, action = 'Delete') {
+  dialog(`${action} ${name}?`, [h('p', consequence), input('Type the name to confirm', 'typed')], {
+    action, tone: 'bad',
     submit({typed}) {
       if (typed !== name) throw new Error('The name does not match.');
       return remove();

@@ -1,4 +1,5 @@
-import {count, seconds} from '../format.js';
+import {chart, trafficSeries} from '../chart.js';
+import {byteRate, bytes, count, seconds} from '../format.js';
 import {badge, bar, code, column, fill, h, notice, numeric, table, tile} from '../ui.js';
 
 export const title = 'Brokers';
@@ -26,7 +27,26 @@ export function render(view) {
     numeric('Lag', m => known(m.lag)),
     numeric('Since last fetch', m => known(m.since_fetch_ms / 1000), seconds),
   ], {sort: 0, empty: 'Only an active controller can describe the quorum.'});
-  view.show({title}, failure, tiles, brokers, quorum);
+  const used = d => d.total_bytes > 0 ? 1 - d.free_bytes / d.total_bytes : null;
+  const disks = table('Disks', [
+    column('Broker', d => d.broker),
+    column('State', d => d.offline ? 'Offline' : 'Online', state => badge(state, state === 'Online' ? 'good' : 'bad')),
+    column('Directory', d => d.path, directory => code(directory)),
+    numeric('Replicas', d => d.replicas),
+    numeric('Size', d => d.bytes, bytes),
+    numeric('Free', d => known(d.free_bytes), bytes),
+    column('File system in use', used, share => bar(share, share > 0.9 ? 'bad' : share > 0.8 ? 'warn' : 'info')),
+  ], {sort: 0});
+  const written = chart('Bytes in', byteRate, 1000), latency = chart('Produce p99', seconds, 0.001);
+  view.show({title}, failure, tiles, brokers, h('.columns', written, latency), disks, quorum);
+  view.poll(async () => {
+    const {busiest, slowest} = await view.api('api/traffic?by=broker');
+    const series = (byBroker, field) => Object.fromEntries(
+      Object.entries(byBroker).map(([node, samples]) => [`Broker ${node}`, trafficSeries(samples, field)]));
+    written.show(series(busiest, 'in'));
+    latency.show(series(slowest, 'p99'));
+  }, 5000);
+  view.poll(async () => disks.show(await view.api('api/disks')), 10000);
   view.poll(async () => {
     cluster = await view.api('api/cluster');
     const q = cluster.quorum, behind = cluster.under_replicated_partitions.length;

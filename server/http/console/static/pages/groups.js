@@ -1,6 +1,7 @@
 import {path} from '../api.js';
 import {chart} from '../chart.js';
 import {compact, count, seconds} from '../format.js';
+import {listing} from '../listing.js';
 import {
   badge, button, code, column, confirmDeletion, dependent, dialog, fill, h, input, label, link, notice, numeric,
   select, table, tile,
@@ -14,8 +15,8 @@ const stateBadge = state => badge(state, {Stable: 'good', Empty: ''}[state] ?? '
 
 export function render(view, name) {
   if (name) return renderGroup(view, name);
-  const notices = h('.stack'), filter = h('input', {type: 'search', placeholder: 'Filter', 'aria-label': 'Filter'});
-  const list = table('Consumer, streams and share groups', [
+  const notices = h('.stack');
+  const list = listing(view, 'Consumer, streams and share groups', [
     column('Group', g => g.group, group => link(path`#/groups/${group}`, group)),
     column('Type', g => g.type),
     column('State', g => g.state, (state, g) =>
@@ -24,18 +25,12 @@ export function render(view, name) {
     numeric('Members', g => g.members),
     numeric('Lag', g => g.lag),
     numeric('Time lag', g => g.lag_seconds, seconds),
-  ], {tools: filter, sort: 0, empty: 'There are no such groups.'});
-  async function load() {
-    const text = filter.value, {groups, total, incomplete} = await view.api(path`api/groups?filter=${text}`);
-    if (text !== filter.value) return;
-    fill(notices, incomplete && notice('warn', 'Some groups may be missing', 'A coordinator is unavailable.'),
-      total > groups.length && notice('info', `${groups.length} of ${count(total)} groups`, 'Filter to see others.'));
-    list.show(groups);
-  }
-  let timer;
-  filter.oninput = () => { clearTimeout(timer); timer = setTimeout(() => view.attempt(load), 250); };
+  ], async filter => {
+    const result = await view.api(path`api/groups?filter=${filter}`);
+    fill(notices, result.incomplete && notice('warn', 'Some groups may be missing', 'A coordinator is unavailable.'));
+    return result;
+  }, {sort: 0, empty: 'There are no groups that you may see.'});
   view.show({title}, notices, list);
-  view.poll(load, 5000);
 }
 
 // confirmReset commits exactly the offsets that it shows.

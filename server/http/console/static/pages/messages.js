@@ -28,19 +28,21 @@ function inspect(view, topic, m) {
   ], {action: m.value.text != null && 'Download value', dismiss: 'Close', submit: download});
 }
 
-export function messages(view, topic) {
+// messages starts with the newest messages, or at an offset of a partition.
+export function messages(view, topic, partition, offset) {
   let search;
   const from = select('from', {
     newest: 'Newest first', beginning: 'From the beginning', offset: 'From an offset', time: 'From a time',
     tail: 'Live tail',
   });
+  if (offset) from.value = 'offset';
   const form = h('form.row', {onsubmit(event) { event.preventDefault(); start(); }},
     label('Show', from),
     dependent(from, {
-      offset: input('Offset', 'offset', {type: 'number', min: 0, required: true}),
+      offset: input('Offset', 'offset', {type: 'number', min: 0, required: true, value: offset}),
       time: input('Local time', 'time', {type: 'datetime-local', step: 1, required: true}),
     }),
-    input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All'}),
+    input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All', value: partition}),
     h('.grow', input('Key, value or header contains', 'filter', {type: 'search'})),
     h('button.primary', 'Search'));
   const status = h('span.muted', {role: 'status'}), more = button('Load more', () => view.attempt(load));

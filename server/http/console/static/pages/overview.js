@@ -1,4 +1,4 @@
-import {chart} from '../chart.js';
+import {chart, trafficSeries} from '../chart.js';
 import {byteRate, bytes, count, seconds} from '../format.js';
 import {fill, h, notice, table, tile} from '../ui.js';
 import {columns, pollTopics} from './topics.js';
@@ -10,7 +10,8 @@ export const icon = 'M2 12h4l3-8 6 16 3-8h4';
 const outages = ['no-controller', 'partitions-offline', 'partitions-under-min-isr', 'partitions-unwritable'];
 
 function findings(cluster) {
-  const notices = [...cluster.findings, ...cluster.warnings].map(f => notice(outages.includes(f.id) ? 'bad' : 'warn', f.reason,
+  const notices = [...cluster.findings, ...cluster.warnings].map(f => notice(
+    outages.includes(f.id) ? 'bad' : 'warn', f.reason,
     cluster.remedies[f.id]?.split('`').map((text, i) => i % 2 ? h('code', text) : text)));
   if (!cluster.findings.length) {
     notices.unshift(
@@ -21,19 +22,18 @@ function findings(cluster) {
 
 export function render(view) {
   const health = h('.stack'), tiles = h('.tiles'), id = h('span.muted');
-  const local = name => [name, h('span.muted', ` on broker ${view.session.node}`)];
-  const throughput = chart(local('Throughput'), byteRate, 1000);
-  const latency = chart(local('Produce latency'), seconds, 0.001);
+  const throughput = chart('Throughput', byteRate, 1000), latency = chart('Produce latency', seconds, 0.001);
+  const gaps = h('p.muted');
   const busiest = table('Busiest topics', columns, {empty: 'There are no topics yet.'});
   let cluster, topics;
-  view.show({title, actions: id}, health, tiles, h('.columns', throughput, latency), busiest);
+  view.show({title, actions: id}, health, tiles, h('.columns', throughput, latency), gaps, busiest);
 
   function summarize() {
     const live = cluster?.brokers.filter(b => !b.fenced && !b.error).length, all = cluster?.brokers.length;
     fill(tiles, tile('Brokers online', cluster ? `${live} of ${all}` : '–', live < all ? 'bad' : ''),
       tile('Topics', count(topics?.length)), tile('Partitions', count(total(topics, t => t.partitions))),
       tile('Records per second', count(total(topics, t => t.rate))),
-      tile('Size of one replica', bytes(total(topics, t => t.bytes))));
+      tile('Local size of one replica', bytes(total(topics, t => t.bytes))));
   }
 
   summarize();
@@ -50,7 +50,8 @@ export function render(view) {
     fill(id, `Cluster ${cluster.cluster}`);
   });
   view.poll(async () => {
-    const samples = await view.api('api/traffic'), series = name => samples.map(s => [s.time, s[name]]);
+    const {samples, missing} = await view.api('api/traffic'), series = field => trafficSeries(samples, field);
+    fill(gaps, missing.length > 0 && `The charts lack the latest traffic of broker ${missing.join(', ')}.`);
     throughput.show({In: series('in'), Out: series('out')});
     latency.show({p50: series('p50'), p99: series('p99')});
   });

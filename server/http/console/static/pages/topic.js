@@ -2,12 +2,22 @@
 import {base64, path} from '../api.js';
 import {bytes, count, percent, seconds} from '../format.js';
 import {
-  badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, select,
-  table, tile,
+  badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, rowActions,
+  select, table, tile,
 } from '../ui.js';
 import {messages} from './messages.js';
+import {tiering} from './tiering.js';
+import {openTransactions} from './transactions.js';
 
 export const records = row => row.start == null || row.end == null ? null : row.end - row.start;
+
+// size shows the local bytes of a topic or partition, and its remote bytes if it is tiered.
+export const size = row => row.tiered ?
+  [bytes(row.bytes), h('span.muted', ' local, '), bytes(row.remote_bytes), h('span.muted', ' remote')] :
+  bytes(row.bytes);
+
+export const compactionNote = 'This topic is compacted. Its count is the range of its offsets, which includes the ' +
+  'records that compaction has removed, so it can hold far fewer.';
 
 // total is NaN if a value is unknown.
 export const total = (rows, value) => rows?.reduce((sum, row) => sum + (value(row) ?? NaN), 0);
@@ -27,7 +37,7 @@ export function rates(key) {
 }
 
 function partitions(view, name) {
-  const tiles = h('.tiles'), withRates = rates(p => p.partition);
+  const tiles = h('.tiles'), note = h('p.muted'), withRates = rates(p => p.partition);
   const tones = {'Offline': 'bad', 'Under-replicated': 'warn', 'In sync': 'good'};
   const list = table('Partitions', [
     column('Partition', p => p.partition),
@@ -40,16 +50,20 @@ function partitions(view, name) {
     numeric('Start', p => p.start),
     numeric('High watermark', p => p.end),
     numeric('Records/s', p => p.rate),
-    numeric('Size', p => p.bytes, bytes),
+    numeric('Size', p => p.bytes, (_, p) => size(p)),
   ], {search: true, sort: 0});
   view.poll(async () => {
-    const rows = withRates(await view.api(path`api/topics/${name}`));
-    fill(tiles, tile('Partitions', count(rows.length)), tile('Records', count(total(rows, records))),
+    const topic = await view.api(path`api/topics/${name}`), rows = withRates(topic.partitions);
+    const tiered = rows[0].tiered;
+    fill(note, topic.compacted && compactionNote);
+    fill(tiles, tile('Partitions', count(rows.length)),
+      tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
       tile('Records per second', count(total(rows, p => p.rate))),
-      tile('Size of one replica', bytes(total(rows, p => p.bytes))));
+      tile(tiered ? 'Local size of one replica' : 'Size of one replica', bytes(total(rows, p => p.bytes))),
+      tiered && tile('Remote size', bytes(total(rows, p => p.remote_bytes))));
     list.show(rows);
   });
-  return [tiles, list];
+  return [tiles, note, list];
 }
 
 function hot(view, name) {
@@ -101,7 +115,7 @@ function configuration(view, name) {
     column('Name', s => s.name),
     column('Value', s => s.value ?? '', (value, s) => [code(value), h('span.muted', '\u2003', readable(s))]),
     column('Source', s => s.override ? 'Topic' : 'Default', (text, s) => badge(text, s.override ? 'info' : '')),
-    numeric('', () => '', (_, s) => button('Edit', () => edit(s), 'link')),
+    rowActions(s => button('Edit', () => edit(s), 'link')),
   ], {search: true, sort: 2, order: -1});
   view.poll(load);
   return list;
@@ -114,21 +128,21 @@ function publish(view, name) {
     action: 'Publish',
     async submit({key, value}) {
       await view.api(path`../topics/${name}/messages`, {body: {messages: [{key: key || null, value: base64(value)}]}});
-      history.pushState(null, '', path`#/topics/${name}/messages`);
-      view.reload();
+      view.open(path`#/topics/${name}/messages`);
     },
   });
 }
 
 const tabs = [
   ['partitions', 'Partitions', partitions], ['messages', 'Messages', messages], ['hot', 'Hot partitions', hot],
+  ['transactions', 'Transactions', openTransactions], ['tiering', 'Tiered storage', tiering],
   ['configuration', 'Configuration', configuration],
 ];
 
-export function renderTopic(view, name, tab) {
+export function renderTopic(view, name, tab, ...rest) {
   const [selected, , content] = tabs.find(([id]) => id === tab) ?? tabs[0];
   const warning = 'This deletes the topic and all its records. While it is in the trash, by default for a day, ' +
-    '"highwater topic undelete" brings it back.';
+    'you can bring it back from Deleted topics.';
   const remove = () => confirmDeletion(name, warning, async () => {
     await view.api(path`api/topics/${name}`, {method: 'DELETE'});
     location.hash = '#/topics';
@@ -137,5 +151,5 @@ export function renderTopic(view, name, tab) {
   view.show({title: name, parent: link('#/topics', 'Topics'), actions},
     h('nav.tabs', tabs.map(([id, text]) =>
       h('a', {href: path`#/topics/${name}/${id}`, 'aria-current': id === selected && 'page'}, text))),
-    content(view, name));
+    content(view, name, ...rest));
 }

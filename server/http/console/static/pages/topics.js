@@ -1,7 +1,7 @@
 import {path} from '../api.js';
-import {bytes, count} from '../format.js';
-import {badge, button, column, dialog, input, link, numeric, select, table} from '../ui.js';
-import {rates, records, renderTopic} from './topic.js';
+import {count} from '../format.js';
+import {badge, button, column, dialog, h, input, link, numeric, select, table} from '../ui.js';
+import {compactionNote, rates, records, renderTopic, size} from './topic.js';
 
 export const title = 'Topics';
 export const icon = 'M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5';
@@ -16,9 +16,10 @@ export const columns = [
   column('State', state, (text, t) => badge(text, t.offline ? 'bad' : t.under_replicated ? 'warn' : 'good')),
   numeric('Partitions', t => t.partitions),
   numeric('Replicas', t => t.replicas),
-  numeric('Records', records),
+  numeric('Records', records, (n, t) =>
+    t.compacted ? h('span', {title: compactionNote}, badge('Compacted'), `≤ ${count(n)}`) : count(n)),
   numeric('Records/s', t => t.rate),
-  numeric('Size', t => t.bytes, bytes),
+  numeric('Size', t => t.bytes, (_, t) => size(t)),
 ];
 
 export function pollTopics(view, show) {
@@ -40,8 +41,8 @@ function create(view) {
   });
 }
 
-export function render(view, name, tab) {
-  if (name) return renderTopic(view, name, tab);
+export function render(view, name, ...rest) {
+  if (name) return renderTopic(view, name, ...rest);
   let topics = [];
   const scope = select('scope', {user: 'Hide internal topics', all: 'Show internal topics'});
   const list = table('All topics', columns, {search: true, sort: 0, tools: scope, empty: 'There are no topics yet.'});

@@ -8,64 +8,29 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/groups"
 	"github.com/highwater-log/highwater/server/http/gateway"
-	"github.com/highwater-log/highwater/server/metrics"
 )
 
 const (
-	trafficInterval = 5 * time.Second
-	maxSamples      = 240  // of each history
-	maxLagSeries    = 1000 // pairs of group and topic
+	maxSamples   = 240  // of each series
+	maxLagSeries = 1000 // pairs of group and topic
 	// lagSamplingTime is how long after a visit the broker samples lag. Unvisited brokers send no requests.
 	lagSamplingTime = 24 * time.Hour
 )
 
-func (c *console) every(interval time.Duration, sample func()) {
+// recordLag samples lag until the broker stops.
+func (c *console) recordLag() {
 	for {
-		sample()
+		c.sampleLag()
 		select {
 		case <-c.Broker.Done():
 			return
-		case <-time.After(interval):
+		case <-time.After(c.LagInterval):
 		}
 	}
 }
 
-func appendSample[T any](samples []T, s T) []T {
+func appendSample(samples []lagSample, s lagSample) []lagSample {
 	return append(samples[max(0, len(samples)+1-maxSamples):], s)
-}
-
-type trafficSample struct {
-	Time int64    `json:"time"` // Unix milliseconds
-	In   float64  `json:"in"`   // bytes per second
-	Out  float64  `json:"out"`
-	P50  *float64 `json:"p50"` // seconds
-	P99  *float64 `json:"p99"`
-}
-
-type trafficHistory struct {
-	mu      sync.Mutex
-	at      time.Time
-	last    metrics.Traffic
-	samples []trafficSample
-}
-
-func (c *console) sampleTraffic() {
-	h, now, t := &c.traffic, time.Now(), c.Broker.Counts().Traffic()
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	seconds := now.Sub(h.at).Seconds()
-	h.samples = appendSample(h.samples, trafficSample{
-		Time: now.UnixMilli(), P50: t.ProduceSeconds(&h.last, 0.5), P99: t.ProduceSeconds(&h.last, 0.99),
-		In:  float64(t.AppendedBytes-h.last.AppendedBytes) / seconds,
-		Out: float64(t.FetchedBytes-h.last.FetchedBytes) / seconds,
-	})
-	h.at, h.last = now, t
-}
-
-func (h *trafficHistory) get(r *gateway.Request) (any, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return append([]trafficSample{}, h.samples...), requireDescribeCluster(r)
 }
 
 type lagSample struct {
