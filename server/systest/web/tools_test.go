@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -79,7 +80,8 @@ func TestTools_Schemathesis(t *testing.T) {
 	t.Log(run(t, cmd))
 }
 
-// startTraffic writes to three topics, with one heavy key in orders, and reads two of them in a group.
+// startTraffic writes to three topics, with one heavy key in orders, and reads two of them in groups. The
+// share group rejects a few records.
 func startTraffic(t *testing.T, cluster *target.Cluster) {
 	ctx, producer := t.Context(), cluster.Client(t)
 	write := func(topic, key string, n int) {
@@ -102,15 +104,42 @@ func startTraffic(t *testing.T, cluster *target.Cluster) {
 			time.Sleep(250 * time.Millisecond)
 		}
 	}()
-	for _, consumer := range []*kgo.Client{
-		cluster.Client(t, kgo.ConsumerGroup("fulfilment"), kgo.ConsumeTopics("orders", "payments")),
-		cluster.Client(t, kgo.ShareGroup("receipts"), kgo.ConsumeTopics("payments")),
-	} {
-		go func() {
-			for ctx.Err() == nil {
-				consumer.PollFetches(ctx)
+	consumer := cluster.Client(t, kgo.ConsumerGroup("fulfilment"), kgo.ConsumeTopics("orders", "payments"))
+	go func() {
+		for ctx.Err() == nil {
+			consumer.PollFetches(ctx)
+		}
+	}()
+	worker := cluster.Client(t, kgo.ShareGroup("receipts"), kgo.ConsumeTopics("payments"))
+	go func() {
+		for rejected := 0; ctx.Err() == nil; {
+			if records := worker.PollFetches(ctx).Records(); len(records) > 0 && rejected < 8 {
+				worker.MarkAcks(kgo.AckReject, records[0])
+				rejected++
 			}
-		}()
+		}
+	}()
+}
+
+// fillPages creates what the console cannot create itself.
+func fillPages(t *testing.T, cluster *target.Cluster) {
+	cluster.CreateTopic(t, "customers", 3, "cleanup.policy=compact")
+	cluster.CreateTopic(t, "dlq.payments", 1, "errors.deadletterqueue.group.enable=true")
+	cluster.Run(t, 0, "group config receipts errors.deadletterqueue.topic.name=dlq.payments "+
+		"errors.deadletterqueue.copy.record.enable=true")
+	cluster.Run(t, 0, "backup create --to file://"+t.TempDir())
+	createTieredTopic(t, cluster, "audit-log", 2)
+	openTransaction(t, cluster, "billing-1", "audit-log")
+	openTransaction(t, cluster, "billing-2", "audit-log")
+	// A move of this topic lasts until it is cancelled.
+	target.Value(cluster.Admin(t).CreateTopic(t.Context(), 1, 1,
+		map[string]*string{"follower.replication.throttled.replicas": new("*")}, "archive"))
+	target.Value(cluster.Admin(t).AlterBrokerConfigs(t.Context(),
+		[]kadm.AlterConfig{{Name: "follower.replication.throttled.rate", Value: new("1000")}}))
+	cl := cluster.Client(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 20 {
+		target.Must(t, cl.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: make([]byte, 500_000)},
+			&kgo.Record{Topic: "customers", Key: []byte("acme"), Value: []byte("{}")}).FirstErr())
 	}
 }
 
@@ -120,10 +149,14 @@ func TestTools_Console(t *testing.T) {
 		cache.Run(t, dir, "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", playwright)
 	})
 	_, secure := startSecure(t)
-	cluster, callers := start(t, 3, "group.lag.interval.ms=1000\ngroup.initial.rebalance.delay.ms=0")
+	cluster, callers := start(t, 3, tieringProperties(t)+`group.lag.interval.ms=1000
+group.initial.rebalance.delay.ms=0
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS`)
 	for _, topic := range []string{"orders", "payments", "page-views"} {
 		callers[0].createTopic(topic, 6)
 	}
+	fillPages(t, cluster)
 	startTraffic(t, cluster)
 	copied, mirrorCallers := start(t, 1, "")
 	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
