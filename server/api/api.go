@@ -25,8 +25,6 @@ type Config struct {
 	Host Host
 	// Conditions holds the local problems of the broker. It may be nil.
 	Conditions *condition.Table
-	// Traffic returns the recent traffic of the broker, as metrics.Broker.EncodeTraffic does. It may be nil.
-	Traffic func() []byte
 }
 
 // Host provides the parts of responses that do not pass through the core.
@@ -44,7 +42,6 @@ type API struct {
 
 	host         Host
 	conditions   *condition.Table
-	traffic      func() []byte
 	codec        *kafka.Codec
 	lease        codecLease
 	checkedLease codecLease
@@ -169,7 +166,7 @@ func New(config Config) *API {
 	return &API{
 		codec: kafka.NewCodec(config.Codec), limits: config.Codec, table: kafka.APIs(), handlers: clientHandlers,
 		host: config.Host, lease: codecLease{pool: config.Codecs}, checkedLease: codecLease{pool: config.CheckedCodecs},
-		conditions: config.Conditions, traffic: config.Traffic,
+		conditions: config.Conditions,
 	}
 }
 

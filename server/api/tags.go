@@ -21,15 +21,15 @@ const (
 	tagOffset     = 10_006 // int64: offset of the result's last metadata record
 	tagReason     = 10_007 // string: error message
 	// 10_008 to 10_010 belong to replica fetches, and 10_081 to 10_083 to backups. They are defined in net/kafka.
+	// 10_086 to 10_088 are in healing.go.
 	tagOffline       = 10_040 // uuids without a count: the directories that are offline
 	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
 	tagConditions    = 10_050 // DescribeCluster: see conditions.go
+	tagDiagnostics   = 10_088 // DescribeCluster: see diagnostics.go
 	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
-
-	tagTraffic = 10_059 // DescribeCluster: see traffic.go
 
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
 	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
