@@ -179,11 +179,12 @@ var policy = []row{
 	{"server/diagnostics", "core/event core/mirror", "", "diagnostics read a broker only through functions"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
-	{"server/http/*", "core/event core/fair core/record net/kafka server/admin server/admin/* server/http/* " +
-		"server/metrics server/schema",
+	{"server/http/*", "core/event core/fair core/metadata core/record net/kafka server/admin server/admin/* " +
+		"server/diagnostics server/http/* server/metrics server/sasl server/schema",
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},
-	{"server/metrics", "core/event core/metadata core/store core/shard core/tier core/broker core/mirror net/kafka",
+	{"server/metrics",
+		"core/event core/metadata core/store core/shard core/tier core/broker core/mirror core/wire net/kafka",
 		"github.com/prometheus github.com/twmb/franz-go/pkg/kerr",
 		"metrics reads core statistics, and is the only server package that links the metrics library"},
 	{"server/*", "core/* net/* io_uring/* server/*",

@@ -17,6 +17,7 @@ const (
 	SubjectClients    Subject = "clients"       // Clients as JSON
 	SubjectCanaries   Subject = "canaries"      // a list of ReceivedReport as JSON
 	SubjectReport     Subject = "canary-report" // stores Query.Report, and has an empty result
+	SubjectTraffic    Subject = "traffic"       // binary: recent rates and latencies; see metrics.DecodeTraffic
 	SubjectProcess    Subject = "process"       // JSON: identity, clock and health checks
 	SubjectConfig     Subject = "config"        // JSON: the static configuration, without secrets
 	SubjectMetrics    Subject = "metrics"       // Prometheus text format

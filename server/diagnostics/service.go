@@ -26,6 +26,8 @@ type Sources struct {
 	// Process and Config return values to encode as JSON.
 	Process, Config func() any
 	Metrics, Events func(io.Writer) error
+	// Traffic returns the result for SubjectTraffic.
+	Traffic func() []byte
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
 }
@@ -115,7 +117,7 @@ func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
 		}
 		return event.Failure{Code: event.CodeTopicAuthorizationFailed,
 			Reason: fmt.Sprintf("%s needs WRITE on the topic %.249s", client.Principal, q.Report.Topic)}
-	case SubjectClients, SubjectCanaries:
+	case SubjectClients, SubjectCanaries, SubjectTraffic:
 		op, name = event.ACLDescribe, "DESCRIBE"
 	}
 	if s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
@@ -161,6 +163,9 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 		return writeJSON(w, s.canaries.list(time.Now(), s.sources.HasTopic))
 	case SubjectReport:
 		return s.canaries.put(time.Now(), q.Report, s.sources.HasTopic)
+	case SubjectTraffic:
+		_, err := w.Write(s.sources.Traffic())
+		return err
 	case SubjectProcess:
 		return writeJSON(w, s.sources.Process())
 	case SubjectConfig:

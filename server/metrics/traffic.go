@@ -105,8 +105,8 @@ func (b *Broker) sampleTraffic(now time.Time) {
 	h.at, h.appended, h.fetched, h.produce = now, appended, fetched, produce
 }
 
-// EncodeTraffic returns the broker's samples, oldest first. A release that changes the buckets must use another tag in
-// DescribeCluster.
+// EncodeTraffic returns the broker's samples, oldest first. A release that changes the buckets must use another
+// diagnostics.Subject.
 //
 //	(unix_ms:int64 in:varlong out:varlong requests_in_bucket:varlong...)...
 func (b *Broker) EncodeTraffic() []byte {

@@ -35,7 +35,7 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 			return image != nil && image.TopicNamed(name) != nil
 		},
 		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
-		Metrics: writeMetrics,
+		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic,
 		Events: func(w io.Writer) error {
 			s.DumpTrace(w)
 			return nil

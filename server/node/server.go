@@ -159,6 +159,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.watchBudgets()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -20,12 +21,19 @@ func (c *console) describeBackups(r *gateway.Request) (any, error) {
 		Now       int64 `json:"now"`
 		Completed int64 `json:"completed"`
 		Attempted int64 `json:"attempted"`
+		// Restoring names the mirrors of unfinished restores, if the caller may see mirrors.
+		Restoring []string `json:"restoring"`
 	}
 	backups.Now = time.Now().UnixMilli()
 	if im := c.Broker.Image(); im != nil {
 		backups.Completed = im.LastBackupMs()
 		attempt := im.Override(event.ResourceBackup, metadata.BackupResource, metadata.BackupAttempt)
 		backups.Attempted, _ = strconv.ParseInt(attempt, 10, 64) // the controller has validated it
+		if r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribeConfigs) {
+			backups.Restoring = slices.DeleteFunc(im.Configured(event.ResourceMirror), func(name string) bool {
+				return im.Override(event.ResourceMirror, name, metadata.MirrorState) != metadata.MirrorRestoring
+			})
+		}
 	}
 	return backups, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
@@ -71,6 +72,8 @@ func Mount(g *gateway.Gateway, o Options) {
 	g.HandleJSON("GET /console/api/mirrors", listMirrors)
 	g.HandleJSON("GET /console/api/mirrors/{mirror}", describeMirror)
 	g.HandleJSON("GET /console/api/disks", listDisks)
+	g.HandleJSON("GET /console/api/clients", listClients)
+	g.HandleJSON("POST /console/api/maintenance", setMaintenance)
 	g.HandleJSON("GET /console/api/reassignments", listReassignments)
 	g.HandleJSON("POST /console/api/reassignments/plan", planReassignment)
 	g.HandleJSON("POST /console/api/reassignments", reassign)
@@ -130,7 +133,6 @@ var remedies = map[string]string{
 	admin.FindingUnderMinISR:     "Start the missing replicas. Writes resume when they have caught up.",
 	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas. Below feature level 2, " +
 		"use `highwater cluster reassign`.",
-	admin.WarningFewReplicas:   "Add replicas with `highwater cluster reassign`, unless this is deliberate.",
 	admin.FindingVoterLagging:  "Check that the voter is running, and can reach the active controller.",
 	admin.FindingVoterReplaced: "Let it catch up, and follow its progress with `highwater cluster quorum`.",
 	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +
@@ -154,7 +156,8 @@ func (c *console) cluster(r *gateway.Request) (any, error) {
 	return struct {
 		*admin.Cluster
 		Remedies map[string]string `json:"remedies"`
-	}{cluster, remedies}, nil
+		SilentMs int64             `json:"canary_silent_ms"`
+	}{cluster, remedies, diagnostics.CanarySilentAfter.Milliseconds()}, nil
 }
 
 func listDisks(r *gateway.Request) (any, error) {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/http/gateway"
 	"github.com/highwater-log/highwater/server/metrics"
 )
@@ -67,32 +67,27 @@ func (h *trafficHistory) get(r *gateway.Request) (any, error) {
 func readTraffic(
 	ctx context.Context, cl *kgo.Client,
 ) (reported map[int32][]metrics.Traffic, missing []int32, err error) {
-	list := kmsg.NewPtrDescribeClusterRequest()
-	list.IncludeFencedBrokers = true
-	cluster, err := list.RequestWith(ctx, cl.SeedBrokers()[0])
+	brokers, err := admin.ListBrokers(ctx, cl.SeedBrokers()[0])
 	if err != nil {
 		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
-	responses := make([]*kmsg.DescribeClusterResponse, len(cluster.Brokers))
-	var requests sync.WaitGroup
-	for i, b := range cluster.Brokers {
-		if !b.IsFenced {
-			requests.Go(func() {
-				req := kmsg.NewPtrDescribeClusterRequest()
-				api.RequestTraffic(req)
-				responses[i], _ = req.RequestWith(ctx, cl.Broker(int(b.NodeID))) // the broker is listed as missing
-			})
+	contents, errs := make([][]byte, len(brokers)), make([]error, len(brokers))
+	q := &diagnostics.Query{Subject: diagnostics.SubjectTraffic}
+	var queries sync.WaitGroup
+	for i, b := range brokers {
+		if !b.Fenced {
+			queries.Go(func() { contents[i], errs[i] = admin.Diagnose(ctx, cl.Broker(int(b.Node)), q) })
 		}
 	}
-	requests.Wait()
+	queries.Wait()
 	reported, missing = map[int32][]metrics.Traffic{}, []int32{}
-	for i, b := range cluster.Brokers {
-		if data, ok := api.Traffic(cmp.Or(responses[i], &kmsg.DescribeClusterResponse{})); ok {
-			reported[b.NodeID] = metrics.DecodeTraffic(data)
+	for i, b := range brokers {
+		if b.Fenced || errs[i] != nil {
+			missing = append(missing, b.Node)
 		} else {
-			missing = append(missing, b.NodeID)
+			reported[b.Node] = metrics.DecodeTraffic(contents[i])
 		}
 	}
 	return reported, missing, nil

@@ -199,6 +199,7 @@ func TestConsole_AppliesTheCallersPermissions(t *testing.T) {
 	id := decode[struct{ Rows []struct{ ID string } }](bob.want(200, "gone", "GET /console/api/trash")).Rows[0].ID
 	for _, request := range []string{
 		"GET users", "GET acls", "GET quotas", "GET reassignments", "GET backups", "GET disks", "GET mirrors",
+		"GET clients", `POST maintenance {"minutes":1}`,
 		"GET traffic?by=broker", "GET dead-letters/dlq.hidden", "GET tiering/dlq.hidden",
 		"GET topics/dlq.seen/transactions", `POST users {"name":"bob","password":"x"}`, `DELETE users {"name":"admin"}`,
 		"POST acls [" + describe + "]", "DELETE acls " + describe,

@@ -4,7 +4,7 @@ import {api, base64, credentials} from './api.js';
 import {button, dependent, fill, h, input, label, link, notice, select, svg, values} from './ui.js';
 
 const sections = {
-  Cluster: ['overview', 'brokers', 'reassignments'],
+  Cluster: ['overview', 'brokers', 'clients', 'healing', 'reassignments'],
   Data: ['topics', 'groups', 'schemas', 'transactions', 'dead-letters'],
   Storage: ['tiering', 'mirrors', 'backups', 'trash'],
   Access: ['users', 'acls', 'quotas'],
@@ -31,7 +31,7 @@ class View {
   // show sets the content. parent is a link that precedes the title.
   show({title, parent, actions}, ...content) {
     document.title = `${title} · Highwater`;
-    fill(main, h('header.row', h('h1.grow', parent && h('span.muted', parent, ' / '), title), actions),
+    fill(main, h('header.row', h('h1.grow', parent && h('span.muted', parent, ' / '), title), h('.row', actions)),
       this.#alerts, content);
   }
 

@@ -35,6 +35,7 @@ export const select = (name, options) =>
   h('select', {name}, Object.entries(options).map(([value, text]) => h('option', {value}, text)));
 export const values = form => Object.fromEntries(new FormData(form));
 export const code = (text, missing = 'null') => text == null ? h('i.muted', missing) : h('code', text);
+export const twoLines = (first, second) => [first, h('small.muted', second)];
 
 export function bar(fraction, tone = 'info') {
   const filled = h('');

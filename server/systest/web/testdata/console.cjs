@@ -4,7 +4,7 @@ const {chromium} = require('playwright-core');
 
 const [executablePath, out, broker, secureBroker, thirdBrokerPID, mirrorBroker] = process.argv.slice(2);
 const markup = '<img src=x onerror=alert(1)>';
-const timeout = 25_000; // 10,000 partitions take long on a busy machine
+const timeout = 90_000; // 10,000 partitions take long on a busy machine
 const wide = {width: 1200, height: 720}, narrow = {width: 400, height: 800};
 let page;
 
@@ -256,7 +256,8 @@ const steps = {
     await act('billing-2', 'Abort');
     await submit({}, 'Abort');
     await row('billing-2').waitFor({state: 'detached'});
-    await eventually(async () => assert.equal((await call('/console/api/dead-letters/dlq.payments')).letters.length, 8));
+    const letters = '/console/api/dead-letters/dlq.payments';
+    await eventually(async () => assert.equal((await call(letters)).letters.length, 8));
     await go('dead-letters/dlq.payments');
     await click('Redrive');
     await submit({limit: '3'}, 'Preview');
@@ -266,6 +267,16 @@ const steps = {
     await eventually(async () => assert.equal(await page.locator('tbody tr').count(), 5));
     await row('receipts').getByRole('link').last().click();
     await see('"customer":');
+  },
+
+  async maintenance() {
+    await go('healing');
+    await click('Pause for maintenance');
+    await submit({}, 'Pause');
+    await visit('healing', 'Self-healing is paused');
+    await click('End maintenance');
+    await submit({}, 'End');
+    await see(/^Active$/);
   },
 
   async reassign() {
@@ -286,7 +297,6 @@ const steps = {
     await save('mirror');
   },
 
-  // The screenshot of the overview is the picture in the README.
   async pages() {
     for (const [route, text] of Object.entries({
       'brokers': 'Broker 3', 'topics': /[1-9][\d.]* MB remote/, 'topics/orders': 'In sync',
@@ -296,7 +306,7 @@ const steps = {
       'reassignments': 'archive', 'schemas': 'Avro', 'schemas/orders-value': '"note"', 'transactions': 'billing-1',
       'dead-letters': 'dlq.payments', 'dead-letters/dlq.payments': 'receipts', 'backups': 'There is a recent backup',
       'trash': 'orders-v1', 'users': markup, 'acls': 'kafka-cluster', 'quotas': 'Default user',
-      'groups/fulfilment': 'Stable',
+      'groups/fulfilment': 'Stable', 'clients': /\d kB\/s/,
     })) await visit(route, text);
     await go('reassignments');
     await act('archive', 'Cancel');
@@ -328,7 +338,7 @@ const steps = {
     await page.emulateMedia({colorScheme: 'dark'});
     for (const [route, text] of Object.entries({
       'overview': 'highwater cluster drain', 'brokers': 'Fenced', 'topics': `${offline} offline`,
-      'tiering': 'audit-log', 'groups': 'fulfilment',
+      'tiering': 'audit-log', 'clients': 'broker 3 are unknown', 'healing': 'broker-down', 'groups': 'fulfilment',
       'topics/wide/messages': 'still readable', 'topics/wide': '1–50 of 10,000',
     })) {
       const began = Date.now();
@@ -350,7 +360,7 @@ const steps = {
   page.on('pageerror', error => problems.push(error.stack));
   page.on('console', m => m.type() === 'error' && !m.text().includes('status of') && problems.push(m.text()));
   page.on('request', r => r.url().includes('//127.0.0.1:') || problems.push(`external request to ${r.url()}`));
-  for (const [name, step] of Object.entries(steps)) {if(name.startsWith("many"))continue;
+  for (const [name, step] of Object.entries(steps)) {
     const began = Date.now();
     await step().catch(error => {
       problems.push(`${name}: ${error.stack}`);

@@ -20,21 +20,17 @@ function verdict({completed, attempted}, age) {
 }
 
 export function render(view) {
-  const notices = h('.stack'), restores = h('.stack'), tiles = h('.tiles');
-  view.show({title}, notices, restores, tiles,
+  const notices = h('.stack'), tiles = h('.tiles');
+  view.show({title}, notices, tiles,
     table('Commands', [column('Task', ([task]) => task), column('Command', ([, text]) => text, text => code(text))])
       .show(commands),
     h('p.muted', 'Brokers have neither the location nor the credentials of the backups, so only commands read them.'));
   view.poll(async () => {
     const b = await view.api('api/backups'), age = b.completed ? Math.max(0, b.now - b.completed) / 1000 : null;
-    fill(notices, verdict(b, age));
+    fill(notices, verdict(b, age), b.restoring?.map(name => notice('info', 'A restore has not finished',
+      'The topics of ', link(path`#/mirrors/${name}`, name), ' are read-only. If ', code('highwater backup restore'),
+      ' has stopped, repeat it.')));
     fill(tiles, tile('Last complete backup', b.completed ? minute(b.completed) : 'Never'), tile('Age', seconds(age)),
       tile('Last attempt', b.attempted ? minute(b.attempted) : 'Never'));
   }, 5000);
-  view.poll(async () => {
-    const {mirrors} = await view.api('api/mirrors');
-    fill(restores, mirrors.filter(m => m.state === 'restoring').map(m => notice('info', 'A restore has not finished',
-      'The topics of ', link(path`#/mirrors/${m.name}`, m.name), ' are read-only. If ',
-      code('highwater backup restore'), ' has stopped, repeat it.')));
-  }, 15000);
 }

@@ -30,15 +30,29 @@ export function render(view) {
   const used = d => d.total_bytes > 0 ? 1 - d.free_bytes / d.total_bytes : null;
   const disks = table('Disks', [
     column('Broker', d => d.broker),
-    column('State', d => d.offline ? 'Offline' : 'Online', state => badge(state, state === 'Online' ? 'good' : 'bad')),
+    column('State', d => d.offline ? 'Offline' : d.cordoned ? 'Cordoned' : 'Online',
+      state => badge(state, {Offline: 'bad', Cordoned: 'warn', Online: 'good'}[state])),
     column('Directory', d => d.path, directory => code(directory)),
     numeric('Replicas', d => d.replicas),
     numeric('Size', d => d.bytes, bytes),
     numeric('Free', d => known(d.free_bytes), bytes),
     column('File system in use', used, share => bar(share, share > 0.9 ? 'bad' : share > 0.8 ? 'warn' : 'info')),
   ], {sort: 0});
+  const probeState = p =>
+    p.age_ms > cluster.canary_silent_ms ? 'Silent' : p.problem ? 'Failing' : p.unprobed ? 'Not probed' : 'Passing';
+  const ms = n => n ? seconds(n / 1000) : '–';
+  const probes = table(['Canary probes', h('span.muted', ' of the last five minutes')], [
+    column('Broker', p => p.node),
+    column('Canary', p => p.topic),
+    column('State', probeState,
+      state => badge(state, {Failing: 'bad', Passing: 'good'}[state] ?? 'warn')),
+    numeric('Probes', p => p.probes),
+    numeric('Failed', p => p.failed),
+    numeric('Write to read, p50', p => p.p50_ms, ms),
+    numeric('p99', p => p.p99_ms, ms),
+  ], {sort: 0, empty: 'No canary reports to this cluster.'});
   const written = chart('Bytes in', byteRate, 1000), latency = chart('Produce p99', seconds, 0.001);
-  view.show({title}, failure, tiles, brokers, h('.columns', written, latency), disks, quorum);
+  view.show({title}, failure, tiles, brokers, h('.columns', written, latency), disks, probes, quorum);
   view.poll(async () => {
     const {busiest, slowest} = await view.api('api/traffic?by=broker');
     const series = (byBroker, field) => Object.fromEntries(
@@ -57,6 +71,8 @@ export function render(view) {
       tile('Under-replicated partitions', count(behind), behind ? 'warn' : ''),
       tile('Offline partitions', count(offline), offline ? 'bad' : ''));
     brokers.show(cluster.brokers);
+    probes.show((cluster.canaries ?? []).flatMap(({topic, age_ms, brokers}) =>
+      (brokers ?? []).map(b => ({...b, topic, age_ms}))));
     quorum.show(q.members ?? []);
   });
 }

@@ -43,7 +43,7 @@ export function messages(view, topic, partition, offset) {
       time: input('Local time', 'time', {type: 'datetime-local', step: 1, required: true}),
     }),
     input('Partition', 'partition', {type: 'number', min: 0, placeholder: 'All', value: partition}),
-    h('.grow', input('Key, value or header contains', 'filter', {type: 'search'})),
+    h('.grow.search', input('Key, value or header contains', 'filter', {type: 'search'})),
     h('button.primary', 'Search'));
   const status = h('span.muted', {role: 'status'}), more = button('Load more', () => view.attempt(load));
   const pause = button('Pause', () => { search.paused = !search.paused; describe(); });

@@ -1,13 +1,17 @@
 import {chart, trafficSeries} from '../chart.js';
 import {byteRate, bytes, count, seconds} from '../format.js';
 import {fill, h, notice, table, tile} from '../ui.js';
+import {healingNotices} from './healing.js';
 import {columns, pollTopics} from './topics.js';
 import {total} from './topic.js';
 
 export const title = 'Overview';
 export const icon = 'M2 12h4l3-8 6 16 3-8h4';
 
-const outages = ['no-controller', 'partitions-offline', 'partitions-under-min-isr', 'partitions-unwritable'];
+const outages = [
+  'no-controller', 'partitions-offline', 'partitions-under-min-isr', 'partitions-unwritable', 'canary-failing',
+  'canary-violation',
+];
 
 function findings(cluster) {
   const notices = [...cluster.findings, ...cluster.warnings].map(f => notice(
@@ -17,7 +21,7 @@ function findings(cluster) {
     notices.unshift(
       notice('good', 'The cluster is healthy', 'Every partition has a leader, and all replicas are in sync.'));
   }
-  return notices;
+  return [notices, healingNotices(cluster.healing)];
 }
 
 export function render(view) {
@@ -33,7 +37,7 @@ export function render(view) {
     fill(tiles, tile('Brokers online', cluster ? `${live} of ${all}` : '–', live < all ? 'bad' : ''),
       tile('Topics', count(topics?.length)), tile('Partitions', count(total(topics, t => t.partitions))),
       tile('Records per second', count(total(topics, t => t.rate))),
-      tile('Local size of one replica', bytes(total(topics, t => t.bytes))));
+      tile('Size of one replica', bytes(total(topics, t => t.bytes))));
   }
 
   summarize();

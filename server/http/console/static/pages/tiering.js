@@ -46,7 +46,7 @@ export function tiering(view, name) {
     const {summary: t, partitions} = await view.api(path`api/tiering/${name}`);
     fill(notices, t?.failing > 0 && failure(t),
       t?.incomplete && notice('warn', 'Some partitions are missing', 'Their leaders are unavailable.'));
-    fill(tiles, t && [tile('State', ...state(t)), tile('Local size of one replica', bytes(t.local_bytes)),
+    fill(tiles, t && [tile('State', ...state(t)), tile('Local size', bytes(t.local_bytes)),
       tile('Remote size', bytes(t.remote_bytes)), tile('Due for upload', bytes(t.pending_bytes))]);
     fill(empty, t ? 'No segment has been uploaded yet.' : ['This topic is not tiered. ', howToEnable()]);
     list.show(partitions);

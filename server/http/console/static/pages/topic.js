@@ -3,7 +3,7 @@ import {base64, path} from '../api.js';
 import {bytes, count, percent, seconds} from '../format.js';
 import {
   badge, bar, button, code, column, confirmDeletion, dialog, fill, h, input, label, link, notice, numeric, rowActions,
-  select, table, tile,
+  select, table, tile, twoLines,
 } from '../ui.js';
 import {messages} from './messages.js';
 import {tiering} from './tiering.js';
@@ -12,9 +12,8 @@ import {openTransactions} from './transactions.js';
 export const records = row => row.start == null || row.end == null ? null : row.end - row.start;
 
 // size shows the local bytes of a topic or partition, and its remote bytes if it is tiered.
-export const size = row => row.tiered ?
-  [bytes(row.bytes), h('span.muted', ' local, '), bytes(row.remote_bytes), h('span.muted', ' remote')] :
-  bytes(row.bytes);
+export const size = row =>
+  row.tiered ? twoLines(`${bytes(row.bytes)} local`, `${bytes(row.remote_bytes)} remote`) : bytes(row.bytes);
 
 export const compactionNote = 'This topic is compacted. Its count is the range of its offsets, which includes the ' +
   'records that compaction has removed, so it can hold far fewer.';
@@ -59,7 +58,7 @@ function partitions(view, name) {
     fill(tiles, tile('Partitions', count(rows.length)),
       tile(topic.compacted ? 'Records, at most' : 'Records', count(total(rows, records))),
       tile('Records per second', count(total(rows, p => p.rate))),
-      tile(tiered ? 'Local size of one replica' : 'Size of one replica', bytes(total(rows, p => p.bytes))),
+      tile(tiered ? 'Local size' : 'Size of one replica', bytes(total(rows, p => p.bytes))),
       tiered && tile('Remote size', bytes(total(rows, p => p.remote_bytes))));
     list.show(rows);
   });
