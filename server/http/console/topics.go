@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,35 +21,47 @@ import (
 // traits are the configs of a topic that change how a page presents it.
 type traits struct{ compacted, tiered, deadLetters bool }
 
+const (
+	cleanupPolicy    = "cleanup.policy"
+	topicsPerRequest = 500 // keeps DescribeConfigs within the brokers' limits
+)
+
 // readTraits returns traits by topic. It omits the topics whose configs are unavailable or hidden from the caller.
 func readTraits(r *gateway.Request, topics []*logs.Topic) map[string]traits {
-	const policy = "cleanup.policy"
-	req, found := kmsg.NewPtrDescribeConfigsRequest(), map[string]traits{}
+	var resources []kmsg.DescribeConfigsRequestResource
+	keys := []string{cleanupPolicy, metadata.RemoteEnable, metadata.DeadLetterEnable}
 	for _, t := range topics {
 		if r.Allowed(event.ACLTopic, t.Name, event.ACLDescribeConfigs) { // a denial would be written to the audit log
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name,
-				ConfigNames: []string{policy, metadata.RemoteEnable, metadata.DeadLetterEnable},
+			resources = append(resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name, ConfigNames: keys,
 			})
 		}
 	}
-	resp, err := req.RequestWith(r.Context(), r.Kafka().SeedBrokers()[0])
-	if err != nil {
-		return found
-	}
-	for _, topic := range resp.Resources {
-		values := map[string]string{}
-		for _, c := range topic.Configs {
-			values[c.Name] = strings.ToLower(*cmp.Or(c.Value, new("")))
+	found := map[string]traits{}
+	for chunk := range slices.Chunk(resources, topicsPerRequest) {
+		req := &kmsg.DescribeConfigsRequest{Resources: chunk}
+		resp, err := req.RequestWith(r.Context(), r.Kafka().SeedBrokers()[0])
+		if err != nil {
+			break
 		}
-		if topic.ErrorCode == 0 {
-			found[topic.ResourceName] = traits{
-				compacted: strings.Contains(values[policy], "compact"), tiered: values[metadata.RemoteEnable] == "true",
-				deadLetters: values[metadata.DeadLetterEnable] == "true",
+		for _, topic := range resp.Resources {
+			if topic.ErrorCode == 0 {
+				found[topic.ResourceName] = parseTraits(topic.Configs)
 			}
 		}
 	}
 	return found
+}
+
+func parseTraits(configs []kmsg.DescribeConfigsResponseResourceConfig) traits {
+	values := map[string]string{}
+	for _, c := range configs {
+		values[c.Name] = strings.ToLower(*cmp.Or(c.Value, new("")))
+	}
+	return traits{
+		compacted: strings.Contains(values[cleanupPolicy], "compact"), tiered: values[metadata.RemoteEnable] == "true",
+		deadLetters: values[metadata.DeadLetterEnable] == "true",
+	}
 }
 
 // measurement describes some topics. Only tiered topics have remote sizes.

@@ -215,7 +215,8 @@ func TestConsole_AppliesTheCallersPermissions(t *testing.T) {
 
 	// A field that is missing, or that matches anything, would delete other ACLs too.
 	for change := range slices.Chunk([]string{
-		`"DESCRIBE"`, `"ANY"`, `"LITERAL"`, `"MATCH"`, `"dlq.seen"`, `""`, `"host":"*",`, "", `"permission":"ALLOW",`, "",
+		`"DESCRIBE"`, `"ANY"`, `"LITERAL"`, `"MATCH"`, `"dlq.seen"`, `""`,
+		`"host":"*",`, "", `"permission":"ALLOW",`, "",
 	}, 2) {
 		root.want(400, "", "DELETE /console/api/acls "+strings.Replace(describe, change[0], change[1], 1))
 	}
