@@ -22,7 +22,7 @@ export function listing(view, title, columns, load, options) {
   const refresh = () => view.attempt(update);
   filter.oninput = () => { clearTimeout(timer); timer = setTimeout(refresh, 250); };
   for (const tool of tools) tool.onchange = refresh;
-  card.append(cut);
+  card.firstChild.after(cut);
   view.poll(update, interval);
   return Object.assign(card, {refresh});
 }

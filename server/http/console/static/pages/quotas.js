@@ -52,6 +52,6 @@ export function render(view) {
       (_, q) => describe(q.entity)),
     ...keys.map(k => numeric(k.title, q => q.quotas[k.key], n => n == null ? '–' : k.format(n))),
     rowActions(q => button('Edit', () => edit(view, q, list.refresh), 'link')),
-  ], filter => view.api(path`api/quotas?filter=${filter}`), {sort: 0, order: -1, empty: 'There are no quotas.'});
+  ], filter => view.api(path`api/quotas?filter=${filter}`), {sort: 0, empty: 'There are no quotas.'});
   view.show({title, actions: button('Set quotas', () => edit(view, {}, list.refresh), 'primary')}, list);
 }

@@ -38,11 +38,12 @@ export function render(view) {
     column('Kept until', t => Date.parse(t.purge_at), minute),
     numeric('Partitions', t => t.partitions),
     numeric('Records', t => t.offsets),
-    numeric('Size of all replicas', t => t.local_bytes, (local, t) => [
+    numeric('Size', t => t.local_bytes, (local, t) => [
       t.unknown.length > 0 && h('span', {title: t.unknown[0]}, badge('Incomplete', 'warn')),
       size({bytes: local, tiered: t.remote_bytes > 0, remote_bytes: t.remote_bytes}),
     ]),
     rowActions(t => [button('Undelete', () => undelete(view, t), 'link'), button('Purge', () => purge(t), 'link.bad')]),
   ], filter => view.api(path`api/trash?filter=${filter}`), {sort: 1, order: -1, empty: 'The trash is empty.'});
-  view.show({title}, list, h('p.muted', 'A full disk or a limit of the trash can purge a topic earlier.'));
+  view.show({title}, list, h('p.muted',
+    'Sizes count all replicas. A full disk or a limit of the trash can purge a topic earlier.'));
 }
