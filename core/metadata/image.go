@@ -52,8 +52,9 @@ type Broker struct {
 	Fenced               bool
 	InControlledShutdown bool
 	Directories          []event.UUID
-	Offline              []event.UUID // those of Directories that this incarnation cannot write to
-	Slow                 bool         // its disk is far slower than the others', so it leads only what no other broker can
+	Offline              []event.UUID  // those of Directories that this incarnation cannot write to
+	Slow                 bool          // its disk is far slower than the others', so it leads only what no other can
+	Layout               *event.Layout // nil if it registered none, as below level 3
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.
@@ -88,7 +89,7 @@ type Partition struct {
 	Adding            []event.NodeID  // replicas being added by a reassignment
 	Removing          []event.NodeID  // replicas to remove when it completes
 	Cause             event.MoveCause // of the reassignment; the zero value without one
-	Directories       []event.UUID    // aligned with Replicas
+	Directories       []event.UUID    // aligned with Replicas; see ShardDirectory
 	ELR               []event.NodeID  // eligible leader replicas, disjoint from ISR (KIP-966)
 	LastELR           []event.NodeID
 	Recovering        bool // from an unclean election
