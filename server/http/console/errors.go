@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/http/gateway"
 )
 
@@ -21,7 +21,7 @@ func requireOnCluster(r *gateway.Request, op event.ACLOperation, purpose string)
 		return nil
 	}
 	return gateway.Errorf(http.StatusForbidden, kerr.ClusterAuthorizationFailed.Message,
-		"%s needs the %s permission on the cluster to %s", r.Caller.Principal, kmsg.ACLOperation(op), purpose)
+		"%s needs the %s permission on the cluster to %s", r.Caller.Principal, op, purpose)
 }
 
 // asRefusal gives status 409 to the errors with which server/admin refuses a change. They have no Kafka error code, so
@@ -33,5 +33,5 @@ func asRefusal(err error) error {
 	if err == nil || hasCode || hasStatus || isNetwork || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {
 		return err
 	}
-	return gateway.Errorf(http.StatusConflict, "REFUSED", "%v", err)
+	return gateway.Errorf(http.StatusConflict, "REFUSED", "%s", admin.ErrorText(err))
 }
