@@ -141,6 +141,8 @@ var policy = []row{
 		"dead-letter administration is a Kafka client, which shares only names with the core"},
 	{"server/admin/rebalance", "core/event core/metadata server/admin", "github.com/twmb/franz-go",
 		"rebalancing is a Kafka client, which shares only names with the core"},
+	{"server/admin/bundle", "server/admin server/admin/* server/diagnostics",
+		"github.com/twmb/franz-go golang.org/x/sync", "a bundle is collected by a Kafka client"},
 	{"server/admin/transactions", "server/admin", "github.com/twmb/franz-go",
 		"transaction administration is a Kafka client"},
 	{"server/api/authztest", "core/event net/kafka server/admin", "github.com/twmb/franz-go",

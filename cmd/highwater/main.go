@@ -11,8 +11,10 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/admincmd"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/bench"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/canary"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/configtool"
+	"github.com/highwater-log/highwater/cmd/highwater/internal/debugtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/devcluster"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/records"
@@ -67,6 +69,7 @@ simulator.`,
 		newServe(), newVersion(), configtool.New(), storagetool.NewCommand(),
 		records.NewProduceCommand(), records.NewConsumeCommand(),
 		bench.NewCommand(), logtool.NewCommand(), devcluster.NewCommand(),
+		canary.NewCommand(), debugtool.NewCommand(), debugtool.NewDoctorCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
 	return root

@@ -46,7 +46,7 @@ type Mode struct {
 	DSync bool
 }
 
-// Config configures a Loop. All fields are required.
+// Config configures a Loop. All fields but Recover are required.
 type Config struct {
 	Mode  Mode
 	Files Files
@@ -60,6 +60,8 @@ type Config struct {
 	// call Close.
 	Done func(event.Event)
 	Log  *slog.Logger
+	// Recover, if not nil, is deferred by the reaper, so that the process can report an invariant violation there.
+	Recover func()
 }
 
 // Loop executes disk effects.

@@ -17,6 +17,9 @@ type completion struct {
 
 // reap reports completions until the loop is closed.
 func (l *Loop) reap() {
+	if l.c.Recover != nil {
+		defer l.c.Recover()
+	}
 	var finished []completion
 	for {
 		if err := l.ring.Wait(); err != nil {

@@ -19,7 +19,7 @@ type CanaryReport struct {
 	Topic string `json:"topic"`
 	// Problem says why the canary cannot maintain its topic, once that has lasted for its alarm period.
 	Problem string         `json:"problem,omitempty"`
-	Brokers []CanaryBroker `json:"brokers"` // those that are up, or that have failing probes
+	Brokers []CanaryBroker `json:"brokers"` // those that are registered
 	// Violations are those of the last hour, with at most one entry for each kind.
 	Violations []CanaryViolation `json:"violations"`
 }

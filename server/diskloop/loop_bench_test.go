@@ -63,7 +63,7 @@ func newFixture(t testing.TB, choice, root string, depth int) *fixture {
 	})
 	w.loop, err = Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) {
 		w.done <- ev
-	})
+	}, nil)
 	if err != nil {
 		t.Skip(err)
 	}

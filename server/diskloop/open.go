@@ -24,13 +24,13 @@ type Loop interface {
 }
 
 // Open starts the loop selected by choice, a value of disk.loop. done receives one IODone event per submitted effect,
-// on any goroutine, with Now and Wall unset. It must not call Close.
-func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event)) (Loop, error) {
+// on any goroutine, with Now and Wall unset. It must not call Close. recoverFatal is loop.Config.Recover.
+func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event), recoverFatal func()) (Loop, error) {
 	p := newPacer(done)
 	portable := posix.New(dir, log, p.complete)
 	portable.Pacer = p
 	var err error
-	p.Loop, err = choose(choice, dir, portable, log, p.complete)
+	p.Loop, err = choose(choice, dir, portable, log, p.complete, recoverFatal)
 	if err != nil {
 		return nil, err
 	}
@@ -38,12 +38,12 @@ func Open(choice string, dir *files.Dir, log *slog.Logger, done func(event.Event
 }
 
 func choose(
-	choice string, dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event),
+	choice string, dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event), recoverFatal func(),
 ) (Loop, error) {
 	if choice == config.LoopPosix {
 		return portable, nil
 	}
-	fast, err := openUring(dir, portable, log, done)
+	fast, err := openUring(dir, portable, log, done, recoverFatal)
 	switch {
 	case err == nil:
 		return fast, nil
@@ -74,12 +74,15 @@ type uringLoop struct {
 // Name implements Loop.
 func (n *uringLoop) Name() string { return "io_uring, " + n.mode.String() }
 
-func openUring(dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event)) (*uringLoop, error) {
+func openUring(
+	dir *files.Dir, portable *posix.Loop, log *slog.Logger, done func(event.Event), recoverFatal func(),
+) (*uringLoop, error) {
 	c := loop.Config{
 		Mode:  loop.Mode{Direct: dir.Mode().Direct, DSync: dir.Mode().DSync},
 		Files: dirFiles{dir}, Fallback: portable, Alloc: files.Alloc, Status: posix.StatusOf, Done: done, Log: log,
+		Recover: recoverFatal,
 	}
-	if err := probeUring(dir, c); err != nil {
+	if err := probeUring(c, dir.ProbeWith); err != nil {
 		return nil, err
 	}
 	l, err := loop.New(c)

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/io_uring/loop"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/posix"
 )
 
 // errSubmitRejected means that io_uring_setup succeeded but io_uring_enter failed.
@@ -21,8 +22,25 @@ type uringProbe struct {
 	done chan event.Event
 }
 
-// probeUring durably writes and reads back one block through a ring configured by c.
-func probeUring(dir *files.Dir, c loop.Config) error {
+// CheckUring returns why a broker could not use io_uring for the file at path, which works in the given mode, or nil.
+// It overwrites the file's first block.
+func CheckUring(path string, mode files.Mode) error {
+	c := loop.Config{
+		Mode: loop.Mode{Direct: mode.Direct, DSync: mode.DSync}, Alloc: files.Alloc, Status: posix.StatusOf,
+	}
+	err := probeUring(c, func(write func(int, []byte) error, read func(int, []byte) (int, error)) error {
+		return files.ProbeFileWith(path, mode, write, read)
+	})
+	if err != nil {
+		return errors.New(unavailableReason(err))
+	}
+	return nil
+}
+
+// probeUring durably writes and reads back one block through a ring configured by c. probe is like Dir.ProbeWith.
+func probeUring(
+	c loop.Config, probe func(write func(int, []byte) error, read func(int, []byte) (int, error)) error,
+) error {
 	t := &uringProbe{done: make(chan event.Event, 1)}
 	status := c.Status
 	c.Files, c.Fallback = t, t
@@ -38,7 +56,7 @@ func probeUring(dir *files.Dir, c loop.Config) error {
 		return err
 	}
 	defer t.loop.Close()
-	return dir.ProbeWith(t.write, t.read)
+	return probe(t.write, t.read)
 }
 
 func (t *uringProbe) write(fd int, p []byte) error {

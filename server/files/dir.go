@@ -139,13 +139,22 @@ func MaxConnections() int {
 	return max(int(left)-maxOpenFiles()-reservedDescriptors-accepted-dialed, least)
 }
 
+// maxCachedFiles is the size of the handle cache if the open file limit allows it.
+const maxCachedFiles = 16384
+
+// DescriptorsFor returns the open file limit that allows the given number of connections and a full handle cache.
+func DescriptorsFor(connections int) int {
+	const httpSockets = maxCachedFiles/16 + maxCachedFiles/8 // see HTTPSockets
+	return max(2*maxCachedFiles, connections+maxCachedFiles+reservedDescriptors+httpSockets)
+}
+
 // maxOpenFiles returns the size of the handle cache: half the open file limit, leaving the rest for connections.
 func maxOpenFiles() int {
-	const least, most = 64, 16384
+	const least = 64
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		slog.Warn("cannot read the open file limit (RLIMIT_NOFILE)", "assumed", least*2, "error", err)
 		return least
 	}
-	return int(min(max(limit.Cur/2, least), most))
+	return int(min(max(limit.Cur/2, least), maxCachedFiles))
 }

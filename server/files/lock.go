@@ -44,6 +44,21 @@ func Lock(root string) (release func() error, err error) {
 	return lock.Close, nil
 }
 
+// LockOwner returns the process that last locked root, and the inode of the lock file, without trying the lock. The
+// process may have exited. Both are 0 if they cannot be read.
+func LockOwner(root string) (pid int, inode uint64) {
+	lock, err := os.Open(filepath.Join(root, lockName))
+	if err != nil {
+		return 0, 0
+	}
+	defer func() { _ = lock.Close() }() // it was only read
+	var s unix.Stat_t
+	if unix.Fstat(int(lock.Fd()), &s) != nil {
+		return 0, 0
+	}
+	return readPID(lock), s.Ino
+}
+
 func flock(lock *os.File, root string) error {
 	err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	switch {

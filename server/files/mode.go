@@ -51,13 +51,16 @@ func OpenMode(path string, m Mode) (fd int, err error) {
 const probeName = "probe"
 
 // Probe returns the best mode in which a block can be written to and read back from the directory root.
-func Probe(root string) (Mode, error) {
+func Probe(root string) (Mode, error) { return ProbeFile(filepath.Join(root, probeName)) }
+
+// ProbeFile is Probe with the file at path, whose first block it overwrites.
+func ProbeFile(path string) (Mode, error) {
 	var err error
 	for _, m := range []Mode{{Direct: true, DSync: true}, {Direct: true}, {}} {
 		if m.Direct && platform.OpenDirect == 0 {
 			continue
 		}
-		if err = probeMode(filepath.Join(root, probeName), m); err == nil {
+		if err = probeMode(path, m); err == nil {
 			return m, nil
 		}
 		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EACCES) || errors.Is(err, unix.EROFS) {
@@ -68,17 +71,18 @@ func Probe(root string) (Mode, error) {
 }
 
 func probeMode(path string, m Mode) error {
-	return probeWith(path, m,
+	return ProbeFileWith(path, m,
 		func(fd int, p []byte) error { return WriteBlocks(fd, p, 0, true, m) },
 		func(fd int, p []byte) (int, error) { return ReadBlocks(fd, p, 0) })
 }
 
 // ProbeWith repeats the probe in the directory's mode, using the caller's functions to write and read at offset 0.
 func (d *Dir) ProbeWith(write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error)) error {
-	return probeWith(filepath.Join(d.root, probeName), d.mode, write, read)
+	return ProbeFileWith(filepath.Join(d.root, probeName), d.mode, write, read)
 }
 
-func probeWith(
+// ProbeFileWith is Dir.ProbeWith for the file at path, in mode m.
+func ProbeFileWith(
 	path string, m Mode, write func(fd int, p []byte) error, read func(fd int, p []byte) (int, error),
 ) (err error) {
 	fd, err := OpenMode(path, m)

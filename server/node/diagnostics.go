@@ -37,8 +37,11 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
 		Metrics: writeMetrics,
 		Events: func(w io.Writer) error {
+			now, wall := s.clock.read()
+			date := time.UnixMilli(wall).UTC().Format(time.RFC3339Nano)
+			_, err := fmt.Fprintf(w, "the time %s below is %s\n", now, date)
 			s.DumpTrace(w)
-			return nil
+			return err
 		},
 	})
 }
@@ -73,15 +76,20 @@ type processDescription struct {
 	Shards    int            `json:"shards"`
 	DiskLoop  string         `json:"disk_loop"`
 	Listeners []string       `json:"listeners"`
+	Voters    []event.NodeID `json:"voters"`
 	Live      []health.Check `json:"livez"`
 	InSync    []health.Check `json:"syncz"`
 }
 
 func (s *Server) describeProcess(started time.Time) processDescription {
+	var voters []event.NodeID
+	for _, v := range s.counters.Workers[0].Read().Voters {
+		voters = append(voters, v.Node)
+	}
 	return processDescription{
 		Node: s.config.NodeID, PID: os.Getpid(), Started: started.UTC(), Now: time.Now().UTC(),
 		CPUs: runtime.GOMAXPROCS(0), Shards: s.Shards(), DiskLoop: s.DiskLoop(), Listeners: s.Addresses(),
-		Live: s.Live(), InSync: s.InSync(),
+		Voters: voters, Live: s.Live(), InSync: s.InSync(),
 	}
 }
 

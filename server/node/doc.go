@@ -41,6 +41,8 @@
 //	      rejected before any store is opened and is left unchanged. (by construction)
 //	SH-7  The first worker to halt stops all loops, and its reason becomes the broker's.
 //
+// A connection's reader answers diagnostic queries itself, so that they need no event loop (diagnostics.go).
+//
 // The package makes no decisions about data and knows no file format or protocol field.
 //
 // Start reading at server.go, then loop.go, run_state.go and connection.go.

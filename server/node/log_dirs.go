@@ -26,7 +26,7 @@ func (s *Server) openDiskLoop(dir *files.Dir) (diskloop.Loop, error) {
 	l, err := diskloop.Open(s.config.DiskLoop, dir, s.log, func(ev event.Event) {
 		watch.Complete(ev.IO)
 		s.deliverCompletion(ev)
-	})
+	}, s.recoverFatal)
 	if err != nil {
 		return nil, err
 	}

@@ -70,13 +70,22 @@ func (t *trace) dump(w io.Writer) {
 	_, _ = io.WriteString(w, b.String())
 }
 
-func (t *trace) render(w *strings.Builder) {
+// snapshot returns a copy of the lines, oldest first, so that the worker does not wait while they are formatted.
+func (t *trace) snapshot() (lines []traceLine, count uint64) {
+	lines = make([]traceLine, 0, traceLines)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	shown := min(t.count, traceLines)
-	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.count)
-	for i := range int(shown) {
-		l := &t.lines[(t.next+traceLines-int(shown)+i)%traceLines]
+	if t.count >= traceLines {
+		lines = append(lines, t.lines[t.next:]...)
+	}
+	return append(lines, t.lines[:t.next]...), t.count
+}
+
+func (t *trace) render(w *strings.Builder) {
+	lines, count := t.snapshot()
+	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", len(lines), count)
+	for i := range lines {
+		l := &lines[i]
 		mark, text := ">", ""
 		if l.effect.Op != event.OpNone {
 			mark, text = "  <", l.effect.String()

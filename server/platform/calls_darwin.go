@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	OpenDirect = 0
-	PollHangup = unix.POLLHUP
+	OpenDirect  = 0
+	OpenUnnamed = 0
+	PollHangup  = unix.POLLHUP
 
 	AdviseHugePages   = unix.MADV_NORMAL
 	AdviseNoHugePages = unix.MADV_NORMAL
@@ -41,6 +42,7 @@ func AllocateKeepSize(int, int64) error           { return unix.EOPNOTSUPP }
 func TakeWriteLease(uintptr) error                { return unix.ENOSYS }
 func Volume(string) (uint64, bool, error)         { return 0, false, unix.ENOSYS }
 func SetUserTimeout(uintptr, time.Duration) error { return unix.ENOSYS }
+func ClockError() (time.Duration, bool, error)    { return 0, false, unix.ENOSYS }
 
 func Space(s *unix.Statfs_t) (free, size int64) {
 	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize)

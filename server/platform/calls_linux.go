@@ -11,6 +11,9 @@ import (
 // OpenDirect is the flag of open(2) that bypasses the page cache.
 const OpenDirect = unix.O_DIRECT
 
+// OpenUnnamed is the flag of open(2) that creates a file without a name in a directory.
+const OpenUnnamed = unix.O_TMPFILE
+
 // PollHangup is the event of poll(2) for a socket that the other side has closed.
 const PollHangup = unix.POLLRDHUP
 
@@ -73,6 +76,13 @@ func Space(s *unix.Statfs_t) (free, size int64) {
 // SetUserTimeout makes the kernel drop a TCP connection whose data is unacknowledged for d.
 func SetUserTimeout(fd uintptr, d time.Duration) error {
 	return unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+}
+
+// ClockError returns the kernel's bound on the error of the time of day, and whether a daemon keeps it synchronized.
+func ClockError() (maxError time.Duration, synchronized bool, err error) {
+	var t unix.Timex
+	state, err := unix.Adjtimex(&t)
+	return time.Duration(t.Maxerror) * time.Microsecond, state != unix.TIME_ERROR, err
 }
 
 // ChildAttributes gives a child its own process group, and sends it orphaned when the thread that started it exits.

@@ -49,7 +49,7 @@ func realLoop(t *testing.T, choice, root string) *loop {
 		t.Fatal(err)
 	}
 	done := make(chan event.Event, 16)
-	l, err := diskloop.Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) { done <- ev })
+	l, err := diskloop.Open(choice, dir, slog.New(slog.DiscardHandler), func(ev event.Event) { done <- ev }, nil)
 	t.Cleanup(func() {
 		if l != nil {
 			l.Close()

@@ -9,3 +9,7 @@ scrape_configs:
   - job_name: highwater
     static_configs:
       - targets: [b1.example.com:9644, b2.example.com:9644, b3.example.com:9644]
+
+# With a canary (docs/operating/canary.md), add canary-alerts.yml to rule_files, and this job:
+#  - job_name: canary
+#    static_configs: [{targets: [app1.example.com:9645]}]

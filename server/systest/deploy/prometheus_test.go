@@ -31,10 +31,16 @@ func findProgram(t *testing.T, name string) string {
 
 func startPrometheus(t *testing.T, targets ...string) *prometheus {
 	t.Helper()
+	return launchPrometheus(t, shipped(t, "monitoring/prometheus.yml"), shipped(t, "monitoring/alerts.yml"), targets...)
+}
+
+// launchPrometheus is startPrometheus with the given texts of the configuration and the rules.
+func launchPrometheus(t *testing.T, config, rules string, targets ...string) *prometheus {
+	t.Helper()
 	dir, p := t.TempDir(), &prometheus{process.FreeAddress(t)}
-	config := strings.ReplaceAll(shipped(t, "monitoring/prometheus.yml"), "15s", "1s")
+	config = strings.ReplaceAll(config, "15s", "1s")
 	config = regexp.MustCompile(`targets: .*`).ReplaceAllString(config, "targets: ["+strings.Join(targets, ", ")+"]")
-	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(shipped(t, "monitoring/alerts.yml"), "for: 0s")
+	rules = regexp.MustCompile(`for: \w+`).ReplaceAllString(rules, "for: 0s")
 	target.Must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	target.Must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(rules), 0o600))
 	cmd := process.Command(t.Context(), findProgram(t, "prometheus"), "--config.file", dir+"/prometheus.yml",

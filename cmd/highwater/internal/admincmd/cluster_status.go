@@ -52,10 +52,12 @@ scripts:
   voter-lagging                 a voter has not caught up with the metadata log for 5s
   voter-replaced                a voter has a new data directory and has not regained its vote yet
   quorum-without-spare          one more voter failure would leave the quorum without a majority
+  canary-failing                a canary's writes, reads or connections have failed for 30s
+  canary-violation              a canary has found a record lost, duplicated, reordered or corrupted
   internal-topics-few-replicas  offsets, transactions or schemas have fewer replicas than the cluster should give them
 
 The warning topics-few-replicas lists topics with one replica, or fewer than the default. It does not
-change the exit code.
+change the exit code. Neither do canary-silent and canary-unprobed; see 'highwater canary'.
 
 With --restart, report instead whether stopping that broker would interrupt service:
 
@@ -152,6 +154,7 @@ func printClusterStatus(w io.Writer, f *admin.Cluster) {
 	} else {
 		printFindings(w, f.Findings)
 	}
+	printCanaries(w, f.Canaries)
 	for _, warning := range f.Warnings {
 		cli.Linef(w, "warning (%s): %s", warning.ID, warning.Reason)
 	}

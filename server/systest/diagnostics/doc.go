@@ -1,0 +1,2 @@
+// Package diagnostics tests the canary, `cluster clients`, `debug bundle` and `doctor` with the real binary.
+package diagnostics
