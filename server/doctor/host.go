@@ -59,7 +59,7 @@ func checkLimit(dataDirs []string, name string, judge func(limit int64) Result) 
 		return problem(Warning, procRemedy, "the limit is unknown: %v", err)
 	}
 	r := judge(softLimit(string(table), name))
-	r.Detail += " (" + whose + ")"
+	r.Detail = whose + ": " + r.Detail
 	return r
 }
 

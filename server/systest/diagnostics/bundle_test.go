@@ -78,7 +78,8 @@ func TestSecuredCluster(t *testing.T) {
 		"sasl.enabled.mechanisms=SCRAM-SHA-512,OAUTHBEARER", "group.initial.rebalance.delay.ms=0",
 		"sasl.oauthbearer.jwks.endpoint.url=https://user:"+marker+"@"+closed+"/keys?token="+marker,
 		"remote.storage.url=s3://bucket/prefix", "remote.storage.s3.endpoint=http://"+closed,
-		"remote.storage.s3.region=local", "ssl.keystore.password="+marker, "min.insync.replicas=1")
+		"remote.storage.s3.region=local", "ssl.keystore.password="+marker, "min.insync.replicas=1",
+		"default.replication.factor=2", "offsets.topic.replication.factor=2")
 	s.addUser("guest")
 	startTraffic(s)
 	t.Run("clients", func(*testing.T) { testClients(s) })

@@ -125,6 +125,9 @@ func TestCanary_FollowsTheCluster(t *testing.T) {
 	k.awaitAbove(`unprobed_seconds{broker="4"}`, 2)
 	s.run("admin", 0, "cluster drain 4 --plan", "hosts no partitions")
 	added.Stop(t)
+	target.Until(t, timeout, "broker 4 to be fenced", func() bool {
+		return k.value(`unprobed_seconds{broker="4"}`) == 0
+	})
 	added.Start(t) // A broker that returns gets a partition again.
 	k.awaitProbes(4)
 	added.Stop(t)

@@ -100,10 +100,10 @@ func (c *canary) newClient(ctx context.Context, more ...kgo.Opt) (*kgo.Client, e
 
 // maintain reads a view, starts the probes that it calls for, and makes at most one change to the topic.
 func (c *canary) maintain(ctx context.Context) (changed bool, err error) {
-	limited, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
-	v, err := readView(limited, c.nextSource(), c.topic)
-	c.viewFailed = err != nil
+	v, err := c.nextView(ctx)
+	if v == nil { // That broker may just have stopped.
+		v, err = c.nextView(ctx)
+	}
 	if v != nil {
 		c.view.Store(v)
 		c.results.recordView(v, time.Now())
@@ -116,6 +116,8 @@ func (c *canary) maintain(ctx context.Context) (changed bool, err error) {
 	if len(change.partitions) == 0 {
 		return false, nil
 	}
+	limited, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
 	if err := c.apply(limited, v, change); err != nil {
 		return false, err
 	}
@@ -123,9 +125,9 @@ func (c *canary) maintain(ctx context.Context) (changed bool, err error) {
 	return true, nil
 }
 
-// nextSource takes turns between the brokers, so that one with old metadata cannot mislead the canary for long. After
-// a failure, the bootstrap brokers take part, because all known brokers may have been replaced.
-func (c *canary) nextSource() *kgo.Broker {
+// nextView reads a view; see readView. It takes turns between the brokers, so that one with old metadata cannot mislead
+// the canary for long. After a failure, the bootstrap brokers take part, because all known ones may have been replaced.
+func (c *canary) nextView(ctx context.Context) (*view, error) {
 	var sources []*kgo.Broker
 	for _, b := range c.view.Load().up() {
 		sources = append(sources, c.control.Broker(int(b.Node)))
@@ -134,7 +136,11 @@ func (c *canary) nextSource() *kgo.Broker {
 		sources = append(sources, c.control.SeedBrokers()...)
 	}
 	c.turn++
-	return sources[c.turn%len(sources)]
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	v, err := readView(ctx, sources[c.turn%len(sources)], c.topic)
+	c.viewFailed = v == nil
+	return v, err
 }
 
 // startProbes gives each partition of v a probe. The probes of a deleted topic fail until it has a successor.

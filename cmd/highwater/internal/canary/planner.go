@@ -37,6 +37,8 @@ const (
 	maxReplicas = 3
 	// reclaimAfter is how long a broker waits for a new partition after a reassignment has taken its own.
 	reclaimAfter = 10 * time.Minute
+	// drainedFor replaces it if the broker has lost all its replicas of the topic, and so is probably being removed.
+	drainedFor = time.Hour
 )
 
 // change is a step towards a topic in which every broker that is up is the preferred leader of a partition.
@@ -82,8 +84,8 @@ func (p *planner) plan(v *view, now time.Time) change {
 	return change{assign(missing, usable, fewest), false, fmt.Sprintf("broker %d has no partition", missing[0].Node)}
 }
 
-// observe returns the brokers that may get replicas, and those of them that need a partition. A broker that has lost
-// all its replicas while it was up is being drained, so it is in neither list.
+// observe returns the brokers that may get replicas, and those of them that need a partition. A broker that is being
+// drained is in neither list.
 func (p *planner) observe(v *view, now time.Time) (usable, missing []admin.Broker) {
 	before := p.preferred
 	p.preferred = map[int32]time.Time{}
@@ -98,7 +100,7 @@ func (p *planner) observe(v *view, now time.Time) (usable, missing []admin.Broke
 			missing = append(missing, b)
 		default:
 			p.preferred[b.Node] = last
-			if !v.anyPartition(hosts) {
+			if !v.anyPartition(hosts) && now.Sub(last) < drainedFor {
 				continue
 			}
 			if now.Sub(last) >= reclaimAfter {
