@@ -39,8 +39,9 @@
 // broker.
 //
 // The active controller also fences silent brokers (fencing.go), moves leaderships off broken links
-// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Changing the
-// shard count is an offline step before startup (reshard.go).
+// (links.go), restores preferred leaders (leader_rebalance.go) and changes the voter set (voters.go). Resharding is an
+// offline step before startup (reshard.go). A broker can also gain empty shards (layout.go) and replace a damaged one
+// (rebuild.go).
 //
 // Invariants:
 //
@@ -53,7 +54,7 @@
 //	K-4  A halted worker does nothing further.
 //	K-5  Batches received in one turn share a group commit: every store owner stepped in a turn is notified of its
 //	     end.
-//	K-6  A broker refuses to start unless its ID, shard count and stores match the directory's registration, or
+//	K-6  A broker refuses to start unless its ID and its stores, apart from added ones, match its registration, or
 //	     none of its stores is registered.
 //	K-7  No partition log has a leader epoch that is missing from the metadata log, because shards learn only of
 //	     durable epochs. If one does, the broker refuses to start, on every attempt.
@@ -61,6 +62,8 @@
 //	     a stale copy and is not opened. A shard serves only after its incarnation is recorded.
 //	K-9  Controlled shutdown stops the shards only when all local state machines know the new leaders, a majority of
 //	     voters is unreachable, or the timeout expires.
+//	K-20  A broker registers only with a shard count that has every shard to which its replicas are assigned.
+//	K-21  A damaged shard is replaced only while other brokers lead all its partitions. (by construction)
 //
 // Start reading at worker.go, then metadata_manager.go.
 package broker

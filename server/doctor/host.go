@@ -38,7 +38,8 @@ func lockHolder(dir string) int {
 	pid, inode := files.LockOwner(dir)
 	for line := range strings.Lines(string(table)) {
 		f := strings.Fields(line) // see proc_locks(5)
-		if len(f) > 5 && f[1] == "FLOCK" && f[4] == strconv.Itoa(pid) && strings.HasSuffix(f[5], fmt.Sprint(":", inode)) {
+		if len(f) > 5 && f[1] == "FLOCK" && f[4] == strconv.Itoa(pid) &&
+			strings.HasSuffix(f[5], fmt.Sprint(":", inode)) {
 			return pid
 		}
 	}

@@ -18,7 +18,8 @@ import (
 // for one that has stalled, which must not keep the broker from answering diagnostic queries.
 func TestViolation_DumpsRecentEvents(t *testing.T) {
 	c, err := config.Load("", nil, parseSettings([]string{
-		"log.dirs=" + t.TempDir(), "listeners=127.0.0.1:0", "journal.bytes=64MiB", "log.reserve.bytes=0", "num.shards=2",
+		"log.dirs=" + t.TempDir(), "listeners=127.0.0.1:0", "journal.bytes=64MiB", "log.reserve.bytes=0",
+		"num.shards=2",
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +44,8 @@ func TestViolation_DumpsRecentEvents(t *testing.T) {
 		s.Wait()
 	}()
 	<-s.Ready()
-	s.loops[1].queue.push(event.Event{Kind: event.KindIODone, IO: event.NewIOID(event.Machine{Role: event.RoleShard, Index: 1}, 987_654)})
+	neverIssued := event.NewIOID(event.Machine{Role: event.RoleShard, Index: 1}, 987_654)
+	s.loops[1].queue.push(event.Event{Kind: event.KindIODone, IO: neverIssued})
 	r := <-reports
 	if _, ok := r.panicked.(invariant.Violation); !ok {
 		t.Errorf("Fatal got %v, want a violation", r.panicked)

@@ -102,7 +102,8 @@ func (c *collector) add(name string, content []byte, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		c.manifest.Parts = append(c.manifest.Parts, Part{Name: name, Error: string(hideURLSecrets([]byte(err.Error())))})
+		reason := hideURLSecrets([]byte(err.Error()))
+		c.manifest.Parts = append(c.manifest.Parts, Part{Name: name, Error: string(reason)})
 		return
 	}
 	c.manifest.Parts = append(c.manifest.Parts, Part{Name: name, Bytes: len(content)})

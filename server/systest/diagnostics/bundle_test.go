@@ -144,8 +144,8 @@ func testBundle(s *secured) {
 	for _, id := range []string{"1", "2", "3"} {
 		for name, text := range map[string]string{
 			"config.json": `"node.id": "` + id, "process.json": `"node": ` + id, "metrics.txt": "highwater_ready",
-			"events.txt": "events (>) and effects (<)", "goroutines.txt": "node.(*loop).run", "heap.pprof": "inuse_space",
-			"cpu.pprof": "nanoseconds",
+			"events.txt": "events (>) and effects (<)", "goroutines.txt": "node.(*loop).run",
+			"heap.pprof": "inuse_space", "cpu.pprof": "nanoseconds",
 		} {
 			want["node-"+id+"/"+name] = text
 		}
@@ -187,7 +187,8 @@ func testFrozenBroker(s *secured) {
 		}
 		files := readBundle(t, path)
 		return target.Expect(files["node-1/metrics.txt"] != "" && files["node-3/events.txt"] != "" &&
-			strings.Contains(files["manifest.json"], "no response"), "the bundle lacks parts:\n%s", files["manifest.json"])
+			strings.Contains(files["manifest.json"], "no response"),
+			"the bundle lacks parts:\n%s", files["manifest.json"])
 	})
 	s.await("admin", 0, "cluster clients --window 100ms --timeout 2s", "shop-client", "broker 2 is fenced: no response")
 }

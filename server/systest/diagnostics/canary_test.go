@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/server/diagnostics"
@@ -184,6 +185,19 @@ func TestCanary_ReportsOutages(t *testing.T) {
 	if total := k.stop(0).Total; total.Failed == 0 {
 		t.Errorf("got %+v, want failures", total)
 	}
+}
+
+// A broker that accepts no replicas does not keep the canary from probing the others.
+func TestCanary_SkipsCordonedBroker(t *testing.T) {
+	t.Parallel()
+	c := target.Highwater(t, highwater, 2, small...)
+	cordon := []kadm.AlterConfig{{Name: "cordoned.log.dirs", Value: new("*")}}
+	altered := target.Value(c.Admin(t).AlterBrokerConfigs(t.Context(), cordon, 2))
+	target.Must(t, altered[0].Err)
+	k := startCanary(t, c, "--timeout 1m --alarm-after 1s")
+	k.awaitProbes(1)
+	await(t, c, 10, "cluster status", "canary-unprobed", "broker 2 (__canary)") // two voters have no spare
+	k.stop(0)
 }
 
 func TestCanary_DetectsViolations(t *testing.T) {

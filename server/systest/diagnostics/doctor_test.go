@@ -86,7 +86,8 @@ func TestDoctor_BesideBroker(t *testing.T) {
 	results := runDoctor(t, "--data", b.Data, "--timeout", "1m")
 	wantResult(t, results["directory"], doctor.OK, fmt.Sprint("in use by process ", b.PID()))
 	wantResult(t, results["open-files"], doctor.Failure, "the limit of 900")
-	if usesRing := strings.Contains(b.Output(), "via io_uring"); usesRing != (results["io-uring"].Verdict == doctor.OK) {
+	usesRing := strings.Contains(b.Output(), "via io_uring")
+	if usesRing != (results["io-uring"].Verdict == doctor.OK) {
 		t.Errorf("got %+v, and the broker's use of io_uring is %t", results["io-uring"], usesRing)
 	}
 	if snapshot() != before {

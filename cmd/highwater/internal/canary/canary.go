@@ -74,12 +74,12 @@ func (c *canary) run(ctx context.Context) (err error) {
 		}
 	})
 	for ctx.Err() == nil {
-		changed, err := c.maintain(ctx)
+		again, err := c.maintain(ctx)
 		if ctx.Err() == nil {
 			c.results.recordMaintenance(err, time.Now())
 		}
 		pause := viewInterval
-		if changed {
+		if again {
 			pause /= 10
 		}
 		_ = admin.Sleep(ctx, pause) // the loop checks ctx
@@ -98,8 +98,9 @@ func (c *canary) newClient(ctx context.Context, more ...kgo.Opt) (*kgo.Client, e
 	}, more)...)
 }
 
-// maintain reads a view, starts the probes that it calls for, and makes at most one change to the topic.
-func (c *canary) maintain(ctx context.Context) (changed bool, err error) {
+// maintain reads a view, starts the probes that it calls for, and makes at most one change to the topic. again
+// means that the next step need not wait.
+func (c *canary) maintain(ctx context.Context) (again bool, err error) {
 	v, err := c.nextView(ctx)
 	if v == nil { // That broker may just have stopped.
 		v, err = c.nextView(ctx)
@@ -113,12 +114,18 @@ func (c *canary) maintain(ctx context.Context) (changed bool, err error) {
 	}
 	c.startProbes(ctx, v)
 	change := c.planner.plan(v, time.Now())
+	if len(change.partitions) == 0 && v.topic == nil {
+		return false, errors.New("create the topic: every broker is fenced or cordoned")
+	}
 	if len(change.partitions) == 0 {
 		return false, nil
 	}
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if err := c.apply(limited, v, change); err != nil {
+		if c.planner.noteRefusal(err, time.Now()) {
+			return true, nil
+		}
 		return false, err
 	}
 	c.log.Info("changed the topic", "reason", change.reason, "created", change.create, "partitions", change.partitions)

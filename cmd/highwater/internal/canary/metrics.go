@@ -38,7 +38,8 @@ func newInstruments() *instruments {
 			Help: "Probes by leader and result. A failure counts once for each interval that it took.",
 		}, []string{"broker", "result"}),
 		violations: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: metricPrefix + "violations_total", Help: "Records that were lost, duplicated, reordered or corrupted.",
+			Name: metricPrefix + "violations_total",
+			Help: "Records that were lost, duplicated, reordered or corrupted.",
 		}, []string{"kind"}),
 		write:    histogram("write_seconds", "Seconds until a write is acknowledged, including retries."),
 		endToEnd: histogram("end_to_end_seconds", "Seconds from the start of a write until it has been read."),

@@ -58,7 +58,8 @@ func readView(ctx context.Context, source kmsg.Requestor, topic string) (*view, 
 			v.topic.Partitions = append(v.topic.Partitions,
 				logs.Partition{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas})
 		}
-		slices.SortFunc(v.topic.Partitions, func(a, b logs.Partition) int { return cmp.Compare(a.Partition, b.Partition) })
+		slices.SortFunc(v.topic.Partitions,
+			func(a, b logs.Partition) int { return cmp.Compare(a.Partition, b.Partition) })
 	}
 	return v, nil
 }
@@ -90,7 +91,9 @@ func (c *canary) apply(ctx context.Context, v *view, change change) error {
 }
 
 func (c *canary) createTopic(ctx context.Context, partitions [][]int32) error {
-	t := kmsg.CreateTopicsRequestTopic{Topic: c.topic, NumPartitions: -1, ReplicationFactor: -1, Configs: topicConfigs()}
+	t := kmsg.CreateTopicsRequestTopic{
+		Topic: c.topic, NumPartitions: -1, ReplicationFactor: -1, Configs: topicConfigs(),
+	}
 	for i, replicas := range partitions {
 		t.ReplicaAssignment = append(t.ReplicaAssignment,
 			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
@@ -111,7 +114,9 @@ func (c *canary) addPartitions(ctx context.Context, existing int, partitions [][
 	for _, replicas := range partitions {
 		t.Assignment = append(t.Assignment, kmsg.CreatePartitionsRequestTopicAssignment{Replicas: replicas})
 	}
-	req := &kmsg.CreatePartitionsRequest{TimeoutMillis: c.timeoutMillis(), Topics: []kmsg.CreatePartitionsRequestTopic{t}}
+	req := &kmsg.CreatePartitionsRequest{
+		TimeoutMillis: c.timeoutMillis(), Topics: []kmsg.CreatePartitionsRequestTopic{t},
+	}
 	resp, err := req.RequestWith(ctx, c.control)
 	if err == nil && len(resp.Topics) > 0 {
 		err = admin.ResponseError(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
