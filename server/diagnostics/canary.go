@@ -55,6 +55,7 @@ type ReceivedReport struct {
 // Limits of a canaryTable.
 const (
 	maxCanaries    = 16
+	maxReportItems = 2000
 	reportLifetime = time.Hour
 )
 

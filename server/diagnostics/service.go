@@ -32,7 +32,7 @@ type Sources struct {
 
 // Limits of a Service.
 const (
-	maxQueries = 8 // in progress, besides those about canaries
+	maxQueries = 4 // in progress, of each class
 	// queueTimeout is how long a query waits for one of them to finish.
 	queueTimeout = 5 * time.Second
 	// Results above smallResult bytes may total resultBudget bytes in each budgetPeriod. That bounds the memory of
@@ -45,8 +45,9 @@ const (
 // Service answers the queries for one broker. It is safe for concurrent use.
 type Service struct {
 	sources  Sources
-	slots    chan struct{}
 	canaries canaryTable
+	// Each class of queries has its own slots, so that users with fewer permissions cannot block the others.
+	canarySlots, clientSlots, otherSlots chan struct{}
 
 	mu        sync.Mutex
 	spent     int // bytes of large results in the current period
@@ -55,7 +56,20 @@ type Service struct {
 
 // NewService returns a Service that reads from sources.
 func NewService(sources Sources) *Service {
-	return &Service{sources: sources, slots: make(chan struct{}, maxQueries)}
+	return &Service{
+		sources: sources, canarySlots: make(chan struct{}, maxQueries), clientSlots: make(chan struct{}, maxQueries),
+		otherSlots: make(chan struct{}, maxQueries),
+	}
+}
+
+func (s *Service) slotsFor(q *Query) chan struct{} {
+	switch q.Subject {
+	case SubjectCanaries, SubjectReport:
+		return s.canarySlots
+	case SubjectClients:
+		return s.clientSlots
+	}
+	return s.otherSlots
 }
 
 // Answer returns the result of an encoded Query; see Decompress. It blocks for the query's window, or until ctx is
@@ -68,14 +82,13 @@ func (s *Service) Answer(ctx context.Context, client *event.Identity, query []by
 	if f := s.authorize(client, q); f.Code != event.CodeNone {
 		return nil, f
 	}
-	if brief := q.Node == nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport); !brief {
-		select {
-		case s.slots <- struct{}{}:
-			defer func() { <-s.slots }()
-		case <-time.After(queueTimeout):
-			return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
-				Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
-		}
+	slots := s.slotsFor(q)
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-time.After(queueTimeout):
+		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
+			Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
 	}
 	result, err := compress(func(w io.Writer) error { return s.write(ctx, w, client, q) })
 	if err != nil {
@@ -101,6 +114,12 @@ func parseQuery(query []byte) (*Query, error) {
 	}
 	if q.Subject == SubjectReport && (q.Report == nil || !strings.HasPrefix(q.Report.Topic, CanaryTopic)) {
 		return nil, fmt.Errorf("a canary's report must name a topic that starts with %s", CanaryTopic)
+	}
+	if q.Subject == SubjectReport && len(q.Report.Brokers)+len(q.Report.Violations) > maxReportItems {
+		return nil, fmt.Errorf("a canary's report may list at most %d brokers and violations", maxReportItems)
+	}
+	if q.Node != nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport) {
+		return nil, errors.New("queries about canaries are not passed on to other nodes")
 	}
 	return q, nil
 }

@@ -161,6 +161,10 @@ func (c *connection) answerDiagnostics(out *api.Outcome) {
 	if len(query) == 0 || c.identity == nil {
 		return
 	}
+	if peerClosed(c.socket) { // Otherwise the slow queries that a client has pipelined would outlive it.
+		*out = api.Outcome{Close: true, Reason: "the client has closed the connection"}
+		return
+	}
 	result, failure := c.server.diagnostics.Answer(c.server.ctx, c.identity, query)
 	if failure.Code == event.CodeClusterAuthorizationFailed || failure.Code == event.CodeTopicAuthorizationFailed {
 		c.server.counters.Principals.Of(c.identity.Principal).Denials.Add(1)

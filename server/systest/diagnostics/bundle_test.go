@@ -82,17 +82,17 @@ func TestSecuredCluster(t *testing.T) {
 		"default.replication.factor=2", "offsets.topic.replication.factor=2")
 	s.addUser("guest")
 	startTraffic(s)
-	t.Run("clients", func(*testing.T) { testClients(s) })
-	t.Run("bundle", func(*testing.T) { testBundle(s) })
-	t.Run("frozen broker", func(*testing.T) { testFrozenBroker(s) })
+	testClients(s)
+	testBundle(s)
+	testFrozenBroker(s)
 }
 
 type clientList struct{ Brokers []admin.BrokerClients }
 
 func testClients(s *secured) {
 	t := s.t
-	// A client that has logged in and sent nothing since is listed too.
-	target.Must(t, s.Client(t, login("guest"), kgo.ClientID("idle\x1b[2J")).Ping(t.Context()))
+	// An idle client is listed too, and its name cannot control the terminal.
+	target.Must(t, s.clientOf("guest", kgo.ClientID("idle\x1b[2J")).Ping(t.Context()))
 	target.Eventually(t, timeout, func() error {
 		out := s.run("admin", 0, "cluster clients --window 500ms --client-id shop --output json")
 		list := decode[clientList](t, out)
@@ -154,6 +154,10 @@ func testBundle(s *secured) {
 		if !strings.Contains(files[name], text) {
 			t.Errorf("%s lacks %q:\n%.500s", name, text, files[name])
 		}
+	}
+	const hidden = `"sasl.oauthbearer.jwks.endpoint.url": "[hidden]"`
+	if !strings.Contains(files["node-1/config.json"], hidden) {
+		t.Errorf("the configuration lacks %s", hidden)
 	}
 	secrets := []string{
 		marker, hex.EncodeToString([]byte(marker)), base64.StdEncoding.EncodeToString([]byte(marker)), "PRIVATE KEY",

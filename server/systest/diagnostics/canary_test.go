@@ -132,7 +132,7 @@ func TestCanary_FollowsTheCluster(t *testing.T) {
 	added.Start(t) // A broker that returns gets a partition again.
 	k.awaitProbes(4)
 	added.Stop(t)
-	s.await("admin", 0, "cluster unregister 4")
+	s.await("admin", 0, "cluster unregister-broker 4")
 	target.Until(t, timeout, "the series of broker 4 to go", func() bool {
 		return !strings.Contains(k.metrics(), `broker="4"`)
 	})

@@ -124,10 +124,17 @@ func (s *secured) addUser(user string) {
 	s.run("admin", 0, "user set "+user+" --password-file "+writeFile(s.t, password(user)))
 	s.writeConfig(user)
 	for _, b := range s.Brokers {
-		client := s.Client(s.t, login(user), kgo.SeedBrokers(b.Address))
+		client := s.clientOf(user, kgo.SeedBrokers(b.Address))
 		target.Eventually(s.t, timeout, func() error { return client.Ping(s.t.Context()) })
 		client.Close()
 	}
+}
+
+// clientOf is Cluster.Client for another user than admin.
+func (s *secured) clientOf(user string, opts ...kgo.Opt) *kgo.Client {
+	as := *s.Cluster
+	as.ClientOptions = []kgo.Opt{kgo.DialTLSConfig(s.certificates.Client), login(user)}
+	return as.Client(s.t, opts...)
 }
 
 // run is Cluster.Run for a user.
