@@ -246,3 +246,20 @@ func TestCanary_DetectsViolations(t *testing.T) {
 		t.Errorf("got %+v, want three kinds of violation", summary.Violations)
 	}
 }
+
+// A canary's topic belongs to its cluster, so neither a mirror nor a restore puts it in the way of another canary.
+func TestCanary_TopicIsNotCopied(t *testing.T) {
+	t.Parallel()
+	source, copied := target.Highwater(t, highwater, 1, small...), target.Highwater(t, highwater, 1, small...)
+	await(t, source, 0, "canary --for 1s --http off --timeout 1m", "0 failed")
+	source.CreateTopic(t, "backed-up", 1)
+	location := "file://" + t.TempDir()
+	source.Run(t, 0, "backup create --to "+location)
+	source.Run(t, 0, "topic delete backed-up")
+	source.CreateTopic(t, "mirrored", 1)
+	copied.Run(t, 0, "backup restore --from "+location)
+	copied.Run(t, 0, "mirror create copy --topics .* --source "+source.Bootstrap())
+	if topics := await(t, copied, 0, "topic list", "backed-up", "mirrored"); strings.Contains(topics, "__canary") {
+		t.Errorf("the canary's topic was copied:\n%s", topics)
+	}
+}
