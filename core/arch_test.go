@@ -133,7 +133,8 @@ var policy = []row{
 		"administration is a Kafka client, shared by the command line and other front ends"},
 	{"server/admin/groups", "core/metadata core/record net/kafka server/admin", "github.com/twmb/franz-go",
 		"group administration is a Kafka client, which reads batches only for their timestamps"},
-	{"server/admin/logs", "core/record net/kafka", "github.com/twmb/franz-go", "the log reader is a Kafka client"},
+	{"server/admin/logs", "core/record net/kafka server/admin", "github.com/twmb/franz-go",
+		"the log reader is a Kafka client"},
 	{"server/sasl", "core/event core/metadata net/kafka server/blocking server/config",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/xdg-go/scram github.com/go-jose/go-jose golang.org/x/oauth2",
 		"authentication needs only the metadata image, and is the only user of the SCRAM, JWT and OAuth libraries"},
@@ -153,7 +154,7 @@ var policy = []row{
 		"github.com/jhump/protoreflect google.golang.org/protobuf github.com/santhosh-tekuri/jsonschema " +
 		"github.com/dlclark/regexp2", "schema formats are independent of the broker, and alone use these libraries"},
 	{"server/schema/registry", "core/event core/metadata core/record net/kafka server/http/gateway server/schema " +
-		"server/admin core/fair", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
+		"server/admin core/fair core/acl", "github.com/twmb/franz-go", "the schema registry is a Kafka client"},
 	{"server/objectstore", "core/event", "github.com/minio/minio-go",
 		"object stores only execute requests, and alone use the S3 library"},
 	{"server/admin/tiered", "core/event core/metadata core/tier server/admin server/api server/objectstore",
@@ -181,10 +182,10 @@ var policy = []row{
 	{"server/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
 	{"server/condition", "", "", "conditions are independent of their reporters"},
-	{"server/diagnostics", "core/event core/mirror", "", "diagnostics read a broker only through functions"},
+	{"server/diagnostics", "core/acl core/event core/mirror", "", "diagnostics read a broker only through functions"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
-	{"server/http/*", "core/event core/fair core/record net/kafka server/admin server/admin/* server/http/* " +
+	{"server/http/*", "core/acl core/event core/fair core/record net/kafka server/admin server/admin/* server/http/* " +
 		"server/metrics server/schema",
 		"github.com/twmb/franz-go github.com/go-json-experiment/json",
 		"HTTP routes are Kafka clients with the caller's identity"},

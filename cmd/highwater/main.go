@@ -72,5 +72,6 @@ simulator.`,
 		canary.NewCommand(), debugtool.NewCommand(), debugtool.NewDoctorCommand(),
 		simtool.NewCommand(), simtool.NewCheckCommand(),
 	)
+	cli.ExplainDenials(root)
 	return root
 }
