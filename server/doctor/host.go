@@ -21,7 +21,7 @@ func hostChecks(c *config.Config, dataDirs []string) []check {
 	return []check{
 		{id: "open-files", probe: func() Result {
 			return checkLimit(dataDirs, "Max open files", func(limit int64) Result {
-				return judgeOpenFiles(limit, c.MaxConnections)
+				return judgeOpenFiles(limit, int(c.Int64(config.MaxConns)))
 			})
 		}},
 		{id: "file-size", probe: func() Result { return checkLimit(dataDirs, "Max file size", judgeFileSize) }},
