@@ -128,7 +128,7 @@ func ListClients(
 			return nil, err
 		}
 		if err != nil {
-			list[i].Error = err.Error()
+			list[i].Error = ErrorText(err)
 		}
 	}
 	return list, ctx.Err()

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/highwater-log/highwater/server/admin"
 )
 
 // Options configure Write.
@@ -102,7 +104,7 @@ func (c *collector) add(name string, content []byte, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err != nil {
-		reason := hideURLSecrets([]byte(err.Error()))
+		reason := hideURLSecrets([]byte(admin.ErrorText(err)))
 		c.manifest.Parts = append(c.manifest.Parts, Part{Name: name, Error: string(reason)})
 		return
 	}

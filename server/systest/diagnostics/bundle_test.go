@@ -113,7 +113,7 @@ func testClients(s *secured) {
 	s.run("admin", 0, "cluster clients --window 100ms --limit 1 --broker 2", "broker 2 has ", "more client(s)")
 	s.run("admin", 2, "cluster clients --broker 7", "no broker 7")
 	s.run("admin", 2, "cluster clients --window 1h", "--window")
-	s.run("guest", 1, "cluster clients", "User:guest needs DESCRIBE on the cluster")
+	s.run("guest", 1, "cluster clients", "User:guest lacks DESCRIBE on the cluster")
 	s.run("admin", 0, "acl add --user guest --operation describe --cluster")
 	s.await("guest", 0, "cluster clients --window 100ms", "shop-client")
 }
@@ -171,7 +171,7 @@ func testBundle(s *secured) {
 	}
 
 	denied := filepath.Join(dir, "denied.tar.gz")
-	s.run("guest", 10, "debug bundle "+denied, "User:guest needs ALTER on the cluster")
+	s.run("guest", 10, "debug bundle "+denied, "User:guest lacks ALTER on the cluster")
 	for name := range readBundle(t, denied) {
 		if strings.HasPrefix(name, "node-") {
 			t.Errorf("a user without ALTER got %s", name)
@@ -204,7 +204,7 @@ func TestBundle_BrokerWithoutCluster(t *testing.T) {
 		"--node-id", "2", "--quorum", "1@"+process.FreeAddress(t))
 	c := &target.Cluster{Binary: highwater, Nodes: []target.Node{{Address: b.Address}}}
 	path := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	c.Run(t, 1, "debug bundle "+path, "no broker has responded")
+	c.Run(t, 1, "debug bundle "+path, "nothing could be collected")
 	if _, err := os.Stat(path); err == nil {
 		t.Error("an empty bundle was left behind")
 	}

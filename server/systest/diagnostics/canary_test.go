@@ -104,7 +104,7 @@ func TestCanary_FollowsTheCluster(t *testing.T) {
 	const both = "broker,controller"
 	s := startSecured(t, []string{both, both, both})
 	s.addUser("canary")
-	s.await("canary", 10, "canary --for 1s --http off", "needs ALL on its topic")
+	s.await("canary", 1, "canary --for 1ms --http off", "acl add --user canary --operation all --topic __canary")
 	s.run("admin", 0, "acl add --user canary --operation all --topic __canary --prefixed")
 	// The limits are long, so that a slow machine does not count as an outage.
 	k := startCanary(t, s.Cluster, "--timeout 1m --alarm-after 1m --command-config "+s.configs["canary"])

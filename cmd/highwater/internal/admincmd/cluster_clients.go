@@ -76,7 +76,7 @@ func (l *clientListing) run(cmd *cobra.Command) error {
 	}
 	for _, b := range list {
 		if b.Error != "" && (!b.Fenced || len(list) == 1) {
-			return cli.WithCode(cli.ExitFinding, "the list lacks the clients of broker %d", b.Node)
+			return cli.WithCode(cli.ExitFinding, "the clients of broker %d are unknown", b.Node)
 		}
 	}
 	return nil

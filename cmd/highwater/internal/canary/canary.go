@@ -30,6 +30,7 @@ const (
 type settings struct {
 	topic                         string
 	interval, timeout, alarmAfter time.Duration
+	duration                      time.Duration // 0 for no limit
 }
 
 func (s *settings) timeoutMillis() int32 { return int32(s.timeout.Milliseconds()) }
@@ -59,8 +60,10 @@ type probeSet struct {
 	running sync.WaitGroup
 }
 
-// run probes the cluster until ctx is done.
+// run probes the cluster until ctx is done, or for the duration, which begins after the first step.
 func (c *canary) run(ctx context.Context) (err error) {
+	ctx, cancel := context.WithCancel(ctx) // Requests would mistake a deadline for their own.
+	defer cancel()
 	c.control, err = c.newClient(ctx)
 	if err != nil {
 		return err
@@ -73,10 +76,13 @@ func (c *canary) run(ctx context.Context) (err error) {
 			c.report(ctx)
 		}
 	})
-	for ctx.Err() == nil {
+	for first := true; ctx.Err() == nil; first = false {
 		again, err := c.maintain(ctx)
 		if ctx.Err() == nil {
 			c.results.recordMaintenance(err, time.Now())
+		}
+		if first && c.duration > 0 {
+			time.AfterFunc(c.duration, cancel)
 		}
 		pause := viewInterval
 		if again {

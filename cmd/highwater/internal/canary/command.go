@@ -1,7 +1,7 @@
 package canary
 
 import (
-	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"regexp"
@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
@@ -24,7 +25,6 @@ type command struct {
 	settings settings
 	name     string
 	http     string
-	duration time.Duration
 }
 
 // NewCommand returns the `canary` command.
@@ -41,7 +41,7 @@ The canary creates the topic __canary, with a partition for each broker, and kee
 brokers that join and leave. It needs ALL on that topic and no other permission.
 
 At the end it prints a summary. The exit code is 11 if a record was mishandled. With --for, it is 10 if
-a probe failed or a broker was not probed.`,
+a probe failed or a broker was not probed, and 1 or 3 if the cluster denies or does not respond.`,
 		Example: `  highwater canary -b b1:9092,b2:9092 --command-config canary.properties --http 0.0.0.0:9645
   highwater canary --name zone-b        # a second canary, with the topic __canary-zone-b
   highwater canary --for 1m --http off --output json`,
@@ -58,7 +58,7 @@ a probe failed or a broker was not probed.`,
 		"how long failures must last before 'cluster status' reports them")
 	cmd.Flags().StringVar(&c.name, "name", "", "`NAME` that distinguishes the topic from those of other canaries")
 	cmd.Flags().StringVar(&c.http, "http", "127.0.0.1:9645", "`HOST:PORT` for /metrics and /livez, or off")
-	cmd.Flags().DurationVar(&c.duration, "for", 0, "how long to run; 0 means until SIGINT or SIGTERM")
+	cmd.Flags().DurationVar(&c.settings.duration, "for", 0, "how long to run; 0 means until SIGINT or SIGTERM")
 	return cmd
 }
 
@@ -83,8 +83,8 @@ func (c *command) checkFlags() error {
 			return cli.Usagef("--%s must be between %s and %s, not %s", f.flag, f.least, f.most, f.value)
 		}
 	}
-	if c.duration < 0 {
-		return cli.Usagef("--for must not be negative, and is %s", c.duration)
+	if c.settings.duration < 0 {
+		return cli.Usagef("--for must not be negative, and is %s", c.settings.duration)
 	}
 	if !validName.MatchString(c.name) {
 		return cli.Usagef("--name must have at most 100 letters, digits, '_' and '-', and is %q", c.name)
@@ -100,6 +100,11 @@ func (c *command) run(cmd *cobra.Command) error {
 	options, err := c.client.DirectOptions(ctx)
 	if err != nil {
 		return err
+	}
+	if c.settings.duration > 0 { // A single check need not wait for a cluster that cannot be reached.
+		if _, _, err := c.client.Reach(ctx); err != nil {
+			return err
+		}
 	}
 	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 	k := &canary{
@@ -117,12 +122,6 @@ func (c *command) run(cmd *cobra.Command) error {
 		server.Serve(http.Endpoints{
 			Metrics: metrics.Handler(k.results.newRegistry()), Live: alive, Ready: alive, InSync: alive,
 		}, log)
-	}
-	if c.duration > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx) // Requests would mistake a deadline for their own.
-		defer cancel()
-		time.AfterFunc(c.duration, cancel)
 	}
 	log.Info("starting", "topic", k.topic, "http", c.http, "version", cli.ReadBuild().Version)
 	if err := k.run(ctx); err != nil {
@@ -146,14 +145,16 @@ func (c *command) finish(w io.Writer, r *results) error {
 	switch {
 	case s.Total.Violations > 0:
 		return cli.WithCode(cli.ExitIncorrect, "the cluster has mishandled %d record(s)", s.Total.Violations)
-	case c.duration == 0:
+	case c.settings.duration == 0:
 		return nil
 	case s.Total.Failed > 0:
 		return cli.WithCode(cli.ExitFinding, "%d of %d probes failed", s.Total.Failed, s.Total.Probes)
+	case errors.Is(r.maintenance.err, errDenied):
+		return cli.Denied(r.maintenance.err, event.ACLAll, event.ACLTopic, r.topic)
 	case s.Total.Probes == 0 && r.maintenance.err != nil:
 		return cli.WithCode(cli.ExitFinding, "no probe was possible: %w", r.maintenance.err)
 	case s.Total.Probes == 0:
-		return cli.WithCode(cli.ExitFinding, "no probe finished within %s", c.duration)
+		return cli.WithCode(cli.ExitFinding, "no probe finished within %s", c.settings.duration)
 	}
 	for _, b := range s.Brokers {
 		if b.Probes == 0 {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/logs"
 	"github.com/highwater-log/highwater/server/diagnostics"
 )
@@ -66,7 +67,7 @@ func (s *streak) record(err error, begun time.Time, log *slog.Logger) {
 	switch {
 	case err != nil && s.err == nil:
 		s.since = begun
-		log.Warn("failing", "error", err)
+		log.Warn("failing", "error", admin.ErrorText(err))
 	case err == nil && s.err != nil:
 		log.Info("working again", "after", time.Since(s.since).Round(time.Millisecond))
 	}
@@ -85,7 +86,8 @@ func (s *streak) problem(now time.Time, alarmAfter time.Duration) string {
 	if s.duration(now) < alarmAfter {
 		return ""
 	}
-	return fmt.Sprintf("failing for %s: %.*s", s.duration(now).Round(time.Second), maxProblemBytes, s.err)
+	return fmt.Sprintf("failing for %s: %.*s", s.duration(now).Round(time.Second), maxProblemBytes,
+		admin.ErrorText(s.err))
 }
 
 func newResults(s settings, log *slog.Logger) *results {

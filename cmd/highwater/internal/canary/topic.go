@@ -64,10 +64,12 @@ func readView(ctx context.Context, source kmsg.Requestor, topic string) (*view, 
 	return v, nil
 }
 
+var errDenied = errors.New("the canary's user needs ALL on its topic (TOPIC_AUTHORIZATION_FAILED)")
+
 // explain names the missing ACL.
 func explain(err error) error {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return errors.New("the canary's user needs ALL on its topic (TOPIC_AUTHORIZATION_FAILED)")
+		return errDenied
 	}
 	return err
 }

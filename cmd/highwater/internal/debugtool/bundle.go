@@ -1,6 +1,7 @@
 package debugtool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ type bundleCommand struct {
 	cli.Client
 	out     cli.Output
 	profile time.Duration
+
+	openErr error // why the cluster could not be reached
 }
 
 func newBundle() *cobra.Command {
@@ -42,7 +45,7 @@ does hold the names of topics, groups, users, clients, hosts and files.
 
 The caller needs ALTER and DESCRIBE_CONFIGS on the cluster, and sees the topics and groups that it may
 describe. A broker that does not respond within --timeout is left out. The exit code is 0 if the
-archive is complete, 10 if parts are missing, and 1 if nothing could be collected.`,
+archive is complete, 10 if parts are missing, and 1 or 3 if nothing could be collected.`,
 		Example: `  highwater debug bundle
   highwater debug bundle incident.tar.gz --profile 30s --timeout 10s`,
 		Args: cli.MaxArgs(1),
@@ -77,12 +80,13 @@ func (b *bundleCommand) run(cmd *cobra.Command, args []string) error {
 	r.Missing = slices.DeleteFunc(slices.Clone(m.Parts), func(p bundle.Part) bool { return p.Error == "" })
 	r.Files = len(m.Parts) - len(r.Missing)
 	if r.Files == 0 {
-		return errors.Join(fmt.Errorf("no broker has responded: %s", r.Missing[0].Error), os.Remove(r.File))
+		cause := cmp.Or(b.openErr, errors.New(r.Missing[0].Error))
+		return errors.Join(fmt.Errorf("nothing could be collected: %w", cause), os.Remove(r.File))
 	}
 	if err := b.out.Print(cmd.OutOrStdout(), r, r.print); err != nil || len(r.Missing) == 0 {
 		return err
 	}
-	return cli.WithCode(cli.ExitFinding, "the bundle lacks %d part(s)", len(r.Missing))
+	return cli.WithCode(cli.ExitFinding, "%d part(s) are missing from the bundle", len(r.Missing))
 }
 
 // write creates the archive at path, and removes it again after an error.
@@ -100,7 +104,11 @@ func (b *bundleCommand) write(cmd *cobra.Command, path, directory string) (*bund
 	m, err := bundle.Write(ctx, file, bundle.Options{
 		Directory: directory, Version: cli.ReadBuild().String(), Direct: direct, Bootstrap: b.Bootstrap,
 		Timeout: b.Timeout, Profile: b.profile,
-		Open: func(ctx context.Context) (*kgo.Client, error) { return b.Open(ctx) },
+		Open: func(ctx context.Context) (*kgo.Client, error) {
+			cl, err := b.Open(ctx)
+			b.openErr = err
+			return cl, err
+		},
 		Progress: func(directory string, missing int) {
 			cli.Linef(cmd.ErrOrStderr(), "%s: done, %d part(s) missing", directory, missing)
 		},
