@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// drawMixed returns the profile that a seed has under Mixed, Mirror or Trash.
+// drawMixed returns the profile that a seed has under Mixed, or another name with the base anyOfMix.
 func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
@@ -45,9 +45,10 @@ func drawMixed(seed uint64, name string) Profile {
 	if name == Mirror {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
+	p.drawHealingTopology(seed)
 	p.Features = Features{
 		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
-		Policies: s.OneIn(4),
+		Policies: s.OneIn(4), Healing: p.Healing,
 	}
 	p.Mirrored = name == Mirror || p.Replicated && s.OneIn(6)
 	p.Transactions = p.Transactions || p.Mirrored && s.OneIn(4) // much of a mirror deals with them

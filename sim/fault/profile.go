@@ -55,6 +55,7 @@ type Features struct {
 	Streams      bool // clients include the erratic members of a streams group
 	Trash        bool // deleted topics are kept, and a client undeletes some
 	Mirrored     bool // a second cluster mirrors the topics
+	Healing      bool // the controller heals the cluster
 }
 
 // Chance enables a family with probability Num/Den.
@@ -332,6 +333,7 @@ var profiles = []Profile{
 		Name: Backup, summary: "a cluster that is backed up during transactions and compaction",
 		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyBackup,
 	},
+	{Name: Healing, summary: "like mixed, always with self-healing and a fault that lasts", base: anyOfMix},
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 }
 
