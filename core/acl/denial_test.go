@@ -34,7 +34,7 @@ func TestReason_NamesOnlyWhatTheClientMayKnow(t *testing.T) {
 	others.Principal = "User:other"
 	e := imageOf(t, readPrefix("visible", "*"), alter, others).Edit()
 	for i, name := range []string{"visible", "hidden"} {
-		if err := e.ApplySnapshotRecord(&metadata.TopicRecord{Name: name, Topic: event.UUID{byte(i + 1)}}); err != nil {
+		if err := e.ApplySnapshotRecord(&metadata.TopicRecord{Name: name, ID: event.UUID{byte(i + 1)}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,4 +6,5 @@
 // nothing and keeps no state, so both the command line and an HTTP API can use it.
 //
 // [NewClient] and [Retry] are the client options and the retry loop that the built-in Kafka clients share.
+// [ErrorText] words their errors for a person.
 package admin
