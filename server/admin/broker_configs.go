@@ -128,15 +128,15 @@ func resourceName(node int32) string {
 }
 
 // describeBroker returns the configs of a broker.
-func describeBroker(ctx context.Context, cl kmsg.Requestor, node int32) (configs []BrokerConfig, _ error) {
+func describeBroker(ctx context.Context, broker *kgo.Broker, node int32) (configs []BrokerConfig, _ error) {
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
 		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: resourceName(node)},
 	}}
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := broker.RetriableRequest(ctx, req) // a busy broker may be slow to accept the connection
 	if err != nil {
 		return nil, fmt.Errorf("describe the configuration of broker %d: %w", node, err)
 	}
-	for _, r := range resp.Resources {
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
 		if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
