@@ -17,6 +17,7 @@
 //	streams                       topologies and task assignment of Kafka Streams applications
 //	txn  relay                    the transaction coordinator and the routing of its messages
 //	share  mirror                 record locks of share groups, copies of topics from other clusters
+//	heal  planner                 self-healing, and the choice of brokers for replicas
 //	failback                      where a former source is truncated to become a copy of its standby
 //	backup                        the consistent cut of a backup, which a client runs
 //	router                        fans client requests out to shards

@@ -97,6 +97,11 @@ const (
 	PoolShare         Name = "pool-share"
 	InternalGrowth    Name = "internal-growth"
 
+	// Self-healing.
+	HealingConverges   Name = "healing-converges"
+	HealingKeepsCopies Name = "healing-keeps-copies"
+	HealingCautious    Name = "healing-cautious"
+
 	// Deleted topics.
 	TrashLifetime     Name = "trash-lifetime"
 	TrashRecords      Name = "trash-records"
@@ -392,6 +397,16 @@ var table = []Property{
 	{Name: InternalGrowth, KillsMutants: true,
 		Statement: "After faults end, the internal topics have all the replicas that the controller would create " +
 			"them with."},
+
+	{Name: HealingConverges, KillsMutants: true,
+		Statement: "The controller replaces the replicas and the vote of a lost broker, relieves a full disk and " +
+			"demotes a slow broker as far as the other brokers allow, and then stops."},
+	{Name: HealingKeepsCopies, KillsMutants: true,
+		Statement: "The controller's own moves keep the replication factor, and drop a replica with all committed " +
+			"records only when a full set of others is in sync."},
+	{Name: HealingCautious, KillsMutants: true,
+		Statement: "The controller starts no move before the timeout, during maintenance or another reassignment, " +
+			"while many brokers are down, to a disk without room, or to a worse rack than necessary."},
 
 	{Name: TrashLifetime, KillsMutants: true,
 		Statement: "A protected topic is not deleted. Any other keeps its configs in the trash, until a request, a " +

@@ -42,6 +42,7 @@ var checkers = []struct {
 	{always, attachCompactionTimes},
 	{func(h *fault.Header) bool { return h.Trash != nil }, attachTrash},
 	{func(h *fault.Header) bool { return h.Backup != nil }, attachBackups},
+	{func(h *fault.Header) bool { return h.Healing != nil }, attachHealing},
 	{(*fault.Header).UsesCoordinators, func(r *run) world.Hooks { return coordinators.Hooks(&r.plan.Header) }},
 }
 

@@ -25,6 +25,7 @@ var features = []struct {
 	{"trash", func(h *Header) bool { return h.Trash != nil }},
 	{"backups", func(h *Header) bool { return h.Backup != nil }},
 	{"pools", func(h *Header) bool { return h.Pools }},
+	{"healing", func(h *Header) bool { return h.Healing != nil }},
 	{"upgrade", func(h *Header) bool { return h.Upgrade }},
 }
 

@@ -59,6 +59,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.AddUndeleter(plan)
 	}
 	workload.FitPools(plan)
+	if p.Healing {
+		fault.DrawHealing(&plan.Header)
+	}
 	fault.DrawOutage(&plan.Header)
 	fault.DrawBudgets(&plan.Header)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)

@@ -47,7 +47,7 @@ func (w *World) nodeAt(address string) *node {
 // peerAddress returns the node's inter-broker address. Brokers are configured with only the initial voters'
 // addresses and must learn the others. A node that never votes gets a new address at every start.
 func (n *node) peerAddress() string {
-	if h := &n.w.plan.Header; n.id >= h.VoterCount() && !h.VoterChanges {
+	if h := &n.w.plan.Header; n.id >= h.VoterCount() && !h.VoterChanges && h.Healing == nil {
 		return fmt.Sprintf("node-%d.%d:9093", n.id, n.incarnation)
 	}
 	return fmt.Sprintf("node-%d:9093", n.id)

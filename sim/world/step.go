@@ -146,6 +146,9 @@ func (n *node) ioLatency(e *event.Effect) event.Time {
 	if draw>>32%8 == 0 {
 		d += d * event.Time(t.TailRatio) / 100 * event.Time(draw>>40%16)
 	}
+	if e.Durable || e.Op == event.OpSyncFile {
+		d += n.flushDelay
+	}
 	if n.w.now < n.slowUntil {
 		d *= n.slowBy
 	}
