@@ -97,7 +97,7 @@ func diffImages(a, b *metadata.Image) string {
 
 func sameBroker(a, b *metadata.Broker) bool {
 	return b != nil && a.Node == b.Node && a.Epoch == b.Epoch && a.Incarnation == b.Incarnation && a.Rack == b.Rack &&
-		a.Fenced == b.Fenced && a.InControlledShutdown == b.InControlledShutdown &&
+		a.Fenced == b.Fenced && a.InControlledShutdown == b.InControlledShutdown && a.Slow == b.Slow &&
 		slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features) &&
 		slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Offline, b.Offline) &&
 		reflect.DeepEqual(a.Layout, b.Layout)
@@ -108,7 +108,7 @@ func samePartition(p, q *metadata.Partition) bool {
 		p.PartitionEpoch == q.PartitionEpoch && p.Recovering == q.Recovering && slices.Equal(p.Replicas, q.Replicas) &&
 		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastELR, q.LastELR) &&
 		slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
-		slices.Equal(p.Directories, q.Directories)
+		slices.Equal(p.Directories, q.Directories) && p.Cause == q.Cause
 }
 
 func (m *Model) checkImageChange(before, im *metadata.Image) {

@@ -31,6 +31,7 @@ type CanaryOp string
 const (
 	CanarySetup       CanaryOp = "setup"       // creates the topics, with a min.insync.replicas of 2
 	CanaryQuotaSetup  CanaryOp = "quota setup" // creates CanaryTopic, and the quota of AbuserName
+	CanaryTopicSetup  CanaryOp = "topic setup" // creates only CanaryTopic
 	CanaryFetch       CanaryOp = "fetch"       // of the first records of partition 0
 	CanaryProduce     CanaryOp = "produce"
 	CanaryCommit      CanaryOp = "offset commit"
@@ -221,6 +222,8 @@ func (k *Canary) start() {
 		k.createTopic(func() { k.createInternalTopic(0) })
 	case CanaryQuotaSetup:
 		k.createTopic(k.setQuota)
+	case CanaryTopicSetup:
+		k.createTopic(func() {})
 	case CanaryFetch:
 		k.fetch()
 	case CanaryProduce:

@@ -1,0 +1,3 @@
+// Package healing tests self-healing with the real binary: lost brokers, a filling disk, a slow disk, and the rate of a
+// rebuild. Times and rates are logged at every size, and judged only at the nightly size, which needs a quiet machine.
+package healing

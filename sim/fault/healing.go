@@ -1,0 +1,95 @@
+package fault
+
+import (
+	"cmp"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// Healing is the name of the profile in which every run has self-healing.
+const Healing = "healing"
+
+// HealingSetup makes the brokers report their load, so that the controller heals the cluster, with timeouts that the
+// faults of the chaos phase exceed. Afterwards the run has one lasting fault, which the controller must heal.
+type HealingSetup struct {
+	TimeoutMs   int64 `json:"timeout_ms"`            // replica.replacement.timeout.ms
+	Rate        int64 `json:"rate"`                  // self.healing.throttled.rate
+	LostPercent int64 `json:"lost_percent"`          // self.healing.max.lost.percent
+	Balance     bool  `json:"balance,omitempty"`     // auto.balance.enable
+	Maintenance bool  `json:"maintenance,omitempty"` // lasts for the whole run
+	// DiskBytes is the size that each broker reports for its disk. Its logs and other files count as used.
+	DiskBytes int64 `json:"disk_bytes"`
+	// Cramped, if not nil, is a node whose other files always leave no room for a new replica.
+	Cramped *int `json:"cramped,omitempty"`
+	// FillAt, if not zero, is when other files fill the disk of Victim until the chaos phase ends.
+	FillAt event.Time `json:"fill_at_ns,omitempty"`
+	// Fault is the lasting fault. It hits Victim, or the next node that the metadata quorum can spare.
+	Fault  string `json:"fault"`
+	Victim int    `json:"victim"`
+}
+
+// The values of HealingSetup.Fault.
+const (
+	HealLost       = "lost"        // a broker stays down
+	HealLostPair   = "lost-pair"   // two do
+	HealLostTarget = "lost-target" // one does, and then the first broker that gets one of its replicas
+	HealFailover   = "failover"    // one does, and the controller crashes when it has started a move
+	HealReturns    = "returns"     // one does, until a move has started
+	HealFilling    = "filling"     // other files fill a disk
+	HealSlow       = "slow"        // the flushes of one broker take long
+)
+
+var healingFaults = []string{HealLost, HealLostPair, HealLostTarget, HealFailover, HealReturns, HealFilling, HealSlow}
+
+// drawHealingTopology gives self-healing to some replicated runs, and a spare broker to most of those.
+func (p *Profile) drawHealingTopology(seed uint64) {
+	s := NewRand(seed, StreamProfile, 86).Seq()
+	if p.Name != Healing {
+		return
+	}
+	p.Healing, p.Cluster, p.Replicated = true, true, true
+	if p.Name != Mirror {
+		p.Nodes = max(p.Nodes, Pick(s, 3, 4, 4, 4, 5, 5))
+	}
+}
+
+// DrawHealing sets h.Healing.
+func DrawHealing(h *Header) {
+	s := NewRand(h.Seed, StreamKnobs, 186).Seq()
+	x := &HealingSetup{
+		TimeoutMs: int64(s.Between(1000, 3000)), Rate: int64(s.LogBetween(32, 4096)) << 10,
+		LostPercent: Pick[int64](s, 30, 30, 100), Balance: s.OneIn(5), Maintenance: s.OneIn(16),
+		DiskBytes: Pick[int64](s, 2, 16, 1024) << 20, Fault: Pick(s, healingFaults...), Victim: s.Below(h.NodeCount()),
+	}
+	if s.OneIn(4) {
+		x.Cramped = new(s.Below(h.NodeCount()))
+	}
+	if s.OneIn(3) {
+		x.FillAt = event.Time(s.Between(500, 4000)) * event.Millisecond
+	}
+	if h.Store.LargestBatch > 0 {
+		x.Rate = max(x.Rate, 1<<20)
+	}
+	if x.Fault == HealSlow { // the other disks must be far faster, even when they are unlucky
+		h.Disk.Flush, h.Disk.TailRatio = min(h.Disk.Flush, 300*event.Microsecond), min(h.Disk.TailRatio, 50)
+	}
+	h.Healing = x
+}
+
+// validate accepts a nil setup.
+func (x *HealingSetup) validate(h *Header) error {
+	if x == nil {
+		return nil
+	}
+	last := h.NodeCount() - 1
+	return cmp.Or(
+		within("nodes of a run with healing", 2, h.NodeCount()+1, h.NodeCount()),
+		oneOf("healing fault", x.Fault, healingFaults),
+		within("healing timeout_ms", 1000, 10_000, x.TimeoutMs),
+		within("healing rate", 1024, 1<<40, x.Rate),
+		within("healing lost_percent", 0, 100, x.LostPercent),
+		within("healing disk_bytes", 1<<10, 1<<50, x.DiskBytes),
+		within("healing victim", 0, last, x.Victim),
+		within("healing cramped", 0, last, *cmp.Or(x.Cramped, new(0))),
+	)
+}
