@@ -67,7 +67,7 @@ func NewService(sources Sources) *Service {
 
 func (s *Service) slotsFor(q *Query) chan struct{} {
 	switch q.Subject {
-	case SubjectCanaries, SubjectReport:
+	case SubjectCanaries, SubjectReport, SubjectTraffic: // all are answered at once
 		return s.canarySlots
 	case SubjectClients:
 		return s.clientSlots

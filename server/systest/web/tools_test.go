@@ -158,6 +158,9 @@ super.users=User:ANONYMOUS`)
 	}
 	fillPages(t, cluster)
 	startTraffic(t, cluster)
+	canary := process.Command(t.Context(), highwater, "canary", "--http", "off", "-b", cluster.Bootstrap())
+	target.Must(t, canary.Start())
+	t.Cleanup(func() { canary.Wait() })
 	copied, mirrorCallers := start(t, 1, "")
 	mirrorCallers[0].createTopic("orders", 1) // so that the mirror has a problem to show
 	process.Run(t, time.Minute, highwater, "mirror", "create", "east", "--source", cluster.Bootstrap(),

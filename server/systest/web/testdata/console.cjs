@@ -299,7 +299,7 @@ const steps = {
 
   async pages() {
     for (const [route, text] of Object.entries({
-      'brokers': 'Broker 3', 'topics': /[1-9][\d.]* MB remote/, 'topics/orders': 'In sync',
+      'brokers': 'Passing', 'topics': /[1-9][\d.]* MB remote/, 'topics/orders': 'In sync',
       'topics/orders/messages': 'customer-', 'topics/orders/hot': 'Key "acme" has about',
       'topics/customers': 'This topic is compacted', 'topics/audit-log': 'Remote size',
       'topics/audit-log/tiering': 'Remote size', 'topics/audit-log/transactions': 'billing-1', 'tiering': 'audit-log',
