@@ -179,10 +179,11 @@ func (o *operator) upgrade(previous string) {
 	expectLevels(2, 2)
 }
 
-// interruptRebalance leaves moves in progress that their throttle keeps from completing.
+// interruptRebalance leaves moves in progress that their throttle keeps from completing. The partitions of the
+// other topics are nearly empty, and move at once.
 func (o *operator) interruptRebalance() {
 	o.sh(`highwater cluster rebalance --execute --throttle 1KB --max-moves 2 -b b1:9092 &
-		until hw cluster reassign --list | grep ADDING; do sleep 0.1; done
+		until hw cluster reassign --list | grep -E 'orders|archive'; do sleep 0.1; done
 		sleep 2; kill $!; if wait $!; then exit 1; fi`)
 	var moving []admin.Reassignment
 	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster reassign --list --output json")), &moving))
