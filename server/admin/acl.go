@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +22,13 @@ type ACL struct {
 	Resource   kmsg.ACLResourceType        `json:"resource_type"`
 	Pattern    kmsg.ACLResourcePatternType `json:"pattern_type"`
 	Name       string                      `json:"name"`
+}
+
+// HostCanMatch reports whether a.Host is the wildcard, an IP address or a CIDR range. Brokers accept a host name too,
+// but it matches no client.
+func (a ACL) HostCanMatch() bool {
+	_, err := netip.ParseAddr(a.Host)
+	return err == nil || a.Host == event.ACLWildcard || strings.Contains(a.Host, "/")
 }
 
 // Operation is the operation of an ACL. Unlike kmsg.ACLOperation, it has a name for TWO_PHASE_COMMIT (KIP-939).
