@@ -163,6 +163,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.reportDiskSpace()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
