@@ -77,7 +77,7 @@ func (d *directory) checkFileSystem() Result {
 	if err != nil {
 		return problem(Warning, procRemedy, "the file system is unknown: %v", err)
 	}
-	return judgeMount(findMount(string(table), d.existing))
+	return rateMount(findMount(string(table), d.existing))
 }
 
 func (d *directory) checkSpace() Result {
@@ -86,11 +86,11 @@ func (d *directory) checkSpace() Result {
 		return problem(Failure, deviceRemedy, "statfs: %v", err)
 	}
 	free, size := platform.Space(&s)
-	return judgeSpace(free, size, d.config.ReserveBytes)
+	return rateSpace(free, size, d.config.ReserveBytes)
 }
 
-// judgeSpace judges the free bytes of a file system. reserve is log.reserve.bytes.
-func judgeSpace(free, size, reserve int64) Result {
+// rateSpace rates the free bytes of a file system. reserve is log.reserve.bytes.
+func rateSpace(free, size, reserve int64) Result {
 	const (
 		smallestJournal = 64 << 20
 		lowPercent      = 15 // as in the alert rules
@@ -149,11 +149,11 @@ func (d *directory) checkMode(scratch string) Result {
 }
 
 func (d *directory) checkUring(scratch string) Result {
-	return judgeUring(diskloop.CheckUring(scratch, d.mode), d.config.DiskLoop)
+	return rateUring(diskloop.CheckUring(scratch, d.mode), d.config.DiskLoop)
 }
 
-// judgeUring judges why io_uring is unavailable, or nil. choice is disk.loop.
-func judgeUring(unavailable error, choice string) Result {
+// rateUring rates why io_uring is unavailable, or nil. choice is disk.loop.
+func rateUring(unavailable error, choice string) Result {
 	const allow = "Allow io_uring_setup, io_uring_enter and io_uring_register on Linux 5.6 or later"
 	switch {
 	case unavailable == nil:
@@ -189,11 +189,11 @@ func (d *directory) checkFlushes(scratch string, limit time.Duration) Result {
 	if err != nil {
 		return problem(Failure, deviceRemedy, "a durable write failed: %v", err)
 	}
-	return judgeFlushes(took)
+	return rateFlushes(took)
 }
 
-// judgeFlushes judges the durations of at least one durable write.
-func judgeFlushes(took []time.Duration) Result {
+// rateFlushes rates the durations of at least one durable write.
+func rateFlushes(took []time.Duration) Result {
 	const slowMedian, slowTail = 5 * time.Millisecond, 100 * time.Millisecond
 	slices.Sort(took)
 	median, tail := took[len(took)/2], took[(len(took)-1)*99/100]

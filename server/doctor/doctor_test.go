@@ -31,7 +31,7 @@ func TestVerdicts(t *testing.T) {
 25 20 0:7 / /net rw - nfs4 host:/export rw
 `
 	const limits = "Max file size   unlimited   unlimited   bytes\nMax open files   4096   524288   files\n"
-	at := func(path string) Result { return judgeMount(findMount(mounts, path)) }
+	at := func(path string) Result { return rateMount(findMount(mounts, path)) }
 	blocked := errors.New("blocked")
 	for name, tc := range map[string]struct {
 		got  Result
@@ -43,23 +43,23 @@ func TestVerdicts(t *testing.T) {
 		"memory":             {at("/run/data"), Failure},
 		"no barriers":        {at("/data/fast disk/x"), Failure},
 		"network":            {at("/net"), Warning},
-		"space":              {judgeSpace(20<<30, 100<<30, 0), OK},
-		"low space":          {judgeSpace(10<<30, 100<<30, 0), Warning},
-		"no space":           {judgeSpace(100<<20, 200<<20, 64<<20), Failure},
-		"no ring":            {judgeUring(blocked, config.LoopAuto), Warning},
-		"no ring, required":  {judgeUring(blocked, config.LoopUring), Failure},
-		"no ring, unused":    {judgeUring(blocked, config.LoopPosix), OK},
-		"flushes":            {judgeFlushes([]time.Duration{time.Millisecond}), OK},
-		"slow flushes":       {judgeFlushes([]time.Duration{0, 9 * time.Millisecond, time.Second}), Warning},
-		"files":              {judgeOpenFiles(1<<20, 10_000), OK},
-		"few files":          {judgeOpenFiles(softLimit(limits, "Max open files"), 10_000), Warning},
-		"file size":          {judgeFileSize(softLimit(limits, "Max file size")), OK},
-		"limited file size":  {judgeFileSize(1 << 30), Failure},
-		"clock":              {judgeClock(time.Millisecond, true, nil), OK},
-		"free-running clock": {judgeClock(0, false, nil), Warning},
-		"inexact clock":      {judgeClock(5*time.Second, true, nil), Warning},
-		"clock source":       {judgeClockSource("tsc"), OK},
-		"slow clock source":  {judgeClockSource("hpet"), Warning},
+		"space":              {rateSpace(20<<30, 100<<30, 0), OK},
+		"low space":          {rateSpace(10<<30, 100<<30, 0), Warning},
+		"no space":           {rateSpace(100<<20, 200<<20, 64<<20), Failure},
+		"no ring":            {rateUring(blocked, config.LoopAuto), Warning},
+		"no ring, required":  {rateUring(blocked, config.LoopUring), Failure},
+		"no ring, unused":    {rateUring(blocked, config.LoopPosix), OK},
+		"flushes":            {rateFlushes([]time.Duration{time.Millisecond}), OK},
+		"slow flushes":       {rateFlushes([]time.Duration{0, 9 * time.Millisecond, time.Second}), Warning},
+		"files":              {rateOpenFiles(1<<20, 10_000), OK},
+		"few files":          {rateOpenFiles(softLimit(limits, "Max open files"), 10_000), Warning},
+		"file size":          {rateFileSize(softLimit(limits, "Max file size")), OK},
+		"limited file size":  {rateFileSize(1 << 30), Failure},
+		"clock":              {rateClock(time.Millisecond, true, nil), OK},
+		"free-running clock": {rateClock(0, false, nil), Warning},
+		"inexact clock":      {rateClock(5*time.Second, true, nil), Warning},
+		"clock source":       {rateClockSource("tsc"), OK},
+		"slow clock source":  {rateClockSource("hpet"), Warning},
 	} {
 		if tc.got.Verdict != tc.want || (tc.got.Remedy == "") != (tc.want == OK) {
 			t.Errorf("%s: got %+v, want %s", name, tc.got, tc.want)

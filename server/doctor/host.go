@@ -21,12 +21,12 @@ func hostChecks(c *config.Config, dataDirs []string) []check {
 	return []check{
 		{id: "open-files", probe: func() Result {
 			return checkLimit(dataDirs, "Max open files", func(limit int64) Result {
-				return judgeOpenFiles(limit, int(c.Int64(config.MaxConns)))
+				return rateOpenFiles(limit, int(c.Int64(config.MaxConns)))
 			})
 		}},
-		{id: "file-size", probe: func() Result { return checkLimit(dataDirs, "Max file size", judgeFileSize) }},
-		{id: "memory", probe: func() Result { return judgeMemory(*c, config.AvailableMemory()) }},
-		{id: "clock", probe: func() Result { return judgeClock(platform.ClockError()) }},
+		{id: "file-size", probe: func() Result { return checkLimit(dataDirs, "Max file size", rateFileSize) }},
+		{id: "memory", probe: func() Result { return rateMemory(*c, config.AvailableMemory()) }},
+		{id: "clock", probe: func() Result { return rateClock(platform.ClockError()) }},
 		{id: "clock-source", probe: checkClockSource},
 	}
 }
@@ -46,9 +46,9 @@ func lockHolder(dir string) int {
 	return 0
 }
 
-// checkLimit judges a resource limit of the running broker, or else of this process. A service's limits usually differ
+// checkLimit rates a resource limit of the running broker, or else of this process. A service's limits usually differ
 // from a shell's.
-func checkLimit(dataDirs []string, name string, judge func(limit int64) Result) Result {
+func checkLimit(dataDirs []string, name string, rate func(limit int64) Result) Result {
 	process, whose := "self", "this process"
 	for _, dir := range dataDirs {
 		if pid := lockHolder(dir); pid != 0 {
@@ -59,7 +59,7 @@ func checkLimit(dataDirs []string, name string, judge func(limit int64) Result) 
 	if err != nil {
 		return problem(Warning, procRemedy, "the limit is unknown: %v", err)
 	}
-	r := judge(softLimit(string(table), name))
+	r := rate(softLimit(string(table), name))
 	r.Detail = whose + ": " + r.Detail
 	return r
 }
@@ -76,7 +76,7 @@ func softLimit(table, name string) int64 {
 	return limit
 }
 
-func judgeOpenFiles(limit int64, connections int) Result {
+func rateOpenFiles(limit int64, connections int) Result {
 	const least = 1024
 	wanted := files.DescriptorsFor(connections)
 	remedy := fmt.Sprintf("Raise the limit to %d with LimitNOFILE in the systemd unit, or with ulimit -n.", wanted)
@@ -90,7 +90,7 @@ func judgeOpenFiles(limit int64, connections int) Result {
 	return passed("the limit is %d", limit)
 }
 
-func judgeFileSize(limit int64) Result {
+func rateFileSize(limit int64) Result {
 	if limit == unlimited {
 		return passed("no limit")
 	}
@@ -98,8 +98,8 @@ func judgeFileSize(limit int64) Result {
 		"a write beyond %s of a file fails like a broken disk", humanize.IBytes(uint64(limit)))
 }
 
-// judgeMemory judges the budget of c, given the bytes that the host or the cgroup has.
-func judgeMemory(c config.Config, available int64) Result {
+// rateMemory rates the budget of c, given the bytes that the host or the cgroup has.
+func rateMemory(c config.Config, available int64) Result {
 	budget, limit := humanize.IBytes(uint64(c.Memory)), humanize.IBytes(uint64(available))
 	if err := c.FitMemory(max(c.Shards, 1)); err != nil {
 		return problem(Failure, "Give the broker more memory, or lower the limits that are named.", "%v", err)
@@ -111,8 +111,8 @@ func judgeMemory(c config.Config, available int64) Result {
 	return passed("a budget of %s, of %s", budget, limit)
 }
 
-// judgeClock judges the result of platform.ClockError.
-func judgeClock(maxError time.Duration, synchronized bool, err error) Result {
+// rateClock rates the result of platform.ClockError.
+func rateClock(maxError time.Duration, synchronized bool, err error) Result {
 	const (
 		tolerance = time.Second
 		remedy    = "Run chrony or systemd-timesyncd. Retention, certificates and tokens depend on the time of day; " +
@@ -131,10 +131,10 @@ func judgeClock(maxError time.Duration, synchronized bool, err error) Result {
 
 func checkClockSource() Result {
 	name, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource") // empty if hidden
-	return judgeClockSource(strings.TrimSpace(string(name)))
+	return rateClockSource(strings.TrimSpace(string(name)))
 }
 
-func judgeClockSource(name string) Result {
+func rateClockSource(name string) Result {
 	switch name {
 	case "":
 		return passed("not visible from here")

@@ -31,7 +31,7 @@ func findMount(table, path string) (found mount) {
 	return found
 }
 
-func judgeMount(m mount) Result {
+func rateMount(m mount) Result {
 	const remedy = "Put the directory on ext4 or XFS on a local disk. In a container, mount a volume."
 	for _, option := range []string{"nobarrier", "barrier=0", "volatile", "fsync=volatile"} {
 		if slices.Contains(m.options, option) {
