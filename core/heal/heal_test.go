@@ -119,7 +119,8 @@ func (x *cluster) run(seconds int) {
 					report.Partitions = append(report.Partitions, event.PartitionLoad{TP: t.TP(p.Number), Bytes: size})
 				}
 			}
-			if report.Disks = append(report.Disks, disk); !b.Fenced {
+			report.Disks = append(report.Disks, disk)
+			if !b.Fenced {
 				x.healer.Report(x.now, b, report)
 			}
 		}

@@ -1,7 +1,10 @@
 package healing
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -94,9 +97,28 @@ func TestLostBrokers(t *testing.T) {
 func TestRebuildRate(t *testing.T) {
 	if !testsize.AtLeast(testsize.Nightly) {
 		t.Parallel()
+		rebuild(t, 2<<20, 6<<20)
+		return
 	}
+	t.Run("throttled", func(t *testing.T) { rebuild(t, 32<<20, 640<<20) })
+	t.Run("unthrottled", func(t *testing.T) { rebuild(t, 1<<40, 2<<30) })
+}
+
+// diskRate returns the bytes per second of durable sequential writes of 1 MiB.
+func diskRate(t *testing.T, size int) float64 {
+	f := target.Value(os.OpenFile(filepath.Join(t.TempDir(), "rate"), os.O_WRONLY|os.O_CREATE|os.O_SYNC, 0o600))
+	defer func() { target.Must(t, errors.Join(f.Close(), os.Remove(f.Name()))) }()
+	block, began := make([]byte, 1<<20), time.Now()
+	for range size / len(block) {
+		target.Value(f.Write(block))
+	}
+	return float64(size) / time.Since(began).Seconds()
+}
+
+// rebuild measures how fast one broker gets the given bytes of lost replicas.
+func rebuild(t *testing.T, rate, size int) {
 	const count = 16
-	rate, seconds := testsize.Pick(2<<20, 2<<20, 32<<20), testsize.Pick(3, 3, 20)
+	disk := diskRate(t, size/2)
 	c := start(t, process.DataDirs(t, 3), "replica.replacement.timeout.ms=1000",
 		fmt.Sprint("self.healing.throttled.rate=", rate))
 	c.Run(t, 0, "cluster maintenance start --for 30m", "paused for maintenance until")
@@ -105,7 +127,7 @@ func TestRebuildRate(t *testing.T) {
 	client := c.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedBytes(16<<20),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	value := make([]byte, 16<<10)
-	for i := range rate * seconds / len(value) {
+	for i := range size / len(value) {
 		record := &kgo.Record{Topic: topic, Partition: int32(i % count), Value: value}
 		client.Produce(t.Context(), record, func(_ *kgo.Record, err error) {
 			if err != nil {
@@ -123,9 +145,12 @@ func TestRebuildRate(t *testing.T) {
 
 	var began time.Time
 	metadata := c.Admin(t)
-	target.Until(t, patience, "the rebuild", func() bool {
+	for done, deadline := 0, time.Now().Add(patience); done < count; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("only %d partitions are rebuilt", done)
+		}
 		topics, _ := metadata.ListTopics(t.Context(), topic) // an error yields no partitions
-		done := 0
+		done = 0
 		for _, p := range topics[topic].Partitions {
 			if began.IsZero() && slices.Contains(p.Replicas, 3) {
 				began = time.Now()
@@ -134,11 +159,12 @@ func TestRebuildRate(t *testing.T) {
 				done++
 			}
 		}
-		return done == count
-	})
-	share := float64(seconds) / time.Since(began).Seconds()
-	t.Logf("copied %d MiB at %.2f of the throttle of %d MiB/s", rate*seconds>>20, share, rate>>20)
-	if testsize.AtLeast(testsize.Nightly) && (share < 0.7 || share > 1.1) {
-		t.Error("want between 0.7 and 1.1 of the throttle")
+	}
+	got := float64(size) / time.Since(began).Seconds()
+	share := got / min(float64(rate), disk)
+	t.Logf("copied %d MiB at %.0f MiB/s, %.2f of the lower of the throttle (%d MiB/s) and the disk (%.0f MiB/s)",
+		size>>20, got/(1<<20), share, rate>>20, disk/(1<<20))
+	if testsize.AtLeast(testsize.Nightly) && (share < 0.7 || got > 1.1*float64(rate)) {
+		t.Error("want at least 0.7, and at most 1.1 of the throttle")
 	}
 }
