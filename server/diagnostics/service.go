@@ -27,13 +27,15 @@ type Sources struct {
 	// Process and Config return values to encode as JSON.
 	Process, Config func() any
 	Metrics, Events func(io.Writer) error
+	// Traffic returns the result for SubjectTraffic.
+	Traffic func() []byte
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
 }
 
 // Limits of a Service.
 const (
-	maxQueries = 8 // in progress, besides those about canaries
+	maxQueries = 4 // in progress, of each class
 	// queueTimeout is how long a query waits for one of them to finish.
 	queueTimeout = 5 * time.Second
 	// Results above smallResult bytes may total resultBudget bytes in each budgetPeriod. That bounds the memory of
@@ -46,8 +48,9 @@ const (
 // Service answers the queries for one broker. It is safe for concurrent use.
 type Service struct {
 	sources  Sources
-	slots    chan struct{}
 	canaries canaryTable
+	// Each class of queries has its own slots, so that users with fewer permissions cannot block the others.
+	canarySlots, clientSlots, otherSlots chan struct{}
 
 	mu        sync.Mutex
 	spent     int // bytes of large results in the current period
@@ -56,7 +59,20 @@ type Service struct {
 
 // NewService returns a Service that reads from sources.
 func NewService(sources Sources) *Service {
-	return &Service{sources: sources, slots: make(chan struct{}, maxQueries)}
+	return &Service{
+		sources: sources, canarySlots: make(chan struct{}, maxQueries), clientSlots: make(chan struct{}, maxQueries),
+		otherSlots: make(chan struct{}, maxQueries),
+	}
+}
+
+func (s *Service) slotsFor(q *Query) chan struct{} {
+	switch q.Subject {
+	case SubjectCanaries, SubjectReport, SubjectTraffic: // all are answered at once
+		return s.canarySlots
+	case SubjectClients:
+		return s.clientSlots
+	}
+	return s.otherSlots
 }
 
 // Answer returns the result of an encoded Query; see Decompress. It blocks for the query's window, or until ctx is
@@ -69,14 +85,13 @@ func (s *Service) Answer(ctx context.Context, client *event.Identity, query []by
 	if f := s.authorize(client, q); f.Code != event.CodeNone {
 		return nil, f
 	}
-	if brief := q.Node == nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport); !brief {
-		select {
-		case s.slots <- struct{}{}:
-			defer func() { <-s.slots }()
-		case <-time.After(queueTimeout):
-			return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
-				Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
-		}
+	slots := s.slotsFor(q)
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-time.After(queueTimeout):
+		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
+			Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
 	}
 	result, err := compress(func(w io.Writer) error { return s.write(ctx, w, client, q) })
 	if err != nil {
@@ -103,6 +118,12 @@ func parseQuery(query []byte) (*Query, error) {
 	if q.Subject == SubjectReport && (q.Report == nil || !strings.HasPrefix(q.Report.Topic, CanaryTopic)) {
 		return nil, fmt.Errorf("a canary's report must name a topic that starts with %s", CanaryTopic)
 	}
+	if q.Subject == SubjectReport && len(q.Report.Brokers)+len(q.Report.Violations) > maxReportItems {
+		return nil, fmt.Errorf("a canary's report may list at most %d brokers and violations", maxReportItems)
+	}
+	if q.Node != nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport) {
+		return nil, errors.New("queries about canaries are not passed on to other nodes")
+	}
 	return q, nil
 }
 
@@ -115,7 +136,7 @@ func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
 			return event.Failure{}
 		}
 		return denied(client, event.ACLWrite, event.ACLTopic, q.Report.Topic)
-	case SubjectClients, SubjectCanaries:
+	case SubjectClients, SubjectCanaries, SubjectTraffic:
 		op = event.ACLDescribe
 	}
 	if s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
@@ -165,6 +186,9 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 		return writeJSON(w, s.canaries.list(time.Now(), s.sources.HasTopic))
 	case SubjectReport:
 		return s.canaries.put(time.Now(), q.Report, s.sources.HasTopic)
+	case SubjectTraffic:
+		_, err := w.Write(s.sources.Traffic())
+		return err
 	case SubjectProcess:
 		return writeJSON(w, s.sources.Process())
 	case SubjectConfig:
