@@ -32,7 +32,7 @@ func TestRecords_BufferedMatchesStreamed(t *testing.T) {
 		got, ok := fast.nextBuffered()
 		if !ok {
 			if changes == 0 || len(fast.data) != len(data) {
-				t.Fatalf("declined a record with %d changes, and left %d of %d bytes", changes, len(fast.data), len(data))
+				t.Fatalf("declined after %d changes, and left %d of %d bytes", changes, len(fast.data), len(data))
 			}
 			return
 		}

@@ -206,8 +206,8 @@ func (c peerCluster) run(t *testing.T, l peerLoad, window time.Duration, long bo
 
 // benchReport is part of the output of `highwater bench`.
 type benchReport struct {
-	Rate    float64               `json:"bytes_per_s"`
-	Latency struct{ P99 float64 } `json:"latency_us"`
+	Rate    float64                    `json:"bytes_per_s"`
+	Latency struct{ P50, P99 float64 } `json:"latency_us"`
 }
 
 // runBench runs `highwater bench` with a replica on every node, and keeps the topic.
