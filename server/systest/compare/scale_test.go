@@ -6,13 +6,15 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/record"
@@ -27,25 +29,30 @@ var scalePercent = flag.Int("scale", 100, "size of the Scale runs, in percent")
 func scaled(n int) int { return max(n**scalePercent/100, 1) }
 
 // Each producer has its own connection and producer ID, and sends a record of 1 KiB every second. Each group has one
-// member, which every second fetches one of 100 partitions, commits its position and sends a heartbeat.
+// member, which every second fetches one of 100 partitions, commits its position and sends a heartbeat. Three brokers
+// share the partitions, which have one replica. The test needs an open file limit of 16,384.
 func TestScale_Clients(t *testing.T) {
 	const partitions, window = 100, 10 * time.Second
 	producers, groups := scaled(10_000), scaled(1000)
-	c := target.Highwater(t, highwater, 1, "max.connections=12000", "group.initial.rebalance.delay.ms=0")
-	prepareGroups(t, c, partitions)
-	conns := make([]*groupConn, groups)
-	for i := range conns {
-		conns[i], _ = commitAnywhere(t, c, groupName(i))
+	c := target.Highwater(t, highwater, 3)
+	topics, err := prepareGroups(t, c, partitions).ListTopics(t.Context(), consumedTopic)
+	target.Must(t, err)
+	dialLeader := func(partition int32) *groupConn {
+		conn, err := dialGroupConn(c.Nodes[topics[consumedTopic].Partitions[partition].Leader-1].Address)
+		target.Must(t, err)
+		t.Cleanup(func() { conn.Close() })
+		return conn
 	}
 	producing := make([]*scaleProducer, producers)
 	for i := range producing {
-		producing[i] = newScaleProducer(t, c.Nodes[0], int32(i%partitions))
+		producing[i] = newScaleProducer(t, dialLeader(int32(i%partitions)), int32(i%partitions))
 	}
 	members := make([]*scaleMember, groups)
-	concurrently(t, groups, func(i int) (err error) {
-		members[i], err = newScaleMember(t.Context(), conns[i], groupName(i), int32(i%partitions))
-		return err
-	})
+	for i := range members {
+		coordinator, _ := commitAnywhere(t, c, groupName(i))
+		members[i] = newScaleMember(coordinator, dialLeader(int32(i%partitions)), groupName(i), int32(i%partitions))
+	}
+	concurrently(t, groups, func(i int) error { return members[i].sendHeartbeat(t.Context()) })
 
 	delays := make([][]time.Duration, producers+groups)
 	begun, cpu := time.Now(), brokersCPU(t, c)
@@ -63,8 +70,8 @@ func TestScale_Clients(t *testing.T) {
 	}
 	_, peak := process.Memory(t, c.Nodes[0].PID())
 	fmt.Printf("compare: %d producers and %d groups: produce %s; fetch, commit and heartbeat %s; %d records consumed "+
-		"in %.1f s; broker at %.0f%% of a core, peak %d MiB\n", producers, groups, percentiles(delays[:producers]),
-		percentiles(delays[producers:]), consumed, took.Seconds(),
+		"in %.1f s; brokers at %.0f%% of a core, the first at a peak of %d MiB\n", producers, groups,
+		percentiles(delays[:producers]), percentiles(delays[producers:]), consumed, took.Seconds(),
 		100*(brokersCPU(t, c)-cpu).Seconds()/took.Seconds(), peak>>20)
 }
 
@@ -94,10 +101,7 @@ type scaleProducer struct {
 	batch     *record.Builder
 }
 
-func newScaleProducer(t *testing.T, node target.Node, partition int32) *scaleProducer {
-	conn, err := dialGroupConn(node.Address)
-	target.Must(t, err)
-	t.Cleanup(func() { conn.Close() })
+func newScaleProducer(t *testing.T, conn *groupConn, partition int32) *scaleProducer {
 	req := &kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1}
 	id, err := req.RequestWith(t.Context(), conn)
 	target.Must(t, err)
@@ -124,23 +128,23 @@ func (p *scaleProducer) send(ctx context.Context) error {
 
 // scaleMember is the only member of a group, and consumes one partition.
 type scaleMember struct {
-	conn      *groupConn
-	heartbeat kmsg.ConsumerGroupHeartbeatRequest
-	partition int32
-	offset    int64
+	coordinator, leader *groupConn
+	heartbeat           kmsg.ConsumerGroupHeartbeatRequest
+	partition           int32
+	offset              int64
 }
 
-func newScaleMember(ctx context.Context, conn *groupConn, group string, partition int32) (*scaleMember, error) {
-	m := &scaleMember{conn: conn, partition: partition, heartbeat: kmsg.ConsumerGroupHeartbeatRequest{
+func newScaleMember(coordinator, leader *groupConn, group string, partition int32) *scaleMember {
+	heartbeat := kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: group, MemberID: group, RebalanceTimeoutMillis: 45_000,
 		SubscribedTopicNames: []string{consumedTopic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-	}}
-	return m, m.sendHeartbeat(ctx)
+	}
+	return &scaleMember{coordinator: coordinator, leader: leader, heartbeat: heartbeat, partition: partition}
 }
 
 func (m *scaleMember) sendHeartbeat(ctx context.Context) error {
 	req := &m.heartbeat
-	resp, err := req.RequestWith(ctx, m.conn)
+	resp, err := req.RequestWith(ctx, m.coordinator)
 	if err != nil {
 		return err
 	}
@@ -156,7 +160,7 @@ func (m *scaleMember) poll(ctx context.Context) error {
 	resp, err := (&kmsg.OffsetCommitRequest{
 		Version: 9, Group: m.heartbeat.Group, MemberID: m.heartbeat.MemberID, Generation: m.heartbeat.MemberEpoch,
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: consumedTopic, Partitions: offsets}},
-	}).RequestWith(ctx, m.conn)
+	}).RequestWith(ctx, m.coordinator)
 	if err != nil {
 		return err
 	}
@@ -168,7 +172,7 @@ func (m *scaleMember) fetch(ctx context.Context) error {
 	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = m.partition, m.offset, 1<<20
 	req.Version = 12
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: consumedTopic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
-	resp, err := req.RequestWith(ctx, m.conn)
+	resp, err := req.RequestWith(ctx, m.leader)
 	if err != nil || resp.ErrorCode != 0 {
 		return cmp.Or(err, errors.New("the fetch failed as a whole"))
 	}
@@ -198,75 +202,100 @@ func TestScale_NetworkDelay(t *testing.T) {
 	}
 }
 
-// Three brokers hold two replicas of each partition. The one that is killed is the active controller, and also leads a
-// third of the partitions.
+// Three dedicated controllers hold the metadata. Two brokers hold the only replicas, which stay empty: they stand in
+// for the hundreds that such a cluster would have.
 func TestScale_Partitions(t *testing.T) {
-	const perTopic, patience = 1000, 10 * time.Minute
+	const perTopic, patience = 1000, 5 * time.Minute
 	topics := scaled(1000)
 	name := fmt.Sprintf("compare: %d partitions", topics*perTopic)
-	c := target.Highwater(t, highwater, 3, "memory.max.bytes=28%")
-	adm, begun := c.Admin(t), time.Now()
+	nodes := startWithControllers(t, 3, 2)
+	first := &target.Cluster{Nodes: []target.Node{{Address: nodes[3].Address}}}
+	adm, begun := first.Admin(t), time.Now()
+	create := func(topic string, partitions int32) {
+		target.Eventually(t, patience, func() error {
+			_, err := adm.CreateTopic(t.Context(), partitions, 1, nil, topic)
+			if errors.Is(err, kerr.TopicAlreadyExists) { // after a timeout
+				return nil
+			}
+			return err
+		})
+	}
 	for i := range topics {
-		topic := fmt.Sprint("t", i)
-		target.Eventually(t, patience, func() error { return createTopic(t.Context(), adm, topic, perTopic) })
+		create(fmt.Sprint("t", i), perTopic)
 	}
 	fmt.Printf("%s: created in %.1f s\n", name, time.Since(begun).Seconds())
-	report := func(when string, nodes ...target.Node) {
-		for _, n := range nodes {
-			resident, peak := process.Memory(t, n.PID())
-			fmt.Printf("%s: a broker %s: %d MiB resident, peak %d MiB\n", name, when, resident>>20, peak>>20)
-		}
-	}
-	report("before the kill", c.Nodes...)
 
 	quorum, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-	}}).RequestWith(t.Context(), c.Client(t))
+	}}).RequestWith(t.Context(), first.Client(t))
 	target.Must(t, err)
-	dead := quorum.Topics[0].Partitions[0].LeaderID
-	survivors := &target.Cluster{Nodes: slices.Delete(slices.Clone(c.Nodes), int(dead-1), int(dead))}
-	last := fmt.Sprint("t", topics-1)
-	orphan := leaderships(t, c.Nodes[dead-1], last)[dead][0]
+	controller := nodes[quorum.Topics[0].Partitions[0].LeaderID-1]
+	report := func(role string, b *process.Broker) {
+		resident, peak := process.Memory(t, b.PID())
+		fmt.Printf("%s: %s: %d MiB resident, peak %d MiB\n", name, role, resident>>20, peak>>20)
+	}
+	report("active controller", controller)
+	report("broker with half of them", nodes[3])
+
 	begun = time.Now()
-	c.Nodes[dead-1].Kill(t)
-	for len(leaderships(t, survivors.Nodes[0], last)[dead]) > 0 && time.Since(begun) < patience {
-		time.Sleep(20 * time.Millisecond)
-	}
-	moved := time.Since(begun)
-	cl := survivors.Client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
-		kgo.RequiredAcks(kgo.LeaderAck()), kgo.MetadataMinAge(100*time.Millisecond))
-	written := cl.ProduceSync(target.Deadline(t, patience), &kgo.Record{Topic: last, Partition: orphan})
-	target.Must(t, written.FirstErr())
-	fmt.Printf("%s: from SIGKILL to new leaders %.1f s, and to a write with acks=1 %.1f s\n",
-		name, moved.Seconds(), time.Since(begun).Seconds())
-	report("after the failover", survivors.Nodes...)
+	controller.Kill(t)
+	create("probe", 1)
+	fmt.Printf("%s: controller killed, next topic created after %.1f s\n", name, time.Since(begun).Seconds())
+	begun = time.Now()
+	controller.Launch(t)
+	awaitReadyMessage(t, controller)
+	fmt.Printf("%s: controller restarted in %.1f s\n", name, time.Since(begun).Seconds())
+	report("restarted controller", controller)
+
+	begun = time.Now()
+	nodes[4].Kill(t)
+	target.Until(t, patience, "the dead broker leads nothing", func() bool {
+		return !leads(t, nodes[3].Address, fmt.Sprint("t", topics-1), 5)
+	})
+	fmt.Printf("%s: broker killed, leaders changed after %.1f s\n", name, time.Since(begun).Seconds())
 }
 
-// createTopic creates a topic with two replicas. It may be called again after a timeout.
-func createTopic(ctx context.Context, adm *kadm.Client, topic string, partitions int32) error {
-	_, err := adm.CreateTopic(ctx, partitions, 2, nil, topic)
-	if errors.Is(err, kerr.TopicAlreadyExists) {
-		return nil
+// startWithControllers starts dedicated controllers, followed by brokers. Element i has node ID i+1.
+func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*process.Broker) {
+	var voters []string
+	for i := range controllers {
+		voters = append(voters, fmt.Sprintf("%d@%s", i+1, process.FreeAddress(t)))
 	}
-	return err
+	for i, data := range process.DataDirs(t, controllers+brokers) {
+		properties, listeners := "process.roles=broker", "{address},CONTROLLER://"+process.FreeAddress(t)
+		if i < controllers {
+			_, address, _ := strings.Cut(voters[i], "@")
+			properties, listeners = "process.roles=controller", "CONTROLLER://"+address
+		}
+		config := filepath.Join(t.TempDir(), "server.properties")
+		target.Must(t, os.WriteFile(config, []byte(properties), 0o600))
+		nodes = append(nodes, process.New(t, highwater, data, "--config", config, "--listen", listeners,
+			"--node-id", strconv.Itoa(i+1), "--quorum", strings.Join(voters, ",")))
+		nodes[i].Launch(t)
+	}
+	for _, node := range nodes {
+		awaitReadyMessage(t, node)
+	}
+	return nodes
 }
 
-// leaderships returns the partitions of a topic by leader, as one broker knows them.
-func leaderships(t *testing.T, node target.Node, topic string) map[int32][]int32 {
-	conn, err := dialGroupConn(node.Address)
+// awaitReadyMessage waits for a node that may have no client listener.
+func awaitReadyMessage(t *testing.T, node *process.Broker) {
+	if node.AwaitOutput(2*time.Minute, "msg=ready") == "" {
+		t.Fatal("a node did not become ready")
+	}
+}
+
+// leads reports whether the broker at address names node as a leader of topic.
+func leads(t *testing.T, address, topic string, node int32) bool {
+	conn, err := dialGroupConn(address)
 	target.Must(t, err)
 	defer conn.Close()
-	led := map[int32][]int32{}
-	target.Eventually(t, time.Minute, func() error {
-		req := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
-		resp, err := req.RequestWith(t.Context(), conn)
-		if err != nil {
-			return err
-		}
-		for _, p := range resp.Topics[0].Partitions {
-			led[p.Leader] = append(led[p.Leader], p.Partition)
-		}
-		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	req := &kmsg.MetadataRequest{Version: 9, Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+	resp, err := req.RequestWith(t.Context(), conn)
+	target.Must(t, err)
+	target.Must(t, kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	return slices.ContainsFunc(resp.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader == node
 	})
-	return led
 }
