@@ -123,7 +123,7 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
-	if err := checkCordoned(&c); err != nil {
+	if err := resolveCordoned(&c); err != nil {
 		return nil, err
 	}
 	s := newServer(c, o)
@@ -267,7 +267,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 
 // maxConnections returns max.connections, reduced to fit the open file limit.
 func (s *Server) maxConnections() int {
-	limit, configured := files.MaxConnections(), s.config.MaxConnections
+	limit, configured := files.MaxConnections(), int(s.config.Int64(config.MaxConns))
 	if limit < configured {
 		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
 			"configured", configured)
