@@ -146,8 +146,10 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 	}
 	out.Touch(len(changed) + len(removed))
 	for _, tp := range changed {
-		a, ok := mm.image.Assignment(tp, settings)
-		if ok && (slices.Contains(a.Replicas, mm.node) || !full && hasReplica(previous, tp, mm.node)) {
+		if !hasReplica(mm.image, tp, mm.node) && (full || !hasReplica(previous, tp, mm.node)) {
+			continue // before Assignment, which is slow enough to matter for all partitions of a large cluster
+		}
+		if a, ok := mm.image.Assignment(tp, settings); ok {
 			t, p := mm.image.StoredPartition(tp)
 			if leader := mm.image.Broker(a.Leader); leader != nil && a.Leader != mm.node {
 				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),
