@@ -14,6 +14,10 @@ import (
 // resubmitDelay is the delay before resubmitting when the kernel is short of resources.
 const resubmitDelay = time.Millisecond
 
+// submitterSlice is the shortest time slice that Linux allows. Every operation waits for the submitter twice, to start
+// and to complete, so on a busy host the submitter should not wait for another thread's slice to end.
+const submitterSlice = 100 * time.Microsecond
+
 // Submitter is a thread that does nothing but submit the SQEs of one ring (UR-4). While a ring has a Submitter, its
 // own Submit must not be called.
 type Submitter struct {
@@ -38,7 +42,9 @@ func NewSubmitter(r *Ring) (*Submitter, error) {
 func (s *Submitter) run() {
 	defer close(s.closed)
 	runtime.LockOSThread()
-	sys.ShortenTimeSlice() // the thread keeps it, so it is never unlocked and ends with the goroutine
+	defer runtime.UnlockOSThread()
+	sys.SetTimeSlice(submitterSlice)
+	defer sys.SetTimeSlice(0)
 	for {
 		switch err := sys.SubmitLoop(s.ring.fd, s.doorbell, s.ring.sqHead, s.ring.sqTail); {
 		case err == nil:

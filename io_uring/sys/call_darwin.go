@@ -1,6 +1,7 @@
 package sys
 
 import (
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -19,5 +20,5 @@ func Register(int, uint32, unsafe.Pointer, uint32) error { return unix.ENOSYS }
 func Eventfd() (int, error)                              { return -1, unix.ENOSYS }
 func Doorbell() (int, error)                             { return -1, unix.ENOSYS }
 func Notify(int, uint64) error                           { return unix.ENOSYS }
-func ShortenTimeSlice()                                  {}
+func SetTimeSlice(time.Duration)                         {}
 func SubmitLoop(int, int, *uint32, *uint32) error        { return unix.ENOSYS }

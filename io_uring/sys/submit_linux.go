@@ -19,11 +19,12 @@ func Notify(fd int, n uint64) error {
 	return nil
 }
 
-// ShortenTimeSlice asks the kernel for the shortest time slice for the calling thread, which then preempts a running
-// thread when it wakes. Its share of the CPU does not change. Kernels before Linux 6.12 ignore the request.
-func ShortenTimeSlice() {
+// SetTimeSlice asks the kernel to give the calling thread time slices of d, or the default if d is 0. A thread with a
+// shorter slice can preempt another when it wakes, and its share of the CPU does not change. Kernels before Linux 6.12
+// ignore the request.
+func SetTimeSlice(d time.Duration) {
 	if attr, err := unix.SchedGetAttr(0, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
-		attr.Runtime = uint64(100 * time.Microsecond)
+		attr.Runtime = uint64(d)
 		_ = unix.SchedSetAttr(0, attr, 0) // only a hint
 	}
 }

@@ -6,8 +6,8 @@
 // the first call after an idle moment also wakes the runtime's monitor thread, which then polls every 20 µs. A broker
 // that waits for its disk has thousands of such moments per second (ADR 0084).
 //
-// Deadlines, Close and errors behave as in package net. On macOS, and under the race detector, which learns from
-// package syscall that a write precedes a read, the calls are the ordinary ones.
+// Deadlines, Close and errors behave as in package net. Large writes are ordinary system calls. So are all calls on
+// macOS, and under the race detector, which learns from package syscall that a write precedes a read.
 //
 // Start reading at conn.go.
 package socket
