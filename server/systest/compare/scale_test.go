@@ -178,7 +178,8 @@ func (m *scaleMember) fetch(ctx context.Context) error {
 	}
 	got := &resp.Topics[0].Partitions[0]
 	for rest := got.RecordBatches; len(rest) > 0; m.offset++ { // each batch has one record
-		if _, rest, err = record.Parse(rest); err != nil {
+		_, rest, err = record.Parse(rest)
+		if err != nil {
 			return err
 		}
 	}
