@@ -34,6 +34,8 @@
 //	C-14  Automatic replication of an internal topic only adds replicas, and never changes or undoes an operator's
 //	      reassignment. (by construction)
 //	C-15  A broken link moves a leadership only to an ISR or ELR member, and never leaves a partition leaderless.
+//	C-16  The controller's own moves keep the replication factor, drop no added replica that is electable, and never
+//	      change an operator's reassignment.
 //	C-20  No new replica is placed in a cordoned directory (KIP-1066). (by construction)
 //	C-21  A replica moves to another shard only while other replicas lead and accept writes. It leaves the ISR, and
 //	      the leader epoch changes.
@@ -43,7 +45,7 @@
 // is fenced (fence.go) or stops (controlled_shutdown.go), and takes over leaderless partitions when it returns
 // (register.go). partition_change.go derives the leader, ISR and ELR in all these cases. reassign.go and
 // elect_leaders.go handle reassignments and preferred and unclean elections. links.go moves
-// leaderships away from brokers that others cannot reach.
+// leaderships away from brokers that others cannot reach. heal.go builds the records for core/heal.
 //
 // The package does no I/O, has no clock, and does not balance by load.
 //

@@ -94,13 +94,21 @@ func (t *trace) detail(i int) traceDetail {
 // dump writes the trace, oldest line first. It ignores write errors, since the process is usually about to exit.
 func (t *trace) dump(w io.Writer) {
 	var b strings.Builder
-	t.render(&b)
+	t.snapshot().render(&b)
 	_, _ = io.WriteString(w, b.String())
 }
 
-func (t *trace) render(w *strings.Builder) {
+// snapshot returns a copy, so that the worker does not wait while the lines are formatted.
+func (t *trace) snapshot() *trace {
+	c := &trace{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	c.lines, c.details, c.next, c.count = t.lines, t.details, t.next, t.count
+	return c
+}
+
+// render formats a snapshot.
+func (t *trace) render(w *strings.Builder) {
 	shown := min(t.count, traceLines)
 	fmt.Fprintf(w, "the last %d of %d events (>) and effects (<):\n", shown, t.count)
 	for i := range int(shown) {

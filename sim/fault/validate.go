@@ -73,6 +73,7 @@ func (h *Header) validate(clientRoles []string) error {
 		oneOf("label", h.Label, []string{LabelSurvive, LabelDetect, LabelUnavailable}),
 		checkNumbers("", reflect.ValueOf(h)),
 		h.Outage.validate(h),
+		h.Healing.validate(h),
 		h.Budgets.validate(),
 		within("nodes", 0, maxNodes, h.Nodes),
 		within("racks", 0, maxNodes, h.Racks),

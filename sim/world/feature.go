@@ -29,9 +29,10 @@ var allFeatures = []struct {
 }{
 	// The rolling restart of a growth must end before the liveness phase breaks a broker.
 	{func(h *fault.Header) bool { return h.GrowAt > 0 }, func() feature { return &growthFeature{} }},
-	// The two with canary clients come next, because the others measure the time since the last fault.
+	// The three with canary clients come next, because the others measure the time since the last fault.
 	{func(h *fault.Header) bool { return h.Outage != nil }, func() feature { return &outageFeature{} }},
 	{func(h *fault.Header) bool { return h.Budgets != nil }, func() feature { return &budgetFeature{} }},
+	{func(h *fault.Header) bool { return h.Healing != nil }, func() feature { return &healingFeature{} }},
 	// Clients can turn on compaction and the topic policies in any run.
 	{always, func() feature { return &compactionFeature{} }},
 	{always, func() feature { return &policyFeature{} }},

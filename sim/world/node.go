@@ -67,6 +67,7 @@ type node struct {
 	fullUntil    event.Time
 	slowUntil    event.Time
 	slowBy       event.Time
+	flushDelay   event.Time // added to each flush
 }
 
 func newNode(w *World, id int) *node {

@@ -1,0 +1,205 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/workload"
+)
+
+// This file says what the controller must achieve after the lasting fault of healingFeature.
+
+// describeUnhealed describes something that the controller could heal and has not, or returns "".
+func (f *healingFeature) describeUnhealed(w *World, im *metadata.Image) string {
+	x := w.plan.Header.Healing
+	paused := x.Maintenance || TooManyDown(im, x.LostPercent)
+	for _, n := range w.nodes {
+		if b := im.Broker(event.NodeID(n.id)); b == nil || b.Fenced == n.up {
+			return fmt.Sprintf("the metadata does not show whether broker %d runs", n.id)
+		}
+	}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			if p.Leader == metadata.NoLeader || w.isDamaged(t.TP(p.Number)) {
+				continue
+			}
+			problem := f.describeLostReplica(w, im, t, p, paused)
+			switch {
+			case problem != "" || paused:
+			case x.Fault == fault.HealFilling:
+				problem = f.describeFillingDisk(w, im, t, p)
+			case x.Fault == fault.HealSlow:
+				problem = f.describeSlowReplica(im, t, p)
+			}
+			if problem != "" {
+				return fmt.Sprintf("%s-%d %s: it has the replicas %v, of which %v are in sync, %v new and %v leaving",
+					t.Name, p.Number, problem, p.Replicas, p.ISR, p.Adding, p.Removing)
+			}
+		}
+	}
+	if paused {
+		return ""
+	}
+	return w.describeLostVoter()
+}
+
+// TooManyDown reports whether more brokers with replicas are down in im than percent of them, and than one.
+func TooManyDown(im *metadata.Image, percent int64) bool {
+	down := map[event.NodeID]bool{}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			for _, id := range p.Replicas {
+				if b := im.Broker(id); b != nil && (b.Fenced || im.IsOffline(id, t.TP(p.Number))) {
+					down[id] = true
+				}
+			}
+		}
+	}
+	brokers := int64(0)
+	for b := range im.Brokers() {
+		if !b.Fenced || down[b.Node] {
+			brokers++
+		}
+	}
+	return len(down) > 1 && 100*int64(len(down)) > percent*brokers
+}
+
+func targetsOf(p *metadata.Partition) []event.NodeID {
+	return slices.DeleteFunc(slices.Clone(p.Replicas), func(n event.NodeID) bool {
+		return slices.Contains(p.Removing, n)
+	})
+}
+
+// spares returns the running brokers that could take a replica of p with room to spare.
+func (f *healingFeature) spares(w *World, im *metadata.Image, t *metadata.Topic, p *metadata.Partition) (ids []int) {
+	limit := w.plan.Header.Healing.DiskBytes/100*roomyPercent - w.logBytes(int(p.Leader), t.TP(p.Number))
+	for _, n := range w.nodes {
+		id := event.NodeID(n.id)
+		if n.up && !slices.Contains(p.Replicas, id) && !im.Broker(id).Slow && len(im.Broker(id).Offline) == 0 &&
+			!im.IsCordoned(id) && f.used(w, n.id) <= limit {
+			ids = append(ids, n.id)
+		}
+	}
+	return ids
+}
+
+func (f *healingFeature) describeLostReplica(
+	w *World, im *metadata.Image, t *metadata.Topic, p *metadata.Partition, paused bool,
+) string {
+	complete := true
+	for _, id := range targetsOf(p) {
+		if w.nodes[id].up {
+			continue
+		}
+		complete = false
+		switch {
+		case slices.Contains(p.ELR, id) && slices.Contains(p.Adding, id):
+		case slices.Contains(p.Adding, id) && p.IsHealing():
+			return fmt.Sprintf("is still moving to the lost broker %d", id)
+		case !paused && (p.IsHealing() || !p.IsReassigning()) && len(f.spares(w, im, t, p)) > 0:
+			return fmt.Sprintf("keeps its replica on the lost broker %d", id)
+		}
+	}
+	if complete && p.IsReassigning() {
+		return "is still moving"
+	}
+	return ""
+}
+
+// sharingRack counts the replicas in the rack of a node, other than that on skip.
+func (w *World) sharingRack(replicas []event.NodeID, node int, skip event.NodeID) (n int) {
+	for _, id := range replicas {
+		if h := &w.plan.Header; id != skip && h.RackOf(int(id)) == h.RackOf(node) {
+			n++
+		}
+	}
+	return n
+}
+
+func (f *healingFeature) describeFillingDisk(
+	w *World, im *metadata.Image, t *metadata.Topic, p *metadata.Partition,
+) string {
+	victim, tp := event.NodeID(f.victims[0]), t.TP(p.Number)
+	if !slices.Contains(p.Replicas, victim) || w.logBytes(int(p.Leader), tp) == 0 ||
+		f.used(w, int(victim)) < w.plan.Header.Healing.DiskBytes/100*fullPercent {
+		return ""
+	}
+	for _, id := range f.spares(w, im, t, p) {
+		if w.sharingRack(p.Replicas, id, victim) <= w.sharingRack(p.Replicas, int(victim), victim) {
+			return fmt.Sprintf("stays on the full disk of broker %d although broker %d has room", victim, id)
+		}
+	}
+	return ""
+}
+
+func (f *healingFeature) describeSlowReplica(im *metadata.Image, t *metadata.Topic, p *metadata.Partition) string {
+	victim := event.NodeID(f.victims[0])
+	switch {
+	case !f.hasCanaryReplica(im, victim): // nothing makes it flush
+	case p.Leader == victim && len(p.ISR) > 1:
+		return "is led by the slow broker"
+	case t.Name == workload.CanaryTopic && slices.Contains(p.ISR, victim) && len(p.ISR) > 2:
+		return "waits for the slow broker"
+	case len(p.ISR) < min(len(p.Replicas), max(2, im.MinISR().Of(t, p))):
+		return "has given up a replica that it needs"
+	}
+	return ""
+}
+
+func (f *healingFeature) hasCanaryReplica(im *metadata.Image, node event.NodeID) bool {
+	for p := range im.TopicNamed(workload.CanaryTopic).Partitions() {
+		if slices.Contains(p.Replicas, node) {
+			return true
+		}
+	}
+	return false
+}
+
+// describeLostVoter describes a voter that is down although the quorum would be as safe or safer without it.
+func (w *World) describeLostVoter() string {
+	leader := w.activeController()
+	if leader < 0 {
+		return "there is no active controller"
+	}
+	log, _ := w.nodes[leader].broker.Quorum()
+	voters, running := log.Voters(), 0
+	for _, n := range w.nodes {
+		if n.up {
+			running++
+		}
+	}
+	for _, v := range voters {
+		if !w.nodes[v.Node].up && (len(voters)%2 == 0 || running >= len(voters)) {
+			return fmt.Sprintf("the lost broker %d is still one of %d voters", v.Node, len(voters))
+		}
+	}
+	return ""
+}
+
+// checkRacks checks the replacements of a single lost broker, which the controller chose in an undisturbed cluster.
+func (f *healingFeature) checkRacks(w *World, im *metadata.Image) {
+	x, victim := w.plan.Header.Healing, event.NodeID(f.victims[0])
+	if x.Fault != fault.HealLost || x.Balance || x.Cramped != nil {
+		return
+	}
+	for t := range im.StoredTopics() {
+		for p := range t.Partitions() {
+			_, old := f.before.StoredPartition(t.TP(p.Number))
+			if old == nil || len(old.Replicas) != len(p.Replicas) || slices.Contains(p.Replicas, victim) ||
+				!slices.Contains(old.Replicas, victim) {
+				continue
+			}
+			chosen := p.Replicas[slices.Index(old.Replicas, victim)]
+			for _, id := range f.spares(w, im, t, p) {
+				if w.sharingRack(p.Replicas, id, chosen) < w.sharingRack(p.Replicas, int(chosen), chosen) {
+					w.Failf(property.HealingCautious, "%s-%d moved from %v to %v, although broker %d is in a rack "+
+						"with fewer of its replicas", t.Name, p.Number, old.Replicas, p.Replicas, id)
+				}
+			}
+		}
+	}
+}
