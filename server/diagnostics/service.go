@@ -27,6 +27,8 @@ type Sources struct {
 	// Process and Config return values to encode as JSON.
 	Process, Config func() any
 	Metrics, Events func(io.Writer) error
+	// Traffic returns the result for SubjectTraffic.
+	Traffic func() []byte
 	// Forward sends q to q.Node on behalf of client, and returns the content of the result.
 	Forward func(ctx context.Context, client *event.Identity, q *Query) ([]byte, error)
 }
@@ -65,7 +67,7 @@ func NewService(sources Sources) *Service {
 
 func (s *Service) slotsFor(q *Query) chan struct{} {
 	switch q.Subject {
-	case SubjectCanaries, SubjectReport:
+	case SubjectCanaries, SubjectReport, SubjectTraffic: // all are answered at once
 		return s.canarySlots
 	case SubjectClients:
 		return s.clientSlots
@@ -134,7 +136,7 @@ func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
 			return event.Failure{}
 		}
 		return denied(client, event.ACLWrite, event.ACLTopic, q.Report.Topic)
-	case SubjectClients, SubjectCanaries:
+	case SubjectClients, SubjectCanaries, SubjectTraffic:
 		op = event.ACLDescribe
 	}
 	if s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
@@ -184,6 +186,9 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 		return writeJSON(w, s.canaries.list(time.Now(), s.sources.HasTopic))
 	case SubjectReport:
 		return s.canaries.put(time.Now(), q.Report, s.sources.HasTopic)
+	case SubjectTraffic:
+		_, err := w.Write(s.sources.Traffic())
+		return err
 	case SubjectProcess:
 		return writeJSON(w, s.sources.Process())
 	case SubjectConfig:
