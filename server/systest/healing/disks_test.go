@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -67,7 +68,10 @@ func TestSlowDisk(t *testing.T) {
 	for involved := true; involved; {
 		p99 := measureP99(t, client, count, window)
 		t.Logf("after %s: p99 is %s, normally %s", time.Since(began).Round(time.Second), p99, normal)
-		involved = false
+		// A broker that lags also leaves the ISR, but only a demoted one stays out.
+		involved = !slices.ContainsFunc(c.Brokers, func(b *process.Broker) bool {
+			return strings.Contains(b.Output(), "self-healing: demote-broker")
+		})
 		for _, p := range partitions(t, c) {
 			involved = involved || slices.Contains(p.ISR, 1)
 		}
