@@ -188,7 +188,8 @@ var policy = []row{
 	{"server/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
 	{"server/condition", "", "", "conditions are independent of their reporters"},
-	{"server/diagnostics", "core/acl core/event core/mirror", "", "diagnostics read a broker only through functions"},
+	{"server/diagnostics", "core/acl core/event core/metadata core/mirror", "",
+		"diagnostics read a broker only through functions"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/acl core/event core/fair core/metadata core/record net/kafka server/admin " +

@@ -63,7 +63,9 @@ func (c *Cluster) checkCanaries() {
 				r.Topic, v.Records, v.Kind, v.At.UTC().Format(time.RFC3339), v.Detail))
 		}
 		if age := milliseconds(r.AgeMs); age > diagnostics.CanarySilentAfter {
-			silent = append(silent, fmt.Sprintf("%s for %s", r.Topic, age.Round(time.Second)))
+			if !r.Temporary {
+				silent = append(silent, fmt.Sprintf("%s for %s", r.Topic, age.Round(time.Second)))
+			}
 			continue
 		}
 		if r.Problem != "" {

@@ -17,6 +17,8 @@ const CanaryTopic = mirror.CanaryTopicPrefix
 // CanaryReport is what a canary has observed recently.
 type CanaryReport struct {
 	Topic string `json:"topic"`
+	// Temporary is set by a canary that runs for a limited time, so that its silence is expected.
+	Temporary bool `json:"temporary,omitempty"`
 	// Problem says why the canary cannot maintain its topic, once that has lasted for its alarm period.
 	Problem string         `json:"problem,omitempty"`
 	Brokers []CanaryBroker `json:"brokers"` // those that are registered
@@ -44,6 +46,13 @@ type CanaryViolation struct {
 	Records int       `json:"records"` // since the canary started
 	Detail  string    `json:"detail"`  // about the latest
 	At      time.Time `json:"at"`      // of the latest, by the canary's clock
+}
+
+// ReportResult is the result for SubjectReport.
+type ReportResult struct {
+	// Cordoned lists the brokers that accept no new replicas. DescribeLogDirs tells that too, but needs a permission on
+	// the cluster, which a canary does not have.
+	Cordoned []int32 `json:"cordoned"`
 }
 
 // ReceivedReport is the latest report that a broker has from one canary.

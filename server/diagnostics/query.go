@@ -16,7 +16,7 @@ type Subject string
 const (
 	SubjectClients    Subject = "clients"       // Clients as JSON
 	SubjectCanaries   Subject = "canaries"      // a list of ReceivedReport as JSON
-	SubjectReport     Subject = "canary-report" // stores Query.Report, and has an empty result
+	SubjectReport     Subject = "canary-report" // ReportResult as JSON; stores Query.Report
 	SubjectTraffic    Subject = "traffic"       // binary: recent rates and latencies; see metrics.DecodeTraffic
 	SubjectProcess    Subject = "process"       // JSON: identity, clock and health checks
 	SubjectConfig     Subject = "config"        // JSON: the static configuration, without secrets

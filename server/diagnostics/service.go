@@ -13,6 +13,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // Sources connects a Service to its broker. Every function must be safe for concurrent use.
@@ -22,6 +23,8 @@ type Sources struct {
 	Allows func(client *event.Identity, op event.ACLOperation, kind event.ACLResource, name string) bool
 	// HasTopic reports whether a topic exists.
 	HasTopic func(name string) bool
+	// Cordoned returns the brokers that accept no new replicas.
+	Cordoned func() []int32
 	// Connections returns the activity of the open connections.
 	Connections func() []*Activity
 	// Process and Config return values to encode as JSON.
@@ -38,8 +41,8 @@ const (
 	maxQueries = 4 // in progress, of each class
 	// queueTimeout is how long a query waits for one of them to finish.
 	queueTimeout = 5 * time.Second
-	// Results above smallResult bytes may total resultBudget bytes in each budgetPeriod. That bounds the memory of
-	// responses that clients do not read, which the broker drops after a write timeout.
+	// The results of a class above smallResult bytes may total resultBudget bytes in each budgetPeriod. That bounds the
+	// memory of responses that clients do not read, which the broker drops after a write timeout.
 	smallResult  = 4 << 10
 	resultBudget = 16 << 20
 	budgetPeriod = 30 * time.Second
@@ -49,30 +52,40 @@ const (
 type Service struct {
 	sources  Sources
 	canaries canaryTable
-	// Each class of queries has its own slots, so that users with fewer permissions cannot block the others.
-	canarySlots, clientSlots, otherSlots chan struct{}
+	// Users with fewer permissions must not be able to block the queries of the others, so each class has its limits.
+	reports, instant, clients, privileged *class
+}
+
+// class limits one group of queries.
+type class struct {
+	slots chan struct{}
 
 	mu        sync.Mutex
 	spent     int // bytes of large results in the current period
 	periodEnd time.Time
 }
 
+func newClass() *class { return &class{slots: make(chan struct{}, maxQueries)} }
+
 // NewService returns a Service that reads from sources.
 func NewService(sources Sources) *Service {
 	return &Service{
-		sources: sources, canarySlots: make(chan struct{}, maxQueries), clientSlots: make(chan struct{}, maxQueries),
-		otherSlots: make(chan struct{}, maxQueries),
+		sources: sources, reports: newClass(), instant: newClass(), clients: newClass(), privileged: newClass(),
 	}
 }
 
-func (s *Service) slotsFor(q *Query) chan struct{} {
-	switch q.Subject {
-	case SubjectCanaries, SubjectReport, SubjectTraffic: // all are answered at once
-		return s.canarySlots
-	case SubjectClients:
-		return s.clientSlots
+// classOf returns the class of q. A query for another node is privileged, because it waits as long as that node does.
+func (s *Service) classOf(q *Query) *class {
+	switch {
+	case q.Node != nil:
+	case q.Subject == SubjectReport:
+		return s.reports
+	case q.Subject == SubjectCanaries, q.Subject == SubjectTraffic:
+		return s.instant
+	case q.Subject == SubjectClients:
+		return s.clients
 	}
-	return s.otherSlots
+	return s.privileged
 }
 
 // Answer returns the result of an encoded Query; see Decompress. It blocks for the query's window, or until ctx is
@@ -85,41 +98,55 @@ func (s *Service) Answer(ctx context.Context, client *event.Identity, query []by
 	if f := s.authorize(client, q); f.Code != event.CodeNone {
 		return nil, f
 	}
-	slots := s.slotsFor(q)
+	limits := s.classOf(q)
 	select {
-	case slots <- struct{}{}:
-		defer func() { <-slots }()
+	case limits.slots <- struct{}{}:
+		defer func() { <-limits.slots }()
 	case <-time.After(queueTimeout):
 		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
 			Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
+	}
+	if q.Subject == SubjectReport {
+		q.Report, err = parseReport(query)
+		if err != nil {
+			return nil, event.Failure{Code: event.CodeInvalidRequest, Reason: err.Error()}
+		}
 	}
 	result, err := compress(func(w io.Writer) error { return s.write(ctx, w, client, q) })
 	if err != nil {
 		return nil, event.Failure{Code: event.CodeUnknownServer, Reason: fmt.Sprintf("%s: %v", q.Subject, err)}
 	}
-	if !s.charge(len(result), time.Now()) {
+	if !limits.charge(len(result), time.Now()) {
 		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded, Reason: fmt.Sprintf(
 			"the broker sends at most %d MiB of diagnostics in %s: try again later", resultBudget>>20, budgetPeriod)}
 	}
 	return result, event.Failure{}
 }
 
+// parseQuery decodes a query, but only the topic of its report. The lists of a report can take far more memory than
+// their encoding, so parseReport decodes them once the query is authorized and has a slot.
 func parseQuery(query []byte) (*Query, error) {
 	if len(query) > maxQueryBytes {
 		return nil, fmt.Errorf("the diagnostic query has %d bytes, and the limit is %d", len(query), maxQueryBytes)
 	}
-	q := &Query{}
-	if err := json.Unmarshal(query, q); err != nil {
+	var head struct {
+		Query
+		Report struct {
+			Topic string `json:"topic"`
+		} `json:"report"`
+	}
+	if err := json.Unmarshal(query, &head); err != nil {
 		return nil, fmt.Errorf("the diagnostic query is malformed: %w", err)
+	}
+	q, topic := &head.Query, head.Report.Topic
+	if q.Subject == SubjectReport {
+		if !strings.HasPrefix(topic, CanaryTopic) || metadata.BadTopicName(topic) != "" {
+			return nil, fmt.Errorf("a canary's report must have a valid topic name that starts with %s", CanaryTopic)
+		}
+		q.Report = &CanaryReport{Topic: topic}
 	}
 	if q.WindowMs < 0 || q.WindowMs > MaxWindow.Milliseconds() {
 		return nil, fmt.Errorf("the window of %d ms is not between 0 and %s", q.WindowMs, MaxWindow)
-	}
-	if q.Subject == SubjectReport && (q.Report == nil || !strings.HasPrefix(q.Report.Topic, CanaryTopic)) {
-		return nil, fmt.Errorf("a canary's report must name a topic that starts with %s", CanaryTopic)
-	}
-	if q.Subject == SubjectReport && len(q.Report.Brokers)+len(q.Report.Violations) > maxReportItems {
-		return nil, fmt.Errorf("a canary's report may list at most %d brokers and violations", maxReportItems)
 	}
 	if q.Node != nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport) {
 		return nil, errors.New("queries about canaries are not passed on to other nodes")
@@ -127,22 +154,37 @@ func parseQuery(query []byte) (*Query, error) {
 	return q, nil
 }
 
+// parseReport returns the report in a query that parseQuery has accepted for SubjectReport.
+func parseReport(query []byte) (*CanaryReport, error) {
+	var body struct {
+		Report CanaryReport `json:"report"`
+	}
+	if err := json.Unmarshal(query, &body); err != nil {
+		return nil, fmt.Errorf("the canary's report is malformed: %w", err)
+	}
+	if len(body.Report.Brokers)+len(body.Report.Violations) > maxReportItems {
+		return nil, fmt.Errorf("a canary's report may list at most %d brokers and violations", maxReportItems)
+	}
+	return &body.Report, nil
+}
+
 // authorize returns why client may not ask q, or the zero Failure.
 func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
-	op := event.ACLAlter
-	switch q.Subject {
-	case SubjectReport:
-		if s.sources.Allows(client, event.ACLWrite, event.ACLTopic, q.Report.Topic) {
-			return event.Failure{}
+	kind, name, needed := event.ACLCluster, event.ACLClusterName, []event.ACLOperation{event.ACLDescribe}
+	switch {
+	case q.Subject == SubjectReport:
+		kind, name, needed = event.ACLTopic, q.Report.Topic, []event.ACLOperation{event.ACLWrite}
+	case q.Subject == SubjectConfig:
+		needed = []event.ACLOperation{event.ACLAlter, event.ACLDescribeConfigs}
+	case s.classOf(q) == s.privileged:
+		needed = []event.ACLOperation{event.ACLAlter}
+	}
+	for _, op := range needed {
+		if !s.sources.Allows(client, op, kind, name) {
+			return denied(client, op, kind, name)
 		}
-		return denied(client, event.ACLWrite, event.ACLTopic, q.Report.Topic)
-	case SubjectClients, SubjectCanaries, SubjectTraffic:
-		op = event.ACLDescribe
 	}
-	if s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
-		return event.Failure{}
-	}
-	return denied(client, op, event.ACLCluster, event.ACLClusterName)
+	return event.Failure{}
 }
 
 func denied(client *event.Identity, op event.ACLOperation, kind event.ACLResource, name string) event.Failure {
@@ -151,19 +193,19 @@ func denied(client *event.Identity, op event.ACLOperation, kind event.ACLResourc
 }
 
 // charge reports whether a result of size bytes may be sent now.
-func (s *Service) charge(size int, now time.Time) bool {
+func (c *class) charge(size int, now time.Time) bool {
 	if size <= smallResult {
 		return true
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if now.After(s.periodEnd) {
-		s.spent, s.periodEnd = 0, now.Add(budgetPeriod)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now.After(c.periodEnd) {
+		c.spent, c.periodEnd = 0, now.Add(budgetPeriod)
 	}
-	if s.spent+size > resultBudget {
+	if c.spent+size > resultBudget {
 		return false
 	}
-	s.spent += size
+	c.spent += size
 	return true
 }
 
@@ -185,7 +227,10 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	case SubjectCanaries:
 		return writeJSON(w, s.canaries.list(time.Now(), s.sources.HasTopic))
 	case SubjectReport:
-		return s.canaries.put(time.Now(), q.Report, s.sources.HasTopic)
+		if err := s.canaries.put(time.Now(), q.Report, s.sources.HasTopic); err != nil {
+			return err
+		}
+		return writeJSON(w, ReportResult{Cordoned: s.sources.Cordoned()})
 	case SubjectTraffic:
 		_, err := w.Write(s.sources.Traffic())
 		return err

@@ -1,8 +1,10 @@
 package diagnostics
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,7 +18,7 @@ func TestService_RejectsBadQueries(t *testing.T) {
 		Allows: func(_ *event.Identity, op event.ACLOperation, _ event.ACLResource, name string) bool {
 			return op == event.ACLWrite && name == "__canary"
 		},
-		HasTopic: func(string) bool { return true },
+		HasTopic: func(string) bool { return true }, Cordoned: func() []int32 { return nil },
 	})
 	const report = `{"subject":"canary-report","report":{"topic":%q}}`
 	want := map[string]event.Code{
@@ -30,6 +32,13 @@ func TestService_RejectsBadQueries(t *testing.T) {
 		fmt.Sprintf(report, "__canary"):      event.CodeNone,
 		`{"subject":"heap","node":2}`:        event.CodeClusterAuthorizationFailed,
 	}
+	want[fmt.Sprintf(report, "__canary\n")] = event.CodeInvalidRequest
+	want[fmt.Sprintf(report, "__canary"+strings.Repeat("x", 300))] = event.CodeInvalidRequest
+	want[longReport("__canary")] = event.CodeInvalidRequest
+	want[longReport("__canary-west")] = event.CodeTopicAuthorizationFailed // its lists are not decoded
+	want[`{"subject":"canary-report","report":{"topic":"__canary"},"report":null}`] = event.CodeNone
+	want[`{"subject":"canary-report","report":{"topic":"__canary"},"REPORT":{"topic":"__canary-west"}}`] =
+		event.CodeTopicAuthorizationFailed
 	for _, subject := range []Subject{
 		SubjectClients, SubjectCanaries, SubjectProcess, SubjectConfig, SubjectMetrics, SubjectEvents,
 		SubjectGoroutines, SubjectHeap, SubjectCPU, "future",
@@ -43,8 +52,46 @@ func TestService_RejectsBadQueries(t *testing.T) {
 	}
 }
 
+func longReport(topic string) string {
+	return fmt.Sprintf(`{"subject":"canary-report","report":{"topic":%q,"brokers":[%s{}]}}`, topic,
+		strings.Repeat("{},", maxReportItems))
+}
+
+// Each user has the one operation on the cluster that is its name.
+func TestService_SeparatesPermissions(t *testing.T) {
+	large := make([]byte, 2*smallResult)
+	_, _ = rand.Read(large) // never fails
+	s := NewService(Sources{
+		Allows: func(client *event.Identity, op event.ACLOperation, _ event.ACLResource, _ string) bool {
+			return client.Principal == op.String()
+		},
+		Traffic: func() []byte { return large },
+		Metrics: func(w io.Writer) error {
+			_, err := w.Write(large)
+			return err
+		},
+	})
+	s.instant.spent, s.instant.periodEnd = resultBudget, time.Now().Add(time.Hour)
+	for _, step := range []struct {
+		user  event.ACLOperation
+		query string
+		want  event.Code
+	}{
+		{event.ACLAlter, `{"subject":"config"}`, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribeConfigs, `{"subject":"config"}`, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribe, `{"subject":"traffic","node":2}`, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribe, `{"subject":"traffic"}`, event.CodeThrottlingQuotaExceeded},
+		{event.ACLAlter, `{"subject":"metrics"}`, event.CodeNone}, // its class has its own budget
+	} {
+		_, f := s.Answer(t.Context(), &event.Identity{Principal: step.user.String()}, []byte(step.query))
+		if f.Code != step.want {
+			t.Errorf("%s with %s: got %+v, want %s", step.query, step.user, f, step.want)
+		}
+	}
+}
+
 func TestService_BoundsLargeResults(t *testing.T) {
-	s, now := NewService(Sources{}), time.Now()
+	s, now := newClass(), time.Now()
 	if !s.charge(resultBudget, now) || s.charge(smallResult+1, now) || !s.charge(smallResult, now) ||
 		!s.charge(resultBudget, now.Add(2*budgetPeriod)) {
 		t.Error("want one budget for each period, which small results do not need")

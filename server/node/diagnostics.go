@@ -34,7 +34,8 @@ func (s *Server) newDiagnostics(writeMetrics func(io.Writer) error) *diagnostics
 			image := s.loops[0].image.Load()
 			return image != nil && image.TopicNamed(name) != nil
 		},
-		Process: func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
+		Cordoned: s.cordonedBrokers,
+		Process:  func() any { return s.describeProcess(started) }, Config: s.describeStaticConfig,
 		Metrics: writeMetrics, Traffic: s.counters.EncodeTraffic,
 		Events: func(w io.Writer) error {
 			now, wall := s.clock.read()
@@ -57,6 +58,19 @@ func (s *Server) allows(client *event.Identity, op event.ACLOperation, kind even
 		return slices.Contains(acl.SplitPrincipals(s.config.Value(metadata.SuperUsers)), client.Principal)
 	}
 	return s.policy.Operations(image, client, kind, name).Has(op)
+}
+
+func (s *Server) cordonedBrokers() (nodes []int32) {
+	image := s.loops[0].image.Load()
+	if image == nil {
+		return nil
+	}
+	for b := range image.Brokers() {
+		if image.IsCordoned(b.Node) {
+			nodes = append(nodes, int32(b.Node))
+		}
+	}
+	return nodes
 }
 
 func (s *Server) activities() (all []*diagnostics.Activity) {

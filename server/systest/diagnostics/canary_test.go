@@ -197,6 +197,10 @@ func TestCanary_SkipsCordonedBroker(t *testing.T) {
 	k := startCanary(t, c, "--timeout 1m --alarm-after 1s")
 	k.awaitProbes(1)
 	await(t, c, 10, "cluster status", "canary-unprobed", "broker 2 (__canary)") // two voters have no spare
+	cordon[0].Op = kadm.DeleteConfig
+	altered = target.Value(c.Admin(t).AlterBrokerConfigs(t.Context(), cordon, 2))
+	target.Must(t, altered[0].Err)
+	k.awaitProbes(2)
 	k.stop(0)
 }
 

@@ -1,7 +1,9 @@
 package canary
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -42,6 +44,8 @@ type canary struct {
 	log     *slog.Logger
 	results *results
 	view    atomic.Pointer[view] // the latest
+	// answer is the latest result of a report, or nil.
+	answer atomic.Pointer[diagnostics.ReportResult]
 
 	// Owned by the goroutine of maintain.
 	control    *kgo.Client
@@ -119,7 +123,7 @@ func (c *canary) maintain(ctx context.Context) (again bool, err error) {
 		return false, err
 	}
 	c.startProbes(ctx, v)
-	change := c.planner.plan(v, time.Now())
+	change := c.plan(ctx, v)
 	if len(change.partitions) == 0 && v.topic == nil {
 		return false, errors.New("create the topic: every broker is fenced or cordoned")
 	}
@@ -129,13 +133,18 @@ func (c *canary) maintain(ctx context.Context) (again bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	if err := c.apply(limited, v, change); err != nil {
-		if c.planner.noteRefusal(err, time.Now()) {
-			return true, nil
-		}
 		return false, err
 	}
 	c.log.Info("changed the topic", "reason", change.reason, "created", change.create, "partitions", change.partitions)
 	return true, nil
+}
+
+// plan returns the next change. Before the first one it reports, to learn which brokers are cordoned.
+func (c *canary) plan(ctx context.Context, v *view) change {
+	if c.answer.Load() == nil && len(c.planner.plan(v, nil, time.Now()).partitions) > 0 {
+		c.report(ctx)
+	}
+	return c.planner.plan(v, cmp.Or(c.answer.Load(), &diagnostics.ReportResult{}).Cordoned, time.Now())
 }
 
 // nextView reads a view; see readView. It takes turns between the brokers, so that one with old metadata cannot mislead
@@ -188,7 +197,11 @@ func (c *canary) report(ctx context.Context) {
 	for _, b := range c.view.Load().up() {
 		sending.Go(func() {
 			begun := time.Now()
-			_, err := admin.DiagnoseAt(ctx, c.options, b.Address, min(c.timeout, maxReportTimeout), q)
+			content, err := admin.DiagnoseAt(ctx, c.options, b.Address, min(c.timeout, maxReportTimeout), q)
+			answer := &diagnostics.ReportResult{}
+			if err == nil && json.Unmarshal(content, answer) == nil {
+				c.answer.Store(answer)
+			}
 			switch {
 			case ctx.Err() != nil:
 			case err == nil, errors.Is(err, api.ErrNoDiagnostics):

@@ -2,10 +2,7 @@ package canary
 
 import (
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/highwater-log/highwater/server/admin"
@@ -55,31 +52,11 @@ type change struct {
 type planner struct {
 	// preferred holds when each broker was last seen as a preferred leader, since it was last down.
 	preferred map[int32]time.Time
-	// cordoned holds when the controller last refused each broker a replica.
-	cordoned map[int32]time.Time
 }
 
-// cordonRefusal matches the controller's error for a cordoned broker. The canary has no other way to learn of one,
-// because DescribeLogDirs needs a permission on the cluster.
-var cordonRefusal = regexp.MustCompile(`broker (\d+)\b.*cordoned`)
-
-// noteRefusal reports whether the error of a change names a cordoned broker. Plans then leave it out for reclaimAfter.
-func (p *planner) noteRefusal(err error, now time.Time) bool {
-	match := cordonRefusal.FindStringSubmatch(err.Error())
-	if match == nil {
-		return false
-	}
-	node, _ := strconv.ParseInt(match[1], 10, 32) // a number that is too large matches no broker
-	if p.cordoned == nil {
-		p.cordoned = map[int32]time.Time{}
-	}
-	p.cordoned[int32(node)] = now
-	return true
-}
-
-// plan returns the next change.
-func (p *planner) plan(v *view, now time.Time) change {
-	usable, missing := p.observe(v, now)
+// plan returns the next change. cordons lists the brokers that accept no new replicas.
+func (p *planner) plan(v *view, cordons []int32, now time.Time) change {
+	usable, missing := p.observe(v, cordons, now)
 	replicas := min(maxReplicas, len(usable))
 	recreate := func(format string, args ...any) change {
 		return change{assign(usable, usable, replicas), true, fmt.Sprintf(format, args...)}
@@ -109,7 +86,7 @@ func (p *planner) plan(v *view, now time.Time) change {
 
 // observe returns the brokers that may get replicas, and those of them that need a partition. A broker that is being
 // drained, or is cordoned, is in neither list.
-func (p *planner) observe(v *view, now time.Time) (usable, missing []admin.Broker) {
+func (p *planner) observe(v *view, cordons []int32, now time.Time) (usable, missing []admin.Broker) {
 	before := p.preferred
 	p.preferred = map[int32]time.Time{}
 	for _, b := range v.up() {
@@ -132,8 +109,7 @@ func (p *planner) observe(v *view, now time.Time) (usable, missing []admin.Broke
 		}
 		usable = append(usable, b)
 	}
-	maps.DeleteFunc(p.cordoned, func(_ int32, at time.Time) bool { return now.Sub(at) >= reclaimAfter })
-	cordoned := func(b admin.Broker) bool { return !p.cordoned[b.Node].IsZero() }
+	cordoned := func(b admin.Broker) bool { return slices.Contains(cordons, b.Node) }
 	return slices.DeleteFunc(usable, cordoned), slices.DeleteFunc(missing, cordoned)
 }
 

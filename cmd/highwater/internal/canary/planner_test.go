@@ -39,6 +39,7 @@ func TestPlanner(t *testing.T) {
 		minute                    int
 		brokers, partitions, want string
 	}
+	cordons := map[string][]int32{"cordoned": {3}}
 	for name, steps := range map[string][]step{
 		"new":    {{0, "1 2 -3 4", "", "create [[1 2 4] [2 4 1] [4 1 2]]"}},
 		"racks":  {{0, "1a 2a 3b 4c", "", "create [[1 3 4] [2 3 4] [3 4 1] [4 1 3]]"}},
@@ -62,12 +63,15 @@ func TestPlanner(t *testing.T) {
 			{0, "1 2 3", "123 231 312", ""}, {9, "1 2 3", "123 231 132", ""},
 			{10, "1 2 3", "123 231 132", "add [[3 1 2]]"},
 		},
+		"cordoned": {
+			{0, "1 2 3", "", "create [[1 2] [2 1]]"}, {1, "1 2 3", "12 21", ""}, {600, "1 2 3", "12 21", ""},
+		},
 		"bounded": {{0, "1 2", "12 12 12 12", "create [[1 2] [2 1]]"}},
 	} {
 		var p planner
 		for _, s := range steps {
 			got := ""
-			c := p.plan(parseView(s.brokers, s.partitions), time.Unix(int64(s.minute)*60, 0))
+			c := p.plan(parseView(s.brokers, s.partitions), cordons[name], time.Unix(int64(s.minute)*60, 0))
 			if len(c.partitions) > 0 {
 				got = fmt.Sprint(map[bool]string{true: "create ", false: "add "}[c.create], c.partitions)
 			}

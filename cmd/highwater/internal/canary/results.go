@@ -201,7 +201,7 @@ func (r *results) report(now time.Time) *diagnostics.CanaryReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	report := &diagnostics.CanaryReport{
-		Topic: r.topic, Problem: r.maintenance.problem(now, r.alarmAfter),
+		Topic: r.topic, Temporary: r.duration > 0, Problem: r.maintenance.problem(now, r.alarmAfter),
 		Brokers: []diagnostics.CanaryBroker{}, Violations: []diagnostics.CanaryViolation{},
 	}
 	for _, node := range slices.Sorted(maps.Keys(r.brokers)) {
