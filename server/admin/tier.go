@@ -115,22 +115,36 @@ func describeLed(
 	return found, unknown
 }
 
-// addFinding reports each distinct problem once, with the first partition that has it.
+// onlyStoreProblem reports whether p says nothing about the partition. A leader that cannot use the object store
+// reports that for all its partitions, including those that are not tiered.
+func (p *TieredPartition) onlyStoreProblem() bool {
+	return !p.State.Active && p.PendingBytes == 0 && p.HighWatermark == 0
+}
+
+// addFinding reports each distinct problem once, with the first tiered partition that has it, or else with a broker.
+// It counts the tiered partitions that have a problem or, if there are none, the problems.
 func (t *Tiering) addFinding() {
 	var reasons []string
 	seen, count := map[string]bool{}, 0
-	for _, p := range t.Partitions {
-		if p.Problem == "" {
-			continue
-		}
-		count++
-		if !seen[p.Problem] {
-			seen[p.Problem] = true
-			reasons = append(reasons, fmt.Sprintf("broker %d, %s-%d: %s", p.Leader, p.Topic, p.Partition, p.Problem))
+	add := func(where, problem string) {
+		if !seen[problem] {
+			seen[problem] = true
+			reasons = append(reasons, where+": "+problem)
 		}
 	}
-	if count > 0 {
-		t.Findings = append(t.Findings, Finding{FindingRemoteStorage, count, summarize(reasons)})
+	for _, p := range t.Partitions {
+		if p.Problem != "" && !p.onlyStoreProblem() {
+			count++
+			add(fmt.Sprintf("broker %d, %s-%d", p.Leader, p.Topic, p.Partition), p.Problem)
+		}
+	}
+	for _, p := range t.Partitions {
+		if p.Problem != "" {
+			add(fmt.Sprintf("broker %d", p.Leader), p.Problem)
+		}
+	}
+	if len(reasons) > 0 {
+		t.Findings = append(t.Findings, Finding{FindingRemoteStorage, cmp.Or(count, len(reasons)), summarize(reasons)})
 	}
 }
 
