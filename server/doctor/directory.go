@@ -57,6 +57,10 @@ func (d *directory) checkAccess() Result {
 		if !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
+		if target, err := os.Readlink(absolute); err == nil {
+			return problem(Failure, "Mount the disk, or create the link's target.",
+				"%s is a symbolic link to %s, which does not exist", absolute, target)
+		}
 		absolute, err = filepath.Dir(absolute), nil
 		state = "does not exist, and would be created in " + absolute
 	}

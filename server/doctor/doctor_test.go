@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -63,6 +65,19 @@ func TestVerdicts(t *testing.T) {
 	} {
 		if tc.got.Verdict != tc.want || (tc.got.Remedy == "") != (tc.want == OK) {
 			t.Errorf("%s: got %+v, want %s", name, tc.got, tc.want)
+		}
+	}
+}
+
+// A link to a disk that is not mounted is no place where a broker could create its directory.
+func TestCheckAccess_DanglingLink(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "disk")
+	if err := os.Symlink(link+"-missing", link); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{link, filepath.Join(link, "data")} {
+		if got := (&directory{path: path}).checkAccess(); got.Verdict != Failure {
+			t.Errorf("%s: got %+v, want a failure", path, got)
 		}
 	}
 }
