@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/io_uring/sys"
 	"golang.org/x/sys/unix"
 )
 
@@ -542,6 +544,33 @@ func TestLoop_ReportsKernelErrors(t *testing.T) {
 		b.WriteFile(io, readOnly, 0, pattern(1, 1), true)
 	}); ev.Status != event.StatusIOError {
 		t.Errorf("write to a file opened for reading: %s", ev.Status)
+	}
+}
+
+// panics receives what the reaper has panicked with.
+type panics chan any
+
+func (p panics) recover() { p <- recover() }
+
+// A broker dumps its recent events in Recover, which must therefore be able to stop a panic of the reaper.
+func TestLoop_ReaperPassesViolationToRecover(t *testing.T) {
+	recovered := make(panics, 1)
+	l, err := New(Config{Log: slog.New(slog.DiscardHandler), Recover: recovered.recover})
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
+		t.Skip(err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.mu.Lock()
+	*l.ring.Push() = sys.SQE{Opcode: sys.OpNop, UserData: 5} // a completion for a free slot
+	l.flush()
+	l.mu.Unlock()
+	if v, _ := (<-recovered).(invariant.Violation); !strings.HasPrefix(v.Text, "UL-2") {
+		t.Errorf("Recover got %q, want a violation of UL-2", v.Text)
+	}
+	if err := errors.Join(l.submitter.Close(), l.ring.Close()); err != nil { // Close would wait for the reaper's lock.
+		t.Error(err)
 	}
 }
 
