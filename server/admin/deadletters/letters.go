@@ -61,6 +61,16 @@ type Letter struct {
 	content *kgo.Record
 }
 
+// size returns about how many bytes of memory l refers to.
+func (l *Letter) size() int {
+	const headerOverhead = 40
+	n := len(l.Source.Topic) + len(l.Group) + len(l.Message) + len(l.content.Key) + len(l.content.Value)
+	for _, h := range l.content.Headers {
+		n += headerOverhead + len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
 // split copies r without its dead-letter headers, and returns those separately.
 func split(r logs.Record) (*kgo.Record, map[string]string) {
 	content, own := &kgo.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}, map[string]string{}
@@ -118,6 +128,8 @@ func (c Client) Visit(ctx context.Context, s Selection, visit func(Letter)) erro
 const (
 	pageLetters = 200
 	pageBytes   = 256 << 10
+	// pageMemory ends a page whose records have been decompressed to far more than pageBytes.
+	pageMemory = 4 << 20
 )
 
 // scan visits the selected letters that exist when it starts. Each page is from one partition.
@@ -158,13 +170,15 @@ func progressGroup(group string) string { return "highwater-redrive." + group }
 
 func (c Client) readPage(ctx context.Context, at *logs.Cursor, end int64, s Selection) (page []Letter, err error) {
 	var read []Letter
+	held := 0
 	for from := at.Offset; at.Offset == from && err == nil; {
 		err = at.Read(ctx, c.Kafka, pageBytes, time.Second, func(r logs.Record) bool {
-			if len(read) == pageLetters {
+			if len(read) == pageLetters || held >= pageMemory {
 				return false
 			}
 			if l, ok := parse(at, r); ok && r.Offset < end && (s.Group == "" || l.Group == s.Group) {
 				read = append(read, l)
+				held += l.size()
 			}
 			return true
 		})

@@ -138,8 +138,10 @@ type Open struct {
 	StartOffset int64  `json:"start_offset"`
 	ProducerID  int64  `json:"producer_id"`
 	Epoch       int16  `json:"producer_epoch"`
-	// ID is the transactional ID whose coordinator will end the transaction. If it is empty, the transaction hangs.
+	// ID is the transactional ID whose coordinator will end the transaction. It is empty if the caller sees none.
 	ID string `json:"transactional_id"`
+	// Hidden is set if ID is empty, but the transaction may have one that the caller may not describe.
+	Hidden bool `json:"id_hidden,omitempty"`
 
 	coordinatorEpoch int32
 }
@@ -171,10 +173,32 @@ func OpenIn(ctx context.Context, cl *kgo.Client, topic string, partitions ...int
 			}
 		}
 	}
-	if slices.ContainsFunc(open, func(o Open) bool { return o.ID == "" }) {
+	if !slices.ContainsFunc(open, func(o Open) bool { return o.ID == "" }) {
+		return open, nil
+	}
+	hidden, err := hidesIDs(ctx, cl)
+	if err == nil && !hidden {
 		err = checkCoordinators(ctx, cl)
 	}
+	for i := range open {
+		open[i].Hidden = hidden && open[i].ID == ""
+	}
 	return open, err
+}
+
+// hidesIDs reports whether the caller lacks an ACL for all transactional IDs. Listings omit the others without an
+// error. Any broker checks the permission before it looks for the coordinator.
+func hidesIDs(ctx context.Context, cl *kgo.Client) (bool, error) {
+	m, err := kadm.NewClient(cl).BrokerMetadata(ctx)
+	if err != nil || len(m.Brokers) == 0 {
+		return true, err
+	}
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"*"}}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(m.Brokers[0].NodeID)))
+	if err != nil || len(resp.TransactionStates) == 0 {
+		return true, err
+	}
+	return resp.TransactionStates[0].ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code, nil
 }
 
 // checkCoordinators fails if a coordinator has no leader, because listings then omit its IDs without an error.
@@ -244,6 +268,10 @@ func AbortHanging(
 	if o.ID != "" {
 		return o, fmt.Errorf("the transaction at offset %d of %s-%d is not hanging\n"+
 			"Abort it in all its partitions with: highwater txn abort %q", offset, topic, partition, o.ID)
+	}
+	if o.Hidden {
+		return o, fmt.Errorf("cannot tell whether the transaction at offset %d of %s-%d hangs: that needs DESCRIBE on "+
+			"all transactional IDs (*)", offset, topic, partition)
 	}
 	if dryRun {
 		return o, nil

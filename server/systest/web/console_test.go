@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/highwater-log/highwater/server/admin/deadletters"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
@@ -42,6 +44,7 @@ func TestConsole(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *target.Cluster, caller){
 		"topics": testConsoleTopics, "trash": testConsoleTrash, "dead letters": testConsoleDeadLetters,
 		"reassignments": testConsoleReassignments, "quotas": testConsoleQuotas, "backups": testConsoleBackups,
+		"compressed letters": testConsoleCompressedLetters,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := callers[0]
@@ -119,6 +122,27 @@ func testConsoleDeadLetters(t *testing.T, cluster *target.Cluster, c caller) {
 	c.want(200, `"redriven":true`, "GET /console/api/dead-letters/failed?show=all")
 }
 
+// One small response can hold far more letters than fit in the memory that the console reserves for them.
+func testConsoleCompressedLetters(t *testing.T, cluster *target.Cluster, _ caller) {
+	cluster.CreateTopic(t, "large", 1)
+	cl := cluster.Client(t, kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	letter := kgo.Record{Topic: "large", Value: make([]byte, 900_000)}
+	for key, value := range map[string]string{"topic": "large", "partition": "0", "offset": "0", "group": "g"} {
+		letter.Headers = append(letter.Headers, kgo.RecordHeader{Key: "__dlq.errors." + key, Value: []byte(value)})
+	}
+	for range 12 {
+		target.Must(t, cl.ProduceSync(t.Context(), new(letter)).FirstErr())
+	}
+	var pageEnds []int64
+	target.Value(deadletters.Client{Kafka: cl, Timeout: time.Minute}.Redrive(t.Context(), deadletters.RedriveOptions{
+		Selection: deadletters.Selection{Topic: "large"}, DryRun: true,
+		Progress: func(last deadletters.Position) { pageEnds = append(pageEnds, last.Offset) },
+	}))
+	if want := []int64{4, 9, 11}; !slices.Equal(pageEnds, want) {
+		t.Errorf("the pages end at offsets %v, want %v", pageEnds, want)
+	}
+}
+
 func testConsoleReassignments(_ *testing.T, _ *target.Cluster, c caller) {
 	c.createTopic("moved", 2)
 	const plan = `POST /console/api/reassignments/plan {"topic":"moved",`
@@ -172,7 +196,7 @@ func testConsoleTransactions(t *testing.T, cluster *target.Cluster, c caller) {
 
 func TestConsole_AppliesTheCallersPermissions(t *testing.T) {
 	t.Parallel()
-	_, c := startSecure(t)
+	cluster, c := startSecure(t)
 	root, bob := c.basic("admin:secret"), c.basic("bob:pass word")
 	acl := func(operation, resource, name string) string {
 		return fmt.Sprintf(`{"principal":"User:bob","host":"*","permission":"ALLOW","operation":%q,`+
@@ -212,6 +236,16 @@ func TestConsole_AppliesTheCallersPermissions(t *testing.T) {
 		c.want(401, "", request)
 		bob.want(403, "AUTHORIZATION_FAILED", request)
 	}
+
+	// A live transaction must not appear to hang because the caller may not describe its ID.
+	root.createTopic("live", 1)
+	root.want(200, "", "POST /console/api/acls ["+acl("READ", "TOPIC", "live")+"]")
+	cluster.ClientOptions = []kgo.Opt{kgo.SASL(plain.Auth{User: "admin", Pass: "secret"}.AsMechanism())}
+	openTransaction(t, cluster, "hidden-live", "live")
+	bob.await(200, `"transactional_id":"","id_hidden":true`, "GET /console/api/topics/live/transactions")
+	bob.want(409, "cannot tell whether",
+		`POST /console/api/topics/live/transactions/abort {"partition":0,"start_offset":0}`)
+	root.want(200, "", "DELETE /console/api/acls "+acl("READ", "TOPIC", "live"))
 
 	// A field that is missing, or that matches anything, would delete other ACLs too.
 	for change := range slices.Chunk([]string{

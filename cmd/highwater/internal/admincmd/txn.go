@@ -107,7 +107,8 @@ func newTxnDescribe() *cobra.Command {
 		Use:   "describe [ID]",
 		Short: "Show a transaction, or the open transactions of a topic",
 		Long: `Show a transactional ID and the partitions of its transaction. With --topic, show the transactions
-that hold back read_committed consumers of that topic. One that no coordinator knows is hanging.`,
+that hold back read_committed consumers of that topic. One that no coordinator knows is hanging. Only
+a user with DESCRIBE on all transactional IDs can tell that.`,
 		Example: "  highwater txn describe billing\n  highwater txn describe --topic orders",
 		Args:    cli.MaxArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -141,7 +142,11 @@ func printOpenTransactions(w io.Writer, open []transactions.Open) {
 	cli.Table(w, func(row func(...any)) {
 		row("PARTITION", "START OFFSET", "PRODUCER", "EPOCH", "TRANSACTIONAL ID", "HANGING")
 		for _, o := range open {
-			row(o.Partition, o.StartOffset, o.ProducerID, o.Epoch, cli.Text(o.ID), o.ID == "")
+			var hanging any = o.ID == ""
+			if o.Hidden {
+				hanging = "unknown"
+			}
+			row(o.Partition, o.StartOffset, o.ProducerID, o.Epoch, cli.Text(o.ID), hanging)
 		}
 	})
 }

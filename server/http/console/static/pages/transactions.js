@@ -47,11 +47,12 @@ export function openTransactions(view, topic) {
   });
   const list = listing(view, ['Open transactions', h('span.muted', ' that read_committed consumers wait for')], [
     column('Partition', o => o.partition),
-    column('Transactional ID', o => o.transactional_id, id => id || badge('Hanging', 'bad')),
+    column('Transactional ID', o => o.transactional_id,
+      (id, o) => id || (o.id_hidden ? badge('Not visible to you') : badge('Hanging', 'bad'))),
     numeric('First offset', o => o.start_offset),
     numeric('Producer', o => o.producer_id, (id, o) => [id, h('span.muted', ` epoch ${o.producer_epoch}`)]),
     rowActions(o => o.transactional_id ? abortButton(view, o.transactional_id, list.refresh) :
-      button('Abort', () => abortHanging(o), 'link.bad')),
+      !o.id_hidden && button('Abort', () => abortHanging(o), 'link.bad')),
   ], filter => view.api(url + path`?filter=${filter}`), {empty: 'No transaction is open.'});
   return list;
 }
