@@ -66,7 +66,11 @@ func (n *node) loseJournal(f *fault.Fault) (applied bool) {
 		return false
 	}
 	shard := event.Machine{Role: event.RoleShard, Index: uint8(f.Seed % uint64(n.shards()))}
-	n.disk.LoseFile(event.File{Kind: event.DirJournal, Store: shard})
+	for _, info := range n.disk.Files() {
+		if info.File.Kind == event.FileChunk && info.File.Store == shard {
+			n.disk.LoseFile(info.File)
+		}
+	}
 	n.wiped, d.damaged = true, 1<<shard.Index
 	n.runWithoutShard()
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
