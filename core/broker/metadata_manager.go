@@ -218,6 +218,11 @@ func (mm *metadataManager) NextDeadline() event.Time {
 			next = min(next, j.retryAt)
 		}
 	}
+	for _, at := range [...]event.Time{mm.layout.retryAt, mm.rebuild.notBefore} {
+		if at > mm.now {
+			next = min(next, at)
+		}
+	}
 	for i := range mm.forwarded {
 		next = min(next, mm.forwarded[i].deadline)
 	}

@@ -49,7 +49,7 @@ func (mm *metadataManager) stopForRebuild(out *event.Buf) bool {
 		return false
 	}
 	r.notBefore = cmp.Or(r.notBefore, mm.now+2*mm.times.session)
-	if mm.now < r.notBefore { // heartbeats provide the ticks
+	if mm.now < r.notBefore {
 		return false
 	}
 	r.checked = mm.image
