@@ -41,6 +41,7 @@ type harness struct {
 	lastFetchedEpoch int32          // the client's last fetched epoch, or -1
 	stalled          bool           // cluster tests only: the disk is stalled
 	segmentsHang     bool           // operations on segments never complete, while the journal still works
+	rebuildable      bool           // Config.Rebuildable
 	probes           map[string]bool
 	requestIDs       []event.RequestID            // all requests so far
 	limits           event.TopicLimits            // applies to every topic
@@ -71,15 +72,20 @@ func newHarness(t fataler) *harness {
 
 // boot starts a new incarnation on the existing disk contents.
 func (r *harness) boot() {
+	r.start()
+	r.drainIO()
+}
+
+// start is boot without the disk completions, so the store is still opening.
+func (r *harness) start() {
 	r.done, r.sent = nil, nil
 	r.broker++
 	r.epoch++
 	r.s = New(Config{
 		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
-		Cleaner: r.cleaner,
+		Cleaner: r.cleaner, Rebuildable: r.rebuildable,
 	})
 	r.step(event.Event{Kind: event.KindStart})
-	r.drainIO()
 }
 
 // step delivers one event to the shard and collects its effects.

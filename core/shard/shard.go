@@ -49,6 +49,7 @@ type Shard struct {
 	readySent        bool         // ShardReady was sent
 	readOnly         bool         // the store is read-only, and pending writes have been failed
 	unrecoverable    string       // why the store could not be opened, if the shard is offline for that reason
+	stopRequested    bool         // ShardStop has arrived
 	terminated       bool         // the store refused to open, failed or stopped
 	earlyAssignments []assignment // received before the store was ready
 	brokerEpoch      int64
@@ -336,6 +337,9 @@ func (s *Shard) abandonStore(reason string, out *event.Buf) {
 	s.store.Open(s.now, out)
 	s.cleaner = newCleaner(s)
 	s.enterReadOnly(out)
+	if s.stopRequested { // only the abandoned store knew of it
+		s.stop(out)
+	}
 }
 
 // onStoreReady reports the recovered logs to the metadata manager and applies the queued assignments.
@@ -358,6 +362,7 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 
 // stop rejects the blocked requests and starts shutting down the store.
 func (s *Shard) stop(out *event.Buf) {
+	s.stopRequested = true
 	s.tier.Stop()
 	if s.store.State() == store.ReadOnly {
 		s.terminated = true

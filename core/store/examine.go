@@ -1,5 +1,11 @@
 package store
 
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
 // Examination is the result of validating a store's control files without opening it.
 type Examination struct {
 	// Refusal is why Open would reject these files, or nil.
@@ -10,6 +16,11 @@ type Examination struct {
 	Hard HardState
 	// ReplayFrom is the first journal frame that recovery needs.
 	ReplayFrom uint64
+	// Directories lists the distinct directory IDs in the hard state and the identity file, as far as those can be
+	// read, even if the directory is rejected. There are two if it combines the files of different stores.
+	Directories []event.UUID
+	// Partitions lists the partitions of the checkpoint. After a clean stop, the store has no others.
+	Partitions []event.TP
 }
 
 // Examine validates the control files as Open would. It only counts the journal chunks, so their data may be omitted.
@@ -17,10 +28,20 @@ type Examination struct {
 // one unchanged.
 func Examine(f *Files) Examination {
 	s := newOffline(Config{Machine: f.Machine, SegmentBytes: 1 << 62, IndexInterval: 4096})
-	v := validateDir(f.decodeContents(s))
+	e := f.decodeContents(s)
+	v := validateDir(e)
 	x := Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
 	if v.image != nil {
 		x.ReplayFrom = v.image.seq
+		for i := range v.image.parts {
+			x.Partitions = append(x.Partitions, v.image.parts[i].tp)
+		}
+	}
+	if hard := pickSlot(e.hard); hard.err == nil {
+		x.Directories = append(x.Directories, hard.value.Directory)
+	}
+	if side := pickSlot(e.sidecar); side.err == nil && !slices.Contains(x.Directories, side.value.directory) {
+		x.Directories = append(x.Directories, side.value.directory)
 	}
 	return x
 }

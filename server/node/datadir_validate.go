@@ -35,7 +35,7 @@ func (s *Server) validateDataDir(shards int) error {
 		return err
 	}
 	x.member = s.hasOtherVoters()
-	x.assigned = x.assigned || x.member || s.dirs.Several()
+	x.assigned = x.assigned || (x.member || s.dirs.Several()) && allowsAssignments(&x.stores[0].Hard)
 	if s.dirs.RebuildsShards() {
 		x.omitDamagedShards()
 	}
@@ -102,14 +102,21 @@ func readDirState(root func(event.Machine) string, shards int) (*dirState, error
 		}
 		x.stores = append(x.stores, store.Examine(small))
 	}
-	x.assigned = len(x.stores[0].Hard.BootstrapVoters) > 0
+	x.assigned = len(x.stores[0].Hard.BootstrapVoters) > 0 && allowsAssignments(&x.stores[0].Hard)
 	return x, nil
 }
 
-// omitDamagedShards leaves out the shards that the broker takes offline when it fails to open them.
+// allowsAssignments reports whether the broker may have run at a level at which replicas are assigned to shards. A new
+// metadata store knows no level until it has caught up and recorded the shards' incarnations.
+func allowsAssignments(meta *store.HardState) bool {
+	return meta.Level >= event.Level3 || len(meta.ShardIncarnations) == 0
+}
+
+// omitDamagedShards leaves out the shards that the broker takes offline when it fails to open them. A shard with the
+// files of two stores is not one of them, because rebuilding it would delete the records of the other store.
 func (x *dirState) omitDamagedShards() {
 	for i := len(x.stores) - 1; i > 0; i-- {
-		if r := x.stores[i].Refusal; r != nil && !r.Newer {
+		if r := x.stores[i].Refusal; r != nil && !r.Newer && len(x.stores[i].Directories) < 2 {
 			x.stores, x.machines = slices.Delete(x.stores, i, i+1), slices.Delete(x.machines, i, i+1)
 		}
 	}
@@ -177,7 +184,7 @@ func (x *dirState) findMissingStore() (string, error) {
 // misplaced copy. Where only the metadata tells the shards of replicas, the core compares the stores' IDs instead.
 func (x *dirState) findMisplacedPartition() (string, error) {
 	if x.assigned {
-		return "", nil
+		return x.findMovedPartition()
 	}
 	for _, m := range x.machines[1:] {
 		held, err := files.ListPartitions(x.root(m), m)
@@ -193,6 +200,44 @@ func (x *dirState) findMisplacedPartition() (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// findMovedPartition reports a partition whose directory is not in the shard that knows it, but in another. It compares
+// only shards that stopped cleanly, since a crash can interrupt the move of a replica.
+func (x *dirState) findMovedPartition() (string, error) {
+	lackedBy := map[event.TP]event.Machine{}
+	unknown := make([][]event.TP, len(x.machines))
+	for i, m := range x.machines {
+		if i == 0 || !x.stores[i].Hard.Clean {
+			continue
+		}
+		held, err := files.ListPartitions(x.root(m), m)
+		if err != nil {
+			return "", wrapReadError(err)
+		}
+		for _, tp := range missingFrom(held, x.stores[i].Partitions) {
+			lackedBy[tp] = m
+		}
+		unknown[i] = missingFrom(x.stores[i].Partitions, held)
+	}
+	for i, m := range x.machines {
+		for _, tp := range unknown[i] {
+			if owner, ok := lackedBy[tp]; ok {
+				return fmt.Sprintf("%s contains partition %s, which belongs to %s. Move its directory back: only the "+
+					"broker can move a replica between shards", storeDir(m), tp, storeDir(owner)), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// missingFrom returns the partitions of want that are not in have.
+func missingFrom(have, want []event.TP) []event.TP {
+	present := make(map[event.TP]bool, len(have))
+	for _, tp := range have {
+		present[tp] = true
+	}
+	return slices.DeleteFunc(slices.Clone(want), func(tp event.TP) bool { return present[tp] })
 }
 
 // findStaleShard reports a shard whose incarnation is older than the metadata store recorded (K-8). Such a shard may

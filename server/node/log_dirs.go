@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
@@ -84,7 +85,7 @@ func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 	case !s.hasOtherVoters() || s.dirs.RecoveryEpoch() != 0:
 	case h.Code == event.HaltClean && len(s.broker.ReplaceableShards()) > 0:
 		for _, shard := range s.broker.ReplaceableShards() {
-			err = errors.Join(err, s.dirs.DiscardShard(shard))
+			err = errors.Join(err, s.discardShard(shard))
 		}
 		h.Text = fmt.Sprintf("damaged shards %v were set aside", s.broker.ReplaceableShards())
 		restart = err == nil && !s.stopping.Load()
@@ -95,6 +96,25 @@ func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 		restart = s.dirs.Several()
 	}
 	return restart, err
+}
+
+// discardShard sets a damaged store aside, unless it is not the one that the broker registered. The core cannot tell,
+// because it learns the ID of a store only by opening it.
+func (s *Server) discardShard(shard int) error {
+	m, dir := event.Machine{Role: event.RoleShard, Index: uint8(shard)}, s.dirOf(shard)
+	small, err := files.ReadStoreWithoutJournal(dir.Path, m)
+	if err != nil {
+		return wrapReadError(err)
+	}
+	me := s.broker.Image().Broker(event.NodeID(s.config.NodeID))
+	for _, id := range store.Examine(small).Directories {
+		if me == nil || slices.Index(me.Directories, id) != 1+shard {
+			return fmt.Errorf("%s is damaged and belongs to another shard or broker, so it was not rebuilt. Restore "+
+				"this broker's %s directory, or run 'highwater storage replace %s --shard %d'",
+				dir.ShardPath(shard), storeDir(m), dir.Path, shard)
+		}
+	}
+	return s.dirs.DiscardShard(shard)
 }
 
 // removeDiscardedShards deletes each damaged store that was set aside, once it is no longer a useful copy.

@@ -74,11 +74,13 @@ func (m *Model) checkLogDirs(q *request, req *event.DescribeLogDirs, reply *even
 	}
 }
 
-// checkReplicaMoves checks that AlterReplicaLogDirs accepts exactly the directory of each replica's shard.
-func (m *Model) checkReplicaMoves(req *event.AlterReplicaLogDirs, reply *event.AlterReplicaLogDirsReply) {
+// checkReplicaMoves checks a response to AlterReplicaLogDirs. Until the broker has registered its layout, it must
+// accept exactly the directory of each replica's shard.
+func (m *Model) checkReplicaMoves(q *request, req *event.AlterReplicaLogDirs, reply *event.AlterReplicaLogDirsReply) {
 	im, shards := m.routerImage(), len(m.node.workers)
-	if m.w.Plan().Header.DiskChanges {
-		return // the controller decides, and checkShardChoice checks its records
+	if im != nil && im.Broker(m.node.id) != nil && im.Broker(m.node.id).Layout != nil {
+		m.checkControllerMoves(q, req, reply)
+		return
 	}
 	for i := 0; im != nil && i < len(req.Replicas); i++ {
 		r, got, want := &req.Replicas[i], reply.Codes[i], event.CodeLogDirNotFound

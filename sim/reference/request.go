@@ -96,7 +96,7 @@ func (m *Model) checkResponse(q *request, reply event.Body) {
 	case *event.DescribeLogDirs:
 		m.checkLogDirs(q, req, reply.(*event.DescribeLogDirsReply))
 	case *event.AlterReplicaLogDirs:
-		m.checkReplicaMoves(req, reply.(*event.AlterReplicaLogDirsReply))
+		m.checkReplicaMoves(q, req, reply.(*event.AlterReplicaLogDirsReply))
 	case *event.ListOffsets:
 		m.checkListOffsets(q, req, reply.(*event.ListOffsetsReply))
 	case *event.OffsetForLeaderEpoch:

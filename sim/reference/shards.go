@@ -50,6 +50,65 @@ func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition) {
 	}
 }
 
+// checkControllerMoves checks that the result of each move was true of some image committed while the request was in
+// progress (shard-placement). checkShardChoice checks the records.
+func (m *Model) checkControllerMoves(
+	q *request, req *event.AlterReplicaLogDirs, reply *event.AlterReplicaLogDirsReply,
+) {
+	for i, r := range req.Replicas {
+		got := reply.Codes[i]
+		if got == event.CodeRequestTimedOut || got == event.CodeNotController {
+			continue // the outcome is unknown
+		}
+		holds := func(im *metadata.Image) bool {
+			want, final := moveResult(im, m.node.id, r)
+			return final && got == want
+		}
+		if !slices.ContainsFunc(m.images[q.latest:], holds) {
+			m.failf(property.ShardPlacement, "moving %+v got %s, which matches no metadata from offset %d on",
+				r, got, m.images[q.latest].Offset())
+		}
+	}
+}
+
+// moveResult returns the result of moving a replica of broker id according to im. final is false if the replica has to
+// move, in which case a later image must show it in place.
+func moveResult(im *metadata.Image, id event.NodeID, r event.ReplicaLogDir) (code event.Code, final bool) {
+	b := im.Broker(id)
+	if b == nil || b.Layout == nil {
+		return event.CodeReplicaNotAvailable, true
+	}
+	shard := 0
+	for shard < b.ShardCount() && strings.TrimSuffix(r.Path, "/") != world.LogDirPath(shard) {
+		shard++
+	}
+	t := im.TopicNamed(r.Name)
+	p, _ := targetReplicas(im, r.PartitionNamed)
+	switch {
+	case shard == b.ShardCount():
+		return event.CodeLogDirNotFound, true
+	case slices.Contains(b.Offline, b.Directories[1+shard]):
+		return event.CodeKafkaStorageError, true
+	case isCordoned(im, id, shard):
+		return event.CodeInvalidReplicaAssignment, true
+	case p == nil || !slices.Contains(p.Replicas, id):
+		return event.CodeReplicaNotAvailable, true
+	case int(b.ShardOf(t.ID, p)) == shard:
+		return event.CodeNone, true
+	}
+	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(other event.NodeID) bool {
+		return other == id || slices.Contains(p.Adding, other)
+	})
+	minISR := int(configsOf(im, id, t.Name).number("min.insync.replicas", 1))
+	if len(others) < max(1, min(minISR, len(p.Replicas)-len(p.Adding))) {
+		return event.CodePolicyViolation, true
+	}
+	return event.CodeReplicaNotAvailable, slices.ContainsFunc(others, func(other event.NodeID) bool {
+		return !slices.Contains(p.ISR, other) || isDown(im, other, t.TP(p.Number)) ||
+			im.Broker(other).InControlledShutdown
+	})
+}
+
 // checkReplaceableShards checks that the shards which the current node has just offered for replacement hold no
 // partition that depends on them (shard-placement).
 func (m *Model) checkReplaceableShards(im *metadata.Image) {

@@ -2,6 +2,7 @@ package disks
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -178,4 +179,73 @@ func TestDeletedJournal(t *testing.T) {
 	c.await("cluster status", 10, "1 of 8 partitions have no leader")
 	c.await("cluster reassign load=1 --wait 1m", 0, "") // only the rebuilt replicas remain
 	c.verify()
+}
+
+// swap exchanges two files or directories.
+func (c *cluster) swap(a, b string) {
+	c.Helper()
+	target.Must(c, errors.Join(os.Rename(a, a+".swap"), os.Rename(b, a), os.Rename(a+".swap", b)))
+}
+
+// A member refuses shards and partitions that are not in their places, and deletes none of them.
+func TestMisplacedDirectories(t *testing.T) {
+	t.Parallel()
+	c := start(t, highwater, process.DataDirs(t, 3))
+	c.await("topic create single --partitions 2 --replication-factor 1", 0, "")
+	c.await("cluster reassign single=1 --wait 1m", 0, "")
+	checkSingle := c.fill("single", 2)
+	b, other := c.Brokers[0], c.Brokers[1]
+	shard0, shard1 := filepath.Join(b.Data, "shard-0"), filepath.Join(b.Data, "shard-1")
+	b.Stop(t)
+	c.await("log verify "+b.Data, 0, "")
+
+	partitions, err := filepath.Glob(filepath.Join(shard0, "topics", "*-*"))
+	target.Must(c, err)
+	moved := filepath.Join(shard1, "topics", filepath.Base(partitions[0]))
+	target.Must(c, os.Rename(partitions[0], moved))
+	c.await("log verify "+b.Data, 10, "Move its directory back")
+	c.expectRefusal(b, "Move its directory back")
+	target.Must(c, os.Rename(moved, partitions[0]))
+
+	c.swap(filepath.Join(shard0, "topics"), filepath.Join(shard1, "topics"))
+	c.expectRefusal(b, "its segments belong to directory")
+	c.swap(filepath.Join(shard0, "topics"), filepath.Join(shard1, "topics"))
+
+	other.Stop(t)
+	foreign := filepath.Join(other.Data, "shard-1")
+	c.swap(shard1, foreign)
+	c.await("log verify "+b.Data, 10, "shard-1 belongs to another data directory")
+	c.swap(shard1, foreign)
+	other.Start(t)
+
+	c.swap(shard0, shard1)
+	c.await("log verify "+b.Data, 10, "shard directories were swapped")
+	c.expectRefusal(b, "belongs to another data directory")
+	c.swap(shard0, shard1)
+	b.Start(t)
+	c.awaitHealthy()
+	checkSingle()
+}
+
+// A member does not rebuild a damaged shard that is another broker's, since that would delete its segments.
+func TestDamagedForeignShard(t *testing.T) {
+	t.Parallel()
+	c := start(t, highwater, process.DataDirs(t, 3))
+	b, other := c.Brokers[0], c.Brokers[1]
+	shard := filepath.Join(b.Data, "shard-1")
+	b.Kill(t)
+	other.Stop(t)
+	target.Must(c, os.Rename(shard, b.Data+".shard"))
+	target.Must(c, os.Mkdir(shard, 0o700))
+	source := filepath.Join(other.Data, "shard-1")
+	hard, err := os.ReadFile(filepath.Join(source, "hard-state"))
+	target.Must(c, err)
+	target.Must(c, os.WriteFile(filepath.Join(shard, "hard-state"), hard, 0o600))
+	target.Must(c, os.CopyFS(filepath.Join(shard, "topics"), os.DirFS(filepath.Join(source, "topics"))))
+	other.Start(t)
+	b.Launch(t)
+	c.expectOutput(b, "belongs to another shard or broker")
+	b.EnsureKilled()
+	_, err = os.Stat(filepath.Join(shard, "topics", "identity"))
+	target.Must(c, err)
 }

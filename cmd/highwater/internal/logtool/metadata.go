@@ -2,21 +2,28 @@ package logtool
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
 )
 
-// checkStaleMetadata repeats the broker's startup check for a metadata store that is older than the shards, and
-// returns the reason if it is. It returns "" if the metadata log cannot be replayed, which is reported separately.
-func (o *offline) checkStaleMetadata() string {
+// checkAgainstMetadata repeats the broker's startup checks for foreign shards and for a metadata store that is older
+// than the shards, and returns the reason if one fails. It returns "" if the metadata log cannot be replayed, which is
+// reported separately.
+func (o *offline) checkAgainstMetadata() string {
 	im := o.replayMetadata()
 	if im == nil {
 		return ""
+	}
+	if reason := o.checkShardIDs(im); reason != "" {
+		return reason
 	}
 	for _, s := range o.stores {
 		for _, p := range s.Partitions {
@@ -27,6 +34,29 @@ func (o *offline) checkStaleMetadata() string {
 			if reason := broker.CheckStaleMetadata(im, int(s.machine.Index), found); reason != "" {
 				return reason
 			}
+		}
+	}
+	return ""
+}
+
+// checkShardIDs compares the shards with the registration in im, the image of the first store. Only after a clean stop
+// is that registration certain to list each shard that holds partitions.
+func (o *offline) checkShardIDs(im *metadata.Image) string {
+	meta := &o.stores[0].Hard
+	me := im.Broker(meta.Node)
+	if me == nil || len(me.Directories) < 2 || me.Directories[0] != meta.Directory {
+		return ""
+	}
+	for _, s := range o.stores[1:] {
+		i, id := int(s.machine.Index), s.Hard.Directory
+		switch at := slices.Index(me.Directories, id) - 1; {
+		case at == i, !meta.Set.IsZero() && id == store.SetDirectory(meta.Set, i):
+		case at >= 0:
+			return fmt.Sprintf("shard-%d holds the store of shard-%d: shard directories were swapped. Restore their "+
+				"names", i, at)
+		case meta.Clean && len(s.Partitions) > 0:
+			return fmt.Sprintf("shard-%d belongs to another data directory. Restore this broker's shard-%[1]d "+
+				"directory", i)
 		}
 	}
 	return ""

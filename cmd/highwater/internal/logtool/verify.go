@@ -61,7 +61,7 @@ as damage.`,
 			v := verifier{
 				codec: kafka.NewRecompressor().Codec, report: VerifyReport{Notes: []Finding{}, Findings: []Finding{}},
 			}
-			if reason := cmp.Or(found.mismatch, found.checkStaleMetadata()); reason != "" {
+			if reason := cmp.Or(found.mismatch, found.checkAgainstMetadata()); reason != "" {
 				v.report.Findings = append(v.report.Findings, Finding{File: found.root, Message: reason})
 			}
 			for _, s := range found.stores {

@@ -1,0 +1,32 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// A stop that arrives while a damaged store is opening outlives that store.
+func TestStop_WhileDamagedStoreOpens(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	r.assign(true, 1)
+	r.drainIO()
+	for _, f := range r.disk.list() {
+		if f.Kind == event.FileChunk {
+			delete(r.disk.files, f)
+		}
+	}
+	r.rebuildable = true
+	r.start()
+	r.message(0, 0, &event.ShardStop{})
+	r.drainIO()
+	stopped := slices.ContainsFunc(r.take(), func(e event.Effect) bool {
+		_, ok := e.Body.(*event.ShardStopped)
+		return ok
+	})
+	if abandoned := r.probes["shard/store-abandoned"]; !abandoned || !stopped {
+		t.Errorf("got abandoned=%t and stopped=%t, want both", abandoned, stopped)
+	}
+}
