@@ -116,6 +116,7 @@ func Production(rng controller.Rand) Config {
 	meta := shard
 	meta.ChunkSize, meta.MaxChunks, meta.Reserve, meta.TailBytes = 4<<20, 8, 2<<20, 4<<20
 	meta.SegmentBytes = 64 << 20
+	meta.Retain = store.RetainConfig{}
 	meta.IndexBytes = 0 // snapshots keep this log short
 	meta.DirectBytes, meta.DiskReserve = 0, metadataReserve(DiskReserve)
 	c := Config{
@@ -150,6 +151,10 @@ func productionShard() store.Config {
 		WriteBehind:  1 << 20, CheckpointAge: 10 * event.Second, CheckpointAt: 50,
 		TailBytes: 64 << 20, SegmentBytes: productionSegment, IndexInterval: 4096, MaxReadBytes: 1 << 20,
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,
+		Retain: store.RetainConfig{
+			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20,
+			MaxAge: 24 * 3600 * event.Second,
+		},
 	}
 }
 

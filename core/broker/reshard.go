@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -65,7 +66,10 @@ func NewReshard(cfg Config, hard store.HardState) (*Reshard, error) {
 	}
 	was := cfg
 	was.Quorum, was.Address = nil, "" // a standalone broker that is about to grow does so afterwards
-	was.Shards, was.draining = all.Shards[:m.from:m.from], true
+	was.Shards, was.draining = slices.Clone(all.Shards[:m.from]), true
+	for i := range was.Shards {
+		was.Shards[i].Consolidate = true
+	}
 	var err error
 	m.old, err = New(was)
 	return m, err

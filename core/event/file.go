@@ -22,7 +22,7 @@ type FileKind uint8
 const (
 	FileNone       FileKind = iota
 	FileHardState           // superblock, term and vote, in two one-block slots (WAL7)
-	FileChunk               // one chunk of a journal ring (Base = chunk number)
+	FileChunk               // one chunk of a journal, in its ring or retained (Base = chunk number)
 	FileCheckpoint          // one of two alternating checkpoint copies (Base = 0 or 1)
 	FileSidecar             // store identity and generation, kept with the segments (WAL8); two slots
 	FileSegment             // record batches starting at offset Base
@@ -33,6 +33,7 @@ const (
 	DirStore                // a store's root: hard state and checkpoints
 	DirJournal              // a store's journal chunks
 	DirTopics               // parent of a store's partition directories
+	FileChunkIndex          // locations of the batches in a set of retained chunks (Base = number of the set)
 )
 
 // File identifies a file or directory in a data directory. Store is its owner: the metadata manager or a shard.
@@ -50,14 +51,14 @@ type File struct {
 func (f File) TP() TP { return TP{Topic: f.Topic, Partition: f.Partition} }
 
 // IsDir reports whether f names a directory.
-func (f File) IsDir() bool { return f.Kind >= DirPartition }
+func (f File) IsDir() bool { return f.Kind >= DirPartition && f.Kind <= DirTopics }
 
 // Dir returns f's parent directory, which must be synced to make a creation, rename or removal of f durable.
 func (f File) Dir() File {
 	switch f.Kind {
 	case FileHardState, FileCheckpoint, FileReserve, DirJournal, DirTopics:
 		return File{Kind: DirStore, Store: f.Store}
-	case FileChunk:
+	case FileChunk, FileChunkIndex:
 		return File{Kind: DirJournal, Store: f.Store}
 	case FileSegment, FileIndex:
 		return File{Kind: DirPartition, Store: f.Store, Topic: f.Topic, Partition: f.Partition}
@@ -83,6 +84,8 @@ func (f File) Path() string {
 		return root + "/hard-state"
 	case FileChunk:
 		return fmt.Sprintf("%s/journal/%08d", root, f.Base)
+	case FileChunkIndex:
+		return fmt.Sprintf("%s/journal/%08d.index", root, f.Base)
 	case FileCheckpoint:
 		return root + "/checkpoint-" + strconv.FormatInt(f.Base, 10)
 	case FileReserve:

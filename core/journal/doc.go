@@ -25,11 +25,12 @@
 // Part of the ring is reserved for control entries, which have no payload. When only this reserve is left, they
 // collect in memory until ForceSubmit, which the checkpoint that frees the ring calls.
 //
-// See frame.go for the format, ring.go for placement and prepare.go for chunk files.
+// See frame.go for the format, ring.go for placement, prepare.go for chunk files, and layout.go for chunks that the
+// store retains instead of copying them.
 //
 // # Recovery
 //
-// Recover reads every chunk and calls Validate. The store then makes the recovered data durable in its segments,
+// Recover reads every chunk of the ring and calls Validate. The store then makes the recovered data durable in its segments,
 // writes a superblock with a new incarnation number, and calls Begin. Frames of earlier incarnations are ignored from
 // then on, so a discarded tail cannot reappear.
 //
@@ -62,6 +63,7 @@
 //	J-9   A frame is durable only when its own write and its dependent writes have completed, each reported
 //	      once.
 //	J-10  Every acknowledged frame lies in a chunk that is recorded in the superblock. (by construction)
+//	J-11  Retaining chunks leaves a ring with space for the reserve and a frame, and recycling does not enlarge it.
 //
 // The journal does not interpret batches or segments, and repairs nothing. The store decides when to checkpoint, when
 // to acknowledge, and what damage means for a partition.

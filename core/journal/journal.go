@@ -22,6 +22,11 @@ type Journal struct {
 	prepare preparer
 	// unregistered chunks are prepared, but cannot hold frames until the superblock records them.
 	unregistered []freeChunk
+	layout       Layout  // as recovered
+	recycled     []int64 // chunks that join the ring at the next Reuse
+	chunks       int64   // one more than the highest number prepared in this incarnation
+
+	submittedBytes int64
 
 	// Sequence numbers, all exclusive bounds: durable <= submitted <= open.
 	durable   uint64 // frames below are durable
@@ -98,10 +103,8 @@ func (j *Journal) Begin(now event.Time, super Superblock, out *event.Buf) {
 // Ready reports whether a chunk is prepared, so that entries may be staged. Once true, it stays true.
 func (j *Journal) Ready() bool { return j.ready }
 
-// Chunks returns the number of chunks prepared in this incarnation. They are numbered from 0.
-func (j *Journal) Chunks() int64 {
-	return int64(len(j.ring.live) + len(j.ring.free) + len(j.unregistered))
-}
+// Chunks returns the number below which every chunk has been prepared. It is 0 until Ready.
+func (j *Journal) Chunks() int64 { return j.chunks }
 
 // RegisterChunks makes the given number of chunks usable. Call it once the durable superblock records them (J-10).
 func (j *Journal) RegisterChunks(chunks int64) {

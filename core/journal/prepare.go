@@ -32,12 +32,14 @@ type job struct {
 // whose size and directory entry are durable. Files found by recovery are synced again, because what recovery read
 // may still be volatile (WAL10).
 type preparer struct {
-	jobs    []job
-	numbers []int64 // chunks prepared or being prepared, ascending
-	io      event.IOID
-	busy    bool
-	paused  bool // see Journal.PauseGrowth
-	retryAt event.Time
+	jobs     []job
+	numbers  []int64 // chunks prepared or being prepared, ascending
+	first    int64   // no new chunk gets a lower number; 0 unless the ring has gaps
+	unfilled bool    // see Journal.ExpectRetention
+	io       event.IOID
+	busy     bool
+	paused   bool // see Journal.PauseGrowth
+	retryAt  event.Time
 }
 
 // blocked reports whether the first job needs disk space while growth is paused.
@@ -46,10 +48,10 @@ func (p *preparer) blocked() bool {
 }
 
 // adoptFiles queues jobs for the existing chunk files, which are sorted by number. Files beyond Config.MaxChunks are
-// removed durably from the highest number down, so that a crash leaves no gap.
+// removed durably from the highest number down, so that a crash leaves no gap. The members of a Layout stay.
 func (p *preparer) adoptFiles(files []event.FileInfo, cfg *Config) {
 	n := 0
-	for n < len(files) && files[n].File.Base < int64(cfg.MaxChunks) {
+	for n < len(files) && (n < cfg.MaxChunks || files[n].File.Base < p.first) {
 		first := stepSync
 		if files[n].Size < cfg.ChunkSize {
 			first = stepAllocate
@@ -65,14 +67,16 @@ func (p *preparer) adoptFiles(files []event.FileInfo, cfg *Config) {
 	}
 }
 
-// grow queues a new chunk with the lowest unused number, so that a gap in the numbers always means a lost file.
+// grow queues a new chunk with the lowest unused number from first on, so that a gap there means a lost file.
 func (p *preparer) grow() {
-	at := 0
-	for at < len(p.numbers) && p.numbers[at] == int64(at) {
+	number := p.first
+	at, _ := slices.BinarySearch(p.numbers, number)
+	for at < len(p.numbers) && p.numbers[at] == number {
 		at++
+		number++
 	}
-	p.numbers = slices.Insert(p.numbers, at, int64(at))
-	p.jobs = append(p.jobs, job{number: int64(at), step: stepCreate})
+	p.numbers = slices.Insert(p.numbers, at, number)
+	p.jobs = append(p.jobs, job{number: number, step: stepCreate})
 }
 
 // startNext emits the next disk operation of the first job, unless one is in flight.
@@ -88,7 +92,11 @@ func (p *preparer) startNext(cfg *Config, now event.Time, out *event.Buf) {
 	case stepTruncate:
 		out.TruncateFile(p.io, f, cfg.ChunkSize)
 	case stepAllocate:
-		out.AllocateFile(p.io, f, cfg.ChunkSize)
+		if p.unfilled {
+			out.ReserveFile(p.io, f, 0, cfg.ChunkSize)
+		} else {
+			out.AllocateFile(p.io, f, cfg.ChunkSize)
+		}
 	case stepSync:
 		out.SyncFile(p.io, f)
 	case stepRemove:

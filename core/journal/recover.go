@@ -17,6 +17,7 @@ const (
 // unreadable blocks.
 type recoveryReader struct {
 	super   Superblock
+	layout  Layout
 	from    uint64
 	found   []event.FileInfo // chunk files, by number
 	images  []ChunkImage     // parallel to found
@@ -36,7 +37,7 @@ type readRange struct {
 // Recover starts reading and validating the journal. Frames below from are covered by the store's checkpoint, and are
 // neither returned nor required. Recovery returns the result once all reads have completed.
 func (j *Journal) Recover(super Superblock, from uint64, out *event.Buf) {
-	j.reader = &recoveryReader{super: super, from: from}
+	j.reader = &recoveryReader{super: super, layout: j.layout, from: from}
 	j.reader.list(&j.cfg, out)
 }
 
@@ -56,7 +57,7 @@ func (r *recoveryReader) list(cfg *Config, out *event.Buf) {
 // next emits the next read, or validates the chunks when all are read.
 func (r *recoveryReader) next(cfg *Config, out *event.Buf) {
 	if len(r.todo) == 0 {
-		v := Validate(r.super, r.from, r.images)
+		v := r.layout.Validate(r.super, r.from, r.images)
 		if r.rereads+1 < readTries && (v.Lost != "" || len(v.Damage) > 0) {
 			out.Hit("journal/read-again")
 			r.rereads++
@@ -102,7 +103,7 @@ func (r *recoveryReader) onListed(ev *event.Event, cfg *Config, out *event.Buf) 
 	}
 	r.tries = 0
 	for _, f := range ev.Files {
-		if f.File.Kind == event.FileChunk && f.File.Base >= 0 && f.File.Base <= maxChunkNumber {
+		if f.File.Kind == event.FileChunk && r.layout.Contains(f.File.Base) && f.File.Base <= maxChunkNumber {
 			r.found = append(r.found, f)
 		}
 	}

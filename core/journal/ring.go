@@ -25,9 +25,11 @@ type freeChunk struct {
 
 // liveChunk is a chunk that holds needed frames.
 type liveChunk struct {
-	number int64
-	used   int64  // bytes
-	last   uint64 // highest sequence number in it
+	number   int64
+	used     int64   // bytes
+	last     uint64  // highest sequence number in it
+	bodies   []int32 // byte offset of each frame's body
+	retained bool    // leaves the ring when it is released
 }
 
 // rest returns the free bytes in the active chunk.
@@ -73,15 +75,37 @@ func (r *ring) place(seq uint64, size int64) (number, offset int64, lap, ok bool
 	return c.number, offset, lap, true
 }
 
-// release frees the chunks whose frames are all below the given sequence number.
-func (r *ring) release(below uint64) {
+// noteBody records the byte offset at which the body of the frame placed last begins.
+func (r *ring) noteBody(offset int64) {
+	c := &r.live[len(r.live)-1]
+	c.bodies = append(c.bodies, int32(offset))
+}
+
+// retained returns the number of chunks that are about to leave the ring.
+func (r *ring) retained() (n int) {
+	for i := range r.live {
+		if r.live[i].retained {
+			n++
+		}
+	}
+	return n
+}
+
+// release frees the chunks whose frames are all below the given sequence number. It returns those that were retained
+// instead.
+func (r *ring) release(below uint64) (left []int64) {
 	if mutant.Enabled(mutant.ReuseNeededFrame) {
 		below++
 	}
 	n := 0
 	for n < len(r.live) && r.live[n].last < below {
-		r.free = append(r.free, freeChunk{number: r.live[n].number, lapped: true})
+		if r.live[n].retained {
+			left = append(left, r.live[n].number)
+		} else {
+			r.free = append(r.free, freeChunk{number: r.live[n].number, lapped: true})
+		}
 		n++
 	}
 	r.live = append(r.live[:0], r.live[n:]...)
+	return left
 }

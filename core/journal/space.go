@@ -74,7 +74,7 @@ func (j *Journal) Reuse(below uint64) {
 	}
 	if below > j.reuse {
 		j.reuse = below
-		j.ring.release(below)
+		j.applyLayout(j.ring.release(below))
 	}
 }
 
@@ -95,11 +95,21 @@ func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
 }
 
 // headroom returns the free bytes that the journal tries to keep prepared.
-func (j *Journal) headroom() int64 { return j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve }
+func (j *Journal) headroom() int64 {
+	chunks := int64(1)
+	if j.prepare.unfilled {
+		chunks = 3
+	}
+	return chunks*j.cfg.ChunkSize + int64(j.cfg.MaxFrame) + j.cfg.Reserve
+}
 
 // NeedsRegistration reports whether a prepared chunk will be needed soon but is not yet recorded in the superblock.
 func (j *Journal) NeedsRegistration() bool {
-	return len(j.unregistered) > 0 && j.ring.space() < j.headroom()
+	needed := j.headroom()
+	if j.prepare.unfilled {
+		needed -= j.cfg.ChunkSize // so that one save registers several chunks
+	}
+	return len(j.unregistered) > 0 && j.ring.space() < needed
 }
 
 // preparing reports whether a chunk is being prepared or awaits registration.
@@ -122,7 +132,7 @@ func (j *Journal) onPrepared(ev *event.Event, out *event.Buf) {
 	}
 	if ready {
 		j.unregistered = append(j.unregistered, freeChunk{number: number})
-		j.ready = true
+		j.ready, j.chunks = true, max(j.chunks, j.prepare.first, number+1)
 		if mutant.Enabled(mutant.ChunkUnregistered) {
 			j.RegisterChunks(number + 1)
 		}

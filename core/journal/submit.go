@@ -67,6 +67,8 @@ func (j *Journal) submit(g *group, out *event.Buf) bool {
 	if j.durable > g.seq {
 		invariant.Violated("J-5: frame %d would record durable bound %d", g.seq, j.durable)
 	}
+	j.ring.noteBody(offset + int64(g.header()))
+	j.submittedBytes += size
 	frame := g.frame()
 	j.previous = encodeHeader(frame[:g.header()], &j.super.Secret, &Header{
 		Incarnation: j.super.Incarnation, Seq: g.seq, Durable: j.durable, Chunk: number, Offset: offset,
@@ -95,7 +97,7 @@ func (j *Journal) checkBacklog(out *event.Buf) {
 	for i := range j.closed {
 		waiting += int64(j.closed[i].size())
 	}
-	if len(j.prepare.numbers) == j.cfg.MaxChunks && !j.preparing() && waiting > j.cfg.Reserve+int64(j.cfg.MaxFrame) {
+	if len(j.prepare.numbers) >= j.cfg.MaxChunks && !j.preparing() && waiting > j.cfg.Reserve+int64(j.cfg.MaxFrame) {
 		invariant.Violated("J-6: journal is full with %d bytes waiting; no checkpoint has released frame %d",
 			waiting, j.reuse)
 	}

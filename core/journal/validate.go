@@ -36,6 +36,14 @@ type validator struct {
 // Validate returns the frames of super's incarnation starting at sequence number from, and classifies any damage
 // (WAL1). It is pure, does not depend on the order of chunks, and accepts arbitrary chunk contents.
 func Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
+	return Layout{}.Validate(super, from, chunks)
+}
+
+// Validate is the package's Validate for a ring with gaps. It ignores the chunks that are not in the ring.
+func (l Layout) Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
+	if l.Next > 0 {
+		chunks = slices.DeleteFunc(slices.Clone(chunks), func(c ChunkImage) bool { return !l.Contains(c.Number) })
+	}
 	v := validator{super: super, seq: max(super.First, from)}
 	v.out.Next = max(v.seq, super.Durable)
 	v.out.Durable = super.Durable
@@ -47,7 +55,7 @@ func Validate(super Superblock, from uint64, chunks []ChunkImage) *Recovery {
 	slices.SortStableFunc(v.out.Unreadable, func(a, b Hole) int { return cmp.Compare(a.Chunk, b.Chunk) })
 	shortReason := ""
 	v.chunks, shortReason = padShortChunks(&super, chunks)
-	v.checkMissingChunks(from)
+	v.checkMissingChunks(l, from)
 	v.selectFrames(Scan(super.Secret, v.chunks))
 	v.checkStaleJournal()
 	for v.step() {
@@ -240,9 +248,9 @@ func (v *validator) mayBeUnreadable() bool {
 	return false
 }
 
-// checkMissingChunks detects deleted chunk files. Chunks are created durably in number order, so there can be no
-// gaps. The superblock gives a minimum count, and a checkpoint that covers a frame implies at least one.
-func (v *validator) checkMissingChunks(from uint64) {
+// checkMissingChunks detects deleted chunk files. Chunks are created durably in number order, so only the layout has
+// gaps. The superblock gives a minimum count, and a checkpoint that covers a frame implies at least one chunk.
+func (v *validator) checkMissingChunks(l Layout, from uint64) {
 	numbers := make([]int64, len(v.chunks))
 	for i := range v.chunks {
 		numbers[i] = v.chunks[i].Number
@@ -252,9 +260,14 @@ func (v *validator) checkMissingChunks(from uint64) {
 		v.reportLoss("all journal chunks are missing")
 		return
 	}
-	for i := range max(int64(len(numbers)), v.super.Chunks) {
-		if i >= int64(len(numbers)) || numbers[i] != i {
-			v.reportLoss("journal chunk %d is missing", i)
+	members := int64(len(l.Members))
+	for i := range max(int64(len(numbers)), members+max(v.super.Chunks-l.Next, 0)) {
+		want := l.Next + i - members
+		if i < members {
+			want = l.Members[i]
+		}
+		if i >= int64(len(numbers)) || numbers[i] != want {
+			v.reportLoss("journal chunk %d is missing", want)
 			return
 		}
 	}

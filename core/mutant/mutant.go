@@ -136,6 +136,12 @@ const (
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
 	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks
 
+	// Retained journal chunks.
+	ChunkFreedBeforeCheckpoint // chunks are freed as soon as their ranges are moved, before a checkpoint records that
+	LiveChunkRecycled          // the journal overwrites a retained chunk that still has a few live bytes
+	RecycledChunkUnlisted      // the checkpoint omits recycled chunks from the ring, so recovery ignores their frames
+	MoveUnverified             // a move copies a range without verifying its batches
+
 	RereadDiscarded      // recovery discards the parts of a journal chunk that it reads separately
 	UnreadableAsZeros    // recovery takes an unreadable journal block for zeros
 	ReuseNeededFrame     // a journal chunk that ends with the first needed frame is reused

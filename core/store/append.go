@@ -23,6 +23,7 @@ type logWriter struct {
 	segments *segmentWriter
 	ckpt     *checkpointer
 	reader   *logReader
+	retain   *retainer
 
 	lastSeq      uint64          // frame of the last staged entry
 	staged       bool            // an entry was staged since the last EndTurn
@@ -99,6 +100,7 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 	}
 	seq, stored, memory := lw.stage(p, e, batch)
 	lw.applyAppend(p, stored, memory)
+	lw.retain.noteAppend(p, seq, len(batch))
 	lw.parts.unwritten += int64(len(batch))
 	lw.trackInFlight(p, seq, batch.BaseOffset())
 }

@@ -47,6 +47,7 @@ type checkpointer struct {
 	indexes interface {
 		scheduleSave(p *Partition, f *segmentFile)
 	}
+	retain *retainer
 
 	phase        checkpointPhase
 	nextCopy     int    // file to write next; never the one that recovery relies on
@@ -76,7 +77,11 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 		return
 	}
 	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
-	full := used*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
+	covered := used
+	if c.retain.deferring { // count only full chunks, since the batches in the last one have to be copied
+		covered = int64(c.journal.Retainable(c.writer.lastStaged()).Len())*c.cfg.ChunkSize + c.direct.referencedBytes()
+	}
+	full := covered*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
 	urgent := c.generation < c.expedited || c.generation < c.requested && (c.state == Stopping || c.disk.isFull())
 	if !full && !urgent && c.state == Stopping {
 		return // the final checkpoint will cover everything
@@ -130,8 +135,9 @@ func (c *checkpointer) begin(out *event.Buf) {
 		c.seq = durable // the frames in between are only seals
 	}
 	c.directBytes = c.direct.referencedBytes()
+	chunks := c.retain.beginCheckpoint(c.generation+1, c.seq, c.dirtySince, out)
 	c.dirtySince = event.Never
-	c.beginCapture()
+	c.beginCapture(chunks)
 }
 
 // scheduleWrites makes the checkpoint wait until all current bytes of p are written. The checkpoint will release the
@@ -180,7 +186,7 @@ func (c *checkpointer) abortIfWaitingFor(p *Partition, out *event.Buf) {
 // advance moves from writing to syncing once the image is captured, its bytes are written and its frames are durable.
 // A checkpoint must not contain anything that the journal could still lose.
 func (c *checkpointer) advance(out *event.Buf) {
-	if c.phase != checkpointWriting || c.capture.active || c.pendingFiles > 0 {
+	if c.phase != checkpointWriting || c.capture.active || c.pendingFiles > 0 || c.retain.indexWrites > 0 {
 		return
 	}
 	if c.state != Opening && c.last >= c.journal.Durable() {
@@ -259,7 +265,7 @@ func (c *checkpointer) publish(image []byte, change func(*HardState), then func(
 
 // finish runs once the checkpoint is published.
 func (c *checkpointer) finish(out *event.Buf) {
-	c.phase = checkpointIdle
+	c.phase, c.retain.sets.Changed = checkpointIdle, true
 	switch {
 	case c.state == Opening:
 		c.recovery.beginIncarnation(out)
@@ -317,7 +323,7 @@ func (c *checkpointer) beginFinal(out *event.Buf) {
 
 // isHalfDue reports whether the next checkpoint has reached half of its age or occupancy threshold.
 func (c *checkpointer) isHalfDue() bool {
-	if c.phase != checkpointIdle || c.dirtySince == event.Never {
+	if c.phase != checkpointIdle || c.dirtySince == event.Never || c.retain.deferring {
 		return false
 	}
 	used, capacity := c.journal.Occupied(), c.journal.Capacity()

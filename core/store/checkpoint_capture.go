@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // imageCapture encodes a checkpoint image a few partitions per tick, so that a store with many partitions does not
@@ -41,13 +40,14 @@ func (p *Partition) version() partitionVersion {
 }
 
 // beginCapture starts capturing the image for c.seq. It captures everything at once if the store is not serving
-// requests or Config.ImageStep is 0.
-func (c *checkpointer) beginCapture() {
+// requests or Config.ImageStep is 0. chunks is the image's last section.
+func (c *checkpointer) beginCapture(chunks []byte) {
 	m := &c.capture
 	*m = imageCapture{
 		active: true, parts: slices.Clone(c.parts.live), encoded: make([][]byte, len(c.parts.live)),
 		header: c.imageHeader(),
 	}
+	m.header.chunks = chunks
 	if invariant.Expensive {
 		for _, p := range m.parts {
 			m.versions = append(m.versions, p.version())
@@ -69,7 +69,7 @@ func (c *checkpointer) captureNext(n int) {
 	if m.next < len(m.parts) {
 		return
 	}
-	c.image = format.Wrap(format.MagicCheckpoint, m.header.encodeWith(m.encoded)...)
+	c.image = m.header.wrap(m.header.encodeWith(m.encoded)...)
 	*m = imageCapture{}
 }
 

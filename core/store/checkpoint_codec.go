@@ -8,20 +8,24 @@ import (
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // image is the content of a checkpoint. It covers all frames below seq. The little-endian encoding is:
 //   - directory ID, generation and seq;
 //   - the live partitions, each with its TP, covered entry count, high watermark, log state (see core/log), derived
 //     state, CRC of the partial last block, and persistent damage;
-//   - the deleted partitions that frame seq may mention or whose files are not yet removed.
+//   - the deleted partitions that frame seq may mention or whose files are not yet removed;
+//   - once the store has retained journal chunks, a retained.Snapshot.
 type image struct {
 	directory  event.UUID
 	generation uint64
 	seq        uint64
 	parts      []imagePartition
 	deleted    []imageDeletion
-	payload    []byte // the bytes that the image was decoded from
+	chunks     []byte            // the encoded snapshot
+	retained   retained.Snapshot // decoded from chunks
+	payload    []byte            // the bytes that the image was decoded from
 }
 
 type imagePartition struct {
@@ -62,7 +66,15 @@ func (m *image) encodeWith(parts [][]byte) [][]byte {
 	for _, g := range m.deleted {
 		gone = format.AppendBool(format.AppendUint32(format.AppendTP(gone, g.tp), uint32(g.count)), g.done)
 	}
-	return slices.Concat([][]byte{head}, parts, [][]byte{gone})
+	return slices.Concat([][]byte{head}, parts, [][]byte{gone, m.chunks})
+}
+
+// wrap returns the envelope of the encoded image. A release that cannot read retained chunks refuses it.
+func (m *image) wrap(payload ...[]byte) []byte {
+	if len(m.chunks) > 0 {
+		return format.WrapLevel(format.MagicCheckpoint, event.Level3, payload...)
+	}
+	return format.Wrap(format.MagicCheckpoint, payload...)
 }
 
 func (m *imagePartition) appendTo(p []byte) []byte {
@@ -124,7 +136,12 @@ func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 	for n := f.Count(imageDeletionSize); n > 0; n-- {
 		m.deleted = append(m.deleted, imageDeletion{tp: f.TP(), count: f.Int32(), done: f.Bool()})
 	}
-	return m, f.Err
+	if f.Err != nil {
+		return m, f.Err
+	}
+	m.chunks = f.Rest
+	m.retained, err = retained.Decode(m.chunks)
+	return m, err
 }
 
 func decodeImagePartition(f *format.Decoder, settings log.Settings) (m imagePartition, err error) {

@@ -26,7 +26,11 @@ func (w *world) randomOp() {
 		return
 	}
 	p := w.store.Get(tp)
-	switch k := w.rng.Intn(100); {
+	k := w.rng.Intn(100)
+	if w.appendMostly && w.rng.Intn(3) > 0 {
+		k = 0
+	}
+	switch {
 	case k < 70:
 		size := w.rng.Intn(400)
 		if w.large || w.rng.Intn(6) == 0 || w.cfg.DirectBytes > 0 && w.rng.Intn(3) == 0 {
@@ -184,9 +188,14 @@ func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
 	w.churn = seed%16 == 5
 	w.randomizeConfig()
 	w.randomizeDirect()
+	return w.runCrashes(rounds, 120)
+}
+
+// runCrashes alternates up to the given number of turns with a stop or crash, and returns the probes.
+func (w *world) runCrashes(rounds, turns int) map[string]int {
 	w.recoverWithCrashes()
 	for range rounds {
-		w.runTurns(w.rng.Intn(120))
+		w.runTurns(w.rng.Intn(turns))
 		w.checkIndexes()
 		switch w.rng.Intn(8) {
 		case 0:
@@ -196,7 +205,7 @@ func runCrashSeed(t testing.TB, seed int64, rounds int) map[string]int {
 		default:
 			w.crash(w.rng.Intn(2) == 0)
 		}
-		w.checkpointsIntact = seed/2%2 == 0
+		w.checkpointsIntact = w.seed/2%2 == 0
 		if w.checkpointsIntact {
 			w.checkHalves()
 		} else if w.rng.Intn(2) == 0 {
@@ -231,7 +240,7 @@ func (w *world) stopOnly() {
 		w.fatal("stopped, but the hard state is not marked clean")
 	}
 	w.durableOps = len(w.ops)
-	for f, data := range w.disk.volatile {
+	for f := range w.disk.volatile {
 		if f.Kind != event.FileSegment && f.Kind != event.FileIndex {
 			continue
 		}
@@ -243,7 +252,7 @@ func (w *world) stopOnly() {
 		if f.Kind == event.FileIndex {
 			continue
 		}
-		for len(data) > 0 {
+		for data := w.segmentBytes(f); len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
 				w.fatal("%s has trailing garbage after a clean stop", f.Path())

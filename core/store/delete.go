@@ -24,6 +24,14 @@ const (
 	deletionDone                         // nothing is left on disk
 )
 
+// finish records that the partition's directory is gone.
+func (g *pendingDeletion) finish() {
+	g.step = deletionDone
+	for _, f := range slices.Concat(g.p.files, g.p.obsolete) {
+		f.retained.Drop()
+	}
+}
+
 // Delete removes partition tp from the store. Its files are removed after the deletion is durable.
 func (s *Store) Delete(tp event.TP, out *event.Buf) {
 	p := s.Get(tp)
@@ -95,7 +103,7 @@ func (sw *segmentWriter) removeDir(g *pendingDeletion, out *event.Buf) {
 	g.step = deletionRemoving
 	dir, tombstone := sw.path(g.p, event.DirPartition, 0), sw.path(g.p, event.DirTombstone, 0)
 	done := func(out *event.Buf) {
-		g.step = deletionDone
+		g.finish()
 		if i, found := sw.parts.search(g.p.tp); found {
 			sw.enqueue(sw.parts.live[i])
 		}

@@ -29,6 +29,7 @@ type directWriter struct {
 	writer    *logWriter
 	segments  *segmentWriter
 	readCache *readCache
+	retain    *retainer
 
 	slotsInUse   int           // at most Config.DirectWrites, unless a single write needs more
 	pendingBytes int64         // bytes queued or in flight
@@ -59,6 +60,9 @@ type directWrite struct {
 func (dw *directWriter) planWrite(p *Partition, pos, size int64, out *event.Buf) (d format.Descriptor, ok bool) {
 	f := p.active()
 	worthwhile := dw.cfg.DirectBytes > 0 && size >= int64(dw.cfg.DirectBytes)
+	if len(f.retained) > 0 && dw.retain.defers(f) {
+		worthwhile = false // it is written once either way, and the batches around it are not copied
+	}
 	if mutant.Enabled(mutant.VariantInline) {
 		worthwhile = false
 	}
@@ -126,7 +130,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	if d.InlineHead > 0 && p.needPrefix {
 		dw.writer.stagePrefix(p, r.pos, out)
 	}
-	p.needPrefix = false
+	p.needPrefix, f.wroteDirect = false, true
 	seq, _, _ := dw.writer.stage(p, journal.Entry{
 		Kind: journal.EntryDirect, Epoch: r.epoch, Base: r.base, End: p.log.End(), Pos: d.Pos,
 	}, dw.encodeDescriptor(d, r), stored[:d.InlineHead], stored[d.To()-d.Pos:])

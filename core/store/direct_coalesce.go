@@ -78,7 +78,7 @@ type appendRate struct {
 
 // shouldCoalesce reports whether a batch of size bytes should go into a run.
 func (dw *directWriter) shouldCoalesce(p *Partition, size int64) bool {
-	if !p.rate.coalescing || size >= int64(dw.cfg.DirectBytes) {
+	if !p.rate.coalescing || dw.retain.deferring || size >= int64(dw.cfg.DirectBytes) {
 		return false
 	}
 	f := p.active()

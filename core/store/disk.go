@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // diskIO emits file operations and runs a callback when each completes. It retries failed reads, and writes that
@@ -17,7 +18,9 @@ type diskIO struct {
 	parts   interface {
 		isObsolete(f event.File) bool
 		isSealedSegment(f event.File) bool
+		retainedRanges(f event.File, from, to int64) retained.Ranges
 	}
+	sets  *retained.Sets
 	owner interface {
 		fail(text string, out *event.Buf)
 		abortStop(file event.File)
@@ -169,7 +172,24 @@ func (d *diskIO) read(
 func (d *diskIO) readInto(
 	dst []byte, file event.File, from, to int64, then func(data []byte, err string, out *event.Buf), out *event.Buf,
 ) {
-	d.readAttempt(dst, file, from, to, 1, then, out)
+	var ranges retained.Ranges
+	if len(d.sets.List) > 0 {
+		ranges = d.parts.retainedRanges(file, from, to)
+	}
+	if len(ranges) == 0 {
+		d.readAttempt(dst, file, from, to, 1, then, out)
+		return
+	}
+	if dst == nil {
+		dst = make([]byte, to-floorBlock(from))
+	}
+	data := dst[from-floorBlock(from) : to-floorBlock(from)]
+	d.gather(file, ranges, data, from, false, func(failure string, out *event.Buf) {
+		if failure != "" {
+			data = nil
+		}
+		then(data, failure, out)
+	}, out)
 }
 
 func (d *diskIO) readAttempt(

@@ -11,6 +11,7 @@ import "github.com/highwater-log/highwater/core/event"
 //
 // The file survives restarts and can be released during recovery. If a power loss destroys it, it is recreated.
 type reserveState struct {
+	extra     int64      // bytes besides Config.DiskReserve; see reserveForMoves
 	wrongSize bool       // the file found at startup has a different size
 	exists    bool       // allocated at the configured size
 	busy      bool       // being created or removed
@@ -52,13 +53,14 @@ func (d *diskIO) needsReserve() bool {
 func (d *diskIO) maintainReserve(out *event.Buf) {
 	r, file := &d.reserve, d.reserveFile()
 	if r.wrongSize && !r.busy {
-		r.wrongSize, r.busy = false, true
+		r.wrongSize, r.exists, r.busy = false, false, true
 		d.remove(file, func(*event.Buf) { r.busy = false }, out)
 	}
 	if !d.needsReserve() || d.now < r.retryAt {
 		return
 	}
 	r.busy = true
+	size := d.cfg.DiskReserve + r.extra
 	tried := func(what string, then func(*event.Buf)) completion {
 		return func(ev *event.Event, out *event.Buf) {
 			if ev.Status == event.StatusNoSpace && d.state != ReadOnly {
@@ -71,9 +73,26 @@ func (d *diskIO) maintainReserve(out *event.Buf) {
 	}
 	out.CreateFile(d.register(tried("create", func(out *event.Buf) {
 		out.AllocateFile(d.register(tried("reserve", func(*event.Buf) {
-			r.exists, r.busy, r.released = true, false, false
-		})), file, d.cfg.DiskReserve)
+			r.exists, r.busy, r.released = size == d.cfg.DiskReserve+r.extra, false, false
+		})), file, size)
 	})), file)
+}
+
+// reserveForMoves adds the size of the journal to the file while the store has retained chunks. Deleting records from
+// a full disk frees such chunks only once their other records have been moved, which needs space.
+func (d *diskIO) reserveForMoves(needed bool) {
+	r, extra := &d.reserve, int64(0)
+	if needed && d.cfg.DiskReserve > 0 {
+		extra = d.journal.Capacity()
+	}
+	if extra != r.extra {
+		r.extra, r.exists, r.wrongSize = extra, false, r.wrongSize || !needed
+	}
+}
+
+// hasReserve reports whether the file, if one is configured, has the size for moves.
+func (d *diskIO) hasReserve() bool {
+	return d.cfg.DiskReserve == 0 || d.reserve.exists && d.reserve.extra > 0
 }
 
 // noteReserveSize records the size of the reserve file found at startup.

@@ -460,7 +460,7 @@ func within(f, dir event.File) bool {
 	case event.DirStore:
 		return f.Store == dir.Store
 	case event.DirJournal:
-		return f.Store == dir.Store && f.Kind == event.FileChunk
+		return f.Store == dir.Store && f.Dir() == dir
 	}
 	if f.Store != dir.Store || f.TP() != dir.TP() {
 		return false

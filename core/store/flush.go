@@ -41,7 +41,7 @@ func (lw *logWriter) advanceFlushed(out *event.Buf) {
 			x.p.flushQueued = true
 			lw.flushed = append(lw.flushed, x.p)
 		}
-		if x.f.hasWork(int64(lw.cfg.WriteBehind)) || lw.segments.needsPreallocation(x.f) {
+		if x.f.hasWork(int64(lw.cfg.WriteBehind)) && !lw.retain.defers(x.f) || lw.segments.needsPreallocation(x.f) {
 			lw.segments.enqueue(x.p)
 		}
 	}

@@ -25,7 +25,7 @@ type Files struct {
 	// Unread lists unreadable blocks of the control files, which are zeroed above. Chunks list their own.
 	Unread []Finding
 	// Segment reads up to n bytes of a segment file. It is used to validate direct entries.
-	Segment func(file event.File, at, n int64) ([]byte, error)
+	Segment ReadFunc
 }
 
 // Inspection is the state that a store would recover, before comparing it with the segment files.
@@ -54,14 +54,16 @@ type PartitionInspection struct {
 	Damage    []Damage
 }
 
-// SegmentInspection describes one segment. The checkpoint covers its first Written bytes, which must be in File.
+// SegmentInspection describes one segment. The checkpoint covers its first Written bytes, which must be in File
+// or Retained.
 type SegmentInspection struct {
 	File      event.File
 	Base, End int64
 	Size      int64
 	Written   int64
-	Sum       uint64 // running checksum of the first Written bytes; 0 if unknown
-	Index     bool   // recovery would keep the index file, if there is one
+	Sum       uint64         // running checksum of the first Written bytes; 0 if unknown
+	Retained  RetainedRanges // the bytes that are in retained chunks instead of File
+	Index     bool           // recovery would keep the index file, if there is one
 }
 
 // BatchInspection describes a batch and its location: journal frame Seq, or byte Pos of its segment.
@@ -98,12 +100,14 @@ func Inspect(f *Files) *Inspection {
 	if v.needsFormat {
 		return in
 	}
+	var ring journal.Layout
 	if v.image != nil {
+		ring = v.image.retained.Ring
 		in.Checkpoint, in.From = v.image.generation, v.image.seq
 		s.recovery.loadImage(v.image)
 	}
 	written := in.listCheckpointed(s)
-	rec := journal.Validate(v.hard.Super, in.From, f.Chunks)
+	rec := ring.Validate(v.hard.Super, in.From, f.Chunks)
 	f.validateDirect(s, rec)
 	in.Frames, in.Torn = len(rec.Frames), rec.Torn
 	if rec.Lost != "" {
@@ -266,7 +270,7 @@ func inspectPartition(
 			checkpointedSegment.compare)
 		seg := SegmentInspection{
 			File: s.path(p, event.FileSegment, f.base), Base: g.Base, End: g.End, Size: g.Size,
-			Index: f.canTrustIndex(),
+			Index: f.canTrustIndex(), Retained: RetainedRanges{s.cfg.Machine, f.retained},
 		}
 		if found {
 			seg.Written = min(written[n].bytes, g.Size)

@@ -37,6 +37,7 @@ type recovery struct {
 	segments *segmentWriter
 	ckpt     *checkpointer
 	reader   *logReader
+	retain   *retainer
 	owner    interface {
 		becomeReady(out *event.Buf)
 		refuse(code event.HaltCode, reason string, out *event.Buf)
@@ -49,7 +50,8 @@ type recovery struct {
 	visit         func(*Partition, *event.Buf)
 	contents      dirContents
 	dirs          []event.FileInfo // partition directories and tombstones
-	foreign       bool             // some directory of the store has unrecognized entries
+	journalFiles  []event.FileInfo
+	foreign       bool // some directory of the store has unrecognized entries
 	validated     validation
 	recovered     *journal.Recovery
 	hasDirect     bool          // there are direct entries after the checkpoint
@@ -87,8 +89,11 @@ func (r *recovery) scanDirectory(out *event.Buf) {
 		for _, f := range files {
 			if f.File.Kind == event.FileChunk {
 				r.contents.chunks++
-			} else {
+			}
+			if f.File.Kind == event.FileNone {
 				r.foreign = true
+			} else {
+				r.journalFiles = append(r.journalFiles, f)
 			}
 		}
 	}, out)
@@ -257,6 +262,8 @@ func (r *recovery) validateControlFiles(out *event.Buf) {
 	if v.image != nil {
 		from = v.image.seq
 		r.loadImage(v.image)
+		r.journal.SetLayout(v.image.retained.Ring)
+		r.retain.reconcile(v.image.retained.Ring, r.journalFiles, out)
 	}
 	r.step = recoveryReadingJournal
 	r.journal.Recover(v.hard.Super, from, out)
@@ -339,6 +346,7 @@ func (r *recovery) loadImage(m *image) {
 		p.derived.restore(x.derived, p.log.End())
 		r.parts.live = append(r.parts.live, p)
 	}
+	r.retain.restore(&m.retained)
 	for _, x := range m.deleted {
 		g := &pendingDeletion{
 			p: &Partition{tp: x.tp, deleted: true}, applied: journalPosition{Seq: m.seq, Count: x.count},

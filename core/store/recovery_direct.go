@@ -228,7 +228,7 @@ func matchesHeader(b, header record.Batch) bool {
 func (r *recovery) replayDirect(p *Partition, seq uint64, e *journal.Entry, payload []byte, out *event.Buf) {
 	for _, g := range r.parts.deleted {
 		if g.p.tp == p.tp {
-			g.step = deletionDone // the old directory was removed before this write; keep the current one
+			g.finish() // the old directory was removed before this write; keep the current one
 		}
 	}
 	var d format.Descriptor

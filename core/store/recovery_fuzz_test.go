@@ -115,7 +115,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		s.parts.checkInvariants()
 		s.ckpt.seq = 1
-		s.ckpt.beginCapture()
+		s.ckpt.beginCapture(nil)
 		image, err := format.Unwrap(format.MagicCheckpoint, s.ckpt.image)
 		if err != nil {
 			t.Fatal(err)

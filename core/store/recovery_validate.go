@@ -165,6 +165,10 @@ func validateGenerations(e *dirContents, v validation, side uint64, settled bool
 		return refuseDataLoss(e,
 			"both checkpoint copies are missing or damaged (%v; %v), so the logs cannot be recovered. Restore the "+
 				"directory, or give the broker an empty one", e.images[0].err, e.images[1].err)
+	case have < h && len(v.image.retained.Sets) > 0: // the journal may have recycled chunks that this image lists
+		return refuseDataLoss(e,
+			"checkpoint %d is damaged, and checkpoint %d does not show which journal chunks are in use now. Restore "+
+				"the directory, or give the broker an empty one", h, have)
 	case v.hard.HasJournal && e.chunks == 0 && !v.hard.Clean:
 		return refuseDir(e, "its journal is missing: there is no file in %s/journal. Mount the volume that holds it",
 			e.dir)

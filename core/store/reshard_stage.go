@@ -59,6 +59,9 @@ func (m *Reshard) redistributeShard(i int, s *Store) string {
 		return dir + " is missing, or holds no store"
 	case !clean || v.older || v.image.generation != v.hard.Generation:
 		return dir + " was not stopped cleanly"
+	case len(v.image.retained.Segments) > 0:
+		return dir + " has records in journal chunks that could not be copied to their segments, because they are " +
+			"damaged or the disk is full"
 	case i >= m.cfg.To && o.foreign:
 		return dir + " would be removed, but contains files that the broker did not create"
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // segmentFile tracks how much of a segment has reached its file. Apart from direct writes, one operation modifies the
@@ -37,6 +38,8 @@ type segmentFile struct {
 	guardSeq uint64
 	// direct lists, in order, the direct writes that written has not yet passed.
 	direct []*extent
+	// retained lists the blocks that are in retained chunks and not in the file, although written may have passed them.
+	retained retained.Ranges
 	// reusableBelow is the offset below which a stale index file is still correct, or 0 (index_reuse.go).
 	reusableBelow int64
 	// resets counts how often the file was reused from byte 0. It identifies completions from an earlier use.
@@ -52,6 +55,7 @@ type segmentFile struct {
 
 	createSeq    uint64 // frame of the create or roll entry; must be durable before the file is created
 	wantsDirect  bool   // create the file early, for direct writes
+	wroteDirect  bool   // since the last checkpoint that deferred write-behind
 	dirSynced    bool   // the directory entry is durable
 	exists       bool
 	busy         bool  // an operation is in flight
@@ -108,6 +112,7 @@ func (f *segmentFile) readableEnd() int64 {
 // reset prepares the file for reuse from byte 0. Its content on disk becomes garbage.
 func (f *segmentFile) reset() {
 	f.resets++
+	f.retained.Truncate(0)
 	f.direct, f.reusableBelow = nil, 0
 	f.size, f.durable, f.written, f.submitted, f.target = 0, 0, 0, 0, 0
 	f.head, f.prefixSeq, f.hasHeadCRC, f.headSuspect = nil, 0, false, false

@@ -211,6 +211,7 @@ func (pt *patcher) writeRange(p *Partition, x *patchJob, out *event.Buf) {
 	pt.disk.writePadded(pt.path(p, event.FileSegment, f.base), from, x.received[from-x.from.Pos:to-x.from.Pos], true,
 		func(out *event.Buf) {
 			f.patching, f.length = false, max(f.length, ceilBlock(to))
+			f.retained.Remove(from, ceilBlock(to))
 			x.received = nil
 			end(out)
 			pt.verifySegment(p, x, out)

@@ -34,6 +34,7 @@ type segmentWriter struct {
 		resolveTruncation(p *Partition, f *segmentFile, out *event.Buf)
 	}
 	readCache *readCache
+	retain    *retainer
 
 	enabled  bool
 	queue    []*Partition // partitions whose files may need work
@@ -109,6 +110,7 @@ func (sw *segmentWriter) advanceFile(p *Partition, f *segmentFile, out *event.Bu
 		sw.hard.proveNow(f.guardSeq, out)
 	}
 	from, to, ok := f.nextWrite(int64(sw.cfg.WriteBehind))
+	ok = ok && !sw.retain.defers(f)
 	switch {
 	case f.resets > 0 && !proven: // the old content may still be needed, or still be in flight
 	case f.headSuspect && !proven: // wait until the journal has the last block
@@ -205,7 +207,7 @@ func (sw *segmentWriter) preallocate(p *Partition, f *segmentFile, out *event.Bu
 			end(out)
 		})(ev, out)
 	})
-	out.AllocateFile(id, file, size)
+	out.ReserveFile(id, file, f.retained.End(), size) // the holes must take no space
 }
 
 // writeSegment writes the bytes [from, to) of a segment, padded with zeros to whole blocks.
@@ -250,6 +252,7 @@ func (sw *segmentWriter) completeWrite(p *Partition, f *segmentFile, from, to in
 	if to < f.written || to == f.written && !f.headSuspect || p.deleted {
 		return
 	}
+	f.retained.Remove(from, ceilBlock(to))
 	f.headSuspect = false
 	f.trailingGarbage = f.trailingGarbage && (!padded || from > floorBlock(to))
 	sw.parts.unwritten -= to - f.written
@@ -276,6 +279,7 @@ func (sw *segmentWriter) removeObsolete(p *Partition, f *segmentFile, out *event
 		return
 	}
 	if !f.exists {
+		f.retained.Drop()
 		p.obsolete = slices.DeleteFunc(p.obsolete, func(d *segmentFile) bool { return d == f })
 		return
 	}

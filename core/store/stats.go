@@ -15,6 +15,7 @@ type Stats struct {
 	DamageChanges uint64 // see Store.DamageChanges
 	Scrub         ScrubStats
 	ReadCache     CacheStats
+	Retained      RetainedStats
 }
 
 // Stats returns the current statistics in constant time.
@@ -33,6 +34,7 @@ func (s *Store) Stats() Stats {
 		DamageChanges: s.DamageChanges(),
 		Scrub:         s.scrub.stats,
 		ReadCache:     s.CacheStats(),
+		Retained:      s.mover.stats,
 	}
 }
 

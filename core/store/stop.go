@@ -17,7 +17,7 @@ func (s *Store) Stop(now event.Time, out *event.Buf) {
 
 // maybeBeginStopping leaves the Ready state once no more entries need to be staged.
 func (s *Store) maybeBeginStopping(out *event.Buf) {
-	if s.segments.prepareStop() {
+	if s.segments.prepareStop() && s.mover.isDrained() {
 		s.direct.closeRuns(out)
 		s.state = Stopping
 	}

@@ -27,6 +27,8 @@ type Store struct {
 	scrub    scrubber
 	patcher  patcher
 	rewriter Rewriter
+	retain   retainer
+	mover    consolidator
 	refused  appendRefusal
 	probe    diskProbe
 	recovery *recovery // nil before Open and once recovery has ended
@@ -110,7 +112,7 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 
 // NextDeadline returns when OnTick must next be called.
 func (s *Store) NextDeadline() event.Time {
-	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline())
+	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline())
 }
 
 func (s *Store) nextWriteDeadline() event.Time {
@@ -189,6 +191,7 @@ func (s *Store) advance(out *event.Buf) {
 			s.hard.maybeSaveBound(out)
 			s.hard.maybeSaveChunkCount(out)
 		}
+		s.mover.advance(out)
 		s.disk.maintainReserve(out)
 		s.ckpt.maybeBegin(out)
 		s.advanceStop(out)

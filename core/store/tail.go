@@ -25,6 +25,8 @@ type tailBatch struct {
 	checksum   uint64 // running checksum of the segment before this batch
 	batch      record.Batch
 	memory     *event.Buffer // backs batch; nil if garbage collected
+	frame      uint64        // journal frame in which the batch is an entry of its own, or 0
+	inFrame    int32         // its byte offset in that frame's body
 	age        int32         // eviction order; see tailCache
 	cached     bool          // charged to the cache
 }
@@ -115,13 +117,18 @@ func (t *tail) truncate(offset int64, out *event.Buf) {
 	t.list = t.list[:n]
 }
 
+// from returns the batches that end after byte pos of f, including those of later segments.
+func (t *tail) from(f *segmentFile, pos int64) []tailBatch {
+	l := t.live()
+	return l[sort.Search(len(l), func(i int) bool {
+		return l[i].file.base > f.base || l[i].file.base == f.base && l[i].end() > pos
+	}):]
+}
+
 // copyTo fills dst with the bytes of f from pos on.
 func (t *tail) copyTo(dst []byte, f *segmentFile, pos int64) (n int) {
-	l := t.live()
-	i := sort.Search(len(l), func(i int) bool {
-		return l[i].file.base > f.base || l[i].file.base == f.base && l[i].end() > pos
-	})
-	for ; i < len(l) && n < len(dst) && l[i].file == f && l[i].pos <= pos+int64(n); i++ {
+	l := t.from(f, pos)
+	for i := 0; i < len(l) && n < len(dst) && l[i].file == f && l[i].pos <= pos+int64(n); i++ {
 		n += copy(dst[n:], l[i].batch[pos+int64(n)-l[i].pos:])
 	}
 	return n

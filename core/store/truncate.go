@@ -133,6 +133,7 @@ func (f *segmentFile) shrink(size int64) {
 		return
 	}
 	f.size = size
+	f.retained.Truncate(ceilBlock(size))
 	f.trailingGarbage = size%event.BlockSize != 0
 	f.dropExtentsFrom(size)
 	f.durable, f.target = min(f.durable, size), min(f.target, size)

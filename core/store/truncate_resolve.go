@@ -191,6 +191,7 @@ func (r *truncationResolver) applySize(head []byte, out *event.Buf) {
 	f := r.f
 	was := f.written
 	f.unresolved, f.reusableBelow = false, 0
+	f.retained.Truncate(ceilBlock(r.pos))
 	f.trailingGarbage = r.pos%event.BlockSize != 0
 	f.size, f.durable, f.written, f.target = r.pos, r.pos, r.pos, r.pos
 	f.head, f.headSuspect = head, f.headSuspect && floorBlock(r.pos) == floorBlock(was) && len(head) > 0

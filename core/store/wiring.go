@@ -5,23 +5,24 @@ import "github.com/highwater-log/highwater/core/event"
 // wire gives each component its dependencies. The components point into s, so a Store must not be copied.
 func (s *Store) wire() {
 	s.disk = diskIO{
-		env: &s.env, journal: s.journal, parts: &s.parts, owner: s, pending: map[event.IOID]completion{},
+		env: &s.env, journal: s.journal, parts: &s.parts, sets: &s.retain.sets, owner: s,
+		pending: map[event.IOID]completion{},
 	}
 	s.parts = partitionSet{env: &s.env}
 	s.hard = hardStateWriter{env: &s.env, journal: s.journal, disk: &s.disk, boundAt: event.Never}
 	s.cache = tailCache{env: &s.env}
 	s.writer = logWriter{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
-		cache: &s.cache, direct: &s.direct, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
+		cache: &s.cache, direct: &s.direct, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, retain: &s.retain,
 	}
 	s.direct = directWriter{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
-		writer: &s.writer, segments: &s.segments, readCache: &s.reader.cache,
+		writer: &s.writer, segments: &s.segments, readCache: &s.reader.cache, retain: &s.retain,
 	}
 	s.segments = segmentWriter{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
 		cache: &s.cache, writer: &s.writer, indexes: &s.indexes, ckpt: &s.ckpt, reader: &s.reader,
-		readCache: &s.reader.cache,
+		readCache: &s.reader.cache, retain: &s.retain,
 	}
 	s.indexes = indexer{
 		env: &s.env, disk: &s.disk, parts: &s.parts, hard: &s.hard, segments: &s.segments,
@@ -30,6 +31,7 @@ func (s *Store) wire() {
 	s.ckpt = checkpointer{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
 		writer: &s.writer, direct: &s.direct, segments: &s.segments, indexes: &s.indexes, dirtySince: event.Never,
+		retain: &s.retain,
 	}
 	s.reader = logReader{
 		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,
@@ -42,6 +44,11 @@ func (s *Store) wire() {
 	s.rewriter = Rewriter{
 		env: &s.env, disk: &s.disk, direct: &s.direct, writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt,
 	}
+	s.retain = retainer{env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, mover: &s.mover}
+	s.mover = consolidator{
+		env: &s.env, disk: &s.disk, parts: &s.parts, retain: &s.retain, segments: &s.segments, ckpt: &s.ckpt,
+		dueAt: event.Never,
+	}
 	s.patcher = patcher{
 		env: &s.env, disk: &s.disk, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader,
 	}
@@ -50,7 +57,7 @@ func (s *Store) wire() {
 func (s *Store) newRecovery() *recovery {
 	return &recovery{
 		env: &s.env, journal: s.journal, disk: &s.disk, parts: &s.parts, hard: &s.hard,
-		writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, owner: s,
+		writer: &s.writer, segments: &s.segments, ckpt: &s.ckpt, reader: &s.reader, retain: &s.retain, owner: s,
 		contents: dirContents{dir: s.dir(event.DirStore).Path()},
 	}
 }

@@ -35,6 +35,7 @@ type world struct {
 	reads             map[uint64]Read
 	large             bool // use batches that fill the journal quickly
 	noTruncation      bool // no truncations or deletions, so checkpoints are never aborted
+	appendMostly      bool // three times as many appends per other operation
 	churn             bool // many deletions
 	torn              int  // torn direct writes that verify has accounted for
 	checkpointsIntact bool // the test has not corrupted a checkpoint
@@ -180,6 +181,7 @@ func (w *world) fatal(format string, args ...any) {
 // start calls Open on a new store, without waiting for recovery.
 func (w *world) start() {
 	w.store = New(w.cfg)
+	w.store.AllowRetainedChunks()
 	w.store.Open(w.now, &w.out)
 	w.disk.submit(&w.out)
 }

@@ -72,6 +72,9 @@ func parseEntry(dir event.File, name string) (event.File, bool) {
 	case event.DirStore:
 		return parseStoreEntry(f, name)
 	case event.DirJournal:
+		if number, ok := strings.CutSuffix(name, ".index"); ok {
+			return parseNumbered(f, event.FileChunkIndex, number)
+		}
 		return parseNumbered(f, event.FileChunk, name)
 	case event.DirTopics:
 		return parseTopicsEntry(f, name)

@@ -64,20 +64,31 @@ func (r *storeReader) read(m event.Machine) *store.Files {
 	}
 	chunks, _ := r.list(event.File{Kind: event.DirJournal, Store: m}, event.FileChunk)
 	for _, c := range chunks {
-		chunk := journal.ChunkImage{Number: c.Base}
-		if r.journal {
-			var unread []int64
-			chunk.Data, unread = r.file(c)
-			for _, at := range unread {
-				chunk.Unreadable = append(chunk.Unreadable, journal.Span{From: at, To: at + event.BlockSize})
-			}
-		}
-		f.Chunks = append(f.Chunks, chunk)
+		f.Chunks = append(f.Chunks, journal.ChunkImage{Number: c.Base})
 	}
 	dirs, _ := r.list(event.File{Kind: event.DirTopics, Store: m}, event.DirPartition, event.DirTombstone)
 	f.Partitions = len(dirs)
 	_, f.Foreign = r.list(event.File{Kind: event.DirStore, Store: m})
+	if r.journal {
+		r.readRing(f)
+	}
 	return f
+}
+
+// readRing reads the chunks that recovery would read, which excludes retained ones.
+func (r *storeReader) readRing(f *store.Files) {
+	x := store.Examine(f)
+	for i := range f.Chunks {
+		chunk := &f.Chunks[i]
+		if x.Refusal != nil || !x.Ring.Contains(chunk.Number) {
+			continue
+		}
+		var unread []int64
+		chunk.Data, unread = r.file(event.File{Kind: event.FileChunk, Store: f.Machine, Base: chunk.Number})
+		for _, at := range unread {
+			chunk.Unreadable = append(chunk.Unreadable, journal.Span{From: at, To: at + event.BlockSize})
+		}
+	}
 }
 
 func (r *storeReader) path(f event.File) string {

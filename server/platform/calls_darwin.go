@@ -36,7 +36,7 @@ func Fdatasync(fd int) error {
 }
 
 func Syncfs(int) error                            { return unix.ENOSYS }
-func Allocate(int, int64) error                   { return unix.EOPNOTSUPP }
+func Allocate(int, int64, int64) error            { return unix.EOPNOTSUPP }
 func AllocateKeepSize(int, int64) error           { return unix.EOPNOTSUPP }
 func TakeWriteLease(uintptr) error                { return unix.ENOSYS }
 func Volume(string) (uint64, bool, error)         { return 0, false, unix.ENOSYS }

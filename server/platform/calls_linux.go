@@ -44,10 +44,10 @@ func Fdatasync(fd int) error { return unix.Fdatasync(fd) }
 // Syncfs writes back the whole file system that contains fd.
 func Syncfs(fd int) error { return unix.Syncfs(fd) }
 
-// Allocate reserves the first size bytes of a file, and extends it if it is shorter.
-func Allocate(fd int, size int64) error { return unix.Fallocate(fd, 0, 0, size) }
+// Allocate reserves the bytes [from, size) of a file, and extends it if it is shorter.
+func Allocate(fd int, from, size int64) error { return unix.Fallocate(fd, 0, from, size-from) }
 
-// AllocateKeepSize is like Allocate, but does not change the file's size.
+// AllocateKeepSize is like Allocate from byte 0, but does not change the file's size.
 func AllocateKeepSize(fd int, size int64) error {
 	return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, size)
 }

@@ -81,9 +81,9 @@ func (l *Loop) allocate(fd int, size int64) error {
 
 // reserve extends the file to at least size bytes without writing data. Durable writes that extend a file are
 // serialized, and run at a quarter of the speed of writes within it.
-func reserve(fd int, size int64) error {
+func reserve(fd int, from, size int64) error {
 	for {
-		err := platform.Allocate(fd, size)
+		err := platform.Allocate(fd, from, size)
 		switch {
 		case err == nil:
 			return nil
@@ -98,7 +98,7 @@ func reserve(fd int, size int64) error {
 
 // reserveOrFill reserves size bytes, falling back to zero-filling if fallocate is unsupported.
 func (l *Loop) reserveOrFill(fd int, size int64) error {
-	if err := platform.Allocate(fd, size); err != nil && cannotReserve(err) {
+	if err := platform.Allocate(fd, 0, size); err != nil && cannotReserve(err) {
 		return l.allocate(fd, size)
 	} else if err != nil {
 		return fmt.Errorf("reserve %d bytes: %w", size, err)

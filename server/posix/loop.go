@@ -97,7 +97,7 @@ func (l *Loop) route(e *event.Effect) *effectQueue {
 	case event.OpSyncFs:
 		return l.sync
 	case event.OpAllocateFile:
-		if e.File.Kind != event.FileSegment {
+		if e.File.Kind != event.FileSegment && !e.Unfilled {
 			return l.slow // zero-filling is slow
 		}
 	case event.OpRemoveFile:

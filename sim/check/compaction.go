@@ -277,8 +277,7 @@ func (c *compactionChecker) onStopped(w *world.World) {
 func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byte) {
 	for _, info := range w.Disk(node).Files() {
 		if f := info.File; f.Kind == event.FileSegment && f.TP() == tp {
-			image, _ := w.Disk(node).Image(f)
-			data = append(data, image...)
+			data = append(data, world.SegmentImage(w.Disk(node), f)...)
 		}
 	}
 	_, pos := l.Locate(l.Start())

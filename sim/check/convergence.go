@@ -84,7 +84,7 @@ func readSegments(w *world.World, node int) map[event.TP][]storedBatch {
 		if f.Kind != event.FileSegment || f.Store == event.MetadataManager {
 			continue
 		}
-		data, _ := w.Disk(node).Image(f)
+		data := world.SegmentImage(w.Disk(node), f)
 		for len(data) > 0 {
 			b, rest, err := record.Parse(data)
 			if err != nil {

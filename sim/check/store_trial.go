@@ -143,6 +143,9 @@ func (t *storeTrial) neededFrames() (frames []journal.ScannedFrame, durable uint
 	x := world.Examine(t.disk, t.cfg.Machine)
 	var chunks []journal.ChunkImage
 	for n := range x.Hard.Super.Chunks {
+		if !x.Ring.Contains(n) {
+			continue
+		}
 		data := t.disk.View(event.File{Kind: event.FileChunk, Store: t.cfg.Machine, Base: n})
 		chunks = append(chunks, journal.ChunkImage{Number: n, Data: data})
 	}
@@ -291,7 +294,7 @@ func (t *storeTrial) checkSegments(d *disk.Disk, p *store.Partition) string {
 	segments := p.Log().Segments()
 	for i := max(0, len(segments)-2); i < len(segments); i++ {
 		g := &segments[i]
-		data := d.View(t.segmentFile(p.TP(), g.Base))
+		data := world.SegmentImage(d, t.segmentFile(p.TP(), g.Base))
 		for next := g.Base; next < g.End && g.Revision == 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || b.BaseOffset() != next || b.ComputeCRC() != b.CRC() {

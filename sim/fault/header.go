@@ -96,6 +96,9 @@ func NewHeader(seed uint64, p Profile) Header {
 	if p.LargeJournal || p.Enabled(seed, JournalDamage) {
 		h.Store.keepJournal()
 	}
+	if p.Retained {
+		drawRetained(&h, NewRand(seed, StreamKnobs, 185).Seq())
+	}
 	if p.Enabled(seed, Boundary) {
 		drawBoundaries(&h, NewRand(seed, StreamBoundary, 0).Seq())
 	}

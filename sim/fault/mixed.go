@@ -62,6 +62,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
+	p.Retained = name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
 	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
 }

@@ -260,6 +260,8 @@ type Store struct {
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`
 	ScrubPeriod   event.Time `json:"scrub_ns,omitempty"`
+
+	Retain *RetainLimits `json:"retain,omitempty"` // nil if no journal chunks are retained
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.

@@ -54,6 +54,7 @@ type Features struct {
 	Erratic      bool // clients include erratic ones
 	Streams      bool // clients include the erratic members of a streams group
 	Trash        bool // deleted topics are kept, and a client undeletes some
+	Retained     bool // the stores retain journal chunks
 	Mirrored     bool // a second cluster mirrors the topics
 }
 
@@ -322,6 +323,7 @@ var profiles = []Profile{
 		Name: Trash, summary: "like mixed, always with a client that deletes, undeletes and purges topics",
 		base: anyOfMix,
 	},
+	{Name: Retained, summary: "like mixed, always with stores that retain journal chunks", base: anyOfMix},
 	{
 		Name: Backup, summary: "a cluster that is backed up during transactions and compaction",
 		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyBackup,

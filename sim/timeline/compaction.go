@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // keyedRecord is a record of a compacted topic.
@@ -103,7 +104,7 @@ func (r *Recorder) removedRecords(node int, tp event.TP, g *log.Segment) (remove
 	if i < 0 {
 		return nil
 	}
-	data, _ := r.w.Disk(node).Image(files[i].File)
+	data := world.SegmentImage(r.w.Disk(node), files[i].File)
 	kept := map[int64]bool{}
 	for data = data[:min(len(data), int(g.Size))]; len(data) > 0; {
 		b, rest, err := record.Parse(data)

@@ -111,6 +111,10 @@ const (
 func (g *generator) addProduces(ops []fault.Op, n int) []fault.Op {
 	large := fault.Pick(g.Seq, 64, 512, 2048)
 	preferred, affinity := g.drawOp(DoProduce), g.Below(4)
+	retained := g.h.Store.Retain != nil
+	if retained { // a range needs several blocks of one partition between two checkpoints
+		affinity = 3
+	}
 	for range n {
 		op := g.drawOp(DoProduce)
 		if g.Below(4) < affinity {
@@ -119,7 +123,7 @@ func (g *generator) addProduces(ops []fault.Op, n int) []fault.Op {
 		op.Acks = fault.Pick[int16](g.Seq, -1, -1, -1, -1, -1, -1, 1, 0)
 		op.Records = g.LogBetween(1, 8)
 		op.Bytes = min(g.LogBetween(8, large), maxBatchBytes/op.Records)
-		if g.h.Store.DirectBytes > 0 && g.OneIn(3) {
+		if g.h.Store.DirectBytes > 0 && g.OneIn(3) || retained && !g.OneIn(5) {
 			op.Records = g.Between(1, 3)
 			op.Bytes = g.Between(maxBatchBytes/4, maxDirectBatchBytes) / op.Records
 		}

@@ -87,6 +87,9 @@ func (n *node) pickBlock(f *fault.Fault, try uint64) (blockRef, bool) {
 	case fault.InCheckpoint:
 		return n.pickCheckpointBlock(f, try)
 	case fault.InIndex:
+		if at, ok := n.pickChunkIndexBlock(f, try); ok && f.Seed>>9%2 == 0 {
+			return at, true
+		}
 		return n.pickFileBlock(f, event.FileIndex, try)
 	case fault.InDirect:
 		return n.pickDirectBlock(f)
@@ -148,7 +151,7 @@ func (n *node) randomBlock(file event.File, draw uint64) (blockRef, bool) {
 		return blockRef{}, false
 	}
 	blocks := (size + event.BlockSize - 1) / event.BlockSize
-	at := blockRef{file, int64(draw%uint64(blocks)) * event.BlockSize}
+	at := n.storedAt(blockRef{file, int64(draw%uint64(blocks)) * event.BlockSize})
 	return at, n.disk.Written(at.file, at.off)
 }
 

@@ -84,7 +84,7 @@ func (n *node) affectedOffsets(tp event.TP, at blockRef) offsetRange {
 	}
 	near := event.BlockSize + n.w.plan.Header.Store.IndexInterval
 	lost, pos := offsetRange{from: math.MaxInt64}, int64(0)
-	for rest, _ := n.disk.Image(at.file); len(rest) > 0; {
+	for rest := SegmentImage(n.disk, at.file); len(rest) > 0; {
 		b, next, err := record.Parse(rest)
 		if err != nil {
 			return offsetRange{0, held.Log.End()}
@@ -143,7 +143,7 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 // scanSegment returns the total size of a segment's batches, and whether a batch ending after offset start is
 // corrupt.
 func (n *node) scanSegment(f event.File, start int64) (size int64, bad bool) {
-	rest, _ := n.disk.Image(f)
+	rest := SegmentImage(n.disk, f)
 	for len(rest) > 0 {
 		b, next, err := record.Parse(rest)
 		if err != nil {

@@ -108,7 +108,7 @@ func (n *node) addFrameDamage(h *damage, at blockRef) {
 			for _, e := range f.Entries {
 				if to := from + int64(e.Len); e.Kind.HasPayload() {
 					if from < at.off+event.BlockSize && at.off < to {
-						h.add(e.TP, e.Base)
+						h.add(e.TP, n.firstAffected(e.TP, e.Base))
 					}
 					from = to
 				}

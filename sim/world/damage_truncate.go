@@ -4,7 +4,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
-	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 )
@@ -43,7 +42,7 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 // durable, since that would be indistinguishable from a torn write.
 func (n *node) pickSegmentTruncation(f *fault.Fault) (event.File, int64, bool) {
 	at, ok := n.pickFileBlock(f, event.FileSegment, 0)
-	if !ok {
+	if !ok || at.file.Kind != event.FileSegment { // pickChunkTruncation covers retained chunks
 		return event.File{}, 0, false
 	}
 	size := at.off + f.BytesLeft%event.BlockSize
@@ -93,16 +92,17 @@ func (n *node) addTruncationDamage(h *damage, file event.File, size int64) {
 	}
 	h.mayHalt = true
 	data, _ := n.disk.Image(file)
-	super := store.Examine(readControlFiles(n.disk, file.Store)).Hard.Super
+	x := Examine(n.disk, file.Store)
+	super := x.Hard.Super
 	frames := journal.Scan(super.Secret, []journal.ChunkImage{{Number: file.Base, Data: data}})
 	for i := range frames {
 		f := &frames[i]
-		if f.Incarnation != super.Incarnation || f.Offset+int64(f.Size()) <= size {
+		if f.Incarnation != super.Incarnation && x.Ring.Contains(file.Base) || f.Offset+int64(f.Size()) <= size {
 			continue
 		}
 		for _, e := range f.Entries {
 			if e.Kind.HasPayload() {
-				h.add(e.TP, e.Base)
+				h.add(e.TP, n.firstAffected(e.TP, e.Base))
 			}
 		}
 	}

@@ -133,7 +133,7 @@ func (m *limitMeter) measureNewBlocks(ctx context.Context, written float64) (rat
 		return 0, fmt.Errorf("bench file: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(b.fd), os.Remove(name)) }()
-	if err := platform.Allocate(b.fd, size); err != nil && !errors.Is(err, unix.EOPNOTSUPP) &&
+	if err := platform.Allocate(b.fd, 0, size); err != nil && !errors.Is(err, unix.EOPNOTSUPP) &&
 		!errors.Is(err, unix.ENOSPC) {
 		return 0, fmt.Errorf("reserve bench file: %w", err)
 	}

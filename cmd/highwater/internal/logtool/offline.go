@@ -36,6 +36,7 @@ type segment struct {
 	open    bool  // may end in a partial batch: the last segment, read without its store
 	// store is the store's record of the segment, or nil if it is read without its store.
 	store *store.SegmentInspection
+	read  store.ReadFunc // reads the store's other files
 }
 
 // readOffline reads a data directory, partition directory or segment file.
@@ -108,6 +109,7 @@ func readDataDir(root string, entries []os.DirEntry) (*offline, error) {
 				path := filepath.Join(root, filepath.FromSlash(seg.File.Path()))
 				found.segments = append(found.segments, segment{
 					path: path, dir: filepath.Dir(path), start: p.Start, written: seg.Written, store: seg,
+					read: image.Segment,
 				})
 			}
 		}

@@ -50,7 +50,29 @@ func openSegment(s segment) (*segmentReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &segmentReader{file: file, in: bufio.NewReaderSize(file, 1<<20), limit: s.written}, nil
+	var in io.Reader = file
+	if s.store != nil {
+		in = &filledFile{file: file, segment: s}
+	}
+	return &segmentReader{file: file, in: bufio.NewReaderSize(in, 1<<20), limit: s.written}, nil
+}
+
+// filledFile reads a segment file, and takes the bytes of its holes from retained journal chunks.
+type filledFile struct {
+	file     *os.File
+	segment  segment
+	position int64
+	err      error // why the bytes at position are unavailable
+}
+
+func (f *filledFile) Read(p []byte) (int, error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	n, err := f.file.Read(p)
+	n, f.err = f.segment.store.Retained.Fill(p[:n], f.position, f.segment.read)
+	f.position += int64(n)
+	return n, err
 }
 
 func (r *segmentReader) close() error { return r.file.Close() }

@@ -1,0 +1,312 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
+)
+
+// consolidator frees retained chunks. It removes the sets that nothing refers to, unless the journal is likely to
+// recycle them, and moves the ranges of a set into their segment files when there is a reason:
+//
+//	too much of the retained space is unused   the emptiest set
+//	the disk is full                           the emptiest set, one per checkpoint
+//	RetainConfig.MaxAge has passed             the oldest set
+//	Config.Consolidate                         all sets
+//
+// A move verifies and writes one piece of a range at a time, as background I/O. It overwrites nothing: the file has a
+// hole there, and the set is kept until a checkpoint has synced the file and recorded the move.
+type consolidator struct {
+	*env
+	disk     *diskIO
+	parts    *partitionSet
+	retain   *retainer
+	segments *segmentWriter
+	ckpt     *checkpointer
+
+	stats    RetainedStats // as of the last plan
+	wasFull  bool
+	dueAt    event.Time    // when to plan again even if nothing changes
+	removing bool          // the files of a set are being removed
+	source   *retained.Set // being moved, or nil
+	targets  []moveTarget  // the segments that may still have a range in source
+	moving   bool          // a step is in flight
+}
+
+type moveTarget struct {
+	p *Partition
+	f *segmentFile
+}
+
+// RetainedStats describes the journal chunks that a store has retained. All values are in bytes.
+type RetainedStats struct {
+	Live   int64  // parts of segments that are stored in them
+	Unused int64  // the rest of the sets that have live bytes
+	Free   int64  // sets without live bytes
+	Moved  uint64 // copied to segments since the store was opened
+}
+
+// maxUnusedPercent limits the unused and free bytes relative to the live ones. Moves begin at moveAtPercent.
+const (
+	maxUnusedPercent = 30
+	moveAtPercent    = 25
+)
+
+// fullPause is for how many Config.CheckpointAge no chunks are retained after the disk was full.
+const fullPause = 6
+
+// isBehind reports whether moves fail to keep the unused space within its limit.
+func (c *consolidator) isBehind() bool { return c.stats.Unused > c.allowance() }
+
+func (c *consolidator) allowance() int64 {
+	return c.stats.Live*maxUnusedPercent/100 + c.cfg.Retain.Slack
+}
+
+// isDrained reports whether a clean stop may proceed.
+func (c *consolidator) isDrained() bool {
+	return !c.cfg.Consolidate || !slices.ContainsFunc(c.retain.sets.List, func(set *retained.Set) bool {
+		return set.Live > 0 && set.RetryAt == 0
+	})
+}
+
+func (c *consolidator) nextDeadline() event.Time {
+	if c.state != Ready {
+		return event.Never
+	}
+	return c.dueAt
+}
+
+// advance starts whatever is due.
+func (c *consolidator) advance(out *event.Buf) {
+	if c.state != Ready {
+		return
+	}
+	sets := &c.retain.sets
+	if full := c.disk.isFull(); full != c.wasFull {
+		c.wasFull, sets.Changed = full, true
+		c.retain.pausedUntil = c.now + fullPause*c.cfg.CheckpointAge
+		c.retain.setDeferring(false)
+	}
+	c.move(out)
+	for sets.Changed || c.now >= c.dueAt {
+		sets.Changed = false
+		c.plan(out)
+		c.move(out)
+	}
+}
+
+// plan removes a free set and chooses the next one to move.
+func (c *consolidator) plan(out *event.Buf) {
+	c.stats.Live, c.stats.Unused, c.stats.Free, c.dueAt = 0, 0, 0, event.Never
+	unsaved := false // a set without ranges waits for a checkpoint
+	for _, set := range c.retain.sets.List {
+		c.stats.Live += set.Live
+		if set.Live > 0 {
+			c.stats.Unused += c.size(set) - set.Live
+		} else {
+			c.stats.Free += c.size(set)
+			unsaved = unsaved || set.Unsaved || set.SavedBy > c.ckpt.generation
+		}
+		if set.Unsaved {
+			c.ckpt.markDirty()
+		}
+		for _, at := range [...]event.Time{set.Created + c.cfg.Retain.MaxAge, set.RetryAt} {
+			if at > c.now {
+				c.dueAt = min(c.dueAt, at)
+			}
+		}
+	}
+	if c.retain.deferring {
+		c.ckpt.markDirty() // the next checkpoint notices if the load has ended
+	}
+	if unsaved && (c.wasFull || c.cfg.Consolidate) {
+		c.ckpt.expedite(c.ckpt.generation + 1)
+	}
+	c.disk.reserveForMoves(c.retain.deferring || c.stats.Live > 0)
+	c.removeFreeSet(out)
+	if c.source == nil && (!c.wasFull || c.stats.Free == 0 && !c.removing) {
+		c.beginMove(c.chooseSource(out))
+	}
+}
+
+func (c *consolidator) size(set *retained.Set) int64 { return int64(len(set.Chunks)) * c.cfg.ChunkSize }
+
+func (c *consolidator) isExpired(set *retained.Set) bool {
+	return c.now >= set.Created+c.cfg.Retain.MaxAge
+}
+
+// removeFreeSet starts removing one set that is not worth keeping for the journal.
+func (c *consolidator) removeFreeSet(out *event.Buf) {
+	keep := c.retain.deferring && c.stats.Unused+c.stats.Free <= c.allowance()
+	i := slices.IndexFunc(c.retain.sets.List, func(set *retained.Set) bool {
+		return set.IsFree(c.ckpt.generation) && (!keep || set.Suspect || len(set.Chunks) == 0 || c.isExpired(set))
+	})
+	if i < 0 || c.removing {
+		return
+	}
+	out.Hit("store/chunks-removed")
+	set := c.retain.sets.List[i]
+	c.retain.forget(set)
+	var files []event.File
+	for _, number := range set.Chunks {
+		files = append(files, chunkFile(c.cfg.Machine, number))
+	}
+	if set.ID >= 0 {
+		files = append(files, chunkIndexFile(c.cfg.Machine, set))
+	}
+	c.removing = true
+	c.removeFiles(files, out)
+}
+
+func (c *consolidator) removeFiles(files []event.File, out *event.Buf) {
+	if len(files) == 0 {
+		c.removing, c.retain.sets.Changed = false, true
+		return
+	}
+	c.disk.remove(files[0], func(out *event.Buf) { c.removeFiles(files[1:], out) }, out)
+}
+
+// chooseSource returns the set to move next, or nil.
+func (c *consolidator) chooseSource(out *event.Buf) (emptiest *retained.Set) {
+	for _, set := range c.retain.sets.List {
+		switch {
+		case set.Live == 0 || c.now < set.RetryAt:
+		case c.cfg.Consolidate || c.isExpired(set):
+			out.Hit("store/move-by-age")
+			return set
+		case emptiest == nil || set.Live*int64(len(emptiest.Chunks)) < emptiest.Live*int64(len(set.Chunks)):
+			emptiest = set
+		}
+	}
+	switch {
+	case emptiest == nil:
+	case c.wasFull:
+		out.Hit("store/move-when-full")
+	case c.stats.Unused > c.stats.Live*moveAtPercent/100+c.cfg.Retain.Slack/2:
+		out.Hit("store/move-by-space")
+	default:
+		return nil
+	}
+	return emptiest
+}
+
+func (c *consolidator) beginMove(set *retained.Set) {
+	if set == nil {
+		return
+	}
+	c.source = set
+	for _, p := range c.parts.live {
+		for _, f := range p.files {
+			if _, found := firstRangeIn(f, set); found {
+				c.targets = append(c.targets, moveTarget{p, f})
+			}
+		}
+	}
+}
+
+func firstRangeIn(f *segmentFile, set *retained.Set) (r retained.Range, found bool) {
+	i := slices.IndexFunc(f.retained, func(r retained.Range) bool { return r.Set == set })
+	if i < 0 {
+		return r, false
+	}
+	return f.retained[i], true
+}
+
+// move starts the next step of the move, if its segment file is available.
+func (c *consolidator) move(out *event.Buf) {
+	for c.source != nil && !c.moving {
+		if len(c.targets) == 0 {
+			c.endMove()
+			return
+		}
+		t := c.targets[0]
+		r, found := firstRangeIn(t.f, c.source)
+		switch {
+		case !found || t.p.deleted || t.p.file(t.f.base) != t.f:
+			c.targets = c.targets[1:]
+		case t.f.busy || t.f.unresolved:
+			return
+		case !t.f.exists || t.f.written < min(r.To, t.f.size):
+			c.targets = c.targets[1:] // the file is lost, or write-behind has not reached the range
+		default:
+			r.To = min(r.To, r.From+ceilBlock(c.cfg.MaxReadBytes))
+			c.moveRange(t, r, out)
+		}
+	}
+}
+
+// endMove postpones the set if ranges are left: those that could not be moved, and those of segments that await
+// removal.
+func (c *consolidator) endMove() {
+	if c.source.Live > 0 {
+		c.source.RetryAt = c.now + c.cfg.CheckpointAge
+	}
+	c.source, c.targets, c.retain.sets.Changed = nil, nil, true
+}
+
+// moveRange copies r, the start of a range, to its segment file. If a batch does not verify, the range stays where it
+// is: the error may be temporary, and otherwise a read or the scrubber reports the damage and has it repaired.
+func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf) {
+	f, resets := t.f, t.f.resets
+	file, memory := c.path(t.p, event.FileSegment, f.base), c.cfg.Alloc(int(r.To-r.From))
+	data := memory.Bytes[:r.To-r.From]
+	c.moving = true
+	t.p.markBusy(f)
+	endOp := c.segments.beginOp(t.p, f)
+	end := func(out *event.Buf) {
+		c.moving = false
+		out.Drop(memory)
+		endOp(out)
+	}
+	written := func(out *event.Buf) {
+		out.Hit("store/range-moved")
+		c.stats.Moved += uint64(len(data))
+		f.length = max(f.length, r.To)
+		if f.resets == resets {
+			f.retained.Remove(r.From, r.To)
+		}
+		end(out)
+	}
+	verify := true
+	if mutant.Enabled(mutant.MoveUnverified) {
+		verify = false
+	}
+	c.disk.gather(file, retained.Ranges{r}, data, r.From, verify, func(failure string, out *event.Buf) {
+		switch {
+		case failure != "":
+			out.Hit("store/move-failed")
+			c.targets = c.targets[1:]
+			end(out)
+		case c.state != Ready || t.p.deleted || t.p.file(f.base) != f || f.resets != resets || f.unresolved ||
+			f.size <= r.From:
+			end(out)
+		default:
+			clear(data[min(f.size, r.To)-r.From:]) // truncated batches
+			c.write(file, r.From, data, written, end, out)
+		}
+	}, out)
+}
+
+// write writes part of a range and calls written. On a full disk it abandons the move instead of retrying, so that it
+// does not keep the space that a checkpoint needs.
+func (c *consolidator) write(
+	file event.File, at int64, data []byte, written, abandoned func(*event.Buf), out *event.Buf,
+) {
+	id := c.disk.register(func(ev *event.Event, out *event.Buf) {
+		switch {
+		case ev.Status == event.StatusNoSpace && c.state != ReadOnly:
+			out.Hit("store/move-no-space")
+			c.disk.releaseReserve(out)
+			c.targets = nil
+			abandoned(out)
+		case ev.Status == event.StatusOK && ev.N != int64(len(data)):
+			c.disk.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", file.Path(), ev.N, len(data)), out)
+		default:
+			c.disk.requireSuccess("write", file, nil, written)(ev, out)
+		}
+	})
+	out.WriteFile(id, file, at, data, false)
+}

@@ -1,0 +1,302 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
+)
+
+// Under sustained load, batches that went through the journal are not copied to their segments (ADR 0085). Write-behind
+// is deferred, and the next checkpoint retains the full chunks. The segment file gets a hole in place of their bytes:
+//
+//	written                                                size
+//	   |--- written --|######## retained range ########|-- written --|
+//	    up to a block   whole blocks, read from chunks   the last block, and batches in the journal's active chunk
+//
+// Positions, indexes, checksums and the partial last block are thus the same as if every byte had been copied. Only
+// diskIO.readInto knows the difference (retain_read.go), and a write to the file replaces the range that it covers.
+
+// RetainConfig controls when a store retains journal chunks. The zero value never does.
+type RetainConfig struct {
+	MaxRanges int        // ranges from which no more are created; bounds memory and the size of a checkpoint
+	MinBatch  int        // average size in bytes below which batches are too scattered to read well
+	MinRange  int64      // size in bytes below which a segment's new bytes are copied
+	Percent   int        // share of the chunks that their ranges must fill
+	Slack     int64      // bytes of unused space in retained chunks that are allowed besides maxUnusedPercent
+	MaxAge    event.Time // running time after which ranges are copied, so that deleted records leave the disk
+}
+
+// retainer decides at each checkpoint which chunks to retain and to recycle.
+type retainer struct {
+	*env
+	journal *journal.Journal
+	disk    *diskIO
+	parts   *partitionSet
+	mover   *consolidator
+
+	sets        retained.Sets
+	allowed     bool       // see AllowRetainedChunks
+	deferring   bool       // the next checkpoint is expected to retain chunks
+	pausedUntil event.Time // after the disk was full
+	ranges      int        // as of the last checkpoint
+	indexWrites int        // in flight
+	// Since the last checkpoint began:
+	largeBytes    int64 // bytes of journaled batches of at least MinBatch
+	submittedFrom int64 // Journal.SubmittedBytes then
+}
+
+// AllowRetainedChunks lets the store retain journal chunks. The caller must have checked for event.Level3.
+func (s *Store) AllowRetainedChunks() { s.retain.allowed = true }
+
+// noteAppend records that the last batch of p, of size bytes, was just staged in frame seq.
+func (rt *retainer) noteAppend(p *Partition, seq uint64, size int) {
+	b := &p.tail.list[len(p.tail.list)-1]
+	b.frame, b.inFrame = seq, int32(rt.journal.StagedBody()-size)
+	if size >= rt.cfg.Retain.MinBatch {
+		rt.largeBytes += int64(size)
+	}
+}
+
+// defers reports whether the unwritten bytes of f wait for the next checkpoint. Space that the file already has is
+// filled first.
+func (rt *retainer) defers(f *segmentFile) bool {
+	return rt.deferring && !rt.stopRequested && !f.awaited && !f.wantsDirect && len(f.direct) == 0 &&
+		f.length <= ceilBlock(f.written) && !f.headSuspect && !f.trailingGarbage
+}
+
+// mayRetain reports whether the store's state allows new ranges.
+func (rt *retainer) mayRetain() bool {
+	return rt.allowed && rt.ranges < rt.cfg.Retain.MaxRanges && rt.state == Ready && !rt.stopRequested &&
+		!rt.cfg.Consolidate && !rt.disk.isFull() && rt.now >= rt.pausedUntil && !rt.mover.isBehind()
+}
+
+// beginCheckpoint retains and recycles chunks for the checkpoint of the given generation, which covers the frames below
+// seq and the entries staged since the given time. It returns the last section of the image.
+func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, out *event.Buf) []byte {
+	if rt.deferring && rt.mayRetain() && rt.disk.hasReserve() {
+		rt.retainChunks(rt.journal.Retainable(seq), out)
+		rt.recycleChunks(generation-1, out)
+	}
+	snapshot := retained.Snapshot{Ring: rt.journal.Layout()}
+	for _, set := range rt.sets.List {
+		if set.Unsaved {
+			set.Unsaved, set.SavedBy = false, generation
+		}
+		if set.ID >= 0 {
+			snapshot.Sets = append(snapshot.Sets, set)
+		}
+	}
+	rt.listRanges(&snapshot)
+	rt.setDeferring(rt.mayRetain() && rt.isLoaded(since))
+	rt.largeBytes, rt.submittedFrom = 0, rt.journal.SubmittedBytes()
+	return snapshot.Encode(rt.now)
+}
+
+func (rt *retainer) listRanges(snapshot *retained.Snapshot) {
+	rt.ranges = 0
+	if len(snapshot.Sets) == 0 {
+		return
+	}
+	for _, p := range rt.parts.live {
+		for _, f := range p.files {
+			if len(f.retained) > 0 {
+				rt.ranges += len(f.retained)
+				snapshot.Segments = append(snapshot.Segments,
+					retained.Segment{TP: p.tp, Base: f.base, Revision: f.revision, Ranges: f.retained})
+			}
+		}
+	}
+}
+
+// isLoaded reports whether batches worth retaining have filled the journal faster than checkpoints are due by age. A
+// lighter load is copied: that costs little, and keeps the journal on written blocks, where a flush is fastest.
+func (rt *retainer) isLoaded(since event.Time) bool {
+	bytes := rt.journal.SubmittedBytes() - rt.submittedFrom
+	threshold := rt.journal.Capacity() * int64(rt.cfg.CheckpointAt) / 100
+	if since == event.Never || bytes < threshold/4 || rt.largeBytes*100 < bytes*int64(rt.cfg.Retain.Percent) {
+		return false
+	}
+	allowed := rt.cfg.CheckpointAge / 100 * event.Time(min(bytes*100/threshold, 200))
+	return rt.now-since <= allowed
+}
+
+// setDeferring starts or ends the deferral of write-behind.
+func (rt *retainer) setDeferring(deferring bool) {
+	if deferring != rt.deferring {
+		rt.deferring, rt.sets.Changed = deferring, true
+		rt.journal.ExpectRetention(deferring)
+	}
+	if !deferring {
+		return
+	}
+	for _, p := range rt.parts.live {
+		f := p.active()
+		f.wantsDirect = f.wantsDirect && (f.wroteDirect || f.neededLength > 0)
+		f.wroteDirect = false
+	}
+}
+
+// candidate is the part of a segment that could become a range.
+type candidate struct {
+	f        *segmentFile
+	from, to int64
+	pieces   []retained.Piece
+}
+
+// retainChunks makes a set of the chunks x, if enough of their bytes need not be copied then.
+func (rt *retainer) retainChunks(x journal.Extent, out *event.Buf) {
+	if x.Len() == 0 || !rt.journal.CanRetain(x) {
+		return
+	}
+	var list []candidate
+	bytes := int64(0)
+	for _, p := range rt.parts.live {
+		for _, f := range p.busy {
+			if c, ok := rt.findCandidate(p, f, x); ok {
+				list = append(list, c)
+				bytes += c.to - c.from
+			}
+		}
+	}
+	if bytes == 0 || bytes*100 < int64(x.Len())*rt.cfg.ChunkSize*int64(rt.cfg.Retain.Percent) {
+		out.Hit("store/chunks-too-sparse")
+		return
+	}
+	out.Hit("store/chunks-retained")
+	set := &retained.Set{ID: rt.sets.NextID, Chunks: rt.journal.Retain(x), Created: rt.now, Unsaved: true}
+	rt.sets.Add(set)
+	for _, c := range list {
+		r := retained.Range{From: c.from, To: c.to, Set: set}
+		set.Index, r.Table = retained.AppendTable(set.Index, c.pieces)
+		c.f.retained.Add(r)
+		c.f.addExtent(c.from, c.to).done = true // write-behind skips it, as it does a direct write
+	}
+	rt.writeIndex(set, out)
+}
+
+// findCandidate returns the last run of unwritten batches of f that are in x. It leaves a block at each end to
+// write-behind, so that the file exists and has its full length.
+func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent) (c candidate, ok bool) {
+	c = candidate{f: f, from: floorBlock(max(f.submitted, f.length)) + event.BlockSize}
+	if f.wantsDirect || f.size-c.from < rt.cfg.Retain.MinRange {
+		return c, false
+	}
+	for _, b := range p.tail.from(f, c.from) {
+		if b.file != f {
+			break
+		}
+		chunk, body, found := x.Locate(b.frame)
+		if !found {
+			continue
+		}
+		if n := len(c.pieces); n > 0 && c.pieces[n-1].End() != b.pos {
+			c.pieces = c.pieces[:0]
+		}
+		c.pieces = append(c.pieces, retained.Piece{
+			Pos: b.pos, Len: int64(len(b.batch)), Chunk: chunk, Offset: body + int64(b.inFrame), CRC: b.batch.Checksum(),
+		})
+	}
+	if len(c.pieces) == 0 {
+		return c, false
+	}
+	first, end := c.pieces[0].Pos, c.pieces[len(c.pieces)-1].End()
+	c.from, c.to = max(c.from, ceilBlock(first)), floorBlock(min(end, f.size-1))
+	return c, c.to-c.from >= max(rt.cfg.Retain.MinRange, 1) && end-first >= int64(len(c.pieces)*rt.cfg.Retain.MinBatch)
+}
+
+// writeIndex writes both copies of a new set's index. The checkpoint waits for that, and syncs the file.
+func (rt *retainer) writeIndex(set *retained.Set, out *event.Buf) {
+	set.IndexSize = ceilBlock(int64(len(set.Index)))
+	content := make([]byte, 2*set.IndexSize)
+	copy(content, set.Index)
+	copy(content[set.IndexSize:], set.Index)
+	file := chunkIndexFile(rt.cfg.Machine, set)
+	rt.indexWrites++
+	rt.disk.create(file, func(out *event.Buf) {
+		rt.disk.writePadded(file, 0, content, false, func(*event.Buf) {
+			rt.indexWrites--
+			set.Index, rt.sets.Changed = nil, true
+		}, out)
+	}, out)
+}
+
+// recycleChunks replaces the chunks that leave the ring with those of free sets. generation is that of the newest
+// durable checkpoint.
+func (rt *retainer) recycleChunks(generation uint64, out *event.Buf) {
+	for _, set := range rt.sets.List {
+		free := set.IsFree(generation)
+		if mutant.Enabled(mutant.LiveChunkRecycled) {
+			free = set.Live < rt.cfg.ChunkSize && set.Readers == 0 && !set.Unsaved && generation >= set.SavedBy
+		}
+		for free && !set.Suspect && len(set.Chunks) > 0 && rt.journal.Recyclable() > 0 {
+			out.Hit("store/chunk-recycled")
+			rt.journal.Recycle(set.Chunks[0])
+			set.Chunks = set.Chunks[1:]
+		}
+	}
+}
+
+// restore adopts the sets and ranges of a checkpoint whose partitions are loaded.
+func (rt *retainer) restore(snapshot *retained.Snapshot) {
+	for _, set := range snapshot.Sets {
+		set.Created += rt.now
+		rt.sets.Add(set)
+	}
+	for _, g := range snapshot.Segments {
+		i, found := rt.parts.search(g.TP)
+		if !found {
+			continue
+		}
+		// The image omits the segments of a trim that was in progress.
+		if f := rt.parts.live[i].fileNamed(event.File{Base: g.Base, Revision: g.Revision}); f != nil {
+			for _, r := range g.Ranges {
+				f.retained.Add(r)
+			}
+		}
+	}
+}
+
+// reconcile compares the restored sets with the files in the journal directory. A file that belongs to neither the ring
+// nor a set was left by a crash, and becomes a set of its own, to be removed. Reads report the loss of any other.
+func (rt *retainer) reconcile(ring journal.Layout, files []event.FileInfo, out *event.Buf) {
+	sizes := make(map[event.File]int64, len(files)) // of the files that no set has claimed; never iterated
+	for _, info := range files {
+		sizes[info.File] = info.Size
+	}
+	for _, set := range rt.sets.List {
+		for _, number := range set.Chunks {
+			file := chunkFile(rt.cfg.Machine, number)
+			set.Suspect = set.Suspect || sizes[file] != rt.cfg.ChunkSize
+			delete(sizes, file)
+		}
+		delete(sizes, chunkIndexFile(rt.cfg.Machine, set))
+	}
+	for _, info := range files {
+		_, unclaimed := sizes[info.File]
+		orphan := &retained.Set{ID: info.File.Base, Suspect: true}
+		if info.File.Kind == event.FileChunk {
+			orphan.ID, orphan.Chunks = -1, []int64{info.File.Base}
+			unclaimed = unclaimed && !ring.Contains(info.File.Base)
+		}
+		if unclaimed {
+			out.Hit("store/chunk-orphaned")
+			rt.sets.Add(orphan)
+		}
+	}
+}
+
+// forget removes a set from the store's state, before its files are removed.
+func (rt *retainer) forget(set *retained.Set) {
+	rt.sets.List = slices.DeleteFunc(rt.sets.List, func(s *retained.Set) bool { return s == set })
+}
+
+func chunkFile(m event.Machine, number int64) event.File {
+	return event.File{Kind: event.FileChunk, Store: m, Base: number}
+}
+
+func chunkIndexFile(m event.Machine, set *retained.Set) event.File {
+	return event.File{Kind: event.FileChunkIndex, Store: m, Base: set.ID}
+}

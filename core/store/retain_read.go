@@ -1,0 +1,238 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
+)
+
+// gather reads bytes of a segment of which some are in retained chunks. It reads the table of each range, and then the
+// batches that the table lists. Tables are not cached: one is a small part of the reads that it leads to.
+type gather struct {
+	disk    *diskIO
+	sets    *retained.Sets
+	dst     []byte // receives the bytes from pos on
+	pos     int64
+	verify  bool // check each batch against its table; other callers verify what they get
+	ranges  retained.Ranges
+	queue   []gatherRead
+	waiting int // reads in flight
+	failure string
+	done    func(failure string, out *event.Buf)
+}
+
+// gatherRead is one read of a chunk or of the segment file.
+type gatherRead struct {
+	file   event.File
+	pieces []retained.Piece // ascending
+}
+
+const (
+	// gatherDepth is the number of reads in flight at which a gather waits.
+	gatherDepth = 16
+	// Batches share a read if at most gatherGap bytes lie between them, until it has gatherBytes.
+	gatherGap   = 2 * event.BlockSize
+	gatherBytes = 256 << 10
+)
+
+// gather fills dst with the bytes of a segment from pos on. ranges must be those that overlap them.
+func (d *diskIO) gather(
+	file event.File, ranges retained.Ranges, dst []byte, pos int64, verify bool,
+	done func(failure string, out *event.Buf), out *event.Buf,
+) {
+	out.Hit("store/read-chunks")
+	g := &gather{disk: d, sets: d.sets, dst: dst, pos: pos, verify: verify, ranges: slices.Clone(ranges), done: done}
+	at, end := pos, pos+int64(len(dst))
+	g.waiting++
+	for _, r := range g.ranges {
+		g.queueSegment(file, at, r.From)
+		r.Set.Readers++
+		g.readTable(r, 0, out)
+		at = r.To
+	}
+	g.queueSegment(file, at, end)
+	g.finishRead("", out)
+}
+
+// queueSegment queues a read of [from, to) of the segment file, unless that is empty.
+func (g *gather) queueSegment(file event.File, from, to int64) {
+	if from < to {
+		g.queue = append(g.queue, gatherRead{file, []retained.Piece{{Pos: from, Offset: from, Len: to - from}}})
+	}
+}
+
+// readTable reads the table of r, from the two copies in turn, and queues its batches.
+func (g *gather) readTable(r retained.Range, try int, out *event.Buf) {
+	from, to := max(r.From, g.pos), min(r.To, g.pos+int64(len(g.dst)))
+	file := chunkIndexFile(g.disk.cfg.Machine, r.Set)
+	use := func(data []byte, failure string, out *event.Buf) {
+		pieces, ok := r.Table.Pieces(data, from, to)
+		switch {
+		case ok:
+			g.queuePieces(pieces, from, to)
+		case try+1 < 2*maxReadAttempts:
+			out.Hit("store/chunk-index-retried")
+			g.readTable(r, try+1, out)
+			failure = ""
+		case failure == "":
+			failure = fmt.Sprintf("both copies of %s are corrupt at byte %d", file.Path(), r.Table.At)
+		}
+		g.finishRead(failure, out)
+	}
+	g.waiting++
+	if r.Set.Index != nil {
+		use(r.Set.Index[r.Table.At:][:r.Table.Size], "", out)
+		return
+	}
+	at := int64(r.Table.At) + int64(try%2)*r.Set.IndexSize
+	g.read(file, at, at+int64(r.Table.Size), use, out)
+}
+
+// queuePieces queues the reads for the bytes [from, to) of a range.
+func (g *gather) queuePieces(pieces []retained.Piece, from, to int64) {
+	if !g.verify {
+		last := len(pieces) - 1
+		pieces[0] = pieces[0].Clip(from, to)
+		pieces[last] = pieces[last].Clip(from, to)
+	}
+	for len(pieces) > 0 {
+		first, n := pieces[0], 1
+		for n < len(pieces) && pieces[n].Chunk == first.Chunk && pieces[n].Offset-first.Offset < gatherBytes &&
+			pieces[n].Offset-pieces[n-1].Offset-pieces[n-1].Len <= gatherGap {
+			n++
+		}
+		g.queue = append(g.queue, gatherRead{chunkFile(g.disk.cfg.Machine, first.Chunk), pieces[:n]})
+		pieces = pieces[n:]
+	}
+}
+
+// read passes exactly the bytes [from, to) of file to then, or a failure. They are valid during the call.
+func (g *gather) read(
+	file event.File, from, to int64, then func(data []byte, failure string, out *event.Buf), out *event.Buf,
+) {
+	memory := g.disk.cfg.Alloc(int(ceilBlock(to) - floorBlock(from)))
+	g.disk.readAttempt(memory.Bytes, file, from, to, 1, func(data []byte, failure string, out *event.Buf) {
+		if failure == "" && int64(len(data)) < to-from {
+			failure = fmt.Sprintf("read %s at %d: short read, %d of %d bytes", file.Path(), from, len(data), to-from)
+		}
+		then(data, failure, out)
+		out.Drop(memory)
+	}, out)
+}
+
+// finishRead accounts for a completed read, and starts further ones or ends the gather.
+func (g *gather) finishRead(failure string, out *event.Buf) {
+	g.waiting--
+	if g.failure == "" {
+		g.failure = failure
+	}
+	for g.failure == "" && len(g.queue) > 0 && g.waiting < gatherDepth {
+		g.start(g.queue[0], out)
+		g.queue = g.queue[1:]
+	}
+	if g.waiting > 0 {
+		return
+	}
+	for _, r := range g.ranges {
+		r.Set.Readers--
+		r.Set.Suspect = r.Set.Suspect || g.failure != ""
+		g.sets.Changed = g.sets.Changed || r.Set.Live == 0
+	}
+	g.done(g.failure, out)
+}
+
+func (g *gather) start(x gatherRead, out *event.Buf) {
+	from, last := x.pieces[0].Offset, x.pieces[len(x.pieces)-1]
+	g.waiting++
+	g.read(x.file, from, last.Offset+last.Len, func(data []byte, failure string, out *event.Buf) {
+		for i := 0; i < len(x.pieces) && failure == ""; i++ {
+			p := x.pieces[i]
+			if g.verify && record.Checksum(data[p.Offset-from:][:p.Len]) != p.CRC {
+				failure = fmt.Sprintf("the batch at byte %d of %s does not match its checksum", p.Offset, x.file.Path())
+			}
+			p = p.Clip(g.pos, g.pos+int64(len(g.dst)))
+			copy(g.dst[p.Pos-g.pos:], data[p.Offset-from:][:p.Len])
+		}
+		g.finishRead(failure, out)
+	}, out)
+}
+
+// retainedRanges returns the ranges that overlap [from, to) of file, if that is a segment in a log.
+func (ps *partitionSet) retainedRanges(file event.File, from, to int64) retained.Ranges {
+	if file.Kind != event.FileSegment {
+		return nil
+	}
+	i, found := ps.search(file.TP())
+	if !found {
+		return nil
+	}
+	if f := ps.live[i].fileNamed(file); f != nil {
+		return f.retained.Overlapping(from, to)
+	}
+	return nil
+}
+
+// RetainedRanges lets an offline tool read the parts of a segment that are stored in retained journal chunks. The
+// segment file has holes there.
+type RetainedRanges struct {
+	machine event.Machine
+	ranges  retained.Ranges
+}
+
+// ReadFunc reads up to n bytes of a file, starting at byte at.
+type ReadFunc func(file event.File, at, n int64) ([]byte, error)
+
+// RetainedPiece is Len bytes that belong at byte Pos of a segment, and are stored at byte Offset of File.
+type RetainedPiece struct {
+	File             event.File
+	Pos, Offset, Len int64
+}
+
+// Pieces returns where the retained bytes in [from, to) of the segment are stored, in order. It returns an error if
+// neither copy of an index is usable.
+func (rr RetainedRanges) Pieces(from, to int64, read ReadFunc) (list []RetainedPiece, err error) {
+	for _, r := range rr.ranges.Overlapping(from, to) {
+		low, high, file := max(from, r.From), min(to, r.To), chunkIndexFile(rr.machine, r.Set)
+		var pieces []retained.Piece
+		ok := false
+		for copy := int64(0); copy < 2 && !ok; copy++ {
+			data, err := read(file, int64(r.Table.At)+copy*r.Set.IndexSize, int64(r.Table.Size))
+			pieces, ok = r.Table.Pieces(data, low, high)
+			ok = ok && err == nil
+		}
+		if !ok {
+			return list, fmt.Errorf("both copies of %s are missing or corrupt at byte %d", file.Path(), r.Table.At)
+		}
+		for _, p := range pieces {
+			p = p.Clip(low, high)
+			list = append(list, RetainedPiece{chunkFile(rr.machine, p.Chunk), p.Pos, p.Offset, p.Len})
+		}
+	}
+	return list, nil
+}
+
+// Fill puts the retained bytes into p, which holds the segment file's bytes from pos on. It returns how many leading
+// bytes of p are then valid, and an error if those are not all. It does not verify batches.
+func (rr RetainedRanges) Fill(p []byte, pos int64, read ReadFunc) (n int, err error) {
+	end := pos + int64(len(p))
+	for _, r := range rr.ranges.Overlapping(pos, end) {
+		pieces, err := rr.Pieces(max(pos, r.From), min(end, r.To), read)
+		if err != nil {
+			return int(max(r.From-pos, 0)), err
+		}
+		for _, x := range pieces {
+			data, err := read(x.File, x.Offset, x.Len)
+			if err == nil && int64(len(data)) < x.Len {
+				err = fmt.Errorf("%s is missing, or ends before byte %d", x.File.Path(), x.Offset+x.Len)
+			}
+			if err != nil {
+				return int(x.Pos - pos), err
+			}
+			copy(p[x.Pos-pos:], data)
+		}
+	}
+	return len(p), nil
+}

@@ -1,0 +1,82 @@
+package world
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/fault"
+)
+
+// retainConfig returns the store configuration for a plan's limits, which may be nil.
+func retainConfig(l *fault.RetainLimits) store.RetainConfig {
+	if l == nil {
+		return store.RetainConfig{}
+	}
+	// The frames of a simulated run are mostly headers and padding.
+	return store.RetainConfig{MaxRanges: l.MaxRanges, MinBatch: l.MinBatch, Percent: 5, Slack: l.Slack, MaxAge: l.MaxAge}
+}
+
+// SegmentImage returns a segment's bytes: those of its file, and those that the checkpoint on d says are in retained
+// journal chunks. They end early if a chunk or its index is lost. The caller must not modify them.
+func SegmentImage(d *disk.Disk, f event.File) []byte {
+	data := d.View(f)
+	if !hasRetainedChunks(d, f.Store) {
+		return data
+	}
+	x := Examine(d, f.Store)
+	data = slices.Clone(data)
+	n, _ := x.Retained(f).Fill(data, 0, readerOf(d)) // n reports the failure
+	return data[:n]
+}
+
+func hasRetainedChunks(d *disk.Disk, m event.Machine) bool {
+	return slices.ContainsFunc(d.Files(), func(info event.FileInfo) bool {
+		return info.File.Kind == event.FileChunkIndex && info.File.Store == m
+	})
+}
+
+func readerOf(d *disk.Disk) store.ReadFunc {
+	return func(f event.File, at, n int64) ([]byte, error) {
+		data := d.View(f)
+		return data[min(at, int64(len(data))):min(at+n, int64(len(data)))], nil
+	}
+}
+
+// storedAt returns a block that holds the first bytes of a segment's block: that block, or one of a retained chunk.
+func (n *node) storedAt(at blockRef) blockRef {
+	if at.file.Kind != event.FileSegment || !hasRetainedChunks(n.disk, at.file.Store) {
+		return at
+	}
+	x := Examine(n.disk, at.file.Store)
+	pieces, err := x.Retained(at.file).Pieces(at.off, at.off+event.BlockSize, readerOf(n.disk))
+	if err != nil || len(pieces) == 0 {
+		return at
+	}
+	n.w.hit("world/retained-block-picked")
+	return blockRef{pieces[0].File, pieces[0].Offset &^ (event.BlockSize - 1)}
+}
+
+// pickChunkIndexBlock picks a block in the first copy of a chunk index, so that the second one stays intact.
+func (n *node) pickChunkIndexBlock(f *fault.Fault, try uint64) (blockRef, bool) {
+	at, ok := n.pickFileBlock(f, event.FileChunkIndex, try)
+	size, _ := n.disk.Size(at.file)
+	if at.off >= size/2 {
+		at.off -= size / 2
+	}
+	return at, ok && n.disk.Written(at.file, at.off+size/2)
+}
+
+// firstAffected returns the first offset that damage to the journal's copy of the batch at offset can make unreadable.
+// In a chunk that is or will be retained, that is as for damage to its segment.
+func (n *node) firstAffected(tp event.TP, offset int64) int64 {
+	if n.w.plan.Header.Store.Retain == nil {
+		return offset
+	}
+	held, ok := n.w.Replica(event.NodeID(n.id), tp)
+	if !ok || held.Log == nil {
+		return 0
+	}
+	return min(offset, held.Log.Segments()[held.Log.Find(offset)].Base)
+}
