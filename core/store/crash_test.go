@@ -252,7 +252,7 @@ func (w *world) stopOnly() {
 		if f.Kind == event.FileIndex {
 			continue
 		}
-		for data := w.segmentBytes(f); len(data) > 0; {
+		for data := w.segmentBytes(f, int64(len(w.disk.volatile[f]))); len(data) > 0; {
 			b, rest, err := record.Parse(data)
 			if err != nil || record.Verify(b) != nil {
 				w.fatal("%s has trailing garbage after a clean stop", f.Path())

@@ -51,7 +51,7 @@ func (w *world) checkIndexes() {
 // bytesOf returns the whole segment, combined from the file and memory.
 func (w *world) bytesOf(p *Partition, f *segmentFile) []byte {
 	data := make([]byte, f.size)
-	copy(data[:f.written], w.segmentBytes(w.store.path(p, event.FileSegment, f.base)))
+	copy(data[:f.written], w.segmentBytes(w.store.path(p, event.FileSegment, f.base), f.written))
 	copy(data[floorBlock(f.written):], f.head)
 	p.tail.copyTo(data[f.written:], f, f.written)
 	return data

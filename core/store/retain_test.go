@@ -23,12 +23,18 @@ func retainingWorld(t testing.TB, seed int64) *world {
 
 func (w *world) readFile(f event.File, at, n int64) ([]byte, error) {
 	data := w.disk.volatile[f]
+	for _, set := range w.store.retain.sets.List {
+		if set.Index != nil && f == chunkIndexFile(f.Store, set) {
+			data = set.Index // not written yet
+		}
+	}
 	return data[min(at, int64(len(data))):min(at+n, int64(len(data)))], nil
 }
 
-// segmentBytes returns the content of a segment file with the holes filled.
-func (w *world) segmentBytes(f event.File) []byte {
-	data := slices.Clone(w.disk.volatile[f])
+// segmentBytes returns the first size bytes of a segment, with the holes filled.
+func (w *world) segmentBytes(f event.File, size int64) []byte {
+	data := make([]byte, size)
+	copy(data, w.disk.volatile[f])
 	ranges := RetainedRanges{f.Store, w.store.parts.retainedRanges(f, 0, int64(len(data)))}
 	if _, err := ranges.Fill(data, 0, w.readFile); err != nil {
 		w.fatal("%s: %v", f.Path(), err)
