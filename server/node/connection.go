@@ -7,12 +7,12 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/net/conn"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/metrics"
 	"github.com/highwater-log/highwater/server/quota"
 	"github.com/highwater-log/highwater/server/sasl"
@@ -23,7 +23,6 @@ import (
 type connection struct {
 	id       event.ConnID
 	socket   net.Conn
-	raw      syscall.RawConn // for non-blocking writes; may be nil
 	server   *Server
 	worker   *loop
 	source   netip.Addr
@@ -38,7 +37,8 @@ type connection struct {
 	shard     int             // the shard that a broker fetches from; 0 for its other connections
 	quota     *quota.Client   // set with usage before the first request; nil for a broker
 	usage     *metrics.Usage
-	silent    *list.Element // in clients.silent, whose mutex guards it
+	activity  diagnostics.Activity // for `cluster clients`
+	silent    *list.Element        // in clients.silent, whose mutex guards it
 
 	mu       sync.Mutex
 	canRead  sync.Cond // the reader waits here under back-pressure
@@ -103,9 +103,6 @@ func newConnection(socket net.Conn, s *Server, broker bool) *connection {
 	c.canRead.L = &c.mu
 	c.granted = make(chan struct{}, 1)
 	c.upload.Client, c.account.Unreserved = c, admission.UnreservedBytes
-	if s, ok := socket.(syscall.Conn); ok {
-		c.raw, _ = s.SyscallConn() // nil disables inline writes
-	}
 	return c
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
 	"github.com/highwater-log/highwater/server/logdirs"
@@ -69,6 +70,7 @@ type Server struct {
 	groupLag         atomic.Pointer[metrics.GroupLag]
 	warnings         *rateLimitedLog
 	conditions       *condition.Table // local problems, for `cluster status`
+	diagnostics      *diagnostics.Service
 	stopping         atomic.Bool
 	closing          sync.RWMutex          // keeps DirSpace from racing with dirs.Close
 	dirsClosed       bool                  // guarded by closing
@@ -111,6 +113,8 @@ type Options struct {
 	LogOutput *blocking.Writer
 	// HTTPCertificates, if not nil, are reloaded and watched together with those of the other listeners.
 	HTTPCertificates *certs.Store
+	// WriteMetrics, if not nil, writes the metrics of the process for `debug bundle`.
+	WriteMetrics func(io.Writer) error
 }
 
 // Start locks and validates the data directory, opens the listeners and starts the broker. It returns before recovery
@@ -119,6 +123,9 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
+	if err := checkCordoned(&c); err != nil {
+		return nil, err
+	}
 	s := newServer(c, o)
 	err := s.openObjectStore()
 	if err != nil {
@@ -143,6 +150,7 @@ func Start(c config.Config, o Options) (*Server, error) {
 	s.converters = newConverters(b.Settings(), event.NodeID(c.NodeID), concurrentCodecs(s.config.Memory))
 	s.broker = b
 	s.createLoops(b)
+	s.diagnostics = s.newDiagnostics(o.WriteMetrics)
 	if o.Schemas != nil {
 		s.schemas = o.Schemas(s)
 	}
@@ -213,7 +221,7 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	if err := s.dirs.Place(shards); err != nil {
 		return nil, err
 	}
-	needsReshard := broker.NeedsReshard(hard, shards)
+	needsReshard := broker.NeedsReshard(hard, shards) && !broker.AddsShards(hard, shards, s.dirs.Several())
 	if err := s.validateBeforeReshard(hard, shards, needsReshard); err != nil {
 		return nil, err
 	}
@@ -279,6 +287,7 @@ func (s *Server) run() {
 	}
 	var confirming sync.WaitGroup
 	confirming.Go(s.confirmDirs)
+	confirming.Go(s.removeDiscardedShards)
 	loops.Wait()
 	s.cancel()
 	halted := s.state.reason()
@@ -304,7 +313,7 @@ func (s *Server) run() {
 		halted.Restart = restart
 	}
 	errs = append(errs, err)
-	if halted.Code != event.HaltClean {
+	if halted.Code != event.HaltClean || halted.Restart {
 		errs = append([]error{halted}, errs...)
 	}
 	s.err = errors.Join(errs...)
