@@ -45,6 +45,8 @@ var policy = []row{
 	{"core/tier", "core/event core/invariant core/record core/log core/producer core/wire", "",
 		"tiered storage reaches the local log through an interface, and the object store through effects"},
 	{"core/store/internal/format", "core/event core/record core/journal", "", "file codecs hold no store state"},
+	{"core/store/internal/retained", "core/event core/invariant core/record core/journal core/store/internal/format", "",
+		"the bookkeeping of retained chunks does no I/O"},
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/journal core/store/*", "",
 		"the store persists logs and the journal, and does not depend on replication"},
 	{"core/metadata",

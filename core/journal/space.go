@@ -84,14 +84,18 @@ func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
 	if !j.began || j.ended || j.failure != "" {
 		return
 	}
-	free := j.ring.space() + int64(len(j.unregistered))*j.cfg.ChunkSize
-	if free < j.headroom() && len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 {
+	if j.needsGrowth() {
 		if j.ready {
 			out.Hit("journal/grow")
 		}
 		j.prepare.grow()
 	}
 	j.prepare.startNext(&j.cfg, now, out)
+}
+
+func (j *Journal) needsGrowth() bool {
+	free := j.ring.space() + int64(len(j.unregistered))*j.cfg.ChunkSize
+	return free < j.headroom() && len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0
 }
 
 // headroom returns the free bytes that the journal tries to keep prepared.

@@ -213,5 +213,8 @@ func (j *Journal) NextDeadline() event.Time {
 	if j.began && j.failure == "" && !j.prepare.busy && len(j.prepare.jobs) > 0 && !j.prepare.blocked() {
 		due = min(due, j.prepare.retryAt)
 	}
+	if j.began && !j.ended && j.failure == "" && j.needsGrowth() { // chunks have left the ring, or are expected to
+		due = 0
+	}
 	return due
 }

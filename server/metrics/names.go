@@ -117,7 +117,11 @@ var (
 	cacheBytes     = metric("read_cache_bytes", "Bytes of memory in the read cache.", "shard")
 	cacheServed    = metric("read_cache_served_bytes_total", "Bytes of batches served from the read cache.", "shard")
 	cacheLoaded    = metric("read_cache_loaded_bytes_total", "Bytes read from disk into the read cache.", "shard")
-	tailBytes      = metric("tail_bytes",
+	retainedBytes  = metric("retained_bytes",
+		"Bytes of retained journal chunks: live records, unused space beside them, and free chunks.", "shard", "state")
+	retainedMoved = metric("retained_moved_bytes_total",
+		"Bytes copied from retained journal chunks to segments.", "shard")
+	tailBytes = metric("tail_bytes",
 		"Bytes of record batches in memory, either not yet written to segments or cached for reads.", "shard", "state")
 )
 

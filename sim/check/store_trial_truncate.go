@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/disk"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // checkTruncation truncates a log of the intact copy, appends the first removed batch again, loses power and recovers.
@@ -55,7 +56,7 @@ func (t *storeTrial) checkTruncation() string {
 func (t *storeTrial) pickBatch(p *store.Partition) record.Batch {
 	l := p.Log()
 	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
-	data, _ := t.intact.disk.Image(t.segmentFile(p.TP(), g.Base))
+	data := world.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
 	var batches []record.Batch
 	for b, rest, err := record.Parse(data[:min(len(data), int(g.Size))]); err ==
 		nil; b, rest, err = record.Parse(rest) {

@@ -211,11 +211,17 @@ type benchReport struct {
 }
 
 // runBench runs `highwater bench` with a replica on every node, and keeps the topic.
-func runBench(t *testing.T, c *target.Cluster, args string, window time.Duration) (report benchReport) {
+func runBench(t *testing.T, c *target.Cluster, args string, window time.Duration) benchReport {
 	t.Helper()
-	r := process.Run(t, window+5*time.Minute, highwater, append(strings.Fields("bench "+args),
+	return runBenchAfter(t, c, args, time.Second, window)
+}
+
+// runBenchAfter is runBench with the given warm-up.
+func runBenchAfter(t *testing.T, c *target.Cluster, args string, warmup, window time.Duration) (report benchReport) {
+	t.Helper()
+	r := process.Run(t, warmup+window+5*time.Minute, highwater, append(strings.Fields("bench "+args),
 		"-b", c.Bootstrap(), "-r", strconv.Itoa(len(c.Nodes)), "--data", t.TempDir(), "--limits-for", "0", "--keep",
-		"--warmup", "1s", "--duration", window.String(), "--output", "json")...)
+		"--warmup", warmup.String(), "--duration", window.String(), "--output", "json")...)
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || r.Code != 0 {
 		t.Fatalf("bench %s: exit code %d, %v\n%s", args, r.Code, err, r.Stderr)
 	}

@@ -49,6 +49,17 @@ type harness struct {
 // newHarness starts the brokers and the load.
 func newHarness(t *testing.T, kind, binary string, brokers int, seed uint64, args ...string) *harness {
 	t.Helper()
+	return newLoadedHarness(t, kind, binary, brokers, seed, ledger.Config{
+		Partitions: 4, Clients: 3, Window: 200, Filler: 1200,
+		Burst: 16, Pause: 10 * time.Millisecond, // throttled so that the device does not fill up
+	}, args...)
+}
+
+// newLoadedHarness is newHarness with the given load.
+func newLoadedHarness(
+	t *testing.T, kind, binary string, brokers int, seed uint64, load ledger.Config, args ...string,
+) *harness {
+	t.Helper()
 	r := &harness{disk: device.New(t, kind), binary: binary, rand: rand.New(rand.NewPCG(seed, 1))}
 	file := filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
@@ -60,9 +71,8 @@ func newHarness(t *testing.T, kind, binary string, brokers int, seed uint64, arg
 		r.brokers, addresses = append(r.brokers, b), append(addresses, b.Address)
 	}
 	var err error
-	r.ledger, err = ledger.New(ledger.Config{
-		Address: strings.Join(addresses, ","), Topic: "powercut", Partitions: 4, Clients: 3, Window: 200, Filler: 1200,
-		Burst: 16, Pause: 10 * time.Millisecond}) // throttled so that the device does not fill up
+	load.Address, load.Topic = strings.Join(addresses, ","), "powercut"
+	r.ledger, err = ledger.New(load)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 type consumeBench struct {
 	runner
 	consumers int
+	only      int // read only this many partitions; 0 for all
 	from      string
 	fill      string
 	existing  bool // read an existing topic instead of filling a new one
@@ -67,6 +69,7 @@ altered records are reported with exit code 11. With --from memory only the firs
 	f := cmd.Flags()
 	f.IntVar(&l.consumers, "consumers", 4,
 		"number of consumer connections; they split the partitions, or share them if there are too few")
+	f.IntVar(&l.only, "read-partitions", 0, "read only the first `N` partitions (default: all)")
 	f.StringVar(&l.from, "from", "disk", "record source: memory (read repeatedly) or disk (read once from the start)")
 	f.StringVar(&l.fill, "fill", "",
 		"bytes of record values to write first (default "+fillMemory+" for memory, "+fillDisk+" for disk)")
@@ -84,6 +87,9 @@ func (b *consumeBench) parseFlags(cmd *cobra.Command) error {
 	}
 	if b.consumers < 1 || b.consumers > 1000 {
 		return cli.Usagef("--consumers must be between 1 and 1000, not %d", b.consumers)
+	}
+	if b.only < 0 {
+		return cli.Usagef("--read-partitions must not be negative, not %d", b.only)
 	}
 	if b.existing && (len(b.bootstrap) == 0 || b.topic == "") {
 		return cli.Usagef("--existing requires -b and --topic")
@@ -126,6 +132,10 @@ func (b *consumeBench) consume(ctx context.Context) (*load.Report, *load.Verifie
 	ends, err := b.plan.EndOffsets(ctx)
 	if err != nil {
 		return nil, nil, b.explain(err)
+	}
+	if b.only > 0 && b.only < b.plan.Partitions {
+		b.plan.Partitions = b.only
+		wrote = slices.DeleteFunc(wrote, func(c load.Chain) bool { return int(c.Partition) >= b.only })
 	}
 	opts := &load.ConsumeOptions{Consumers: b.consumers, Verify: b.verify, Repeat: b.from == "memory", Ends: ends}
 	run, err := b.newConsumers(ctx, opts)

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type runner struct {
 	label       string
 	serverPID   int
 	serverFile  string
+	serverPath  string
 	data        string
 	topic       string
 	keep        bool
@@ -68,6 +70,8 @@ func (r *runner) addFlags(cmd *cobra.Command) {
 		"`HOST:PORT`,... of a running cluster (default: start a temporary broker)")
 	f.IntVar(&r.serverPID, "server-pid", 0, "with -b: process `ID` of a local broker, to report its resource usage")
 	f.StringVar(&r.serverFile, "server-config", "", "configuration `FILE` for the temporary broker")
+	f.StringVar(&r.serverPath, "server-binary", "",
+		"executable `FILE` of the temporary broker, to measure another build (default: this one)")
 	f.StringVar(&r.data, "data", ".",
 		"directory `DIR` on the file system to measure; a temporary subdirectory is created in it")
 	f.StringVar(&r.topic, "topic", "", "name of the topic to create (default: a random name)")
@@ -135,6 +139,9 @@ func (r *runner) parseFlags(flags *pflag.FlagSet) error {
 	}
 	if r.serverFile != "" && len(r.bootstrap) > 0 {
 		return cli.Usagef("--server-config cannot be used with -b: no broker is started")
+	}
+	if r.serverPath != "" && len(r.bootstrap) > 0 {
+		return cli.Usagef("--server-binary cannot be used with -b: no broker is started")
 	}
 	if r.topic == "" {
 		r.topic = fmt.Sprintf("bench-%08x", rand.Uint32())
@@ -239,7 +246,7 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 	if r.serverFile != "" {
 		args = append(args, "--config", r.serverFile)
 	}
-	r.server, err = load.StartServer(ctx, r.timeout, binary, args...)
+	r.server, err = load.StartServer(ctx, r.timeout, cmp.Or(r.serverPath, binary), args...)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -42,6 +43,7 @@ type segmentReader struct {
 	in       *bufio.Reader
 	position int64 // of the next batch
 	limit    int64 // byte position to stop at; -1 for the end of the file
+	alone    bool  // the file has a hole, and is read without its store
 	buf      []byte
 }
 
@@ -54,7 +56,19 @@ func openSegment(s segment) (*segmentReader, error) {
 	if s.store != nil {
 		in = &filledFile{file: file, segment: s}
 	}
-	return &segmentReader{file: file, in: bufio.NewReaderSize(in, 1<<20), limit: s.written}, nil
+	return &segmentReader{
+		file: file, in: bufio.NewReaderSize(in, 1<<20), limit: s.written, alone: s.store == nil && isSparse(file),
+	}, nil
+}
+
+// isSparse reports whether less space is allocated for a file than its size needs.
+func isSparse(file *os.File) bool {
+	info, err := file.Stat()
+	if err != nil {
+		return false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Blocks*512 < info.Size()
 }
 
 // filledFile reads a segment file, and takes the bytes of its holes from retained journal chunks.
@@ -92,6 +106,9 @@ func (r *segmentReader) next() (b record.Batch, position int64, err error) {
 		b, err = r.readBatch(size)
 	}
 	if err != nil {
+		if r.alone && !errors.Is(err, errPartialBatch) {
+			err = fmt.Errorf("%w (the file is sparse, so records may be in the journal: pass the data directory)", err)
+		}
 		return nil, position, &damageError{position, err}
 	}
 	r.position += int64(size)

@@ -4,11 +4,14 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"hash"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/server/files"
 )
 
 // logDigest is the size and hash of a partition's concatenated segments.
@@ -49,33 +52,47 @@ func SameLogs(t testing.TB, brokers ...*Broker) (bytes int64) {
 func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 	t.Helper()
 	// sorted, hence in offset order
-	files, err := filepath.Glob(filepath.Join(b.Data, "shard-*", "topics", "*", "*.log"))
+	paths, err := filepath.Glob(filepath.Join(b.Data, "shard-*", "topics", "*", "*.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	hashes, found := map[string]hash.Hash{}, map[string]logDigest{}
-	for _, file := range files {
+	for _, file := range paths {
 		name := filepath.Base(filepath.Dir(file))
 		if hashes[name] == nil {
 			hashes[name] = sha256.New()
 		}
-		n, err := copyFileTo(hashes[name], file)
+		data, err := readSegment(b.Data, file)
 		if err != nil {
 			t.Fatal(fmt.Errorf("read a log: %w", err))
 		}
+		hashes[name].Write(data)
 		c := found[name]
-		c.bytes += n
+		c.bytes += int64(len(data))
 		copy(c.sum[:], hashes[name].Sum(nil))
 		found[name] = c
 	}
 	return found
 }
 
-func copyFileTo(to io.Writer, file string) (int64, error) {
-	f, err := os.Open(file)
+// readSegment returns the bytes of the segment at path, including those in retained journal chunks.
+func readSegment(root, path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	defer func() { _ = f.Close() }() // read-only
-	return io.Copy(to, f)
+	dir := filepath.Dir(path)
+	m, _ := files.ParseStore(filepath.Base(filepath.Dir(filepath.Dir(dir))))
+	partition, _ := files.Parse(event.File{Kind: event.DirTopics, Store: m}, filepath.Base(dir))
+	segment, ok := files.Parse(partition, filepath.Base(path))
+	if !ok {
+		return nil, fmt.Errorf("%s is not the path of a segment", path)
+	}
+	found, err := files.ReadStoreWithoutJournal(root, m)
+	if err != nil {
+		return nil, err
+	}
+	x := store.Examine(found)
+	_, err = x.Retained(segment).Fill(data, 0, found.Segment)
+	return data, err
 }
