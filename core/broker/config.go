@@ -139,6 +139,9 @@ func Production(rng controller.Rand) Config {
 // IndexCacheBytes is the default size of a shard's cache of segment indexes.
 const IndexCacheBytes = 64 << 20
 
+// RetainAge is the default of store.RetainConfig.MaxAge.
+const RetainAge = 24 * 3600 * event.Second
+
 // DiskProbeInterval is the default of store.Config.ProbeAfter.
 const DiskProbeInterval = 2 * event.Second
 
@@ -159,8 +162,9 @@ func productionShard() store.Config {
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,
 		Retain: store.RetainConfig{
 			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20,
-			MaxAge: 24 * 3600 * event.Second,
+			MaxAge: RetainAge,
 		},
+		CacheReadAge: 600 * event.Second,
 	}
 }
 
@@ -189,6 +193,13 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	}
 	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
 	return id
+}
+
+// SetRetainAge sets for how long the shards retain journal chunks; 0 for never.
+func (c *Config) SetRetainAge(age event.Time) {
+	for i := range c.Shards {
+		c.Shards[i].Retain.MaxAge = age
+	}
 }
 
 // SetJournalBytes sets each shard's journal size to n bytes, rounded down to whole chunks.

@@ -1,6 +1,10 @@
 package journal
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"math/bits"
+
+	"github.com/highwater-log/highwater/core/event"
+)
 
 // slab is a buffer that consecutive frames share. The open frame grows in place, and a closed frame takes only the
 // blocks it uses, which matters because frame sizes vary widely and readers may retain them.
@@ -15,6 +19,7 @@ type slab struct {
 // Slab size limits in bytes, and the target number of average frames per slab.
 const (
 	minSlab    = 64 << 10
+	largeSlab  = 128 << 10 // worth saving
 	maxSlab    = 2 << 20
 	slabFrames = 8
 )
@@ -33,7 +38,11 @@ func (j *Journal) replaceSlab(need int) {
 		j.retired = append(j.retired, j.slab.memory)
 	}
 	size := min(max(slabFrames*j.avgBody, minSlab), maxSlab, 2*j.cfg.MaxFrame)
-	j.slab = slab{memory: j.cfg.Alloc(max(size, need))}
+	size = max(size, need)
+	if size > largeSlab && size < maxSlab {
+		size = 1 << bits.Len(uint(size-1)) // few distinct sizes let the allocator reuse released slabs
+	}
+	j.slab = slab{memory: j.cfg.Alloc(size)}
 }
 
 // initGroup gives the open group a buffer for at least n payload bytes.
@@ -55,8 +64,8 @@ func (j *Journal) attachToSlab(g *group) {
 	g.memory.Retain()
 }
 
-// growGroup ensures that the open group has space for one more entry with n payload bytes, copying it to a new slab
-// if necessary. The old buffer is left unchanged for its readers.
+// growGroup ensures that the open group has space for one more entry with n payload bytes, copying it further into
+// the slab or to a new one if necessary. The old buffer is left unchanged for its readers.
 func (j *Journal) growGroup(n int) {
 	g := &j.open
 	head, body := g.head, alignUp(g.body+n)
@@ -68,7 +77,12 @@ func (j *Journal) growGroup(n int) {
 		return
 	}
 	old := *g
-	j.replaceSlab(head + min(2*body, j.cfg.MaxPayload()))
+	need := head + min(2*body, j.cfg.MaxPayload())
+	if used := old.head + alignUp(old.body); len(old.buf)-used >= max(need, largeSlab) {
+		j.slab.used += used
+	} else {
+		j.replaceSlab(need)
+	}
 	g.head = head
 	j.attachToSlab(g)
 	copy(g.buf[head:], old.buf[old.head:old.head+old.body])

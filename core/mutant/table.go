@@ -176,7 +176,7 @@ func All() []Info {
 		{ChunkFreedBeforeCheckpoint, "chunk-freed-before-checkpoint", Simulator, "retained"},
 		{LiveChunkRecycled, "live-chunk-recycled", Simulator, "retained"},
 		{RecycledChunkUnlisted, "recycled-chunk-unlisted", Simulator, "retained"},
-		{MoveUnverified, "move-unverified", Simulator, "retained"},
+		{MoveUnverified, "move-unverified", StoreTests, ""},
 		{RereadDiscarded, "reread-discarded", Simulator, ""},
 		{UnreadableAsZeros, "unreadable-as-zeros", Simulator, ""},
 		{ReuseNeededFrame, "reuse-needed-frame", Simulator, ""},

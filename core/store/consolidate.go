@@ -29,6 +29,8 @@ type consolidator struct {
 
 	stats    RetainedStats // as of the last plan
 	wasFull  bool
+	blocked  bool          // operations wait for disk space, so no checkpoint could record a move
+	resumeAt event.Time    // when to move again after ENOSPC
 	dueAt    event.Time    // when to plan again even if nothing changes
 	removing bool          // the files of a set are being removed
 	source   *retained.Set // being moved, or nil
@@ -65,16 +67,19 @@ func (c *consolidator) allowance() int64 {
 	return c.stats.Live*maxUnusedPercent/100 + c.cfg.Retain.Slack
 }
 
-// isDrained reports whether a clean stop may proceed.
+// isDrained reports whether a clean stop may proceed. It does not wait for disk space, or for ranges that cannot be read.
 func (c *consolidator) isDrained() bool {
-	return !c.cfg.Consolidate || !slices.ContainsFunc(c.retain.sets.List, func(set *retained.Set) bool {
+	return !c.cfg.Consolidate || c.resumeAt != 0 || c.blocked || !slices.ContainsFunc(c.retain.sets.List, func(set *retained.Set) bool {
 		return set.Live > 0 && set.RetryAt == 0
 	})
 }
 
 func (c *consolidator) nextDeadline() event.Time {
-	if c.state != Ready {
+	switch {
+	case c.state != Ready:
 		return event.Never
+	case c.retain.sets.Changed:
+		return c.now
 	}
 	return c.dueAt
 }
@@ -89,6 +94,9 @@ func (c *consolidator) advance(out *event.Buf) {
 		c.wasFull, sets.Changed = full, true
 		c.retain.pausedUntil = c.now + fullPause*c.cfg.CheckpointAge
 		c.retain.setDeferring(false)
+	}
+	if blocked := c.disk.queuedRetries() > 0; blocked != c.blocked {
+		c.blocked, sets.Changed = blocked, true
 	}
 	c.move(out)
 	for sets.Changed || c.now >= c.dueAt {
@@ -113,7 +121,7 @@ func (c *consolidator) plan(out *event.Buf) {
 		if set.Unsaved {
 			c.ckpt.markDirty()
 		}
-		for _, at := range [...]event.Time{set.Created + c.cfg.Retain.MaxAge, set.RetryAt} {
+		for _, at := range [...]event.Time{set.Created + c.cfg.Retain.MaxAge, set.RetryAt, c.resumeAt} {
 			if at > c.now {
 				c.dueAt = min(c.dueAt, at)
 			}
@@ -127,7 +135,8 @@ func (c *consolidator) plan(out *event.Buf) {
 	}
 	c.disk.reserveForMoves(c.retain.deferring || c.stats.Live > 0)
 	c.removeFreeSet(out)
-	if c.source == nil && (!c.wasFull || c.stats.Free == 0 && !c.removing) {
+	hasSpace := c.now >= c.resumeAt && (!c.wasFull || !c.blocked && c.stats.Free == 0 && !c.removing)
+	if c.source == nil && hasSpace {
 		c.beginMove(c.chooseSource(out))
 	}
 }
@@ -300,7 +309,7 @@ func (c *consolidator) write(
 		case ev.Status == event.StatusNoSpace && c.state != ReadOnly:
 			out.Hit("store/move-no-space")
 			c.disk.releaseReserve(out)
-			c.targets = nil
+			c.source, c.targets, c.resumeAt, c.retain.sets.Changed = nil, nil, c.now+maxRetryBackoff, true
 			abandoned(out)
 		case ev.Status == event.StatusOK && ev.N != int64(len(data)):
 			c.disk.owner.fail(fmt.Sprintf("write %s: short write, %d of %d bytes", file.Path(), ev.N, len(data)), out)

@@ -137,7 +137,7 @@ func (dw *directWriter) stageAndWrite(p *Partition, r *run, d *format.Descriptor
 	dw.journal.AddDependentWrite(seq)
 	dw.writer.trackInFlight(p, seq, r.base)
 	dw.referenced += d.To() - d.From()
-	dw.readCache.keepWritten(f, r.pos, stored, r.memory)
+	dw.readCache.keepWritten(p, f, r.pos, stored, r.memory)
 	dw.readCache.evict(out) // an append is not followed by Store.advance until the turn ends
 	r.memory.Retain()
 	w := directWrite{

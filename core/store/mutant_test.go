@@ -111,3 +111,12 @@ func TestMutant_PatchUnprovenIsFoundByAnotherLog(t *testing.T) {
 		t.Error("the mutant survived")
 	}
 }
+
+func TestMutants_UnverifiedMoveIsFound(t *testing.T) {
+	defer mutant.Enable(mutant.None)
+	mutant.Enable(mutant.MoveUnverified)
+	var err error
+	if reason := captureFailure(func() { err = moveWithBadReads(panicTB{t}) }); reason == "" && err == nil {
+		t.Error("a move that copied wrong bytes went unnoticed")
+	}
+}

@@ -155,9 +155,11 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	return to - from
 }
 
-// keepWritten caches the batches of a segment write, unless they use little of its buffer.
-func (rc *readCache) keepWritten(f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
-	if rc.isEnabled() && 3*len(data) >= len(memory.Bytes) {
+// keepWritten caches the batches of a segment write, unless they use little of its buffer, or p has no reader. Growing
+// the cache costs page faults, while a released buffer is reused.
+func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
+	hasReader := rc.cfg.CacheReadAge == 0 || rc.now < p.cacheUntil
+	if rc.isEnabled() && hasReader && 3*len(data) >= len(memory.Bytes) {
 		rc.insert(&rc.main, &f.cached, pos, data, memory)
 	}
 }

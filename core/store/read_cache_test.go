@@ -39,6 +39,21 @@ func (w *world) readCached(from, to int) int64 {
 	return read[event.FileSegment]
 }
 
+func TestReadCache_KeepsWritesOnlyForRecentReaders(t *testing.T) {
+	w := newColdWorld(t, 0, 4<<20)
+	w.store.cfg.DirectBytes, w.store.cfg.DirectWrites, w.store.cfg.CacheReadAge = 8<<10, 4, event.Second
+	for round, pause := range []event.Time{0, 0, 2 * event.Second} {
+		w.now += pause
+		w.turn()
+		for range 20 {
+			w.appendAndFlush(14_000)
+		}
+		if n := w.readCached(20*round, 20*round+20); (n == 0) != (round == 1) {
+			t.Errorf("round %d: the reader read %d bytes from disk", round, n)
+		}
+	}
+}
+
 func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 	for _, direct := range []int{0, 8 << 10} {
 		w := newColdWorld(t, 0, 4<<20)

@@ -69,8 +69,9 @@ func (rt *retainer) defers(f *segmentFile) bool {
 
 // mayRetain reports whether the store's state allows new ranges.
 func (rt *retainer) mayRetain() bool {
-	return rt.allowed && rt.ranges < rt.cfg.Retain.MaxRanges && rt.state == Ready && !rt.stopRequested &&
-		!rt.cfg.Consolidate && !rt.disk.isFull() && rt.now >= rt.pausedUntil && !rt.mover.isBehind()
+	return rt.allowed && rt.ranges < rt.cfg.Retain.MaxRanges && rt.cfg.Retain.MaxAge > 0 && rt.state == Ready &&
+		!rt.stopRequested && !rt.cfg.Consolidate && !rt.disk.isFull() && rt.now >= rt.pausedUntil &&
+		!rt.mover.isBehind()
 }
 
 // beginCheckpoint retains and recycles chunks for the checkpoint of the given generation, which covers the frames below

@@ -218,7 +218,7 @@ func (sw *segmentWriter) writeSegment(p *Partition, f *segmentFile, from, to int
 	data := memory.Bytes[:ceilBlock(to)-from]
 	f.copyBytes(memory.Bytes[:max(to, cacheTo)-from], &p.tail, from)
 	clear(data[to-from:])
-	sw.readCache.keepWritten(f, cacheFrom, memory.Bytes[cacheFrom-from:cacheTo-from], memory)
+	sw.readCache.keepWritten(p, f, cacheFrom, memory.Bytes[cacheFrom-from:cacheTo-from], memory)
 	resets := f.resets
 	f.submitted = max(f.submitted, to)
 	end := sw.beginOp(p, f)

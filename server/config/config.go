@@ -26,6 +26,7 @@ type Config struct {
 	bootstrapServers []Address
 
 	Shards          int   // 0 keeps the data directory's shard count
+	JournalRetainMs int64 // how long full journal chunks may be retained
 	JournalBytes    int64 // journal size per shard
 	ReserveBytes    int64 // disk space reserved per shard for when the file system is full
 	IndexCacheBytes int64 // memory for segment indexes per shard

@@ -46,6 +46,7 @@ const (
 	MaxConns    = "max.connections"
 	MaxIdle     = "connections.max.idle.ms"
 	JournalSize = "journal.bytes"
+	JournalAge  = "journal.retain.ms"
 	DiskReserve = "log.reserve.bytes"
 	IndexCache  = "log.index.cache.bytes"
 	ScrubPeriod = "log.scrub.period.ms"
@@ -134,6 +135,11 @@ func serverKeys() []Key {
 			Doc: "Size of each shard's journal (write-ahead log), in bytes. Limits both the data replayed at " +
 				"startup and the memory for records not yet written to segments.",
 			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
+		{Name: JournalAge, Type: "milliseconds", Default: strconv.Itoa(int(broker.RetainAge / event.Millisecond)),
+			Doc: "How long small batches that arrive under load may stay in journal chunks instead of being copied " +
+				"to their segments, in milliseconds of running time. Deleted records can stay on disk for as long. " +
+				"0 copies every batch, including those that are in chunks now.",
+			set: func(c *Config, v string) error { return parseInt(&c.JournalRetainMs, v, 0, 365*86_400_000) }},
 		{Name: DiskReserve, Type: "bytes", Default: strconv.Itoa(broker.DiskReserve),
 			Doc: "Disk space that each shard reserves in a file, in bytes; the metadata store reserves an eighth as " +
 				"much. When the disk fills up, the reserve is released so that in-flight writes and deletions can " +

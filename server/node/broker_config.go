@@ -65,6 +65,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	limitMemory(&c, &s.config)
 	c.SetJournalBytes(s.config.JournalBytes)
+	c.SetRetainAge(event.Time(s.config.JournalRetainMs) * event.Millisecond)
 	c.SetDiskReserve(s.config.ReserveBytes)
 	c.SetScrub(event.Time(s.config.ScrubPeriod), s.config.ScrubRate)
 	c.Lag, c.NewConverter = event.Time(s.config.ReplicaLag), func() shard.Converter { return kafka.NewConverter() }

@@ -27,6 +27,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	reads := NewRand(seed, StreamKnobs, 30).Seq()
 	h.Store.IndexBytes, h.Store.MaxReads = Pick[int64](reads, 1, 256, 1024), Pick(reads, 1, 2, 32)
 	h.Store.CacheBytes = Pick[int64](reads, 0, 0, 1, 32<<10, 256<<10)
+	h.Store.CacheReadAge = Pick(reads, 0, 10*event.Millisecond, event.Second)
 	if direct := NewRand(seed, StreamKnobs, 2).Seq(); h.Store.DirectBytes > 0 {
 		h.Store.Writing = direct.Between(1, h.Store.InFlight)
 	}

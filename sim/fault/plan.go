@@ -256,6 +256,7 @@ type Store struct {
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
 	CacheBytes    int64      `json:"read_cache,omitempty"`
+	CacheReadAge  event.Time `json:"read_cache_age_ns,omitempty"`
 	IndexBytes    int64      `json:"index_cache,omitempty"`
 	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`

@@ -180,7 +180,8 @@ func (n *node) config(seed uint64, background bool) broker.Config {
 	}
 	for i := range c.Shards {
 		c.Shards[i].IndexBytes, c.Shards[i].MaxReads = k.IndexBytes, k.MaxReads
-		c.Shards[i].CacheBytes, c.Shards[i].Retain = k.CacheBytes, retainConfig(k.Retain)
+		c.Shards[i].CacheBytes, c.Shards[i].CacheReadAge = k.CacheBytes, k.CacheReadAge
+		c.Shards[i].Retain = retainConfig(k.Retain)
 	}
 	c.NewConverter = n.w.newConverter
 	setup := &brokerSetup{Config: &c, header: &n.w.plan.Header, background: background}
