@@ -67,11 +67,10 @@ func (c *consolidator) allowance() int64 {
 	return c.stats.Live*maxUnusedPercent/100 + c.cfg.Retain.Slack
 }
 
-// isDrained reports whether a clean stop may proceed. It does not wait for disk space, or for ranges that cannot be read.
+// isDrained reports whether a clean stop may proceed. It waits neither for disk space nor for damaged ranges.
 func (c *consolidator) isDrained() bool {
-	return !c.cfg.Consolidate || c.resumeAt != 0 || c.blocked || !slices.ContainsFunc(c.retain.sets.List, func(set *retained.Set) bool {
-		return set.Live > 0 && set.RetryAt == 0
-	})
+	movable := func(set *retained.Set) bool { return set.Live > 0 && set.RetryAt == 0 }
+	return !c.cfg.Consolidate || c.resumeAt != 0 || c.blocked || !slices.ContainsFunc(c.retain.sets.List, movable)
 }
 
 func (c *consolidator) nextDeadline() event.Time {

@@ -24,6 +24,8 @@
 //	segmentWriter    segment_writer, delete          write-behind; creates, truncates and removes files
 //	indexer          index_*                         loads, rebuilds, saves and evicts segment indexes
 //	checkpointer     checkpoint*                     saves the log state and releases journal space
+//	retainer         retain*                         keeps full journal chunks instead of copying them, and reads them
+//	consolidator     consolidate                     copies batches out of retained chunks, and frees those
 //	logReader        read*, segment_verify           reads by offset or timestamp, and verifies batches
 //	derivedState     derived                         snapshots derived state and rebuilds it after a truncation
 //	scrubber         scrub*                          reads everything periodically to find corruption
@@ -42,7 +44,8 @@
 //
 // Append copies a batch into the open journal frame, and EndTurn submits the frame (group commit). Its completion
 // advances the flushed offset. Write-behind later copies the batch to its segment, and a checkpoint then lets the
-// journal reuse the frame. Large batches take a shortcut, described in direct.go.
+// journal reuse the frame. Large batches take a shortcut, described in direct.go. Under load, small ones stay in
+// the journal's files and are not copied (retain.go).
 //
 // Segments are written in 4 KiB blocks. A partial last block is written, padded, when a checkpoint needs it. The next
 // append will rewrite that block, and a torn write could destroy all of it, so the append first journals the block's
@@ -72,7 +75,7 @@
 // These are checked with invariant.Violated. Bad data on disk never triggers them; it results in an error code, a
 // Damage or a Refusal.
 //
-//	S-1   Log bytes that are not in their segment are in memory.
+//	S-1   Log bytes that are neither in their segment nor in a retained chunk are in memory.
 //	S-2   A segment file has one operation in flight at a time, apart from direct writes, which share no block
 //	      with any other. Truncation and removal wait for all operations, and reads avoid blocks that are being
 //	      written. (checked in simulation)

@@ -26,6 +26,7 @@ func (hs *hardStateWriter) durableBound() uint64 {
 // Otherwise recovery could not notice that the chunk is missing or truncated. Every save includes the count, so an
 // extra save is only needed when the journal asks for it.
 func (hs *hardStateWriter) maybeSaveChunkCount(out *event.Buf) {
+	hs.journal.RegisterChunks(hs.durable.Super.Chunks) // in a ring with gaps, the count can be saved first
 	if chunks := hs.journal.Chunks(); hs.journal.NeedsRegistration() && chunks > hs.wanted.Super.Chunks {
 		out.Hit("store/chunk-counted")
 		hs.save(func(h *HardState) { h.Super.Chunks = chunks }, nil, out)

@@ -197,7 +197,8 @@ func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent
 			c.pieces = c.pieces[:0]
 		}
 		c.pieces = append(c.pieces, retained.Piece{
-			Pos: b.pos, Len: int64(len(b.batch)), Chunk: chunk, Offset: body + int64(b.inFrame), CRC: b.batch.Checksum(),
+			Pos: b.pos, Len: int64(len(b.batch)), Chunk: chunk, Offset: body + int64(b.inFrame),
+			CRC: b.batch.Checksum(),
 		})
 	}
 	if len(c.pieces) == 0 {

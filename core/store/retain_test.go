@@ -278,3 +278,15 @@ func TestConsolidate_FreesDeletedChunksWithoutCheckpoint(t *testing.T) {
 	w.recoverWithCrashes()
 	w.verify()
 }
+
+// After a restart, the count in the hard state already covers the ring's members, so no further save registers them.
+func TestRetain_AllMembersAreUsableAfterRestart(t *testing.T) {
+	w := newSharedWorld(t)
+	w.reopen()
+	for len(w.disk.inFlight) > 0 {
+		w.step()
+	}
+	if w.store.journal.NeedsRegistration() || w.store.AppendCapacity() < w.store.MaxBatch() {
+		t.Errorf("an idle store accepts %d bytes, want %d", w.store.AppendCapacity(), w.store.MaxBatch())
+	}
+}

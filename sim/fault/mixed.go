@@ -45,6 +45,9 @@ func drawMixed(seed uint64, name string) Profile {
 	if name == Mirror {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
+	if name == Retained && seed%4 > 0 { // a single broker gets more appends and disk faults, and runs faster
+		p.Nodes, p.Cluster, p.Replicated = 1, false, false
+	}
 	p.Features = Features{
 		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
 		Policies: s.OneIn(4),

@@ -329,7 +329,7 @@ var profiles = []Profile{
 		Name: Trash, summary: "like mixed, always with a client that deletes, undeletes and purges topics",
 		base: anyOfMix,
 	},
-	{Name: Retained, summary: "like mixed, always with stores that retain journal chunks", base: anyOfMix},
+	{Name: Retained, summary: "like mixed, mostly one broker, always with retained journal chunks", base: anyOfMix},
 	{
 		Name: Backup, summary: "a cluster that is backed up during transactions and compaction",
 		base: replicatedCluster, Features: Features{Transactions: true}, vary: varyBackup,

@@ -18,7 +18,8 @@ type RetainLimits struct {
 func drawRetained(h *Header, s *Seq) {
 	k := &h.Store
 	k.Retain = &RetainLimits{
-		MaxRanges: Pick(s, 4, 1000, 1000, 1000), MinBatch: Pick(s, 0, 0, 1024), Slack: Pick[int64](s, 128, 256, 1024) << 10,
+		MaxRanges: Pick(s, 4, 1000, 1000, 1000), MinBatch: Pick(s, 0, 0, 1024),
+		Slack:  Pick[int64](s, 128, 256, 1024) << 10,
 		MaxAge: event.Time(s.LogBetween(20, 20_000)) * event.Millisecond,
 	}
 	k.ChunkSize, k.MaxFrame, k.MaxChunks = Pick[int64](s, 32, 64)<<10, 32<<10, s.Between(8, 10)

@@ -15,7 +15,9 @@ func retainConfig(l *fault.RetainLimits) store.RetainConfig {
 		return store.RetainConfig{}
 	}
 	// The frames of a simulated run are mostly headers and padding.
-	return store.RetainConfig{MaxRanges: l.MaxRanges, MinBatch: l.MinBatch, Percent: 5, Slack: l.Slack, MaxAge: l.MaxAge}
+	return store.RetainConfig{
+		MaxRanges: l.MaxRanges, MinBatch: l.MinBatch, Percent: 5, Slack: l.Slack, MaxAge: l.MaxAge,
+	}
 }
 
 // SegmentImage returns a segment's bytes: those of its file, and those that the checkpoint on d says are in retained

@@ -53,9 +53,9 @@ func TestMixedRetention(t *testing.T) {
 	var load sync.WaitGroup
 	for topic, rate := range map[string]string{"kept": "20MB", "short": "40MB"} {
 		load.Go(func() {
-			args := "bench produce --batch-size 16KiB --partitions 20 --limits-for 0 --keep --duration 60s --topic " + topic
+			args := "bench produce --batch-size 16KiB --partitions 20 --limits-for 0 --keep --duration 60s"
 			r := process.Run(t, 5*time.Minute, highwater,
-				append(strings.Fields(args), "--rate", rate, "-b", b.Address, "--data", dir)...)
+				append(strings.Fields(args), "--topic", topic, "--rate", rate, "-b", b.Address, "--data", dir)...)
 			if r.Code != 0 {
 				t.Errorf("bench: exit code %d\n%s", r.Code, r.Stderr)
 			}

@@ -20,7 +20,7 @@ func TestPowerCut_RetainedChunks(t *testing.T) {
 	}, "--shards", "1")
 	h.maxCuts = 4
 	sets := func() int {
-		indexes, _ := filepath.Glob(filepath.Join(h.brokers[0].Data, "shard-0", "journal", "*.index")) // a valid pattern
+		indexes, _ := filepath.Glob(h.brokers[0].Data + "/shard-0/journal/*.index") // a valid pattern
 		return len(indexes)
 	}
 	for h.cuts < h.maxCuts && !t.Failed() {
