@@ -156,7 +156,9 @@ func (b *Buf) AllocateFile(io IOID, f File, size int64) {
 
 // ReserveFile emits an Unfilled OpAllocateFile, which extends f to size bytes and reserves space from byte from on.
 func (b *Buf) ReserveFile(io IOID, f File, from, size int64) {
-	b.effects = append(b.effects, Effect{Op: OpAllocateFile, IO: io, File: f, Offset: from, Length: size, Unfilled: true})
+	b.effects = append(b.effects, Effect{
+		Op: OpAllocateFile, IO: io, File: f, Offset: from, Length: size, Unfilled: true,
+	})
 }
 
 // WriteFile emits OpWriteFile. The caller must not modify data until the write completes.

@@ -30,7 +30,7 @@
 //
 // # Recovery
 //
-// Recover reads every chunk of the ring and calls Validate. The store then makes the recovered data durable in its segments,
+// Recover reads the ring and calls Validate. The store then makes the recovered data durable in its segments,
 // writes a superblock with a new incarnation number, and calls Begin. Frames of earlier incarnations are ignored from
 // then on, so a discarded tail cannot reappear.
 //

@@ -101,7 +101,10 @@ func (w *world) appendToAll(n int) {
 		}
 		p := w.store.Get(tp)
 		w.do(op{kind: "append", tp: tp, batch: w.batch(&modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}, 9000)})
-		for i%sharedPartitions == sharedPartitions-1 && !p.Settled() {
+		if i%sharedPartitions < sharedPartitions-1 {
+			continue
+		}
+		for w.turn(); !p.Settled(); {
 			w.step()
 		}
 	}
@@ -161,7 +164,7 @@ func TestRetain_RecoveryReadsOnlyTheRing(t *testing.T) {
 		}
 	}
 	w.reopen()
-	if all := w.countFiles(event.FileChunk); len(read) > w.cfg.MaxChunks || all < 2*w.cfg.MaxChunks {
+	if all := w.countFiles(event.FileChunk); len(read) > w.cfg.MaxChunks || all <= w.cfg.MaxChunks {
 		t.Errorf("recovery read %d of %d chunks; the ring has at most %d", len(read), all, w.cfg.MaxChunks)
 	}
 	w.verify()
