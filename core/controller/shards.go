@@ -45,17 +45,14 @@ func AssignShards(im *metadata.Image, records []metadata.Record) {
 func (c *shardChooser) assign(tp event.TP, replicas []event.NodeID, directories []event.UUID) {
 	for i, n := range replicas {
 		b := c.im.Broker(n)
-		if b == nil || b.Layout == nil {
-			continue
+		if _, pinned := (&metadata.Partition{Replicas: replicas, Directories: directories}).AssignedShard(n); pinned {
+			continue // self-healing has chosen a disk with room
 		}
 		if _, p := c.im.StoredPartition(tp); p != nil && slices.Contains(p.Replicas, n) {
 			continue
 		}
-		open := c.im.OpenShards(b)
-		if mutant.Enabled(mutant.CordonIgnored) {
-			open = nil
-		}
-		if len(open) == 0 || len(open) == b.ShardCount() && b.Layout.Hashed == 0 && len(b.Offline) == 0 {
+		open := ShardChoices(c.im, b)
+		if len(open) == 0 {
 			continue
 		}
 		id := replicaID{tp, n}
@@ -64,6 +61,22 @@ func (c *shardChooser) assign(tp event.TP, replicas []event.NodeID, directories 
 		}
 		directories[i] = c.chosen[id]
 	}
+}
+
+// ShardChoices returns the shards among which the controller chooses for a new replica on b, or nil if it leaves that
+// to metadata.HashShard. b may be nil.
+func ShardChoices(im *metadata.Image, b *metadata.Broker) []int {
+	if b == nil || b.Layout == nil {
+		return nil
+	}
+	open := im.OpenShards(b)
+	if mutant.Enabled(mutant.CordonIgnored) {
+		open = nil
+	}
+	if len(open) == b.ShardCount() && b.Layout.Hashed == 0 && len(b.Offline) == 0 {
+		return nil
+	}
+	return open
 }
 
 // choose counts a new replica in one of the candidates, and returns that shard. It prefers one that is online, then the
@@ -212,4 +225,13 @@ func checkCordonChange(im *metadata.Image, name string, changes []metadata.Recor
 		}
 	}
 	return nil
+}
+
+// trimSlashes removes the trailing slashes from a list of paths. log.dirs may have them, but registered paths do not.
+func trimSlashes(list string) string {
+	paths := strings.Split(list, ",")
+	for i, path := range paths {
+		paths[i] = cmp.Or(strings.TrimRight(path, "/ "), path)
+	}
+	return strings.Join(paths, ",")
 }

@@ -7,7 +7,7 @@ import (
 
 func TestChooseReplacements(t *testing.T) {
 	brokers := []Broker{{Node: 1, Rack: "a"}, {Node: 2, Rack: "b"}, {Node: 3, Rack: "b"}, {Node: 4, Rack: "c"},
-		{Node: 5, Rack: "c", Fenced: true}}
+		{Node: 5, Rack: "c", Fenced: true}, {Node: 6, Rack: "d"}}
 	at := func(n int32, replicas ...int32) Assignment { return Assignment{"t", n, replicas} }
 	for name, c := range map[string]struct {
 		node        int32
@@ -25,7 +25,7 @@ func TestChooseReplacements(t *testing.T) {
 		"reuses a rack if necessary": {4, []Assignment{at(0, 4, 1, 2)}, "[{t 0 [3 1 2]}]", "[]"},
 	} {
 		before := fmt.Sprint(c.all)
-		moves, stuck := chooseReplacements(c.node, brokers, c.all)
+		moves, stuck := chooseReplacements(c.node, brokers, map[int32]bool{6: true}, c.all)
 		if fmt.Sprint(moves) != c.want || fmt.Sprint(stuck) != c.stuck || fmt.Sprint(c.all) != before {
 			t.Errorf("%s: got %v, stuck %v; want %s, stuck %s", name, moves, stuck, c.want, c.stuck)
 		}

@@ -123,7 +123,7 @@ type Options struct {
 // If the shard count has changed, Start blocks until resharding finishes. If Options.Stop is closed first, it returns
 // a *Halted with code HaltClean, and the next start resumes the resharding.
 func Start(c config.Config, o Options) (*Server, error) {
-	if err := checkCordoned(&c); err != nil {
+	if err := resolveCordoned(&c); err != nil {
 		return nil, err
 	}
 	s := newServer(c, o)
@@ -160,8 +160,10 @@ func Start(c config.Config, o Options) (*Server, error) {
 	go s.run()
 	go s.governMemory(o.OwnsRuntime)
 	go s.watchBudgets()
+	go s.reportDiskSpace()
 	go s.logStatusChanges()
 	go s.monitorGroupLag()
+	go s.counters.RecordTraffic(s.done)
 	go s.watchDependencies(o.LogOutput)
 	s.acceptAll()
 	go s.checkAdvertisedAddresses()
@@ -267,7 +269,7 @@ func (s *Server) createLoops(b *broker.Broker) {
 
 // maxConnections returns max.connections, reduced to fit the open file limit.
 func (s *Server) maxConnections() int {
-	limit, configured := files.MaxConnections(), s.config.MaxConnections
+	limit, configured := files.MaxConnections(), int(s.config.Int64(config.MaxConns))
 	if limit < configured {
 		s.log.Warn("max.connections reduced to fit the open file limit: raise ulimit -n", "connections", limit,
 			"configured", configured)

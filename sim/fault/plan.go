@@ -111,6 +111,8 @@ type Header struct {
 	Budgets *Budgets `json:"budgets,omitempty"`
 	// Outage is set if the run has a liveness phase.
 	Outage *Outage `json:"outage,omitempty"`
+	// Healing is set if the controller heals the cluster.
+	Healing *HealingSetup `json:"healing,omitempty"`
 	// Cleaner configures log compaction. Nil means the defaults.
 	Cleaner *Cleaner `json:"cleaner,omitempty"`
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
@@ -121,7 +122,7 @@ func (p *pass) readSuperUsers(ctx context.Context) (principals []string, _ error
 
 func altersCluster(a admin.ACL) bool {
 	return a.Resource == kmsg.ACLResourceTypeCluster &&
-		(a.Operation == kmsg.ACLOperationAlter || a.Operation == kmsg.ACLOperationAll)
+		(a.Operation == admin.Operation(event.ACLAlter) || a.Operation == admin.Operation(event.ACLAll))
 }
 
 // isOwnGrant reports whether an ACL of the target allows Alter on the cluster, and has not been copied.

@@ -55,7 +55,7 @@ func TestGuide(t *testing.T) {
 	o.addHost(5, highwater, t.TempDir(), t.TempDir())
 
 	o.follow("Install three brokers")
-	o.follow("Install three brokers")
+	o.follow("Add an application")
 	o.startLoad()
 	if previous != "" {
 		o.upgrade(previous)
@@ -63,7 +63,12 @@ func TestGuide(t *testing.T) {
 		for _, heading := range []string{"Upgrade", "Roll back", "Finalize the upgrade"} {
 			delete(o.guide, heading)
 		}
-		o.sh("restart 1; hw cluster status --wait 1m")
+	}
+	for _, heading := range []string{
+		"Reach the metrics and the console", "Add an application", "Check health and logs",
+		"Inspect topics and groups", "Inspect topics and groups", "Change a setting", "Restart a broker", "Back up",
+	} {
+		o.follow(heading)
 	}
 	o.follow("Add two brokers")
 	o.interruptRebalance()
@@ -174,10 +179,11 @@ func (o *operator) upgrade(previous string) {
 	expectLevels(2, 2)
 }
 
-// interruptRebalance leaves moves in progress that their throttle keeps from completing.
+// interruptRebalance leaves moves in progress that their throttle keeps from completing. The partitions of the
+// other topics are nearly empty, and move at once.
 func (o *operator) interruptRebalance() {
 	o.sh(`highwater cluster rebalance --execute --throttle 1KB --max-moves 2 -b b1:9092 &
-		until hw cluster reassign --list | grep ADDING; do sleep 0.1; done
+		until hw cluster reassign --list | grep -E 'orders|archive'; do sleep 0.1; done
 		sleep 2; kill $!; if wait $!; then exit 1; fi`)
 	var moving []admin.Reassignment
 	target.Must(o, json.Unmarshal([]byte(o.sh("hw cluster reassign --list --output json")), &moving))

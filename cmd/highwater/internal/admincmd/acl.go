@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -90,7 +89,7 @@ func newACLSubcommand(
 }
 
 const operationNames = "read, write, create, delete, alter, describe, describe-configs, alter-configs, " +
-	"cluster-action, idempotent-write or all"
+	"cluster-action, idempotent-write, two-phase-commit or all"
 
 // parse returns an ACL or a filter for each combination of resource and operation.
 func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
@@ -104,7 +103,6 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 	}
 	base := o.base(cmd.Name())
 	resources := o.resources(base)
-	_, notAddress := netip.ParseAddr(o.host)
 	switch adding := cmd.Name() == "add"; {
 	case slices.Contains(slices.Concat(o.topics, o.groups, o.transactions), ""):
 		return nil, errors.New("a resource name is empty")
@@ -112,7 +110,7 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		return nil, errors.New("use either --user or --principal")
 	case adding && (base.Principal == "" || resources == nil || o.operations == nil):
 		return nil, errors.New("needs --user, --operation, and --topic, --group, --transactional-id or --cluster")
-	case adding && base.Host != event.ACLWildcard && notAddress != nil && !strings.Contains(o.host, "/"):
+	case adding && !base.HostCanMatch():
 		return nil, fmt.Errorf("--host %s would never match: use an IP address or a CIDR range", o.host)
 	case cmd.Name() == "delete" && base.Principal == "" && resources == nil:
 		return nil, errors.New("needs a principal or a resource")
@@ -126,8 +124,8 @@ func (o *aclOptions) parse(cmd *cobra.Command) (acls []admin.ACL, _ error) {
 		return resources, nil
 	}
 	for _, name := range o.operations {
-		op, err := kmsg.ParseACLOperation(name)
-		if err != nil {
+		var op admin.Operation
+		if err := op.UnmarshalText([]byte(name)); err != nil {
 			return nil, fmt.Errorf("operation %q is not %s", name, operationNames)
 		}
 		for _, a := range resources {
