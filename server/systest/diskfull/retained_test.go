@@ -17,8 +17,8 @@ import (
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 
-// TestDiskFull_RetainedChunks fills the disk while two topics share retained journal chunks. Deleting one must free its
-// space, for which the broker has to move the other's records. Resharding then moves the rest.
+// TestDiskFull_RetainedChunks fills the disk while two topics share retained journal chunks. Deleting one must free
+// enough space for the other to continue. Resharding then moves all retained records to their segments.
 func TestDiskFull_RetainedChunks(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "writes hundreds of megabytes")
 	if reason := device.SkipReason("ext4"); reason != "" {
