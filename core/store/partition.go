@@ -22,7 +22,7 @@ type Partition struct {
 	run           run
 	rate          appendRate
 	cachedEnd     int64      // tail batches below this offset are written and may be evicted
-	cacheUntil    event.Time // writes enter the read cache until then; see Config.CacheReadAge
+	cacheUntil    event.Time // when it stops counting as read; see Config.CacheReadAge
 	derived       derivedState
 	hw            int64 // the largest known high watermark
 	hwRecorded    int64 // the largest high watermark in the journal or a checkpoint

@@ -13,6 +13,7 @@ import (
 // the buffers of segment writes and of verified reads.
 //
 //	written ------------------------------------------> main (LRU)
+//	written without a reader --> unwatched (FIFO) --read--^
 //	read from disk --> probation (FIFO) --reread later--^
 //
 // Probation is evicted first while it has more than a quarter of the cache, so a scan displaces no more than that. This
@@ -21,6 +22,7 @@ type readCache struct {
 	*env
 
 	main, probation spanList
+	unwatched       spanList        // written to partitions without a recent reader; see Config.CacheReadAge
 	unread          int64           // bytes in probation that no reader has used yet
 	dropped         []*event.Buffer // of removed spans, for evict to release
 	stats           CacheStats
@@ -35,6 +37,9 @@ type CacheStats struct {
 
 const (
 	probationShare = 4
+	// maxUnwatched limits the unwatched list, in bytes. Growing the cache costs page faults, while the buffers that it
+	// releases are reused.
+	maxUnwatched = 1 << 30
 	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
 	// consumers rewind together.
 	correlatedPeriod = event.Second
@@ -130,7 +135,7 @@ func (cf *cachedFile) forget() {
 }
 
 func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state == Ready }
-func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes }
+func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes + rc.unwatched.bytes }
 
 // insert retains the first uncached part of data, which is whole batches at byte pos, and returns its size.
 func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) int64 {
@@ -155,12 +160,14 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	return to - from
 }
 
-// keepWritten caches the batches of a segment write, unless they use little of its buffer, or p has no reader. Growing
-// the cache costs page faults, while a released buffer is reused.
+// keepWritten caches the batches of a segment write, unless they use little of its buffer.
 func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
-	hasReader := rc.cfg.CacheReadAge == 0 || rc.now < p.cacheUntil
-	if rc.isEnabled() && hasReader && 3*len(data) >= len(memory.Bytes) {
-		rc.insert(&rc.main, &f.cached, pos, data, memory)
+	l := &rc.main
+	if rc.cfg.CacheReadAge > 0 && rc.now >= p.cacheUntil {
+		l = &rc.unwatched
+	}
+	if rc.isEnabled() && 3*len(data) >= len(memory.Bytes) {
+		rc.insert(l, &f.cached, pos, data, memory)
 	}
 }
 
@@ -195,7 +202,7 @@ func (rc *readCache) noteServed(x *span, n int64) {
 	}
 	x.served += n
 	rc.stats.Served += uint64(n)
-	if x.list == &rc.main || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod {
+	if x.list != &rc.probation || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod {
 		x.list.remove(x)
 		rc.main.push(x)
 	}
@@ -225,6 +232,9 @@ func (rc *readCache) evict(out *event.Buf) {
 	}
 	if rc.state == Stopped {
 		limit = 0
+	}
+	for rc.unwatched.bytes > min(limit/probationShare, maxUnwatched) || rc.unwatched.bytes > 0 && rc.size() > limit {
+		rc.remove(rc.unwatched.oldest)
 	}
 	for rc.size() > limit {
 		out.Hit("store/cache-evicted")

@@ -39,8 +39,8 @@ func (w *world) readCached(from, to int) int64 {
 	return read[event.FileSegment]
 }
 
-func TestReadCache_KeepsWritesOnlyForRecentReaders(t *testing.T) {
-	w := newColdWorld(t, 0, 4<<20)
+func TestReadCache_KeepsFewWritesWithoutARecentReader(t *testing.T) {
+	w := newColdWorld(t, 0, 768<<10) // a round exceeds a quarter of it
 	w.store.cfg.DirectBytes, w.store.cfg.DirectWrites, w.store.cfg.CacheReadAge = 8<<10, 4, event.Second
 	for round, pause := range []event.Time{0, 0, 2 * event.Second} {
 		w.now += pause
