@@ -39,7 +39,7 @@ const (
 	probationShare = 4
 	// maxUnwatched limits the unwatched list, in bytes. Growing the cache costs page faults, while the buffers that it
 	// releases are reused.
-	maxUnwatched = 1 << 30
+	maxUnwatched = 64 << 20
 	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
 	// consumers rewind together.
 	correlatedPeriod = event.Second
