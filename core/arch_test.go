@@ -107,7 +107,7 @@ var policy = []row{
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
-	{"server/api", "core/event core/record core/invariant core/wire net/* server/condition",
+	{"server/api", "core/acl core/event core/record core/invariant core/wire net/* server/condition",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},

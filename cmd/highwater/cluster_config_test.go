@@ -1,10 +1,17 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
+	"net"
+	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
@@ -65,6 +72,26 @@ func TestClusterConfig(t *testing.T) {
 		t.Fatalf("no secret config, or one with a value: %s", all)
 	}
 	wantOutput(t, address, "cluster config get "+configs[i].Key, cli.ExitOK, "(secret)")
+}
+
+func TestClusterConfig_SurvivesLostConnection(t *testing.T) {
+	t.Parallel()
+	var dials atomic.Int32
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if n := dials.Add(1); n > 1 {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}
+		return nil, os.NewSyscallError("read", syscall.ECONNRESET)
+	}
+	cl, err := admin.NewClient(t.Context(), "test", kgo.SeedBrokers(sharedServer(t).Address), kgo.Dialer(dial))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	changes := []admin.ConfigChange{{Key: "logging.level"}}
+	if err := admin.AlterBrokerConfigs(t.Context(), cl, admin.AllBrokers, changes, true); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestProduce_ToOnePartition(t *testing.T) {

@@ -19,6 +19,7 @@ func typeName(v any) string {
 
 // auditDenials makes one entry for all the denials of a request.
 func (g *Guard) auditDenials(client *event.Identity, req event.Body, out *event.Buf) {
+	g.reasons = ReasonBudget{}
 	if g.denials == 0 {
 		return
 	}

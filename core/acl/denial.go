@@ -56,6 +56,28 @@ func (d Denial) String() string {
 		principal, d.Operation, resource, GrantPrefix, who, flagWord(d.Operation.String()), flag)
 }
 
+// maxReasonBytes is the size after which the denials of one response get no further reasons.
+const maxReasonBytes = 16 << 10
+
+// ReasonBudget limits the reasons of the denials in one response. A reason is far longer than the item of the request
+// that it refers to, so a small request could otherwise cause a large response. The zero value is an unused budget.
+type ReasonBudget struct{ used int }
+
+func (b *ReasonBudget) isSpent() bool { return b.used >= maxReasonBytes }
+
+// Take returns the reason to send with one item of the response. That is "" for a denial once the budget is spent.
+func (b *ReasonBudget) Take(code event.Code, reason string) string {
+	switch code {
+	case event.CodeTopicAuthorizationFailed, event.CodeGroupAuthorizationFailed, event.CodeTxnIDAuthorizationFailed,
+		event.CodeClusterAuthorizationFailed:
+		if b.isSpent() {
+			return ""
+		}
+		b.used += len(reason)
+	}
+	return reason
+}
+
 // flagWord converts the name of an enumeration's value to the form that the command line uses.
 func flagWord(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 

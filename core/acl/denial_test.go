@@ -49,7 +49,7 @@ func TestReason_NamesOnlyWhatTheClientMayKnow(t *testing.T) {
 		}
 	}
 
-	many := &event.FindCoordinator{Keys: make([]string, 10*maxExplained)}
+	many := &event.FindCoordinator{Keys: make([]string, 1000)}
 	d := a.guard.Screen(a.image, a.client, many, new(event.Buf))
 	reply, _ := d.Reply.(*event.FindCoordinatorReply)
 	if reply == nil {

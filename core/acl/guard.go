@@ -16,9 +16,6 @@ const (
 	maxCachedName = 255
 )
 
-// maxExplained limits the denials of one request whose reasons name the missing permission, because those are long.
-const maxExplained = 100
-
 // Guard applies a Policy to requests and caches the results. It belongs to one state machine. A nil Guard allows
 // everything.
 type Guard struct {
@@ -29,6 +26,7 @@ type Guard struct {
 	// The denials of the request being screened.
 	denials     int
 	firstDenial string
+	reasons     ReasonBudget
 }
 
 type cacheKey struct {
@@ -162,9 +160,10 @@ func (a access) requireAs(op event.ACLOperation, kind event.ACLResource, name, s
 	if a.guard.denials == 1 {
 		a.guard.firstDenial = fmt.Sprintf("%s on %s %.255s", op, kind, name)
 	}
-	f := event.Failure{Code: DenialCode(kind), Reason: "The ACLs do not allow this operation."}
-	if a.guard.denials <= maxExplained {
-		f.Reason = Denial{Principal: a.client.Principal, Operation: op, Resource: kind, Name: shown}.String()
+	f := event.Failure{Code: DenialCode(kind)}
+	if !a.guard.reasons.isSpent() {
+		denial := Denial{Principal: a.client.Principal, Operation: op, Resource: kind, Name: shown}
+		f.Reason = a.guard.reasons.Take(f.Code, denial.String())
 	}
 	return f
 }
@@ -207,7 +206,8 @@ const noSuchTopic = "The topic does not exist."
 
 func serve(req event.Request) Decision { return Decision{Request: req} }
 
-// whole serves req if f is the zero Failure, and fails all of it otherwise.
+// whole serves req if f is the zero Failure, and fails all of it otherwise. The encoder of a response that repeats f
+// for each item must apply a ReasonBudget.
 func whole(req event.Request, f event.Failure) Decision {
 	if f.Code == event.CodeNone {
 		return serve(req)

@@ -7,15 +7,18 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// CheckShareFetch fails unless the sender of req may read the topic.
+// CheckShareFetch fails unless the sender of req may read the topic. The calls for one request share reasons.
 func (g *Guard) CheckShareFetch(
-	im *metadata.Image, req *event.ShareFetch, topic event.UUID, out *event.Buf,
+	im *metadata.Image, req *event.ShareFetch, topic event.UUID, reasons *ReasonBudget, out *event.Buf,
 ) event.Failure {
 	if g == nil || g.policy.exempt(req.Identity) {
 		return event.Failure{}
 	}
-	defer g.auditDenials(req.Identity, req, out)
-	return access{g, im, req.Identity}.topicOrID(event.ACLRead, "", topic)
+	g.reasons = *reasons
+	f := access{g, im, req.Identity}.topicOrID(event.ACLRead, "", topic)
+	*reasons = g.reasons
+	g.auditDenials(req.Identity, req, out)
+	return f
 }
 
 func (a access) shareOffsets(req *event.ShareOffsets) Decision {

@@ -37,8 +37,9 @@ func (a access) produce(req *event.Produce) Decision {
 // denyProduce fails all of req. The response has a message only for each partition, so the first ones get the reason.
 func denyProduce(req *event.Produce, f event.Failure) Decision {
 	reply := event.NewProduceReply(len(req.Partitions), f.Code)
-	for i := range min(len(reply.Partitions), maxExplained) {
-		reply.Partitions[i].Reason = f.Reason
+	var reasons ReasonBudget
+	for i := range reply.Partitions {
+		reply.Partitions[i].Reason = reasons.Take(f.Code, f.Reason)
 	}
 	return Decision{Reply: reply}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -25,6 +26,7 @@ type request struct {
 	respond func(event.Body)
 	items   []item // sorted by partition
 	lock    *lock  // of all offsets that the request acquires
+	reasons acl.ReasonBudget
 
 	committing bool       // the request has stopped acquiring
 	deadline   event.Time // of acquiring, and then of committing
@@ -158,7 +160,7 @@ func (r *request) setAccessError(it *item) {
 		return
 	}
 
-	denial := m.guard.CheckShareFetch(m.image, r.body, topic.ID, m.out)
+	denial := m.guard.CheckShareFetch(m.image, r.body, topic.ID, &r.reasons, m.out)
 	assignment := topic.Partition(result.TP.Partition)
 	switch {
 	case denial.Code != event.CodeNone:

@@ -204,7 +204,11 @@ func AlterBrokerConfigs(
 		return err
 	}
 
-	reading, cancel := context.WithTimeout(ctx, configReadTimeout)
+	limit := configReadTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2) // the change itself needs the rest
+	}
+	reading, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	before, _ := BrokerConfigs(reading, cl, node) // a broker that is down must not prevent the change
 	for i := range changes {
@@ -221,13 +225,14 @@ func AlterBrokerConfigs(
 // configReadTimeout limits the wait for the values that a change replaces.
 const configReadTimeout = 3 * time.Second
 
-// alterOnAnyBroker bypasses the client's routing, which would insist on the broker that req names.
+// alterOnAnyBroker bypasses the client's routing, which would insist on the broker that req names. Setting and
+// removing values is idempotent, so it retries after a lost connection.
 func alterOnAnyBroker(ctx context.Context, cl *kgo.Client, req *kmsg.IncrementalAlterConfigsRequest) error {
-	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
+	resp, err := cl.SeedBrokers()[0].RetriableRequest(ctx, req)
 	if err != nil {
 		return err
 	}
-	for _, r := range resp.Resources {
+	for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		err = cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 	}
 	return err

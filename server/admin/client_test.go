@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 func TestRetry(t *testing.T) {
@@ -36,5 +41,40 @@ func TestRetry(t *testing.T) {
 				t.Errorf("%s: attempts at %v returned %v, want %s and the last error", c.name, times, err, c.want)
 			}
 		})
+	}
+}
+
+// A coordinator that fails in the middle of a request must make the client reload the list of brokers.
+func TestNewClient_RefreshesAfterCoordinatorFails(t *testing.T) {
+	versions := kversion.Tip()
+	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), -1) // so that the broker need not respond to anything
+	for _, key := range []kmsg.Key{
+		kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
+		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.DeleteGroups, kmsg.DescribeTransactions,
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		dial := func(context.Context, string, string) (net.Conn, error) {
+			client, broker := net.Pipe()
+			go func() {
+				defer broker.Close()
+				frame := make([]byte, 4096)
+				if _, err := broker.Read(frame); err == nil && kmsg.Key(frame[5]) == kmsg.Metadata {
+					cancel()
+				}
+			}()
+			return client, nil
+		}
+		cl, err := NewClient(t.Context(), "test", kgo.Dialer(dial), kgo.MaxVersions(versions))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cl.SeedBrokers()[0].Request(t.Context(), key.Request()); err == nil {
+			t.Errorf("%s succeeded without a response", key.Name())
+		}
+		<-ctx.Done()
+		if !errors.Is(ctx.Err(), context.Canceled) {
+			t.Errorf("no Metadata request followed a failed %s", key.Name())
+		}
+		cl.Close()
 	}
 }

@@ -40,7 +40,7 @@ func encodeCreateACLs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clos
 	p.checkCount(len(r.Items), len(p.request.(*kmsg.CreateACLsRequest).Creations))
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(r.Items))
 	for i, f := range r.Items {
-		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(f.Code), text(f.Reason)
+		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(f.Code), p.itemText(f.Code, f.Reason)
 	}
 	return p.reply(resp, len(r.Items))
 }

@@ -48,7 +48,7 @@ func encodeDeleteACLs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clos
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(r.Filters))
 	for i, f := range r.Filters {
 		to := &resp.Results[i]
-		to.ErrorCode, to.ErrorMessage = int16(f.Code), text(f.Reason)
+		to.ErrorCode, to.ErrorMessage = int16(f.Code), p.itemText(f.Code, f.Reason)
 		for _, a := range f.ACLs {
 			to.MatchingACLs = append(to.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 				ResourceType: kmsg.ACLResourceType(a.Resource), Operation: kmsg.ACLOperation(a.Operation),

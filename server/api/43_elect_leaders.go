@@ -89,7 +89,7 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 			n++
 		}
 		part := kmsg.NewElectLeadersResponseTopicPartition()
-		part.Partition, part.ErrorCode, part.ErrorMessage = d.Partition, int16(d.Code), text(d.Reason)
+		part.Partition, part.ErrorCode, part.ErrorMessage = d.Partition, int16(d.Code), p.itemText(d.Code, d.Reason)
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(r.Partitions))

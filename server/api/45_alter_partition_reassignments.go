@@ -63,7 +63,7 @@ func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 		for range req.Topics[i].Partitions {
 			part := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			part.Partition, part.ErrorCode, part.ErrorMessage = results[0].Partition, int16(results[0].Code),
-				text(results[0].Reason)
+				p.itemText(results[0].Code, results[0].Reason)
 			t.Partitions, results = append(t.Partitions, part), results[1:]
 		}
 		resp.Topics = append(resp.Topics, t)

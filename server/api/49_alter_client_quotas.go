@@ -47,7 +47,7 @@ func encodeAlterQuotas(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 	resp.Entries = make([]kmsg.AlterClientQuotasResponseEntry, len(entries))
 	for i, f := range r.Items {
 		to := &resp.Entries[i]
-		to.ErrorCode, to.ErrorMessage = int16(f.Code), text(f.Reason)
+		to.ErrorCode, to.ErrorMessage = int16(f.Code), p.itemText(f.Code, f.Reason)
 		to.Entity = make([]kmsg.AlterClientQuotasResponseEntryEntity, len(entries[i].Entity))
 		for j, c := range entries[i].Entity {
 			to.Entity[j].Type, to.Entity[j].Name = c.Type, c.Name

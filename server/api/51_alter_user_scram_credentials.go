@@ -49,7 +49,7 @@ func encodeAlterCredentials(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 	resp.Results = make([]kmsg.AlterUserSCRAMCredentialsResponseResult, len(r.Users))
 	for i, u := range r.Users {
 		to := &resp.Results[i]
-		to.User, to.ErrorCode, to.ErrorMessage = u.User, int16(u.Code), text(u.Reason)
+		to.User, to.ErrorCode, to.ErrorMessage = u.User, int16(u.Code), p.itemText(u.Code, u.Reason)
 	}
 	return p.reply(resp, len(r.Users))
 }

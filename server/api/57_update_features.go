@@ -56,7 +56,7 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 			break
 		}
 		one := kmsg.NewUpdateFeaturesResponseResult()
-		one.Feature, one.ErrorCode, one.ErrorMessage = u.Feature, int16(r.Code), text(r.Reason)
+		one.Feature, one.ErrorCode, one.ErrorMessage = u.Feature, int16(r.Code), p.itemText(r.Code, r.Reason)
 		resp.Results = append(resp.Results, one)
 	}
 	return p.reply(resp, len(resp.Results))

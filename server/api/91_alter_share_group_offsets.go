@@ -38,7 +38,8 @@ func encodeAlterShareGroupOffsets(_ *API, p *Pending, reply event.Body) (bufs []
 		to := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Name, TopicID: t.ID}
 		for _, o := range t.Partitions {
 			to.Partitions = append(to.Partitions, kmsg.AlterShareGroupOffsetsResponseTopicPartition{
-				Partition: o.Partition, ErrorCode: int16(cmp.Or(t.Code, o.Code)), ErrorMessage: text(t.Reason),
+				Partition: o.Partition, ErrorCode: int16(cmp.Or(t.Code, o.Code)),
+				ErrorMessage: p.itemText(t.Code, t.Reason),
 			})
 		}
 		resp.Topics = append(resp.Topics, to)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -237,6 +238,7 @@ type Pending struct {
 	// coreIndexes maps each item of the wire request to its index in the core's request, or to -1 if it was rejected
 	// here. Only APIs that filter their items set it.
 	coreIndexes []int32
+	reasons     acl.ReasonBudget // see itemText
 }
 
 // Key returns the request's API key.
@@ -315,6 +317,11 @@ func (p *Pending) reply(r kmsg.Response, items int) (bufs [][]byte, closing bool
 		return nil, true
 	}
 	return [][]byte{frame}, false
+}
+
+// itemText returns the message for an item of a response in which several items can share one failure.
+func (p *Pending) itemText(code event.Code, reason string) *string {
+	return text(p.reasons.Take(code, reason))
 }
 
 // as asserts that the core's response has type B.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -78,6 +79,60 @@ func TestACLs_EveryAPIAllowedAndDenied(t *testing.T) {
 		}
 	}
 	t.Log(len(trials), "trials")
+}
+
+// lengthen calls use once for each list in v, while that list has n elements that differ in their partition or user.
+func lengthen(v reflect.Value, n int, use func()) {
+	if v.Kind() == reflect.Struct {
+		for _, field := range v.Fields() {
+			lengthen(field, n, use)
+		}
+	}
+	if v.Kind() != reflect.Slice || v.Len() == 0 || v.Type().Elem().Kind() == reflect.Uint8 {
+		return
+	}
+	lengthen(v.Index(0), n, use)
+	short, long := v.Slice(0, v.Len()), reflect.MakeSlice(v.Type(), n, n)
+	for i := range n {
+		item := long.Index(i)
+		item.Set(short.Index(0))
+		if item.Kind() == reflect.Struct {
+			item = item.FieldByNameFunc(func(name string) bool { return name == "Partition" || name == "Name" })
+		}
+		if item.Kind() == reflect.Int32 {
+			item.SetInt(int64(i))
+		} else if item.Kind() == reflect.String {
+			item.SetString(fmt.Sprint(item, i))
+		}
+	}
+	v.Set(long)
+	use()
+	v.Set(short)
+}
+
+func TestACLs_DenialsDoNotInflateResponses(t *testing.T) {
+	t.Parallel()
+	const items, mostReasons = 500, 150
+	s := startServer(t, t.TempDir(), aclSettings...)
+	cl := dialClient(t, s)
+	fixture := authztest.Prepare(t, cl)
+	trials, acls := authztest.Trials(t)
+	must(admin.CreateACLs(t.Context(), cl, acls...))
+	for _, trial := range trials {
+		// The newest version of UpdateFeatures has no list in its response.
+		isOld := trial.Version < trial.Key.Request().MaxVersion()-1
+		if trial.Want == event.CodeNone || trial.Mixed || isOld {
+			continue
+		}
+		req, socket := fixture.Request(trial), dialTenant(t, s, trial.Host)
+		lengthen(reflect.ValueOf(req).Elem(), items, func() {
+			resp := roundTrip[kmsg.Response](t, socket, req).AppendTo(nil)
+			if n := bytes.Count(resp, []byte(acl.GrantPrefix)); n > mostReasons {
+				t.Errorf("%s: the response explains %d denials, want at most %d", trial.Name, n, mostReasons)
+			}
+		})
+		socket.Close()
+	}
 }
 
 func TestACLs_ListsHideNamesAndRevocationEndsAccess(t *testing.T) {

@@ -87,7 +87,13 @@ func NewPlan(c *Cluster, tolerance float64) (*Plan, error) {
 	}
 	pl := planner.New(c.input())
 	plan := &Plan{Version: 1, Moves: []Move{}, Brokers: c.loads(pl)}
-	plan.Balanced = pl.Balance(planner.Goal{Tolerance: int64(math.Round(tolerance * 10_000))})
+	goal := planner.Goal{Tolerance: int64(math.Round(tolerance * 10_000))}
+	if c.emptiesBroker() {
+		// The emptied broker's replicas could leave another broker just within the tolerance, and a little growth
+		// during the moves would take it outside.
+		pl.Balance(planner.Goal{Tolerance: goal.Tolerance / 2})
+	}
+	plan.Balanced = pl.Balance(goal)
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
 		if to := admin.NodeIDs[int32](pl.Replicas(i)); !slices.Equal(to, p.Replicas) {
@@ -105,6 +111,17 @@ func NewPlan(c *Cluster, tolerance float64) (*Plan, error) {
 		}
 	}
 	return plan, nil
+}
+
+// emptiesBroker reports whether any replica is on a broker that is missing from c.Brokers.
+func (c *Cluster) emptiesBroker() bool {
+	remains := map[int32]bool{}
+	for _, b := range c.Brokers {
+		remains[b.Node] = true
+	}
+	return slices.ContainsFunc(c.Partitions, func(p Partition) bool {
+		return slices.ContainsFunc(p.Replicas, func(node int32) bool { return !remains[node] })
+	})
 }
 
 func (c *Cluster) input() *planner.Cluster {

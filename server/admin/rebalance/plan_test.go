@@ -160,6 +160,26 @@ func TestNewPlan_NewBrokers(t *testing.T) {
 	})
 }
 
+// The replicas of an emptied broker must not leave the others at the edge of the tolerance.
+func TestNewPlan_EmptyingLeavesRoomToGrow(t *testing.T) {
+	for seed := range uint64(50) {
+		r, c := rand.New(rand.NewPCG(seed, 0)), newCluster(5, 5)
+		c.add(r, "data", 50, 3, 5, func() int64 { return 1<<20 + r.Int64N(1<<20) })
+		c.add(r, "idle", 61, 3, 5, func() int64 { return 0 })
+		c = c.apply(mustPlan(t, c, 0.1))
+		c.Brokers = c.Brokers[:4]
+
+		plan := mustPlan(t, c, 0.1)
+		_, worst := plan.Deviation()
+		for _, u := range c.apply(plan).usage() {
+			worst = max(worst, math.Abs(float64(4*u.Leaders)/float64(len(c.Partitions))-1))
+		}
+		if worst > 0.05 {
+			t.Errorf("seed %d: a broker's bytes or leaders are %.1f%% from the mean, want 5%% at most", seed, 100*worst)
+		}
+	}
+}
+
 func TestNewPlan_Examples(t *testing.T) {
 	type replica struct {
 		bytes int64
