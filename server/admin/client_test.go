@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"testing"
 	"testing/synctest"
@@ -46,7 +47,7 @@ func TestRetry(t *testing.T) {
 
 // A coordinator that fails in the middle of a request must make the client reload the list of brokers.
 func TestNewClient_RefreshesAfterCoordinatorFails(t *testing.T) {
-	versions := kversion.Tip()
+	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), -1) // so that the broker need not respond to anything
 	for _, key := range []kmsg.Key{
 		kmsg.OffsetFetch, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
@@ -68,8 +69,8 @@ func TestNewClient_RefreshesAfterCoordinatorFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := cl.SeedBrokers()[0].Request(t.Context(), key.Request()); err == nil {
-			t.Errorf("%s succeeded without a response", key.Name())
+		if _, err := cl.SeedBrokers()[0].Request(t.Context(), key.Request()); !errors.Is(err, io.EOF) {
+			t.Fatalf("%s: got %v, want a closed connection", key.Name(), err)
 		}
 		<-ctx.Done()
 		if !errors.Is(ctx.Err(), context.Canceled) {
