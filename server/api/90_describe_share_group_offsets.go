@@ -59,7 +59,8 @@ func encodeDescribeShareGroupOffsets(_ *API, p *Pending, reply event.Body) (bufs
 			for _, o := range t.Partitions {
 				to.Partitions = append(to.Partitions, kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
 					Partition: o.Partition, StartOffset: o.Start, LeaderEpoch: o.LeaderEpoch, Lag: o.Lag,
-					ErrorCode: int16(cmp.Or(t.Code, o.Code)), ErrorMessage: p.itemText(t.Code, cmp.Or(t.Reason, o.Blocked)),
+					ErrorCode:    int16(cmp.Or(t.Code, o.Code)),
+					ErrorMessage: p.itemText(t.Code, cmp.Or(t.Reason, o.Blocked)),
 				})
 			}
 			g.Topics = append(g.Topics, to)
