@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/server/systest/harness/ledger"
@@ -157,6 +158,7 @@ func (o *operator) verify(step string) {
 
 func (o *operator) upgrade(previous string) {
 	o.sh("cp " + previous + " highwater-old; cp " + highwater + " highwater-new")
+	const newest = int(event.MaxLevel)
 	again := o.guide["Upgrade"]
 	expectLevels := func(finalized, supported int) {
 		o.Helper()
@@ -169,14 +171,14 @@ func (o *operator) upgrade(previous string) {
 		}
 	}
 	o.follow("Upgrade")
-	expectLevels(1, 2)
+	expectLevels(1, newest)
 	o.sh("(hw cluster rebalance --execute 2>&1 || true) | grep 'cluster finalize'")
 	o.follow("Roll back")
 	expectLevels(1, 1)
 	o.guide["Upgrade"] = again
 	o.follow("Upgrade")
 	o.follow("Finalize the upgrade")
-	expectLevels(2, 2)
+	expectLevels(newest, newest)
 }
 
 // interruptRebalance leaves moves in progress that their throttle keeps from completing. The partitions of the
