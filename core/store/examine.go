@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/internal/retained"
 )
 
 // Examination is the result of validating a store's control files without opening it.
@@ -21,6 +23,20 @@ type Examination struct {
 	Directories []event.UUID
 	// Partitions lists the partitions of the checkpoint. After a clean stop, the store has no others.
 	Partitions []event.TP
+	// Ring tells which chunks recovery reads. The others are retained.
+	Ring journal.Layout
+
+	segments []retained.Segment
+}
+
+// Retained returns the parts of a segment that are in retained chunks according to the checkpoint.
+func (x *Examination) Retained(file event.File) RetainedRanges {
+	for _, g := range x.segments {
+		if g.TP == file.TP() && g.Base == file.Base && g.Revision == file.Revision {
+			return RetainedRanges{file.Store, g.Ranges}
+		}
+	}
+	return RetainedRanges{}
 }
 
 // Examine validates the control files as Open would. It only counts the journal chunks, so their data may be omitted.
@@ -32,7 +48,7 @@ func Examine(f *Files) Examination {
 	v := validateDir(e)
 	x := Examination{Refusal: v.refusal, Empty: v.needsFormat, Hard: v.hard}
 	if v.image != nil {
-		x.ReplayFrom = v.image.seq
+		x.ReplayFrom, x.Ring, x.segments = v.image.seq, v.image.retained.Ring, v.image.retained.Segments
 		for i := range v.image.parts {
 			x.Partitions = append(x.Partitions, v.image.parts[i].tp)
 		}

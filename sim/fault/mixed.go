@@ -45,6 +45,9 @@ func drawMixed(seed uint64, name string) Profile {
 	if name == Mirror {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
+	if name == Retained && seed%4 > 0 { // a single broker gets more appends and disk faults, and runs faster
+		p.Nodes, p.Cluster, p.Replicated = 1, false, false
+	}
 	p.drawHealingTopology(seed)
 	p.Features = Features{
 		Groups: s.OneIn(3), Transactions: s.OneIn(3), Share: s.OneIn(4), Compacted: s.OneIn(3), Tiered: s.OneIn(4),
@@ -63,6 +66,7 @@ func drawMixed(seed uint64, name string) Profile {
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
+	p.Retained = name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
 	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
 }
