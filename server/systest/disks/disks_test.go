@@ -57,7 +57,8 @@ func TestFailedDisk(t *testing.T) {
 			disk.Release()
 			c.awaitHalfOffline("load")
 			c.await("topic create later --partitions 6", 0, "")
-			c.awaitHalfOffline("later")
+			// The new replicas avoid the failed disk, so all of them are in sync.
+			target.Must(c, ledger.AwaitReplicas(target.Deadline(c, timeout), "later", c.Addresses()...))
 
 			b.Stop(t)
 			dirs[failing] = t.TempDir()
