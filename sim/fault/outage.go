@@ -67,6 +67,9 @@ func DrawOutage(h *Header) {
 	}
 	mayLackMemory := h.Share != nil && h.Share.Memory > 0 // a canary's session could be refused
 	h.Outage.Share = !mayLackMemory && (h.Outage.Kind == OutageLink || s.OneIn(4))
+	if h.Outage.Share && h.Erratic != nil { // A trash sets Erratic without any member that has needed this so far.
+		fitGroupSession(h)
+	}
 }
 
 // validate accepts a nil outage.
