@@ -32,6 +32,7 @@ type Config struct {
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
 	TailBytes     int64      // memory for batches already written to their segments
 	CacheBytes    int64      // memory for the read cache; 0 disables it
+	CacheReadAge  event.Time // if not 0, a partition unread for this long gets little of the cache
 	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
 	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments
@@ -41,6 +42,8 @@ type Config struct {
 	ScrubPeriod   event.Time                   // interval between full scrubs; 0 disables scrubbing
 	ScrubRate     int64                        // maximum scrub read rate, in bytes per second
 	ProbeAfter    event.Time                   // idle time after which ProbeDisk writes; 0 for never
+	Retain        RetainConfig                 // when to retain journal chunks instead of copying their batches
+	Consolidate   bool                         // empty all retained chunks before stopping, as Reshard requires
 	Alloc         func(size int) *event.Buffer // returns aligned, uninitialized memory of at least size bytes
 	NewDerived    func(event.TP) Derived       // creates a partition's derived state; may be nil
 }
