@@ -218,7 +218,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 			next = min(next, j.retryAt)
 		}
 	}
-	for _, at := range [...]event.Time{mm.layout.retryAt, mm.rebuild.notBefore} {
+	for _, at := range [...]event.Time{mm.layout.retryAt, mm.rebuild.notBefore, mm.eviction.metadataDueAt()} {
 		if at > mm.now {
 			next = min(next, at)
 		}

@@ -58,6 +58,14 @@ const (
 	maxEvicted = 256
 )
 
+// metadataDueAt returns when a full metadata store next causes an eviction, or 0 if it is not full.
+func (e *trashEviction) metadataDueAt() event.Time {
+	if e.metadataFullSince == 0 {
+		return 0
+	}
+	return e.metadataFullSince + evictionPause
+}
+
 // checkMetadataSpace does for the metadata store what a DiskFull message does for a shard.
 func (mm *metadataManager) checkMetadataSpace(out *event.Buf) {
 	switch e := &mm.eviction; {

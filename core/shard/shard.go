@@ -260,7 +260,8 @@ func (s *Shard) NextDeadline() event.Time {
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
-		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now))
+		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
+		s.space.deadline())
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It

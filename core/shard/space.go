@@ -5,8 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 )
 
-// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics. It needs no
-// deadline, because a full store retries at least once a second.
+// spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics.
 type spaceMonitor struct {
 	enabled  bool       // the feature level has a trash
 	reportAt event.Time // 0 while the store has space
@@ -15,6 +14,13 @@ type spaceMonitor struct {
 // fullGrace is how long a store must be full before it is reported. A store needs a second to recover from one failed
 // write, even if space is free again at once.
 const fullGrace = 2 * event.Second
+
+func (m *spaceMonitor) deadline() event.Time {
+	if m.reportAt == 0 {
+		return event.Never
+	}
+	return m.reportAt
+}
 
 func (m *spaceMonitor) run(now event.Time, s *store.Store, out *event.Buf) {
 	switch {
