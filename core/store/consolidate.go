@@ -60,6 +60,9 @@ const (
 // fullPause is for how many Config.CheckpointAge no chunks are retained after the disk was full.
 const fullPause = 6
 
+// ageSaveInterval is how often an idle store saves the ages of its sets, which a crash would otherwise reset.
+const ageSaveInterval = 600 * event.Second
+
 // isBehind reports whether moves fail to keep the unused space within its limit.
 func (c *consolidator) isBehind() bool { return c.stats.Unused > c.allowance() }
 
@@ -129,6 +132,7 @@ func (c *consolidator) plan(out *event.Buf) {
 	if c.retain.deferring {
 		c.ckpt.markDirty() // the next checkpoint notices if the load has ended
 	}
+	c.planAgeSave()
 	if unsaved && (c.wasFull || c.cfg.Consolidate) {
 		c.ckpt.expedite(c.ckpt.generation + 1)
 	}
@@ -137,6 +141,17 @@ func (c *consolidator) plan(out *event.Buf) {
 	hasSpace := c.now >= c.resumeAt && (!c.wasFull || !c.blocked && c.stats.Free == 0 && !c.removing)
 	if c.source == nil && hasSpace {
 		c.beginMove(c.chooseSource(out))
+	}
+}
+
+// planAgeSave requests a checkpoint, or sets a timer for one, while there are sets whose age matters.
+func (c *consolidator) planAgeSave() {
+	switch at := c.retain.agesSavedAt + ageSaveInterval; {
+	case c.stats.Live == 0:
+	case c.now >= at:
+		c.ckpt.markDirty()
+	default:
+		c.dueAt = min(c.dueAt, at)
 	}
 }
 

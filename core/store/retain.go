@@ -43,6 +43,7 @@ type retainer struct {
 	pausedUntil event.Time // after the disk was full
 	ranges      int        // as of the last checkpoint
 	indexWrites int        // in flight
+	agesSavedAt event.Time // when the last checkpoint began
 	// Since the last checkpoint began:
 	largeBytes    int64 // bytes of journaled batches of at least MinBatch
 	submittedFrom int64 // Journal.SubmittedBytes then
@@ -92,7 +93,7 @@ func (rt *retainer) beginCheckpoint(generation, seq uint64, since event.Time, ou
 	}
 	rt.listRanges(&snapshot)
 	rt.setDeferring(rt.mayRetain() && rt.isLoaded(since))
-	rt.largeBytes, rt.submittedFrom = 0, rt.journal.SubmittedBytes()
+	rt.largeBytes, rt.submittedFrom, rt.agesSavedAt = 0, rt.journal.SubmittedBytes(), rt.now
 	return snapshot.Encode(rt.now)
 }
 

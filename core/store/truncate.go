@@ -42,7 +42,9 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	s.ckpt.abortIfWaitingFor(p, out)
 	s.writer.truncateInFlight(p, to, size)
 	s.writer.applyTruncate(p, to, size, seq, out)
-	if f := p.active(); f.size > 0 && (f.unresolved || f.size < f.submitted || to == p.log.Start()) || f.unresolved {
+	f := p.active()
+	endsInHole := f.size <= f.retained.End() // only sealing extends the file to its size then
+	if f.size > 0 && (f.size < f.submitted || endsInHole || to == p.log.Start()) || f.unresolved {
 		roll, _, _ := s.writer.stage(p, journal.Entry{Kind: journal.EntryRoll, Base: p.log.End()})
 		s.writer.applyRoll(p, roll, out)
 	}

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// A segment that is truncated to the very end of a new range has no later block whose write would extend its file.
+func TestRetain_TruncationToEndOfRangeSurvivesCrash(t *testing.T) {
+	const size = 2 * event.BlockSize
+	w := retainingWorld(t, 1)
+	w.cfg.SegmentBytes = 1 << 30
+	w.recoverWithCrashes()
+	tp := testTP(0)
+	w.do(op{kind: "create", tp: tp})
+	p := w.store.Get(tp)
+	for n := 0; len(p.active().retained) == 0; n++ {
+		if n > 10_000 {
+			t.Fatal("no chunk was retained")
+		}
+		if p.Settled() && w.store.AppendCapacity() > size {
+			l := &modelLog{base: p.Log().End(), epochs: p.Log().Epochs()}
+			w.do(op{kind: "append", tp: tp, batch: w.batch(l, size-record.HeaderSize)})
+			w.turn()
+		} else {
+			w.step()
+		}
+	}
+	f := p.active()
+	end := f.retained.End()
+	if f.length >= end {
+		t.Fatalf("the file already has %d bytes, and the range ends at %d", f.length, end)
+	}
+	w.do(op{kind: "truncate", tp: tp, to: p.tail.at(f.base, end).base, epoch: p.Log().LastEpoch()})
+	w.turn()
+	w.checkpoint()
+	w.durableOps = len(w.ops)
+	w.crash(false)
+	w.reopen()
+	w.verify()
+}
+
+// An idle store has no other reason to take the checkpoints that record the age of its sets.
+func TestConsolidate_AgeOfIdleStoreSurvivesCrashes(t *testing.T) {
+	w := newSharedWorld(t)
+	for range 4 {
+		w.reopen()
+		w.runFor(w.cfg.Retain.MaxAge / 2)
+		w.crash(true)
+	}
+	if n := w.countFiles(event.FileChunkIndex); n > 0 {
+		t.Errorf("%d sets are left after running for twice their maximum age", n)
+	}
+}
