@@ -109,7 +109,7 @@ var policy = []row{
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
-	{"server/api", "core/event core/record core/invariant core/wire net/* server/condition",
+	{"server/api", "core/acl core/event core/record core/invariant core/wire net/* server/condition",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},
@@ -190,7 +190,8 @@ var policy = []row{
 	{"server/socket", "", "golang.org/x/sys", "sockets are independent of the protocols that use them"},
 	{"server/blocking", "", "", "the limits on blocking calls are independent of their users"},
 	{"server/condition", "", "", "conditions are independent of their reporters"},
-	{"server/diagnostics", "core/acl core/event core/mirror", "", "diagnostics read a broker only through functions"},
+	{"server/diagnostics", "core/acl core/event core/metadata core/mirror", "",
+		"diagnostics read a broker only through functions"},
 	{"server/health", "", "", "health checks are independent of what they report on"},
 	{"server/http", "server/health", "", "the HTTP server is independent of its handlers"},
 	{"server/http/*", "core/acl core/event core/fair core/metadata core/record net/kafka server/admin " +
