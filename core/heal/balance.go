@@ -41,7 +41,9 @@ func (v *pass) balance() {
 	for _, copies := range []bool{true, false} {
 		for i := 0; i < len(v.partitions) && len(v.records) < balanceChanges; i++ {
 			p, to := &v.partitions[i], pl.Replicas(i)
-			if slices.Equal(to, p.Replicas) || len(except(to, p.Replicas)) > 0 != copies {
+			adding := except(to, p.Replicas)
+			if slices.Equal(to, p.Replicas) || len(adding) > 0 != copies ||
+				slices.ContainsFunc(adding, func(id event.NodeID) bool { return v.overloadsThrottle(p, id) }) {
 				continue
 			}
 			v.setTarget(p, to, event.MoveBalance)
@@ -54,7 +56,9 @@ func (v *pass) balance() {
 
 // isCalm reports whether every replica is in sync and measured, and nothing moves or needs healing.
 func (v *pass) isCalm() bool {
-	busy := func(p partition) bool { return len(p.ISR) < len(p.Replicas) || p.IsReassigning() || !p.sized }
+	busy := func(p partition) bool {
+		return len(p.ISR) < len(p.Replicas) || p.Leader == metadata.NoLeader || p.IsReassigning() || !p.sized
+	}
 	unwell := func(n *node) bool { return n.down > 0 || n.lacksReport() || n.isActive() && n.broker.Slow }
 	return !v.isPaused() && len(v.records) == 0 && !slices.ContainsFunc(v.nodes, unwell) &&
 		!slices.ContainsFunc(v.partitions, busy)

@@ -26,6 +26,13 @@ type disk struct {
 	// arriving and leaving are the bytes of the reassignments to and from it. They count in full until the move has
 	// finished and a report can show that.
 	arriving, leaving int64
+	movable           []sizedIndex // set by listMovable
+}
+
+// sizedIndex is an index in pass.partitions, with the size of that partition.
+type sizedIndex struct {
+	index int
+	bytes int64
 }
 
 func (d *disk) used() int64 { return d.Size - d.Free }
@@ -155,39 +162,73 @@ func (v *pass) relieveDisks() {
 					d.percent())
 				continue
 			}
+			if !slices.ContainsFunc(v.nodes, func(o *node) bool { return o != n && v.mayHaveRoom(o) }) {
+				// Planning would try every replica on every broker, in every pass, for as long as the cluster is full.
+				v.waitFor(WaitNoSpace, n.id, 0, "a disk of broker %d is %d%% full, and no other broker has room. Free "+
+					"or add space, or shorten retention", n.id, d.percent())
+				continue
+			}
 			if pl == nil {
 				pl = v.newPlanner(moveMargin)
+				v.listMovable()
 			}
 			v.relieve(pl, n, d)
 		}
 	}
 }
 
+// mayHaveRoom reports whether n could relieve another broker's disk, as far as is known.
+func (v *pass) mayHaveRoom(n *node) bool {
+	hasRoom := func(d disk) bool { return d.used() < v.fullAt(&d, moveMargin) }
+	return n.lacksReport() || v.canReceive(n) && slices.ContainsFunc(n.disks, hasRoom)
+}
+
 func (d *disk) percent() int64 { return d.used() / max(1, d.Size/100) }
+
+// listMovable lists the replicas that could leave each disk that may be filling.
+func (v *pass) listMovable() {
+	var filling []event.NodeID
+	for _, n := range v.nodes {
+		if slices.ContainsFunc(n.disks, func(d disk) bool { return d.used() > v.fullAt(&d, replaceMargin) }) {
+			filling = append(filling, n.id)
+		}
+	}
+	for i := range v.partitions {
+		p := &v.partitions[i]
+		if p.load.Bytes == 0 || p.changed || p.hold.until != 0 || len(p.ISR) < len(p.Replicas)-1 {
+			continue
+		}
+		for _, id := range p.Replicas {
+			if !slices.Contains(filling, id) || len(p.ISR) < len(p.Replicas) && slices.Contains(p.ISR, id) {
+				continue // the other replicas must be in sync
+			}
+			if d := v.diskOf(id, p); d != nil {
+				d.movable = append(d.movable, sizedIndex{i, p.load.Bytes})
+			}
+		}
+	}
+}
 
 // relieve starts the moves off one disk, the largest replicas first.
 func (v *pass) relieve(pl *planner.Planner, n *node, d *disk) {
-	candidates := v.byUrgency(func(p *partition) bool {
-		return slices.Contains(p.Replicas, n.id) && v.diskOf(n.id, p) == d && p.load.Bytes > 0 && !p.changed &&
-			p.hold.until == 0 && len(except(except(p.Replicas, p.ISR), []event.NodeID{n.id})) == 0
-	})
-	slices.SortStableFunc(candidates, func(i, k int) int {
-		return cmp.Compare(v.partitions[k].load.Bytes, v.partitions[i].load.Bytes)
+	candidates := d.movable
+	slices.SortFunc(candidates, func(a, b sizedIndex) int {
+		return cmp.Or(cmp.Compare(b.bytes, a.bytes), a.index-b.index)
 	})
 	if len(candidates) == 0 && d.leaving == 0 {
 		v.waitFor(WaitNoRelief, n.id, 0, "a disk of broker %d is %d%% full, but its replicas are empty, have moved "+
 			"recently or have other replicas out of sync. Free or add space", n.id, d.percent())
 	}
 	excess := d.used() - d.leaving - v.fullAt(d, replaceMargin)
-	for _, i := range candidates {
-		p := &v.partitions[i]
+	for _, c := range candidates {
+		p := &v.partitions[c.index]
 		if excess <= 0 {
 			return
 		}
-		if v.waitsForSource(p, n.id) {
+		if p.changed || v.waitsForSource(p, n.id) {
 			continue
 		}
-		target, refusal := pl.Relieve(i, n.id)
+		target, refusal := pl.Relieve(c.index, n.id)
 		if refusal == 0 {
 			excess -= p.load.Bytes
 		}

@@ -19,7 +19,7 @@ const (
 
 // cluster is a controller with brokers whose replicas copy only when a test says so. Each partition has 10 MiB.
 type cluster struct {
-	t        *testing.T
+	t        testing.TB
 	c        *controller.Controller
 	settings *metadata.Settings
 	im       *metadata.Image
@@ -29,11 +29,12 @@ type cluster struct {
 	voters   []event.NodeID
 	other    map[event.NodeID]int64 // percent of the disk that other files use
 	flush    map[event.NodeID]event.Time
+	written  int64 // bytes per second to each partition
 	log      []string
 }
 
 // newCluster registers a broker for each letter in racks, from ID 1, and creates the topic "t".
-func newCluster(t *testing.T, racks string, replicas ...[]event.NodeID) *cluster {
+func newCluster(t testing.TB, racks string, replicas ...[]event.NodeID) *cluster {
 	settings, err := metadata.NewSettings(
 		[]event.ConfigEntry{{Key: metadata.ReplacementTimeout, Value: fmt.Sprint(timeout * 1000)}}, 0)
 	if err != nil {
@@ -116,7 +117,9 @@ func (x *cluster) run(seconds int) {
 					disk.Free -= size
 				}
 				if p.Leader == b.Node {
-					report.Partitions = append(report.Partitions, event.PartitionLoad{TP: t.TP(p.Number), Bytes: size})
+					report.Partitions = append(report.Partitions, event.PartitionLoad{
+						TP: t.TP(p.Number), Bytes: size, Traffic: event.Traffic{WriteRate: x.written},
+					})
 				}
 			}
 			report.Disks = append(report.Disks, disk)
@@ -222,7 +225,11 @@ func TestLostBroker_Waits(t *testing.T) {
 		},
 		"two brokers": {
 			func(x *cluster) { x.fence(2, true) }, "too-many-down paused paused",
-			func(x *cluster) { x.fence(2, false) },
+			func(x *cluster) {
+				x.fence(2, false)
+				x.run(timeout) // broker 3 may be starting too
+				x.expect("[1 2 3]", WaitOutage)
+			},
 		},
 		"no spare": {
 			func(x *cluster) { x.fence(4, true) }, "no-spare-broker broker-empty",
@@ -256,6 +263,46 @@ func TestLostBroker_CountsCopiesAgainstSpace(t *testing.T) {
 	x.other[3] = 90
 	x.run(1)
 	x.expect("[1 2][1 2][1 2]", "no-space nothing-to-move")
+}
+
+func TestLostBroker_RestartOfAnotherDelaysNothing(t *testing.T) {
+	x := newCluster(t, "aaaa", on(1, 2, 3))
+	x.fence(3, true)
+	x.run(timeout - 1)
+	x.fence(2, true)
+	x.run(timeout / 2)
+	x.fence(2, false)
+	x.run(1)
+	x.expect("[1 2 4]+", "")
+}
+
+// The throttle is 100 MiB/s.
+func TestLostBroker_CopiesOutrunProducers(t *testing.T) {
+	for name, c := range map[string]struct {
+		second          []event.NodeID
+		written         int64
+		replicas, notes string
+	}{
+		"quiet":      {on(1, 2, 3), 20 << 20, "[1 2 4]+[1 2 4]+", ""},
+		"one target": {on(2, 1, 3), 60 << 20, "[1 2 4]+[2 1 3]", WaitQueued},
+		"one leader": {on(1, 4, 3), 60 << 20, "[1 2 4]+[1 4 3]", WaitQueued},
+		"too busy":   {on(1, 2, 3), 100 << 20, "[1 2 4]+[1 2 3]", "move-stalled queued"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, "aaaa", on(1, 2, 3), c.second)
+			x.written = c.written
+			x.fence(3, true)
+			x.run(timeout + 2)
+			x.expect(c.replicas, c.notes)
+			for range 2 {
+				x.catchUp()
+				x.run(1)
+			}
+			if x.logged("self-healing: "+ActionFinish) != 2 {
+				t.Errorf("logged %q", x.log)
+			}
+		})
+	}
 }
 
 func TestFlappingBroker(t *testing.T) {
@@ -302,6 +349,14 @@ func TestMoveInProgress(t *testing.T) {
 		x.catchUp()
 		x.run(1)
 		x.expect("[1 5 4]", "broker-empty broker-empty")
+	})
+	t.Run("the incomplete copy is the last", func(t *testing.T) {
+		x := start(t)
+		for _, n := range on(4, 2, 1) {
+			x.fence(n, true)
+		}
+		x.run(2 * timeout)
+		x.expect("[1 2 4]+", "too-many-down no-leader paused paused paused paused")
 	})
 	t.Run("the copy stalls", func(t *testing.T) {
 		x := start(t)
@@ -354,6 +409,49 @@ func TestFillingDisk(t *testing.T) {
 		x.run(1)
 	}
 	x.expect(strings.Repeat("[3 2]", 5)+strings.Repeat("[1 2]", 3), "")
+}
+
+// The brokers of a development cluster share one file system.
+func TestFillingDisk_AllBrokers(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.other = map[event.NodeID]int64{1: 91, 2: 91, 3: 91}
+	x.run(3 * timeout)
+	x.expect("[1 2 3]", "no-space no-space no-space")
+	if len(x.log) != 3 {
+		t.Errorf("logged %q", x.log)
+	}
+}
+
+func TestSlowDisk_CatchingUp(t *testing.T) {
+	for name, begin := range map[string]func(x *cluster){
+		"a new replica": func(x *cluster) { x.reassign(event.Reassignment{Replicas: on(1, 2, 4)}) },
+		"a restart": func(x *cluster) {
+			x.set("", metadata.ReplacementTimeout, "900000")
+			x.fence(4, true)
+			x.fence(4, false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, "aaaa", on(1, 2, 3), on(1, 2, 4))
+			begin(x)
+			x.flush[4] = 200 * event.Millisecond
+			x.run(60)
+			x.catchUp()
+			x.run(10)
+			if x.im.Broker(4).Slow {
+				t.Fatal("the broker is demoted for catching up")
+			}
+			x.run(10)
+			if !x.im.Broker(4).Slow {
+				t.Fatal("the broker is still slow, but not demoted")
+			}
+			x.set("", metadata.HealingSlowFlush, "0")
+			x.run(1)
+			if x.im.Broker(4).Slow {
+				t.Error("demotion is disabled, but the broker is not restored")
+			}
+		})
+	}
 }
 
 func TestSlowDisk(t *testing.T) {
@@ -409,5 +507,37 @@ func TestBalance(t *testing.T) {
 	x.run(100)
 	if x.healer.Actions() != actions {
 		t.Error("a balanced cluster keeps moving")
+	}
+}
+
+// BenchmarkRun times a pass over 100,000 partitions on 30 brokers, which must stay far below a broker's session.
+func BenchmarkRun(b *testing.B) {
+	x := newCluster(b, strings.Repeat("abc", 10), on(1, 2, 3))
+	x.c = controller.New(controller.Config{
+		Settings: x.settings, Rand: rand.New(2), MaxBytes: 1 << 30, MaxPartitions: 1 << 20, MaxTopics: 10,
+	})
+	records, _ := x.c.CreateTopics(x.im,
+		&event.CreateTopics{Topics: []event.CreateTopic{{Name: "large", Partitions: 100_000, Replicas: 3}}})
+	x.apply(records...)
+	in := Input{Now: x.now, Image: x.im, Settings: x.settings, Outages: &x.outages, Quorum: x}
+	for _, fullDisks := range []event.NodeID{0, 1, 29, 30} {
+		b.Run(fmt.Sprint(fullDisks, " full disks"), func(b *testing.B) {
+			for b.Loop() {
+				b.StopTimer()
+				h, large := New(x.c, 0), x.im.TopicNamed("large")
+				for broker := range x.im.Brokers() {
+					disk := event.DiskLoad{Stores: broker.Directories[1:], Size: 100e9, Free: 50e9}
+					if broker.Node <= fullDisks {
+						disk.Free = 9e9
+					}
+					h.Report(x.now, broker, &event.LoadReport{Disks: []event.DiskLoad{disk}})
+				}
+				for p := range large.Partitions() {
+					h.loads[large.TP(p.Number)] = event.PartitionLoad{Bytes: 8e6}
+				}
+				b.StartTimer()
+				h.Run(in, &event.Buf{})
+			}
+		})
 	}
 }

@@ -22,6 +22,9 @@ type Healer struct {
 	moves   []*move
 	balance balanceState
 
+	stranded   []event.NodeID // brokers that have been overdue since too many are down
+	graceUntil event.Time     // no broker is overdue before this, because others have just returned
+
 	status  *event.HealingStatus
 	actions uint64
 }
@@ -29,6 +32,7 @@ type Healer struct {
 // report is what the controller knows about the disks of one incarnation of a broker.
 type report struct {
 	epoch   int64
+	since   event.Time // of the first one
 	at      event.Time
 	disks   []event.DiskLoad
 	filling []event.UUID // the first store of each disk that is being relieved
@@ -56,7 +60,7 @@ func New(c *controller.Controller, now event.Time) *Healer {
 func (h *Healer) Report(now event.Time, b *metadata.Broker, load *event.LoadReport) {
 	r := h.reports[b.Node]
 	if r == nil || r.epoch != b.Epoch {
-		r = &report{epoch: b.Epoch}
+		r = &report{epoch: b.Epoch, since: now}
 		h.reports[b.Node] = r
 	}
 	r.at, r.disks = now, load.Disks
@@ -101,6 +105,7 @@ type pass struct {
 	h       *Healer
 	out     *event.Buf
 	timeout event.Time // replica.replacement.timeout.ms
+	rate    int64      // self.healing.throttled.rate
 
 	nodes      []*node // the registered brokers by ID, then the unregistered ones that have replicas
 	byID       map[event.NodeID]*node
@@ -119,9 +124,12 @@ type node struct {
 	shards []int            // where the controller chooses: those that get new replicas, all on one disk
 	outage event.Time       // for how long it has been fenced or has had an offline disk
 	down   int              // its replicas that this affects
+	behind int              // its other replicas that are not in sync
 	// copies and copyBytes describe the replicas that reassignments are adding to it.
 	copies    int
 	copyBytes int64
+	// sending and receiving are the parts of its throttles that new records of the controller's moves use up.
+	sending, receiving int64
 }
 
 type partition struct {
@@ -140,7 +148,7 @@ func (h *Healer) Run(in Input, out *event.Buf) []metadata.Record {
 		return nil
 	}
 	v := &pass{Input: in, h: h, out: out, byID: map[event.NodeID]*node{}}
-	v.timeout = v.duration(metadata.ReplacementTimeout)
+	v.timeout, v.rate = v.duration(metadata.ReplacementTimeout), v.Settings.Int64(metadata.HealingRate)
 	if h.status != nil {
 		v.status.Actions = slices.Clone(h.status.Actions)
 	}
@@ -183,7 +191,7 @@ func (v *pass) survey() {
 			n.shards = n.emptiestShards(controller.ShardChoices(v.Image, b))
 		}
 	}
-	h.reports = reports
+	h.reports, v.partitions = reports, make([]partition, 0, len(h.loads))
 	for t := range v.Image.StoredTopics() {
 		for meta := range t.Partitions() {
 			p := partition{Partition: meta, topic: t, hold: h.holds[t.TP(meta.Number)]}
@@ -191,6 +199,8 @@ func (v *pass) survey() {
 			for _, id := range p.Replicas {
 				if n := v.node(id); v.isDown(n, &p) {
 					n.down++
+				} else if !slices.Contains(p.ISR, id) {
+					n.behind++
 				}
 			}
 			v.partitions = append(v.partitions, p)
@@ -232,7 +242,7 @@ func (v *pass) isOverdue(n *node) bool {
 	if mutant.Enabled(mutant.HealIgnoresTimeout) {
 		return true
 	}
-	return n.broker == nil || n.outage >= v.timeout
+	return n.broker == nil || n.outage >= v.timeout && v.Now >= v.h.graceUntil
 }
 
 // isLost reports whether broker id's replica of p should be given up.
@@ -268,6 +278,7 @@ func (v *pass) checkPause() {
 	if mutant.Enabled(mutant.HealIgnoresMassLoss) {
 		limit = brokers
 	}
+	v.trackMassLoss(down, len(down) > limit)
 	leftMs := v.Settings.Int64(metadata.HealingPausedUntil) - v.WallMs
 	if mutant.Enabled(mutant.HealIgnoresMaintenance) {
 		leftMs = 0
@@ -288,6 +299,25 @@ func (v *pass) checkPause() {
 	}
 }
 
+// trackMassLoss restarts the timeout if a mass loss ends because brokers return from a long outage. The others are
+// probably starting too, as when a rack gets its power back. The restart of a healthy broker delays nothing.
+func (v *pass) trackMassLoss(down []event.NodeID, tooMany bool) {
+	h := v.h
+	if tooMany {
+		for _, id := range except(down, h.stranded) {
+			if v.node(id).outage >= v.timeout {
+				h.stranded = append(h.stranded, id)
+			}
+		}
+		return
+	}
+	returned := func(id event.NodeID) bool { return v.byID[id] != nil && v.byID[id].isActive() }
+	if slices.ContainsFunc(except(h.stranded, down), returned) {
+		h.graceUntil = v.Now + v.timeout
+	}
+	h.stranded = nil
+}
+
 func (v *pass) isPaused() bool { return v.status.Paused.Kind != "" }
 
 // describeOutages adds a note for each broker that is down, unless the pass has already explained why it waits.
@@ -299,8 +329,8 @@ func (v *pass) describeOutages() {
 		}
 		switch {
 		case n.down > 0 && !v.isOverdue(n):
-			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; its replicas are replaced after %s", n.id, what,
-				formatTime(n.outage), formatTime(v.timeout))
+			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; its replicas are replaced in %s", n.id, what,
+				formatTime(n.outage), formatTime(max(v.timeout-n.outage, v.h.graceUntil-v.Now)))
 		case n.down > 0 && v.isPaused():
 			v.waitFor(WaitPaused, n.id, n.down, "the replicas of broker %d are lost, but self-healing is paused", n.id)
 		case n.down == 0 && n.broker != nil && n.broker.Fenced && v.isOverdue(n):

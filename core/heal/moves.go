@@ -84,14 +84,19 @@ func (v *pass) continueMove(p *partition, m *move) {
 	v.h.moves = append(v.h.moves, next)
 	v.status.Moves++
 	v.status.MoveBytes += p.load.Bytes * int64(len(p.Adding))
+	v.reserveThrottles(p, p.Adding)
 
 	// A broker shares its rate among the copies, and some of it goes to new records.
-	expectedSeconds := 2 * minCopies * p.load.Bytes / v.Settings.Int64(metadata.HealingRate)
-	late := int64((v.Now-next.started-v.timeout)/event.Second) > expectedSeconds
+	expectedSeconds := 2 * minCopies * p.load.Bytes / v.rate
+	late := int64((v.Now-next.started-v.timeout)/event.Second) > expectedSeconds || p.load.WriteRate >= v.rate
 	copying := slices.ContainsFunc(p.Adding, func(id event.NodeID) bool { return !slices.Contains(p.ISR, id) })
 	for _, id := range controller.TargetReplicas(p.Partition) {
 		switch {
 		case slices.Contains(p.ISR, id):
+		case p.Leader == metadata.NoLeader:
+			if slices.Contains(p.Adding, id) {
+				v.waitFor(WaitNoLeader, id, 1, "broker %d copies %s when that has a leader again", id, p)
+			}
 		case !copying:
 			v.waitFor(WaitOutOfSync, id, 1, "the move of %s is copied, and ends when broker %d is in sync too", p, id)
 		case late && slices.Contains(p.Adding, id):
@@ -141,23 +146,44 @@ func (v *pass) setTarget(p *partition, to []event.NodeID, cause event.MoveCause)
 	sources := v.storesOf(p, except(from, to))
 	v.h.moves = append(v.h.moves, &move{tp: p.tp(), to: adding, sources: sources, bytes: p.load.Bytes, started: v.Now})
 	v.reserve(p, except(adding, p.Adding), except(sources, v.storesOf(p, p.Removing)))
+	v.reserveThrottles(p, except(adding, p.Adding))
 	v.status.Moves++
 	v.status.MoveBytes += p.load.Bytes * int64(len(adding))
 }
 
-// isBusy reports whether broker id should finish some copies before it starts another.
-func (v *pass) isBusy(id event.NodeID) bool {
+// reserveThrottles accounts for the new records that the copies of p to the given brokers must keep up with. A copy
+// counts for at most a quarter of the throttle, so that one which can never finish does not hold up the quiet ones.
+func (v *pass) reserveThrottles(p *partition, to []event.NodeID) {
+	share := min(p.load.WriteRate, v.rate/4)
+	for _, id := range to {
+		if n := v.node(id); n.isActive() && p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, id) {
+			n.receiving += share
+			v.node(p.Leader).sending += share
+		}
+	}
+}
+
+// overloadsThrottle reports whether new records would take more than half of the throttle of p's leader, or of broker
+// id, if p were copied there beside other copies. Copies that each finish alone may never finish together.
+func (v *pass) overloadsThrottle(p *partition, id event.NodeID) bool {
+	used := max(v.node(id).receiving, v.node(p.Leader).sending)
+	return used > 0 && used+p.load.WriteRate > v.rate/2
+}
+
+// isBusy reports whether other copies should finish before broker id starts one of p, which has a leader.
+func (v *pass) isBusy(p *partition, id event.NodeID) bool {
 	n := v.node(id)
 	return len(v.records) >= maxRecords || n.copies >= maxCopies ||
-		n.copies >= minCopies && n.copyBytes/copySeconds >= v.Settings.Int64(metadata.HealingRate)
+		n.copies >= minCopies && n.copyBytes/copySeconds >= v.rate || v.overloadsThrottle(p, id)
 }
 
 // withdrawMoves takes a new replica out of a move if it is lost, or if its disk has filled up before it is in sync. A
-// later pass looks for another broker.
+// later pass looks for another broker. A partition without a leader keeps its incomplete copy, which may be all that
+// is left of it.
 func (v *pass) withdrawMoves() {
 	for i := 0; v.status.Moves > 0 && i < len(v.partitions) && len(v.records) < maxRecords; i++ {
 		p := &v.partitions[i]
-		if !p.IsHealing() || p.changed {
+		if !p.IsHealing() || p.changed || p.Leader == metadata.NoLeader {
 			continue
 		}
 		for k, id := range p.Adding {
@@ -213,7 +239,7 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 		c.Partitions[i] = planner.Partition{
 			Replicas: controller.TargetReplicas(p.Partition), Bytes: p.load.Bytes, Traffic: p.load.Traffic,
 			Rank:  rand.Mix2(binary.LittleEndian.Uint64(p.topic.ID[:]), uint64(p.Number)),
-			Fixed: p.hold.until != 0 || p.topic.IsDeleted(),
+			Fixed: p.hold.until != 0 || p.topic.IsDeleted() || p.load.WriteRate >= v.rate,
 		}
 	}
 	return planner.New(c)

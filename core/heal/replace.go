@@ -102,8 +102,9 @@ func (v *pass) waitsForTarget(p *partition, from, to event.NodeID, refusal plann
 		v.waitFor(WaitNoSpace, from, 1, "%s should leave broker %d, but its %d bytes would bring any other disk too "+
 			"close to %s. Add a broker or disk space, or shorten retention", p, from, p.load.Bytes,
 			metadata.HealingFullPercent)
-	case v.isBusy(to):
-		v.waitFor(WaitQueued, from, 1, "%s leaves broker %d when broker %d has finished other copies", p, from, to)
+	case v.isBusy(p, to):
+		v.waitFor(WaitQueued, from, 1, "%s leaves broker %d when brokers %d and %d have finished other copies", p, from,
+			p.Leader, to)
 	default:
 		return false
 	}

@@ -49,7 +49,10 @@ func (v *pass) demoteSlowBrokers() {
 		switch {
 		case n.broker.Slow:
 			v.restoreIfRecovered(n, s)
+		case v.isCatchingUp(n):
+			s.samples = 0
 		case s.samples < minSlowSamples || s.slowUntil-s.slowSince < v.duration(metadata.HealingSlowTimeout):
+		case v.Now-s.slowUntil > reportLifetime: // it has flushed nothing lately
 		case v.isPaused():
 			v.waitFor(WaitPaused, n.id, 0, "the disk of broker %d is slow, but self-healing is paused", n.id)
 		case marked >= limit:
@@ -68,6 +71,12 @@ func (v *pass) demoteSlowBrokers() {
 	if len(v.records) == 0 && marked > 0 {
 		v.moveLeaders()
 	}
+}
+
+// isCatchingUp reports whether n copies new replicas, or what it missed before it started. That can saturate a healthy
+// disk, and demoting n would take it out of the ISRs just when the cluster is short of replicas.
+func (v *pass) isCatchingUp(n *node) bool {
+	return n.copies > 0 || n.behind > 0 && v.Now < n.report.since+v.timeout
 }
 
 // judge compares a new measurement of n with the median of the other brokers' latest.
@@ -107,6 +116,8 @@ func (v *pass) restoreIfRecovered(n *node, s *diskSpeed) {
 	switch {
 	case v.isSuspended():
 		reason = "self-healing is paused"
+	case v.duration(metadata.HealingSlowFlush) == 0:
+		reason = metadata.HealingSlowFlush + " is 0"
 	case v.Now-max(s.slowUntil, v.h.started) < required:
 		v.waitFor(WaitSlowDisk, n.id, 0, "broker %d is demoted until its disk has been fast for %s. Its flushes take "+
 			"%d ms, and those of the others %d ms", n.id, formatTime(required), s.flush/event.Millisecond,

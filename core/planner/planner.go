@@ -149,8 +149,11 @@ func (pl *Planner) moveToBest(p *partition, from *host, keepSpread bool) (event.
 	var to *host
 	refusal := NoBroker
 	for _, h := range pl.hosts {
+		if refusal == NoSpace && h.lacksRoom(p) || keepSpread && !p.keepsSpread(from, h) {
+			continue // before canTake, which costs far more
+		}
 		switch eligible, fits := pl.canTake(p, h); {
-		case !eligible || keepSpread && !p.keepsSpread(from, h):
+		case !eligible:
 		case !fits:
 			refusal = NoSpace
 		case to == nil || p.compareTargets(from, h, to) < 0:
@@ -193,6 +196,11 @@ func (pl *Planner) canTake(p *partition, h *host) (eligible, fits bool) {
 		return disk >= 0, disk >= 0
 	}
 	return disk >= 0, disk >= 0 && p.Bytes <= h.Room[disk]
+}
+
+// lacksRoom reports whether p fits on none of the disks of h.
+func (h *host) lacksRoom(p *partition) bool {
+	return !slices.ContainsFunc(h.Room, func(room int64) bool { return p.Bytes <= room })
 }
 
 // move replaces from with to among the replicas of p. from gains no room, because its copy stays until the move ends.
