@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -42,6 +43,7 @@ type segmentReader struct {
 	in       *bufio.Reader
 	position int64 // of the next batch
 	limit    int64 // byte position to stop at; -1 for the end of the file
+	alone    bool  // the file has a hole, and is read without its store
 	buf      []byte
 }
 
@@ -50,7 +52,41 @@ func openSegment(s segment) (*segmentReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &segmentReader{file: file, in: bufio.NewReaderSize(file, 1<<20), limit: s.written}, nil
+	var in io.Reader = file
+	if s.store != nil {
+		in = &filledFile{file: file, segment: s}
+	}
+	return &segmentReader{
+		file: file, in: bufio.NewReaderSize(in, 1<<20), limit: s.written, alone: s.store == nil && isSparse(file),
+	}, nil
+}
+
+// isSparse reports whether less space is allocated for a file than its size needs.
+func isSparse(file *os.File) bool {
+	info, err := file.Stat()
+	if err != nil {
+		return false
+	}
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Blocks*512 < info.Size()
+}
+
+// filledFile reads a segment file, and takes the bytes of its holes from retained journal chunks.
+type filledFile struct {
+	file     *os.File
+	segment  segment
+	position int64
+	err      error // why the bytes at position are unavailable
+}
+
+func (f *filledFile) Read(p []byte) (int, error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	n, err := f.file.Read(p)
+	n, f.err = f.segment.store.Retained.Fill(p[:n], f.position, f.segment.read)
+	f.position += int64(n)
+	return n, err
 }
 
 func (r *segmentReader) close() error { return r.file.Close() }
@@ -70,6 +106,9 @@ func (r *segmentReader) next() (b record.Batch, position int64, err error) {
 		b, err = r.readBatch(size)
 	}
 	if err != nil {
+		if r.alone && !errors.Is(err, errPartialBatch) {
+			err = fmt.Errorf("%w (the file is sparse, so records may be in the journal: pass the data directory)", err)
+		}
 		return nil, position, &damageError{position, err}
 	}
 	r.position += int64(size)
