@@ -69,7 +69,17 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 		minCopies = w.external.lowestMinISR(tp, im.MinISR().Of(topic, part))
 	}
 	holds := func(other *node) bool { return other.holdsBatch(tp, offset, p.Batch) }
-	if copies := w.countDurableCopies(n, part, holds, minCopies); copies < minCopies {
+	copies := w.countDurableCopies(n, part, holds, minCopies)
+	if copies < minCopies && n.hasDeleted(tp, offset) {
+		// While the response waited for another partition, a reassignment may have replaced a replica that held the
+		// batch with one that starts after it.
+		for id, other := range w.nodes {
+			if other != n && !slices.Contains(part.Replicas, event.NodeID(id)) && holds(other) {
+				copies++
+			}
+		}
+	}
+	if copies < minCopies {
 		w.Report(property.DurableBeforeAck, fmt.Sprintf(
 			"broker %d: the batch for %s-%d at offset %d was acknowledged with acks=all while durable on %d replicas, "+
 				"expected at least %d", n.id, topic.Name, p.Partition, offset, copies, minCopies),
