@@ -33,7 +33,9 @@ func (n *node) createWorkers(hard store.HardState) bool {
 	seed := fault.NewRand(n.w.plan.Header.Seed, fault.StreamIdentity, randKey).At(draw)
 	n.stages++
 	n.reshard, n.workers = nil, nil
-	if broker.NeedsReshard(hard, n.shards()) && !broker.AddsShards(hard, n.shards(), n.w.plan.Header.LogDirs) {
+	// The server refuses another broker's directory before it considers resharding.
+	if n.swapped == nil && broker.NeedsReshard(hard, n.shards()) &&
+		!broker.AddsShards(hard, n.shards(), n.w.plan.Header.LogDirs) {
 		m, err := broker.NewReshard(n.config(seed, false), hard)
 		if err != nil {
 			n.w.Fail(property.InvalidPlan, "broker configuration: "+err.Error())
