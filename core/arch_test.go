@@ -47,10 +47,11 @@ var policy = []row{
 	{"core/store/internal/format", "core/event core/record core/journal", "", "file codecs hold no store state"},
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/journal core/store/*", "",
 		"the store persists logs and the journal, and does not depend on replication"},
+	{"core/dirlayout", "core/event core/wire", "", "a codec that requests and records share holds no state"},
 	{"core/metadata",
 		"core/rand core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait " +
 			"core/rand " +
-			"core/wire", "",
+			"core/wire core/dirlayout", "",
 		"the metadata image depends only on metadata records"},
 	{"core/replica core/raft",
 		"core/event core/invariant core/record core/timer core/log core/producer core/quorum core/wait core/rand", "",
@@ -107,7 +108,7 @@ var policy = []row{
 	{"net/*", "core/event core/record core/invariant net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
-	{"server/api", "core/event core/record core/invariant core/wire net/* server/condition",
+	{"server/api", "core/dirlayout core/event core/record core/invariant core/wire net/* server/condition",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},
 	{"io_uring/*", "core/event core/invariant io_uring/*", "golang.org/x/sys", "a disk loop only executes effects"},

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"github.com/highwater-log/highwater/core/dirlayout"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/wire"
 )
@@ -74,7 +75,7 @@ func (b *RegisterBrokerRecord) decode(r *wire.Reader, v int16) {
 		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
 		case tag == tagLayout:
-			b.Layout = readLayout(field)
+			b.Layout = dirlayout.Read(field)
 		case tag == tagSlow:
 			b.Slow = field.Int8() != 0
 		}
@@ -122,7 +123,7 @@ func (b *BrokerRegistrationChangeRecord) decode(r *wire.Reader, v int16) {
 		case tag == tagOffline:
 			b.Offline = readUUIDs(field)
 		case tag == tagLayout:
-			b.Layout = readLayout(field)
+			b.Layout = dirlayout.Read(field)
 		case tag == tagSlow:
 			b.Slow = field.Int8()
 		case tag == 2 && v >= 2:
@@ -148,41 +149,6 @@ func (p *ProducerIDsRecord) decode(r *wire.Reader, _ int16) {
 // addLayout adds a layout whose default is nil.
 func (t *tagSet) addLayout(l *event.Layout) {
 	if l != nil {
-		t.add(tagLayout, func(w *wire.Writer) { w.Raw(EncodeLayout(l)) })
+		t.add(tagLayout, func(w *wire.Writer) { w.Raw(dirlayout.Encode(l)) })
 	}
-}
-
-// EncodeLayout returns l as it appears in a registration request or record.
-func EncodeLayout(l *event.Layout) []byte {
-	w := wire.NewWriter(nil)
-	w.Uint16(uint16(l.Hashed))
-	w.CompactString(l.Cordoned)
-	w.CompactArray(len(l.Dirs))
-	for _, d := range l.Dirs {
-		w.CompactString(d.Path)
-		w.CompactArray(len(d.Shards))
-		for _, shard := range d.Shards {
-			w.Int8(int8(shard))
-		}
-	}
-	return w.Bytes()
-}
-
-// DecodeLayout reverses EncodeLayout.
-func DecodeLayout(p []byte) (*event.Layout, error) {
-	r := wire.NewReader(p)
-	l := readLayout(r)
-	return l, r.End()
-}
-
-func readLayout(r *wire.Reader) *event.Layout {
-	l := &event.Layout{Hashed: int(r.Uint16()), Cordoned: r.CompactString()}
-	for range r.CompactArray(2) {
-		d := event.LogDir{Path: r.CompactString()}
-		for range r.CompactArray(1) {
-			d.Shards = append(d.Shards, int(uint8(r.Int8())))
-		}
-		l.Dirs = append(l.Dirs, d)
-	}
-	return l
 }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/dirlayout"
 	"github.com/highwater-log/highwater/core/event"
-	coremetadata "github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
@@ -53,7 +53,7 @@ func brokerRegistrationRequest(sent event.Body) kmsg.Request {
 	}
 	setString(&req.UnknownTags, tagOffline, string(offline))
 	if b.Layout != nil {
-		req.UnknownTags.Set(tagLayout, coremetadata.EncodeLayout(b.Layout))
+		req.UnknownTags.Set(tagLayout, dirlayout.Encode(b.Layout))
 	}
 	return req
 }
@@ -91,7 +91,7 @@ func decodeBrokerRegistration(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	}
 	if data := taggedString(&req.UnknownTags, tagLayout); data != "" {
 		var err error
-		b.Layout, err = coremetadata.DecodeLayout([]byte(data))
+		b.Layout, err = dirlayout.Decode([]byte(data))
 		if err != nil {
 			return nil, nil
 		}

@@ -1,0 +1,7 @@
+// Package dirlayout encodes the list of a broker's data directories and their shards (ADR 0087). The BrokerRegistration
+// request and the registration records of the metadata log carry the same bytes in a tagged field:
+//
+//	uint16           event.Layout.Hashed
+//	compact string   event.Layout.Cordoned
+//	compact array    for each directory: its path as a compact string, then a compact array of one-byte shard numbers
+package dirlayout
