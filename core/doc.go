@@ -4,6 +4,7 @@
 //	event  invariant  mutant      events and effects, invariant checks, mutation testing
 //	rand  wire                    deterministic random numbers, Kafka's primitive encodings
 //	record  quorum  timer         record batches, majority arithmetic, deadlines and backoff
+//	dirlayout                     the encoding of a broker's directories and shards
 //	fair                          the share of a pool that one principal may hold
 //	log  journal                  per-partition log state, the write-ahead log
 //	producer  wait                idempotent producer state, requests in progress
