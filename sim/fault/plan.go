@@ -258,12 +258,15 @@ type Store struct {
 	CheckpointAt  int        `json:"checkpoint_percent"`
 	TailBytes     int64      `json:"tail"`
 	CacheBytes    int64      `json:"read_cache,omitempty"`
+	CacheReadAge  event.Time `json:"read_cache_age_ns,omitempty"`
 	IndexBytes    int64      `json:"index_cache,omitempty"`
 	MaxReads      int        `json:"max_reads,omitempty"`
 	SegmentBytes  int64      `json:"segment"`
 	IndexInterval int64      `json:"index_interval"`
 	MaxReadBytes  int64      `json:"max_read"`
 	ScrubPeriod   event.Time `json:"scrub_ns,omitempty"`
+
+	Retain *RetainLimits `json:"retain,omitempty"` // nil if no journal chunks are retained
 }
 
 // Op is one client operation. It starts once the client is free and Pause has elapsed since its previous one.
