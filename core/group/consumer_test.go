@@ -84,7 +84,7 @@ func TestKafka44_CommitToConsumerGroup(t *testing.T) {
 	h.is("higher epoch", h.code(commitOf(a.Member, 4, "t", 1, 0)), event.CodeStaleMemberEpoch)
 	h.is("previous epoch, partition kept", h.code(commitOf(a.Member, 2, "t", 1, 0)), event.CodeNone)
 	h.is("previous epoch, one given up", h.Call(commitOf(a.Member, 2, "t", 1, 0, 5)).Reply,
-		"&{NONE [STALE_MEMBER_EPOCH STALE_MEMBER_EPOCH]}")
+		"&{NONE  [STALE_MEMBER_EPOCH STALE_MEMBER_EPOCH]}")
 	h.is("previous epoch, partition gained since", h.code(commitOf(b.Member, 2, "t", 1, 5)), event.CodeStaleMemberEpoch)
 	h.is("OffsetFetch", h.code(&event.OffsetFetch{GroupID: "g", MemberID: "a", MemberEpoch: 2}),
 		event.CodeStaleMemberEpoch)

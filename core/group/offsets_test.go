@@ -108,7 +108,7 @@ func TestOffsets_InvalidPartitionsFailAlone(t *testing.T) {
 	req.Topics[0].Partitions[0].Metadata = strings.Repeat("x", 4096)
 	req.Topics[0].Partitions[1].Metadata = strings.Repeat("x", 4097)
 	h.is("commit", h.Call(req).Reply,
-		"&{NONE [NONE OFFSET_METADATA_TOO_LARGE UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION]}")
+		"&{NONE  [NONE OFFSET_METADATA_TOO_LARGE UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION]}")
 	h.is("huge commit", h.code(commitOf(event.Member{}, -1, "t", 4, make([]int32, 5000)...)),
 		event.CodeInvalidCommitOffsetSize)
 	h.is("records", len(h.Records()), 1)

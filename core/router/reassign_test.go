@@ -20,7 +20,7 @@ func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 			"&{[{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}",
 		},
 		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
-			"&{NONE [{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}"},
+			"&{NONE  [{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}"},
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{REQUEST_TIMED_OUT []}"},
 	} {
 		s := ready(t)
@@ -55,10 +55,10 @@ func TestListReassignments(t *testing.T) {
 	}
 	on := event.PartitionNamed{Name: "a", Partition: 3}
 	for got, want := range map[string]string{
-		list():   "&{NONE [{{a 3} [3 1 2] [3] [2]}]}",
-		list(on): "&{NONE [{{a 3} [3 1 2] [3] [2]}]}",
+		list():   "&{NONE  [{{a 3} [3 1 2] [3] [2]}]}",
+		list(on): "&{NONE  [{{a 3} [3 1 2] [3] [2]}]}",
 		list(event.PartitionNamed{Name: "a", Partition: 2}, event.PartitionNamed{Name: "a", Partition: 99},
-			event.PartitionNamed{Name: "x"}): "&{NONE []}",
+			event.PartitionNamed{Name: "x"}): "&{NONE  []}",
 	} {
 		if got != want {
 			t.Errorf("%s, want %s", got, want)
