@@ -102,7 +102,7 @@ func TestKafka44_Version2(t *testing.T) {
 func TestKafka44_Version1(t *testing.T) {
 	h := newHarness(t)
 	h.is("write before add", h.do(h.write(0, false)), "&{TRANSACTION_ABORTABLE 0}")
-	h.is("add", h.do(add(0, "t", 0)), "&{NONE [NONE]}")
+	h.is("add", h.do(add(0, "t", 0)), "&{NONE  [NONE]}")
 	h.is("write", h.do(h.write(0, false)), "&{NONE 0}")
 	h.is("commit", h.do(end(1, 0, true)), "&{NONE 100 0}")
 	h.is("late write", h.do(h.write(0, false)), "&{TRANSACTION_ABORTABLE 0}")
@@ -168,10 +168,10 @@ func TestMarkers_FollowThePrepareRecordAndAreResent(t *testing.T) {
 	next := h.Call(add(0, "t", 0))
 	h.is("held request", next.Reply, nil)
 	h.Advance(maxWait)
-	h.is("held too long", next.Reply, "&{CONCURRENT_TRANSACTIONS []}")
+	h.is("held too long", next.Reply, "&{CONCURRENT_TRANSACTIONS  []}")
 	h.is("retried markers", len(h.Sent), 1)
 	h.Reload()
-	h.is("next transaction", h.do(add(0, "t", 0)), "&{NONE [NONE]}")
+	h.is("next transaction", h.do(add(0, "t", 0)), "&{NONE  [NONE]}")
 	h.is("markers", h.markers, "[{{100 0} true 0 false 0} {{100 0} true 1 false 0} {{100 0} true 1 false 0}]")
 	h.Apply(&metadata.RemoveTopicRecord{Topic: h.topic})
 	h.Call(end(1, 0, false))
@@ -235,10 +235,10 @@ func TestBadInput_ChangesNothing(t *testing.T) {
 		&event.ListTransactions{Pattern: "("}:                                 "&{INVALID_REGULAR_EXPRESSION ",
 		&event.EndTxn{}:                                                       "&{INVALID_REQUEST ",
 		end(1, 0, false):                                                      "&{INVALID_TXN_STATE ",
-		add(1, "t", 0):                                                        "&{NONE [PRODUCER_FENCED]",
-		add(0, "t", 0, 2, -1): "&{NONE [OPERATION_NOT_ATTEMPTED " +
+		add(1, "t", 0):                                                        "&{NONE  [PRODUCER_FENCED]",
+		add(0, "t", 0, 2, -1): "&{NONE  [OPERATION_NOT_ATTEMPTED " +
 			"UNKNOWN_TOPIC_OR_PARTITION UNKNOWN_TOPIC_OR_PARTITION]",
-		huge: "&{NONE [POLICY_VIOLATION ",
+		huge: "&{NONE  [POLICY_VIOLATION ",
 	} {
 		h.is(fmt.Sprintf("%T", req), fmt.Sprint(h.do(req))[:len(want)], want)
 	}
@@ -280,7 +280,7 @@ func TestIdleID_Expires(t *testing.T) {
 	h.is("state", h.state(), "Empty")
 	h.Advance(event.Second)
 	h.Reload()
-	h.is("add", h.do(add(0, "t", 0)), "&{NONE [INVALID_PRODUCER_ID_MAPPING]}")
+	h.is("add", h.do(add(0, "t", 0)), "&{NONE  [INVALID_PRODUCER_ID_MAPPING]}")
 	h.is("init", h.do(initAs(epoch(0))), "&{NONE 101 0}")
 }
 
