@@ -112,7 +112,7 @@ func (p *Profile) drawFamilies(s *Seq) {
 		p.Families = append(p.Families, lostCopies...)
 		p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
 		if p.LogDirs {
-			p.Families = append(p.Families, Chance{DiskLoss, 7, 8})
+			p.Families = append(p.Families, Chance{DiskLoss, 7, 8}, Chance{DiskChange, 2, 3})
 		}
 	case p.Cluster:
 		p.Families = append(p.Families, Chance{Wipe, 1, 4}, Chance{Swap, 1, 8})
