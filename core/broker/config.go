@@ -139,9 +139,6 @@ func Production(rng controller.Rand) Config {
 // IndexCacheBytes is the default size of a shard's cache of segment indexes.
 const IndexCacheBytes = 64 << 20
 
-// RetainAge is the default of store.RetainConfig.MaxAge.
-const RetainAge = 24 * 3600 * event.Second
-
 // DiskProbeInterval is the default of store.Config.ProbeAfter.
 const DiskProbeInterval = 2 * event.Second
 
@@ -162,7 +159,6 @@ func productionShard() store.Config {
 		IndexBytes: IndexCacheBytes, MaxReads: 32, ImageStep: 128, ProbeAfter: DiskProbeInterval, Alloc: alloc,
 		Retain: store.RetainConfig{
 			MaxRanges: 1 << 16, MinBatch: 4 << 10, MinRange: 128 << 10, Percent: 80, Slack: 512 << 20,
-			MaxAge: RetainAge,
 		},
 		CacheReadAge: 600 * event.Second,
 	}
@@ -195,7 +191,7 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetRetainAge sets for how long the shards retain journal chunks; 0 for never.
+// SetRetainAge sets for how long the shards retain journal chunks. The default is 0, for never.
 func (c *Config) SetRetainAge(age event.Time) {
 	for i := range c.Shards {
 		c.Shards[i].Retain.MaxAge = age

@@ -87,6 +87,7 @@ func (mm *metadataManager) heal(out *event.Buf) []metadata.Record {
 	return mm.healer().Run(heal.Input{
 		Now: mm.now, WallMs: mm.wall, Image: mm.image, Settings: mm.settings.At(mm.image, mm.node),
 		Outages: &mm.load.outages, Quorum: healedQuorum{mm, out},
+		Isolated: slices.Concat(mm.active.links.Demoted, mm.active.links.Stuck),
 		Links: controller.Links{
 			Broken: mm.active.links.Broken, Demoted: slices.Concat(mm.recentlyDemoted(), mm.active.links.Stuck),
 		},

@@ -96,6 +96,9 @@ type Input struct {
 	Settings *metadata.Settings // with the dynamic configs of Image
 	Outages  *Outages
 	Links    controller.Links
+	// Isolated lists the brokers that are demoted for a link that is still broken. Links.Demoted keeps a broker for a
+	// while longer, which is no reason to put a replica in a worse rack for good.
+	Isolated []event.NodeID
 	Quorum   Quorum
 }
 

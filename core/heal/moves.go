@@ -247,7 +247,7 @@ func (v *pass) newPlanner(margin int64) *planner.Planner {
 
 // canReceive reports whether n is fit for new replicas.
 func (v *pass) canReceive(n *node) bool {
-	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Links.Demoted, n.id) &&
+	return n.isActive() && len(n.disks) > 0 && !n.broker.Slow && !slices.Contains(v.Isolated, n.id) &&
 		!v.Image.IsCordoned(n.id)
 }
 

@@ -11,7 +11,7 @@ import (
 type diskSpeed struct {
 	flush      event.Time // the last one measured; 0 for none
 	measuredAt event.Time
-	judgedAt   event.Time // the measuredAt that was last compared with the other brokers
+	comparedAt event.Time // the measuredAt that was last compared with the other brokers
 	peers      event.Time // their median then
 
 	// Every one of the last samples measurements, from slowSince until slowUntil, was slow.
@@ -45,7 +45,7 @@ func (v *pass) demoteSlowBrokers() {
 			continue
 		}
 		s := &n.report.speed
-		v.judge(n, s)
+		v.compareSpeed(n, s)
 		switch {
 		case n.broker.Slow:
 			v.restoreIfRecovered(n, s)
@@ -79,12 +79,12 @@ func (v *pass) isCatchingUp(n *node) bool {
 	return n.copies > 0 || n.behind > 0 && v.Now < n.report.since+v.timeout
 }
 
-// judge compares a new measurement of n with the median of the other brokers' latest.
-func (v *pass) judge(n *node, s *diskSpeed) {
-	if s.measuredAt == s.judgedAt {
+// compareSpeed compares a new measurement of n with the median of the other brokers' latest.
+func (v *pass) compareSpeed(n *node, s *diskSpeed) {
+	if s.measuredAt == s.comparedAt {
 		return
 	}
-	s.judgedAt = s.measuredAt
+	s.comparedAt = s.measuredAt
 	var others []event.Time
 	for _, o := range v.nodes {
 		if o != n && o.isActive() && o.report != nil && o.report.speed.flush > 0 {

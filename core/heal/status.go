@@ -98,10 +98,10 @@ func (v *pass) publish() {
 	if v.h.status != nil {
 		old = *v.h.status
 	}
-	switch paused := &v.status.Paused; {
-	case paused.Kind == old.Paused.Kind:
+	switch paused := &v.status.Paused; paused.Kind {
+	case old.Paused.Kind:
 		paused.AtMs = old.Paused.AtMs
-	case paused.Kind == "":
+	case "":
 		v.out.Audit(event.Audit{Request: "self-healing resumes", Detail: "it was paused: " + old.Paused.Kind})
 	default:
 		paused.AtMs = v.WallMs

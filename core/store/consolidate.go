@@ -293,7 +293,7 @@ func (c *consolidator) moveRange(t moveTarget, r retained.Range, out *event.Buf)
 		}
 		end(out)
 	}
-	verify := true
+	verify := true //nolint:staticcheck // a mutant must be an if statement of its own
 	if mutant.Enabled(mutant.MoveUnverified) {
 		verify = false
 	}

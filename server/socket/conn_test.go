@@ -40,7 +40,8 @@ func TestConn_WritesEveryByteInOrder(t *testing.T) {
 	near, far := connect(t)
 	want := make([]byte, 4<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want) // never fails
-	bufs := make([][]byte, maxBuffers+1)          // more empty buffers than one system call accepts
+	// The list begins with more empty buffers than one system call accepts.
+	bufs := slices.Repeat([][]byte{nil}, maxBuffers+1)
 	rest := want[1<<20:]
 	for size := 0; len(rest) > 2<<20; size = (size + 1) % 700 {
 		bufs, rest = append(bufs, rest[:size]), rest[size:]

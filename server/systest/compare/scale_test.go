@@ -206,14 +206,14 @@ func TestScale_NetworkDelay(t *testing.T) {
 // Three dedicated controllers hold the metadata. Two brokers hold the only replicas, which stay empty: they stand in
 // for the hundreds that such a cluster would have.
 func TestScale_Partitions(t *testing.T) {
-	const perTopic, patience = 1000, 5 * time.Minute
+	const perTopic, maxWait = 1000, 5 * time.Minute
 	topics := scaled(1000)
 	name := fmt.Sprintf("compare: %d partitions", topics*perTopic)
 	nodes := startWithControllers(t, 3, 2)
 	first := &target.Cluster{Nodes: []target.Node{{Address: nodes[3].Address}}}
 	adm, begun := first.Admin(t), time.Now()
 	create := func(topic string, partitions int32) {
-		target.Eventually(t, patience, func() error {
+		target.Eventually(t, maxWait, func() error {
 			_, err := adm.CreateTopic(t.Context(), partitions, 1, nil, topic)
 			if errors.Is(err, kerr.TopicAlreadyExists) { // after a timeout
 				return nil
@@ -250,7 +250,7 @@ func TestScale_Partitions(t *testing.T) {
 
 	begun = time.Now()
 	nodes[4].Kill(t)
-	target.Until(t, patience, "the dead broker leads nothing", func() bool {
+	target.Until(t, maxWait, "the dead broker leads nothing", func() bool {
 		return !leads(t, nodes[3].Address, fmt.Sprint("t", topics-1), 5)
 	})
 	fmt.Printf("%s: broker killed, leaders changed after %.1f s\n", name, time.Since(begun).Seconds())

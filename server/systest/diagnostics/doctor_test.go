@@ -77,7 +77,8 @@ func TestDoctor_BesideBroker(t *testing.T) {
 		target.Must(t, client.ProduceSync(target.Deadline(t, timeout), &kgo.Record{Topic: "t"}).FirstErr())
 	}
 	snapshot := func() string {
-		return fmt.Sprint(target.Value(os.ReadDir(b.Data)), target.Value(os.ReadFile(filepath.Join(b.Data, "probe"))),
+		return fmt.Sprintf("%v %x %x", target.Value(os.ReadDir(b.Data)),
+			target.Value(os.ReadFile(filepath.Join(b.Data, "probe"))),
 			target.Value(os.ReadFile(filepath.Join(b.Data, "lock"))))
 	}
 	produce()
