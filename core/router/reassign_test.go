@@ -20,7 +20,7 @@ func TestReassign_RelaysResponseOrTimesOut(t *testing.T) {
 			"&{[{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}",
 		},
 		{&event.ElectLeaders{TimeoutMs: 100, Partitions: []event.PartitionNamed{a}}, &event.ElectLeadersReply{},
-			"&{NONE  [{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}"},
+			"&{NONE [{{a 3} REQUEST_TIMED_OUT The request timed out but may still take effect.}]}"},
 		{&event.ElectLeaders{TimeoutMs: 100, All: true}, &event.ElectLeadersReply{}, "&{REQUEST_TIMED_OUT []}"},
 	} {
 		s := ready(t)

@@ -75,7 +75,7 @@ func TestSlowDisk(t *testing.T) {
 		for _, p := range partitions(t, c) {
 			involved = involved || slices.Contains(p.ISR, 1)
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > maxWait {
 			t.Fatal("broker 1 is still in an ISR")
 		}
 	}

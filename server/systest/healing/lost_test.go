@@ -31,7 +31,7 @@ func TestLostBrokers(t *testing.T) {
 	t.Parallel()
 	c := start(t, process.DataDirs(t, 5), "replica.replacement.timeout.ms=30000")
 	for _, node := range []string{"4", "5"} {
-		target.Eventually(t, patience, func() error {
+		target.Eventually(t, maxWait, func() error {
 			_, err := c.Try(t, 0, "cluster remove-voter "+node)
 			return err
 		})
@@ -75,7 +75,7 @@ func TestLostBrokers(t *testing.T) {
 		if len(s.Healing.Actions) == 0 {
 			t.Error("the status lists no action")
 		}
-		target.Must(t, l.AwaitAck(target.Deadline(t, patience), 200))
+		target.Must(t, l.AwaitAck(target.Deadline(t, maxWait), 200))
 	}
 	verify()
 
@@ -135,7 +135,7 @@ func rebuild(t *testing.T, rate, size int) {
 			}
 		})
 	}
-	target.Must(t, client.Flush(target.Deadline(t, patience)))
+	target.Must(t, client.Flush(target.Deadline(t, maxWait)))
 
 	destroy(t, c, 2)
 	awaitStatus(t, c, "the pause", func(s *admin.Cluster) bool { return hasNote(s.Healing.Waits, "paused", 2) })
@@ -145,7 +145,7 @@ func rebuild(t *testing.T, rate, size int) {
 
 	var began time.Time
 	metadata := c.Admin(t)
-	for done, deadline := 0, time.Now().Add(patience); done < count; time.Sleep(50 * time.Millisecond) {
+	for done, deadline := 0, time.Now().Add(maxWait); done < count; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("only %d partitions are rebuilt", done)
 		}

@@ -28,8 +28,8 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	topic    = "orders"
-	patience = 3 * time.Minute
+	topic   = "orders"
+	maxWait = 3 * time.Minute
 )
 
 // start starts a broker for each data directory. By default, the tests work however full the machine's disk is.
@@ -50,7 +50,7 @@ func setConfig(t *testing.T, c *target.Cluster, key, value string) {
 // awaitStatus waits until check accepts the JSON output of `cluster status`, and returns that.
 func awaitStatus(t *testing.T, c *target.Cluster, what string, check func(*admin.Cluster) bool) (s *admin.Cluster) {
 	t.Helper()
-	target.Eventually(t, patience, func() error {
+	target.Eventually(t, maxWait, func() error {
 		r := c.Command(t, "cluster", "status", "--output", "json")
 		s = &admin.Cluster{}
 		if err := json.Unmarshal([]byte(r.Stdout), s); err != nil || s.Healing == nil || !check(s) {
@@ -73,7 +73,7 @@ func partitions(t *testing.T, c *target.Cluster) (list []kadm.PartitionDetail) {
 	t.Helper()
 	client := c.Admin(t)
 	defer client.Close()
-	target.Eventually(t, patience, func() error {
+	target.Eventually(t, maxWait, func() error {
 		topics, err := client.ListTopics(t.Context(), topic)
 		list = topics[topic].Partitions.Sorted()
 		return target.Expect(len(list) > 0, "no partitions: %w", err)
@@ -97,8 +97,8 @@ func startLoad(t *testing.T, c *target.Cluster, config ledger.Config) (l *ledger
 		t.Helper()
 		stop()
 		<-stopped
-		target.Must(t, l.Flush(target.Deadline(t, patience)))
-		verdict := target.Value(l.Check(target.Deadline(t, patience)))
+		target.Must(t, l.Flush(target.Deadline(t, maxWait)))
+		verdict := target.Value(l.Check(target.Deadline(t, maxWait)))
 		t.Log(verdict)
 		if !verdict.OK() || verdict.Acked == 0 {
 			t.Error("the log does not match the acknowledgements")
