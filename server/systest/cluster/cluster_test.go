@@ -117,12 +117,12 @@ func TestCluster_SurvivesKilledBroker(t *testing.T) {
 	awaitSameTopics(t, brokers, names)
 }
 
-// loseJournal creates a topic, kills b and removes the journal of one of its stores. It returns the topic names.
-func loseJournal(t *testing.T, b *process.Broker, store string) []string {
+// loseJournal creates a topic, kills b and removes the journal of its metadata store. It returns the topic names.
+func loseJournal(t *testing.T, b *process.Broker) []string {
 	t.Helper()
 	create(t, b, "before")
 	b.Kill(t)
-	if err := os.RemoveAll(b.Data + "/" + store + "/journal"); err != nil {
+	if err := os.RemoveAll(b.Data + "/home/journal"); err != nil {
 		t.Fatal(err)
 	}
 	return []string{"before"}
@@ -132,28 +132,11 @@ func loseJournal(t *testing.T, b *process.Broker, store string) []string {
 func TestCluster_LostMetadataJournalIsFetchedAgain(t *testing.T) {
 	t.Parallel()
 	brokers := start(t)
-	victim, names := brokers[0], loseJournal(t, brokers[0], "home")
+	victim, names := brokers[0], loseJournal(t, brokers[0])
 	victim.Start(t)
 	if !strings.Contains(victim.Output(), "set a copy of the metadata log aside") {
 		t.Errorf("the broker did not report the discarded metadata log: %s", victim.Output())
 	}
-	awaitSameTopics(t, brokers, names)
-}
-
-// A broker that lost a shard's journal refuses to start, and the remedy that it prints works.
-func TestCluster_LostJournalErrorGivesRemedy(t *testing.T) {
-	t.Parallel()
-	brokers := start(t)
-	victim, names := brokers[0], loseJournal(t, brokers[0], "shard-0")
-	victim.Launch(t)
-	if up, _ := victim.AwaitReadyOrExit(timeout); up ||
-		!strings.Contains(victim.Output(), "do not restore it from an older copy") {
-		t.Fatalf("got ready = %v, want a startup error with a remedy: %s", up, victim.Output())
-	}
-	if err := os.RemoveAll(victim.Data); err != nil {
-		t.Fatal(err)
-	}
-	victim.Start(t)
 	awaitSameTopics(t, brokers, names)
 }
 

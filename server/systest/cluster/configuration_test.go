@@ -60,7 +60,7 @@ func TestRoles_DedicatedController(t *testing.T) {
 	dirs := "log.dirs=" + data[1]
 	expectCommand(t, 0, "errors: 0", "config", "check", propertiesFile(t, dirs, "node.id=2"))
 	expectCommand(t, 10, "belongs to broker 2", "config", "check", propertiesFile(t, dirs, "node.id=3"))
-	expectCommand(t, 10, "num.shards=1", "config", "check",
+	expectCommand(t, 0, "errors: 0", "config", "check", // A member may gain a disk and a shard.
 		propertiesFile(t, dirs+","+t.TempDir(), "node.id=2", "num.shards=2"))
 }
 

@@ -132,11 +132,14 @@ func TestCanary_FollowsTheCluster(t *testing.T) {
 	added.Start(t) // A broker that returns gets a partition again.
 	k.awaitProbes(4)
 	added.Stop(t)
+	// Self-healing would otherwise replace the broker's replicas, sometimes before the canary has seen them.
+	s.await("admin", 0, "cluster maintenance start")
 	s.await("admin", 0, "cluster unregister-broker 4")
 	target.Until(t, timeout, "the series of broker 4 to go", func() bool {
 		return !strings.Contains(k.metrics(), `broker="4"`)
 	})
 	s.await("admin", 0, "cluster status", "1 topic(s) with 3 partition(s)")
+	s.await("admin", 0, "cluster maintenance end")
 	k.awaitProbes(1, 2, 3)
 	if deleted := s.run("admin", 0, "topic list --deleted"); strings.Contains(deleted, "__canary") {
 		t.Errorf("the old topic is in the trash:\n%s", deleted)

@@ -60,7 +60,7 @@ func runTraced(t *testing.T, binary string, connections, each int, args ...strin
 	}
 	// With -D, the broker stays our direct child and strace exits with it.
 	script := fmt.Sprintf("#!/bin/sh\nexec %s -D -f -q -xx -s 65536 -e signal=none -e "+
-		"trace=pwritev2,fdatasync,fsync,write,writev -o %s %s \"$@\"\n", tracer, log, binary)
+		"trace=pwritev2,fdatasync,fsync,write,writev,sendto,sendmsg -o %s %s \"$@\"\n", tracer, log, binary)
 	if err := os.WriteFile(wrapper, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func checkTrace(t *testing.T, trace string, requests int) (early []string, acked
 		switch c.name {
 		case "fdatasync", "fsync":
 			c.holds = volatile[c.fd]
-		case "write", "writev":
+		case "write", "writev", "sendto", "sendmsg":
 			if len(c.bytes) < 8 {
 				return
 			}
