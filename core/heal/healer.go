@@ -37,6 +37,8 @@ type report struct {
 	disks   []event.DiskLoad
 	filling []event.UUID // the first store of each disk that is being relieved
 	speed   diskSpeed
+	// wasInSync is set once all replicas of the broker have been in sync. Any later lag is not due to its start.
+	wasInSync bool
 }
 
 const (

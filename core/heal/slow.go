@@ -44,6 +44,7 @@ func (v *pass) demoteSlowBrokers() {
 		if !n.isActive() || n.report == nil {
 			continue
 		}
+		n.report.wasInSync = n.report.wasInSync || n.behind == 0
 		s := &n.report.speed
 		v.compareSpeed(n, s)
 		switch {
@@ -76,7 +77,7 @@ func (v *pass) demoteSlowBrokers() {
 // isCatchingUp reports whether n copies new replicas, or what it missed before it started. That can saturate a healthy
 // disk, and demoting n would take it out of the ISRs just when the cluster is short of replicas.
 func (v *pass) isCatchingUp(n *node) bool {
-	return n.copies > 0 || n.behind > 0 && v.Now < n.report.since+v.timeout
+	return n.copies > 0 || !n.report.wasInSync && v.Now < n.report.since+v.timeout
 }
 
 // compareSpeed compares a new measurement of n with the median of the other brokers' latest.
