@@ -3,15 +3,27 @@ package record
 // Combine returns the CRC-32C of two concatenated inputs from their separate CRCs, where n is the length of the
 // second in bytes. A CRC is a polynomial modulo the generator, and appending n bytes multiplies it by x^8n.
 func Combine(first, second uint32, n int64) uint32 {
-	shift, square := uint32(1)<<31, uint32(1)<<(31-8) // x^0 and x^8, bit-reversed
-	for ; n > 0; n >>= 1 {
-		if n&1 != 0 {
-			shift = product(square, shift)
+	for i := 0; n > 0; i, n = i+1, n>>8 {
+		if digit := byte(n); digit != 0 {
+			first = product(shifts[i][digit], first)
 		}
-		square = product(square, square)
 	}
-	return product(shift, first) ^ second
+	return first ^ second
 }
+
+// shifts[i][d] is x^8n modulo the generator, bit-reversed, for n = d * 256^i.
+var shifts = func() (table [8][256]uint32) {
+	step := uint32(1) << (31 - 8) // x^8
+	for i := range table {
+		power := uint32(1) << 31 // x^0
+		for d := range table[i] {
+			table[i][d] = power
+			power = product(step, power)
+		}
+		step = power
+	}
+	return table
+}()
 
 // castagnoliBits is the bit-reversed generator polynomial without its leading term.
 const castagnoliBits = 0x82f63b78

@@ -100,7 +100,7 @@ func (lw *logWriter) appendInline(p *Partition, batch record.Batch, out *event.B
 	}
 	seq, stored, memory := lw.stage(p, e, batch)
 	lw.applyAppend(p, stored, memory)
-	lw.retain.noteAppend(p, seq, len(batch))
+	lw.retain.noteAppend(p, seq, len(batch), e.CRC)
 	lw.parts.unwritten += int64(len(batch))
 	lw.trackInFlight(p, seq, batch.BaseOffset())
 }

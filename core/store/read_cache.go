@@ -12,9 +12,13 @@ import (
 // readCache keeps ranges of segments in memory for all readers, up to Config.CacheBytes. It copies nothing: it retains
 // the buffers of segment writes and of verified reads.
 //
-//	written ------------------------------------------> main (LRU)
-//	written without a reader --> unwatched (FIFO) --read--^
-//	read from disk --> probation (FIFO) --reread later--^
+//	written ----------------------------------------------------------> main (LRU)
+//	written without a reader ---------------> transient (FIFO) --read later--^
+//	                                             ^ served, in a first scan   |
+//	read from disk --> probation (FIFO) ---------+------------reread later---+
+//
+// Growing the cache costs page faults, while the buffers that it releases are reused. Data that is unlikely to be read
+// again therefore goes to the transient list, which is short.
 //
 // Probation is evicted first while it has more than a quarter of the cache, so a scan displaces no more than that. This
 // is a variant of 2Q (Johnson and Shasha, VLDB 1994).
@@ -22,7 +26,7 @@ type readCache struct {
 	*env
 
 	main, probation spanList
-	unwatched       spanList        // written to partitions without a recent reader; see Config.CacheReadAge
+	transient       spanList        // see Config.CacheReadAge
 	unread          int64           // bytes in probation that no reader has used yet
 	dropped         []*event.Buffer // of removed spans, for evict to release
 	stats           CacheStats
@@ -37,9 +41,8 @@ type CacheStats struct {
 
 const (
 	probationShare = 4
-	// maxUnwatched limits the unwatched list, in bytes. Growing the cache costs page faults, while the buffers that it
-	// releases are reused.
-	maxUnwatched = 64 << 20
+	// maxTransient limits the transient list, in bytes.
+	maxTransient = 64 << 20
 	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
 	// consumers rewind together.
 	correlatedPeriod = event.Second
@@ -56,6 +59,7 @@ type span struct {
 	list         *spanList
 	older, newer *span
 	served       int64 // bytes
+	loaded       bool  // was read from disk, and has been served
 	firstRead    event.Time
 }
 
@@ -104,6 +108,8 @@ type cachedFile struct {
 	cache *readCache
 	spans []*span // sorted and disjoint
 	loads []*load // in progress
+	// loadedTo is the end of the furthest load. A load below it suggests that the segment has several readers.
+	loadedTo int64
 }
 
 // search returns the index of the first span that ends after pos.
@@ -129,13 +135,14 @@ func (cf *cachedFile) gapEnd(pos, limit int64) int64 {
 
 // forget removes all spans of a segment that is truncated or leaves the log.
 func (cf *cachedFile) forget() {
+	cf.loadedTo = 0
 	for len(cf.spans) > 0 {
 		cf.cache.remove(cf.spans[0])
 	}
 }
 
 func (rc *readCache) isEnabled() bool { return rc.cfg.CacheBytes > 0 && rc.state == Ready }
-func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes + rc.unwatched.bytes }
+func (rc *readCache) size() int64     { return rc.main.bytes + rc.probation.bytes + rc.transient.bytes }
 
 // insert retains the first uncached part of data, which is whole batches at byte pos, and returns its size.
 func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte, memory *event.Buffer) int64 {
@@ -164,7 +171,7 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
 	l := &rc.main
 	if rc.cfg.CacheReadAge > 0 && rc.now >= p.cacheUntil {
-		l = &rc.unwatched
+		l = &rc.transient
 	}
 	if rc.isEnabled() && 3*len(data) >= len(memory.Bytes) {
 		rc.insert(l, &f.cached, pos, data, memory)
@@ -194,18 +201,31 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 	return start, end
 }
 
-// noteServed records that a reader took n bytes of x.
-func (rc *readCache) noteServed(x *span, n int64) {
+// noteServed records that a reader of p took the n bytes of x that end at byte end.
+func (rc *readCache) noteServed(p *Partition, x *span, n, end int64) {
 	if x.served == 0 && x.list == &rc.probation {
-		x.firstRead = rc.now
+		x.loaded, x.firstRead = true, rc.now
 		rc.unread -= x.cost()
 	}
 	x.served += n
 	rc.stats.Served += uint64(n)
-	if x.list != &rc.probation || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod {
+	switch {
+	case !x.loaded || x.list == &rc.main || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod:
 		x.list.remove(x)
 		rc.main.push(x)
+	case end == x.end() && rc.cfg.CacheReadAge > 0 && rc.now >= p.sharedUntil:
+		x.list.remove(x)
+		rc.transient.push(x)
 	}
+}
+
+// noteLoaded records that the bytes [from, to) of a segment of p were read into the cache.
+func (rc *readCache) noteLoaded(p *Partition, cf *cachedFile, from, to int64) {
+	// Loads that read ahead may complete in any order.
+	if from+(readAheadDepth+1)*rc.cfg.MaxReadBytes < cf.loadedTo {
+		p.sharedUntil = rc.now + rc.cfg.CacheReadAge
+	}
+	cf.loadedTo = max(cf.loadedTo, to)
 }
 
 func (rc *readCache) remove(x *span) {
@@ -233,8 +253,8 @@ func (rc *readCache) evict(out *event.Buf) {
 	if rc.state == Stopped {
 		limit = 0
 	}
-	for rc.unwatched.bytes > min(limit/probationShare, maxUnwatched) || rc.unwatched.bytes > 0 && rc.size() > limit {
-		rc.remove(rc.unwatched.oldest)
+	for rc.transient.bytes > min(limit/probationShare, maxTransient) || rc.transient.bytes > 0 && rc.size() > limit {
+		rc.remove(rc.transient.oldest)
 	}
 	for rc.size() > limit {
 		out.Hit("store/cache-evicted")

@@ -54,6 +54,20 @@ func TestReadCache_KeepsFewWritesWithoutARecentReader(t *testing.T) {
 	}
 }
 
+func TestReadCache_KeepsAScanOnlyIfItIsRepeated(t *testing.T) {
+	const batches = 400
+	w := newColdWorld(t, batches, 2<<20) // the log fits in the cache, but not in a quarter of it
+	w.store.cfg.CacheReadAge = 600 * event.Second
+	for scan, wantsDisk := range []bool{true, true, false} {
+		if n := w.readCached(0, batches); (n > 0) != wantsDisk {
+			t.Errorf("scan %d read %d bytes from disk", scan, n)
+		}
+		if size := w.store.CacheStats().Bytes; scan == 0 && size > 600<<10 {
+			t.Errorf("the first scan left %d bytes in the cache", size)
+		}
+	}
+}
+
 func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 	for _, direct := range []int{0, 8 << 10} {
 		w := newColdWorld(t, 0, 4<<20)

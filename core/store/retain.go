@@ -52,10 +52,10 @@ type retainer struct {
 // AllowRetainedChunks lets the store retain journal chunks. The caller must have checked for event.Level3.
 func (s *Store) AllowRetainedChunks() { s.retain.allowed = true }
 
-// noteAppend records that the last batch of p, of size bytes, was just staged in frame seq.
-func (rt *retainer) noteAppend(p *Partition, seq uint64, size int) {
+// noteAppend records that the last batch of p, of size bytes, was just staged in frame seq. crc may be 0.
+func (rt *retainer) noteAppend(p *Partition, seq uint64, size int, crc uint32) {
 	b := &p.tail.list[len(p.tail.list)-1]
-	b.frame, b.inFrame = seq, int32(rt.journal.StagedBody()-size)
+	b.frame, b.inFrame, b.crc = seq, int32(rt.journal.StagedBody()-size), crc
 	if size >= rt.cfg.Retain.MinBatch {
 		rt.largeBytes += int64(size)
 	}
@@ -197,9 +197,12 @@ func (rt *retainer) findCandidate(p *Partition, f *segmentFile, x journal.Extent
 		if n := len(c.pieces); n > 0 && c.pieces[n-1].End() != b.pos {
 			c.pieces = c.pieces[:0]
 		}
+		crc := b.crc // Reading thousands of batch headers here would stall the shard for milliseconds.
+		if crc == 0 {
+			crc = b.batch.Checksum()
+		}
 		c.pieces = append(c.pieces, retained.Piece{
-			Pos: b.pos, Len: int64(len(b.batch)), Chunk: chunk, Offset: body + int64(b.inFrame),
-			CRC: b.batch.Checksum(),
+			Pos: b.pos, Len: int64(len(b.batch)), Chunk: chunk, Offset: body + int64(b.inFrame), CRC: crc,
 		})
 	}
 	if len(c.pieces) == 0 {

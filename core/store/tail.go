@@ -27,6 +27,7 @@ type tailBatch struct {
 	memory     *event.Buffer // backs batch; nil if garbage collected
 	frame      uint64        // journal frame in which the batch is an entry of its own, or 0
 	inFrame    int32         // its byte offset in that frame's body
+	crc        uint32        // of the whole batch, if the journal entry needed that, or 0
 	age        int32         // eviction order; see tailCache
 	cached     bool          // charged to the cache
 }

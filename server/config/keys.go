@@ -127,15 +127,15 @@ func serverKeys() []Key {
 			set: func(c *Config, v string) (err error) { c.Quorum, err = ParseQuorum(v); return err }},
 		{Name: Shards, Type: "int", Default: "0",
 			Doc: "Number of shards. Each has its own thread and journal and owns a subset of the partitions. 0 " +
-				"keeps the data directory's count or, for a new directory, uses one per CPU, up to 16. Each " +
-				"directory gets at least one. A standalone broker with one directory is resharded after a change. " +
-				"Any other broker can only gain shards, which start empty.",
+				"keeps the data directory's count or, for a new directory, uses three for every four CPUs, up to " +
+				"16. Each directory gets at least one. A standalone broker with one directory is resharded after a " +
+				"change. Any other broker can only gain shards, which start empty.",
 			set: func(c *Config, v string) error { return parseInt(&c.Shards, v, 0, broker.MaxShards) }},
 		{Name: JournalSize, Type: "bytes", Default: "268435456",
 			Doc: "Size of each shard's journal (write-ahead log), in bytes. Limits both the data replayed at " +
 				"startup and the memory for records not yet written to segments.",
 			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
-		{Name: JournalAge, Type: "milliseconds", Default: "0",
+		{Name: JournalAge, Type: "milliseconds", Default: "86400000",
 			Doc: "How long small batches that arrive under load may stay in journal chunks instead of being copied " +
 				"to their segments, in milliseconds of running time. Deleted records can stay on disk for as long. " +
 				"0 copies every batch, including those that are in chunks now.",

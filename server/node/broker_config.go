@@ -105,8 +105,12 @@ func (s *Server) effectiveConfig(c *broker.Config, advertised []config.Listener)
 // disk.
 const maxDefaultShards = 16
 
+// defaultShards returns the shard count for a new directory. Event loops use less than half of a busy broker's CPU time,
+// and fewer journals get larger group commits (ADR 0084).
+func defaultShards(cpus int) int { return min(max(cpus*3/4, 1), maxDefaultShards) }
+
 // shardCount returns the number of shards to run, given the metadata store's hard state. num.shards takes precedence.
-// Otherwise a new directory gets one shard per CPU, an interrupted resharding keeps its target, and any other
+// Otherwise a new directory gets defaultShards, an interrupted resharding keeps its target, and any other
 // directory keeps its count. The count then grows for directories that would have no shard.
 func (s *Server) shardCount(hard store.HardState) int {
 	limit := min(broker.MaxShards, s.config.Memory.MaxShards())
@@ -118,7 +122,7 @@ func (s *Server) baseShardCount(hard store.HardState) int {
 	case s.config.Shards != 0:
 		return s.config.Shards
 	case hard.Cluster.IsZero():
-		return s.dirs.ShardCount(min(runtime.GOMAXPROCS(0), maxDefaultShards, max(s.config.Memory.MaxShards()/2, 1)))
+		return s.dirs.ShardCount(min(defaultShards(runtime.GOMAXPROCS(0)), max(s.config.Memory.MaxShards()/2, 1)))
 	case hard.ReshardTo != 0:
 		return int(hard.ReshardTo)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"bufio"
 	"bytes"
 	"context"
@@ -35,9 +36,8 @@ func startServerWithLimits(t *testing.T, data string, limits conn.Limits, settin
 	t.Helper()
 	flags := []config.Setting{{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"},
 		{Key: config.JournalSize, Value: "64MiB"}}
-	if n := os.Getenv("TEST_SHARDS"); n != "" {
-		flags = append(flags, config.Setting{Key: config.Shards, Value: n, Where: "TEST_SHARDS"})
-	}
+	flags = append(flags,
+		config.Setting{Key: config.Shards, Value: cmp.Or(os.Getenv("TEST_SHARDS"), "2"), Where: "TEST_SHARDS"})
 	flags = append(flags, parseSettings(settings)...)
 	c, err := config.Load("", nil, flags)
 	if err != nil {

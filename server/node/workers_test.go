@@ -127,9 +127,14 @@ func TestStart_ChangesTheNumberOfShards(t *testing.T) {
 	}
 }
 
-func TestStart_ANewDirectoryGetsAShardForEachCPU(t *testing.T) {
+func TestStart_ANewDirectoryGetsShardsByCPUs(t *testing.T) {
+	for cpus, want := range map[int]int{1: 1, 2: 1, 3: 2, 4: 3, 16: 12, 64: 16} {
+		if got := defaultShards(cpus); got != want {
+			t.Errorf("%d CPUs: %d shards, want %d", cpus, got, want)
+		}
+	}
 	s := startServer(t, t.TempDir(), "num.shards=0")
-	if want := min(runtime.GOMAXPROCS(0), maxDefaultShards); s.Shards() != want {
+	if want := defaultShards(runtime.GOMAXPROCS(0)); s.Shards() != want {
 		t.Errorf("%d shards, want %d", s.Shards(), want)
 	}
 }

@@ -15,6 +15,7 @@ import (
 var highwater string
 
 func TestMain(m *testing.M) {
+	process.RealCPUs = true
 	os.Exit(process.Tests{M: m, Path: &highwater, Size: testsize.CI}.Run())
 }
 

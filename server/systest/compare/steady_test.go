@@ -24,20 +24,24 @@ const typicalLoad = "produce --batch-size 16KiB --partitions 100 --connections 8
 // TestSteadyState measures throughput once size retention deletes as much as is produced: 3.2 GiB per broker.
 func TestSteadyState(t *testing.T) { measureSteadyState(t) }
 
-// TestSteadyRetained is TestSteadyState with retained journal chunks.
-func TestSteadyRetained(t *testing.T) { measureSteadyState(t, "journal.retain.ms=86400000") }
+// TestSteadyCopied is TestSteadyState without retained journal chunks.
+func TestSteadyCopied(t *testing.T) { measureSteadyState(t, "journal.retain.ms=0") }
 
-func measureSteadyState(t *testing.T, properties ...string) {
-	properties = append(properties,
-		"log.retention.bytes=33554432", "log.segment.bytes=8388608", "log.retention.check.interval.ms=500")
+func measureSteadyState(t *testing.T, settings ...string) {
+	s := setup{
+		properties: []string{
+			"log.retention.bytes=33554432", "log.segment.bytes=8388608", "log.retention.check.interval.ms=500",
+		},
+		kafka: []string{"log.segment.delete.delay.ms=0"}, highwater: settings,
+	}
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			both(t, setup{nodes: nodes, properties: properties, kafka: []string{"log.segment.delete.delay.ms=0"}},
-				func(t *testing.T, c *target.Cluster) []figure {
-					warmup := time.Duration(nodes) * 20 * time.Second
-					report := runBenchAfter(t, c, typicalLoad, warmup, 20*time.Second)
-					return []figure{{"produce, MB/s", report.Rate / 1e6}, {"p99, ms", report.Latency.P99 / 1e3}}
-				})
+			s.nodes = nodes
+			both(t, s, func(t *testing.T, c *target.Cluster) []figure {
+				warmup := time.Duration(nodes) * 20 * time.Second
+				report := runBenchAfter(t, c, typicalLoad, warmup, 20*time.Second)
+				return []figure{{"produce, MB/s", report.Rate / 1e6}, {"p99, ms", report.Latency.P99 / 1e3}}
+			})
 		})
 	}
 }
@@ -47,7 +51,7 @@ func measureSteadyState(t *testing.T, properties ...string) {
 func TestMixedRetention(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.properties")
-	target.Must(t, os.WriteFile(file, []byte("log.segment.bytes=8388608\njournal.retain.ms=86400000\n"), 0o600))
+	target.Must(t, os.WriteFile(file, []byte("log.segment.bytes=8388608\n"), 0o600))
 	b := process.New(t, highwater, filepath.Join(dir, "data"), "--shards", "1", "--config", file)
 	b.Start(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Address))

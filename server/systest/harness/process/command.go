@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"runtime"
 	"testing"
 	"time"
 )
@@ -58,4 +59,14 @@ func RunCommand(t testing.TB, timeout time.Duration, cmd *exec.Cmd) Result {
 // Environment holds additional variables for the processes that start later, as NAME=VALUE.
 var Environment []string
 
-func environment() []string { return append([]string{"PATH=/usr/bin:/bin"}, Environment...) }
+// RealCPUs makes later processes see the machine's number of CPUs, as benchmarks need. Otherwise they see at least
+// three, so that a broker has several shards by default.
+var RealCPUs bool
+
+func environment() []string {
+	env := []string{"PATH=/usr/bin:/bin"}
+	if !RealCPUs && runtime.GOMAXPROCS(0) < 3 {
+		env = append(env, "GOMAXPROCS=3")
+	}
+	return append(env, Environment...)
+}
