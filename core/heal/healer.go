@@ -196,7 +196,7 @@ func (v *pass) survey() {
 			n.shards = n.emptiestShards(controller.ShardChoices(v.Image, b))
 		}
 	}
-	h.reports, v.partitions = reports, make([]partition, 0, len(h.loads))
+	h.reports, v.partitions = reports, make([]partition, 0, countPartitions(v.Image))
 	for t := range v.Image.StoredTopics() {
 		for meta := range t.Partitions() {
 			p := partition{Partition: meta, topic: t, hold: h.holds[t.TP(meta.Number)]}
@@ -221,6 +221,13 @@ func (v *pass) survey() {
 	}
 }
 
+func countPartitions(im *metadata.Image) (n int) {
+	for t := range im.StoredTopics() {
+		n += int(t.Count())
+	}
+	return n
+}
+
 func (v *pass) node(id event.NodeID) *node {
 	if v.byID[id] == nil {
 		v.byID[id] = &node{id: id}
@@ -238,7 +245,7 @@ func (n *node) isActive() bool {
 
 // isDown reports whether n's replica of p is on a broker that does not run, or on an offline disk.
 func (v *pass) isDown(n *node, p *partition) bool {
-	return n.broker == nil || n.broker.Fenced || v.Image.IsOffline(n.id, p.tp())
+	return n.broker == nil || n.broker.Fenced || len(n.broker.Offline) > 0 && v.Image.IsOffline(n.id, p.tp())
 }
 
 // isOverdue reports whether the outage of n, if it has one, has lasted too long. An operator who unregisters a broker

@@ -110,7 +110,10 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		s.refreshWatches(p)
 	}
 	s.addToFetcher(p)
-	s.isr.led, s.damage.valid = nil, false
+	s.noteRoleChange(p.tp)
+	if s.readOnly || len(s.damage.parts) > 0 || len(p.log.Damaged()) > 0 {
+		s.damage.valid = false
+	}
 	s.notifyProgress(p, out)
 }
 
@@ -122,7 +125,7 @@ func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf
 		p.closeTier()
 		p.owners.Prune(nil, &s.producerLimits.owned)
 		s.removeFromFetcher(p)
-		s.isr.led = nil
+		s.noteRoleChange(tp)
 		s.failPending(p, notLeaderReply(leader), out)
 		s.detachWatches(p)
 	}

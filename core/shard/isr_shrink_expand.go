@@ -14,8 +14,8 @@ import (
 // changes in one AlterPartition request, with at most one request in flight. Package replica decides which followers
 // are in sync.
 type isrState struct {
-	led       []*partition // led partitions that have other replicas, in order; nil if stale
-	nextCheck event.Time   // time of the next check
+	led       ledSet
+	nextCheck event.Time // time of the next check
 	inFlight  []event.ISRProposal
 	// giveUpAt is when stalled writes next fail unless the controller decides a proposal first; 0 if none is due.
 	giveUpAt event.Time
@@ -25,19 +25,9 @@ type isrState struct {
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
 const isrChecksPerLag = 16
 
-// isrCheckDeadline returns the time of the next ISR check. It rebuilds the list of led partitions if that is stale.
+// isrCheckDeadline returns the time of the next ISR check. It first updates the list of led partitions.
 func (s *Shard) isrCheckDeadline() event.Time {
-	if s.isr.led == nil {
-		s.countRoles()
-		s.isr.led = []*partition{}
-		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && p.replica.Role() == replica.Leader &&
-				len(p.replica.Assignment().Replicas) > 1 {
-				s.isr.led = append(s.isr.led, p)
-			}
-		}
-	}
-	if len(s.isr.led) == 0 && len(s.damage.parts) == 0 {
+	if len(s.isr.led.update(s.partitions)) == 0 && len(s.damage.parts) == 0 {
 		return event.Never
 	}
 	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
@@ -53,7 +43,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		return
 	}
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
-	out.Touch(len(s.isr.led))
+	out.Touch(len(s.isr.led.list))
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt, s.isr.cutOff = next, true
 		s.failStalledWrites(out)
@@ -70,7 +60,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if mutant.Enabled(mutant.HungDiskKeepsIdle) {
 		hung = false
 	}
-	for _, p := range s.isr.led {
+	for _, p := range s.isr.led.list {
 		p.replica.SetUnfitToLead(s.readOnly || len(p.log.Damaged()) > 0)
 		p.replica.SetStalled(hung)
 		if p.replica.FullyReplicated() {
@@ -108,7 +98,7 @@ func (s *Shard) failStalledWrites(out *event.Buf) {
 	}
 	reply := notLeaderReply(event.UnknownLeader())
 	reply.CutOff = true
-	for _, p := range s.isr.led {
+	for _, p := range s.isr.led.list {
 		for p.replica.HasLaggingMember(s.now) {
 			x, ok := p.commitAcks.pop(math.MaxInt64)
 			if !ok {
@@ -141,7 +131,7 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 		if led && p.replica.Role() != replica.Leader {
 			out.Hit("shard/leader-yielded")
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
-			s.isr.led = nil
+			s.noteRoleChange(p.tp)
 		}
 		s.notifyProgress(p, out)
 	}

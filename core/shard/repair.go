@@ -16,7 +16,7 @@ import (
 
 // damageState caches the list of partitions that are damaged or on a read-only store.
 type damageState struct {
-	valid    bool         // false after an assignment change
+	valid    bool         // false after an assignment that may change the list
 	count    uint64       // the store's damage counter when the list was built
 	readOnly bool         // Shard.readOnly when the list was built
 	parts    []*partition // only partitions that have other replicas

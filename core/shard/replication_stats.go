@@ -25,8 +25,21 @@ type Diverged struct {
 	Reason string
 }
 
+// roleCounter schedules countRoles.
+type roleCounter struct {
+	stale bool
+	next  event.Time
+}
+
+// After a count, the next waits for a second per this many partitions, so that counting takes little of the shard's time.
+const partitionsPerCountSecond = 100_000
+
 // countRoles recomputes the partition counts after a role change.
 func (s *Shard) countRoles() {
+	if !s.roles.stale || s.now < s.roles.next {
+		return
+	}
+	s.roles = roleCounter{next: s.now + event.Time(len(s.partitions)/partitionsPerCountSecond)*event.Second}
 	s.replication.Led, s.replication.Followed, s.replication.TrashBytes = 0, 0, 0
 	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
 	for _, sp := range s.store.Partitions() {

@@ -82,6 +82,7 @@ type Shard struct {
 	singles            []singleProduce // preallocated requests
 	count              counters
 	replication        ReplicationStats
+	roles              roleCounter
 	stopped            Recent[Diverged]
 	uncleanTruncations Recent[Diverged]
 	repaired           Recent[Repaired]

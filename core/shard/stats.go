@@ -38,8 +38,9 @@ type counters struct {
 	producers                                ProducerStats
 }
 
-// Stats returns the current metrics in constant time.
+// Stats returns the current metrics in constant time, except that it counts the partitions after a role change.
 func (s *Shard) Stats() Stats {
+	s.countRoles()
 	return Stats{
 		Unrecoverable:      s.unrecoverable,
 		Replication:        s.replication,
