@@ -454,6 +454,20 @@ func TestSlowDisk_CatchingUp(t *testing.T) {
 	}
 }
 
+// A slow disk makes its broker lag. That must not pass for catching up, however recently the broker has started.
+func TestSlowDisk_LagsAfterBeingInSync(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.set("", metadata.ReplacementTimeout, "900000")
+	x.run(1)
+	x.flush[3] = 200 * event.Millisecond
+	x.fence(3, true) // This takes it out of the ISR, and keeps its registration.
+	x.fence(3, false)
+	x.run(20)
+	if p := x.im.TopicNamed("t").Partition(0); slices.Contains(p.ISR, 3) || !x.im.Broker(3).Slow {
+		t.Errorf("got the ISR %v and slow=%t, want broker 3 lagging and demoted", p.ISR, x.im.Broker(3).Slow)
+	}
+}
+
 func TestSlowDisk(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
 	slowFor := func() (seconds int) {

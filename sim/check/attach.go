@@ -199,17 +199,11 @@ func attachRecovery(r *run) world.Hooks {
 				restarts.onProduce(w.Event(), req)
 			}
 			if req, ok := ev.Body.(*event.DeleteTopics); ok {
-				for _, t := range req.Topics {
-					restarts.onDelete(t.Name, t.ID)
-				}
+				restarts.deleting = append(restarts.deleting, req.Topics...)
 			}
 		},
 		OnBoot: func(w *world.World, node int) {
-			for _, p := range w.Ledger().Partitions() {
-				if p.Deleted { // A deletion by name does not give the ID, which outlasts the name in an undeletion.
-					restarts.onDelete("", p.TP.Topic)
-				}
-			}
+			restarts.ledger = deletionsIn(w.Ledger())
 			found, failure := recovery.check(w, node)
 			if failure == (violation{}) {
 				failure = restarts.onBoot(w.Event(), found)

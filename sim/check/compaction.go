@@ -158,14 +158,14 @@ func (h *keyedHistory) last(p ledger.Path) *keyedRecord {
 	return h.records[recordID{p[len(p)-1].Epoch, p.End() - 1}]
 }
 
-// abandonedKeys returns the highest offset of each key among the committed records that unclean elections have taken
-// from the branch of r. Compaction may have removed the key's earlier records. The result is never iterated.
+// abandonedKeys returns for each key the offset below which compaction may have removed its records from r, because of
+// a later one that an unclean election has lost. The result is never iterated.
 func (h *keyedHistory) abandonedKeys(r *ledger.Replica) map[string]int64 {
 	keys := map[string]int64{}
-	for _, b := range r.Partition.Abandoned(r.Epoch) {
+	for b, shared := range r.Abandoned() {
 		for offset := b.Base; offset < b.Next; offset++ {
 			if lost := h.records[recordID{b.Epoch, offset}]; lost != nil {
-				keys[lost.key] = max(keys[lost.key], offset)
+				keys[lost.key] = max(keys[lost.key], min(shared, r.Rewritten))
 			}
 		}
 	}
@@ -314,7 +314,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 		case !has && r.offset == l.End-1:
 			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
 		case h.transactional:
-		case !has && r.offset < min(l.Rewritten, abandoned[r.key]):
+		case !has && r.offset < abandoned[r.key]:
 		case n == nil && !has && !r.tombstone:
 			return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
 		case n == nil:

@@ -53,15 +53,16 @@ func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *sha
 	}
 }
 
-// abandonedProducers returns the producers whose batches below r.Rewritten compaction may have removed because of a
-// later batch or marker that an unclean election has lost. The result is never iterated.
-func abandonedProducers(r *ledger.Replica) map[int64]bool {
+// abandonedProducers returns for each producer the offset below which compaction may have removed its batches from r,
+// because of a later batch or marker that an unclean election has lost. The result is never iterated.
+func abandonedProducers(r *ledger.Replica) map[int64]int64 {
 	if r.Rewritten == 0 || len(r.Partition.Branches) == 1 {
 		return nil
 	}
-	producers := map[int64]bool{}
-	for _, b := range r.Partition.Abandoned(r.Epoch) {
-		producers[b.Header.ProducerID()] = true
+	producers := map[int64]int64{}
+	for b, shared := range r.Abandoned() {
+		id := b.Header.ProducerID()
+		producers[id] = max(producers[id], min(shared, r.Rewritten))
 	}
 	return producers
 }
@@ -101,10 +102,10 @@ func windowsOf(batches ledger.Path) map[int64][]appendedBatch {
 }
 
 // diffProducers describes the first difference between the producer state and the batches of the log, or returns "". A
-// window may lack its oldest batches if they were appended before expirable. Only the uncompacted batches of the
-// abandoned producers are compared.
+// window may lack its oldest batches if they were appended before expirable. A producer's batches are compared
+// only above its offset in abandoned.
 func diffProducers(
-	held *shard.ReplicaView, batches ledger.Path, expirable event.Time, abandoned map[int64]bool,
+	held *shard.ReplicaView, batches ledger.Path, expirable event.Time, abandoned map[int64]int64,
 ) string {
 	rewritten := held.Log.Compaction().Rewritten
 	windows := windowsOf(batches)
@@ -120,11 +121,9 @@ func diffProducers(
 	}
 	for _, id := range slices.Sorted(maps.Keys(windows)) {
 		got, want := state[id], windows[id]
-		if abandoned[id] {
-			got = slices.DeleteFunc(got, func(b producer.Batch) bool { return b.End <= rewritten })
-			want = slices.DeleteFunc(want, func(b appendedBatch) bool { return b.End <= rewritten })
-		}
-		for len(got) > 0 && got[0].End <= rewritten && want[0].at < expirable &&
+		got = slices.DeleteFunc(got, func(b producer.Batch) bool { return b.End <= abandoned[id] })
+		want = slices.DeleteFunc(want, func(b appendedBatch) bool { return b.End <= abandoned[id] })
+		for len(got) > 0 && len(want) > 0 && got[0].End <= rewritten && want[0].at < expirable &&
 			got[0].Base < want[max(len(want)-len(got), 0)].Base {
 			got = got[1:] // compaction removes the last batches of an expired producer, but may keep earlier ones
 		}

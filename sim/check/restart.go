@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -16,8 +17,22 @@ type restartChecker struct {
 	seen    map[fingerprint]uint64 // event number of each batch's latest arrival; never iterated
 	last    *recoveredState        // from the last completed recovery; nil before the first
 	current *recoveredState        // from the recovery in progress
-	// deleted has the names and IDs in DeleteTopics requests. It is never iterated.
-	deleted map[string]bool
+	// deleting has the topics in the DeleteTopics requests since the last completed recovery. A crash may follow the
+	// commit of such a deletion before any image shows it.
+	deleting []event.MetadataTopic
+	ledger   deletions
+}
+
+// deletions is what the ledger knows of the topic of a partition.
+type deletions func(event.TP) (deletedNow, deletedOnce bool)
+
+// deletionsIn returns the deletions that l has seen. A topic in the trash counts as deleted.
+func deletionsIn(l *ledger.Ledger) deletions {
+	return func(tp event.TP) (deletedNow, deletedOnce bool) {
+		p := l.Partition(tp)
+		deletedOnce = p != nil && p.Deleted
+		return deletedOnce && l.Image().Topic(tp.Topic) == nil, deletedOnce
+	}
 }
 
 // fingerprint identifies a batch by the bytes that the leader does not overwrite.
@@ -39,6 +54,7 @@ type recoveredState struct {
 	bootEvent uint64 // event number of the boot; later arrivals may extend the logs
 	logs      []recoveredLog
 	halted    bool
+	deleting  int // number of the requests in restartChecker.deleting that preceded the boot
 }
 
 type recoveredLog struct {
@@ -63,18 +79,12 @@ func (l *restartChecker) onProduce(eventNum uint64, req *event.Produce) {
 	}
 }
 
-// onDelete records that a topic may have been deleted. Its name or its ID may be zero.
-func (l *restartChecker) onDelete(name string, id event.UUID) {
-	if l.deleted == nil {
-		l.deleted = map[string]bool{}
-	}
-	l.deleted[name] = true
-	l.deleted[id.String()] = !id.IsZero()
-}
-
-// mayBeDeleted reports whether a client has asked to delete the topic of log. It may have been undeleted since.
+// mayBeDeleted reports whether the topic of log is deleted, or a client has just asked for that.
 func (l *restartChecker) mayBeDeleted(log *logContent) bool {
-	return l.deleted[log.tp.Topic.String()] || log.name != "" && l.deleted[log.name]
+	deleted, _ := l.ledger(log.tp)
+	return deleted || slices.ContainsFunc(l.deleting, func(t event.MetadataTopic) bool {
+		return t.Name == log.name || !t.ID.IsZero() && t.ID == log.tp.Topic
+	})
 }
 
 func (l *restartChecker) onBatch(eventNum uint64, b []byte) {
@@ -88,7 +98,7 @@ func (l *restartChecker) onBatch(eventNum uint64, b []byte) {
 
 // onBoot checks the content recovered by the boot at eventNum.
 func (l *restartChecker) onBoot(eventNum uint64, now *content) violation {
-	l.current = &recoveredState{bootEvent: eventNum, halted: now.halted != ""}
+	l.current = &recoveredState{bootEvent: eventNum, halted: now.halted != "", deleting: len(l.deleting)}
 	if l.current.halted {
 		return violation{}
 	}
@@ -97,7 +107,7 @@ func (l *restartChecker) onBoot(eventNum uint64, now *content) violation {
 		keep := recoveredLog{*got, eventNum}
 		if l.last != nil {
 			prev := l.last.find(got.tp)
-			if prev.name == "" && l.mayBeDeleted(got) {
+			if _, deletedOnce := l.ledger(got.tp); prev.name == "" && deletedOnce {
 				prev.bootEvent = 0 // it may have been in the trash at every earlier recovery
 			}
 			if f := l.checkLog(got, prev); f != (violation{}) {
@@ -149,7 +159,7 @@ func (l *restartChecker) checkLog(got *logContent, prev *recoveredLog) violation
 	return violation{}
 }
 
-// checkMissingLogs checks that no log disappeared, except those of topics that a client has asked to delete.
+// checkMissingLogs checks that no log disappeared, except those of topics that may be deleted.
 func (l *restartChecker) checkMissingLogs(now *content) violation {
 	if l.last == nil {
 		return violation{}
@@ -158,7 +168,7 @@ func (l *restartChecker) checkMissingLogs(now *content) violation {
 		prev := &l.last.logs[i]
 		if _, ok := now.find(prev.tp); !ok && !l.mayBeDeleted(&prev.logContent) {
 			return violation{property.RepeatableRecovery,
-				"log lost across a restart: " + prev.label() + " is missing, but its topic was never deleted"}
+				"log lost across a restart: " + prev.label() + " is missing, but its topic is not deleted"}
 		}
 	}
 	return violation{}
@@ -167,6 +177,7 @@ func (l *restartChecker) checkMissingLogs(now *content) violation {
 // onRecovered makes the completed recovery the baseline for the next one.
 func (l *restartChecker) onRecovered() {
 	if l.current != nil && !l.current.halted {
-		l.last = l.current
+		l.last, l.deleting = l.current, l.deleting[l.current.deleting:]
+		l.current.deleting = 0
 	}
 }

@@ -23,6 +23,12 @@ func with(c *content, change func(l *logContent)) *content {
 	return c
 }
 
+var doomed, undeleted = event.TP{Topic: event.UUID{1}}, event.TP{Topic: event.UUID{2}}
+
+func doomedIsDeleted(tp event.TP) (deletedNow, deletedOnce bool) {
+	return tp == doomed, tp == doomed || tp == undeleted
+}
+
 func TestRestartChecker(t *testing.T) {
 	a, b, c := batch(-1, -1, "a"), batch(-1, -1, "b"), batch(-1, -1, "c")
 	damaged := func(l *logContent) { l.code = event.CodeKafkaStorageError }
@@ -40,8 +46,10 @@ func TestRestartChecker(t *testing.T) {
 		{"discarded batch reappears", contentOf(a), contentOf(a, b), property.NoResurrection},
 		{"batch never sent", contentOf(a), contentOf(a, batch(-1, -1, "d")), property.NoResurrection},
 		{"missing log", contentOf(a), &content{}, property.RepeatableRecovery},
-		{"missing log of a deleted topic", with(contentOf(a), func(l *logContent) { l.name = "doomed" }), &content{},
-			""},
+		{"missing log of a deleted topic", with(contentOf(a), func(l *logContent) { l.tp = doomed }), &content{}, ""},
+		{"missing log of an undeleted topic", with(contentOf(a), func(l *logContent) { l.tp = undeleted }), &content{},
+			property.RepeatableRecovery},
+		{"crash during a deletion", with(contentOf(a), func(l *logContent) { l.name = "requested" }), &content{}, ""},
 		{"gap", contentOf(a), with(contentOf(a, c), func(l *logContent) { l.batches = l.batches[:1] }),
 			property.NoGaps},
 		{"damage", contentOf(a, b), with(contentOf(a), damaged), ""},
@@ -49,8 +57,8 @@ func TestRestartChecker(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var l restartChecker
-			l.onDelete("doomed", event.UUID{})
+			l := restartChecker{ledger: doomedIsDeleted}
+			l.deleting = []event.MetadataTopic{{Name: "t"}} // The first recovery shows that this has failed.
 			l.onProduce(10, produce(a))
 			l.onProduce(10, produce(b))
 			if f := l.onBoot(20, tt.first); f != (violation{}) {
@@ -58,6 +66,7 @@ func TestRestartChecker(t *testing.T) {
 			}
 			l.onRecovered()
 			l.onProduce(30, produce(c))
+			l.deleting = append(l.deleting, event.MetadataTopic{Name: "requested"})
 			if f := l.onBoot(40, tt.then); f.invariant != tt.want {
 				t.Fatalf("want violation %q, got %v", tt.want, f)
 			}
@@ -68,7 +77,7 @@ func TestRestartChecker(t *testing.T) {
 // A boot that crashes before the node is ready sets no baseline, so batches it did not find may reappear.
 func TestRestartChecker_IgnoresInterruptedBoot(t *testing.T) {
 	a, b := batch(-1, -1, "a"), batch(-1, -1, "b")
-	var l restartChecker
+	l := restartChecker{ledger: doomedIsDeleted}
 	l.onProduce(10, produce(a))
 	l.onProduce(10, produce(b))
 	for _, c := range []*content{contentOf(a), contentOf(a, b), contentOf()} {
@@ -86,7 +95,7 @@ func TestRestartChecker_RepairedLogMustBeComplete(t *testing.T) {
 		then *content
 		want property.Name
 	}{{contentOf(a, b), ""}, {contentOf(a, b, c), ""}, {contentOf(a), property.RepeatableRecovery}, {damaged, ""}} {
-		var l restartChecker
+		l := restartChecker{ledger: doomedIsDeleted}
 		for i, b := range []record.Batch{a, b, c} {
 			l.onProduce(uint64(i), produce(b))
 		}

@@ -99,7 +99,7 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 			low = min(low, x.batches[0].BaseOffset())
 		}
 		for _, b := range x.batches {
-			removable := b.NextOffset() <= r.Rewritten && abandoned[b.ProducerID()] // by a lost abort marker
+			removable := b.NextOffset() <= abandoned[b.ProducerID()] // by a lost abort marker
 			if x.marker > l.end && b.NextOffset() > start && !removable {
 				high = min(high, max(b.BaseOffset(), start))
 			}

@@ -1,8 +1,8 @@
 package ledger
 
 import (
+	"maps"
 	"math"
-	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -68,12 +68,14 @@ func TestLedger_BranchesOnlyAfterUncleanElection(t *testing.T) {
 	}
 }
 
-func TestPartition_ListsAbandonedBatches(t *testing.T) {
+func TestReplica_ListsAbandonedBatches(t *testing.T) {
 	l := New(2, nil, allowBranches(true))
 	p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
 	lead(l, p, 0, 0, old)
 	lead(l, p, 1, 1, grow(old[:3], 4))
-	if got := p.Abandoned(1); !slices.Equal(got, old[3:]) || len(p.Abandoned(0)) != 0 {
-		t.Errorf("the second branch has abandoned %v, want %v; the first %v", got, old[3:], p.Abandoned(0))
+	for node, want := range []map[*Batch]int64{{}, {old[3]: 3, old[4]: 3}} {
+		if got := maps.Collect(p.Replicas[node].Abandoned()); !maps.Equal(got, want) {
+			t.Errorf("node %d has abandoned %v, want %v", node, got, want)
+		}
 	}
 }

@@ -76,16 +76,6 @@ func (p *Partition) BranchWith(path Path) *Branch {
 	return nil
 }
 
-// Abandoned returns the batches that were committed before the branch of an epoch opened, or beside it, and that it
-// does not have. A replica that was copying a compacted log when it was elected lacks the records that these displaced.
-func (p *Partition) Abandoned(epoch int32) (lost []*Batch) {
-	own := p.BranchAt(epoch)
-	for _, b := range p.Branches[:slices.Index(p.Branches, own)] {
-		lost = append(lost, b.Committed[len(b.Committed.common(own.Committed)):]...)
-	}
-	return lost
-}
-
 // ReplacedAt returns the event number at which a leader first took over in an epoch after the last one that node has
 // led. ok is false if none has.
 func (p *Partition) ReplacedAt(node event.NodeID) (at uint64, ok bool) {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"iter"
 	"math"
 	"slices"
 
@@ -53,6 +54,25 @@ type Change struct {
 	Replica *Replica
 	View    *shard.ReplicaView // nil if the replica was removed
 	Commits bool               // it has extended the committed path of its branch
+}
+
+// Abandoned yields the batches that were committed on a branch before that of r, and that r does not have, each with
+// the offset below which r shares its predecessors. A replica that was copying a compacted log when it was elected
+// lacks those predecessors that the batch displaced, and so do its followers.
+func (r *Replica) Abandoned() iter.Seq2[*Batch, int64] {
+	return func(yield func(*Batch, int64) bool) {
+		p := r.Partition
+		own := p.BranchAt(r.Epoch)
+		for _, earlier := range p.Branches[:slices.Index(p.Branches, own)] {
+			kept := earlier.Committed.common(own.Committed)
+			shared := max(kept.End(), earlier.Committed.common(r.Path).End())
+			for _, b := range earlier.Committed[len(kept):] {
+				if !yield(b, min(shared, b.Base)) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // observe records the state of r if it has changed.

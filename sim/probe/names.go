@@ -378,6 +378,7 @@ var Names = []string{
 	"world/crash-with-many-in-flight",
 	"world/crash-with-none-in-flight",
 	"world/cut-in-recovery-from-kill",
+	"world/damage-repaired",
 	"world/disk-error-freezes",
 	"world/disk-error-halts",
 	"world/disk-wiped",

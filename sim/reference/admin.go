@@ -75,6 +75,9 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 					return req.ValidateOnly || isGrown(im, &req.Topics[i])
 				})
 			}
+			if got.Code == event.CodeReassignmentInProgress {
+				expect(req.Topics[i], got, func(im *metadata.Image) bool { return isMoving(im, req.Topics[i].Name) })
+			}
 		}
 	case *event.AlterConfigs:
 		for i, got := range reply.(*event.AlterConfigsReply).Resources {
@@ -87,6 +90,13 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 			expect(req.Partitions[i], got, func(im *metadata.Image) bool {
 				return isReassigned(im, &req.Partitions[i], got.Code)
 			})
+			found := got.Code == event.CodeNone || got.Code == event.CodeInvalidReplicaAssignment
+			if req.Partitions[i].Cancel && found {
+				expect(req.Partitions[i], got, func(im *metadata.Image) bool {
+					p, _ := targetReplicas(im, req.Partitions[i].PartitionNamed)
+					return p != nil && p.IsReassigning()
+				})
+			}
 		}
 	case *event.ElectLeaders:
 		for _, got := range reply.(*event.ElectLeadersReply).Partitions {
@@ -179,6 +189,12 @@ func targetReplicas(im *metadata.Image, at event.PartitionNamed) (*metadata.Part
 	return p, slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool {
 		return slices.Contains(p.Removing, id)
 	})
+}
+
+// isMoving reports whether any partition of the named topic is being reassigned.
+func isMoving(im *metadata.Image, name string) bool {
+	t := im.TopicNamed(name)
+	return t != nil && slices.ContainsFunc(slices.Collect(t.Partitions()), (*metadata.Partition).IsReassigning)
 }
 
 func isReassigned(im *metadata.Image, req *event.Reassignment, code event.Code) bool {

@@ -100,6 +100,9 @@ type Waiver struct {
 // Close makes the given event number the last one that w covers.
 func (w *Waiver) Close(last uint64) { w.scope.events.to = int64(last) + 1 }
 
+// Revoke makes w cover nothing, even in the past. It is for a loss that only checks of the present state ask about.
+func (w *Waiver) Revoke() { w.scope.loss = 0 }
+
 // Set is the waivers of one run. The zero value is empty.
 type Set struct {
 	waivers []*Waiver

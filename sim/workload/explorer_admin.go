@@ -60,6 +60,15 @@ func (e *explorer) ifBrokersUp(want ...event.Code) []event.Code {
 	return append(want, event.CodeInvalidReplicaAssignment, event.CodeInvalidReplicationFactor)
 }
 
+// ifHealing returns the errors that only a reassignment of ScratchTopic can cause, if the controller may start one.
+// Package reference checks that it has.
+func (e *explorer) ifHealing(list ...event.Code) []event.Code {
+	if e.header.Healing == nil {
+		return nil
+	}
+	return list
+}
+
 // administer returns an admin request. ScratchTopic exists.
 func (e *explorer) administer(c *Client, t *topic) experiment {
 	switch e.Below(19) {
@@ -220,25 +229,27 @@ func (e *explorer) createPartitions(count int32) experiment {
 	default:
 		want = e.ifBrokersUp(event.CodeNone, event.CodeInvalidPartitions)
 	}
+	want = append(want, e.ifHealing(event.CodeReassignmentInProgress)...)
 	return experiment{req: req, want: want, outcome: func(r kmsg.Response) int16 {
 		return r.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode
 	}}
 }
 
-// reassign requests a reassignment that must be rejected.
+// reassign requests a reassignment that must be rejected, or cancels one.
 func (e *explorer) reassign() experiment {
-	p, want := kmsg.AlterPartitionAssignmentsRequestTopicPartition{}, event.CodeNoReassignmentInProgress
+	var p kmsg.AlterPartitionAssignmentsRequestTopicPartition
+	want := append(e.ifHealing(event.CodeNone, event.CodeInvalidReplicaAssignment), event.CodeNoReassignmentInProgress)
 	switch e.Below(3) {
 	case 0:
-		p.Partition, want = 1000, event.CodeUnknownTopicOrPartition
+		p.Partition, want = 1000, codes(event.CodeUnknownTopicOrPartition)
 	case 1:
-		p.Replicas, want = e.invalidReplicas(), event.CodeInvalidReplicaAssignment
+		p.Replicas, want = e.invalidReplicas(), codes(event.CodeInvalidReplicaAssignment)
 	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: ScratchTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p},
 	}}
-	return experiment{req: req, want: codes(want), outcome: func(r kmsg.Response) int16 {
+	return experiment{req: req, want: want, outcome: func(r kmsg.Response) int16 {
 		return r.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0].ErrorCode
 	}}
 }

@@ -16,6 +16,11 @@ import (
 // badDiskDamaged reports whether the node has the bad disk and a fault has damaged it.
 func (n *node) badDiskDamaged() bool { return n.damaged && n.w.plan.Header.HasBadDisk(n.id) }
 
+// badDiskMayLack reports whether the node has the bad disk, and damage there may have taken records of tp.
+func (n *node) badDiskMayLack(tp event.TP) bool {
+	return n.badDiskDamaged() && n.w.waivers.Covers(n.scope(waiver.Copy).In(tp))
+}
+
 // replaceDisk restarts a broker on an empty disk after it halted because of its bad one.
 func (n *node) replaceDisk() {
 	n.w.result.excuse(ExcuseReplaced)

@@ -22,6 +22,8 @@ import (
 // The bound comes from the block's content at injection time, not from what the broker reports.
 type damage struct {
 	logs        []damagedLog
+	blocks      []blockRef
+	lasting     bool // it may outlast the content of those blocks
 	mayHalt     bool
 	unbounded   bool // anything may be lost
 	quorum      bool // the metadata store is affected
@@ -44,43 +46,74 @@ func (h *damage) add(tp event.TP, from int64) {
 // onlyRecords reports whether h is limited to the records of some logs.
 func (h *damage) onlyRecords() bool { return len(h.logs) > 0 && !h.mayHalt && !h.unbounded }
 
-// waiveDamage issues the waivers for damage to the disk of n. The cluster may lose data only in a plan that is labeled
-// fault.LabelDetect; otherwise the other replicas must make up for it.
+// waiveDamage issues the waivers for damage to the disk of n, just after it. The cluster may lose data only in a plan
+// that is labeled fault.LabelDetect; otherwise the other replicas must make up for it. Such a loss is permanent, but
+// the waivers for the node's own files end when the damage is gone.
 func (n *node) waiveDamage(h *damage) {
 	n.damaged = true
 	n.mayHalt = n.mayHalt || h.mayHalt || h.unbounded
-	allowed := waiver.Files | waiver.Copy | waiver.MetadataLog
 	if n.w.plan.Header.Label == fault.LabelDetect {
-		allowed |= waiver.Damage | waiver.Quorum | waiver.Halt
+		n.waiveClusterLoss(h)
 	}
-	nodeWide := waiver.Files
-	if h.metadataLog {
-		nodeWide |= waiver.MetadataLog
+	if !h.onlyRecords() {
+		n.waiveFiles(n.scope(h.nodeWideLoss(n.w.plan.Header.Label)))
+		return
 	}
-	if h.mayHalt || h.unbounded {
-		nodeWide |= waiver.Copy | waiver.Halt
+	var blocks []damagedBlock
+	for _, at := range h.blocks {
+		blocks = append(blocks, damagedBlock{at, n.disk.BlockDigest(at.file, at.off)})
 	}
+	for _, l := range h.logs {
+		waivers := []*waiver.Waiver{
+			n.waiveFiles(n.scope(waiver.Files).In(l.tp)),
+			n.waiveFiles(n.scope(waiver.Copy).In(l.tp).Offsets(l.from, waiver.Unbounded)),
+		}
+		if !h.lasting {
+			n.damages.logs = append(n.damages.logs, repairableLog{l.tp, blocks, waivers})
+		}
+	}
+}
+
+// waiveClusterLoss issues the waivers for what the cluster may lose for good.
+func (n *node) waiveClusterLoss(h *damage) {
 	if h.unbounded {
-		nodeWide |= waiver.Damage
+		n.w.waive(waiver.Damaged, n.scope(waiver.Damage))
 	}
 	if h.quorum {
-		nodeWide |= waiver.Quorum
+		n.w.waive(waiver.Damaged, n.scope(waiver.Quorum))
 	}
-	n.w.waive(waiver.Damaged, n.scope(allowed&nodeWide))
 	for _, l := range h.logs {
-		lost := n.scope(allowed & (waiver.Copy | waiver.Damage))
-		n.w.waive(waiver.Damaged, lost.In(l.tp).Offsets(l.from, waiver.Unbounded))
+		n.w.waive(waiver.Damaged, n.scope(waiver.Damage).In(l.tp).Offsets(l.from, waiver.Unbounded))
 	}
+}
+
+// nodeWideLoss returns what the node may lose in any of its logs through damage to more than records.
+func (h *damage) nodeWideLoss(label string) waiver.Loss {
+	loss := waiver.Files
+	if h.metadataLog {
+		loss |= waiver.MetadataLog
+	}
+	if h.mayHalt || h.unbounded {
+		loss |= waiver.Copy
+		if label == fault.LabelDetect {
+			loss |= waiver.Halt
+		}
+	}
+	return loss
 }
 
 // addBlockDamage adds the data in a block to h. It must be called before the block is damaged.
 func (n *node) addBlockDamage(h *damage, at blockRef) {
+	h.blocks = append(h.blocks, at)
 	switch f := at.file; {
 	case f.Store == event.MetadataManager:
 		h.unbounded, h.quorum = true, true
 		h.metadataLog = h.metadataLog || f.Kind == event.FileSegment
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)
+		if size, _ := n.scanSegment(f, 0); size < at.off+event.BlockSize {
+			h.lasting = true // An append rewrites the last block with the bytes that recovery found there.
+		}
 	case f.Kind == event.FileChunk:
 		n.addFrameDamage(h, at)
 	default:
@@ -108,7 +141,7 @@ func (n *node) addFrameDamage(h *damage, at blockRef) {
 			for _, e := range f.Entries {
 				if to := from + int64(e.Len); e.Kind.HasPayload() {
 					if from < at.off+event.BlockSize && at.off < to {
-						h.add(e.TP, n.firstAffected(e.TP, e.Base))
+						h.add(e.TP, n.firstAffected(at.file, &e))
 					}
 					from = to
 				}

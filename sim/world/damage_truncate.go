@@ -24,7 +24,7 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	if !ok {
 		return false
 	}
-	destroyed := &damage{}
+	destroyed := &damage{lasting: true}
 	addDamage(destroyed, file, size)
 	switch {
 	case f.Do == fault.DoDeleteFile && n.disk.LoseFile(file):
@@ -102,7 +102,7 @@ func (n *node) addTruncationDamage(h *damage, file event.File, size int64) {
 		}
 		for _, e := range f.Entries {
 			if e.Kind.HasPayload() {
-				h.add(e.TP, n.firstAffected(e.TP, e.Base))
+				h.add(e.TP, n.firstAffected(file, &e))
 			}
 		}
 	}

@@ -42,6 +42,7 @@ func (n *node) wipe() (applied bool) {
 		return false
 	}
 	w.hit("world/disk-wiped")
+	n.forgetDamage()
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
 	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
 	if w.deletesData {

@@ -41,7 +41,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 		if (w.IsExternal() || n.isUploaded(tp, a.BaseOffset)) && n.hasDeleted(tp, a.BaseOffset) {
 			continue
 		}
-		if !n.badDiskDamaged() && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
+		if !n.badDiskMayLack(tp) && !n.holdsBatch(tp, a.BaseOffset, p.Batch) {
 			w.Report(property.DurableBeforeAck, fmt.Sprintf(
 				"broker %d: the batch for %s-%d at offset %d was acknowledged before it was durable, so a power loss "+
 					"could lose it", n.id, name, p.Partition, a.BaseOffset), n.scope(waiver.Damage).In(tp))
@@ -68,7 +68,7 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 	if w.IsExternal() {
 		minCopies = w.external.lowestMinISR(tp, im.MinISR().Of(topic, part))
 	}
-	holds := func(other *node) bool { return other.holdsBatch(tp, offset, p.Batch) }
+	holds := func(other *node) bool { return other.badDiskMayLack(tp) || other.holdsBatch(tp, offset, p.Batch) }
 	copies := w.countDurableCopies(n, part, holds, minCopies)
 	if copies < minCopies && n.hasDeleted(tp, offset) {
 		// While the response waited for another partition, a reassignment may have replaced a replica that held the
@@ -106,8 +106,8 @@ func (n *node) isDurable(tp event.TP, offset int64, bytes []byte) bool {
 		})
 }
 
-// countDurableCopies counts, up to enough, the disks that hold a batch acknowledged by n. Wiped and bad disks count,
-// since they may have held it.
+// countDurableCopies counts, up to enough, the disks that hold a batch acknowledged by n. Wiped disks count, since
+// they may have held it.
 func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*node) bool, enough int) int {
 	copies, replicas := 1, slices.Concat(p.ISR, p.Replicas) // ISR first: most likely to have the batch
 	for i, id := range replicas {
@@ -115,7 +115,7 @@ func (w *World) countDurableCopies(n *node, p *metadata.Partition, holds func(*n
 			break
 		}
 		if other := w.nodes[id]; other != n && !slices.Contains(replicas[:i], id) &&
-			(other.wiped || other.badDiskDamaged() || holds(other)) {
+			(other.wiped || holds(other)) {
 			copies++
 		}
 	}

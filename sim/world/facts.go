@@ -32,6 +32,9 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		w.ledger.ObserveShard(int(ev.To.Index), r.node.broker.Shard(int(ev.To.Index)))
 		w.settleElections()
 		w.settleCopies()
+		if ev.Kind == event.KindTick { // It reads the disk, which is too slow for every step.
+			r.node.settleDamage()
+		}
 	case event.RoleMetadata:
 		r.node.waiveLostMetadata()
 		if w.ledger.ObserveImage(r.node.broker.Image()) {

@@ -61,8 +61,9 @@ type node struct {
 	unrepaired   []damagedBlock
 	corruptions  []corruption
 	corrupting   offsetRange // offsets affected by the corruption being injected
-	damaged      bool        // the disk has unrepairable damage
-	mayHalt      bool        // that damage may make the broker halt
+	damages      fileDamage
+	damaged      bool // the disk has unrepairable damage
+	mayHalt      bool // that damage may make the broker halt
 	deadUntil    event.Time
 	fullUntil    event.Time
 	slowUntil    event.Time

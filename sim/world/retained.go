@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -70,15 +71,22 @@ func (n *node) pickChunkIndexBlock(f *fault.Fault, try uint64) (blockRef, bool) 
 	return at, ok && n.disk.Written(at.file, at.off+size/2)
 }
 
-// firstAffected returns the first offset that damage to the journal's copy of the batch at offset can make unreadable.
-// In a chunk that is or will be retained, that is as for damage to its segment.
-func (n *node) firstAffected(tp event.TP, offset int64) int64 {
+// firstAffected returns the first offset that damage to the copy of e in a chunk can make unreadable. In a chunk that is
+// or may yet be retained, that is as for damage to its segment. Recovery copies the chunks of the ring instead.
+func (n *node) firstAffected(chunk event.File, e *journal.Entry) (first int64) {
 	if n.w.plan.Header.Store.Retain == nil {
-		return offset
+		return e.Base
 	}
-	held, ok := n.w.Replica(event.NodeID(n.id), tp)
-	if !ok || held.Log == nil {
-		return 0
+	if held, ok := n.w.Replica(event.NodeID(n.id), e.TP); ok && held.Log != nil {
+		return min(e.Base, held.Log.Segments()[held.Log.Find(e.Base)].Base)
 	}
-	return min(offset, held.Log.Segments()[held.Log.Find(offset)].Base)
+	if x := Examine(n.disk, chunk.Store); !n.up && x.Refusal == nil && x.Ring.Contains(chunk.Base) {
+		return e.Base
+	}
+	for _, info := range n.disk.Files() {
+		if f := info.File; f.Kind == event.FileSegment && f.TP() == e.TP && f.Base <= e.Base {
+			first = max(first, f.Base)
+		}
+	}
+	return first
 }

@@ -1,0 +1,53 @@
+package world
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+func TestDamage_WaiversEndWithIt(t *testing.T) {
+	w := &World{plan: &fault.Plan{Header: fault.Header{Nodes: 3, Label: fault.LabelDetect}}}
+	w.ledger = ledger.New(3, nil, nil)
+	w.ledger.ObserveImage(metadata.New(event.UUID{1}))
+	n, tp := newNode(w, 0), event.TP{Topic: event.UUID{2}}
+	n.ready = true
+	w.ledger.Declare(tp, "t")
+	chunk := event.File{Kind: event.FileChunk, Store: event.Machine{Role: event.RoleShard}}
+	for i, e := range []event.Effect{
+		{Op: event.OpCreateFile, File: chunk},
+		{Op: event.OpWriteFile, File: chunk, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
+	} {
+		e.IO = event.IOID(i + 1)
+		n.disk.Submit(&e)
+		n.disk.Complete(e.IO, &event.Event{})
+	}
+	expect := func(when string, loss waiver.Loss, in event.TP, want bool) {
+		t.Helper()
+		n.settleDamage()
+		w.event++
+		if got := w.waivers.Covers(n.scope(loss).In(in).During(w.event, w.event)); got != want {
+			t.Errorf("%s: loss %b in %v is waived=%t, want %t", when, loss, in, got, want)
+		}
+	}
+
+	n.disk.FlipBit(chunk, 0, 0)
+	n.waiveDamage(&damage{logs: []damagedLog{{tp, 5}}, blocks: []blockRef{{chunk, 0}}})
+	expect("damaged", waiver.Files, tp, true)
+	expect("damaged", waiver.Copy, tp, true)
+	expect("damaged", waiver.Files|waiver.Copy|waiver.Damage, event.TP{Topic: event.UUID{3}}, false)
+	n.disk.FlipBit(chunk, 0, 0)
+	expect("rewritten", waiver.Files|waiver.Copy, tp, false)
+	expect("rewritten", waiver.Damage, tp, true)
+
+	n.waiveDamage(&damage{mayHalt: true})
+	expect("header damaged", waiver.Halt, tp, true)
+	n.forgetDamage()
+	if w.waivers.Covers(n.scope(waiver.Files|waiver.Copy|waiver.Halt)) || n.mayHalt {
+		t.Error("damage to the previous disk is still waived")
+	}
+}
