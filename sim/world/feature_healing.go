@@ -14,7 +14,8 @@ import (
 const (
 	// reportInterval is half of the server's, to match the short timeouts.
 	reportInterval = event.LoadInterval / 2
-	// healingDeadline is how long the controller may take to heal a lasting fault, once the timeout has passed.
+	// healingDeadline is how long the controller may take to heal a lasting fault, once the timeout has passed and
+	// besides the time that the throttles impose.
 	healingDeadline = 60 * event.Second
 	// slowFlush is what fault.HealSlow adds to each flush.
 	slowFlush = 100 * event.Millisecond
@@ -263,7 +264,7 @@ func (f *healingFeature) checkProgress(w *World) {
 	}
 	problem := f.describeUnhealed(w, w.ledger.Image())
 	switch {
-	case problem != "" && w.now > f.struckAt+timeout+healingDeadline:
+	case problem != "" && w.isOverdue(f.struckAt+timeout+healingDeadline):
 		w.Failf(property.HealingConverges, "%d s after the fault %q of brokers %v, %s",
 			(w.now-f.struckAt)/event.Second, x.Fault, f.victims, problem)
 	case problem != "":

@@ -81,10 +81,31 @@ func (w *World) advancePhase() {
 		w.restartPhaseLimits()
 	}
 	if w.phase != phaseChaos && w.phase != phaseEnd &&
-		(w.now > w.phaseAt+settleTime || w.work() > w.phaseWork+settleEvents) {
+		(w.isOverdue(w.phaseAt+settleTime) || w.work() > w.phaseWork+settleEvents) {
 		w.Fail(property.Liveness,
 			"phase "+w.phase.String()+" did not finish within its time and event limits: "+w.describePending())
 	}
+}
+
+// isOverdue reports whether deadline has passed by more than it takes to copy every replica once at the lowest
+// replication throttle.
+func (w *World) isOverdue(deadline event.Time) bool {
+	if w.now <= deadline {
+		return false
+	}
+	h, bytes := &w.plan.Header, int64(0)
+	rates := []int64{h.LeaderRate, h.FollowerRate}
+	if h.Healing != nil {
+		rates = append(rates, h.Healing.Rate)
+	}
+	rates = slices.DeleteFunc(rates, func(rate int64) bool { return rate == 0 })
+	if len(rates) == 0 {
+		return true
+	}
+	for node := range w.nodes {
+		bytes += w.logBytes(node, event.TP{})
+	}
+	return w.now > deadline+event.Time(bytes/slices.Min(rates))*event.Second
 }
 
 // work returns the number of events so far, without the arrivals of bytes. A network that splits messages and has a

@@ -71,8 +71,8 @@ func (n *node) pickChunkIndexBlock(f *fault.Fault, try uint64) (blockRef, bool) 
 	return at, ok && n.disk.Written(at.file, at.off+size/2)
 }
 
-// firstAffected returns the first offset that damage to the copy of e in a chunk can make unreadable. In a chunk that is
-// or may yet be retained, that is as for damage to its segment. Recovery copies the chunks of the ring instead.
+// firstAffected returns the first offset that damage to the copy of e in a chunk can make unreadable. In a chunk that
+// is or may yet be retained, that is as for damage to its segment. Recovery copies the chunks of the ring instead.
 func (n *node) firstAffected(chunk event.File, e *journal.Entry) (first int64) {
 	if n.w.plan.Header.Store.Retain == nil {
 		return e.Base
