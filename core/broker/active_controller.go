@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/acl"
@@ -65,9 +66,11 @@ type round struct {
 	open        bool
 	voterChange bool           // the round consists of a single voter change
 	waiting     []record.Batch // batches not yet appended
-	end         int64          // log end offset after the last appended batch
-	responses   []response
-	progressAt  event.Time // when it began or last appended a batch
+	// transition has further records for this round, which are decided a batch per step. It is nil otherwise.
+	transition *controller.Transition
+	end        int64 // log end offset after the last appended batch
+	responses  []response
+	progressAt event.Time // when it began or last appended a batch
 }
 
 // response is held until its round is committed.
@@ -108,25 +111,35 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		return false
 	}
 	draft, r := mm.image, round{open: true, end: mm.log.End(), progressAt: mm.now}
-	stage := func(records []metadata.Record) {
+	stageIn := func(batchRecords int, records []metadata.Record) {
 		controller.AssignShards(draft, records)
 		draft = controller.Draft(draft, records)
-		r.waiting = append(r.waiting, mm.buildBatches(records)...)
+		for part := range slices.Chunk(records, batchRecords) {
+			r.waiting = append(r.waiting, mm.buildBatches(part)...)
+		}
 	}
+	stage := func(records []metadata.Record) { stageIn(math.MaxInt, records) }
 	if records := mm.expireTrash(out); len(records) > 0 {
 		stage(records)
 	}
 	for _, change := range mm.checkSessions(out) {
-		stage(d.controller.Fence(draft, change.node, change.fence))
+		transition := d.controller.Fence(draft, change.node, change.fence)
+		stage(transition.Next(mm.failoverRecords))
+		if !transition.Done() {
+			out.Hit("broker/fencing-continued")
+			r.transition = transition
+			d.round, d.nextExpiry = r, 0 // the next round checks the other sessions again
+			return true
+		}
 	}
 	for _, n := range d.shutdowns {
-		stage(d.controller.BeginControlledShutdown(draft, n))
+		stageIn(mm.failoverRecords, d.controller.BeginControlledShutdown(draft, n))
 	}
 	d.shutdowns = nil
 	for _, h := range mm.takeDiskFailures() {
 		if records := d.controller.MarkOffline(draft, h); len(records) > 0 {
 			out.Hit("broker/shard-offline")
-			stage(records)
+			stageIn(mm.failoverRecords, records)
 		}
 	}
 	if mm.recoveryEpoch != 0 {
@@ -174,7 +187,11 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	for _, q := range d.queue[:n] {
 		records, reply := mm.decideAuthorized(draft, q, out)
-		stage(records)
+		if _, registers := q.body.(*event.RegisterBroker); registers {
+			stageIn(mm.failoverRecords, records)
+		} else {
+			stage(records)
+		}
 		r.responses = append(r.responses, response{q, reply})
 	}
 	if n == 0 && len(r.waiting) == 0 {
@@ -195,7 +212,8 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 // voters.
 func (mm *metadataManager) resetController(epoch int32, code event.Code, reason string, out *event.Buf) {
 	d := &mm.active
-	done := d.round.open && len(d.round.waiting) == 0 && mm.log.Committed(d.epoch, d.round.end)
+	done := d.round.open && len(d.round.waiting) == 0 && d.round.transition == nil &&
+		mm.log.Committed(d.epoch, d.round.end)
 	for _, a := range d.round.responses {
 		if done {
 			mm.respond(&a, d.round.end-1, out)
@@ -276,6 +294,12 @@ func (mm *metadataManager) decideOne(
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
 func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
+	if r.transition != nil && len(r.waiting) == 0 {
+		r.waiting, r.progressAt = mm.buildBatches(r.transition.Next(mm.failoverRecords)), mm.now
+		if r.transition.Done() {
+			r.transition = nil
+		}
+	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
 			out.Hit("broker/metadata-no-space")
@@ -283,6 +307,10 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 		}
 		r.waiting, r.end = r.waiting[1:], mm.log.End()
 		r.progressAt = mm.now
+	}
+	if r.transition != nil {
+		mm.moreWork = true
+		return false
 	}
 	if mm.image.Offset()+1 < r.end {
 		return false

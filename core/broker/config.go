@@ -71,6 +71,9 @@ type Config struct {
 	SnapshotBytes int64
 	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
 	SnapshotPiece int32
+	// FailoverRecords limits the partition changes in a metadata batch when a broker joins or leaves, because each node
+	// applies a batch in one step; 0 means 2,048.
+	FailoverRecords int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -80,4 +81,32 @@ func TestCluster_AControllerWithAHungDiskResigns(t *testing.T) {
 	}
 	c.run(func() bool { return c.controller() != nil })
 	c.create(other, "after", 1)
+}
+
+// A large fencing takes several steps, in each of which the controller can also serve its followers.
+func TestCluster_FencingIsDecidedInParts(t *testing.T) {
+	const partitions, limit = 30, 4
+	c := newCluster(t, 3)
+	c.start()
+	lead := c.controller()
+	mm := lead.broker.manager
+	mm.failoverRecords = limit
+	for i := range partitions {
+		c.createOn(fmt.Sprint("t", i), 1, 2, 3)
+	}
+	victim := c.at(1 + mm.node%3)
+	id, end, sawPart := victim.broker.manager.node, mm.log.End(), false
+	c.kill(victim, false)
+	c.run(func() bool {
+		sawPart = sawPart || mm.log.End() > end && mm.log.End() < end+partitions
+		return mm.image.Broker(id).Fenced
+	})
+	if !sawPart {
+		t.Error("the controller appended all changes in one step")
+	}
+	for topic := range mm.image.Topics() {
+		if p := topic.Partition(0); p.Leader == id || slices.Contains(p.ISR, id) {
+			t.Errorf("%s has leader %d and ISR %v after broker %d was fenced", topic.Name, p.Leader, p.ISR, id)
+		}
+	}
 }

@@ -22,8 +22,9 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 		return false
 	}
 	mm.applyRead(&done, out)
-	mm.moreWork = mm.image.Offset()+1 < mm.log.HighWatermark() // continue in the next step
-	return !mm.moreWork
+	behind := mm.image.Offset()+1 < mm.log.HighWatermark()
+	mm.moreWork = mm.moreWork || behind // continue in the next step
+	return !behind
 }
 
 func (mm *metadataManager) applyRead(done *store.ReadDone, out *event.Buf) {

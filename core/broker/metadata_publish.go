@@ -103,7 +103,9 @@ func (mm *metadataManager) publishAll(out *event.Buf) {
 	var all []event.TP
 	for t := range mm.image.StoredTopics() {
 		for p := range t.Partitions() {
-			all = append(all, event.TP{Topic: t.ID, Partition: p.Number})
+			if slices.Contains(p.Replicas, mm.node) {
+				all = append(all, t.TP(p.Number))
+			}
 		}
 	}
 	mm.sendAssignments(true, all, nil, out)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -14,40 +15,110 @@ import (
 // The records may span several batches, with a controller failover in between. The registration change therefore
 // comes after the records that would not be revisited otherwise: until it is committed, the next controller repeats
 // the decision (C-10).
-func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) []metadata.Record {
-	change := &metadata.BrokerRegistrationChangeRecord{Broker: node, Epoch: im.Broker(node).Epoch, Fenced: 1}
-	if !fence {
-		change.Fenced = -1
-		return append(activateBroker(Draft(im, []metadata.Record{change}), node), change)
+func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) *Transition {
+	change := &metadata.BrokerRegistrationChangeRecord{Broker: node, Epoch: im.Broker(node).Epoch, Fenced: -1}
+	visit := (*Transition).activate
+	if fence {
+		change.Fenced, visit = 1, (*Transition).deactivate
 	}
-	return deactivateBroker(Draft(im, []metadata.Record{change}), node, change)
+	return newTransition(Draft(im, []metadata.Record{change}), node, visit, change)
 }
+
+// Transition yields the records that follow when a broker starts or stops hosting replicas. It can be taken in parts,
+// because a broker may have so many partitions that deciding them at once would cost the controller its leadership.
+type Transition struct {
+	im     *metadata.Image // reflects the registration change
+	minISR metadata.MinISR
+	node   event.NodeID
+	visit  func(*Transition, *metadata.Topic)
+	topics []*metadata.Topic // not visited yet
+	ready  []metadata.Record
+	last   []metadata.Record // the registration change, and the records that must follow it
+}
+
+func newTransition(
+	im *metadata.Image, n event.NodeID, visit func(*Transition, *metadata.Topic), change ...metadata.Record,
+) *Transition {
+	return &Transition{
+		im: im, minISR: im.MinISR(), node: n, visit: visit, topics: slices.Collect(im.StoredTopics()), last: change,
+	}
+}
+
+// visitsPerRecord is about how many unaffected partitions take as long as one that changes.
+const visitsPerRecord = 32
+
+// Next returns up to limit further records, in a time proportional to limit or to the size of one topic. It may return
+// none even if more follow.
+func (x *Transition) Next(limit int) []metadata.Record {
+	for visited := 0; len(x.topics) > 0 && len(x.ready) < limit && visited/visitsPerRecord < limit; {
+		x.visit(x, x.topics[0])
+		visited += int(x.topics[0].Count())
+		x.topics = x.topics[1:]
+	}
+	if len(x.topics) == 0 {
+		x.ready, x.last = append(x.ready, x.last...), nil
+	}
+	n := min(len(x.ready), limit)
+	records := x.ready[:n:n]
+	x.ready = x.ready[n:]
+	return records
+}
+
+// Done reports whether Next has returned all records.
+func (x *Transition) Done() bool { return len(x.topics)+len(x.ready)+len(x.last) == 0 }
+
+// All returns the remaining records.
+func (x *Transition) All() []metadata.Record { return x.Next(math.MaxInt) }
 
 // deactivateBroker removes n from ISRs and elects new leaders. im must already reflect change, the registration
 // change that makes n inactive or some of its shards offline, which is included in the result.
 func deactivateBroker(im *metadata.Image, n event.NodeID, change ...metadata.Record) []metadata.Record {
-	var withLeader, leaderless []metadata.Record
-	minISR := im.MinISR()
-	for t := range im.StoredTopics() {
-		for p := range t.Partitions() {
-			if p.Leader != n && !slices.Contains(p.ISR, n) || canHost(im, n, t.TP(p.Number)) {
+	return newTransition(im, n, (*Transition).deactivate, change...).All()
+}
+
+func (x *Transition) deactivate(t *metadata.Topic) {
+	for p := range t.Partitions() {
+		if p.Leader != x.node && !slices.Contains(p.ISR, x.node) || canHost(x.im, x.node, t.TP(p.Number)) {
+			continue
+		}
+		s := newPartitionChange(x.minISR, t, p)
+		s.shrinkISR(x.node)
+		needsLeader := p.Leader == x.node
+		if mutant.Enabled(mutant.ControllerFencedLeads) {
+			needsLeader = false
+		}
+		if needsLeader {
+			s.electLeader(x.im, p.Replicas)
+		}
+		if s.leader == metadata.NoLeader { // goes after the registration change: only unfencing restores a leader
+			x.last = s.appendIfChanged(x.last)
+			continue
+		}
+		x.ready = s.appendIfChanged(x.ready)
+	}
+}
+
+// activateBroker elects n for the leaderless partitions that it can lead, and bumps the leader epochs that were
+// granted to its previous incarnation.
+func activateBroker(im *metadata.Image, n event.NodeID) []metadata.Record {
+	return newTransition(im, n, (*Transition).activate).All()
+}
+
+func (x *Transition) activate(t *metadata.Topic) {
+	epoch, candidates := x.im.Broker(x.node).Epoch, []event.NodeID{x.node}
+	for p := range t.Partitions() {
+		switch {
+		case !canHost(x.im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
+			s := newPartitionChange(x.minISR, t, p)
+			s.electLeader(x.im, candidates)
+			x.ready = s.appendIfChanged(x.ready)
+		case p.Leader == x.node && p.LeaderBrokerEpoch != epoch:
+			if mutant.Enabled(mutant.ControllerEpochKept) {
 				continue
 			}
-			s := newPartitionChange(minISR, t, p)
-			s.shrinkISR(n)
-			needsLeader := p.Leader == n
-			if mutant.Enabled(mutant.ControllerFencedLeads) {
-				needsLeader = false
-			}
-			if needsLeader {
-				s.electLeader(im, p.Replicas)
-			}
-			if s.leader == metadata.NoLeader { // goes after change: only unfencing restores a leader
-				leaderless = s.appendIfChanged(leaderless)
-				continue
-			}
-			withLeader = s.appendIfChanged(withLeader)
+			s := newPartitionChange(x.minISR, t, p)
+			s.bumpLeaderEpoch = true
+			x.ready = s.appendIfChanged(x.ready)
 		}
 	}
-	return slices.Concat(withLeader, change, leaderless)
 }

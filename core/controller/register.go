@@ -97,30 +97,6 @@ func (c *Controller) Register(
 	return append(records, activateBroker(Draft(im, records), r.Broker)...), &event.RegisterBrokerReply{Epoch: epoch}
 }
 
-// activateBroker elects n for the leaderless partitions that it can lead, and bumps the leader epochs that were
-// granted to its previous incarnation.
-func activateBroker(im *metadata.Image, n event.NodeID) (records []metadata.Record) {
-	b, minISR, candidates := im.Broker(n), im.MinISR(), []event.NodeID{n}
-	for t := range im.StoredTopics() {
-		for p := range t.Partitions() {
-			switch {
-			case !canHost(im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
-				s := newPartitionChange(minISR, t, p)
-				s.electLeader(im, candidates)
-				records = s.appendIfChanged(records)
-			case p.Leader == n && p.LeaderBrokerEpoch != b.Epoch:
-				if mutant.Enabled(mutant.ControllerEpochKept) {
-					continue
-				}
-				s := newPartitionChange(minISR, t, p)
-				s.bumpLeaderEpoch = true
-				records = s.appendIfChanged(records)
-			}
-		}
-	}
-	return records
-}
-
 // removeFromISRAndELR handles the loss of broker n's data. If n was the last electable replica, the partition stays
 // leaderless, so that the loss of acknowledged records is not hidden (WAL8).
 func removeFromISRAndELR(im *metadata.Image, n event.NodeID, lost func(event.TP) bool) (records []metadata.Record) {
