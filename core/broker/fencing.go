@@ -1,8 +1,8 @@
 package broker
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -141,10 +141,8 @@ func (mm *metadataManager) onPingResponse(ev *event.Event, out *event.Buf) bool 
 // session returns a broker's session, creating it if needed. A new session gets the full timeout, because a new
 // controller knows nothing of earlier heartbeats.
 func (ac *activeController) session(n event.NodeID, now event.Time) *brokerSession {
-	i, found := slices.BinarySearchFunc(ac.sessions, n, func(s brokerSession, n event.NodeID) int {
-		return cmp.Compare(s.node, n)
-	})
-	if !found {
+	i := sort.Search(len(ac.sessions), func(i int) bool { return ac.sessions[i].node >= n })
+	if i == len(ac.sessions) || ac.sessions[i].node != n {
 		ac.sessions = slices.Insert(ac.sessions, i, brokerSession{node: n, lastSeen: now, needsPing: true})
 	}
 	return &ac.sessions[i]

@@ -28,7 +28,7 @@ func (b *Broker) Replicas() iter.Seq[shard.ReplicaView] {
 	return func(yield func(shard.ReplicaView) bool) {
 		for _, c := range b.workers {
 			for held := range c.shard.Replicas() {
-				if !yield(held) {
+				if !yield(*held) {
 					return
 				}
 			}

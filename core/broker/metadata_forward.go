@@ -49,6 +49,9 @@ func (mm *metadataManager) submit(from event.Machine, t event.RequestID, client 
 // forwardPending passes each pending request that is due to the local or remote active controller, and fails those
 // that have timed out.
 func (mm *metadataManager) forwardPending(out *event.Buf) bool {
+	if len(mm.pending)+len(mm.forwarded) == 0 {
+		return false
+	}
 	mm.expireForwarded(out)
 	_, leads := mm.log.Leads()
 	leader := mm.log.Leader().Node

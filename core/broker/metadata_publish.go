@@ -120,6 +120,9 @@ func distinct(tps []event.TP) []event.TP {
 // hangs.
 func (mm *metadataManager) releaseResponses(out *event.Buf) bool {
 	n := len(mm.held)
+	if n == 0 {
+		return false
+	}
 	mm.held = slices.DeleteFunc(mm.held, func(o heldResponse) bool {
 		if o.offset > mm.publisher.image.Offset() && o.from.Role != event.RoleShard {
 			return false
@@ -145,11 +148,12 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		return parts[s]
 	}
 	out.Touch(len(changed) + len(removed))
+	assigner := metadata.Assigner{Image: mm.image, Settings: settings}
 	for _, tp := range changed {
 		if !hasReplica(mm.image, tp, mm.node) && (full || !hasReplica(previous, tp, mm.node)) {
 			continue // before Assignment, which is slow enough to matter for all partitions of a large cluster
 		}
-		if a, ok := mm.image.Assignment(tp, settings); ok {
+		if a, ok := assigner.Assignment(tp); ok {
 			t, p := mm.image.StoredPartition(tp)
 			if leader := mm.image.Broker(a.Leader); leader != nil && a.Leader != mm.node {
 				a.LeaderAddress, a.LeaderShard = mm.log.Address(a.Leader),

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -35,6 +36,7 @@ func (l *Log) AppendTo(dst []byte) []byte {
 	if l.compaction != (Compaction{}) {
 		version = compactedVersion
 	}
+	dst = slices.Grow(dst, 1+3*8+4+len(l.epochs)*epochSize+4+len(l.segments)*segmentSize(version))
 	dst = append(dst, version)
 	dst = appendInts(dst, l.start, l.end, l.generation)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.epochs)))
@@ -68,10 +70,14 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	}
 	l = &Log{settings: settings, start: d.int64(), end: d.int64(), generation: d.int64()}
 	l.flushed = l.end
-	for n := d.count(epochSize); n > 0; n-- {
+	n := d.count(epochSize)
+	l.epochs = slices.Grow(l.epochs, n)
+	for range n {
 		l.epochs = append(l.epochs, EpochEntry{Epoch: int32(d.uint32()), Start: d.int64()})
 	}
-	for n := d.count(segmentSize(version)); n > 0; n-- {
+	n = d.count(segmentSize(version))
+	l.segments = slices.Grow(l.segments, n)
+	for range n {
 		s := Segment{
 			Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(), First: -1, Idle: -1, idleAt: -1,
 		}

@@ -130,6 +130,9 @@ func (l *Log) Flush(to int64) {
 
 // Find returns the index of the last segment whose base offset is at most offset, or 0 if there is none.
 func (l *Log) Find(offset int64) int {
+	if last := len(l.segments) - 1; l.segments[last].Base <= offset { // most reads are near the end
+		return last
+	}
 	n := sort.Search(len(l.segments), func(i int) bool { return l.segments[i].Base > offset })
 	return max(n-1, 0)
 }

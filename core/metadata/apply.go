@@ -182,8 +182,9 @@ func (e *Edit) setFeature(r *FeatureLevelRecord) error {
 	if r.Level < 0 {
 		return fmt.Errorf("feature %q has negative level %d", r.Name, r.Level)
 	}
-	if r.Name == event.LevelFeature { // assignments carry the level
-		for t := range e.im.StoredTopics() {
+	if r.Name == event.LevelFeature {
+		e.im.level = event.Level(r.Level)
+		for t := range e.im.StoredTopics() { // assignments carry the level
 			e.touch(t)
 		}
 	}

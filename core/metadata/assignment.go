@@ -7,11 +7,26 @@ import (
 
 // Assignment returns the replication state and limits that a shard needs for tp. ok is false if tp does not exist.
 func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bool) {
-	t, p := im.StoredPartition(tp)
-	if p == nil {
-		return event.Assignment{}, false
-	}
-	limits := s.Limits(im.Configs(event.ResourceTopic, t.Name))
+	return (&Assigner{Image: im, Settings: s}).Assignment(tp)
+}
+
+// Assigner computes many assignments from one image. It evaluates the configs of a topic only once for consecutive
+// partitions of that topic. Image and Settings must not change after the first call.
+type Assigner struct {
+	Image    *Image
+	Settings *Settings
+
+	topic    *Topic // the one that the following fields describe
+	configs  []event.ConfigEntry
+	limits   event.TopicLimits
+	jitterMs int64 // segment.jitter.ms
+	mirror   event.MirrorRole
+}
+
+// selectTopic evaluates what all partitions of t have in common.
+func (x *Assigner) selectTopic(t *Topic) {
+	configs := x.Image.Configs(event.ResourceTopic, t.Name)
+	limits := x.Settings.Limits(configs)
 	if InternalTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
 	}
@@ -22,26 +37,39 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 	if suspended {
 		limits.Deleted = false
 	}
-	var tier event.TierAssignment
-	if limits.Tier.Enabled || p.Tier.Version > 0 {
-		tier = event.TierAssignment{
-			State: p.Tier, Partitions: t.Count(), Configs: im.Configs(event.ResourceTopic, t.Name),
-		}
-	}
 	if limits.Tier.Enabled { // the broker's default cleanup.policy may have changed
 		limits.Compacted = false
 	}
-	limits.SegmentMs -= s.segmentJitter(im.Configs(event.ResourceTopic, t.Name), tp, limits.SegmentMs)
-	if im.Level() < event.Level2 {
+	if x.Image.Level() < event.Level2 {
 		limits.MaxMessageBytes = min(limits.MaxMessageBytes, level1MaxBatch)
 	}
+	x.topic, x.configs, x.limits = t, configs, limits
+	x.jitterMs = x.Settings.topicNumber("segment.jitter.ms", configs)
+	_, x.mirror = x.Image.Origin(t.Name)
+}
+
+// Assignment is Image.Assignment.
+func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
+	im := x.Image
+	t, p := im.StoredPartition(tp)
+	if p == nil {
+		return event.Assignment{}, false
+	}
+	if t != x.topic {
+		x.selectTopic(t)
+	}
+	limits := x.limits
+	var tier event.TierAssignment
+	if limits.Tier.Enabled || p.Tier.Version > 0 {
+		tier = event.TierAssignment{State: p.Tier, Partitions: t.Count(), Configs: x.configs}
+	}
+	limits.SegmentMs -= segmentJitter(tp, x.jitterMs, limits.SegmentMs)
 	if len(p.Adding) > 0 {
 		limits.MinInsyncReplicas = min(limits.MinInsyncReplicas, int32(p.replicationFactor())) // as in MinISR.Of
 	}
-	_, mirror := im.Origin(t.Name)
 	return event.Assignment{
 		TP:                tp,
-		Mirror:            mirror,
+		Mirror:            x.mirror,
 		Truncation:        p.Truncation,
 		Deleted:           t.IsDeleted(),
 		Level:             im.Level(),

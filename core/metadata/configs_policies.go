@@ -102,8 +102,8 @@ func (s *Settings) Compression(set []event.ConfigEntry) event.Compression {
 }
 
 // segmentJitter returns by how many milliseconds tp rolls before segmentMs. All replicas get the same result.
-func (s *Settings) segmentJitter(set []event.ConfigEntry, tp event.TP, segmentMs int64) int64 {
-	limit := max(1, min(s.topicNumber("segment.jitter.ms", set), segmentMs))
+func segmentJitter(tp event.TP, jitterMs, segmentMs int64) int64 {
+	limit := max(1, min(jitterMs, segmentMs))
 	return int64(rand.Mix2(binary.LittleEndian.Uint64(tp.Topic[:]), uint64(tp.Partition)) % uint64(limit))
 }
 

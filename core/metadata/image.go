@@ -20,6 +20,7 @@ type Image struct {
 	normalized sorted[string, string] // normalized name to topic name, for collision checks
 	configs    sorted[resource, []event.ConfigEntry]
 	features   sorted[string, int16]
+	level      event.Level // that of event.LevelFeature in features, which is read after every event
 	nextPID    int64
 
 	healingMoves int // partitions for which IsHealing is true

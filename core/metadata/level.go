@@ -9,7 +9,7 @@ import (
 
 // Level returns the cluster's finalized feature level.
 func (im *Image) Level() event.Level {
-	return max(event.Level1, event.Level(im.FeatureLevel(event.LevelFeature)))
+	return max(event.Level1, im.level)
 }
 
 // LevelRecord returns the record that finalizes l.

@@ -153,17 +153,28 @@ func (c *UnitSynonym) def(fine *ConfigDef) ConfigDef {
 
 // value returns a broker config's effective value and source, converting from a unit synonym if necessary.
 func (s *Settings) value(name string) (value string, source int8) {
-	value, source = s.lookup(name)
+	d := s.def(name)
+	value, source = s.override(name, d.UnitSynonyms)
+	if source == event.SourceDefault {
+		return d.Default, source
+	}
+	return value, source
+}
+
+// override returns the value and source of a broker config if it or one of its unit synonyms is set. Otherwise the
+// source is event.SourceDefault.
+func (s *Settings) override(name string, synonyms []UnitSynonym) (value string, source int8) {
+	value, source = s.setValue(name)
 	if source != event.SourceDefault {
 		return value, source
 	}
-	for _, c := range s.def(name).UnitSynonyms {
-		if v, source := s.lookup(c.Name); source != event.SourceDefault {
+	for i := range synonyms {
+		if v, source := s.setValue(synonyms[i].Name); source != event.SourceDefault {
 			n, _ := strconv.ParseInt(v, 10, 64) // already validated as 32 bits
-			return strconv.FormatInt(max(n*c.Unit, -1), 10), source
+			return strconv.FormatInt(max(n*synonyms[i].Unit, -1), 10), source
 		}
 	}
-	return value, event.SourceDefault
+	return "", event.SourceDefault
 }
 
 // layer is one source of broker configs.
@@ -181,12 +192,21 @@ func (s *Settings) layers() [3]layer {
 
 // lookup returns a broker config's value and source, which is event.SourceDefault if it is not set.
 func (s *Settings) lookup(name string) (value string, source int8) {
+	value, source = s.setValue(name)
+	if source == event.SourceDefault {
+		return s.def(name).Default, source
+	}
+	return value, source
+}
+
+// setValue is lookup without the default value.
+func (s *Settings) setValue(name string) (value string, source int8) {
 	for _, l := range s.layers() {
 		if value, found := valueOf(l.set, name); found {
 			return value, l.source
 		}
 	}
-	return s.def(name).Default, event.SourceDefault
+	return "", event.SourceDefault
 }
 
 // def returns the definition of a broker config. The name must come from the code, not from a client.
@@ -198,15 +218,15 @@ func (s *Settings) def(name string) *ConfigDef {
 	return &s.table[i]
 }
 
-// valueOf looks up name in entries sorted by key.
+// valueOf looks up name in the configs of one resource. They are few, and most keys differ in length, so a linear
+// search is the fastest.
 func valueOf(set []event.ConfigEntry, name string) (value string, found bool) {
-	i, found := slices.BinarySearchFunc(set, name, func(c event.ConfigEntry, k string) int {
-		return strings.Compare(c.Key, k)
-	})
-	if !found {
-		return "", false
+	for i := range set {
+		if set[i].Key == name {
+			return set[i].Value, true
+		}
 	}
-	return set[i].Value, true
+	return "", false
 }
 
 // String returns the effective value of a broker config. For String, Int64, Int32 and Bool, a name that is not in
@@ -234,7 +254,7 @@ func (s *Settings) topicValue(d *ConfigDef, set []event.ConfigEntry) (value stri
 		return v, event.SourceTopic
 	}
 	if d.Broker != "" {
-		if v, source := s.value(d.Broker); source != event.SourceDefault {
+		if v, source := s.override(d.Broker, d.UnitSynonyms); source != event.SourceDefault {
 			return v, source
 		}
 	}
@@ -243,16 +263,9 @@ func (s *Settings) topicValue(d *ConfigDef, set []event.ConfigEntry) (value stri
 
 // Limits returns the effective configs that a shard enforces for a topic with the overrides in set.
 func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
-	number := func(name string) int64 {
-		v, _ := s.topicValue(findConfig(topicConfigs, name), set)
-		n, _ := strconv.ParseInt(v, 10, 64)
-		return n
-	}
-	text := func(name string) string {
-		v, _ := s.topicValue(findConfig(topicConfigs, name), set)
-		return v
-	}
-	limit := number("max.message.bytes")
+	number := func(name string) int64 { return s.topicNumber(name, set) }
+	text := func(name string) string { return s.topicText(name, set) }
+	limit, policy := number("max.message.bytes"), text("cleanup.policy")
 	if s.maxBatch > 0 {
 		limit = min(limit, s.maxBatch)
 	}
@@ -265,8 +278,8 @@ func (s *Settings) Limits(set []event.ConfigEntry) event.TopicLimits {
 		LogAppendTime:     text("message.timestamp.type") == "LogAppendTime",
 		TimestampBefore:   number("message.timestamp.before.max.ms"),
 		TimestampAfter:    number("message.timestamp.after.max.ms"),
-		Compacted:         strings.Contains(text("cleanup.policy"), "compact"),
-		Deleted:           strings.Contains(text("cleanup.policy"), "delete"),
+		Compacted:         strings.Contains(policy, "compact"),
+		Deleted:           strings.Contains(policy, "delete"),
 		SegmentMs:         number("segment.ms"),
 		RetentionBytes:    number("retention.bytes"),
 		RetentionMs:       number("retention.ms"),

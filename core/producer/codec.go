@@ -35,7 +35,11 @@ var ErrState = errors.New("producer state is malformed")
 
 // AppendTo appends the encoding of the table to dst.
 func (t *Table) AppendTo(dst []byte) []byte {
-	dst = appendHeader(dst, len(t.index))
+	size := headerSize + trailerSize
+	for i := t.oldest; i != none; i = t.entries[i].next {
+		size += t.entries[i].encodedSize()
+	}
+	dst = appendHeader(slices.Grow(dst, size), len(t.index))
 	for i := t.oldest; i != none; i = t.entries[i].next {
 		dst = t.entries[i].appendTo(dst)
 	}

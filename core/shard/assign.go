@@ -28,6 +28,7 @@ func (s *Shard) onAssign(from event.Machine, m *event.ShardAssign, out *event.Bu
 // every unlisted partition: those were deleted while this broker was down.
 func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *event.Buf) {
 	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
+	defer s.replication.measureTrash()
 	out.Touch(len(m.Assign) + len(m.Removed))
 	s.brokerEpoch = m.BrokerEpoch
 	s.tier.SetCluster(m.Cluster, m.Purges)
@@ -82,6 +83,7 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		p = &partition{tp: a.TP, log: sp}
 		p.replica = replica.New(replica.Config{Self: s.cfg.Node, Lag: s.cfg.Lag}, sp.Log(), sp.HighWater())
 		s.partitions[a.TP] = p
+		s.ordered = nil
 	}
 	wasDeleted := p.deleted
 	p.name, p.throttled, p.deleted = a.Name, a.Throttled, a.Deleted
@@ -98,6 +100,8 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	}
 	s.countISRChange(p, oldISR)
 	s.assignTier(p, a)
+	s.assignmentSeq++
+	p.assignmentSeq = s.assignmentSeq
 	s.cleaner.enabled = s.cleaner.enabled || a.Limits.Compacted
 	if p.replica.Role() == replica.Leader && !s.readOnly {
 		s.store.Rewriter().Inherit(p.log, event.Compaction{}, out) // an unclean election can end a copy midway
@@ -110,7 +114,10 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 		s.refreshWatches(p)
 	}
 	s.addToFetcher(p)
-	s.isr.led, s.damage.valid = nil, false
+	s.onRoleChanged(p)
+	if s.isImpaired(p) || len(s.damage.parts) > 0 {
+		s.damage.valid = false
+	}
 	s.notifyProgress(p, out)
 }
 
@@ -119,14 +126,29 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 func (s *Shard) removePartition(tp event.TP, leader event.Leader, out *event.Buf) {
 	if p := s.partitions[tp]; p != nil {
 		delete(s.partitions, tp)
+		s.ordered = nil
 		p.closeTier()
 		p.owners.Prune(nil, &s.producerLimits.owned)
 		s.removeFromFetcher(p)
 		s.isr.led = nil
+		s.replication.count(p, countedRole{})
 		s.failPending(p, notLeaderReply(leader), out)
 		s.detachWatches(p)
 	}
 	if !s.readOnly { // otherwise it is deleted as a stray after the next restart
 		s.store.Delete(tp, out)
 	}
+}
+
+// orderedPartitions returns the hosted partitions, sorted by TP. The caller must not modify the slice.
+func (s *Shard) orderedPartitions() []*partition {
+	if s.ordered == nil {
+		s.ordered = make([]*partition, 0, len(s.partitions))
+		for _, sp := range s.store.Partitions() {
+			if p := s.partitions[sp.TP()]; p != nil {
+				s.ordered = append(s.ordered, p)
+			}
+		}
+	}
+	return s.ordered
 }

@@ -53,6 +53,8 @@
 //	H-14  A mirrored log takes only its mirror's batches, each at the offset that it has in the source.
 //	     (by construction)
 //	H-15  A replica leads or follows only after it has discarded the records that a failback truncates.
+//	H-16  The counts of roles include every change of a role or an assignment, so no led partition misses an
+//	     ISR check.
 //
 // The shard does not fan out requests, resolve topic names, manage files or handle the wire format.
 //

@@ -45,7 +45,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	case replica.Stop:
 		out.Hit("shard/replica-stopped")
 		s.stopped.add(Diverged{Name: p.name, TP: p.tp, Reason: decision.Reason})
-		s.isr.led = nil
+		s.onRoleChanged(p)
 		s.removeFromFetcher(p)
 	case replica.Drop:
 		log := p.log.Log()

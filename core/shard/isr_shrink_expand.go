@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -25,19 +26,34 @@ type isrState struct {
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
 const isrChecksPerLag = 16
 
-// isrCheckDeadline returns the time of the next ISR check. It rebuilds the list of led partitions if that is stale.
-func (s *Shard) isrCheckDeadline() event.Time {
-	if s.isr.led == nil {
-		s.countRoles()
-		s.isr.led = []*partition{}
-		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && p.replica.Role() == replica.Leader &&
-				len(p.replica.Assignment().Replicas) > 1 {
-				s.isr.led = append(s.isr.led, p)
-			}
+// onRoleChanged must be called whenever the role or the assignment of p may have changed. It takes constant time, and
+// leaves it to the next ISR check to list the led partitions.
+func (s *Shard) onRoleChanged(p *partition) {
+	s.isr.led = nil
+	s.replication.count(p, roleOf(p))
+	s.replication.addLag(p)
+}
+
+// listLedPartitions rebuilds isrState.led if it is stale.
+func (s *Shard) listLedPartitions() {
+	if s.isr.led != nil {
+		return
+	}
+	s.isr.led = make([]*partition, 0, s.replication.withFollowers)
+	for _, p := range s.orderedPartitions() {
+		if invariant.Expensive && p.counted != roleOf(p) {
+			invariant.Violated("H-16: %s-%d is counted as %+v, but is %+v",
+				p.name, p.tp.Partition, p.counted, roleOf(p))
+		}
+		if p.counted.withFollowers {
+			s.isr.led = append(s.isr.led, p)
 		}
 	}
-	if len(s.isr.led) == 0 && len(s.damage.parts) == 0 {
+}
+
+// isrCheckDeadline returns the time of the next ISR check.
+func (s *Shard) isrCheckDeadline() event.Time {
+	if s.replication.withFollowers == 0 && len(s.damage.parts) == 0 {
 		return event.Never
 	}
 	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
@@ -53,6 +69,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		return
 	}
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
+	s.listLedPartitions()
 	out.Touch(len(s.isr.led))
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt, s.isr.cutOff = next, true
@@ -61,7 +78,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
 		return
 	}
-	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
+	s.replication.Lag = 0
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
 	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.
@@ -71,12 +88,12 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		hung = false
 	}
 	for _, p := range s.isr.led {
-		p.replica.SetUnfitToLead(s.readOnly || len(p.log.Damaged()) > 0)
+		p.replica.SetUnfitToLead(s.isImpaired(p))
 		p.replica.SetStalled(hung)
 		if p.replica.FullyReplicated() {
 			continue
 		}
-		s.replication.add(p)
+		s.replication.addLag(p)
 		x, due := p.replica.PendingProposal() // resend an unresolved proposal, which may have been lost
 		if !due {
 			x, due = p.replica.ProposeISRChange(s.now)
@@ -141,7 +158,7 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 		if led && p.replica.Role() != replica.Leader {
 			out.Hit("shard/leader-yielded")
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
-			s.isr.led = nil
+			s.onRoleChanged(p)
 		}
 		s.notifyProgress(p, out)
 	}

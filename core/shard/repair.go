@@ -16,11 +16,14 @@ import (
 
 // damageState caches the list of partitions that are damaged or on a read-only store.
 type damageState struct {
-	valid    bool         // false after an assignment change
+	valid    bool         // false after an assignment that may change the list
 	count    uint64       // the store's damage counter when the list was built
 	readOnly bool         // Shard.readOnly when the list was built
 	parts    []*partition // only partitions that have other replicas
 }
+
+// isImpaired reports whether p is damaged or on a read-only store.
+func (s *Shard) isImpaired(p *partition) bool { return s.readOnly || len(p.log.Damaged()) > 0 }
 
 // refreshDamaged rebuilds the list of damaged partitions if it may be stale.
 func (s *Shard) refreshDamaged() {
@@ -29,9 +32,8 @@ func (s *Shard) refreshDamaged() {
 			p.replica.SetUnfitToLead(false) // startRepairs sets it again if p is still damaged
 		}
 		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
-		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && (s.readOnly || len(sp.Damaged()) > 0) &&
-				len(p.replica.Assignment().Replicas) > 1 {
+		for _, p := range s.orderedPartitions() {
+			if s.isImpaired(p) && len(p.replica.Assignment().Replicas) > 1 {
 				s.damage.parts = append(s.damage.parts, p)
 			}
 		}

@@ -23,7 +23,10 @@ type ReplicaView struct {
 	Tier       event.TierState
 	// HasManifest is set if the replica leads a tiered log and knows the epochs of its remote records.
 	HasManifest bool
-	part        *store.Partition
+	// AssignmentSeq numbers the replica's latest assignment among all those of the shard. While it stays the same, so
+	// do Tier and the epochs, limits and topic state in the assignment.
+	AssignmentSeq uint64
+	part          *store.Partition
 }
 
 // Producers returns the replica's idempotent producer state.
@@ -32,11 +35,13 @@ func (v *ReplicaView) Producers() *producer.Table { return v.part.Derived().(*pr
 // Buffered returns the batch that contains offset if it is in memory, and nil otherwise.
 func (v *ReplicaView) Buffered(offset int64) record.Batch { return v.part.Buffered(offset) }
 
-// Replicas yields the replicas assigned to the shard, in partition order.
-func (s *Shard) Replicas() iter.Seq[ReplicaView] {
-	return func(yield func(ReplicaView) bool) {
-		for _, sp := range s.store.Partitions() {
-			if p := s.partitions[sp.TP()]; p != nil && !yield(viewOf(p, sp)) {
+// Replicas yields the replicas assigned to the shard, in partition order. Each view overwrites the one before.
+func (s *Shard) Replicas() iter.Seq[*ReplicaView] {
+	return func(yield func(*ReplicaView) bool) {
+		var v ReplicaView
+		for _, p := range s.orderedPartitions() {
+			v.set(p)
+			if !yield(&v) {
 				return
 			}
 		}
@@ -44,17 +49,25 @@ func (s *Shard) Replicas() iter.Seq[ReplicaView] {
 }
 
 // Replica returns the shard's replica of tp, if it has one.
-func (s *Shard) Replica(tp event.TP) (ReplicaView, bool) {
+func (s *Shard) Replica(tp event.TP) (v ReplicaView, ok bool) {
 	p := s.partitions[tp]
-	if p == nil {
-		return ReplicaView{}, false
+	if p != nil {
+		v.set(p)
 	}
-	return viewOf(p, p.log), true
+	return v, p != nil
 }
 
-func viewOf(p *partition, sp *store.Partition) ReplicaView {
-	hasManifest := p.tier.leader != nil && p.tier.leader.HasManifest()
-	return ReplicaView{p.tp, p.replica, sp.Log(), sp.Rebuilding(), sp.Damaged(), p.tier.state, hasManifest, sp}
+// set makes v a view of p. It assigns each field, which is several times faster than copying a literal.
+func (v *ReplicaView) set(p *partition) {
+	v.TP = p.tp
+	v.Replica = p.replica
+	v.Log = p.log.Log()
+	v.Rebuilding = p.log.Rebuilding()
+	v.Damage = p.log.Damaged()
+	v.Tier = p.tier.state
+	v.HasManifest = p.tier.leader != nil && p.tier.leader.HasManifest()
+	v.AssignmentSeq = p.assignmentSeq
+	v.part = p.log
 }
 
 // Usage returns the resource usage of the shard's store.

@@ -7,12 +7,12 @@ import (
 	"github.com/highwater-log/highwater/core/replica"
 )
 
-// ReplicationStats summarizes a shard's partitions as of its last ISR check.
+// ReplicationStats summarizes a shard's partitions.
 type ReplicationStats struct {
 	Led, Followed   int
 	UnderReplicated int   // led partitions whose ISR is smaller than the replica set
 	UnderMinISR     int   // led partitions whose ISR is too small to commit
-	Lag             int64 // records that the slowest follower has not flushed
+	Lag             int64 // records that the slowest follower has not flushed, as of the last ISR check
 	TrashBytes      int64 // in the replicas of deleted topics, as of the last assignment
 	// ISR changes of led partitions since startup.
 	Shrinks, Expansions uint64
@@ -25,38 +25,67 @@ type Diverged struct {
 	Reason string
 }
 
-// countRoles recomputes the partition counts after a role change.
-func (s *Shard) countRoles() {
-	s.replication.Led, s.replication.Followed, s.replication.TrashBytes = 0, 0, 0
-	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
-	for _, sp := range s.store.Partitions() {
-		p := s.partitions[sp.TP()]
-		switch {
-		case p == nil:
-		case p.deleted:
-			s.replication.TrashBytes += p.localBytes()
-		case p.replica.Role() == replica.Follower:
-			s.replication.Followed++
-		case p.replica.Role() == replica.Leader:
-			s.replication.Led++
-			s.replication.add(p)
+// replicationCounts keeps ReplicationStats up to date without visiting unchanged partitions.
+type replicationCounts struct {
+	ReplicationStats
+	withFollowers int          // led partitions that have other replicas, including those of deleted topics
+	trash         []*partition // includes all whose topics are deleted
+}
+
+// countedRole lists the counts that include a partition.
+type countedRole struct {
+	led, followed, underReplicated, underMinISR, withFollowers, inTrash bool
+}
+
+func roleOf(p *partition) countedRole {
+	r, a := p.replica, p.replica.Assignment()
+	leads := r.Role() == replica.Leader
+	role := countedRole{withFollowers: leads && len(a.Replicas) > 1, inTrash: p.deleted}
+	if !p.deleted {
+		role.led, role.followed = leads, r.Role() == replica.Follower
+		role.underReplicated, role.underMinISR = leads && len(a.ISR) < len(a.Replicas), leads && !r.EnoughReplicas()
+	}
+	return role
+}
+
+// count replaces the part that p has in the counts.
+func (c *replicationCounts) count(p *partition, role countedRole) {
+	adjust := func(n *int, before, after bool) {
+		if after && !before {
+			*n++
+		} else if before && !after {
+			*n--
 		}
+	}
+	old := p.counted
+	p.counted = role
+	adjust(&c.Led, old.led, role.led)
+	adjust(&c.Followed, old.followed, role.followed)
+	adjust(&c.UnderReplicated, old.underReplicated, role.underReplicated)
+	adjust(&c.UnderMinISR, old.underMinISR, role.underMinISR)
+	adjust(&c.withFollowers, old.withFollowers, role.withFollowers)
+	if role.inTrash && !old.inTrash {
+		c.trash = append(c.trash, p)
+	}
+	if c.withFollowers == 0 { // no ISR check will follow
+		c.Lag = 0
 	}
 }
 
-// add counts one led partition, unless its topic is deleted.
-func (v *ReplicationStats) add(p *partition) {
-	if p.deleted {
-		return
+// addLag includes the followers of p in Lag.
+func (c *replicationCounts) addLag(p *partition) {
+	if p.counted.led {
+		c.Lag = max(c.Lag, p.replica.MaxFollowerLag())
 	}
-	r := p.replica
-	if a := r.Assignment(); len(a.ISR) < len(a.Replicas) {
-		v.UnderReplicated++
+}
+
+// measureTrash updates TrashBytes.
+func (c *replicationCounts) measureTrash() {
+	c.trash = slices.DeleteFunc(c.trash, func(p *partition) bool { return !p.counted.inTrash })
+	c.TrashBytes = 0
+	for _, p := range c.trash {
+		c.TrashBytes += p.localBytes()
 	}
-	if !r.EnoughReplicas() {
-		v.UnderMinISR++
-	}
-	v.Lag = max(v.Lag, r.MaxFollowerLag())
 }
 
 // countISRChange counts an ISR shrink or expansion of a led partition.

@@ -53,8 +53,10 @@ type Shard struct {
 	terminated       bool         // the store refused to open, failed or stopped
 	earlyAssignments []assignment // received before the store was ready
 	brokerEpoch      int64
+	assignmentSeq    uint64 // counts the assignments of single partitions
 
-	partitions map[event.TP]*partition // lookups only; iterate over the store's ordered list
+	partitions map[event.TP]*partition // lookups only; see orderedPartitions
+	ordered    []*partition            // the same, in the store's order; nil after an addition or removal
 
 	responseMemory     responseMemory
 	produces           timer.Lanes[*pendingProduce] // requests in progress, by deadline
@@ -81,7 +83,7 @@ type Shard struct {
 	cookie             uint64
 	singles            []singleProduce // preallocated requests
 	count              counters
-	replication        ReplicationStats
+	replication        replicationCounts
 	stopped            Recent[Diverged]
 	uncleanTruncations Recent[Diverged]
 	repaired           Recent[Repaired]
@@ -113,6 +115,7 @@ type partition struct {
 	tier       tiering
 	failback   failbackState
 	traffic    trafficMeter
+	counted    countedRole
 	compactionState
 	followerState
 	bulk      bool               // follower: uses the catch-up fetcher
@@ -120,6 +123,8 @@ type partition struct {
 	throttled bool               // see event.Assignment.Throttled
 	positions []followerPosition // leader: followers waiting for an update
 	updated   bool               // leader: listed in Shard.updated
+
+	assignmentSeq uint64 // Shard.assignmentSeq after its latest assignment
 }
 
 // New returns a shard. It opens its store when it receives a KindStart event.

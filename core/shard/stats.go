@@ -42,7 +42,7 @@ type counters struct {
 func (s *Shard) Stats() Stats {
 	return Stats{
 		Unrecoverable:      s.unrecoverable,
-		Replication:        s.replication,
+		Replication:        s.replication.ReplicationStats,
 		Stopped:            s.stopped,
 		UncleanTruncations: s.uncleanTruncations,
 		Repaired:           s.repaired,

@@ -97,7 +97,7 @@ func (r tieredReplica) Prepare(out *event.Buf) bool {
 		if restarted {
 			out.Hit("shard/log-restarted-at-tier")
 			p.tier.restarting = true
-			s.isr.led = nil
+			s.onRoleChanged(p)
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
 		}
 	}

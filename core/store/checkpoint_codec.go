@@ -78,9 +78,12 @@ func (m *image) wrap(payload ...[]byte) []byte {
 }
 
 func (m *imagePartition) appendTo(p []byte) []byte {
+	const fixedSize = 48
+	state := m.log.AppendTo(nil)
+	p = slices.Grow(p, fixedSize+len(state)+len(m.derived))
 	p = format.AppendUint32(format.AppendTP(p, m.tp), uint32(m.count))
 	p = format.AppendInt64(p, m.hw)
-	p = format.AppendBytes(p, m.log.AppendTo(nil))
+	p = format.AppendBytes(p, state)
 	p = format.AppendBytes(p, m.derived)
 	p = format.AppendUint32(p, m.headCRC)
 	p = format.AppendUint32(p, uint32(len(m.damage)))

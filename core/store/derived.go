@@ -147,8 +147,15 @@ func (d *derivedState) capture(end, committed int64) []byte {
 	if d.isExact() {
 		d.addSnapshot(derivedSnapshot{end, state}, committed)
 	}
-	p := format.AppendBytes(format.AppendBool([]byte{derivedTag}, !d.isExact()), state)
-	if len(d.snapshots) > 0 && (d.snapshots[0].offset < end || !d.isExact()) {
+	const fixedSize = 21
+	size := fixedSize + len(state)
+	hasBase := len(d.snapshots) > 0 && (d.snapshots[0].offset < end || !d.isExact())
+	if hasBase {
+		size += len(d.snapshots[0].state)
+	}
+	p := append(make([]byte, 0, size), derivedTag)
+	p = format.AppendBytes(format.AppendBool(p, !d.isExact()), state)
+	if hasBase {
 		p = format.AppendBytes(format.AppendInt64(p, d.snapshots[0].offset), d.snapshots[0].state)
 	}
 	return p

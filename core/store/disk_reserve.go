@@ -51,16 +51,16 @@ func (d *diskIO) needsReserve() bool {
 // maintainReserve creates the file if it is missing and no operation waits for space. If it does not fit, it is
 // removed again.
 func (d *diskIO) maintainReserve(out *event.Buf) {
-	r, file := &d.reserve, d.reserveFile()
+	r := &d.reserve
 	if r.wrongSize && !r.busy {
 		r.wrongSize, r.exists, r.busy = false, false, true
-		d.remove(file, func(*event.Buf) { r.busy = false }, out)
+		d.remove(d.reserveFile(), func(*event.Buf) { r.busy = false }, out)
 	}
 	if !d.needsReserve() || d.now < r.retryAt {
 		return
 	}
 	r.busy = true
-	size := d.cfg.DiskReserve + r.extra
+	file, size := d.reserveFile(), d.cfg.DiskReserve+r.extra
 	tried := func(what string, then func(*event.Buf)) completion {
 		return func(ev *event.Event, out *event.Buf) {
 			if ev.Status == event.StatusNoSpace && d.state != ReadOnly {

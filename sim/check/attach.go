@@ -80,13 +80,7 @@ func attachConfigs(r *run) world.Hooks {
 			case event.KindConnClosed:
 				nodes[node].onConnClosed(ev.RequestID.Conn)
 			case event.KindRequest:
-				for at := range nodes {
-					if at == node {
-						nodes[at].onRequest(ev.RequestID, ev.Body)
-					} else {
-						nodes[at].onRemoteRequest(request{node, ev.RequestID}, ev.Body)
-					}
-				}
+				announceRequest(nodes, request{node, ev.RequestID}, ev.Body)
 			}
 		},
 		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
@@ -100,6 +94,25 @@ func attachConfigs(r *run) world.Hooks {
 	}
 }
 
+// announceRequest passes a request to the checkers of all nodes.
+func announceRequest(nodes []configChecker, to request, body event.Body) {
+	if produce, ok := body.(*event.Produce); ok {
+		batches := fingerprintsOf(produce)
+		for at := range nodes {
+			nodes[at].recordBatches(batches)
+		}
+		nodes[to.node].onProduce(to.requestID)
+		return
+	}
+	for at := range nodes {
+		if at == to.node {
+			nodes[at].onRequest(to.requestID, body)
+		} else {
+			nodes[at].onRemoteRequest(to, body)
+		}
+	}
+}
+
 // attachTopics uses one checker per node, because metadata reaches nodes at different times.
 func attachTopics(r *run) world.Hooks {
 	nodes := make([]topicChecker, r.plan.Header.NodeCount())
@@ -107,7 +120,7 @@ func attachTopics(r *run) world.Hooks {
 		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Ledger(), w.Shards(node)) },
 		OnEvent: func(w *world.World, node int, ev *event.Event) {
 			if ev.Kind == event.KindRequest {
-				nodes[node].onRequest(w.Event(), ev.RequestID)
+				nodes[node].onRequest(w.Event(), ev.RequestID, ev.Body)
 			}
 		},
 		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {

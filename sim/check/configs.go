@@ -76,8 +76,6 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 				c.upper = max(c.upper, 1) // num.partitions
 			}
 		}
-	case *event.Produce:
-		s.onProduce(t, req)
 	case *event.CreatePartitions:
 		for _, topic := range req.Topics {
 			if c := s.topic(topic.Name); !req.ValidateOnly {
@@ -193,8 +191,6 @@ func (s *configChecker) onRemoteRequest(by request, body event.Body) {
 		s.noteUndeletions(req)
 		s.clock++
 		s.addPending(0, new(by), req)
-	case *event.Produce:
-		s.recordBatches(req)
 	}
 }
 

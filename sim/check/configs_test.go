@@ -162,7 +162,8 @@ func TestConfigChecker_MessageSize(t *testing.T) {
 	send := func(p *event.Produce) event.RequestID {
 		s.seq++
 		requestID := event.RequestID{Seq: s.seq}
-		s.onRequest(requestID, p)
+		s.recordBatches(fingerprintsOf(p))
+		s.onProduce(requestID)
 		return requestID
 	}
 	resp := func(requestID event.RequestID, p *event.Produce, code event.Code) property.Name {

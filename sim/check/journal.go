@@ -16,8 +16,8 @@ import (
 // moments for store trials (store-recovery).
 type journalChecker struct {
 	seed   uint64
-	stores []map[event.Machine]*journalWrites // by node; never iterated
-	trials map[journal.EntryKind]int          // by the kind of entry that prompted them; never iterated
+	stores []map[int]*journalWrites  // by node and world.StoreNumber; never iterated
+	trials map[journal.EntryKind]int // by the kind of entry that prompted them; never iterated
 }
 
 // journalWrites is the state of one journal in one process.
@@ -42,11 +42,11 @@ var trialRates = map[journal.EntryKind]struct {
 func attachJournal(r *run) world.Hooks {
 	h := &r.plan.Header
 	c := &journalChecker{
-		seed: h.Seed, stores: make([]map[event.Machine]*journalWrites, h.NodeCount()),
+		seed: h.Seed, stores: make([]map[int]*journalWrites, h.NodeCount()),
 		trials: map[journal.EntryKind]int{},
 	}
 	return world.Hooks{
-		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[event.Machine]*journalWrites{} },
+		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[int]*journalWrites{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
 	}
 }
@@ -56,11 +56,11 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	if e.Op != event.OpWriteFile || e.File.Kind != event.FileChunk || string(e.Data[:4]) != "HWJF" {
 		return
 	}
-	j := c.stores[node][e.File.Store]
+	j := c.stores[node][world.StoreNumber(e.File.Store)]
 	// A frame without a predecessor starts an incarnation. Resharding starts several in one process.
 	if previousCRC := binary.BigEndian.Uint32(e.Data[52:]); j == nil || previousCRC == 0 {
 		j = &journalWrites{last: map[int64]uint64{}}
-		c.stores[node][e.File.Store] = j
+		c.stores[node][world.StoreNumber(e.File.Store)] = j
 	}
 	if last, used := j.last[e.File.Base]; used && e.Offset == 0 && last >= j.covered {
 		x := world.Examine(w.Disk(node), e.File.Store)
@@ -92,7 +92,7 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 
 func (c *journalChecker) onComplete(w *world.World, node int, ev *event.Event) {
 	m := ev.IO.Machine()
-	j := c.stores[node][m]
+	j := c.stores[node][world.StoreNumber(m)]
 	if j == nil {
 		return
 	}

@@ -15,25 +15,28 @@ type sentBatches struct {
 	sent  map[event.RequestID]uint64 // logical time of each request's arrival
 }
 
-// onProduce records a produce request to this node.
-func (s *configChecker) onProduce(t event.RequestID, req *event.Produce) {
-	s.recordBatches(req)
-	s.batches.sent[t] = s.clock
+// onProduce records that the batches of the last call of recordBatches are those of a request to this node.
+func (s *configChecker) onProduce(t event.RequestID) { s.batches.sent[t] = s.clock }
+
+// fingerprintsOf returns the fingerprints of the batches in req.
+func fingerprintsOf(req *event.Produce) (batches []fingerprint) {
+	for i := range req.Partitions {
+		if b := req.Partitions[i].Batch; len(b) >= record.HeaderSize {
+			batches = append(batches, fingerprintOf(b))
+		}
+	}
+	return batches
 }
 
 // recordBatches records batches that arrived at any node. A later leader may have replicated them, and then
 // acknowledges a retry as a duplicate regardless of the current limit.
-func (s *configChecker) recordBatches(req *event.Produce) {
+func (s *configChecker) recordBatches(batches []fingerprint) {
 	s.clock++
 	if s.batches.first == nil {
 		s.batches.first, s.batches.sent = map[fingerprint]uint64{}, map[event.RequestID]uint64{}
 	}
-	for i := range req.Partitions {
-		b := req.Partitions[i].Batch
-		if len(b) < record.HeaderSize {
-			continue
-		}
-		if key := fingerprintOf(b); s.batches.first[key] == 0 {
+	for _, key := range batches {
+		if s.batches.first[key] == 0 {
 			s.batches.first[key] = s.clock
 		}
 	}

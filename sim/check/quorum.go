@@ -36,11 +36,12 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 			q.leaders = map[int32]world.Process{}
 		}
 		got := w.Process(node)
-		if prev, known := q.leaders[epoch]; known && prev != got {
+		if prev, known := q.leaders[epoch]; !known {
+			q.leaders[epoch] = got
+		} else if prev != got {
 			return violated(property.SingleController,
 				"%s and %s both lead epoch %d of the metadata quorum, expected one leader per epoch", prev, got, epoch)
 		}
-		q.leaders[epoch] = got
 	}
 	im := w.Image(node)
 	if q.seen == nil {
@@ -74,7 +75,7 @@ func (im *image) digest() uint64 {
 	if im.checksum != 0 {
 		return im.checksum
 	}
-	var bytes []byte
+	bytes := make([]byte, 0, 4096)
 	for at, more := (metadata.SnapshotCursor{}), true; more; {
 		var records []metadata.Record
 		records, at = im.Records(at, 64)

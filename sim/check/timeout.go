@@ -12,16 +12,19 @@ type timeoutChecker struct {
 	arrived map[event.RequestID]event.Time // never iterated
 }
 
-// onEvent tracks the current time and the arrival time of requests.
+// onEvent tracks the current time and the arrival time of the requests that may wait.
 func (p *timeoutChecker) onEvent(ev *event.Event) {
 	p.now = ev.Now
 	if ev.Kind != event.KindRequest {
 		return
 	}
-	if p.arrived == nil {
-		p.arrived = map[event.RequestID]event.Time{}
+	switch ev.Body.(type) {
+	case *event.Fetch, *event.Produce:
+		if p.arrived == nil {
+			p.arrived = map[event.RequestID]event.Time{}
+		}
+		p.arrived[ev.RequestID] = ev.Now
 	}
-	p.arrived[ev.RequestID] = ev.Now
 }
 
 // onReply checks the elapsed time if the response indicates a timeout.

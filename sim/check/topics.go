@@ -39,8 +39,12 @@ func (t *topicChecker) workerOf(requestID event.RequestID) int {
 	return int(requestID.Conn) % t.workers
 }
 
-func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID) {
-	t.arrived[requestID] = eventNum
+// onRequest records the arrival of a request whose response may deny that a topic exists.
+func (t *topicChecker) onRequest(eventNum uint64, requestID event.RequestID, request event.Body) {
+	switch request.(type) {
+	case *event.Metadata, *event.Produce, *event.Fetch:
+		t.arrived[requestID] = eventNum
+	}
 }
 
 // recordTopic records that a response reported a topic.
@@ -49,6 +53,8 @@ func (t *topicChecker) recordTopic(eventNum uint64, worker int, name string, id 
 		known := t.known[key]
 		if known.id != id {
 			known = knownTopic{id: id}
+		} else if len(known.reported) >= partitions {
+			continue
 		}
 		for len(known.reported) < partitions {
 			known.reported = append(known.reported, eventNum)

@@ -3,7 +3,6 @@ package coordinators
 import (
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator"
@@ -142,7 +141,7 @@ func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *
 
 // checkChanges checks how the step has changed the group, and adopts its new state.
 func (s *groupStep) checkChanges() {
-	changed := !reflect.DeepEqual(s.before, s.after)
+	changed := !sameGroup(s.before, s.after)
 	if changed {
 		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") {
 			s.failf(property.GroupFencing, "%v must fail with %s, but changes the group", s.request, s.rejection)

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -13,7 +14,9 @@ import (
 type copies struct {
 	written   [4][]byte // recent results of clone, newest first
 	assembled []assembly
-	pages     []*page // scratch for read
+	pages     []*page  // scratch for read
+	pieces    [][]byte // likewise
+	unused    []byte   // the rest of the allocation that small copies share
 }
 
 // assembly is the concatenation of pages.
@@ -33,8 +36,27 @@ func (c *copies) clone(data []byte) []byte {
 		}
 	}
 	copy(c.written[1:], c.written[:])
-	c.written[0] = bytes.Clone(data)
+	c.written[0] = c.allocate(data)
 	return c.written[0]
+}
+
+// sharedBytes is the size of an allocation for several small copies, which are slow to allocate one by one. Any of
+// them keeps all of it alive.
+const sharedBytes = 8 * event.BlockSize
+
+// allocate returns a new copy of data.
+func (c *copies) allocate(data []byte) []byte {
+	n := len(data)
+	if n > sharedBytes/4 {
+		return bytes.Clone(data)
+	}
+	if n > len(c.unused) {
+		c.unused = make([]byte, sharedBytes)
+	}
+	p := c.unused[:n:n]
+	c.unused = c.unused[n:]
+	copy(p, data)
+	return p
 }
 
 // read returns up to n bytes of the volatile image of ino at the block boundary off.
@@ -55,12 +77,11 @@ func (c *copies) read(ino *inode, off, n int64) []byte {
 			return a.data[:n:n]
 		}
 	}
-	data := make([]byte, len(c.pages)*event.BlockSize)
-	for i, p := range c.pages {
-		if p != nil {
-			copy(data[i*event.BlockSize:], p[:])
-		}
+	c.pieces = c.pieces[:0]
+	for _, p := range c.pages {
+		c.pieces = append(c.pieces, cmp.Or(p, &zeroPage)[:])
 	}
+	data := bytes.Join(c.pieces, nil) // unlike make, it does not clear the memory first
 	if len(c.assembled) == maxAssemblies {
 		c.assembled = slices.Delete(c.assembled, 0, maxAssemblies/2)
 	}

@@ -1,8 +1,8 @@
 package disk
 
 import (
+	"path"
 	"sort"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -68,6 +68,9 @@ func (ino *inode) change(o entryOp) {
 // syncEntries makes entry changes up to sequence number at durable. It returns the sequence number of the last
 // cross-directory rename among them, or 0.
 func (ino *inode) syncEntries(at uint64) (crossed uint64) {
+	if len(ino.changes) == 0 {
+		return 0
+	}
 	n := 0
 	for n < len(ino.changes) && ino.changes[n].at <= at {
 		ino.durable = ino.changes[n].apply(ino.durable)
@@ -88,8 +91,8 @@ func (ino *inode) syncTree(at uint64) {
 		return
 	}
 	ino.syncEntries(at)
-	for _, e := range ino.durable {
-		e.ino.syncTree(at)
+	for i := range ino.durable {
+		ino.durable[i].ino.syncTree(at)
 	}
 	for _, c := range ino.changes {
 		if c.added.ino != nil {
@@ -114,9 +117,10 @@ func (d *Disk) create(f event.File) event.Status {
 	if !dir.dir {
 		return event.StatusIOError
 	}
-	ino := newInode(f.Path(), f.IsDir())
+	fullPath := f.Path()
+	ino := newInode(fullPath, f.IsDir())
 	d.seq++
-	dir.change(entryOp{at: d.seq, added: entry{name: baseName(f), file: f, ino: ino}})
+	dir.change(entryOp{at: d.seq, added: entry{name: path.Base(fullPath), file: f, ino: ino}})
 	d.index[f] = ino
 	return event.StatusOK
 }
@@ -208,7 +212,8 @@ func (d *Disk) list(f event.File) ([]event.FileInfo, event.Status) {
 
 // reindex rebuilds the file index and recomputes the used space.
 func (d *Disk) reindex() {
-	d.index = map[event.File]*inode{{}: d.root}
+	d.index = make(map[event.File]*inode, len(d.index))
+	d.index[event.File{}] = d.root
 	d.used = 0
 	d.walk(event.File{}, d.root, true)
 }
@@ -229,7 +234,4 @@ func (d *Disk) walk(f event.File, dir *inode, named bool) {
 }
 
 // baseName returns the last element of f's path.
-func baseName(f event.File) string {
-	p := f.Path()
-	return p[strings.LastIndexByte(p, '/')+1:]
-}
+func baseName(f event.File) string { return path.Base(f.Path()) }

@@ -1,12 +1,17 @@
 package disk
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/rand"
 )
 
 // page is the contents of one block. Stored pages are immutable, because images and clones share them.
 type page [event.BlockSize]byte
+
+// zeroPage is the contents of a hole.
+var zeroPage page
 
 // inode is a file or directory: its durable state and the ordered unsynced changes.
 type inode struct {
@@ -85,6 +90,7 @@ func (ino *inode) clean(i int) {
 // write stores whole blocks without copying. The caller must not modify data afterwards.
 func (ino *inode) write(off int64, data []byte, at uint64, durable bool) {
 	first := int(off / event.BlockSize)
+	ino.content = slices.Grow(ino.content, max(0, first+len(data)/event.BlockSize-len(ino.content)))
 	for i := range len(data) / event.BlockSize {
 		ino.put(first+i, (*page)(data[i*event.BlockSize:]), at, durable)
 	}
@@ -144,6 +150,9 @@ func (ino *inode) at(off int64) *page {
 
 // sync makes content and size changes up to sequence number at durable.
 func (ino *inode) sync(at uint64) {
+	if len(ino.dirty) == 0 && len(ino.sizes) == 1 {
+		return
+	}
 	kept := ino.dirty[:0]
 	for _, i := range ino.dirty {
 		b := &ino.content[i]

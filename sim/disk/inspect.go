@@ -10,20 +10,29 @@ import (
 // Files lists the files and directories of the volatile image whose paths are valid event.Files, parents first, in
 // name order.
 func (d *Disk) Files() []event.FileInfo {
-	var out []event.FileInfo
-	var visit func(f event.File, dir *inode)
-	visit = func(f event.File, dir *inode) {
-		for _, e := range dir.entries {
-			file := e.fileIn(f)
-			if file.Dir() != f {
-				continue
-			}
-			out = append(out, event.FileInfo{File: file, Size: e.ino.size()})
-			visit(file, e.ino)
+	return d.root.appendFiles(make([]event.FileInfo, 0, len(d.index)), event.File{})
+}
+
+// appendFiles appends the descendants of the directory ino, which is named f.
+func (ino *inode) appendFiles(out []event.FileInfo, f event.File) []event.FileInfo {
+	for i := range ino.entries {
+		e := &ino.entries[i]
+		file := e.fileIn(f)
+		if file.Dir() != f {
+			continue
+		}
+		out = append(out, event.FileInfo{File: file, Size: e.ino.size()})
+		if e.ino.dir {
+			out = e.ino.appendFiles(out, file)
 		}
 	}
-	visit(event.File{}, d.root)
 	return out
+}
+
+// List returns the entries of the directory f that Files includes, in name order.
+func (d *Disk) List(f event.File) []event.FileInfo {
+	files, _ := d.list(f) // a missing directory has no entries
+	return slices.DeleteFunc(files, func(info event.FileInfo) bool { return info.File.Kind == event.FileNone })
 }
 
 // Walk visits all files and directories of the volatile image, including those that Files omits, parents first, in
@@ -163,11 +172,12 @@ func (d *Disk) IsDurable(f event.File, off, n int64) bool {
 func (ino *inode) durableImage(into []byte) []byte {
 	size := int(ino.sizes[0].size)
 	out := slices.Grow(into[:0], size)[:size]
-	clear(out)
-	for i := 0; i < len(ino.content) && i*event.BlockSize < size; i++ {
-		if p := ino.content[i].durable; p != nil {
-			copy(out[i*event.BlockSize:], p[:])
+	for i := 0; i*event.BlockSize < size; i++ {
+		p := &zeroPage
+		if i < len(ino.content) && ino.content[i].durable != nil {
+			p = ino.content[i].durable
 		}
+		copy(out[i*event.BlockSize:], p[:])
 	}
 	return out
 }
@@ -177,12 +187,13 @@ func (d *Disk) durableInode(f event.File) *inode {
 	if f.Kind == event.FileNone {
 		return d.root
 	}
-	dir := d.durableInode(f.Dir())
+	parent := f.Dir()
+	dir := d.durableInode(parent)
 	if dir == nil {
 		return nil
 	}
-	for _, e := range dir.durable {
-		if e.fileIn(f.Dir()) == f {
+	for i := range dir.durable {
+		if e := &dir.durable[i]; e.file.Kind == f.Kind && e.file.Base == f.Base && e.fileIn(parent) == f {
 			return e.ino
 		}
 	}

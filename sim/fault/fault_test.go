@@ -207,7 +207,7 @@ func TestScheduler_FiresOnceAtNthOccurrence(t *testing.T) {
 		{Occurrence{Point: AtSubmitted, Op: event.OpWriteFile, Segment: true, Durable: true}, 6},
 	} {
 		got := 0
-		if f := w.Observe(step.p); f != nil {
+		if f := w.Observe(&step.p); f != nil {
 			got = f.ID
 		}
 		if got != step.want {
@@ -218,7 +218,7 @@ func TestScheduler_FiresOnceAtNthOccurrence(t *testing.T) {
 		t.Fatalf("got stale %v and %d fired, want [5] and 5", stale, w.Fired())
 	}
 	w.Stop()
-	if w.Observe(Occurrence{Point: AtBoot}) != nil {
+	if w.Observe(&Occurrence{Point: AtBoot}) != nil {
 		t.Fatal("a fault fired after Stop")
 	}
 }

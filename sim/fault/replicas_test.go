@@ -88,7 +88,7 @@ func TestScheduler_MatchesCurrentRole(t *testing.T) {
 		fires        bool
 	}{{0, 2, false}, {2, 2, false}, {2, 0, false}, {0, 0, true}, {0, 0, false}} {
 		leader = step.leader
-		if f := w.Observe(Occurrence{Node: step.node, Point: AtEvent}); (f != nil) != step.fires {
+		if f := w.Observe(&Occurrence{Node: step.node, Point: AtEvent}); (f != nil) != step.fires {
 			t.Fatalf("%+v: %v", step, f)
 		}
 	}

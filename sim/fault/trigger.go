@@ -112,11 +112,11 @@ func NewScheduler(faults []Fault) *Scheduler {
 
 // Observe records an occurrence and returns the fault to inject, or nil. If several are due, the others fire at their
 // next matching occurrence.
-func (s *Scheduler) Observe(p Occurrence) *Fault {
+func (s *Scheduler) Observe(p *Occurrence) *Fault {
 	var due *faultState
-	for _, f := range s.armedAt(&p) {
-		overdue := f.overdue(&p)
-		if p.Now < f.On.NotBefore || !f.On.matches(&p) && !overdue || !s.matchesNode(f, &p) {
+	for _, f := range s.armedAt(p) {
+		overdue := f.overdue(p)
+		if p.Now < f.On.NotBefore || !f.On.matches(p) && !overdue || !s.matchesNode(f, p) {
 			continue
 		}
 		f.count++

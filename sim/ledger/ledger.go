@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -132,11 +133,15 @@ func (l *Ledger) ObserveShard(index int, sh *shard.Shard) {
 	stopping := sh.Store().State() != store.Ready
 	for view := range sh.Replicas() {
 		if n == len(list) || list[n].Partition.TP != view.TP {
-			r := l.replicaOf(&view)
+			r := l.replicaOf(view)
 			list = slices.DeleteFunc(list, func(other *Replica) bool { return other == r })
 			list = slices.Insert(list, n, r)
 		}
-		l.observe(list[n], &view, stopping)
+		if r := list[n]; !r.isCurrent(view, stopping) {
+			l.observe(r, view, stopping)
+		} else if invariant.Expensive && l.observe(r, view, stopping) {
+			panic("ledger: isCurrent has missed a change of " + r.Partition.String())
+		}
 		n++
 	}
 	for _, gone := range list[n:] {

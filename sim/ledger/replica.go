@@ -44,8 +44,9 @@ type Replica struct {
 	Node      event.NodeID
 	Truncated []*Batch // what its log has held and then lost from its end, in any incarnation
 
-	last    Path // latest known path, in any incarnation
-	touched bool
+	last          Path   // latest known path, in any incarnation
+	assignmentSeq uint64 // of the last view
+	touched       bool
 }
 
 // Change is a new state of a replica. It is valid during the call of the Listener.
@@ -55,8 +56,23 @@ type Change struct {
 	Commits bool               // it has extended the committed path of its branch
 }
 
-// observe records the state of r if it has changed.
-func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
+// isCurrent reports whether observe would find no change. It is several times faster, which matters because it runs
+// for every replica after every step of its shard. Builds with expensive invariants check that the two agree.
+func (r *Replica) isCurrent(view *shard.ReplicaView, stopping bool) bool {
+	local, producers := view.Log, view.Producers()
+	return r.Log == local && r.assignmentSeq == view.AssignmentSeq &&
+		r.Start == local.Start() && r.Flushed == local.Flushed() && r.End == local.End() &&
+		r.Generation == local.Generation() && r.ActiveBase == local.Active().Base &&
+		r.Rewritten == local.Compaction().Rewritten &&
+		r.HW == view.Replica.HighWatermark() && r.Role == view.Replica.Role() &&
+		r.PageCursor == producers.Missing() && r.Producers == producers.Len() &&
+		r.Damaged == (len(view.Damage) > 0) && r.Rebuilding == view.Rebuilding && r.Stopping == stopping &&
+		r.HasManifest == view.HasManifest
+}
+
+// observe records the state of r, and reports whether it has changed.
+func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (changed bool) {
+	r.assignmentSeq = view.AssignmentSeq
 	a, local, producers := view.Replica.Assignment(), view.Log, view.Producers()
 	now := Progress{
 		Log: local, Start: local.Start(), HW: view.Replica.HighWatermark(), Flushed: local.Flushed(), End: local.End(),
@@ -67,7 +83,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
 		Deleted: a.Deleted,
 	}
 	if now == r.Progress && view.Tier == r.Tier && a.Limits == r.Limits {
-		return
+		return false
 	}
 	p, prev := r.Partition, r.Progress
 	r.Progress, r.Tier, r.Limits = now, view.Tier, a.Limits
@@ -88,6 +104,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
 	}
 	l.view = *view
 	l.listener.Changed(Change{Replica: r, View: &l.view, Commits: r.commit(&prev)})
+	return true
 }
 
 // findPath returns the batches that the log claims to have. The last batch of an empty log is a deleted one, which

@@ -53,6 +53,9 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 
 // checkSameAccess compares a broker's image with the committed one, without relying on the snapshot code.
 func (m *Model) checkSameAccess(got, want *metadata.Image) {
+	if got.ACLCount()+got.QuotaCount()+want.ACLCount()+want.QuotaCount() == 0 {
+		return
+	}
 	if !reflect.DeepEqual(slices.Collect(got.ACLs()), slices.Collect(want.ACLs())) ||
 		!reflect.DeepEqual(slices.Collect(got.Quotas()), slices.Collect(want.Quotas())) {
 		m.failf(property.ACLChanges,

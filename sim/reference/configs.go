@@ -64,6 +64,9 @@ func (c dynamicConfigs) get(key string) (string, int8) {
 	if v, ok := valueIn(c.topic, key); ok {
 		return v, event.SourceTopic
 	}
+	if len(c.broker)+len(c.cluster) == 0 {
+		return "", event.SourceDefault
+	}
 	return c.ofBroker(brokerKeys[key])
 }
 

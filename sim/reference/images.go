@@ -100,7 +100,7 @@ func sameBroker(a, b *metadata.Broker) bool {
 		a.Fenced == b.Fenced && a.InControlledShutdown == b.InControlledShutdown && a.Slow == b.Slow &&
 		slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features) &&
 		slices.Equal(a.Directories, b.Directories) && slices.Equal(a.Offline, b.Offline) &&
-		reflect.DeepEqual(a.Layout, b.Layout)
+		(a.Layout == b.Layout || reflect.DeepEqual(a.Layout, b.Layout))
 }
 
 func samePartition(p, q *metadata.Partition) bool {
@@ -127,22 +127,27 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 		if !m.creatable[t.ClientName()] && !metadata.InternalTopic(t.Name) {
 			m.failf(property.AdminResponse, "topic %s exists, but no request could create it", t.Name)
 		}
+		oldConfigs := configsByID(before, t.ID)
 		for _, c := range im.Configs(event.ResourceTopic, t.Name) {
-			kept := slices.Contains(configsByID(before, t.ID), c)
+			kept := slices.Contains(oldConfigs, c)
 			if !kept && !m.settable[[2]string{t.ClientName(), c.Key}] && !metadata.InternalTopic(t.Name) {
 				m.failf(property.AdminResponse, "topic %s has config %s, but no request could set it", t.Name, c.Key)
 			}
 		}
+		oldTopic := before.StoredTopic(t.ID)
 		minISR := int(configsOf(im, m.node.id, t.Name).number("min.insync.replicas", 1))
 		for p := range t.Partitions() {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.FirstName())
-			_, old := before.StoredPartition(part.TP)
+			var old *metadata.Partition
+			if oldTopic != nil {
+				old = oldTopic.Partition(p.Number)
+			}
 			need := min(minISR, len(p.Replicas)-len(p.Adding))
-			m.checkStoreChanges(before, im, part.TP)
-			m.checkShardChoice(before, im, part)
+			m.checkStoreChanges(before, im, part.TP, old, p)
+			m.checkShardChoice(before, im, part, old, p)
 			var causes []waiver.Scope
 			rule := brokenRule(im, part.TP, p, need)
-			if rule == "" && old != nil && !samePartition(old, p) {
+			if rule == "" && old != nil && old != p && !samePartition(old, p) {
 				rule, causes = m.brokenTransition(im, part, old, p, need)
 				for _, id := range old.Replicas {
 					part.replicas[id].removed = part.replicas[id].removed || !slices.Contains(p.Replicas, id)

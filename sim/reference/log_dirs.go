@@ -17,9 +17,7 @@ func isDown(im *metadata.Image, id event.NodeID, tp event.TP) bool {
 }
 
 // checkStoreChanges checks that a replica stops being electable when its shard is replaced (disk-isolation).
-func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP) {
-	_, old := before.StoredPartition(tp)
-	_, p := im.StoredPartition(tp)
+func (m *Model) checkStoreChanges(before, im *metadata.Image, tp event.TP, old, p *metadata.Partition) {
 	if !m.w.Plan().Header.LogDirs || old == nil {
 		return
 	}

@@ -43,7 +43,7 @@ type node struct {
 	requests   map[event.RequestID]*request // never iterated
 	sessions   map[event.ConnID]*session    // never iterated
 	image      *metadata.Image
-	stores     map[event.Machine]*storeWrites // never iterated
+	stores     map[int]*storeWrites // by world.StoreNumber; never iterated
 	voter      voterState
 	fencing    fencingState
 	ioFailed   bool // a disk operation of this incarnation has failed
@@ -94,7 +94,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	}
 	*n = node{
 		id: n.id, workers: make([]worker, w.Shards(id)), requests: map[event.RequestID]*request{},
-		sessions: map[event.ConnID]*session{}, stores: map[event.Machine]*storeWrites{}, wasClean: n.stopped,
+		sessions: map[event.ConnID]*session{}, stores: map[int]*storeWrites{}, wasClean: n.stopped,
 		aclFloor: max(0, len(m.images)-1),
 	}
 	for i := range n.workers {

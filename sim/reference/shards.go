@@ -18,9 +18,7 @@ func isCordoned(im *metadata.Image, id event.NodeID, shard int) bool {
 }
 
 // checkShardChoice checks the shards of a partition's replicas after one metadata batch (shard-placement).
-func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition) {
-	_, old := before.StoredPartition(part.TP)
-	_, p := im.StoredPartition(part.TP)
+func (m *Model) checkShardChoice(before, im *metadata.Image, part *partition, old, p *metadata.Partition) {
 	for _, id := range p.Replicas {
 		was, is := before.Broker(id), im.Broker(id)
 		if was == nil || is == nil || is.Layout == nil {

@@ -8,23 +8,30 @@ import (
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // storeWrites tracks the control files of one store in one incarnation.
 type storeWrites struct {
-	slots      map[event.IOID]event.File // slot writes in flight
-	syncFs     event.IOID                // the latest file system sync
-	synced     bool                      // it has completed, and no checkpoint has been published since
-	checkpoint event.File                // written since the last publication; zero if none
+	slots      []slotWrite // in flight
+	syncFs     event.IOID  // the latest file system sync
+	synced     bool        // it has completed, and no checkpoint has been published since
+	checkpoint event.File  // written since the last publication; zero if none
 	published  event.File
 	saved      store.HardState
 }
 
+// slotWrite is a write to one slot of a file.
+type slotWrite struct {
+	io   event.IOID
+	file event.File
+}
+
 func (m *Model) writesOf(owner event.Machine) *storeWrites {
-	s := m.node.stores[owner]
+	s := m.node.stores[world.StoreNumber(owner)]
 	if s == nil {
-		s = &storeWrites{slots: map[event.IOID]event.File{}}
-		m.node.stores[owner] = s
+		s = &storeWrites{}
+		m.node.stores[world.StoreNumber(owner)] = s
 	}
 	return s
 }
@@ -34,7 +41,7 @@ func (m *Model) writesOf(owner event.Machine) *storeWrites {
 func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 	if ev.Kind == event.KindIODone {
 		s := m.writesOf(ev.To)
-		delete(s.slots, ev.IO)
+		s.slots = slices.DeleteFunc(s.slots, func(w slotWrite) bool { return w.io == ev.IO })
 		s.synced = s.synced || ev.IO == s.syncFs && ev.Status == event.StatusOK
 	}
 	for i := range effects {
@@ -59,11 +66,11 @@ func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 
 func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 	for _, other := range s.slots {
-		if other == e.File {
+		if other.file == e.File {
 			m.failf(property.WriteOrder, "writes both slots of %s at once, so a crash could tear both", e.File.Path())
 		}
 	}
-	s.slots[e.IO] = e.File
+	s.slots = append(s.slots, slotWrite{e.IO, e.File})
 	if e.File.Kind != event.FileSidecar || s.checkpoint == (event.File{}) {
 		return
 	}

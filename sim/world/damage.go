@@ -208,12 +208,13 @@ func readControlFiles(d *disk.Disk, m event.Machine) *store.Files {
 	for i := range files.Checkpoints {
 		files.Checkpoints[i] = image(event.FileCheckpoint, int64(i))
 	}
-	for _, info := range d.Files() {
-		switch {
-		case info.File.Store != m:
-		case info.File.Kind == event.FileChunk:
+	for _, info := range d.List(event.File{Kind: event.DirJournal, Store: m}) {
+		if info.File.Kind == event.FileChunk {
 			files.Chunks = append(files.Chunks, journal.ChunkImage{Number: info.File.Base})
-		case info.File.Kind == event.DirPartition || info.File.Kind == event.DirTombstone:
+		}
+	}
+	for _, info := range d.List(event.File{Kind: event.DirTopics, Store: m}) {
+		if info.File.Kind == event.DirPartition || info.File.Kind == event.DirTombstone {
 			files.Partitions++
 		}
 	}

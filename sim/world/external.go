@@ -168,7 +168,7 @@ func (x *External) Next() event.Time {
 	if x.panicked || x.queue.len() == 0 {
 		return event.Never
 	}
-	return x.queue.items[0].at
+	return x.queue.nextTime()
 }
 
 // AdvanceTo runs the world until time t.

@@ -1,6 +1,8 @@
 package world
 
 import (
+	"bytes"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/store"
@@ -46,12 +48,13 @@ func (f *freeLists) put(b []byte) {
 
 const poisonByte = 0xdb
 
+var poisonBlock = bytes.Repeat([]byte{poisonByte}, event.BlockSize)
+
 func (h *heap) alloc(size int) *event.Buffer {
 	h.live++
 	b := h.free.take(size)
 	if b == nil {
-		b = make([]byte, size)
-		poison(b)
+		b = bytes.Repeat([]byte{poisonByte}, size)
 	}
 	return event.NewBuffer(b, event.Machine{})
 }
@@ -67,12 +70,8 @@ func (h *heap) release(b *event.Buffer) {
 }
 
 func poison(b []byte) {
-	if len(b) == 0 {
-		return
-	}
-	b[0] = poisonByte
-	for n := 1; n < len(b); n *= 2 {
-		copy(b[n:], b[:n])
+	for len(b) > 0 {
+		b = b[copy(b, poisonBlock):]
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 
 // faultPoint marks an injection point and injects the fault due there, if any. It reports whether the process
 // crashed.
-func (n *node) faultPoint(p fault.Occurrence) bool { return n.faultPointIO(p, 0) }
+func (n *node) faultPoint(p fault.Occurrence) bool { return n.faultPointIO(&p, 0) }
 
 // faultPointIO is faultPoint for disk operation io, which the fault may cause to fail.
-func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
+func (n *node) faultPointIO(p *fault.Occurrence, io event.IOID) bool {
 	if n.w.phase != phaseChaos {
 		return false
 	}
@@ -25,9 +25,9 @@ func (n *node) faultPointIO(p fault.Occurrence, io event.IOID) bool {
 	}
 	f := n.w.faults.Observe(p)
 	if n.w.pinner != nil {
-		n.w.pinner.Observe(p, f)
+		n.w.pinner.Observe(*p, f)
 	}
-	return f != nil && n.inject(f, p, io)
+	return f != nil && n.inject(f, *p, io)
 }
 
 // inject applies f. It reports whether the process crashed.

@@ -17,3 +17,6 @@ func Examine(d *disk.Disk, m event.Machine) store.Examination {
 
 // Audits returns the audit entries of the step that has just ended. It is for Hooks.OnStepped.
 func (w *World) Audits() []event.Audit { return w.buf.Audits() }
+
+// StoreNumber returns a small number that identifies a store within its node. It is a much faster map key than m.
+func StoreNumber(m event.Machine) int { return int(m.Role)<<8 | int(m.Index) }

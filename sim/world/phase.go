@@ -203,7 +203,7 @@ func (w *World) describePending() string {
 	}
 	out = append(out, w.featurePending)
 	if len(w.nodes) > 1 {
-		out = append(out, w.describeMetadataLag(), w.describeReplicaLag())
+		out = append(out, w.describeMetadataLag(), w.describeReplicaLag().String())
 	}
 	return strings.Join(slices.DeleteFunc(out, func(s string) bool { return s == "" }), ", ")
 }

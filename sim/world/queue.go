@@ -54,12 +54,68 @@ func (x *item) before(y *item) bool {
 	return x.id < y.id
 }
 
-// queue is a binary heap of items.
-type queue struct{ items []item }
+// queue is a priority queue of items. Most items are due before any timer, so they bypass the heap.
+type queue struct {
+	soon  []item // latest first; all are before every item of the heap
+	later itemHeap
+}
 
-func (q *queue) len() int { return len(q.items) }
+// maxSoon bounds queue.soon, and so the cost of an insertion.
+const maxSoon = 32
 
-func (q *queue) push(x item) {
+func (q *queue) len() int { return len(q.soon) + len(q.later.items) }
+
+func (q *queue) push(x *item) {
+	if len(q.soon) == maxSoon {
+		q.later.push(q.soon[0])
+		q.soon = slices.Delete(q.soon, 0, 1)
+	}
+	if len(q.later.items) > 0 && !x.before(&q.later.items[0]) {
+		q.later.push(*x)
+		return
+	}
+	i := len(q.soon)
+	q.soon = append(q.soon, item{})
+	for ; i > 0 && q.soon[i-1].before(x); i-- {
+		q.soon[i] = q.soon[i-1]
+	}
+	q.soon[i] = *x
+}
+
+// nextTime returns when the first item is due. The queue must not be empty.
+func (q *queue) nextTime() event.Time {
+	if len(q.soon) == 0 {
+		return q.later.items[0].at
+	}
+	return q.soon[len(q.soon)-1].at
+}
+
+func (q *queue) pop() item {
+	if len(q.soon) == 0 {
+		return q.later.pop()
+	}
+	last := len(q.soon) - 1
+	x := q.soon[last]
+	q.soon = q.soon[:last]
+	return x
+}
+
+// expedite reschedules all items of kind k to no later than at.
+func (q *queue) expedite(k kind, at event.Time) {
+	all := slices.Concat(q.soon, q.later.items)
+	*q = queue{}
+	for _, x := range all {
+		if x.kind == k {
+			x.at = min(x.at, at)
+		}
+		q.push(&x)
+	}
+}
+
+// itemHeap is a binary heap of items.
+type itemHeap struct{ items []item }
+
+func (q *itemHeap) push(x item) {
 	q.items = append(q.items, x)
 	i := len(q.items) - 1
 	for i > 0 {
@@ -73,22 +129,7 @@ func (q *queue) push(x item) {
 	q.items[i] = x
 }
 
-// expedite reschedules all items of kind k to no later than at.
-func (q *queue) expedite(k kind, at event.Time) {
-	for i := range q.items {
-		if x := &q.items[i]; x.kind == k {
-			x.at = min(x.at, at)
-		}
-	}
-	slices.SortFunc(q.items, func(x, y item) int { // a sorted list is a heap
-		if x.before(&y) {
-			return -1
-		}
-		return 1
-	})
-}
-
-func (q *queue) pop() item {
+func (q *itemHeap) pop() item {
 	last := len(q.items) - 1
 	top, x := q.items[0], q.items[last]
 	q.items[last] = item{}

@@ -98,7 +98,31 @@ func (w *World) Process(node int) Process { return Process{node, w.nodes[node].i
 
 // metadataConverged reports whether all nodes have the same metadata, none is fenced and exactly one leads the
 // quorum.
-func (w *World) metadataConverged() bool { return len(w.nodes) == 1 || w.describeMetadataLag() == "" }
+func (w *World) metadataConverged() bool {
+	if len(w.nodes) == 1 {
+		return true
+	}
+	first, leaders := w.Image(0), 0
+	for _, n := range w.nodes {
+		im := w.Image(n.id)
+		if im == nil || first == nil || !atSameRecord(im, first) || isFenced(first, n.id) {
+			return false
+		}
+		if _, leads := w.Leads(n.id); leads {
+			leaders++
+		}
+	}
+	return leaders == 1
+}
+
+func atSameRecord(a, b *metadata.Image) bool {
+	return a.Offset() == b.Offset() && a.Epoch() == b.Epoch()
+}
+
+func isFenced(im *metadata.Image, node int) bool {
+	b := im.Broker(event.NodeID(node))
+	return b == nil || b.Fenced
+}
 
 // describeMetadataLag describes why the metadata has not converged, or returns "".
 func (w *World) describeMetadataLag() string {
@@ -112,11 +136,11 @@ func (w *World) describeMetadataLag() string {
 		if _, yes := w.Leads(n.id); yes {
 			leads = append(leads, fmt.Sprintf("node %d", n.id))
 		}
-		if im.Offset() != first.Offset() || im.Epoch() != first.Epoch() {
+		if !atSameRecord(im, first) {
 			out = append(out, fmt.Sprintf("node %d is at metadata offset %d (epoch %d) and differs from node 0",
 				n.id, im.Offset(), im.Epoch()))
 		}
-		if b := first.Broker(event.NodeID(n.id)); b == nil || b.Fenced {
+		if isFenced(first, n.id) {
 			out = append(out, fmt.Sprintf("broker %d is fenced", n.id))
 		}
 	}

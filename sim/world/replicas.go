@@ -24,8 +24,8 @@ func (w *World) checkConverged() bool {
 		w.quietSince = 0
 		return false
 	}
-	lag := w.describeReplicaLag()
-	if lag == "" {
+	reason := w.describeReplicaLag()
+	if reason == nil {
 		w.caughtUp = true
 		return true
 	}
@@ -40,8 +40,8 @@ func (w *World) checkConverged() bool {
 		w.quietSince, w.lastFlushed, w.caughtUp = w.now, w.totalFlushed(), false
 	} else if late {
 		w.Failf(property.ReplicaConvergence,
-			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes", lag,
-			catchUpDeadline/event.Second)
+			"replicas did not converge: %s; expected convergence or progress within %d s without faults or writes",
+			reason, catchUpDeadline/event.Second)
 	}
 	return false
 }
@@ -56,48 +56,68 @@ func (w *World) totalFlushed() (records int64) {
 	return records
 }
 
-// describeReplicaLag describes a replicated partition that has not converged, or returns "". A converged partition
-// has a leader whose whole log is committed and flushed on every replica, including replicas that were wiped.
-func (w *World) describeReplicaLag() string {
-	if !w.plan.Header.Replicated() {
+// lag is a reason why replicas have not converged, or nil. It is formatted only on demand, because it is computed after
+// every event and hardly ever shown.
+type lag func() string
+
+func lagf(format string, args ...any) lag {
+	return func() string { return fmt.Sprintf(format, args...) }
+}
+
+// in returns l with the name of its partition.
+func (l lag) in(t *metadata.Topic, p *metadata.Partition) lag {
+	return func() string { return fmt.Sprintf("%s-%d %s", t.Name, p.Number, l()) }
+}
+
+func (l lag) String() string {
+	if l == nil {
 		return ""
+	}
+	return l()
+}
+
+// describeReplicaLag describes a replicated partition that has not converged, or returns nil. A converged partition
+// has a leader whose whole log is committed and flushed on every replica, including replicas that were wiped.
+func (w *World) describeReplicaLag() lag {
+	if !w.plan.Header.Replicated() {
+		return nil
 	}
 	im := w.Image(0)
 	if im == nil {
-		return "node 0 has no metadata"
+		return lagf("node 0 has no metadata")
 	}
 	for _, n := range w.nodes {
 		if n.awaitingScrub() {
-			return fmt.Sprintf("node %d has not finished scrubbing its bad disk", n.id)
+			return lagf("node %d has not finished scrubbing its bad disk", n.id)
 		}
 		if file := n.unrepairedSegment(); file != "" {
-			return fmt.Sprintf("%s is still corrupt on node %d", file, n.id)
+			return lagf("%s is still corrupt on node %d", file, n.id)
 		}
 	}
 	// This runs after every event, and the partition that lagged before usually still does.
 	if t, p := im.StoredPartition(w.lagging); p != nil {
-		if reason := w.describePartitionLag(t, p); reason != "" {
-			return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
+		if reason := w.describePartitionLag(t, p); reason != nil {
+			return reason.in(t, p)
 		}
 	}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
-			if reason := w.describePartitionLag(t, p); reason != "" {
+			if reason := w.describePartitionLag(t, p); reason != nil {
 				w.lagging = t.TP(p.Number)
-				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, reason)
+				return reason.in(t, p)
 			}
 		}
 	}
-	return ""
+	return nil
 }
 
-func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) string {
+func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) lag {
 	tp := event.TP{Topic: t.ID, Partition: p.Number}
 	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] {
-		return "has no leader after an unclean election"
+		return lagf("has no leader after an unclean election")
 	}
 	if len(p.Replicas) == 1 {
-		return ""
+		return nil
 	}
 	if w.isDamaged(tp) { // the damage may be unrepairable
 		return w.describeDamagedLag(tp, p)
@@ -105,42 +125,44 @@ func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) s
 	if p.Leader == metadata.NoLeader {
 		if w.mayLose(t, p) {
 			w.hit("world/replicas-lost")
-			return ""
+			return nil
 		}
-		return "has no leader"
+		return lagf("has no leader")
 	}
-	leader, ok := w.Replica(p.Leader, tp)
-	if !ok || leader.Replica.Role() != replica.Leader || leader.Replica.Epoch() != p.LeaderEpoch {
-		return fmt.Sprintf("has leader %d in the metadata, but that node has not taken over", p.Leader)
+	history := w.ledger.Partition(tp)
+	if history == nil || history.Replicas[p.Leader].Role != replica.Leader ||
+		history.Replicas[p.Leader].Epoch != p.LeaderEpoch {
+		return lagf("has leader %d in the metadata, but that node has not taken over", p.Leader)
 	}
-	if hw, end := leader.Replica.HighWatermark(), leader.Log.End(); hw < end {
-		return fmt.Sprintf("has log end offset %d but high watermark %d", end, hw)
+	leader := &history.Replicas[p.Leader]
+	if leader.HW < leader.End {
+		return lagf("has log end offset %d but high watermark %d", leader.End, leader.HW)
 	}
 	for _, n := range p.Replicas {
-		follower, ok := w.Replica(n, tp)
-		if !ok || !slices.Contains(p.ISR, n) || follower.Log.Flushed() < leader.Log.End() {
-			return fmt.Sprintf("is not in sync on node %d", n)
+		follower := &history.Replicas[n]
+		if follower.Log == nil || !slices.Contains(p.ISR, n) || follower.Flushed < leader.End {
+			return lagf("is not in sync on node %d", n)
 		}
 	}
-	return ""
+	return nil
 }
 
 // describeDamagedLag is describePartitionLag for a damaged partition. If no replica has detected the damage, the
 // leader must still learn the high watermark of earlier epochs before the final reads.
-func (w *World) describeDamagedLag(tp event.TP, p *metadata.Partition) string {
+func (w *World) describeDamagedLag(tp event.TP, p *metadata.Partition) lag {
 	knows := func(n event.NodeID) bool {
 		held, ok := w.Replica(n, tp)
 		return !ok || len(held.Damage) > 0
 	}
 	if w.phase != phaseRejoin || p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Replicas, knows) {
-		return ""
+		return nil
 	}
 	leader, _ := w.Replica(p.Leader, tp)
 	if _, code := leader.Replica.LatestOffset(); code != event.CodeNone {
 		w.hit("world/final-read-awaits-damaged-leader")
-		return fmt.Sprintf("has leader %d, which does not know the high watermark yet", p.Leader)
+		return lagf("has leader %d, which does not know the high watermark yet", p.Leader)
 	}
-	return ""
+	return nil
 }
 
 // Replica returns a node's replica of tp. ok is false if the node is down or has none.

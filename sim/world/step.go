@@ -111,7 +111,7 @@ func (c *worker) execute(e *event.Effect) bool {
 		Point: fault.AtSubmit, Op: e.Op, Durable: e.Durable, Segment: e.File.Kind == event.FileSegment,
 		Control: isControlFile(e.File.Kind),
 	}
-	if n.faultPointIO(here, e.IO) {
+	if n.faultPointIO(&here, e.IO) {
 		return false
 	}
 	n.failIfDiskDead(e)
@@ -119,7 +119,7 @@ func (c *worker) execute(e *event.Effect) bool {
 	n.failIfStoreFailed(e)
 	n.disk.Submit(e)
 	here.Point = fault.AtSubmitted
-	if n.faultPointIO(here, e.IO) {
+	if n.faultPointIO(&here, e.IO) {
 		return false
 	}
 	n.w.schedule(item{at: n.w.now + n.ioLatency(e), kind: dueIO, a: uint64(n.incarnation), b: uint64(e.IO), node: n})

@@ -249,7 +249,7 @@ func (w *World) schedule(x item) {
 	w.pushed++
 	x.id = w.pushed
 	x.tie = w.ties.At(w.pushed)
-	w.queue.push(x)
+	w.queue.push(&x)
 }
 
 func (w *World) dispatch(x *item) {

@@ -18,6 +18,7 @@ var ballast []byte //nolint:unused // exists only to raise the GC target
 // tuneGC makes simulations reuse one region of memory, unless GOGC or GOMEMLIMIT is set. Nothing stays live between
 // simulations, so by default the runtime would release the pages and the next run would fault them in again.
 var tuneGC = sync.OnceFunc(func() {
+	runtime.MemProfileRate = 0 // nothing reads the samples, and their stack traces cost 2% of a run
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
