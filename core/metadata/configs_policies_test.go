@@ -58,7 +58,7 @@ func TestSegmentJitter_StaysBelowSegmentMs(t *testing.T) {
 	s, _ := NewSettings([]event.ConfigEntry{{Key: "log.roll.jitter.hours", Value: "1"}}, 0)
 	seen := map[int64]bool{}
 	for p := range int32(100) {
-		seen[s.segmentJitter(nil, event.TP{Partition: p}, 3)] = true
+		seen[segmentJitter(event.TP{Partition: p}, s.topicNumber("segment.jitter.ms", nil), 3)] = true
 	}
 	if len(seen) != 3 || !seen[0] || !seen[2] {
 		t.Errorf("got jitters %v, want 0 to 2", seen)

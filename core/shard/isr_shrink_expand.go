@@ -31,7 +31,6 @@ const isrChecksPerLag = 16
 func (s *Shard) onRoleChanged(p *partition) {
 	s.isr.led = nil
 	s.replication.count(p, roleOf(p))
-	s.replication.addLag(p)
 }
 
 // listLedPartitions rebuilds isrState.led if it is stale.
@@ -78,7 +77,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
 		return
 	}
-	s.replication.Lag = 0
+	s.replication.resetLag()
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
 	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.

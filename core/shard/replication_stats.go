@@ -29,6 +29,7 @@ type Diverged struct {
 type replicationCounts struct {
 	ReplicationStats
 	withFollowers int          // led partitions that have other replicas, including those of deleted topics
+	slowest       *partition   // the one that determines Lag; nil if that is 0
 	trash         []*partition // includes all whose topics are deleted
 }
 
@@ -67,17 +68,20 @@ func (c *replicationCounts) count(p *partition, role countedRole) {
 	if role.inTrash && !old.inTrash {
 		c.trash = append(c.trash, p)
 	}
-	if c.withFollowers == 0 { // no ISR check will follow
-		c.Lag = 0
+	if p == c.slowest { // the next ISR check may be far away, and none follows the last led partition
+		c.resetLag()
 	}
+	c.addLag(p)
 }
 
 // addLag includes the followers of p in Lag.
 func (c *replicationCounts) addLag(p *partition) {
-	if p.counted.led {
-		c.Lag = max(c.Lag, p.replica.MaxFollowerLag())
+	if lag := p.replica.MaxFollowerLag(); p.counted.led && lag > c.Lag {
+		c.Lag, c.slowest = lag, p
 	}
 }
+
+func (c *replicationCounts) resetLag() { c.Lag, c.slowest = 0, nil }
 
 // measureTrash updates TrashBytes.
 func (c *replicationCounts) measureTrash() {
