@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
@@ -14,8 +15,8 @@ import (
 // changes in one AlterPartition request, with at most one request in flight. Package replica decides which followers
 // are in sync.
 type isrState struct {
-	led       ledSet
-	nextCheck event.Time // time of the next check
+	led       []*partition // led partitions that have other replicas, in order; nil if stale
+	nextCheck event.Time   // time of the next check
 	inFlight  []event.ISRProposal
 	// giveUpAt is when stalled writes next fail unless the controller decides a proposal first; 0 if none is due.
 	giveUpAt event.Time
@@ -25,9 +26,33 @@ type isrState struct {
 // isrChecksPerLag is the number of ISR checks per Config.Lag.
 const isrChecksPerLag = 16
 
-// isrCheckDeadline returns the time of the next ISR check. It first updates the list of led partitions.
+// onRoleChanged must be called whenever the role or the assignment of p may have changed. It takes constant time, and
+// leaves it to the next ISR check to list the led partitions.
+func (s *Shard) onRoleChanged(p *partition) {
+	s.isr.led = nil
+	s.replication.count(p, roleOf(p))
+}
+
+// listLedPartitions rebuilds isrState.led if it is stale.
+func (s *Shard) listLedPartitions() {
+	if s.isr.led != nil {
+		return
+	}
+	s.isr.led = make([]*partition, 0, s.replication.withFollowers)
+	for _, p := range s.orderedPartitions() {
+		if invariant.Expensive && p.counted != roleOf(p) {
+			invariant.Violated("H-16: %s-%d is counted as %+v, but is %+v",
+				p.name, p.tp.Partition, p.counted, roleOf(p))
+		}
+		if p.counted.withFollowers {
+			s.isr.led = append(s.isr.led, p)
+		}
+	}
+}
+
+// isrCheckDeadline returns the time of the next ISR check.
 func (s *Shard) isrCheckDeadline() event.Time {
-	if len(s.isr.led.update(s.partitions)) == 0 && len(s.damage.parts) == 0 {
+	if s.replication.withFollowers == 0 && len(s.damage.parts) == 0 {
 		return event.Never
 	}
 	giveUp := cmp.Or(s.isr.giveUpAt, event.Never)
@@ -43,7 +68,8 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 		return
 	}
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
-	out.Touch(len(s.isr.led.list))
+	s.listLedPartitions()
+	out.Touch(len(s.isr.led))
 	if s.isr.giveUpAt != 0 && s.now >= s.isr.giveUpAt {
 		s.isr.giveUpAt, s.isr.cutOff = next, true
 		s.failStalledWrites(out)
@@ -51,7 +77,7 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if s.isr.inFlight != nil || s.now < s.isr.nextCheck {
 		return
 	}
-	s.replication.UnderReplicated, s.replication.UnderMinISR, s.replication.Lag = 0, 0, 0
+	s.replication.resetLag()
 	s.isr.nextCheck = next
 	proposals := s.startRepairs(out)
 	// A hung disk affects every partition of the shard. Each would otherwise move only after a write has waited for it.
@@ -60,13 +86,13 @@ func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
 	if mutant.Enabled(mutant.HungDiskKeepsIdle) {
 		hung = false
 	}
-	for _, p := range s.isr.led.list {
-		p.replica.SetUnfitToLead(s.readOnly || len(p.log.Damaged()) > 0)
+	for _, p := range s.isr.led {
+		p.replica.SetUnfitToLead(s.isImpaired(p))
 		p.replica.SetStalled(hung)
 		if p.replica.FullyReplicated() {
 			continue
 		}
-		s.replication.add(p)
+		s.replication.addLag(p)
 		x, due := p.replica.PendingProposal() // resend an unresolved proposal, which may have been lost
 		if !due {
 			x, due = p.replica.ProposeISRChange(s.now)
@@ -98,7 +124,7 @@ func (s *Shard) failStalledWrites(out *event.Buf) {
 	}
 	reply := notLeaderReply(event.UnknownLeader())
 	reply.CutOff = true
-	for _, p := range s.isr.led.list {
+	for _, p := range s.isr.led {
 		for p.replica.HasLaggingMember(s.now) {
 			x, ok := p.commitAcks.pop(math.MaxInt64)
 			if !ok {
@@ -131,7 +157,7 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 		if led && p.replica.Role() != replica.Leader {
 			out.Hit("shard/leader-yielded")
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
-			s.noteRoleChange(p.tp)
+			s.onRoleChanged(p)
 		}
 		s.notifyProgress(p, out)
 	}

@@ -38,12 +38,11 @@ type counters struct {
 	producers                                ProducerStats
 }
 
-// Stats returns the current metrics in constant time, except that it counts the partitions after a role change.
+// Stats returns the current metrics in constant time.
 func (s *Shard) Stats() Stats {
-	s.countRoles()
 	return Stats{
 		Unrecoverable:      s.unrecoverable,
-		Replication:        s.replication,
+		Replication:        s.replication.ReplicationStats,
 		Stopped:            s.stopped,
 		UncleanTruncations: s.uncleanTruncations,
 		Repaired:           s.repaired,
