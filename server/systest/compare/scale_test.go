@@ -203,24 +203,25 @@ func TestScale_NetworkDelay(t *testing.T) {
 	}
 }
 
-// Three dedicated controllers hold the metadata. Two brokers hold the only replicas, which stay empty: they stand in
-// for the hundreds that such a cluster would have.
+// Three dedicated controllers hold the metadata, and one broker follows it. The three replicas of each partition are on
+// 50 further brokers, which only send heartbeats.
 func TestScale_Partitions(t *testing.T) {
 	const perTopic, maxWait = 1000, 5 * time.Minute
 	topics := scaled(1000)
 	name := fmt.Sprintf("compare: %d partitions", topics*perTopic)
-	nodes := startWithControllers(t, 3, 2)
-	first := &target.Cluster{Nodes: []target.Node{{Address: nodes[3].Address}}}
-	adm, begun := first.Admin(t), time.Now()
-	create := func(topic string, partitions int32) {
-		target.Eventually(t, maxWait, func() error {
-			_, err := adm.CreateTopic(t.Context(), partitions, 1, nil, topic)
-			if errors.Is(err, kerr.TopicAlreadyExists) { // after a timeout
-				return nil
-			}
-			return err
-		})
+	nodes, controllers := startWithControllers(t, 3, 1)
+	var ids []int32
+	for id := range int32(50) {
+		ids = append(ids, 100+id)
 	}
+	idle := startIdleBrokers(t, controllers, ids)
+	conn, err := dialGroupConn(nodes[3].Address)
+	target.Must(t, err)
+	defer conn.Close()
+	create := func(topic string, partitions int) {
+		target.Eventually(t, maxWait, func() error { return createOn(t.Context(), conn, topic, partitions, ids) })
+	}
+	begun := time.Now()
 	for i := range topics {
 		create(fmt.Sprint("t", i), perTopic)
 	}
@@ -228,7 +229,7 @@ func TestScale_Partitions(t *testing.T) {
 
 	quorum, err := (&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}},
-	}}).RequestWith(t.Context(), first.Client(t))
+	}}).RequestWith(t.Context(), conn)
 	target.Must(t, err)
 	controller := nodes[quorum.Topics[0].Partitions[0].LeaderID-1]
 	report := func(role string, b *process.Broker) {
@@ -236,7 +237,7 @@ func TestScale_Partitions(t *testing.T) {
 		fmt.Printf("%s: %s: %d MiB resident, peak %d MiB\n", name, role, resident>>20, peak>>20)
 	}
 	report("active controller", controller)
-	report("broker with half of them", nodes[3])
+	report("broker without replicas", nodes[3])
 
 	begun = time.Now()
 	controller.Kill(t)
@@ -249,24 +250,49 @@ func TestScale_Partitions(t *testing.T) {
 	report("restarted controller", controller)
 
 	begun = time.Now()
-	nodes[4].Kill(t)
-	target.Until(t, maxWait, "the dead broker leads nothing", func() bool {
-		return !leads(t, nodes[3].Address, fmt.Sprint("t", topics-1), 5)
+	idle.silence(ids[0])
+	target.Until(t, maxWait, "the silent broker leads nothing", func() bool {
+		return !leads(t, nodes[3].Address, fmt.Sprint("t", topics-1), ids[0]) // the last by name
 	})
-	fmt.Printf("%s: broker killed, leaders changed after %.1f s\n", name, time.Since(begun).Seconds())
+	fmt.Printf("%s: broker silent, leaders changed after %.1f s\n", name, time.Since(begun).Seconds())
+	log := nodes[3].Output()
+	fmt.Printf("%s: %d controller elections and %d fencings in all\n",
+		name, strings.Count(log, "active controller elected"), strings.Count(log, "broker fenced"))
 }
 
-// startWithControllers starts dedicated controllers, followed by brokers. Element i has node ID i+1.
-func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*process.Broker) {
+// createOn creates a topic whose partitions have three replicas each, spread over the given brokers.
+func createOn(ctx context.Context, conn *groupConn, topic string, partitions int, brokers []int32) error {
+	wanted := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: -1, ReplicationFactor: -1}
+	for p := range partitions {
+		a := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(p)}
+		for i := range 3 {
+			a.Replicas = append(a.Replicas, brokers[(p+i)%len(brokers)])
+		}
+		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment, a)
+	}
+	req := &kmsg.CreateTopicsRequest{Version: 5, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{wanted}}
+	resp, err := req.RequestWith(ctx, conn)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(err, kerr.TopicAlreadyExists) {
+		return err
+	}
+	return nil // an earlier attempt timed out
+}
+
+// startWithControllers starts dedicated controllers, followed by brokers. Element i has node ID i+1. It also returns the
+// addresses of the controllers.
+func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*process.Broker, addresses []string) {
 	var voters []string
 	for i := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s", i+1, process.FreeAddress(t)))
+		addresses = append(addresses, process.FreeAddress(t))
+		voters = append(voters, fmt.Sprintf("%d@%s", i+1, addresses[i]))
 	}
 	for i, data := range process.DataDirs(t, controllers+brokers) {
 		properties, listeners := "process.roles=broker", "{address},CONTROLLER://"+process.FreeAddress(t)
 		if i < controllers {
-			_, address, _ := strings.Cut(voters[i], "@")
-			properties, listeners = "process.roles=controller", "CONTROLLER://"+address
+			properties, listeners = "process.roles=controller", "CONTROLLER://"+addresses[i]
 		}
 		config := filepath.Join(t.TempDir(), "server.properties")
 		target.Must(t, os.WriteFile(config, []byte(properties), 0o600))
@@ -277,7 +303,7 @@ func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*proc
 	for _, node := range nodes {
 		awaitReadyMessage(t, node)
 	}
-	return nodes
+	return nodes, addresses
 }
 
 // awaitReadyMessage waits for a node that may have no client listener.
