@@ -124,7 +124,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	for _, change := range mm.checkSessions(out) {
 		transition := d.controller.Fence(draft, change.node, change.fence)
-		stage(transition.Next(mm.failoverRecords))
+		stage(transition.Next(mm.changesPerStep))
 		if !transition.Done() {
 			out.Hit("broker/fencing-continued")
 			r.transition = transition
@@ -133,13 +133,13 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		}
 	}
 	for _, n := range d.shutdowns {
-		stageIn(mm.failoverRecords, d.controller.BeginControlledShutdown(draft, n))
+		stageIn(mm.changesPerStep, d.controller.BeginControlledShutdown(draft, n))
 	}
 	d.shutdowns = nil
 	for _, h := range mm.takeDiskFailures() {
 		if records := d.controller.MarkOffline(draft, h); len(records) > 0 {
 			out.Hit("broker/shard-offline")
-			stageIn(mm.failoverRecords, records)
+			stageIn(mm.changesPerStep, records)
 		}
 	}
 	if mm.recoveryEpoch != 0 {
@@ -188,7 +188,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	for _, q := range d.queue[:n] {
 		records, reply := mm.decideAuthorized(draft, q, out)
 		if _, registers := q.body.(*event.RegisterBroker); registers {
-			stageIn(mm.failoverRecords, records)
+			stageIn(mm.changesPerStep, records)
 		} else {
 			stage(records)
 		}
@@ -295,7 +295,7 @@ func (mm *metadataManager) decideOne(
 func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
 	if r.transition != nil && len(r.waiting) == 0 {
-		r.waiting, r.progressAt = mm.buildBatches(r.transition.Next(mm.failoverRecords)), mm.now
+		r.waiting, r.progressAt = mm.buildBatches(r.transition.Next(mm.changesPerStep)), mm.now
 		if r.transition.Done() {
 			r.transition = nil
 		}

@@ -50,7 +50,7 @@ func New(cfg Config) (*Broker, error) {
 			Producers:   cfg.producerConfig(settings),
 			CatchUpRate: cfg.CatchUpRate / int64(len(cfg.Shards)), ResolveOffset: resolve,
 			Cleaner: cfg.cleanerConfig(settings), FailsAlone: len(cfg.LogDirs) > 1, NewConverter: cfg.NewConverter,
-			Rebuildable: cfg.RebuildsShards,
+			Rebuildable: cfg.RebuildsShards, AssignmentsPerStep: cfg.changesPerStep(),
 		})))
 		b.workers[i].groups = cfg.groupRuntime(i, settings, groups)
 		b.workers[i].txns, b.workers[i].relay = cfg.txnMachines(i, settings)

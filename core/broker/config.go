@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -71,9 +72,9 @@ type Config struct {
 	SnapshotBytes int64
 	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
 	SnapshotPiece int32
-	// FailoverRecords limits the partition changes in a metadata batch when a broker joins or leaves, because each node
-	// applies a batch in one step; 0 means 2,048.
-	FailoverRecords int
+	// ChangesPerStep limits the partition changes that one step decides or applies when a broker joins or leaves, or
+	// when a shard gets an assignment. A long step would delay heartbeats, and so cause further changes. 0 means 2,048.
+	ChangesPerStep int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
@@ -114,6 +115,8 @@ type Config struct {
 
 	draining bool // the broker only runs to be stopped for resharding, without an object store
 }
+
+func (c *Config) changesPerStep() int { return cmp.Or(c.ChangesPerStep, 2048) }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
 const productionSegment = 1 << 30

@@ -90,7 +90,7 @@ func TestCluster_FencingIsDecidedInParts(t *testing.T) {
 	c.start()
 	lead := c.controller()
 	mm := lead.broker.manager
-	mm.failoverRecords = limit
+	mm.changesPerStep = limit
 	for i := range partitions {
 		c.createOn(fmt.Sprint("t", i), 1, 2, 3)
 	}

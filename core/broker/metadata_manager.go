@@ -32,17 +32,17 @@ const (
 // metadataManager is the state machine that owns this broker's replica of the metadata log, its metadata image and
 // its registration. While it leads the quorum it also acts as the active controller.
 type metadataManager struct {
-	node            event.NodeID
-	incarnation     event.UUID
-	cluster         event.UUID // the proposed ID until the directory has one
-	quorum          []event.Voter
-	address         string // the advertised inter-broker address
-	times           quorumTimes
-	rng             *rand.Source
-	settings        *metadata.Settings
-	maxBatch        int // maximum size of a metadata batch in bytes
-	failoverRecords int // see Config.FailoverRecords
-	shards          int
+	node           event.NodeID
+	incarnation    event.UUID
+	cluster        event.UUID // the proposed ID until the directory has one
+	quorum         []event.Voter
+	address        string // the advertised inter-broker address
+	times          quorumTimes
+	rng            *rand.Source
+	settings       *metadata.Settings
+	maxBatch       int // maximum size of a metadata batch in bytes
+	changesPerStep int // see Config.ChangesPerStep
+	shards         int
 	// snapshotBytes is Config.SnapshotBytes.
 	snapshotBytes int64
 	snapshotPiece int32
@@ -101,7 +101,7 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		address: cfg.Address, times: cfg.quorumTimes(),
 		rng: rand.New(cfg.Rand.Uint64()), settings: settings, maxBatch: limit, shards: len(cfg.Shards),
 		publisher:     publisher{cleaner: cleanerPace(settings, len(cfg.Shards))},
-		snapshotBytes: cfg.SnapshotBytes, failoverRecords: cmp.Or(cfg.FailoverRecords, 2048),
+		snapshotBytes: cfg.SnapshotBytes, changesPerStep: cfg.changesPerStep(),
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
 		layout: layoutState{enabled: cfg.RegistersLayout},

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -12,24 +13,58 @@ import (
 type assignment struct {
 	from    event.Machine
 	message *event.ShardAssign
+	applied int // elements of message.Assign
 }
 
-// onAssign applies an assignment, or queues it while the store is still opening.
+// onAssign queues an assignment, and starts applying it unless the store is still opening.
 func (s *Shard) onAssign(from event.Machine, m *event.ShardAssign, out *event.Buf) {
-	switch s.store.State() {
-	case store.Ready, store.ReadOnly:
-		s.applyAssignments(from, m, out)
-	case store.Opening:
-		s.earlyAssignments = append(s.earlyAssignments, assignment{from, m})
+	if s.canAssign() || s.store.State() == store.Opening {
+		s.assignments = append(s.assignments, assignment{from: from, message: m})
+		s.applyAssignments(out)
 	}
 }
 
-// applyAssignments adds, updates and removes partitions, then confirms to the sender. A full assignment also removes
-// every unlisted partition: those were deleted while this broker was down.
-func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *event.Buf) {
-	defer out.SendMachine(from, event.RequestID{}, &event.ShardAssigned{})
-	defer s.replication.measureTrash()
-	out.Touch(len(m.Assign) + len(m.Removed))
+func (s *Shard) canAssign() bool {
+	return s.store.State() == store.Ready || s.store.State() == store.ReadOnly
+}
+
+// assignmentDeadline returns when applyAssignments has more to do.
+func (s *Shard) assignmentDeadline() event.Time {
+	if len(s.assignments) > 0 && s.canAssign() {
+		return s.now
+	}
+	return event.Never
+}
+
+// applyAssignments adds and updates up to Config.AssignmentsPerStep partitions of each queued assignment. It confirms
+// those that are complete to their senders.
+func (s *Shard) applyAssignments(out *event.Buf) {
+	for len(s.assignments) > 0 && s.canAssign() {
+		a := &s.assignments[0]
+		if a.applied == 0 {
+			s.applyShardSettings(a.message)
+		}
+		requeueThrottled(s.followerSessions) // their followers may have joined the ISR
+		part := a.message.Assign[a.applied:]
+		part = part[:min(len(part), cmp.Or(s.cfg.AssignmentsPerStep, len(part)))]
+		out.Touch(len(part))
+		for i := range part {
+			s.assignPartition(&part[i], out)
+		}
+		a.applied += len(part)
+		if a.applied < len(a.message.Assign) {
+			out.Hit("shard/assignment-continued")
+			return
+		}
+		s.removeUnassigned(a.message, out)
+		s.replication.measureTrash()
+		out.SendMachine(a.from, event.RequestID{}, &event.ShardAssigned{})
+		s.assignments = slices.Delete(s.assignments, 0, 1)
+	}
+}
+
+// applyShardSettings applies the parts of m that concern no single partition.
+func (s *Shard) applyShardSettings(m *event.ShardAssign) {
 	s.brokerEpoch = m.BrokerEpoch
 	s.tier.SetCluster(m.Cluster, m.Purges)
 	if m.RemoteRecords {
@@ -39,10 +74,12 @@ func (s *Shard) applyAssignments(from event.Machine, m *event.ShardAssign, out *
 	if m.Cleaner != nil {
 		s.cleaner.setPace(s.now, m.Cleaner)
 	}
-	requeueThrottled(s.followerSessions) // their followers may have joined the ISR
-	for i := range m.Assign {
-		s.assignPartition(&m.Assign[i], out)
-	}
+}
+
+// removeUnassigned removes the partitions that m lists as removed. A full assignment also removes every unlisted
+// partition: those were deleted while this broker was down.
+func (s *Shard) removeUnassigned(m *event.ShardAssign, out *event.Buf) {
+	out.Touch(len(m.Removed))
 	for _, tp := range m.Removed {
 		s.removePartition(tp, unknownLeader(), out)
 	}

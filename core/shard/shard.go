@@ -23,6 +23,8 @@ type Config struct {
 	FailsAlone bool
 	// Rebuildable is set if other brokers can restore a damaged store. The shard then goes offline instead of halting.
 	Rebuildable bool
+	// AssignmentsPerStep limits the partitions that are assigned in one step. 0 means unlimited.
+	AssignmentsPerStep int
 	// RetentionCheck is the interval between retention passes. 0 disables retention.
 	RetentionCheck event.Time
 	Producers      ProducerConfig
@@ -42,18 +44,18 @@ type Config struct {
 
 // Shard is the state machine for one shard of a broker. It is not safe for concurrent use.
 type Shard struct {
-	cfg              Config
-	store            *store.Store
-	now              event.Time
-	wall             int64
-	readySent        bool         // ShardReady was sent
-	readOnly         bool         // the store is read-only, and pending writes have been failed
-	unrecoverable    string       // why the store could not be opened, if the shard is offline for that reason
-	stopRequested    bool         // ShardStop has arrived
-	terminated       bool         // the store refused to open, failed or stopped
-	earlyAssignments []assignment // received before the store was ready
-	brokerEpoch      int64
-	assignmentSeq    uint64 // counts the assignments of single partitions
+	cfg           Config
+	store         *store.Store
+	now           event.Time
+	wall          int64
+	readySent     bool         // ShardReady was sent
+	readOnly      bool         // the store is read-only, and pending writes have been failed
+	unrecoverable string       // why the store could not be opened, if the shard is offline for that reason
+	stopRequested bool         // ShardStop has arrived
+	terminated    bool         // the store refused to open, failed or stopped
+	assignments   []assignment // wait for the store to open, or are partly applied
+	brokerEpoch   int64
+	assignmentSeq uint64 // counts the assignments of single partitions
 
 	partitions map[event.TP]*partition // lookups only; see orderedPartitions
 	ordered    []*partition            // the same, in the store's order; nil after an addition or removal
@@ -178,6 +180,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		}
 	case event.KindTick:
 		s.store.OnTick(ev.Now, out)
+		s.applyAssignments(out)
 		s.expireRequests(out)
 		s.runRetention(out)
 		s.expiry.run(s, out)
@@ -267,7 +270,7 @@ func (s *Shard) NextDeadline() event.Time {
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),
 		s.cleaner.deadline(), s.txnMonitor.at, s.tier.NextDeadline(), s.responseMemory.deadline(s.now),
-		s.space.deadline())
+		s.space.deadline(), s.assignmentDeadline())
 }
 
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
@@ -360,10 +363,7 @@ func (s *Shard) onStoreReady(out *event.Buf) {
 	})
 	s.retention.at = s.now + s.retention.period
 	s.expiry.at = s.now + s.cfg.Producers.Check
-	for _, m := range s.earlyAssignments {
-		s.applyAssignments(m.from, m.message, out)
-	}
-	s.earlyAssignments = nil
+	s.applyAssignments(out)
 }
 
 // stop rejects the blocked requests and starts shutting down the store.

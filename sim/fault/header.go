@@ -70,7 +70,7 @@ func NewHeader(seed uint64, p Profile) Header {
 	h.SessionIdle = 500 * event.Millisecond
 	if p.Cluster {
 		h.SnapshotPiece = Pick[int32](NewRand(seed, StreamKnobs, 36).Seq(), 0, 300, 1000)
-		h.FailoverRecords = Pick(NewRand(seed, StreamKnobs, 191).Seq(), 0, 0, 2, 8)
+		h.ChangesPerStep = Pick(NewRand(seed, StreamKnobs, 191).Seq(), 0, 0, 2, 8)
 		drawCluster(&h, &p, NewRand(seed, StreamQuorum, 0).Seq())
 	}
 	if p.Replicated {

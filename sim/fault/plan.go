@@ -48,8 +48,8 @@ type Header struct {
 	EarlyTicks   bool     `json:"early_ticks,omitempty"` // some timers also fire just before their deadline
 	// SnapshotPiece is the size in bytes of the pieces in which metadata snapshots are fetched; 0 for the default.
 	SnapshotPiece int32 `json:"snapshot_piece,omitempty"`
-	// FailoverRecords is broker.Config.FailoverRecords.
-	FailoverRecords int `json:"failover_records,omitempty"`
+	// ChangesPerStep is broker.Config.ChangesPerStep.
+	ChangesPerStep int `json:"changes_per_step,omitempty"`
 	// FaultsUntil is the simulated time until which faults continue even if the clients have finished.
 	FaultsUntil event.Time `json:"faults_until_ns,omitempty"`
 	// Witness is the probe that shows that a regression plan has reached its bug. It does not affect the run.

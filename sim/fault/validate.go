@@ -80,7 +80,7 @@ func (h *Header) validate(clientRoles []string) error {
 		within("shards", 0, maxShards, h.Shards),
 		within("shard_counts", 0, maxShards, h.ShardCounts...),
 		within("snapshot_piece", 0, maxBytes, h.SnapshotPiece),
-		within("failover_records", 0, 1<<20, h.FailoverRecords),
+		within("changes_per_step", 0, 1<<20, h.ChangesPerStep),
 		within("turn", 1, 1<<20, h.Turn),
 		within("net.room", 1, maxBytes, h.Net.Buffer),
 		within("store.in_flight", 1, 1024, h.Store.InFlight),
