@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/acl"
@@ -66,7 +65,7 @@ type round struct {
 	open        bool
 	voterChange bool           // the round consists of a single voter change
 	waiting     []record.Batch // batches not yet appended
-	// transition has further records for this round, which are decided a batch per step. It is nil otherwise.
+	// transition is a fencing or unfencing that takes several steps to decide and ends the round, or nil.
 	transition *controller.Transition
 	end        int64 // log end offset after the last appended batch
 	responses  []response
@@ -111,35 +110,32 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		return false
 	}
 	draft, r := mm.image, round{open: true, end: mm.log.End(), progressAt: mm.now}
-	stageIn := func(batchRecords int, records []metadata.Record) {
+	stage := func(records []metadata.Record) {
 		controller.AssignShards(draft, records)
 		draft = controller.Draft(draft, records)
-		for part := range slices.Chunk(records, batchRecords) {
-			r.waiting = append(r.waiting, mm.buildBatches(part)...)
-		}
+		r.waiting = append(r.waiting, mm.buildBatches(records)...)
 	}
-	stage := func(records []metadata.Record) { stageIn(math.MaxInt, records) }
 	if records := mm.expireTrash(out); len(records) > 0 {
 		stage(records)
 	}
 	for _, change := range mm.checkSessions(out) {
 		transition := d.controller.Fence(draft, change.node, change.fence)
-		stage(transition.Next(mm.changesPerStep))
-		if !transition.Done() {
+		if !transition.Advance(mm.changesPerStep) {
 			out.Hit("broker/fencing-continued")
 			r.transition = transition
 			d.round, d.nextExpiry = r, 0 // the next round checks the other sessions again
 			return true
 		}
+		stage(transition.Records())
 	}
 	for _, n := range d.shutdowns {
-		stageIn(mm.changesPerStep, d.controller.BeginControlledShutdown(draft, n))
+		stage(d.controller.BeginControlledShutdown(draft, n))
 	}
 	d.shutdowns = nil
 	for _, h := range mm.takeDiskFailures() {
 		if records := d.controller.MarkOffline(draft, h); len(records) > 0 {
 			out.Hit("broker/shard-offline")
-			stageIn(mm.changesPerStep, records)
+			stage(records)
 		}
 	}
 	if mm.recoveryEpoch != 0 {
@@ -187,11 +183,7 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 	}
 	for _, q := range d.queue[:n] {
 		records, reply := mm.decideAuthorized(draft, q, out)
-		if _, registers := q.body.(*event.RegisterBroker); registers {
-			stageIn(mm.changesPerStep, records)
-		} else {
-			stage(records)
-		}
+		stage(records)
 		r.responses = append(r.responses, response{q, reply})
 	}
 	if n == 0 && len(r.waiting) == 0 {
@@ -294,11 +286,13 @@ func (mm *metadataManager) decideOne(
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
 func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
-	if r.transition != nil && len(r.waiting) == 0 {
-		r.waiting, r.progressAt = mm.buildBatches(r.transition.Next(mm.changesPerStep)), mm.now
-		if r.transition.Done() {
-			r.transition = nil
+	if r.transition != nil {
+		if !r.transition.Advance(mm.changesPerStep) {
+			mm.moreWork = true
+			return false
 		}
+		r.waiting = append(r.waiting, mm.buildBatches(r.transition.Records())...)
+		r.transition, r.progressAt = nil, mm.now
 	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
@@ -307,10 +301,6 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 		}
 		r.waiting, r.end = r.waiting[1:], mm.log.End()
 		r.progressAt = mm.now
-	}
-	if r.transition != nil {
-		mm.moreWork = true
-		return false
 	}
 	if mm.image.Offset()+1 < r.end {
 		return false

@@ -72,8 +72,8 @@ type Config struct {
 	SnapshotBytes int64
 	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
 	SnapshotPiece int32
-	// ChangesPerStep limits the partition changes that one step decides or applies when a broker joins or leaves, or
-	// when a shard gets an assignment. A long step would delay heartbeats, and so cause further changes. 0 means 2,048.
+	// ChangesPerStep limits the partition changes that the controller decides in one step when it fences or unfences a
+	// broker, and that a shard applies. A long step would delay heartbeats, and so cause more changes. 0 means 2,048.
 	ChangesPerStep int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64

@@ -95,14 +95,16 @@ func TestCluster_FencingIsDecidedInParts(t *testing.T) {
 		c.createOn(fmt.Sprint("t", i), 1, 2, 3)
 	}
 	victim := c.at(1 + mm.node%3)
-	id, end, sawPart := victim.broker.manager.node, mm.log.End(), false
+	id, steps := victim.broker.manager.node, 0
 	c.kill(victim, false)
 	c.run(func() bool {
-		sawPart = sawPart || mm.log.End() > end && mm.log.End() < end+partitions
+		if mm.active.round.transition != nil {
+			steps++
+		}
 		return mm.image.Broker(id).Fenced
 	})
-	if !sawPart {
-		t.Error("the controller appended all changes in one step")
+	if steps < 2 {
+		t.Errorf("the fencing was undecided after %d steps, want several", steps)
 	}
 	for topic := range mm.image.Topics() {
 		if p := topic.Partition(0); p.Leader == id || slices.Contains(p.ISR, id) {

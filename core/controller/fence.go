@@ -24,7 +24,7 @@ func (c *Controller) Fence(im *metadata.Image, node event.NodeID, fence bool) *T
 	return newTransition(Draft(im, []metadata.Record{change}), node, visit, change)
 }
 
-// Transition yields the records that follow when a broker starts or stops hosting replicas. It can be taken in parts,
+// Transition decides the changes that follow when a broker starts or stops hosting replicas. It can do so in parts,
 // because a broker may have so many partitions that deciding them at once would cost the controller its leadership.
 type Transition struct {
 	im     *metadata.Image // reflects the registration change
@@ -32,7 +32,7 @@ type Transition struct {
 	node   event.NodeID
 	visit  func(*Transition, *metadata.Topic)
 	topics []*metadata.Topic // not visited yet
-	ready  []metadata.Record
+	first  []metadata.Record // the records that precede the registration change
 	last   []metadata.Record // the registration change, and the records that must follow it
 }
 
@@ -47,33 +47,28 @@ func newTransition(
 // visitsPerRecord is about how many unaffected partitions take as long as one that changes.
 const visitsPerRecord = 32
 
-// Next returns up to limit further records, in a time proportional to limit or to the size of one topic. It may return
-// none even if more follow.
-func (x *Transition) Next(limit int) []metadata.Record {
-	for visited := 0; len(x.topics) > 0 && len(x.ready) < limit && visited/visitsPerRecord < limit; {
+// Advance decides topics until about limit partitions have changed, or for as long as that would take. It reports
+// whether all are decided.
+func (x *Transition) Advance(limit int) (done bool) {
+	before, visited := len(x.first)+len(x.last), 0
+	for len(x.topics) > 0 && len(x.first)+len(x.last)-before+visited/visitsPerRecord < limit {
 		x.visit(x, x.topics[0])
 		visited += int(x.topics[0].Count())
 		x.topics = x.topics[1:]
 	}
-	if len(x.topics) == 0 {
-		x.ready, x.last = append(x.ready, x.last...), nil
-	}
-	n := min(len(x.ready), limit)
-	records := x.ready[:n:n]
-	x.ready = x.ready[n:]
-	return records
+	return len(x.topics) == 0
 }
 
-// Done reports whether Next has returned all records.
-func (x *Transition) Done() bool { return len(x.topics)+len(x.ready)+len(x.last) == 0 }
-
-// All returns the remaining records.
-func (x *Transition) All() []metadata.Record { return x.Next(math.MaxInt) }
+// Records decides the remaining topics, and returns all records.
+func (x *Transition) Records() []metadata.Record {
+	x.Advance(math.MaxInt)
+	return slices.Concat(x.first, x.last)
+}
 
 // deactivateBroker removes n from ISRs and elects new leaders. im must already reflect change, the registration
 // change that makes n inactive or some of its shards offline, which is included in the result.
 func deactivateBroker(im *metadata.Image, n event.NodeID, change ...metadata.Record) []metadata.Record {
-	return newTransition(im, n, (*Transition).deactivate, change...).All()
+	return newTransition(im, n, (*Transition).deactivate, change...).Records()
 }
 
 func (x *Transition) deactivate(t *metadata.Topic) {
@@ -94,14 +89,14 @@ func (x *Transition) deactivate(t *metadata.Topic) {
 			x.last = s.appendIfChanged(x.last)
 			continue
 		}
-		x.ready = s.appendIfChanged(x.ready)
+		x.first = s.appendIfChanged(x.first)
 	}
 }
 
 // activateBroker elects n for the leaderless partitions that it can lead, and bumps the leader epochs that were
 // granted to its previous incarnation.
 func activateBroker(im *metadata.Image, n event.NodeID) []metadata.Record {
-	return newTransition(im, n, (*Transition).activate).All()
+	return newTransition(im, n, (*Transition).activate).Records()
 }
 
 func (x *Transition) activate(t *metadata.Topic) {
@@ -111,14 +106,14 @@ func (x *Transition) activate(t *metadata.Topic) {
 		case !canHost(x.im, p.Leader, t.TP(p.Number)): // includes a leader fenced just before a controller failover
 			s := newPartitionChange(x.minISR, t, p)
 			s.electLeader(x.im, candidates)
-			x.ready = s.appendIfChanged(x.ready)
+			x.first = s.appendIfChanged(x.first)
 		case p.Leader == x.node && p.LeaderBrokerEpoch != epoch:
 			if mutant.Enabled(mutant.ControllerEpochKept) {
 				continue
 			}
 			s := newPartitionChange(x.minISR, t, p)
 			s.bumpLeaderEpoch = true
-			x.ready = s.appendIfChanged(x.ready)
+			x.first = s.appendIfChanged(x.first)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func on(ids ...event.NodeID) []event.NodeID { return ids }
 
 func (x *cluster) apply(records ...metadata.Record) { x.im = controller.Draft(x.im, records) }
 func (x *cluster) failOver()                        { x.healer = New(x.c, x.now) }
-func (x *cluster) fence(n event.NodeID, yes bool)   { x.apply(x.c.Fence(x.im, n, yes).All()...) }
+func (x *cluster) fence(n event.NodeID, yes bool)   { x.apply(x.c.Fence(x.im, n, yes).Records()...) }
 
 func (x *cluster) set(broker, key, value string) {
 	x.apply(&metadata.ConfigRecord{Type: event.ResourceBroker, Name: broker, Key: key, Value: value})

@@ -168,6 +168,7 @@ var Names = []string{
 	"router/start-too-long",
 	"router/too-early",
 	"router/too-early-full",
+	"shard/assignment-continued",
 	"shard/batch-converted",
 	"shard/compacted",
 	"shard/compaction-failed",
