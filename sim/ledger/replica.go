@@ -100,7 +100,10 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) {
 		r.last = r.Path
 	}
 	if r.Role == replica.Leader {
-		l.observeLeader(r, &prev, a.Recovering)
+		// A partition with one replica is never recovering. If that replica was empty, its log has restarted at the end
+		// of remote storage, with all of the uploaded records but none of their producer state.
+		restarted := len(a.Replicas) == 1 && r.Tier.End > 0 && r.Start == r.Tier.End && r.End == r.Tier.End
+		l.observeLeader(r, &prev, a.Recovering || restarted)
 	}
 	if !r.touched {
 		r.touched = true
