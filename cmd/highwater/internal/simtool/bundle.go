@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -109,6 +110,11 @@ func verifyBundle(dir string) error {
 }
 
 func checksum(name string) (string, error) {
-	data, err := os.ReadFile(name)
-	return fmt.Sprintf("%x", sha256.Sum256(data)), err
+	f, err := os.Open(name)
+	if err != nil {
+		return "", err
+	}
+	hash := sha256.New()
+	_, err = io.Copy(hash, f)
+	return fmt.Sprintf("%x", hash.Sum(nil)), errors.Join(err, f.Close())
 }
