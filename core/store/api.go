@@ -32,7 +32,7 @@ type Config struct {
 	CheckpointAt  int        // journal occupancy, in percent, that triggers a checkpoint
 	TailBytes     int64      // memory for batches already written to their segments
 	CacheBytes    int64      // memory for the read cache; 0 disables it
-	CacheReadAge  event.Time // if not 0, a partition gets little of the cache unless it was read, or reread, this recently
+	CacheReadAge  event.Time // if not 0, scans, and partitions unread for this long, get little of the cache
 	IndexBytes    int64      // memory for index entries that can be loaded again; 0 for no limit
 	MaxReads      int        // reads of segment and index files in flight; 0 for no limit
 	SegmentBytes  int64      // size at which a segment rolls, unless overridden by Partition.SetSegments

@@ -132,7 +132,7 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 		before := x.bytes
 		more := x.visit(b, w.memory)
 		if w.span != nil && x.bytes > before {
-			s.cache.noteServed(p, w.span, x.bytes-before, w.pos)
+			s.cache.noteServed(w.span, x.bytes-before, w.pos)
 		}
 		return more
 	}

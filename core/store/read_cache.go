@@ -14,11 +14,11 @@ import (
 //
 //	written ----------------------------------------------------------> main (LRU)
 //	written without a reader ---------------> transient (FIFO) --read later--^
-//	                                             ^ served, in a first scan   |
+//	                                             ^ served                    |
 //	read from disk --> probation (FIFO) ---------+------------reread later---+
 //
 // Growing the cache costs page faults, while the buffers that it releases are reused. Data that is unlikely to be read
-// again therefore goes to the transient list, which is short.
+// again therefore goes to the transient list, which is as short as its readers allow.
 //
 // Probation is evicted first while it has more than a quarter of the cache, so a scan displaces no more than that. This
 // is a variant of 2Q (Johnson and Shasha, VLDB 1994).
@@ -30,6 +30,8 @@ type readCache struct {
 	unread          int64           // bytes in probation that no reader has used yet
 	dropped         []*event.Buffer // of removed spans, for evict to release
 	stats           CacheStats
+	reloaded        int64 // bytes that were read from disk again, without a pause of Config.CacheReadAge
+	reloadedAt      event.Time
 }
 
 // CacheStats describes the read cache.
@@ -41,7 +43,7 @@ type CacheStats struct {
 
 const (
 	probationShare = 4
-	// maxTransient limits the transient list, in bytes.
+	// maxTransient limits the transient list, in bytes, until readers miss what it has dropped.
 	maxTransient = 64 << 20
 	// correlatedPeriod is how long after the first read further ones count as the same scan, as when several
 	// consumers rewind together.
@@ -201,8 +203,8 @@ func (rc *readCache) batchesOfWrite(p *Partition, f *segmentFile, to int64) (sta
 	return start, end
 }
 
-// noteServed records that a reader of p took the n bytes of x that end at byte end.
-func (rc *readCache) noteServed(p *Partition, x *span, n, end int64) {
+// noteServed records that a reader took the n bytes of x that end at byte end.
+func (rc *readCache) noteServed(x *span, n, end int64) {
 	if x.served == 0 && x.list == &rc.probation {
 		x.loaded, x.firstRead = true, rc.now
 		rc.unread -= x.cost()
@@ -213,17 +215,20 @@ func (rc *readCache) noteServed(p *Partition, x *span, n, end int64) {
 	case !x.loaded || x.list == &rc.main || x.served > int64(len(x.data)) && rc.now-x.firstRead >= correlatedPeriod:
 		x.list.remove(x)
 		rc.main.push(x)
-	case end == x.end() && rc.cfg.CacheReadAge > 0 && rc.now >= p.sharedUntil:
+	case end == x.end() && rc.cfg.CacheReadAge > 0:
 		x.list.remove(x)
 		rc.transient.push(x)
 	}
 }
 
-// noteLoaded records that the bytes [from, to) of a segment of p were read into the cache.
-func (rc *readCache) noteLoaded(p *Partition, cf *cachedFile, from, to int64) {
-	// Loads that read ahead may complete in any order.
-	if from+(readAheadDepth+1)*rc.cfg.MaxReadBytes < cf.loadedTo {
-		p.sharedUntil = rc.now + rc.cfg.CacheReadAge
+// noteLoaded records that the bytes [from, to) of a segment were read into the cache. If that has happened before, the
+// transient list was too short, and grows by as much.
+func (rc *readCache) noteLoaded(cf *cachedFile, from, to int64) {
+	if rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
+		rc.reloaded = 0
+	}
+	if from+(readAheadDepth+1)*rc.cfg.MaxReadBytes < cf.loadedTo { // loads that read ahead complete in any order
+		rc.reloaded, rc.reloadedAt = min(rc.reloaded+to-from, rc.cfg.CacheBytes), rc.now
 	}
 	cf.loadedTo = max(cf.loadedTo, to)
 }
@@ -253,7 +258,8 @@ func (rc *readCache) evict(out *event.Buf) {
 	if rc.state == Stopped {
 		limit = 0
 	}
-	for rc.transient.bytes > min(limit/probationShare, maxTransient) || rc.transient.bytes > 0 && rc.size() > limit {
+	transientLimit := min(limit/probationShare, maxTransient) + rc.reloaded
+	for rc.transient.bytes > transientLimit || rc.transient.bytes > 0 && rc.size() > limit {
 		rc.remove(rc.transient.oldest)
 	}
 	for rc.size() > limit {

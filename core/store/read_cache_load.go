@@ -68,7 +68,7 @@ func (rc *readCache) startLoad(f *segmentFile, w, requester *cursor, out *event.
 		added := int64(0)
 		if !w.p.deleted && !w.isOutdated() && w.p.file(f.base) == f {
 			added = rc.insert(&rc.probation, &f.cached, l.from, l.data, l.memory)
-			rc.noteLoaded(w.p, &f.cached, l.from, l.from+int64(len(l.data)))
+			rc.noteLoaded(&f.cached, l.from, l.from+int64(len(l.data)))
 		}
 		out.Drop(l.memory)
 		rc.stats.Loaded += uint64(w.fileBytes)

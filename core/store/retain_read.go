@@ -32,7 +32,7 @@ type gatherRead struct {
 
 const (
 	// gatherDepth is the number of reads in flight at which a gather waits.
-	gatherDepth = 16
+	gatherDepth = 32
 	// Batches share a read if at most gatherGap bytes lie between them, until it has gatherBytes.
 	gatherGap   = 2 * event.BlockSize
 	gatherBytes = 256 << 10

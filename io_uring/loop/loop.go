@@ -28,6 +28,8 @@ type Handle interface{ Descriptor() int }
 type Files interface {
 	// Cached returns the handle of f if it is open. It must not block.
 	Cached(f event.File) (Handle, bool)
+	// Open returns the handle of f, which it opens if necessary. It may block.
+	Open(f event.File) (Handle, bool)
 	// Release releases a handle. It must not block.
 	Release(h Handle)
 }
@@ -74,11 +76,12 @@ type Loop struct {
 	idle       sync.Cond // signaled when live reaches 0
 	slots      []operation
 	free       []uint32
-	urgent     queue     // durable writes waiting for a slot
-	waiting    queue     // other operations waiting for a slot
-	live       int       // operations queued, in a slot, or being reported
-	progressAt time.Time // last completion, or first submission after being idle
-	broken     bool      // the ring accepts no more SQEs (UL-4)
+	urgent     queue                         // durable writes waiting for a slot
+	waiting    queue                         // other operations waiting for a slot
+	opening    map[event.File][]event.Effect // reads waiting for their file
+	live       int                           // operations queued, in a slot, or being reported
+	progressAt time.Time                     // last completion, or first submission after being idle
+	broken     bool                          // the ring accepts no more SQEs (UL-4)
 	stopping   bool
 	finished   []completion
 	spare      []completion // scratch for Flush
@@ -99,7 +102,7 @@ func New(c Config) (*Loop, error) {
 		return nil, errors.Join(err, r.Close())
 	}
 	l := &Loop{c: c, ring: r, submitter: submitter, slots: make([]operation, numSlots), free: make([]uint32, numSlots)}
-	l.idle.L = &l.mu
+	l.idle.L, l.opening = &l.mu, map[event.File][]event.Effect{}
 	for i := range l.free {
 		l.free[i] = uint32(len(l.free) - 1 - i) // lowest slots are used first
 	}
@@ -111,11 +114,60 @@ func New(c Config) (*Loop, error) {
 // change until it completes.
 func (l *Loop) Submit(e *event.Effect) {
 	check(e)
-	h, ok := l.ringHandle(e)
-	if !ok {
+	if !l.suitsRing(e) {
 		l.c.Fallback.Submit(e)
 		return
 	}
+	switch h, ok := l.c.Files.Cached(e.File); {
+	case ok:
+		l.enqueue(e, h)
+	case e.Op == event.OpReadFile:
+		l.awaitOpen(e)
+	default:
+		l.c.Fallback.Submit(e)
+	}
+}
+
+// awaitOpen submits a read once its file is open. Reads of retained journal chunks come in groups for files that are
+// rarely open, and would cost twice as much on the portable loop.
+func (l *Loop) awaitOpen(e *event.Effect) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.live++
+	l.opening[e.File] = append(l.opening[e.File], *e)
+	if len(l.opening[e.File]) == 1 {
+		go l.open(e.File)
+	}
+}
+
+// open opens f and submits the reads that wait for it. If that fails, the portable loop reports why.
+func (l *Loop) open(f event.File) {
+	if l.c.Recover != nil {
+		defer l.c.Recover()
+	}
+	opened, isOpen := l.c.Files.Open(f)
+	l.mu.Lock()
+	reads := l.opening[f]
+	delete(l.opening, f)
+	l.mu.Unlock()
+	for i := range reads {
+		if h, ok := l.c.Files.Cached(f); ok {
+			l.enqueue(&reads[i], h)
+		} else {
+			l.c.Fallback.Submit(&reads[i])
+		}
+	}
+	if isOpen {
+		l.c.Files.Release(opened)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.flush()
+	l.retire(len(reads))
+}
+
+// enqueue queues e for the ring, which releases h.
+func (l *Loop) enqueue(e *event.Effect, h Handle) {
 	w := waiter{*e, h, e.Data}
 	if e.Op == event.OpReadFile && e.Data == nil {
 		w.data = l.c.Alloc(int(e.Length)) // outside the lock: large allocations are slow
@@ -177,18 +229,13 @@ func (l *Loop) Close() {
 	l.c.Fallback.Close()
 }
 
-// ringHandle returns the file handle for e if the ring can execute e directly.
-func (l *Loop) ringHandle(e *event.Effect) (Handle, bool) {
+// suitsRing reports whether the ring can execute e, provided that its file is open.
+func (l *Loop) suitsRing(e *event.Effect) bool {
 	switch e.Op {
 	case event.OpWriteFile, event.OpReadFile:
-		if e.Length == 0 || l.c.Mode.Direct && len(e.Data) > 0 && !aligned(e.Data) {
-			return nil, false
-		}
-	case event.OpSyncFile:
-	default:
-		return nil, false
+		return e.Length > 0 && (!l.c.Mode.Direct || len(e.Data) == 0 || aligned(e.Data))
 	}
-	return l.c.Files.Cached(e.File)
+	return e.Op == event.OpSyncFile
 }
 
 // admit assigns free slots to queued operations, durable writes first, and pushes their SQEs. The caller holds mu.

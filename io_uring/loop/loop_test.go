@@ -30,6 +30,8 @@ type fixture struct {
 	path string
 	next uint64
 
+	opened chan rawFD
+
 	mu        sync.Mutex
 	open      map[event.File]rawFD
 	held      int // unreleased handles
@@ -80,6 +82,17 @@ func (r *fixture) Cached(f event.File) (Handle, bool) {
 		r.held++
 	}
 	return fd, ok
+}
+
+// Open waits for a descriptor in r.opened, if that is set.
+func (r *fixture) Open(f event.File) (Handle, bool) {
+	if r.opened != nil {
+		fd := <-r.opened
+		r.mu.Lock()
+		r.open[f] = fd
+		r.mu.Unlock()
+	}
+	return r.Cached(f)
 }
 
 func (r *fixture) Release(Handle) {
@@ -174,6 +187,27 @@ func pattern(seed byte, blocks int) []byte {
 }
 
 var modes = []Mode{{Direct: true, DSync: true}, {Direct: true}, {DSync: true}, {}}
+
+func TestLoop_ReadsOfAClosedFileShareOneOpenAndUseTheRing(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true})
+	f := r.createFile(1, 8*block)
+	fd := r.open[f]
+	delete(r.open, f)
+	r.opened = make(chan rawFD)
+	var reads []chan event.Event
+	for i := range int64(8) {
+		reads = append(reads, r.submit(func(b *event.Buf, io event.IOID) { b.ReadFile(io, f, i*block, block) }))
+	}
+	r.opened <- fd // a second open would wait for ever
+	for _, read := range reads {
+		if ev := <-read; len(ev.Data) != block {
+			t.Errorf("got %s, want one block", &ev)
+		}
+	}
+	if len(r.fallbacks) > 0 {
+		t.Errorf("%d reads went to the portable loop", len(r.fallbacks))
+	}
+}
 
 func TestLoop_WritesAndReadsBackInEveryMode(t *testing.T) {
 	for _, m := range modes {

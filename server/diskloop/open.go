@@ -101,5 +101,11 @@ func (g dirFiles) Cached(f event.File) (loop.Handle, bool) {
 	return h, h != nil
 }
 
+// Open implements loop.Files.
+func (g dirFiles) Open(f event.File) (loop.Handle, bool) {
+	h, err := g.dir.Acquire(f, false)
+	return h, err == nil
+}
+
 // Release implements loop.Files.
 func (g dirFiles) Release(h loop.Handle) { g.dir.ReleaseAsync(h.(*files.Handle)) }

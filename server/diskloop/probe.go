@@ -96,3 +96,6 @@ func (t *uringProbe) Submit(e *event.Effect) {
 
 // Close implements loop.Portable.
 func (t *uringProbe) Close() {}
+
+// Open implements loop.Files.
+func (t *uringProbe) Open(f event.File) (loop.Handle, bool) { return t.Cached(f) }
