@@ -3,6 +3,7 @@ package simtool
 import (
 	"os"
 	"runtime"
+	"runtime/debug"
 	"sync"
 
 	"github.com/highwater-log/highwater/server/platform"
@@ -10,7 +11,11 @@ import (
 )
 
 // garbagePerThread is how many bytes each thread may allocate between collections: enough for a few simulations.
-const garbagePerThread = 192 << 20
+const garbagePerThread = 128 << 20
+
+// ballastBytes is large compared with the live heap of a simulation, because the runtime releases pages whenever the
+// heap target falls by a tenth.
+const ballastBytes = 1 << 30
 
 // ballast counts as live heap and so raises the GC target. It is never touched and uses no physical memory.
 var ballast []byte //nolint:unused // exists only to raise the GC target
@@ -22,8 +27,9 @@ var tuneGC = sync.OnceFunc(func() {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	size := min(runtime.GOMAXPROCS(0), 8) * garbagePerThread
-	ballast = make([]byte, size)
-	_ = unix.Madvise(make([]byte, 2*size), platform.AdviseHugePages) // best effort; the advice outlives the slice
+	garbage := min(runtime.GOMAXPROCS(0), 8) * garbagePerThread
+	ballast = make([]byte, ballastBytes)
+	_ = unix.Madvise(make([]byte, 4*garbage), platform.AdviseHugePages) // best effort; the advice outlives the slice
+	debug.SetGCPercent(100 * garbage / ballastBytes)
 	runtime.GC()
 })
