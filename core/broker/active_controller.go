@@ -357,8 +357,9 @@ func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
 func (mm *metadataManager) buildBatches(records []metadata.Record) []record.Batch {
 	var out []record.Batch
 	w := record.NewBuilder()
+	value := make([]byte, 0, 256)
 	for _, r := range records {
-		value := metadata.Append(nil, r)
+		value = metadata.Append(value[:0], r)
 		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > mm.maxBatch {
 			out = append(out, w.Build())
 		}

@@ -187,6 +187,9 @@ func compare(t *rapid.T, l *Log, n *naive) {
 			}
 		}
 	}
+	if got, want := l.Bytes(), l.BytesBetween(l.Start(), l.End()); got != want {
+		t.Fatalf("Bytes() = %d, want %d", got, want)
+	}
 	if got := l.BytesBetween(l.End(), l.End()); got != 0 {
 		t.Fatalf("empty range: got %d bytes, want 0", got)
 	}

@@ -45,3 +45,15 @@ func (l *Log) BytesBetween(from, to int64) int64 {
 	lower, _ := l.SizeBounds(l.Position(from), l.Position(to))
 	return lower
 }
+
+// Bytes is BytesBetween for the whole log.
+func (l *Log) Bytes() int64 {
+	if l.start >= l.end {
+		return 0
+	}
+	whole := int64(0)
+	for i := l.Find(l.start); i < len(l.segments); i++ {
+		whole += l.segments[i].Size
+	}
+	return max(whole-l.Position(l.start).Max, 1)
+}

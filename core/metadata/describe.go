@@ -96,7 +96,7 @@ func (s *Settings) synonyms(name string) []event.ConfigSynonym {
 	}
 	d := s.def(name)
 	for _, c := range d.UnitSynonyms {
-		if v, source := s.lookup(c.Name); source != event.SourceDefault {
+		if v, source := s.setValue(c.Name); source != event.SourceDefault {
 			out = append(out, event.ConfigSynonym{Key: c.Name, Value: v, Source: source})
 		}
 	}

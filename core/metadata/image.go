@@ -39,7 +39,10 @@ type resource struct {
 }
 
 func compareResources(a, b resource) int {
-	return cmp.Or(cmp.Compare(a.kind, b.kind), strings.Compare(a.name, b.name))
+	if a.kind != b.kind {
+		return cmp.Compare(a.kind, b.kind)
+	}
+	return strings.Compare(a.name, b.name)
 }
 
 // Broker is one registered broker.

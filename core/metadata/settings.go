@@ -77,8 +77,10 @@ type ServerConfigs struct {
 // WithServer returns s combined with the server's configs. It fails if both define the same config.
 func (s *Settings) WithServer(server ServerConfigs) (*Settings, error) {
 	with := *s
-	with.table, with.server = slices.Clone(s.table), server.Described
-	with.unimplemented = server.Unimplemented
+	with.server, with.unimplemented = server.Described, server.Unimplemented
+	if len(server.Defaults) > 0 {
+		with.table = slices.Clone(s.table)
+	}
 	for _, c := range server.Described {
 		if findConfig(s.table, c.Key) != nil {
 			return nil, fmt.Errorf("configuration %s is defined by both the server and the core", c.Key)

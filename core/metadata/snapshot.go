@@ -36,12 +36,12 @@ func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 // the calls may be spread over time.
 func (im *Image) Records(from SnapshotCursor, n int) (records []Record, next SnapshotCursor) {
 	for next = from; len(records) < n && next.part <= partPIDs; {
-		r, after, ok := im.recordsAt(next)
+		extended, after, ok := im.appendRecords(records, next)
 		if !ok {
 			next = SnapshotCursor{part: next.part + 1}
 			continue
 		}
-		records, next = append(records, r...), after
+		records, next = extended, after
 	}
 	return records, next
 }
@@ -59,21 +59,22 @@ const (
 	partPIDs
 )
 
-// recordsAt returns the records of the item at the cursor. ok is false at the end of the part.
-func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCursor, ok bool) {
+// appendRecords appends the records of the item at the cursor. At the end of the part, ok is false and the caller must
+// ignore the other results.
+func (im *Image) appendRecords(records []Record, at SnapshotCursor) (_ []Record, next SnapshotCursor, ok bool) {
 	next = at
 	switch at.part {
 	case partFeatures:
 		name, level, after, ok := im.features.entry(at.item)
 		next.item = after
-		return []Record{&FeatureLevelRecord{Name: name, Level: level}}, next, ok
+		return append(records, &FeatureLevelRecord{Name: name, Level: level}), next, ok
 	case partBrokers:
 		_, b, after, ok := im.brokers.entry(at.item)
 		next.item = after
 		if !ok {
 			return nil, next, false
 		}
-		return []Record{b.record()}, next, true
+		return append(records, b.record()), next, true
 	case partTopics:
 		_, t, after, ok := im.topics.entry(at.item)
 		switch {
@@ -81,14 +82,14 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 			return nil, next, false
 		case !at.inside:
 			next.inside = true
-			return t.records(), next, true
+			return append(records, t.records()...), next, true
 		}
 		_, p, more, ok := t.partitions.entry(at.partition)
 		if !ok {
-			return nil, SnapshotCursor{part: at.part, item: after}, true
+			return records, SnapshotCursor{part: at.part, item: after}, true
 		}
 		next.partition = more
-		records = []Record{im.partitionRecord(t, p)}
+		records = append(records, im.partitionRecord(t, p))
 		if p.Tier.Version > 0 {
 			records = append(records, &TierRecord{TP: event.TP{Topic: t.ID, Partition: p.Number}, State: p.Tier})
 		}
@@ -96,28 +97,28 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 	case partPurges:
 		id, _, after, ok := im.purges.entry(at.item)
 		next.item = after
-		return []Record{&PurgeRecord{Topic: id, Pending: true}}, next, ok
+		return append(records, &PurgeRecord{Topic: id, Pending: true}), next, ok
 	case partCredentials:
 		_, c, after, ok := im.credentials.entry(at.item)
 		next.item = after
 		if mutant.Enabled(mutant.CredentialNotInSnapshot) {
 			ok = false
 		}
-		return []Record{c}, next, ok
+		return append(records, c), next, ok
 	case partACLs:
 		_, r, after, ok := im.aclIDs.entry(at.item)
 		next.item = after
 		if mutant.Enabled(mutant.ACLNotInSnapshot) {
 			ok = false
 		}
-		return []Record{r}, next, ok
+		return append(records, r), next, ok
 	case partQuotas:
 		_, r, after, ok := im.quotas.entry(at.item)
 		next.item = after
 		if mutant.Enabled(mutant.QuotaNotInSnapshot) {
 			ok = false
 		}
-		return []Record{r}, next, ok
+		return append(records, r), next, ok
 	case partConfigs:
 		of, entries, after, ok := im.configs.entry(at.item)
 		next.item = after
@@ -128,7 +129,7 @@ func (im *Image) recordsAt(at SnapshotCursor) (records []Record, next SnapshotCu
 	}
 	next.item.at++
 	ok = im.nextPID > 0 && at.item.at == 0
-	return []Record{&ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: im.nextPID}}, next, ok
+	return append(records, &ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: im.nextPID}), next, ok
 }
 
 func (t *Topic) records() []Record {

@@ -38,8 +38,19 @@ func (s *sorted[K, V]) find(k K) (at, i int, found bool) {
 		return 0, 0, false
 	}
 	at = sort.Search(len(s.spine)-1, func(i int) bool { return s.cmp(s.spine[i+1].keys[0], k) > 0 })
-	i, found = slices.BinarySearchFunc(s.spine[at].keys, k, s.cmp)
-	return at, i, found
+	keys := s.spine[at].keys
+	for end := len(keys); i < end; { // unlike slices.BinarySearchFunc, this stops at an equal key
+		middle := (i + end) / 2
+		switch order := s.cmp(keys[middle], k); {
+		case order < 0:
+			i = middle + 1
+		case order > 0:
+			end = middle
+		default:
+			return at, middle, true
+		}
+	}
+	return at, i, false
 }
 
 func (s *sorted[K, V]) get(k K) (v V, ok bool) {

@@ -173,11 +173,9 @@ func (l *Log) dropDraft(out *event.Buf) {
 // Sizes returns the sizes of the log and of the latest snapshot.
 func (l *Log) Sizes() (logBytes, snapshotBytes int64) {
 	if l.latest.part != nil {
-		b := l.latest.part.Log()
-		snapshotBytes = b.BytesBetween(b.Start(), b.End())
+		snapshotBytes = l.latest.part.Log().Bytes()
 	}
-	b := l.part.Log()
-	return b.BytesBetween(b.Start(), b.End()), snapshotBytes
+	return l.part.Log().Bytes(), snapshotBytes
 }
 
 // Damaged reports whether the log or the latest snapshot is corrupt. A new snapshot should then replace both.

@@ -22,9 +22,10 @@ func quorumFetch() handler {
 		decode:  decodeQuorumFetch,
 		encode:  encodeQuorumFetch,
 		senders: []sender{{
-			accepts: isQuorum[event.QuorumFetch],
-			request: quorumFetchRequest,
-			parse:   parseQuorumFetchResponse,
+			accepts:  isQuorum[event.QuorumFetch],
+			request:  quorumFetchRequest,
+			response: func() kmsg.Response { return kmsg.NewPtrFetchResponse() },
+			parse:    parseQuorumFetchResponse,
 		}},
 	}
 }

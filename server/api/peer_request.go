@@ -26,6 +26,8 @@ type sender struct {
 	accepts func(body event.Body) bool
 	// request converts the body to its kmsg form.
 	request func(sent event.Body) kmsg.Request
+	// response returns an empty response. It may be nil, at the cost of converting the body a second time.
+	response func() kmsg.Response
 	// parse converts the response, or returns nil if it does not match the request. Results are matched by position,
 	// so parse must check that each names the requested item.
 	parse func(sent event.Body, resp kmsg.Response) event.Body
@@ -112,7 +114,7 @@ func (s *sender) read(table kafka.Table, frame []byte, sent event.Body) (event.B
 	if err := kafka.CheckResponse(h, body); err != nil {
 		return fail(err)
 	}
-	resp := s.request(sent).ResponseKind()
+	resp := s.newResponse(sent)
 	resp.SetVersion(h.Version)
 	if err := resp.ReadFrom(body); err != nil {
 		return fail(err)
@@ -121,4 +123,11 @@ func (s *sender) read(table kafka.Table, frame []byte, sent event.Body) (event.B
 		return result, nil
 	}
 	return fail(errResponseMismatch)
+}
+
+func (s *sender) newResponse(sent event.Body) kmsg.Response {
+	if s.response != nil {
+		return s.response()
+	}
+	return s.request(sent).ResponseKind()
 }

@@ -75,7 +75,8 @@ func taggedUUID(tags *kmsg.Tags, number uint32) (id event.UUID, ok bool) {
 }
 
 func setVoter(tags *kmsg.Tags, number uint32, v event.VoterID) {
-	tags.Set(number, append(binary.BigEndian.AppendUint32(nil, uint32(v.Node)), v.Directory[:]...))
+	field := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(v.Directory)), uint32(v.Node))
+	tags.Set(number, append(field, v.Directory[:]...))
 }
 
 func taggedVoter(tags *kmsg.Tags, number uint32) (v event.VoterID, ok bool) {

@@ -25,21 +25,26 @@ func (d *Disk) HoldsDurably(needle []byte) bool {
 	return false
 }
 
-// holdsInRecentWrite is HoldsDurably restricted to recent durable writes.
+// holdsInRecentWrite is HoldsDurably restricted to recent durable writes of a shard's records.
 func (d *Disk) holdsInRecentWrite(needle []byte) bool {
 	return d.anyRecentWrite(func(w *span) bool { return contains(w.data, needle) })
 }
 
-// anyRecentWrite reports whether a recent durable write satisfies wanted and is still durable. It tests wanted first,
-// which is cheaper and usually false.
+// anyRecentWrite reports whether a recent durable write of a shard's records satisfies wanted and is still durable. It
+// tests wanted first, which is cheaper and usually false.
 func (d *Disk) anyRecentWrite(wanted func(*span) bool) bool {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
-		if w.n > 0 && wanted(w) && d.stillDurable(w) {
+		if mayHoldRecords(&w.file) && wanted(w) && d.stillDurable(w) {
 			return true
 		}
 	}
 	return false
+}
+
+// mayHoldRecords reports whether f is where a client's records belong. Other files are left to the complete search.
+func mayHoldRecords(f *event.File) bool {
+	return f.Store.Role == event.RoleShard && (f.Kind == event.FileChunk || f.Kind == event.FileSegment)
 }
 
 // stillDurable reports whether the pages written by w are durable and have not been replaced.

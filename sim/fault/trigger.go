@@ -115,8 +115,11 @@ func NewScheduler(faults []Fault) *Scheduler {
 func (s *Scheduler) Observe(p *Occurrence) *Fault {
 	var due *faultState
 	for _, f := range s.armedAt(p) {
+		if p.Now < f.On.NotBefore {
+			continue
+		}
 		overdue := f.overdue(p)
-		if p.Now < f.On.NotBefore || !f.On.matches(p) && !overdue || !s.matchesNode(f, p) {
+		if !overdue && !f.On.matches(p) || !s.matchesNode(f, p) {
 			continue
 		}
 		f.count++

@@ -1,7 +1,6 @@
 package reference
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -53,11 +52,12 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 
 // checkSameAccess compares a broker's image with the committed one, without relying on the snapshot code.
 func (m *Model) checkSameAccess(got, want *metadata.Image) {
-	if got.ACLCount()+got.QuotaCount()+want.ACLCount()+want.QuotaCount() == 0 {
-		return
+	sameACL := func(a, b *metadata.ACLRecord) bool { return *a == *b }
+	sameQuota := func(a, b *metadata.QuotaRecord) bool {
+		return a.QuotaValue == b.QuotaValue && slices.Equal(a.Entity, b.Entity)
 	}
-	if !reflect.DeepEqual(slices.Collect(got.ACLs()), slices.Collect(want.ACLs())) ||
-		!reflect.DeepEqual(slices.Collect(got.Quotas()), slices.Collect(want.Quotas())) {
+	if !slices.EqualFunc(slices.Collect(got.ACLs()), slices.Collect(want.ACLs()), sameACL) ||
+		!slices.EqualFunc(slices.Collect(got.Quotas()), slices.Collect(want.Quotas()), sameQuota) {
 		m.failf(property.ACLChanges,
 			"its %d ACLs and %d quotas at metadata offset %d differ from the %d and %d committed", got.ACLCount(),
 			got.QuotaCount(), got.Offset(), want.ACLCount(), want.QuotaCount())

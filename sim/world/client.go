@@ -34,9 +34,14 @@ func (w *World) addClient(c *workload.Client, id int) {
 	})
 }
 
+// clientsDone runs after every event, so it begins with the client that was unfinished the last time.
 func (w *World) clientsDone() bool {
-	for _, c := range w.clients {
+	if w.unfinished < len(w.clients) && !w.clients[w.unfinished].Done() {
+		return false
+	}
+	for id, c := range w.clients {
 		if !c.Done() {
+			w.unfinished = id
 			return false
 		}
 	}

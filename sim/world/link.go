@@ -77,18 +77,19 @@ func (l *link) wantsRead() bool { return l.open && l.server.WantRead() && l.gate
 
 // scheduleArrivals schedules the next delivery on l in each direction whose receiver is reading.
 func (w *World) scheduleArrivals(l *link) {
-	reads := [2]bool{netsim.ToNode: l.wantsRead(), netsim.ToClient: l.caller.usesLink(l)}
-	for d := range l.due {
-		at := l.wire.NextArrival(netsim.Direction(d))
-		if netsim.Direction(d) == netsim.ToNode {
-			at = max(at, l.node.connPausedUntil(l.id))
-		} else {
-			at = max(at, l.caller.blockedUntil())
-		}
-		if reads[d] && at < l.due[d] {
-			l.due[d] = at
-			w.schedule(item{at: max(at, w.now), kind: dueArrival, a: uint64(d), link: l})
-		}
+	if at := l.wire.NextArrival(netsim.ToNode); at < l.due[netsim.ToNode] && l.wantsRead() {
+		w.scheduleArrival(l, netsim.ToNode, max(at, l.node.connPausedUntil(l.id)))
+	}
+	if at := l.wire.NextArrival(netsim.ToClient); at < l.due[netsim.ToClient] && l.caller.usesLink(l) {
+		w.scheduleArrival(l, netsim.ToClient, max(at, l.caller.blockedUntil()))
+	}
+}
+
+// scheduleArrival schedules a delivery on l in direction d, unless one is due no later.
+func (w *World) scheduleArrival(l *link, d netsim.Direction, at event.Time) {
+	if at < l.due[d] {
+		l.due[d] = at
+		w.schedule(item{at: max(at, w.now), kind: dueArrival, a: uint64(d), link: l})
 	}
 }
 

@@ -63,6 +63,7 @@ type World struct {
 	quorum       []event.Voter // bootstrap voters; nil in a single-node run
 	peerNet      netsim.Config // the inter-broker network
 	clients      []*client
+	unfinished   int // see clientsDone
 	phase        phase
 	phaseAt      event.Time
 	phaseWork    uint64     // the result of work when the limits of the phase last began
