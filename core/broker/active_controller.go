@@ -65,9 +65,11 @@ type round struct {
 	open        bool
 	voterChange bool           // the round consists of a single voter change
 	waiting     []record.Batch // batches not yet appended
-	end         int64          // log end offset after the last appended batch
-	responses   []response
-	progressAt  event.Time // when it began or last appended a batch
+	// transition is a fencing or unfencing that takes several steps to decide and ends the round, or nil.
+	transition *controller.Transition
+	end        int64 // log end offset after the last appended batch
+	responses  []response
+	progressAt event.Time // when it began or last appended a batch
 }
 
 // response is held until its round is committed.
@@ -117,7 +119,14 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		stage(records)
 	}
 	for _, change := range mm.checkSessions(out) {
-		stage(d.controller.Fence(draft, change.node, change.fence))
+		transition := d.controller.Fence(draft, change.node, change.fence)
+		if !transition.Advance(mm.changesPerStep) {
+			out.Hit("broker/fencing-continued")
+			r.transition = transition
+			d.round, d.nextExpiry = r, 0 // the next round checks the other sessions again
+			return true
+		}
+		stage(transition.Records())
 	}
 	for _, n := range d.shutdowns {
 		stage(d.controller.BeginControlledShutdown(draft, n))
@@ -195,7 +204,8 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 // voters.
 func (mm *metadataManager) resetController(epoch int32, code event.Code, reason string, out *event.Buf) {
 	d := &mm.active
-	done := d.round.open && len(d.round.waiting) == 0 && mm.log.Committed(d.epoch, d.round.end)
+	done := d.round.open && len(d.round.waiting) == 0 && d.round.transition == nil &&
+		mm.log.Committed(d.epoch, d.round.end)
 	for _, a := range d.round.responses {
 		if done {
 			mm.respond(&a, d.round.end-1, out)
@@ -276,6 +286,14 @@ func (mm *metadataManager) decideOne(
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.
 func (mm *metadataManager) commitRound(out *event.Buf) bool {
 	r := &mm.active.round
+	if r.transition != nil {
+		if !r.transition.Advance(mm.changesPerStep) {
+			mm.moreWork = true
+			return false
+		}
+		r.waiting = append(r.waiting, mm.buildBatches(r.transition.Records())...)
+		r.transition, r.progressAt = nil, mm.now
+	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
 			out.Hit("broker/metadata-no-space")

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -71,6 +72,9 @@ type Config struct {
 	SnapshotBytes int64
 	// SnapshotPiece is the maximum payload of a FetchSnapshot response in bytes; 0 means 1 MiB.
 	SnapshotPiece int32
+	// ChangesPerStep limits the partition changes that the controller decides in one step when it fences or unfences a
+	// broker, and that a shard applies. A long step would delay heartbeats, and so cause more changes. 0 means 2,048.
+	ChangesPerStep int
 	// MaxResponseBytes limits the memory held by in-flight client responses over all shards; 0 means no limit.
 	MaxResponseBytes int64
 	// TierBytes limits the buffers and cache of tiered storage over all shards. The simulator also lowers
@@ -111,6 +115,8 @@ type Config struct {
 
 	draining bool // the broker only runs to be stopped for resharding, without an object store
 }
+
+func (c *Config) changesPerStep() int { return cmp.Or(c.ChangesPerStep, 2048) }
 
 // productionSegment is the size of a segment in bytes: Kafka's default for log.segment.bytes.
 const productionSegment = 1 << 30
@@ -191,7 +197,7 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetRetainAge sets for how long the shards retain journal chunks. The default is 0, for never.
+// SetRetainAge sets for how long the shards retain journal chunks. 0 means never.
 func (c *Config) SetRetainAge(age event.Time) {
 	for i := range c.Shards {
 		c.Shards[i].Retain.MaxAge = age
