@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Compares the simulator's events per CPU second in this tree with those of an earlier commit. It uses those of the
-# first SEEDS seeds of the profile replicas that have three brokers in both, and runs the two builds in turn.
-# Usage: docs/benchmarks/simulator.sh [COMMIT [SEEDS [ROUNDS]]]
-# OLD and NEW may name binaries that are already built.
+# first COUNT seeds of the profile replicas that have three brokers in both, and runs the two builds in turn.
+# Usage: docs/benchmarks/simulator.sh [COMMIT [COUNT [ROUNDS]]]
+# OLD and NEW may name binaries that are already built, and SEEDS the list that an earlier comparison has printed.
 set -euo pipefail
-commit=${1:-12e129ea} candidates=${2:-300} rounds=${3:-3}
+commit=${1:-12e129ea} count=${2:-250} rounds=${3:-5}
 root=$(git -C "$(dirname "$0")" rev-parse --show-toplevel)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
@@ -19,26 +19,28 @@ fi
 has_three_brokers() {
 	"$1" sim run --profile replicas --seed "$2" --plan "$dir/plan" >/dev/null && grep -q '"nodes":3[,}]' "$dir/plan"
 }
-seeds=
-for seed in $(seq "$candidates"); do
-	if has_three_brokers "$OLD" "$seed" && has_three_brokers "$NEW" "$seed"; then
-		seeds+=${seeds:+,}$seed
-	fi
-done
+seeds=${SEEDS:-}
+if [ -z "$seeds" ]; then
+	for seed in $(seq "$count"); do
+		if has_three_brokers "$OLD" "$seed" && has_three_brokers "$NEW" "$seed"; then
+			seeds+=${seeds:+,}$seed
+		fi
+	done
+fi
 echo "seeds: $seeds"
 
-# sweep prints a label, the events and the CPU seconds, which include those of child processes.
-sweep() {
-	"$2" sim sweep --profile replicas --seeds "$seeds" --jobs 1 --keep "" --shrink-for 0 2>/dev/null | tail -n 1 |
-		awk -v label="$1" -F '[ =]' '{
+# rate prints the events per CPU second of one sweep. The CPU time includes that of child processes.
+rate() {
+	"$1" sim sweep --profile replicas --seeds "$seeds" --jobs 1 --keep "" --shrink-for 0 2>/dev/null | tail -n 1 |
+		awk -F '[ =]' '{
 			for (i = 1; i < NF; i += 2) total[$i] = $(i + 1)
-			print label, total["events_per_s"] * total["wall"], total["cpu"]
+			printf "%d", total["events_per_s"] * total["wall"] / total["cpu"]
 		}'
 }
 for _ in $(seq "$rounds"); do
-	sweep old "$OLD"
-	sweep new "$NEW"
-done | awk '{ events[$1] += $2; cpu[$1] += $3; printf "%s: %d events in %.1f CPU seconds\n", $1, $2, $3 } END {
-	old = events["old"] / cpu["old"]; new = events["new"] / cpu["new"]
-	printf "events per CPU second: old %d, new %d, ratio %.2f\n", old, new, new / old
-}'
+	old=$(rate "$OLD")
+	new=$(rate "$NEW")
+	echo "$old $new" | awk '{ printf "events per CPU second: old %d, new %d, ratio %.2f\n", $1, $2, $2 / $1 }'
+done | tee "$dir/rounds"
+awk '{ print $NF }' "$dir/rounds" | sort -n |
+	awk '{ r[NR] = $1 } END { printf "median ratio: %.2f\n", (r[int((NR + 1) / 2)] + r[int(NR / 2) + 1]) / 2 }'
