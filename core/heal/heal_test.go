@@ -468,6 +468,16 @@ func TestSlowDisk_LagsAfterBeingInSync(t *testing.T) {
 	}
 }
 
+func TestMaintenance_IsOffForAClockBefore1970(t *testing.T) {
+	x := newCluster(t, "aaa", on(1, 2, 3))
+	x.healer.Run(Input{
+		Now: x.now, WallMs: -1000, Image: x.im, Settings: x.settings, Outages: &x.outages, Quorum: x,
+	}, &event.Buf{})
+	if pause := x.healer.Status().Paused; pause.Kind != "" {
+		t.Errorf("self-healing is paused: %+v", pause)
+	}
+}
+
 func TestSlowDisk(t *testing.T) {
 	x := newCluster(t, "aaa", on(1, 2, 3))
 	slowFor := func() (seconds int) {

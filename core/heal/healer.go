@@ -291,7 +291,7 @@ func (v *pass) checkPause() {
 		limit = brokers
 	}
 	v.trackMassLoss(down, len(down) > limit)
-	leftMs := v.Settings.Int64(metadata.HealingPausedUntil) - v.WallMs
+	leftMs := v.Settings.Int64(metadata.HealingPausedUntil) - max(v.WallMs, 0) // 0 is no pause, even before 1970
 	if mutant.Enabled(mutant.HealIgnoresMaintenance) {
 		leftMs = 0
 	}

@@ -30,6 +30,7 @@ type readCache struct {
 	unread          int64           // bytes in probation that no reader has used yet
 	dropped         []*event.Buffer // of removed spans, for evict to release
 	stats           CacheStats
+	evictionDue     bool // a read has extended the transient list since the last call of evict
 }
 
 // CacheStats describes the read cache.
@@ -216,6 +217,7 @@ func (rc *readCache) noteServed(p *Partition, x *span, n, end int64) {
 	case end == x.end() && rc.cfg.CacheReadAge > 0 && rc.now >= p.sharedUntil:
 		x.list.remove(x)
 		rc.transient.push(x)
+		rc.evictionDue = true
 	}
 }
 
@@ -267,7 +269,7 @@ func (rc *readCache) evict(out *event.Buf) {
 	for _, memory := range rc.dropped {
 		out.Drop(memory)
 	}
-	rc.dropped = nil
+	rc.dropped, rc.evictionDue = nil, false
 }
 
 // SetCacheBytes changes Config.CacheBytes.

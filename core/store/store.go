@@ -112,6 +112,9 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 
 // NextDeadline returns when OnTick must next be called.
 func (s *Store) NextDeadline() event.Time {
+	if s.state == Ready && s.reader.cache.evictionDue { // Followers read after the store's turn has ended.
+		return s.now
+	}
 	return min(s.nextWriteDeadline(), s.disk.nextDeadline(), s.scrub.nextDeadline(), s.mover.nextDeadline())
 }
 

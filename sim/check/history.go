@@ -102,6 +102,8 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	lossReported := final.storageError || c.leaderless[p.TP]
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
 	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
+	// A partition's only replica stops leading if it loses its disk. It then serves reads as a follower does.
+	leaderChanged = leaderChanged || topic.Replicas <= 1 && c.header.NodeCount() > 1 && lostCommitted(p)
 	opt := direct.Options{
 		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
 		HasRetention:  func(string, int32) bool { return topic.Name != "" && !topic.RetainsAll() || p.Expired > 0 },

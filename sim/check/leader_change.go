@@ -2,6 +2,7 @@ package check
 
 import (
 	"math"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -77,4 +78,15 @@ func (c *historyChecker) relaxLeaderAcks(ops []*history.Op) (relaxed []*history.
 		}
 	}
 	return relaxed
+}
+
+// lostCommitted reports whether a replica of p has ever lost a committed batch from the end of its log.
+func lostCommitted(p *ledger.Partition) bool {
+	committed := func(b *ledger.Batch) bool { return p.BranchWith(b.Path) != nil }
+	for i := range p.Replicas {
+		if slices.ContainsFunc(p.Replicas[i].Truncated, committed) {
+			return true
+		}
+	}
+	return false
 }

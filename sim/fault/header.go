@@ -120,6 +120,8 @@ func NewHeader(seed uint64, p Profile) Header {
 	}
 	if p.Groups { // last, because other features change partition counts
 		h.Groups, h.Topics[0].Partitions, h.Topics[0].GrowsTo = true, GroupPartitions, 0
+	}
+	if p.Groups || p.Streams {
 		fitGroupSession(&h)
 	}
 	drawPools(&h, &p, NewRand(seed, StreamKnobs, 168).Seq())

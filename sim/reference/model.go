@@ -38,6 +38,7 @@ type Model struct {
 
 // node is what the model knows of one host.
 type node struct {
+	boots      int
 	id         event.NodeID
 	workers    []worker
 	requests   map[event.RequestID]*request // never iterated
@@ -95,7 +96,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	*n = node{
 		id: n.id, workers: make([]worker, w.Shards(id)), requests: map[event.RequestID]*request{},
 		sessions: map[event.ConnID]*session{}, stores: map[int]*storeWrites{}, wasClean: n.stopped,
-		aclFloor: max(0, len(m.images)-1),
+		aclFloor: max(0, len(m.images)-1), boots: n.boots + 1,
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}

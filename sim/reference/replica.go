@@ -40,6 +40,7 @@ type replicaModel struct {
 	*partition
 	states   []*state        // in this incarnation; never empty
 	last     *state          // latest state with a log, in any incarnation
+	lastBoot int             // the node's boots when last was observed
 	reported map[int32]int64 // highest flushed offset sent to the leader, by leader epoch
 	proposed int32           // one more than the partition epoch of the last ISR proposal
 	removed  bool            // a reassignment has removed this replica at some point
@@ -128,7 +129,7 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 	if !r.excluded {
 		m.checkState(r, prev, s, c.Commits)
 	}
-	r.last = s
+	r.last, r.lastBoot = s, m.node.boots
 	if !s.Stopping {
 		r.savedHW = min(s.HW, s.Flushed)
 	}

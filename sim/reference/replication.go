@@ -77,7 +77,9 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 		m.unless(causes...).failf(property.ReplicationRules,
 			"%s: recovered %s, expected the log start offset and flushed records of %s", r, s, old)
 	}
-	if m.node.wasClean && len(old.isr) > 1 && old.Stopping && s.HW < r.savedHW {
+	// A process can stop cleanly before it has been assigned the replica, and then saves what it has recovered.
+	stoppedCleanly := m.node.wasClean && r.lastBoot == m.node.boots-1
+	if stoppedCleanly && len(old.isr) > 1 && old.Stopping && s.HW < r.savedHW {
 		m.unless(lost, m.local(waiver.Disk)).failf(property.ReplicationRules,
 			"%s: recovered high watermark %d after a clean shutdown, expected %d", r, s.HW, r.savedHW)
 	}

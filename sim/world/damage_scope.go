@@ -61,6 +61,10 @@ func (n *node) waiveDamage(h *damage) {
 	}
 	var blocks []damagedBlock
 	for _, at := range h.blocks {
+		if header := &n.w.plan.Header; at.file.Kind == event.FileChunk && header.Store.Retain != nil &&
+			len(header.ShardCounts) > 0 && header.Label == fault.LabelDetect {
+			n.waiveFiles(n.scope(waiver.Halt)) // Resharding is refused while a retained chunk cannot be copied.
+		}
 		blocks = append(blocks, damagedBlock{at, n.disk.BlockDigest(at.file, at.off)})
 	}
 	for _, l := range h.logs {
