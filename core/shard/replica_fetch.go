@@ -138,6 +138,12 @@ func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out 
 		a.Records = done.Batches
 		x.contexts[i].p.describeCompaction(a, s.now)
 	}
+	if p := x.contexts[i].p; done.Code == event.CodeOffsetOutOfRange && p.log.Log().Start() > a.LogStart {
+		// A deletion has overtaken the read. The follower may reset its log, and then needs the producer state.
+		out.Hit("shard/follower-read-overtaken")
+		a.LogStart = p.log.Log().Start()
+		a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
+	}
 	x.reply.Held = append(x.reply.Held, done.Held...)
 	x.finish(s, out)
 }

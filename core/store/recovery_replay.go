@@ -225,6 +225,10 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 		size = e.End
 	}
 	r.writer.applyTruncate(p, e.Base, size, seq, out)
+	if e.End == 0 && p.log.End() == e.Base && p.log.Active().Base < e.Base {
+		// A gap has replaced the segment that began here. A later entry may delete the file of the previous one.
+		r.writer.applyRoll(p, seq, out)
+	}
 	return ""
 }
 

@@ -185,6 +185,7 @@ var Names = []string{
 	"shard/fetch-refused",
 	"shard/filler-shortened",
 	"shard/follower-read",
+	"shard/follower-read-overtaken",
 	"shard/follower-reads-from-disk",
 	"shard/follower-throttled",
 	"shard/held-batch-appended",
