@@ -821,3 +821,35 @@ func TestDamage_IsReplayedInJournalOrder(t *testing.T) {
 		t.Errorf("the log ends at %d with damage %+v, want the batch reported as damaged", p.Log().End(), p.Damaged())
 	}
 }
+
+// The first batch of a segment is truncated, and then found corrupt in the journal. The gap takes the place of that
+// segment during replay, but the previous one must not become active again, since a later entry may delete its file.
+func TestDamage_TruncationToStartOfLostSegment(t *testing.T) {
+	w := newFilledWorld(t, 1, 200)
+	tp := testTP(0)
+	p := w.store.Get(tp)
+	var first record.Batch
+	for len(p.Log().Segments()) == 1 {
+		first = w.batch(w.model()[tp], 1000)
+		w.do(op{kind: "append", tp: tp, batch: first})
+		w.turn()
+		for p.Log().Flushed() < p.Log().End() {
+			w.step()
+		}
+	}
+	w.do(op{kind: "truncate", tp: tp, to: first.BaseOffset(), epoch: p.Log().LastEpoch()})
+	w.turn()
+	for range 50 {
+		w.step()
+	}
+	w.crash(false)
+	if !w.flip(event.FileChunk, first, 100) {
+		t.Fatal("the batch is not in the journal")
+	}
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("%v: %s", state, w.store.Refusal().Text)
+	}
+	if got := w.store.Get(tp).Log().Active().Base; got != first.BaseOffset() {
+		t.Errorf("the active segment begins at %d, want %d", got, first.BaseOffset())
+	}
+}
