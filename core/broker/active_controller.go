@@ -293,6 +293,7 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 		}
 		r.waiting = append(r.waiting, mm.buildBatches(r.transition.Records())...)
 		r.transition, r.progressAt = nil, mm.now
+		mm.moreWork = true // If this is the turn's last poll, only another one serves the parked fetches.
 	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
@@ -375,8 +376,9 @@ func (mm *metadataManager) rejectNotController(q *request, out *event.Buf) {
 func (mm *metadataManager) buildBatches(records []metadata.Record) []record.Batch {
 	var out []record.Batch
 	w := record.NewBuilder()
+	value := make([]byte, 0, 256)
 	for _, r := range records {
-		value := metadata.Append(nil, r)
+		value = metadata.Append(value[:0], r)
 		if w.Count() > 0 && w.Size()+len(value)+recordOverhead > mm.maxBatch {
 			out = append(out, w.Build())
 		}

@@ -18,7 +18,8 @@ func replicatedCluster(t testing.TB, m string) *metadata.Image {
 func replicatedClusterAfter(t testing.TB, m, before string) *metadata.Image {
 	c := controller()
 	im := cluster(4)
-	im = Draft(im, append(c.Fence(im, 4, false).Records(), &metadata.RemoveTopicRecord{Topic: im.TopicNamed("taken.1").ID}))
+	unfence := c.Fence(im, 4, false).Records()
+	im = Draft(im, append(unfence, &metadata.RemoveTopicRecord{Topic: im.TopicNamed("taken.1").ID}))
 	im = applyEvents(t, im, before)
 	records, reply := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{
 		Name: "t", Partitions: -1, Replicas: -1, Assignment: assignment([]event.NodeID{1, 2, 3}),

@@ -3,27 +3,21 @@ package record
 // Combine returns the CRC-32C of two concatenated inputs from their separate CRCs, where n is the length of the
 // second in bytes. A CRC is a polynomial modulo the generator, and appending n bytes multiplies it by x^8n.
 func Combine(first, second uint32, n int64) uint32 {
-	for i := 0; n > 0; i, n = i+1, n>>8 {
-		if digit := byte(n); digit != 0 {
-			first = product(shifts[i][digit], first)
+	// Element k is x^(8 * 2^k) modulo the generator, bit-reversed. Each is the square of the one before, and the
+	// sequence then repeats.
+	shifts := [...]uint32{
+		0x00800000, 0x00008000, 0x82f63b78, 0x6ea2d55c, 0x18b8ea18, 0x510ac59a, 0xb82be955, 0xb8fdb1e7,
+		0x88e56f72, 0x74c360a4, 0xe4172b16, 0x0d65762a, 0x35d73a62, 0x28461564, 0xbf455269, 0xe2ea32dc,
+		0xfe7740e6, 0xf946610b, 0x3c204f8f, 0x538586e3, 0x59726915, 0x734d5309, 0xbc1ac763, 0x7d0722cc,
+		0xd289cabe, 0xe94ca9bc, 0x05b74f3f, 0xa51e1f42, 0x40000000, 0x20000000, 0x08000000,
+	}
+	for k := 0; n > 0; k, n = k+1, n>>1 {
+		if n&1 != 0 {
+			first = product(shifts[k%len(shifts)], first)
 		}
 	}
 	return first ^ second
 }
-
-// shifts[i][d] is x^8n modulo the generator, bit-reversed, for n = d * 256^i.
-var shifts = func() (table [8][256]uint32) {
-	step := uint32(1) << (31 - 8) // x^8
-	for i := range table {
-		power := uint32(1) << 31 // x^0
-		for d := range table[i] {
-			table[i][d] = power
-			power = product(step, power)
-		}
-		step = power
-	}
-	return table
-}()
 
 // castagnoliBits is the bit-reversed generator polynomial without its leading term.
 const castagnoliBits = 0x82f63b78

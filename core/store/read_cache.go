@@ -32,6 +32,7 @@ type readCache struct {
 	stats           CacheStats
 	reloaded        int64 // bytes that were read from disk again, without a pause of Config.CacheReadAge
 	reloadedAt      event.Time
+	evictionDue     bool // a read has extended the transient list since the last call of evict
 }
 
 // CacheStats describes the read cache.
@@ -218,6 +219,7 @@ func (rc *readCache) noteServed(x *span, n, end int64) {
 	case end == x.end() && rc.cfg.CacheReadAge > 0:
 		x.list.remove(x)
 		rc.transient.push(x)
+		rc.evictionDue = true
 	}
 }
 
@@ -273,7 +275,7 @@ func (rc *readCache) evict(out *event.Buf) {
 	for _, memory := range rc.dropped {
 		out.Drop(memory)
 	}
-	rc.dropped = nil
+	rc.dropped, rc.evictionDue = nil, false
 }
 
 // SetCacheBytes changes Config.CacheBytes.

@@ -49,8 +49,9 @@ func startIdleBrokers(t *testing.T, controllers []string, ids []int32) *idleBrok
 			b.sendHeartbeats()
 		}
 	}()
+	address := listener.Addr().String()
 	for _, id := range ids {
-		target.Eventually(t, time.Minute, func() error { return b.register(event.NodeID(id), listener.Addr().String()) })
+		target.Eventually(t, time.Minute, func() error { return b.register(event.NodeID(id), address) })
 	}
 	return b
 }
@@ -92,8 +93,8 @@ func (b *idleBrokers) send(i int, request event.Body) <-chan event.Body {
 	seq, response := b.lastSeq.Add(1), make(chan event.Body, 1)
 	b.calls.Store(seq, response)
 	b.peers.Send(&event.Effect{
-		Op: event.OpSendRequest, Peer: event.NodeID(i + 1), Text: b.controllers[i], RequestID: event.RequestID{Seq: seq},
-		Body: request,
+		Op: event.OpSendRequest, Peer: event.NodeID(i + 1), Text: b.controllers[i], Body: request,
+		RequestID: event.RequestID{Seq: seq},
 	})
 	return response
 }

@@ -281,8 +281,8 @@ func createOn(ctx context.Context, conn *groupConn, topic string, partitions int
 	return nil // an earlier attempt timed out
 }
 
-// startWithControllers starts dedicated controllers, followed by brokers. Element i has node ID i+1. It also returns the
-// addresses of the controllers.
+// startWithControllers starts dedicated controllers, followed by brokers. Element i has node ID i+1. It also returns
+// the addresses of the controllers.
 func startWithControllers(t *testing.T, controllers, brokers int) (nodes []*process.Broker, addresses []string) {
 	var voters []string
 	for i := range controllers {
