@@ -149,9 +149,9 @@ func TestNewPlan_NewBrokers(t *testing.T) {
 		var gained int64
 		for _, b := range plan.Brokers {
 			gained += max(0, b.After.Bytes-b.Before.Bytes)
-			mean := float64(len(c.Partitions)) / float64(n)
-			if math.Abs(float64(b.After.Leaders)-mean) > mean/10 {
-				t.Errorf("got %+v, want about %.0f leaders", b, mean)
+			// This uses integers, because a count can be exactly at the tolerance.
+			if excess := b.After.Leaders*n - len(c.Partitions); 10*max(excess, -excess) > len(c.Partitions) {
+				t.Errorf("got %+v, want about %d leaders", b, len(c.Partitions)/n)
 			}
 		}
 		if _, worst := plan.Deviation(); worst > 0.07 || plan.Bytes() > gained*11/10 {
