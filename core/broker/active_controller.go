@@ -293,7 +293,6 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 		}
 		r.waiting = append(r.waiting, mm.buildBatches(r.transition.Records())...)
 		r.transition, r.progressAt = nil, mm.now
-		mm.moreWork = true // If this is the turn's last poll, only another one serves the parked fetches.
 	}
 	for len(r.waiting) > 0 {
 		if !mm.log.Append(r.waiting[0], out) {
@@ -302,6 +301,7 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 		}
 		r.waiting, r.end = r.waiting[1:], mm.log.End()
 		r.progressAt = mm.now
+		mm.moreWork = true // If this is the turn's last poll, only another one serves the parked fetches.
 	}
 	if mm.image.Offset()+1 < r.end {
 		return false

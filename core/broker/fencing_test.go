@@ -112,3 +112,26 @@ func TestCluster_FencingIsDecidedInParts(t *testing.T) {
 		}
 	}
 }
+
+// The last part of a fencing may be decided after the step has served the followers' parked fetches.
+func TestCluster_FollowersGetAFencingWithoutAnotherEvent(t *testing.T) {
+	for limit := 2; limit <= 5; limit++ { // The limit determines the point of the step at which the decision ends.
+		c := newCluster(t, 3)
+		c.start()
+		lead := c.controller()
+		mm := lead.broker.manager
+		mm.changesPerStep = limit
+		for i := range 30 {
+			c.createOn(fmt.Sprint("t", i), 1, 2, 3)
+		}
+		c.kill(c.at(1+mm.node%3), false)
+		c.run(func() bool { return mm.active.round.transition != nil })
+		c.run(func() bool { return mm.active.round.transition == nil })
+		if sent := len(c.packets); lead.nextDeadline() > lead.now {
+			lead.step(event.Event{Kind: event.KindTick})
+			if len(c.packets) > sent {
+				t.Errorf("limit %d: a tick before the deadline sent %T", limit, c.packets[sent].body)
+			}
+		}
+	}
+}

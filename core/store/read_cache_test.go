@@ -68,6 +68,29 @@ func TestReadCache_KeepsAScanOnlyIfItIsRepeated(t *testing.T) {
 	}
 }
 
+// A shard reads for its followers after the store's turn has ended. No event may be needed to evict what they leave.
+func TestReadCache_RequestsATickToEvictAfterARead(t *testing.T) {
+	const batches, cacheBytes = 400, 256 << 10
+	w := newColdWorld(t, batches, cacheBytes)
+	w.store.cfg.CacheReadAge = 600 * event.Second
+	evictions := 0
+	for i := range batches {
+		w.readCached(i, i+1)
+		size, deadline := w.store.CacheStats().Bytes, w.store.NextDeadline()
+		w.store.OnTick(w.now, &w.out)
+		w.turn()
+		if w.store.CacheStats().Bytes < size {
+			evictions++
+			if deadline > w.now {
+				t.Fatalf("batch %d: a tick at %s evicted data, but the deadline was %s", i, w.now, deadline)
+			}
+		}
+	}
+	if evictions == 0 {
+		t.Error("no read left anything to evict")
+	}
+}
+
 func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 	for _, direct := range []int{0, 8 << 10} {
 		w := newColdWorld(t, 0, 4<<20)

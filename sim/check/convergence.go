@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -89,7 +88,7 @@ func (c *convergenceChecker) onStopped(w *world.World) {
 				batchesAfter(batchesUpTo(disks[other][l.tp], l.end), l.start)); d != "" {
 				report(w, violated(property.FinalReplicaAgreement,
 					"%s-%d differs between in-sync replicas %d and %d, expected identical logs: %s", l.name,
-					l.tp.Partition, first, other, d), waiver.Of(waiver.Damage).In(l.tp))
+					l.tp.Partition, first, other, d), ongoingDamage(w, l.tp))
 			}
 		}
 	}

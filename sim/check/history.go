@@ -102,8 +102,6 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	lossReported := final.storageError || c.leaderless[p.TP]
 	// The name of a deleted topic may now belong to a new one, whose leader epoch says nothing about the old.
 	leaderChanged := (topic.Replicas > 1 || p.Reassigned) && (topic.ToDelete || !c.stable[at])
-	// A partition's only replica stops leading if it loses its disk. It then serves reads as a follower does.
-	leaderChanged = leaderChanged || topic.Replicas <= 1 && c.header.NodeCount() > 1 && lostCommitted(p)
 	opt := direct.Options{
 		ReportedLoss:  func(string, int32) (int64, bool) { return final.end, lossReported },
 		HasRetention:  func(string, int32) bool { return topic.Name != "" && !topic.RetainsAll() || p.Expired > 0 },
@@ -114,16 +112,20 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		if leaderChanged {
 			on = c.relaxLeaderAcks(on)
 		}
+		lost := lostOnlyCopy(p, &topic)
 		for _, v := range direct.Check(on, opt).Violations {
-			var restarted []waiver.Scope
-			if i > 0 && topic.Tiered != nil && v.Invariant == property.Idempotence {
+			var scopes []waiver.Scope
+			switch {
+			case v.Invariant == property.Idempotence && i > 0 && topic.Tiered != nil:
 				// A log that restarts at the end of remote storage has no producer state.
-				restarted = append(restarted, waiver.Of(waiver.Records).In(p.TP))
+				scopes = append(scopes, waiver.Of(waiver.Records).In(p.TP))
+			case slices.Contains(staleReads, v.Invariant):
+				scopes = lost
 			}
-			c.report(violation{v.Invariant, v.Detail()}, restarted...)
+			c.report(violation{v.Invariant, v.Detail()}, scopes...)
 		}
 		if c.search && !lossReported {
-			c.checkLinearizable(on, leaderChanged)
+			c.checkLinearizable(on, leaderChanged, lost)
 		}
 	}
 	return final.complete || lossReported
@@ -134,6 +136,7 @@ type finalProgress struct {
 	end, highWatermark int64 // of its last successful fetch
 	complete           bool
 	storageError       bool
+	since              uint64     // event number at which it sent its first request
 	code               event.Code // of its last request
 }
 
@@ -142,7 +145,7 @@ func finalProgressOf(ops []*history.Op) (r finalProgress) {
 		if !op.Final {
 			continue
 		}
-		r.code = event.Code(op.Code)
+		r.code, r.since = event.Code(op.Code), min(cmp.Or(r.since, op.Invoke), op.Invoke)
 		r.storageError = r.storageError || r.code == event.CodeKafkaStorageError
 		if op.Kind == history.Fetch && op.Outcome == history.OK {
 			r.end, r.highWatermark = op.Offset+int64(len(op.Records)), op.HighWatermark
@@ -155,7 +158,7 @@ func finalProgressOf(ops []*history.Op) (r finalProgress) {
 // reportStorageError reports that the final reader got a storage error. Only damage to the next record that it should
 // have received explains that. Wrong bytes, or an offset whose value changes, are never waived.
 func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalProgress) {
-	unread := waiver.Of(waiver.Damage).In(p.TP)
+	unread := waiver.Of(waiver.Damage).In(p.TP).During(final.since, waiver.Unbounded)
 	if final.end < final.highWatermark {
 		unread = unread.Offsets(final.end, c.compacted[p.TP].gapEnd(final.end)+1)
 	}
@@ -166,13 +169,13 @@ func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalPro
 
 // checkLinearizable searches windows of a log for a sequential order that explains the history. It ignores reads that
 // a follower or former leader may have served.
-func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool) {
+func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool, scopes []waiver.Scope) {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
 		isRead := op.Kind == history.ListOffsets || op.Kind == history.Fetch
 		return isRead && !op.Final && (op.Follower || leaderChanged)
 	})
 	f, note := checkWindows(model.Check(ops, model.Options{}))
-	c.report(f)
+	c.report(f, scopes...)
 	c.note += note
 }
 

@@ -7,7 +7,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // onBranch returns what the operations on one partition say about branch i of its history.
@@ -80,13 +82,18 @@ func (c *historyChecker) relaxLeaderAcks(ops []*history.Op) (relaxed []*history.
 	return relaxed
 }
 
-// lostCommitted reports whether a replica of p has ever lost a committed batch from the end of its log.
-func lostCommitted(p *ledger.Partition) bool {
+// staleReads lists the properties that a read from an outdated replica can violate.
+var staleReads = []property.Name{property.AppendOrder, property.CommittedReads, property.LogStart}
+
+// lostOnlyCopy returns the scopes in which the only replica of p has lost committed records, if it has. That replica
+// stops leading, but serves reads of its shorter log as any follower does.
+func lostOnlyCopy(p *ledger.Partition, topic *fault.Topic) (scopes []waiver.Scope) {
 	committed := func(b *ledger.Batch) bool { return p.BranchWith(b.Path) != nil }
 	for i := range p.Replicas {
-		if slices.ContainsFunc(p.Replicas[i].Truncated, committed) {
-			return true
+		r := &p.Replicas[i]
+		if topic.Replicas <= 1 && len(p.Replicas) > 1 && slices.ContainsFunc(r.Truncated, committed) {
+			scopes = append(scopes, waiver.Of(waiver.Copy).On(r.Node).In(p.TP))
 		}
 	}
-	return false
+	return scopes
 }

@@ -140,7 +140,7 @@ func checkLeaders(w *world.World) map[event.TP]bool {
 			if tp := t.TP(p.Number); p.Leader == metadata.NoLeader {
 				leaderless[tp] = true
 				report(w, violated(property.LostRecord, "%s-%d has no leader after the run, expected one of %v",
-					t.Name, p.Number, p.Replicas), waiver.Of(waiver.Damage).In(tp))
+					t.Name, p.Number, p.Replicas), ongoingDamage(w, tp))
 			}
 		}
 	}

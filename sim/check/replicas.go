@@ -125,8 +125,13 @@ func checkComplete(w *world.World, s *ledger.Replica) {
 	if s.Role == replica.Leader && s.Epoch == p.LeaderEpoch && !s.Damaged && !s.Path.HasPrefix(committed) && s.Known {
 		report(w, violated(property.LostRecord,
 			"%s: broker %d leads epoch %d with the log [%d, %d), which lacks committed records below offset %d", p,
-			s.Node, s.Epoch, s.Start, s.End, committed.End()), waiver.Of(waiver.Damage).In(p.TP))
+			s.Node, s.Epoch, s.Start, s.End, committed.End()), ongoingDamage(w, p.TP))
 	}
+}
+
+// ongoingDamage returns the scope of damage to tp that has not been repaired.
+func ongoingDamage(w *world.World, tp event.TP) waiver.Scope {
+	return waiver.Of(waiver.Damage).In(tp).During(w.Event(), w.Event())
 }
 
 func (r *replicaChecker) checkTransition(prev, got *view, held *shard.ReplicaView) violation {

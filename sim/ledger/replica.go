@@ -117,7 +117,8 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 	}
 	if r.Role == replica.Leader {
 		// A partition with one replica is never recovering. If that replica was empty, its log has restarted at the end
-		// of remote storage, with all of the uploaded records but none of their producer state.
+		// of remote storage, with all of the uploaded records but none of their producer state. This only
+		// identifies the election as unclean: the Listener decides whether a fault permits one.
 		restarted := len(a.Replicas) == 1 && r.Tier.End > 0 && r.Start == r.Tier.End && r.End == r.Tier.End
 		l.observeLeader(r, &prev, a.Recovering || restarted)
 	}

@@ -4,6 +4,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
 
@@ -11,15 +15,20 @@ import (
 
 // fileDamage is the waivers for the damage to one disk. All of them end when the disk is replaced.
 type fileDamage struct {
-	waivers []*waiver.Waiver
-	logs    []repairableLog // those that may end sooner
+	waivers    []*waiver.Waiver
+	repairable []repairableDamage // the damage whose waivers may end sooner
+	haltsEver  bool               // some other damage may make the broker halt
 }
 
-// repairableLog is damage that is confined to the records of one log.
-type repairableLog struct {
-	tp      event.TP
-	blocks  []damagedBlock
-	waivers []*waiver.Waiver
+// repairableDamage is damage to records or journal frames, and the waivers that end with it.
+type repairableDamage struct {
+	tp       event.TP // the log that must be restored; zero for all of the node's
+	blocks   []damagedBlock
+	segments []event.File // see damage.segments
+	mayHalt  bool
+	// ofCluster marks the waivers for a loss of the whole cluster. They end only if no record of tp was lost.
+	ofCluster bool
+	waivers   []*waiver.Waiver
 }
 
 // maxStores is more than the number of shards that a simulated node can have.
@@ -37,22 +46,110 @@ func (n *node) forgetDamage() {
 	for _, issued := range n.damages.waivers {
 		issued.Revoke()
 	}
-	n.damages, n.mayHalt = fileDamage{}, false
+	n.damages = fileDamage{}
 }
 
-// settleDamage closes the waivers of the logs whose damaged blocks are gone, and whose replicas have been restored.
+// mayHalt reports whether the node's disk still has damage that may make the broker halt.
+func (n *node) mayHalt() bool {
+	return n.damages.haltsEver ||
+		slices.ContainsFunc(n.damages.repairable, func(d repairableDamage) bool { return d.mayHalt })
+}
+
+// settleDamage closes the waivers for the damage that has been repaired.
 func (n *node) settleDamage() {
-	n.damages.logs = slices.DeleteFunc(n.damages.logs, func(l repairableLog) bool {
-		p := n.w.ledger.Partition(l.tp)
-		if !n.ready || p == nil || !n.hasRestored(p) || slices.ContainsFunc(l.blocks, n.stillHolds) {
+	n.damages.repairable = slices.DeleteFunc(n.damages.repairable, func(d repairableDamage) bool {
+		if !n.hasRepaired(&d) {
 			return false
 		}
-		n.w.hit("world/damage-repaired")
-		for _, issued := range l.waivers {
+		switch {
+		case d.ofCluster:
+			n.w.hit("world/damage-lost-nothing")
+		case d.mayHalt:
+			n.w.hit("world/journal-damage-repaired")
+		default:
+			n.w.hit("world/damage-repaired")
+		}
+		for _, issued := range d.waivers {
 			issued.Close(n.w.event)
 		}
 		return true
 	})
+}
+
+// hasRepaired reports whether d is gone from the disk, and the replicas that it concerns have been restored.
+func (n *node) hasRepaired(d *repairableDamage) bool {
+	if !n.ready || d.mayHalt && !n.hasRecoveredAllStores() {
+		return false
+	}
+	if d.tp == (event.TP{}) {
+		if slices.ContainsFunc(n.w.ledger.Partitions(), func(p *ledger.Partition) bool { return !n.hasRestored(p) }) {
+			return false
+		}
+	} else if p := n.w.ledger.Partition(d.tp); p == nil || !n.hasRestored(p) || d.ofCluster && !n.w.isWhole(p) {
+		return false
+	}
+	return !slices.ContainsFunc(d.blocks, n.stillHolds) && !slices.ContainsFunc(d.segments, n.mayBeBroken)
+}
+
+// hasRecoveredAllStores reports whether every shard of a ready node is in service. A broker with several disks can be
+// ready without some.
+func (n *node) hasRecoveredAllStores() bool {
+	for i := range n.workers {
+		if n.broker.Shard(i).Store().State() != store.Ready {
+			return false
+		}
+	}
+	return true
+}
+
+// isWhole reports whether p has a leader, and each of its replicas has all committed records and knows of no damage.
+func (w *World) isWhole(p *ledger.Partition) bool {
+	_, meta := w.ledger.Image().StoredPartition(p.TP)
+	if meta == nil || meta.Leader == metadata.NoLeader {
+		return false
+	}
+	return !slices.ContainsFunc(meta.Replicas, func(id event.NodeID) bool {
+		r := &p.Replicas[id]
+		return r.Log == nil || r.Damaged || !r.Path.Below(r.Flushed).HasPrefix(p.BranchAt(meta.LeaderEpoch).Committed)
+	})
+}
+
+// mayBeBroken reports whether the segment with the partition and base offset of f could lack or misstate a batch after
+// a power loss. A segment that has left both the log and the disk cannot.
+func (n *node) mayBeBroken(f event.File) bool {
+	d, size := n.ownDisk(), int64(-1)
+	if held, ok := n.w.Replica(event.NodeID(n.id), f.TP()); ok {
+		for _, s := range held.Log.Segments() {
+			if s.Base == f.Base {
+				size = s.Size
+			}
+		}
+	}
+	found := false
+	for _, info := range d.Files() {
+		if g := info.File; g.Kind == event.FileSegment && g.TP() == f.TP() && g.Base == f.Base {
+			if size < 0 || !d.IsDurable(g, 0, size) || !holdsBatches(d.View(g), size) {
+				return true
+			}
+			found = true
+		}
+	}
+	return size >= 0 && !found
+}
+
+// holdsBatches reports whether the first size bytes of data are whole, valid batches.
+func holdsBatches(data []byte, size int64) bool {
+	if int64(len(data)) < size {
+		return false
+	}
+	for data = data[:size]; len(data) > 0; {
+		b, rest, err := record.Parse(data)
+		if err != nil || record.Verify(b) != nil {
+			return false
+		}
+		data = rest
+	}
+	return true
 }
 
 // stillHolds reports whether the node's disk has b as the fault left it. Resharding moves a segment to another store.

@@ -45,9 +45,18 @@ func TestDamage_WaiversEndWithIt(t *testing.T) {
 	expect("rewritten", waiver.Damage, tp, true)
 
 	n.waiveDamage(&damage{mayHalt: true})
-	expect("header damaged", waiver.Halt, tp, true)
+	n.ready = false
+	expect("journal truncated", waiver.Halt, tp, true)
+	n.ready = true
+	expect("journal recovered", waiver.Files|waiver.Copy|waiver.Halt, tp, false)
+	if n.mayHalt() {
+		t.Error("the broker may still halt after it has recovered its journal")
+	}
+
+	n.waiveDamage(&damage{unbounded: true})
+	expect("control file damaged", waiver.Halt, tp, true)
 	n.forgetDamage()
-	if w.waivers.Covers(n.scope(waiver.Files|waiver.Copy|waiver.Halt)) || n.mayHalt {
+	if w.waivers.Covers(n.scope(waiver.Files|waiver.Copy|waiver.Halt)) || n.mayHalt() {
 		t.Error("damage to the previous disk is still waived")
 	}
 }

@@ -23,7 +23,8 @@ import (
 type damage struct {
 	logs        []damagedLog
 	blocks      []blockRef
-	lasting     bool // it may outlast the content of those blocks
+	segments    []event.File // the damage to these may outlast the content of the blocks
+	lasting     bool         // the simulator cannot tell when it is gone
 	mayHalt     bool
 	unbounded   bool // anything may be lost
 	quorum      bool // the metadata store is affected
@@ -47,47 +48,49 @@ func (h *damage) add(tp event.TP, from int64) {
 func (h *damage) onlyRecords() bool { return len(h.logs) > 0 && !h.mayHalt && !h.unbounded }
 
 // waiveDamage issues the waivers for damage to the disk of n, just after it. The cluster may lose data only in a plan
-// that is labeled fault.LabelDetect; otherwise the other replicas must make up for it. Such a loss is permanent, but
-// the waivers for the node's own files end when the damage is gone.
+// that is labeled fault.LabelDetect; otherwise the other replicas must make up for it. The waivers end when the damage
+// is repaired, unless it is unbounded.
 func (n *node) waiveDamage(h *damage) {
 	n.damaged = true
-	n.mayHalt = n.mayHalt || h.mayHalt || h.unbounded
-	if n.w.plan.Header.Label == fault.LabelDetect {
-		n.waiveClusterLoss(h)
-	}
-	if !h.onlyRecords() {
-		n.waiveFiles(n.scope(h.nodeWideLoss(n.w.plan.Header.Label)))
-		return
-	}
+	header := &n.w.plan.Header
+	detect, lasting := header.Label == fault.LabelDetect, h.lasting || h.unbounded
+	n.damages.haltsEver = n.damages.haltsEver || h.unbounded || h.mayHalt && lasting
 	var blocks []damagedBlock
 	for _, at := range h.blocks {
-		if header := &n.w.plan.Header; at.file.Kind == event.FileChunk && header.Store.Retain != nil &&
-			len(header.ShardCounts) > 0 && header.Label == fault.LabelDetect {
-			n.waiveFiles(n.scope(waiver.Halt)) // Resharding is refused while a retained chunk cannot be copied.
-		}
 		blocks = append(blocks, damagedBlock{at, n.disk.BlockDigest(at.file, at.off)})
 	}
-	for _, l := range h.logs {
-		waivers := []*waiver.Waiver{
-			n.waiveFiles(n.scope(waiver.Files).In(l.tp)),
-			n.waiveFiles(n.scope(waiver.Copy).In(l.tp).Offsets(l.from, waiver.Unbounded)),
+	untilRepaired := func(tp event.TP, ofCluster bool, waivers ...*waiver.Waiver) {
+		if !lasting {
+			n.damages.repairable = append(n.damages.repairable, repairableDamage{
+				tp: tp, blocks: blocks, segments: h.segments, mayHalt: h.mayHalt && !ofCluster, ofCluster: ofCluster,
+				waivers: waivers,
+			})
 		}
-		if !h.lasting {
-			n.damages.logs = append(n.damages.logs, repairableLog{l.tp, blocks, waivers})
+	}
+	if detect {
+		if h.unbounded {
+			n.w.waive(waiver.Damaged, n.scope(waiver.Damage))
+		}
+		if h.quorum {
+			n.w.waive(waiver.Damaged, n.scope(waiver.Quorum))
+		}
+		for _, l := range h.logs {
+			lost := n.scope(waiver.Damage).In(l.tp).Offsets(l.from, waiver.Unbounded)
+			untilRepaired(l.tp, true, n.w.waive(waiver.Damaged, lost))
 		}
 	}
-}
-
-// waiveClusterLoss issues the waivers for what the cluster may lose for good.
-func (n *node) waiveClusterLoss(h *damage) {
-	if h.unbounded {
-		n.w.waive(waiver.Damaged, n.scope(waiver.Damage))
+	if !h.onlyRecords() {
+		untilRepaired(event.TP{}, false, n.waiveFiles(n.scope(h.nodeWideLoss(header.Label))))
+		return
 	}
-	if h.quorum {
-		n.w.waive(waiver.Damaged, n.scope(waiver.Quorum))
-	}
+	inChunk := slices.ContainsFunc(h.blocks, func(at blockRef) bool { return at.file.Kind == event.FileChunk })
 	for _, l := range h.logs {
-		n.w.waive(waiver.Damaged, n.scope(waiver.Damage).In(l.tp).Offsets(l.from, waiver.Unbounded))
+		loss := waiver.Files
+		if detect && inChunk && header.Store.Retain != nil && len(header.ShardCounts) > 0 {
+			loss |= waiver.Halt // Resharding is refused while a retained chunk cannot be copied.
+		}
+		untilRepaired(l.tp, false, n.waiveFiles(n.scope(loss).In(l.tp)),
+			n.waiveFiles(n.scope(waiver.Copy).In(l.tp).Offsets(l.from, waiver.Unbounded)))
 	}
 }
 
@@ -116,7 +119,8 @@ func (n *node) addBlockDamage(h *damage, at blockRef) {
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)
 		if size, _ := n.scanSegment(f, 0); size < at.off+event.BlockSize {
-			h.lasting = true // An append rewrites the last block with the bytes that recovery found there.
+			// An append rewrites the last block with the bytes that recovery found there.
+			h.segments = append(h.segments, f)
 		}
 	case f.Kind == event.FileChunk:
 		n.addFrameDamage(h, at)

@@ -17,14 +17,15 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 	find, addDamage := n.pickChunkTruncation, n.addTruncationDamage
 	if f.Where == fault.InSegment {
 		find, addDamage = n.pickSegmentTruncation, func(h *damage, file event.File, size int64) {
-			n.addBlockDamage(h, blockRef{file, size})
+			n.addBlockDamage(h, blockRef{file, size &^ (event.BlockSize - 1)})
+			h.segments = []event.File{file}
 		}
 	}
 	file, size, ok := find(f)
 	if !ok {
 		return false
 	}
-	destroyed := &damage{lasting: true}
+	destroyed := &damage{}
 	addDamage(destroyed, file, size)
 	switch {
 	case f.Do == fault.DoDeleteFile && n.disk.LoseFile(file):
@@ -93,6 +94,8 @@ func (n *node) addTruncationDamage(h *damage, file event.File, size int64) {
 	h.mayHalt = true
 	data, _ := n.disk.Image(file)
 	x := Examine(n.disk, file.Store)
+	// The next recovery copies the chunks of the ring to segments, but leaves retained chunks as they are.
+	h.lasting = n.w.plan.Header.Store.Retain != nil && (x.Refusal != nil || !x.Ring.Contains(file.Base))
 	super := x.Hard.Super
 	frames := journal.Scan(super.Secret, []journal.ChunkImage{{Number: file.Base, Data: data}})
 	for i := range frames {

@@ -63,7 +63,6 @@ type node struct {
 	corrupting   offsetRange // offsets affected by the corruption being injected
 	damages      fileDamage
 	damaged      bool // the disk has unrepairable damage
-	mayHalt      bool // that damage may make the broker halt
 	deadUntil    event.Time
 	fullUntil    event.Time
 	slowUntil    event.Time

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,25 +88,38 @@ func (w *World) advancePhase() {
 	}
 }
 
-// isOverdue reports whether deadline has passed by more than it takes to copy every replica once at the lowest
-// replication throttle.
+// isOverdue reports whether deadline has passed by more than the replication throttles can delay the copies.
 func (w *World) isOverdue(deadline event.Time) bool {
-	if w.now <= deadline {
-		return false
+	return w.now > deadline && w.now > deadline+w.throttledTime()
+}
+
+// throttledTime returns how long the throttles take to give each throttled partition all its followers anew, if one
+// broker leads them all. A topic is throttled by its config, and any partition by a move of self-healing.
+func (w *World) throttledTime() event.Time {
+	h := &w.plan.Header
+	var sending, fetching event.Time
+	for _, p := range w.ledger.Partitions() {
+		_, meta := w.ledger.Image().StoredPartition(p.TP)
+		if meta == nil || !h.TopicNamed(p.Name).Throttled && (h.Healing == nil || !p.Reassigned) {
+			continue
+		}
+		size := int64(0)
+		for _, id := range meta.Replicas {
+			size = max(size, w.logBytes(int(id), p.TP))
+		}
+		copyTime := func(rate int64) event.Time {
+			if h.Healing != nil { // A move lowers the rate of its brokers for all their throttled partitions.
+				rate = min(cmp.Or(rate, h.Healing.Rate), h.Healing.Rate)
+			}
+			if rate == 0 {
+				return 0
+			}
+			return event.Time(size) * event.Second / event.Time(rate)
+		}
+		sending += event.Time(len(meta.Replicas)-1) * copyTime(h.LeaderRate)
+		fetching += copyTime(h.FollowerRate)
 	}
-	h, bytes := &w.plan.Header, int64(0)
-	rates := []int64{h.LeaderRate, h.FollowerRate}
-	if h.Healing != nil {
-		rates = append(rates, h.Healing.Rate)
-	}
-	rates = slices.DeleteFunc(rates, func(rate int64) bool { return rate == 0 })
-	if len(rates) == 0 {
-		return true
-	}
-	for node := range w.nodes {
-		bytes += w.logBytes(node, event.TP{})
-	}
-	return w.now > deadline+event.Time(bytes/slices.Min(rates))*event.Second
+	return max(sending, fetching)
 }
 
 // work returns the number of events so far, without the arrivals of bytes. A network that splits messages and has a

@@ -219,12 +219,13 @@ func (n *node) halt(e *event.Effect) {
 			return
 		}
 	}
-	if n.badDiskDamaged() && n.mayHalt {
+	if n.badDiskDamaged() && n.mayHalt() {
 		n.replaceDisk()
 		return
 	}
 	reason := e.Halt.String() + ": " + e.Text
-	if w.Report(property.UnexpectedHalt, "the broker halted unexpectedly: "+reason, n.scope(waiver.Halt)) {
+	damaged := n.scope(waiver.Halt).During(w.event, w.event)
+	if w.Report(property.UnexpectedHalt, "the broker halted unexpectedly: "+reason, damaged) {
 		w.result.HaltReason = reason
 		n.up = false
 		w.enterPhase(phaseEnd)

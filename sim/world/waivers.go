@@ -43,7 +43,9 @@ func (n *node) waiveFault(f *fault.Fault) {
 }
 
 // isDamaged reports whether the log of tp may be damaged beyond repair.
-func (w *World) isDamaged(tp event.TP) bool { return w.waivers.Covers(waiver.Of(waiver.Damage).In(tp)) }
+func (w *World) isDamaged(tp event.TP) bool {
+	return w.waivers.Covers(waiver.Of(waiver.Damage).In(tp).During(w.event, w.event))
+}
 
 // uncleanElection is a partition that may have an unclean election, or is recovering from one.
 type uncleanElection struct {
