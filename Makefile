@@ -37,16 +37,18 @@ test: build bin/gotestsum ## test every package, and each feature once on real b
 system: build ## run the system tests (SUITE=tier, RUN=regexp, ARGS='flags of the suite', TEST_SIZE=nightly)
 	@GO=$(GO) .ci/system $(SUITE)
 
-# Seeds for each profile in a nightly run.
+# Seeds for each profile in a nightly run. Each night starts at another seed.
+FIRST_SEED    := $(shell date -u +%Y%m%d)00000
 NIGHTLY_SWEEPS = mixed:20000 clusters:20000 compaction:5000 compaction-clusters:5000 groups:5000 groups-clusters:5000 \
 	transactions:5000 transactions-clusters:5000 groups-transactions:2000 groups-share:2000 tier:2000 \
-	tier-clusters:2000 growth:1000 mirror:700 backup:1500
+	tier-clusters:2000 growth:1000 mirror:700 backup:1500 retained:2000
 
 nightly: export TEST_SIZE = nightly
 nightly: ## run every test, sweep and comparison at full size; takes hours
 	$(MAKE) test race
 	for sweep in $(NIGHTLY_SWEEPS); do \
-		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=1-$${sweep#*:} RESULTS=out/nightly/$${sweep%:*}.json || exit; done
+		$(MAKE) sim PROFILE=$${sweep%:*} SEEDS=$(FIRST_SEED)-$$(($(FIRST_SEED) + $${sweep#*:} - 1)) \
+			RESULTS=out/nightly/$${sweep%:*}.json || exit; done
 	$(MAKE) mutation-score
 	$(BIN) sim merge out/nightly/mixed.json --mutation out/mutation.json --report out/nightly/report.md \
 		--results out/nightly/report.json

@@ -197,7 +197,7 @@ func uuid(rng controller.Rand) (id event.UUID) {
 	return id
 }
 
-// SetRetainAge sets for how long the shards retain journal chunks. The default is 0, for never.
+// SetRetainAge sets for how long the shards retain journal chunks. 0 means never.
 func (c *Config) SetRetainAge(age event.Time) {
 	for i := range c.Shards {
 		c.Shards[i].Retain.MaxAge = age

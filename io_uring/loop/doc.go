@@ -14,8 +14,9 @@
 // its last whole block. The final completion releases the slot and the descriptor and calls Done. Without RWF_DSYNC
 // support, an fdatasync follows the write in the same slot.
 //
-// The ring never opens files, copies data or blocks. Reads of an uncached journal chunk wait for a goroutine to open
-// it. Other uncached files, unaligned memory and empty ranges go to the portable loop, which leaves the file cached.
+// The ring never opens files, copies data or blocks. Reads of an uncached file wait for a goroutine to open it. Other
+// operations on it, unaligned memory and empty ranges go to the portable loop, which leaves the file cached. That loop
+// also repeats every read that has failed.
 //
 // Invariants, in addition to those of server/posix:
 //

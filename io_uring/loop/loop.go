@@ -121,7 +121,7 @@ func (l *Loop) Submit(e *event.Effect) {
 	switch h, ok := l.c.Files.Cached(e.File); {
 	case ok:
 		l.enqueue(e, h)
-	case e.Op == event.OpReadFile && e.File.Kind == event.FileChunk:
+	case e.Op == event.OpReadFile:
 		l.awaitOpen(e)
 	default:
 		l.c.Fallback.Submit(e)
@@ -129,8 +129,7 @@ func (l *Loop) Submit(e *event.Effect) {
 }
 
 // awaitOpen submits a read once its file is open. Reads of retained journal chunks come in groups for files that are
-// rarely open, and would cost twice as much on the portable loop. Other files are left to that loop, because the kernel
-// merges adjacent reads that are submitted together: one unreadable block would fail both slots of a hard state.
+// rarely open, and would cost twice as much on the portable loop.
 func (l *Loop) awaitOpen(e *event.Effect) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

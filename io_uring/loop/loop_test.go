@@ -581,6 +581,18 @@ func TestLoop_ReportsKernelErrors(t *testing.T) {
 	}
 }
 
+func TestLoop_RepeatsAFailedReadOnThePortableLoop(t *testing.T) {
+	r := newFixture(t, Mode{})
+	r.createFile(1, block)
+	writeOnly := r.openFile(2, filepath.Join(r.path, "1"), unix.O_WRONLY)
+	r.ok(func(b *event.Buf, io event.IOID) { b.ReadFile(io, writeOnly, 0, block) })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.fallbacks) != 1 {
+		t.Errorf("the portable loop got %d effects, want the failed read", len(r.fallbacks))
+	}
+}
+
 // panics receives what the reaper has panicked with.
 type panics chan any
 

@@ -135,7 +135,7 @@ func serverKeys() []Key {
 			Doc: "Size of each shard's journal (write-ahead log), in bytes. Limits both the data replayed at " +
 				"startup and the memory for records not yet written to segments.",
 			set: func(c *Config, v string) error { return parseBytes(&c.JournalBytes, v, 64<<20, 64<<30) }},
-		{Name: JournalAge, Type: "milliseconds", Default: "0",
+		{Name: JournalAge, Type: "milliseconds", Default: "86400000",
 			Doc: "How long small batches that arrive under load may stay in journal chunks instead of being copied " +
 				"to their segments, in milliseconds of running time. Deleted records can stay on disk for as long. " +
 				"0 copies every batch, including those that are in chunks now.",

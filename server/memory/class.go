@@ -28,12 +28,3 @@ func classOf(size int) (class, block int) {
 	}
 	return class, (1<<k + n*step) * page
 }
-
-// sizeOf returns the block size of a class, in bytes.
-func sizeOf(class int) int {
-	if class < 4 {
-		return (class + 1) * page
-	}
-	k, n := 2+(class-4)/4, (class-4)%4+1
-	return (1<<k + n<<(k-2)) * page
-}

@@ -15,6 +15,9 @@ type Pool struct {
 	mu    sync.Mutex
 	free  [classes][][]byte
 	stats Stats
+	// clock counts allocations, and wantedAt is its value when one last took from a class or found it empty.
+	clock    uint64
+	wantedAt [classes]uint64
 
 	wake chan struct{}
 	done chan struct{}
@@ -94,7 +97,9 @@ func (p *Pool) take(size int) []byte {
 	c, size := classOf(size)
 	p.mu.Lock()
 	p.stats.Used += int64(size)
+	p.clock++
 	for up := c; up < min(c+classesSearched, classes); up++ {
+		p.wantedAt[up] = p.clock
 		if len(p.free[up]) > 0 {
 			b := p.pop(up)
 			p.stats.Used += int64(len(b) - size)
@@ -134,8 +139,8 @@ func (p *Pool) put(b []byte) {
 	}
 }
 
-// Trim returns the free memory above limit bytes to the operating system. It starts with the class that has the most,
-// which is probably left over from a burst.
+// Trim returns the free memory above limit bytes to the operating system. It starts with the class that was wanted
+// least recently. The class with the most is often the one that a checkpoint has just released, which is needed next.
 func (p *Pool) Trim(limit int64) {
 	p.mu.Lock()
 	var evicted [][]byte
@@ -148,12 +153,12 @@ func (p *Pool) Trim(limit int64) {
 	}
 }
 
-// evict removes a block from the class with the most free bytes. The caller holds mu.
+// evict removes a block from the class that was wanted least recently. The caller holds mu.
 func (p *Pool) evict() (b []byte) {
-	most, class := 0, 0
+	class := -1
 	for c := range p.free {
-		if bytes := len(p.free[c]) * sizeOf(c); bytes > most {
-			most, class = bytes, c
+		if len(p.free[c]) > 0 && (class < 0 || p.wantedAt[c] <= p.wantedAt[class]) {
+			class = c
 		}
 	}
 	return p.pop(class)

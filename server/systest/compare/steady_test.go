@@ -24,8 +24,8 @@ const typicalLoad = "produce --batch-size 16KiB --partitions 100 --connections 8
 // TestSteadyState measures throughput once size retention deletes as much as is produced: 3.2 GiB per broker.
 func TestSteadyState(t *testing.T) { measureSteadyState(t) }
 
-// TestSteadyRetained is TestSteadyState with retained journal chunks.
-func TestSteadyRetained(t *testing.T) { measureSteadyState(t, "journal.retain.ms=86400000") }
+// TestSteadyCopied is TestSteadyState without retained journal chunks.
+func TestSteadyCopied(t *testing.T) { measureSteadyState(t, "journal.retain.ms=0") }
 
 func measureSteadyState(t *testing.T, properties ...string) {
 	properties = append(properties,
@@ -47,7 +47,7 @@ func measureSteadyState(t *testing.T, properties ...string) {
 func TestMixedRetention(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "server.properties")
-	target.Must(t, os.WriteFile(file, []byte("log.segment.bytes=8388608\njournal.retain.ms=86400000\n"), 0o600))
+	target.Must(t, os.WriteFile(file, []byte("log.segment.bytes=8388608\n"), 0o600))
 	b := process.New(t, highwater, filepath.Join(dir, "data"), "--shards", "1", "--config", file)
 	b.Start(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.Address))

@@ -26,7 +26,7 @@ func TestDiskFull_RetainedChunks(t *testing.T) {
 	}
 	h := &harness{disk: device.New(t, "ext4"), binary: highwater, http: process.FreeAddress(t), stop: func() {}}
 	file := filepath.Join(t.TempDir(), "server.properties")
-	const properties = "journal.bytes=67108864\njournal.retain.ms=86400000\nlog.reserve.bytes=4194304\n"
+	const properties = "journal.bytes=67108864\nlog.reserve.bytes=4194304\n"
 	target.Must(t, os.WriteFile(file, []byte(properties), 0o600))
 	args := []string{"--config", file, "--http", h.http, "--shards", "1"}
 	h.broker = process.New(t, highwater, filepath.Join(h.disk.Dir, "data"), args...)

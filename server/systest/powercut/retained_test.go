@@ -2,7 +2,6 @@ package powercut
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -16,13 +15,9 @@ import (
 func TestPowerCut_RetainedChunks(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "writes hundreds of megabytes")
 	requireDevice(t, "ext4")
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte("journal.retain.ms=86400000\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	h := newLoadedHarness(t, "ext4", highwater, 1, testsize.Seed(t), ledger.Config{
 		Partitions: 32, Clients: 3, Window: 40, Size: 8000, Client: []kgo.Opt{kgo.ProducerBatchMaxBytes(20_000)},
-	}, "--shards", "1", "--config", file)
+	}, "--shards", "1")
 	h.maxCuts = 4
 	sets := func() int {
 		indexes, _ := filepath.Glob(h.brokers[0].Data + "/shard-0/journal/*.index") // a valid pattern
