@@ -125,7 +125,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			c.report(violation{v.Invariant, v.Detail()}, scopes...)
 		}
 		if c.search && !lossReported {
-			c.checkLinearizable(on, leaderChanged, lost)
+			c.checkLinearizable(on, leaderChanged, lost...)
 		}
 	}
 	return final.complete || lossReported
@@ -169,7 +169,7 @@ func (c *historyChecker) reportStorageError(p *ledger.Partition, final *finalPro
 
 // checkLinearizable searches windows of a log for a sequential order that explains the history. It ignores reads that
 // a follower or former leader may have served.
-func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool, scopes []waiver.Scope) {
+func (c *historyChecker) checkLinearizable(ops []*history.Op, leaderChanged bool, scopes ...waiver.Scope) {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op *history.Op) bool {
 		isRead := op.Kind == history.ListOffsets || op.Kind == history.Fetch
 		return isRead && !op.Final && (op.Follower || leaderChanged)

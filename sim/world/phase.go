@@ -74,7 +74,8 @@ func (w *World) advancePhase() {
 		}
 	case phaseRead:
 		// A session that lapsed during the faults may expire only now. The broker must then be unfenced again.
-		if w.clientsDone() && w.metadataConverged() {
+		// Likewise, a disk operation may fail only now, and its broker must restart.
+		if w.clientsDone() && w.metadataConverged() && (len(w.nodes) == 1 || w.allWritable()) {
 			w.enterPhase(phaseEnd)
 		}
 	}

@@ -96,8 +96,8 @@ func (p Process) String() string {
 // Process returns a node's current or most recent process.
 func (w *World) Process(node int) Process { return Process{node, w.nodes[node].incarnation} }
 
-// metadataConverged reports whether all nodes have the same metadata, none is fenced and exactly one leads the
-// quorum.
+// metadataConverged reports whether all nodes have the same metadata, none is fenced or shutting down, and
+// exactly one leads the quorum.
 func (w *World) metadataConverged() bool {
 	if len(w.nodes) == 1 {
 		return true
@@ -105,7 +105,7 @@ func (w *World) metadataConverged() bool {
 	first, leaders := w.Image(0), 0
 	for _, n := range w.nodes {
 		im := w.Image(n.id)
-		if im == nil || first == nil || !atSameRecord(im, first) || isFenced(first, n.id) {
+		if im == nil || first == nil || !atSameRecord(im, first) || isFenced(first, n.id) || n.isLeaving(first) {
 			return false
 		}
 		if _, leads := w.Leads(n.id); leads {
@@ -122,6 +122,12 @@ func atSameRecord(a, b *metadata.Image) bool {
 func isFenced(im *metadata.Image, node int) bool {
 	b := im.Broker(event.NodeID(node))
 	return b == nil || b.Fenced
+}
+
+// isLeaving reports whether a node that is registered in im has been asked to stop, or has given up its leaderships to
+// do so. It is fenced only afterwards.
+func (n *node) isLeaving(im *metadata.Image) bool {
+	return n.stopping || im.Broker(event.NodeID(n.id)).InControlledShutdown
 }
 
 // describeMetadataLag describes why the metadata has not converged, or returns "".
@@ -142,6 +148,8 @@ func (w *World) describeMetadataLag() string {
 		}
 		if isFenced(first, n.id) {
 			out = append(out, fmt.Sprintf("broker %d is fenced", n.id))
+		} else if n.isLeaving(first) {
+			out = append(out, fmt.Sprintf("broker %d is shutting down", n.id))
 		}
 	}
 	if len(leads) != 1 {
