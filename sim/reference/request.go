@@ -171,7 +171,14 @@ func (w window) spans(v int64, field func(*state) int64) bool {
 		w.any(func(s *state) bool { return s.Log != nil && field(s) >= v })
 }
 
-func logStart(s *state) int64 { return s.Visible }
+// logStart returns the log start offset that a replica reports. A follower that has not seen the tiering of its
+// partition begin cannot tell deleted records from uploaded ones.
+func logStart(s *state) int64 {
+	if s.Role == replica.Follower && s.Limits.Tier.Enabled && !s.Tier.Active {
+		return 0
+	}
+	return s.Visible
+}
 
 // interrupted reports whether a read may have been invalidated, which asks the client to retry.
 func (w window) interrupted() bool {

@@ -1,0 +1,44 @@
+package shard
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// A follower deletes what its leader has uploaded, and may do so before its metadata shows any upload.
+func TestFollowerFetch_DoesNotReportUploadedRecordsAsDeleted(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	r.assign(true, 0)
+	r.produce(1, 0, -1, batch(3, 10, -1, 0), 0)
+	r.drainAndSeal()
+	p := r.s.partitions[partitionOf(0)]
+	r.message(1, 1, &event.ShardDeleteRecords{
+		Deadline: r.now + event.Second, Index: []int{0}, TP: []event.TP{p.tp},
+		Items: []event.DeleteRecordsPartition{{Offset: 3}},
+	})
+	r.drainAndSeal()
+
+	for _, tc := range []struct {
+		name    string
+		enabled bool
+		state   event.TierState
+		want    int64
+	}{
+		{"not tiered", false, event.TierState{}, 3},
+		{"activation unknown", true, event.TierState{}, 0},
+		{"upload known", true, event.TierState{Version: 2, Active: true, Start: 1, End: 3}, 1},
+	} {
+		r.epoch++
+		r.partitionEpoch++
+		a := r.assignment(0)
+		a.Leader, a.Replicas, a.ISR = 2, []event.NodeID{1, 2}, []event.NodeID{2}
+		a.Limits.Tier.Enabled, a.Tier.State = tc.enabled, tc.state
+		r.s.assignPartition(&a, &r.out)
+		item := event.ShardFetchItem{TP: p.tp, CurrentEpoch: -1, LastFetchedEpoch: -1, Offset: 3, AllowFollower: true}
+		if got := r.s.fetchState(p, &item, nil); got.Code != event.CodeNone || got.LogStart != tc.want {
+			t.Errorf("%s: got %s and log start offset %d, want %d", tc.name, got.Code, got.LogStart, tc.want)
+		}
+	}
+}
