@@ -43,9 +43,9 @@ func (s *Shard) followerFetchState(
 		st.HighWatermark = log.End()
 	}
 	st.LastStable = p.lastStable(st.HighWatermark)
-	if p.isTiered() && !p.tier.state.Active {
+	if p.isTiered() {
 		// Its metadata may lag. The leader may already have uploaded the records that it has told p to delete.
-		st.LogStart = 0
+		st.LogStart = min(st.LogStart, p.tier.state.Start)
 	}
 	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset) &&
 		(!item.ReadCommitted || p.checkTxnState() == event.CodeNone)

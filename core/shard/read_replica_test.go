@@ -28,6 +28,7 @@ func TestFollowerFetch_DoesNotReportUploadedRecordsAsDeleted(t *testing.T) {
 	}{
 		{"not tiered", false, event.TierState{}, 3},
 		{"activation unknown", true, event.TierState{}, 0},
+		{"upload unknown", true, event.TierState{Version: 1, Active: true, Activated: 3}, 0},
 		{"upload known", true, event.TierState{Version: 2, Active: true, Start: 1, End: 3}, 1},
 	} {
 		r.epoch++

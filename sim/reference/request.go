@@ -171,11 +171,11 @@ func (w window) spans(v int64, field func(*state) int64) bool {
 		w.any(func(s *state) bool { return s.Log != nil && field(s) >= v })
 }
 
-// logStart returns the log start offset that a replica reports. A follower that has not seen the tiering of its
-// partition begin cannot tell deleted records from uploaded ones.
+// logStart returns the log start offset that a replica reports. The follower of a tiered partition cannot tell
+// deleted records from uploaded ones, so it reports no more than its metadata shows to be deleted.
 func logStart(s *state) int64 {
-	if s.Role == replica.Follower && s.Limits.Tier.Enabled && !s.Tier.Active {
-		return 0
+	if s.Role == replica.Follower && (s.Limits.Tier.Enabled || s.Tier.Active) {
+		return min(s.Visible, s.Tier.Start)
 	}
 	return s.Visible
 }
