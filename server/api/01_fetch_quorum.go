@@ -1,8 +1,6 @@
 package api
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -14,108 +12,43 @@ import (
 //	v17  directory of the replica (KIP-853)
 //	v18  the high watermark that the replica knows (KIP-1166)
 //
-// The leader chooses the maximum wait and the response size.
-func quorumFetch() handler {
-	return handler{
-		key:     kafka.KeyFetch,
-		request: func() kmsg.Request { return kmsg.NewPtrFetchRequest() },
-		decode:  decodeQuorumFetch,
-		encode:  encodeQuorumFetch,
-		senders: []sender{{
-			accepts:  isQuorum[event.QuorumFetch],
-			request:  quorumFetchRequest,
-			response: func() kmsg.Response { return kmsg.NewPtrFetchResponse() },
-			parse:    parseQuorumFetchResponse,
-		}},
-	}
+// The leader chooses the maximum wait and the response size. Every broker always has such a fetch in flight, so it uses
+// a dedicated codec in net/kafka instead of kmsg.
+func quorumFetchSender() sender {
+	return sender{accepts: isQuorum[event.QuorumFetch], encode: quorumFetchRequest, decode: parseQuorumFetchResponse}
 }
 
-func quorumFetchRequest(sent event.Body) kmsg.Request {
+func quorumFetchRequest(h kafka.Header, sent event.Body) []byte {
 	p := sent.(*event.Packet)
 	m := p.Message.(event.QuorumFetch)
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.CurrentLeaderEpoch, part.FetchOffset, part.LastFetchedEpoch = m.CurrentLeaderEpoch, m.FetchOffset,
-		m.LastFetchedEpoch
-	part.ReplicaDirectoryID, part.HighWatermark = p.From.Directory, m.HighWatermark
-	topic := kmsg.NewFetchRequestTopic()
-	topic.TopicID, topic.Partitions = quorumTopicID(), append(topic.Partitions, part)
-	req := kmsg.NewPtrFetchRequest()
-	req.ClusterID, req.ReplicaState.ID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.From.Node),
-		append(req.Topics, topic)
-	setVoter(&req.UnknownTags, tagReceiver, p.To)
-	return req
+	return kafka.EncodeQuorumFetch(h, p, &m)
 }
 
-func decodeQuorumFetch(_ *API, p *Pending) (event.Body, kmsg.Response) {
-	req := p.request.(*kmsg.FetchRequest)
-	cluster, ok := parseClusterID(value(req.ClusterID))
-	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
-	topic, one := only(req.Topics)
-	if !ok || !named || !one || topic.TopicID != quorumTopicID() {
-		return nil, nil
+func decodeQuorumFetch(t event.RequestID, h kafka.Header, body []byte) Outcome {
+	p := &event.Packet{RequestID: t}
+	if err := kafka.DecodeQuorumFetch(h, body, p); err != nil {
+		return malformed(h, err)
 	}
-	part, one := only(topic.Partitions)
-	if !one || part.Partition != 0 {
-		return nil, nil
-	}
-	return &event.Packet{
-		Cluster: cluster, RequestID: p.RequestID, To: receiver,
-		From: event.VoterID{Node: event.NodeID(req.ReplicaState.ID), Directory: part.ReplicaDirectoryID},
-		Message: event.QuorumFetch{
-			CurrentLeaderEpoch: part.CurrentLeaderEpoch, FetchOffset: part.FetchOffset,
-			LastFetchedEpoch: part.LastFetchedEpoch,
-			HighWatermark:    part.HighWatermark,
-		},
-	}, nil
+	return Outcome{Body: p, Pending: &Pending{RequestID: t, header: h}}
 }
 
-func encodeQuorumFetch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+func encodeQuorumFetch(p *Pending, reply event.Body) [][]byte {
 	packet, m := asQuorumMessage[event.QuorumFetchReply](p, reply)
-	part := kmsg.NewFetchResponseTopicPartition()
-	part.ErrorCode, part.HighWatermark, part.RecordBatches = int16(m.ErrorCode), m.HighWatermark, []byte{}
-	part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = int32(m.Node), m.Epoch
-	if m.Diverging {
-		part.DivergingEpoch.Epoch, part.DivergingEpoch.EndOffset = m.DivergingEpoch, m.DivergingEnd
-	}
-	if m.Snapshot != (event.SnapshotID{}) {
-		part.SnapshotID.EndOffset, part.SnapshotID.Epoch = m.Snapshot.End, m.Snapshot.Epoch
-	}
-	topic := kmsg.NewFetchResponseTopic()
-	topic.TopicID, topic.Partitions = quorumTopicID(), append(topic.Partitions, part)
-	resp := response(p, kmsg.NewPtrFetchResponse)
-	resp.Topics = append(resp.Topics, topic)
-	setSenderTags(&resp.UnknownTags, packet)
-	return kafka.EncodeQuorumFetch(p.header, resp, m.Records), false
+	return kafka.EncodeQuorumFetchResponse(p.header, packet, &m)
 }
 
-func parseQuorumFetchResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp, m := result.(*kmsg.FetchResponse), sent.(*event.Packet).Message.(event.QuorumFetch)
-	topic, one := only(resp.Topics)
-	if !one {
-		return nil
+func parseQuorumFetchResponse(h kafka.Header, sent event.Body, body []byte) (event.Body, error) {
+	m := sent.(*event.Packet).Message.(event.QuorumFetch)
+	p, err := kafka.DecodeQuorumFetchResponse(h, body, &m)
+	if err != nil {
+		return nil, err
 	}
-	part, one := only(topic.Partitions)
-	if !one || !validBatches(part.RecordBatches) {
-		return nil
+	for _, records := range p.Message.(event.QuorumFetchReply).Records {
+		if !validBatches(records) {
+			return nil, errResponseMismatch
+		}
 	}
-	reply := event.QuorumFetchReply{
-		ErrorCode: event.Code(part.ErrorCode), RequestEpoch: m.CurrentLeaderEpoch, FetchOffset: m.FetchOffset,
-		LastFetchedEpoch: m.LastFetchedEpoch,
-		HighWatermark:    part.HighWatermark,
-		Leader: event.Leader{
-			Node: event.NodeID(part.CurrentLeader.LeaderID), Epoch: part.CurrentLeader.LeaderEpoch,
-		},
-	}
-	if d := &part.DivergingEpoch; d.EndOffset >= 0 {
-		reply.Diverging, reply.DivergingEpoch, reply.DivergingEnd = true, d.Epoch, d.EndOffset
-	}
-	if s := &part.SnapshotID; s.EndOffset >= 0 {
-		reply.Snapshot = event.SnapshotID{End: s.EndOffset, Epoch: s.Epoch}
-	}
-	if len(part.RecordBatches) > 0 {
-		reply.Records = [][]byte{part.RecordBatches}
-	}
-	return quorumReply(&resp.UnknownTags, reply)
+	return p, nil
 }
 
 // validBatches reports whether p consists of complete batches with valid checksums.

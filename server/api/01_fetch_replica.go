@@ -15,19 +15,21 @@ import (
 // Each pair of shards exchanges thousands of these per second, so they use a dedicated codec in net/kafka instead of
 // kmsg. The core manages the session that determines which partitions a response may include.
 func brokerFetch() handler {
-	h := quorumFetch()
-	h.direct, h.encode = decodeBrokerFetch, encodeBrokerFetch
-	h.senders = append(h.senders, sender{
-		accepts: isType[*event.ReplicaFetch],
-		encode:  replicaFetchRequest,
-		decode:  parseReplicaFetchResponse,
-	})
-	return h
+	return handler{
+		key:    kafka.KeyFetch,
+		direct: decodeBrokerFetch,
+		encode: encodeBrokerFetch,
+		senders: []sender{quorumFetchSender(), {
+			accepts: isType[*event.ReplicaFetch],
+			encode:  replicaFetchRequest,
+			decode:  parseReplicaFetchResponse,
+		}},
+	}
 }
 
-func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
-	if kafka.FirstFetchTopic(body) == quorumTopicID() {
-		return a.decodeMessage(t, h, body)
+func decodeBrokerFetch(_ *API, t event.RequestID, h kafka.Header, body []byte) Outcome {
+	if kafka.FirstFetchTopic(body) == kafka.QuorumTopicID() {
+		return decodeQuorumFetch(t, h, body)
 	}
 	call := new(struct {
 		Pending
@@ -40,9 +42,9 @@ func decodeBrokerFetch(a *API, t event.RequestID, h kafka.Header, body []byte) O
 	return Outcome{Body: &call.fetch, Pending: &call.Pending}
 }
 
-func encodeBrokerFetch(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
+func encodeBrokerFetch(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	if !p.replica {
-		return encodeQuorumFetch(a, p, reply)
+		return encodeQuorumFetch(p, reply), false
 	}
 	return kafka.EncodeReplicaFetchResponse(p.header, as[*event.ReplicaFetched](p, reply)), false
 }
@@ -51,7 +53,7 @@ func replicaFetchRequest(h kafka.Header, sent event.Body) []byte {
 	return kafka.EncodeReplicaFetch(h, sent.(*event.ReplicaFetch))
 }
 
-func parseReplicaFetchResponse(h kafka.Header, body []byte) (event.Body, error) {
+func parseReplicaFetchResponse(h kafka.Header, _ event.Body, body []byte) (event.Body, error) {
 	r, err := kafka.DecodeReplicaFetchResponse(h, body)
 	if err != nil {
 		return nil, err

@@ -69,10 +69,14 @@ func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 		r.Denied)
 	resp.ClusterID = &r.ClusterID
 	resp.ControllerID = int32(r.Controller)
+	resp.Brokers = make([]kmsg.MetadataResponseBroker, 0, len(r.Brokers))
 	for i := range r.Brokers {
 		if b := &r.Brokers[i]; !b.Fenced {
 			to := kmsg.NewMetadataResponseBroker()
-			to.NodeID, to.Host, to.Port, to.Rack = int32(b.Node), b.Host, b.Port, text(b.Rack)
+			to.NodeID, to.Host, to.Port = int32(b.Node), b.Host, b.Port
+			if b.Rack != "" {
+				to.Rack = &b.Rack
+			}
 			resp.Brokers = append(resp.Brokers, to)
 		}
 	}

@@ -34,7 +34,7 @@ type sender struct {
 	// encode and decode replace request and parse on hot paths, bypassing kmsg. encode returns the whole frame;
 	// decode must bounds-check the response body.
 	encode func(h kafka.Header, sent event.Body) []byte
-	decode func(h kafka.Header, body []byte) (event.Body, error)
+	decode func(h kafka.Header, sent event.Body, body []byte) (event.Body, error)
 }
 
 var errResponseMismatch = errors.New("response does not match the request")
@@ -105,7 +105,7 @@ func (s *sender) read(table kafka.Table, frame []byte, sent event.Body) (event.B
 		return fail(err)
 	}
 	if s.decode != nil {
-		result, err := s.decode(h, body)
+		result, err := s.decode(h, sent, body)
 		if err != nil {
 			return fail(err)
 		}

@@ -9,9 +9,6 @@ import (
 // quorumTopic is the topic of the metadata log. Quorum messages address its partition 0.
 const quorumTopic = "__cluster_metadata"
 
-// quorumTopicID returns Kafka's fixed ID for quorumTopic.
-func quorumTopicID() [16]byte { return [16]byte{15: 1} }
-
 // only returns the sole element of list. ok is false unless there is exactly one.
 func only[T any](list []T) (one *T, ok bool) {
 	if len(list) != 1 {

@@ -7,15 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
 )
 
 // Custom tagged fields, for data that Kafka's schemas lack. Their numbers are far above Kafka's, and other
 // implementations ignore them (docs/internals/protocol/brokers.md).
 const (
-	tagCluster    = 10_000 // uuid: the responder's cluster ID
-	tagSender     = 10_001 // node and directory ID of the responder
+	tagCluster    = kafka.TagCluster
+	tagSender     = kafka.TagSender
 	tagDirectory  = 10_002 // uuid: the requester's directory ID
-	tagReceiver   = 10_003 // node and directory ID of the intended receiver
+	tagReceiver   = kafka.TagReceiver
 	tagBroker     = 10_004 // int64: the forwarding broker
 	tagAutoCreate = 10_005 // empty: the CreateTopics request is an auto-creation
 	tagOffset     = 10_006 // int64: offset of the result's last metadata record
@@ -32,7 +33,7 @@ const (
 	tagConditions    = 10_050 // DescribeCluster: see conditions.go
 	tagPrincipal     = 10_090 // DescribeCluster: empty in the request, and the client's principal in the response
 	tagDiagnostics   = 10_088 // DescribeCluster: see diagnostics.go
-	tagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
+	tagLeaderAddress = kafka.TagLeaderAddress
 
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
 	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
