@@ -29,6 +29,7 @@ type publisher struct {
 	purges   []event.UUID         // as last sent to shard 0
 	moved    []*event.ShardAssign // by shard: the replicas that it gets from other shards; nil if there are none
 	all      bool                 // the next publication must be a full assignment
+	limits   metadata.LimitsCache
 }
 
 type publishStage uint8
@@ -150,7 +151,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 		return parts[s]
 	}
 	out.Touch(len(changed) + len(removed))
-	assigner := metadata.Assigner{Image: mm.image, Settings: settings}
+	assigner := metadata.Assigner{Image: mm.image, Settings: settings, Cache: &mm.publisher.limits}
 	for _, tp := range changed {
 		if !hasReplica(mm.image, tp, mm.node) && (full || !hasReplica(previous, tp, mm.node)) {
 			continue // before Assignment, which is slow enough to matter for all partitions of a large cluster

@@ -15,6 +15,7 @@ func (im *Image) Assignment(tp event.TP, s *Settings) (a event.Assignment, ok bo
 type Assigner struct {
 	Image    *Image
 	Settings *Settings
+	Cache    *LimitsCache // may be nil
 
 	topic    *Topic // the one that the following fields describe
 	configs  []event.ConfigEntry
@@ -26,7 +27,7 @@ type Assigner struct {
 // selectTopic evaluates what all partitions of t have in common.
 func (x *Assigner) selectTopic(t *Topic) {
 	configs := x.Image.Configs(event.ResourceTopic, t.Name)
-	limits := x.Settings.Limits(configs)
+	limits, jitterMs := x.Cache.evaluate(x.Settings, configs)
 	if InternalTopic(t.Name) { // retention would delete live state, so no config can enable it
 		limits.Compacted, limits.Deleted = true, false
 	}
@@ -44,7 +45,7 @@ func (x *Assigner) selectTopic(t *Topic) {
 		limits.MaxMessageBytes = min(limits.MaxMessageBytes, level1MaxBatch)
 	}
 	x.topic, x.configs, x.limits = t, configs, limits
-	x.jitterMs = x.Settings.topicNumber("segment.jitter.ms", configs)
+	x.jitterMs = jitterMs
 	_, x.mirror = x.Image.Origin(t.Name)
 }
 

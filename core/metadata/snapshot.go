@@ -35,6 +35,7 @@ func (s *sorted[K, V]) entry(e entry) (k K, v V, next entry, ok bool) {
 // end. Applying all of them to an empty image with Edit.ApplySnapshotRecord rebuilds im. The image is immutable, so
 // the calls may be spread over time.
 func (im *Image) Records(from SnapshotCursor, n int) (records []Record, next SnapshotCursor) {
+	records = make([]Record, 0, min(n, 64))
 	for next = from; len(records) < n && next.part <= partPIDs; {
 		extended, after, ok := im.appendRecords(records, next)
 		if !ok {

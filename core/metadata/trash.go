@@ -105,6 +105,9 @@ func (im *Image) DeletedTopic(trashName string) *Topic {
 
 // Trash returns the deleted topics that are still stored, oldest first.
 func (im *Image) Trash() []*Topic {
+	if im.trash.count == 0 {
+		return nil
+	}
 	return slices.SortedStableFunc(im.trash.all(), func(a, b *Topic) int {
 		return cmp.Compare(a.DeletedMs, b.DeletedMs)
 	})

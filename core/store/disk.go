@@ -81,11 +81,11 @@ func (d *diskIO) write(file event.File, at int64, data []byte, durable bool, the
 				out)
 			return
 		}
-		d.handleResult("write", ev, retryableOp{
-			file: file, then: then, required: durable, retry: func(out *event.Buf) {
-				d.write(file, at, data, durable, then, out)
-			},
-		}, out)
+		x := retryableOp{file: file, then: then, required: durable}
+		if ev.Status == event.StatusNoSpace { // no other result needs this allocation
+			x.retry = func(out *event.Buf) { d.write(file, at, data, durable, then, out) }
+		}
+		d.handleResult("write", ev, x, out)
 	})
 	out.WriteFile(id, file, at, data, durable)
 }
@@ -243,7 +243,9 @@ func ceilBlock(n int64) int64  { return format.CeilBlock(n) }
 // takeCompletion removes and returns the callback of an operation. Journal operations have none.
 func (d *diskIO) takeCompletion(id event.IOID) (completion, bool) {
 	then, ok := d.pending[id]
-	delete(d.pending, id)
+	if ok {
+		delete(d.pending, id)
+	}
 	return then, ok
 }
 

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -78,7 +80,9 @@ func decodeHard(slot []byte) (h HardState, save uint64, err error) {
 	}
 	if len(f.Rest) > 0 {
 		h.VoteDirectory, h.LostHardState = f.UUID(), f.Bool()
-		for range f.Count(voterSize) {
+		voters := f.Count(voterSize)
+		h.BootstrapVoters = slices.Grow(h.BootstrapVoters, voters)
+		for range voters {
 			h.BootstrapVoters = append(h.BootstrapVoters, event.Voter{
 				VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
 			})

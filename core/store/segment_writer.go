@@ -58,7 +58,7 @@ func (sw *segmentWriter) enqueue(p *Partition) {
 func (sw *segmentWriter) advance(out *event.Buf) {
 	for len(sw.queue) > 0 && sw.inFlight < maxSegmentOps+sw.disk.queuedRetries() && sw.state != Failed && sw.enabled {
 		p := sw.queue[0]
-		sw.queue = sw.queue[1:]
+		sw.queue = withoutFirst(sw.queue)
 		p.queued = false
 		if p.deleted || sw.parts.hasPendingDeletion(p.tp) {
 			continue
@@ -68,10 +68,11 @@ func (sw *segmentWriter) advance(out *event.Buf) {
 }
 
 func (sw *segmentWriter) advancePartition(p *Partition, out *event.Buf) {
-	for _, f := range slices.Clone(p.obsolete) {
+	var few [8]*segmentFile // the calls change the lists, so they are copied, usually without allocating
+	for _, f := range append(few[:0], p.obsolete...) {
 		sw.removeObsolete(p, f, out)
 	}
-	for _, f := range slices.Clone(p.busy) {
+	for _, f := range append(few[:0], p.busy...) {
 		sw.advanceFile(p, f, out)
 	}
 	p.busy = slices.DeleteFunc(p.busy, func(f *segmentFile) bool { return f.sealed && f.isSettled() })
@@ -308,4 +309,13 @@ func (sw *segmentWriter) advanceOverExtents(p *Partition, f *segmentFile, out *e
 	sw.parts.unwritten -= f.written - before
 	sw.cache.admit(p, out)
 	sw.ckpt.noteFileProgress(p, f)
+}
+
+// withoutFirst removes the head of a queue. A queue that becomes empty keeps its memory for the next element.
+func withoutFirst(queue []*Partition) []*Partition {
+	queue[0] = nil
+	if len(queue) == 1 {
+		return queue[:0]
+	}
+	return queue[1:]
 }

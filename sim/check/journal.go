@@ -2,6 +2,7 @@ package check
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
@@ -16,9 +17,12 @@ import (
 // moments for store trials (store-recovery).
 type journalChecker struct {
 	seed   uint64
-	stores []map[int]*journalWrites  // by node and world.StoreNumber; never iterated
+	stores []nodeJournals            // by node
 	trials map[journal.EntryKind]int // by the kind of entry that prompted them; never iterated
 }
+
+// nodeJournals holds the journals of a node by world.StoreNumber. Resharding may use any shard index.
+type nodeJournals [2 + math.MaxUint8]*journalWrites
 
 // journalWrites is the state of one journal in one process.
 type journalWrites struct {
@@ -42,11 +46,11 @@ var trialRates = map[journal.EntryKind]struct {
 func attachJournal(r *run) world.Hooks {
 	h := &r.plan.Header
 	c := &journalChecker{
-		seed: h.Seed, stores: make([]map[int]*journalWrites, h.NodeCount()),
+		seed: h.Seed, stores: make([]nodeJournals, h.NodeCount()),
 		trials: map[journal.EntryKind]int{},
 	}
 	return world.Hooks{
-		OnBoot:   func(_ *world.World, node int) { c.stores[node] = map[int]*journalWrites{} },
+		OnBoot:   func(_ *world.World, node int) { c.stores[node] = nodeJournals{} },
 		OnEffect: c.onEffect, OnComplete: c.onComplete,
 	}
 }

@@ -17,6 +17,7 @@ type quorumChecker struct {
 	leaders map[int32]world.Process // by epoch; never iterated
 	images  map[int64]*image        // first image seen at each offset; never iterated
 	seen    []*metadata.Image       // latest image of each node
+	encoded []byte                  // scratch for digest
 }
 
 // image is a metadata image and the node it was seen on.
@@ -62,7 +63,7 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 		return violated(property.MetadataAgreement,
 			"metadata record %d has epoch %d on node %d, expected epoch %d as on node %d", im.Offset(), im.Epoch(),
 			node, first.Epoch(), first.node)
-	case rand.Mix2(uint64(im.Offset()), 0)%imageSampleRate == 0 && first.digest() != now.digest():
+	case rand.Mix2(uint64(im.Offset()), 0)%imageSampleRate == 0 && q.digest(first) != q.digest(now):
 		return violated(property.MetadataAgreement,
 			"metadata image at offset %d differs between nodes %d and %d, expected identical images", im.Offset(), node,
 			first.node)
@@ -71,11 +72,11 @@ func (q *quorumChecker) onStepped(w *world.World, node int) violation {
 }
 
 // digest returns a nonzero hash of the image's records.
-func (im *image) digest() uint64 {
+func (q *quorumChecker) digest(im *image) uint64 {
 	if im.checksum != 0 {
 		return im.checksum
 	}
-	bytes := make([]byte, 0, 4096)
+	bytes := q.encoded[:0]
 	for at, more := (metadata.SnapshotCursor{}), true; more; {
 		var records []metadata.Record
 		records, at = im.Records(at, 64)
@@ -84,6 +85,7 @@ func (im *image) digest() uint64 {
 		}
 		more = len(records) > 0
 	}
+	q.encoded = bytes
 	im.checksum = uint64(record.Checksum(bytes))<<32 | uint64(len(bytes)) | 1<<31
 	return im.checksum
 }

@@ -2,7 +2,6 @@ package disk
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -14,9 +13,9 @@ import (
 type copies struct {
 	written   [4][]byte // recent results of clone, newest first
 	assembled []assembly
-	pages     []*page  // scratch for read
-	pieces    [][]byte // likewise
-	unused    []byte   // the rest of the allocation that small copies share
+	pages     []*page // scratch for read
+	unused    []byte  // the rest of the allocation that small copies share
+	arena     *Arena  // may be nil
 }
 
 // assembly is the concatenation of pages.
@@ -47,6 +46,9 @@ const sharedBytes = 8 * event.BlockSize
 // allocate returns a new copy of data.
 func (c *copies) allocate(data []byte) []byte {
 	n := len(data)
+	if c.arena.fits(n) {
+		return append(c.arena.Take(n)[:0], data...)
+	}
 	if n > sharedBytes/4 {
 		return bytes.Clone(data)
 	}
@@ -77,11 +79,14 @@ func (c *copies) read(ino *inode, off, n int64) []byte {
 			return a.data[:n:n]
 		}
 	}
-	c.pieces = c.pieces[:0]
-	for _, p := range c.pages {
-		c.pieces = append(c.pieces, cmp.Or(p, &zeroPage)[:])
+	data := c.arena.Take(len(c.pages) * event.BlockSize)
+	for i, p := range c.pages {
+		if block := data[i*event.BlockSize:][:event.BlockSize]; p == nil {
+			clear(block)
+		} else {
+			copy(block, p[:])
+		}
 	}
-	data := bytes.Join(c.pieces, nil) // unlike make, it does not clear the memory first
 	if len(c.assembled) == maxAssemblies {
 		c.assembled = slices.Delete(c.assembled, 0, maxAssemblies/2)
 	}

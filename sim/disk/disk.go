@@ -48,8 +48,11 @@ type op struct {
 }
 
 // New returns an empty disk.
-func New() *Disk {
-	d := &Disk{root: newInode("", true), copies: &copies{}}
+func New() *Disk { return NewIn(nil) }
+
+// NewIn returns an empty disk that, like its clones, keeps its contents in arena, which may be nil.
+func NewIn(arena *Arena) *Disk {
+	d := &Disk{root: newInode("", true), copies: &copies{arena: arena}}
 	d.reindex()
 	return d
 }

@@ -64,8 +64,10 @@ func (d *Disk) stillDurable(w *span) bool {
 // HoldsInPieces is like HoldsDurably, but also accepts the layout of a direct write: the block-aligned middle of
 // needle is in a file of the given kind, and its head and tail, at most a block each, may be in other files.
 func (d *Disk) HoldsInPieces(needle []byte, kind event.FileKind) bool {
-	lately := func(w *span) bool { return w.file.Kind == kind && matchSplit(needle, w.data, d.holdsInRecentWrite) }
-	if d.holdsInRecentWrite(needle) || d.anyRecentWrite(lately) || d.HoldsDurably(needle) {
+	lately := func(w *span) bool {
+		return contains(w.data, needle) || w.file.Kind == kind && matchSplit(needle, w.data, d.holdsInRecentWrite)
+	}
+	if d.anyRecentWrite(lately) || d.HoldsDurably(needle) {
 		return true
 	}
 	for _, info := range d.Files() {

@@ -196,9 +196,12 @@ func checkNumbers(path string, v reflect.Value) (err error) {
 	v = reflect.Indirect(v)
 	switch {
 	case v.Kind() == reflect.Struct:
-		for field, value := range v.Fields() {
-			if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); !slices.Contains(signedFields, name) {
-				err = cmp.Or(err, checkNumbers(strings.TrimPrefix(path+"."+name, "."), value))
+		for i := range v.NumField() {
+			if v.Field(i).IsZero() { // most are, and their names are slow to look up
+				continue
+			}
+			if name, _, _ := strings.Cut(v.Type().Field(i).Tag.Get("json"), ","); !slices.Contains(signedFields, name) {
+				err = cmp.Or(err, checkNumbers(strings.TrimPrefix(path+"."+name, "."), v.Field(i)))
 			}
 		}
 	case v.Kind() == reflect.Slice:

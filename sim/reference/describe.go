@@ -37,7 +37,7 @@ func (m *Model) checkDescription(body, reply event.Body) {
 func (m *Model) checkBrokers(
 	im *metadata.Image, cluster string, controller event.NodeID, got []event.Broker, fenced bool,
 ) {
-	var want []event.Broker
+	want := make([]event.Broker, 0, im.BrokerCount())
 	for b := range im.Brokers() {
 		if fenced || !b.Fenced {
 			want = append(want, event.Broker{
@@ -104,9 +104,12 @@ func (m *Model) checkTopic(im *metadata.Image, t *metadata.Topic, from, to int32
 		if p.Leader == metadata.NoLeader {
 			code = event.CodeLeaderNotAvailable
 		}
-		offline := slices.DeleteFunc(slices.Clone(p.Replicas), func(id event.NodeID) bool {
-			return !isDown(im, id, t.TP(p.Number))
-		})
+		var offline []event.NodeID
+		for _, id := range p.Replicas {
+			if isDown(im, id, t.TP(p.Number)) {
+				offline = append(offline, id)
+			}
+		}
 		if g.Code != code || g.Partition != p.Number ||
 			g.Leader != (event.Leader{Node: p.Leader, Epoch: p.LeaderEpoch}) ||
 			!slices.Equal(g.Replicas, p.Replicas) || !slices.Equal(g.ISR, p.ISR) || !slices.Equal(g.ELR, p.ELR) ||

@@ -28,10 +28,11 @@ type voterSet struct {
 // the node got there by appending, truncating, restarting or installing a snapshot.
 func (m *Model) checkVoters(l *metalog.Log) {
 	got, local := voterSet{rejoining: slices.Clone(l.RejoiningVoters())}, l.Partition().Log()
+	got.voters = make([]event.VoterID, 0, len(l.Voters()))
 	for _, v := range l.Voters() {
 		got.voters = append(got.voters, v.VoterID)
 	}
-	var used []event.VoterID
+	used := make([]event.VoterID, 0, 8)
 	for _, r := range l.Replicas() {
 		if r.IsVoter {
 			used = append(used, r.ID)

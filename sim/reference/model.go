@@ -44,7 +44,7 @@ type node struct {
 	requests   map[event.RequestID]*request // never iterated
 	sessions   map[event.ConnID]*session    // never iterated
 	image      *metadata.Image
-	stores     map[int]*storeWrites // by world.StoreNumber; never iterated
+	stores     []storeWrites // by world.StoreNumber
 	voter      voterState
 	fencing    fencingState
 	ioFailed   bool // a disk operation of this incarnation has failed
@@ -95,7 +95,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	}
 	*n = node{
 		id: n.id, workers: make([]worker, w.Shards(id)), requests: map[event.RequestID]*request{},
-		sessions: map[event.ConnID]*session{}, stores: map[int]*storeWrites{}, wasClean: n.stopped,
+		sessions: map[event.ConnID]*session{}, stores: make([]storeWrites, 1+w.Shards(id)), wasClean: n.stopped,
 		aclFloor: max(0, len(m.images)-1), boots: n.boots + 1,
 	}
 	for i := range n.workers {

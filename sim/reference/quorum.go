@@ -37,6 +37,11 @@ func newQuorumModel() quorumModel {
 	}
 }
 
+func (q *quorumModel) hasLeader(epoch int32) bool {
+	_, known := q.leaders[epoch]
+	return known
+}
+
 // voterState is a process's quorum state after its previous step.
 type voterState struct {
 	started bool
@@ -127,11 +132,16 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 	epoch, leads := l.Leads()
 	majority := func(agrees func(event.VoterID) bool) bool {
 		return slices.ContainsFunc([][]event.Voter{v.voters, l.Voters()}, func(voters []event.Voter) bool {
-			against := slices.DeleteFunc(slices.Clone(voters), func(o event.Voter) bool { return agrees(o.VoterID) })
-			return 2*len(against) < len(voters)
+			against := 0
+			for i := range voters {
+				if !agrees(voters[i].VoterID) {
+					against++
+				}
+			}
+			return 2*against < len(voters)
 		})
 	}
-	if _, known := q.leaders[epoch]; leads && !known {
+	if leads && !q.hasLeader(epoch) {
 		q.leaders[epoch] = m.node.id
 		if !majority(func(id event.VoterID) bool {
 			candidate, voted := q.votes[ballot{id, epoch}]
@@ -154,7 +164,7 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 		q.committed = hw
 	}
 	if v.end != l.End() {
-		v.voters = slices.Clone(l.Voters())
+		v.voters = append(v.voters[:0], l.Voters()...)
 	}
 	v.hw, v.end = l.HighWatermark(), l.End()
 }

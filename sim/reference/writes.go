@@ -28,12 +28,7 @@ type slotWrite struct {
 }
 
 func (m *Model) writesOf(owner event.Machine) *storeWrites {
-	s := m.node.stores[world.StoreNumber(owner)]
-	if s == nil {
-		s = &storeWrites{}
-		m.node.stores[world.StoreNumber(owner)] = s
-	}
-	return s
+	return &m.node.stores[world.StoreNumber(owner)]
 }
 
 // checkWrites checks each write when it is issued: data is synced before a checkpoint, the checkpoint before the

@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,7 +58,7 @@ func (md *metadata) deadline() event.Time {
 func (md *metadata) refresh(c *Client, m Moment) {
 	md.refreshing = true
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version = 12
+	req.Version, req.Topics = 12, slices.Grow(req.Topics, len(c.topics))
 	for i := range c.topics {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = &c.topics[i].Name

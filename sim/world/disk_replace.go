@@ -44,7 +44,7 @@ func (n *node) wipe() (applied bool) {
 	w.hit("world/disk-wiped")
 	n.forgetDamage()
 	n.waiveCopies(waiver.Wiped, waiver.Copy, event.TP{})
-	n.wiped, n.disk, n.dirs = true, disk.New(), dirFaults{}
+	n.wiped, n.disk, n.dirs = true, disk.NewIn(n.w.arena), dirFaults{}
 	if w.deletesData {
 		n.disk.KeepHistory()
 	}

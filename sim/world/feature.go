@@ -13,13 +13,17 @@ import (
 type feature interface {
 	// configure adds the feature's settings to the configuration of a broker that is about to start.
 	configure(c *brokerSetup)
-	// afterEvent is called after each event of the world, before the world decides whether the phase is complete.
-	afterEvent(w *World)
 	// pending returns what the heal phase still waits for, or "". It is called only once the brokers have converged
 	// and no earlier feature is pending. It may fail the run if the wait is too long.
 	pending(w *World) string
 	// startFinalClients adds the clients of the read phase.
 	startFinalClients(w *World)
+}
+
+// eventWatcher is implemented by the features that act between events.
+type eventWatcher interface {
+	// afterEvent is called after each event of the world, before the world decides whether the phase is complete.
+	afterEvent(w *World)
 }
 
 // allFeatures lists the features. The order is part of every digest, because it decides the IDs of the final clients.
@@ -87,7 +91,6 @@ func (w *World) featuresConverged() bool {
 // featureDefaults has the methods that most features leave empty.
 type featureDefaults struct{}
 
-func (featureDefaults) afterEvent(*World)        {}
 func (featureDefaults) pending(*World) string    { return "" }
 func (featureDefaults) startFinalClients(*World) {}
 

@@ -40,6 +40,9 @@ func (c *converter) Convert(b record.Batch, to event.Compression, limit int) (re
 // form first, because a failing search is very slow.
 func (n *node) holdsBatch(tp event.TP, offset int64, b record.Batch) bool {
 	c := &featureOf[*policyFeature](n.w).converter
+	if len(c.used) == 0 {
+		return n.isDurable(tp, offset, b[stampedBytes:])
+	}
 	return slices.ContainsFunc(c.used[record.Checksum(b[stampedBytes:])], func(to event.Compression) bool {
 		stored, err := c.Convert(b, to, math.MaxInt32)
 		return err == nil && n.isDurable(tp, offset, stored[stampedBytes:])

@@ -6,13 +6,15 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/sim/disk"
 )
 
 // heap is the buffer allocator of one process. It poisons and reuses released buffers, so a use after release sends
 // garbage to a client, and code that assumes zeroed memory writes garbage to disk.
 type heap struct {
-	free *freeLists // shared by all processes of a world
-	live int        // buffers allocated and not yet released
+	free  *freeLists  // shared by all processes of a world
+	arena *disk.Arena // may be nil
+	live  int         // buffers allocated and not yet released
 }
 
 // freeLists holds released buffers.
@@ -54,7 +56,8 @@ func (h *heap) alloc(size int) *event.Buffer {
 	h.live++
 	b := h.free.take(size)
 	if b == nil {
-		b = bytes.Repeat([]byte{poisonByte}, size)
+		b = h.arena.Take(size)
+		poison(b)
 	}
 	return event.NewBuffer(b, event.Machine{})
 }

@@ -18,5 +18,11 @@ func Examine(d *disk.Disk, m event.Machine) store.Examination {
 // Audits returns the audit entries of the step that has just ended. It is for Hooks.OnStepped.
 func (w *World) Audits() []event.Audit { return w.buf.Audits() }
 
-// StoreNumber returns a small number that identifies a store within its node. It is a much faster map key than m.
-func StoreNumber(m event.Machine) int { return int(m.Role)<<8 | int(m.Index) }
+// StoreNumber returns a small number that identifies a store within its node: 0 for the metadata store, and one more
+// than its index for a shard.
+func StoreNumber(m event.Machine) int {
+	if m.Role == event.RoleMetadata {
+		return 0
+	}
+	return 1 + int(m.Index)
+}

@@ -73,7 +73,7 @@ type node struct {
 
 func newNode(w *World, id int) *node {
 	n := &node{
-		w: w, id: id, disk: disk.New(), backups: map[int]backup{},
+		w: w, id: id, disk: disk.NewIn(w.arena), backups: map[int]backup{},
 		partitionedUntil: make([]event.Time, w.plan.Header.NodeCount()),
 		blocks:           make([]linkBlock, w.plan.Header.NodeCount()),
 	}
@@ -103,7 +103,7 @@ func (n *node) boot() {
 	n.remountDirs()
 	n.changeDisks()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
-	n.heap = &heap{free: &w.free}
+	n.heap = &heap{free: &w.free, arena: w.arena}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
 	if len(w.nodes) > 1 {
 		n.peerAPI = api.NewForBrokers(api.Config{})

@@ -33,7 +33,7 @@ func (w *World) Phase() string { return w.phase.String() }
 
 // advancePhase enters the next phase if the current one is complete, and fails the run if it takes too long.
 func (w *World) advancePhase() {
-	for _, f := range w.features {
+	for _, f := range w.watchers {
 		f.afterEvent(w)
 	}
 	switch w.phase {

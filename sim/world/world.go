@@ -40,6 +40,8 @@ type Options struct {
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool
+	// Arena, which may be nil, holds the run's disks and buffers. The Result does not refer to it.
+	Arena *disk.Arena
 }
 
 // World is the state of a running simulation.
@@ -92,13 +94,15 @@ type World struct {
 
 	store objectStore
 
-	features       []feature // in the order of allFeatures
-	featurePending string    // what a feature last reported as pending
+	features       []feature      // in the order of allFeatures
+	watchers       []eventWatcher // those of the features that are one
+	featurePending string         // what a feature last reported as pending
 
 	buf        event.Buf
 	bytes      []byte      // scratch buffer for network reads
 	done       event.Event // scratch event for disk completions
 	free       freeLists   // shared by all heaps
+	arena      *disk.Arena // may be nil
 	result     Result
 	failed     bool
 	lenient    bool
@@ -138,6 +142,7 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.reserve = diskReserveOf(plan)
 	w.trace.Out = opt.Trace
 	w.lenient = opt.Lenient
+	w.arena = opt.Arena
 	w.buf.Probing = opt.Probes || w.faults.NeedsProbes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
 	w.deletesData = plan.DeletesData()
@@ -145,6 +150,11 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.features = newFeatures(h)
 	if opt.Companion != nil {
 		w.features = append(w.features, &companionFeature{companion: opt.Companion})
+	}
+	for _, f := range w.features {
+		if watcher, ok := f.(eventWatcher); ok {
+			w.watchers = append(w.watchers, watcher)
+		}
 	}
 	w.recorder.w = w
 	w.ledger = ledger.New(h.NodeCount(), kafka.NewCodec(kafka.Limits{}), &w.recorder)

@@ -160,8 +160,9 @@ func startChild(args []string) (*child, error) {
 	c.messages = json.NewDecoder(c.pipe)
 	c.cmd.ExtraFiles = []*os.File{childEnd, c.shared}
 	c.cmd.Stdout, c.cmd.Stderr = os.Stderr, &c.stderr
+	// A child with one thread gains nothing from concurrent garbage collection, and would pay for its write barriers.
 	// The last value of a variable counts, so the user's setting takes precedence.
-	c.cmd.Env = append([]string{"GOMAXPROCS=1"}, os.Environ()...)
+	c.cmd.Env = append([]string{"GOMAXPROCS=1", "GODEBUG=gcstoptheworld=1"}, os.Environ()...)
 	// In its own process group, the child does not receive the interrupt that a terminal sends to the parent.
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.requests, err = c.cmd.StdinPipe()

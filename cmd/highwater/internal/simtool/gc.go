@@ -11,7 +11,10 @@ import (
 )
 
 // garbagePerThread is how many bytes each thread may allocate between collections: enough for a few simulations.
-const garbagePerThread = 128 << 20
+const garbagePerThread = 80 << 20
+
+// arenaBytes is the size of a child process's disk.Arena, which is enough for most simulations.
+const arenaBytes = 48 << 20
 
 // ballastBytes is large compared with the live heap of a simulation, because the runtime releases pages whenever the
 // heap target falls by a tenth.

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
@@ -60,12 +61,16 @@ func newSimWorker() *cobra.Command {
 // serveJobs is the main function of a child process. hooks run after those of the checkers.
 func serveJobs(hooks world.Hooks) error {
 	tuneGC()
-	return simproc.Serve(func(j *job, call *simproc.Call) outcome { return j.run(call, hooks) })
+	arena := disk.NewArena(arenaBytes)
+	return simproc.Serve(func(j *job, call *simproc.Call) outcome {
+		arena.Reset()
+		return j.run(call, hooks, arena)
+	})
 }
 
-func (j *job) run(call *simproc.Call, hooks world.Hooks) (out outcome) {
+func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out outcome) {
 	enableMutant(j.Mutant)
-	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient}
+	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient, Arena: arena}
 	if j.Trace {
 		opt.Trace = call
 	}
