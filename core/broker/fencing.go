@@ -174,7 +174,6 @@ func (mm *metadataManager) checkSessions(out *event.Buf) (changes []fencingChang
 	}
 	d := &mm.active
 	d.nextExpiry = event.Never
-	d.sessions = slices.DeleteFunc(d.sessions, func(s brokerSession) bool { return mm.image.Broker(s.node) == nil })
 	for b := range mm.image.Brokers() {
 		s := d.session(b.Node, mm.now)
 		end := s.lastSeen + mm.times.session
@@ -194,6 +193,9 @@ func (mm *metadataManager) checkSessions(out *event.Buf) (changes []fencingChang
 		case !missing:
 			d.nextExpiry = min(d.nextExpiry, end)
 		}
+	}
+	if len(d.sessions) > mm.image.BrokerCount() { // every registered broker has a session by now
+		d.sessions = slices.DeleteFunc(d.sessions, func(s brokerSession) bool { return mm.image.Broker(s.node) == nil })
 	}
 	return changes
 }

@@ -175,7 +175,11 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 					continue
 				}
 			}
-			at(s).Assign = append(at(s).Assign, a)
+			m := at(s)
+			if m.Assign == nil { // assignments are large, so growing from one would copy much
+				m.Assign = make([]event.Assignment, 0, min(len(changed)/mm.shards+1, 16))
+			}
+			m.Assign = append(m.Assign, a)
 		}
 	}
 	for _, tp := range removed {

@@ -84,7 +84,11 @@ func (c *Controller) undelete(
 // ExpireTrash purges the deleted topics that exceed topic.trash.retention.ms or topic.trash.max.partitions, as many as
 // fit in one batch. notices describes them for the operator. next is when another one expires, in Unix milliseconds.
 func (c *Controller) ExpireTrash(im *metadata.Image) (records []metadata.Record, notices []string, next int64) {
-	settings, trash := c.cfg.Settings.At(im, c.cfg.Node), im.Trash()
+	trash := im.Trash()
+	if len(trash) == 0 {
+		return nil, nil, math.MaxInt64
+	}
+	settings := c.cfg.Settings.At(im, c.cfg.Node)
 	limit := min(c.cfg.MaxTopics, c.cfg.MaxBytes/encodedSize([]metadata.Record{&metadata.RemoveTopicRecord{}}))
 	excess := -settings.Int64(metadata.TrashMaxPartitions)
 	for _, t := range trash {

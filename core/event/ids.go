@@ -1,6 +1,10 @@
 package event
 
-import "encoding/hex"
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/hex"
+)
 
 // Time is a duration or a reading of a node's monotonic clock, in nanoseconds. Readings are comparable only within
 // one incarnation (one run of the process).
@@ -32,12 +36,11 @@ func (u UUID) String() string { return hex.EncodeToString(u[:]) }
 
 // Compare orders UUIDs by their bytes.
 func (u UUID) Compare(v UUID) int {
-	for i := range u {
-		if u[i] != v[i] {
-			return int(u[i]) - int(v[i])
-		}
+	be := binary.BigEndian
+	if a, b := be.Uint64(u[:8]), be.Uint64(v[:8]); a != b {
+		return cmp.Compare(a, b)
 	}
-	return 0
+	return cmp.Compare(be.Uint64(u[8:]), be.Uint64(v[8:]))
 }
 
 // TP identifies a partition by topic ID, because topic names can be reused (REPL14).

@@ -51,9 +51,15 @@ func (l *Log) Bytes() int64 {
 	if l.start >= l.end {
 		return 0
 	}
-	whole := int64(0)
-	for i := l.Find(l.start); i < len(l.segments); i++ {
+	whole, first := int64(0), 0
+	for first+1 < len(l.segments) && l.segments[first+1].Base <= l.start {
+		first++
+	}
+	for i := first; i < len(l.segments); i++ {
 		whole += l.segments[i].Size
+	}
+	if l.start <= l.segments[first].Base {
+		return max(whole, 1)
 	}
 	return max(whole-l.Position(l.start).Max, 1)
 }

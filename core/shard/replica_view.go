@@ -20,7 +20,7 @@ type ReplicaView struct {
 	Log        *log.Log
 	Rebuilding bool           // the log was truncated and its derived state is still being rebuilt
 	Damage     []store.Damage // damaged ranges, lowest offset first
-	Tier       event.TierState
+	Tier       *event.TierState
 	// HasManifest is set if the replica leads a tiered log and knows the epochs of its remote records.
 	HasManifest bool
 	// AssignmentSeq numbers the replica's latest assignment among all those of the shard. While it stays the same, so
@@ -64,7 +64,7 @@ func (v *ReplicaView) set(p *partition) {
 	v.Log = p.log.Log()
 	v.Rebuilding = p.log.Rebuilding()
 	v.Damage = p.log.Damaged()
-	v.Tier = p.tier.state
+	v.Tier = &p.tier.state
 	v.HasManifest = p.tier.leader != nil && p.tier.leader.HasManifest()
 	v.AssignmentSeq = p.assignmentSeq
 	v.part = p.log
@@ -74,4 +74,4 @@ func (v *ReplicaView) set(p *partition) {
 func (s *Shard) Usage() store.Usage { return s.store.Usage() }
 
 // LogStart returns the log start offset that clients see. It is below that of Log if older records are remote.
-func (v *ReplicaView) LogStart() int64 { return tier.LogStart(&v.Tier, v.Log.Start()) }
+func (v *ReplicaView) LogStart() int64 { return tier.LogStart(v.Tier, v.Log.Start()) }

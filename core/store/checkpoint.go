@@ -57,9 +57,10 @@ type checkpointer struct {
 	seq          uint64 // the image covers all frames below seq, and part of frame seq
 	last         uint64 // last frame from which the image includes any entry
 	capture      imageCapture
-	image        []byte // encoded image, once the capture is complete
-	directBytes  int64  // bytes of direct writes that the image covers
-	pendingFiles int    // awaited files that have not reached their target
+	scratch      *[event.BlockSize]byte // for Partition.image; nil until first used
+	image        []byte                 // encoded image, once the capture is complete
+	directBytes  int64                  // bytes of direct writes that the image covers
+	pendingFiles int                    // awaited files that have not reached their target
 	awaited      []*segmentFile
 	restart      bool // a truncation or deletion aborted the checkpoint
 	final        bool // this is the last checkpoint of a clean stop

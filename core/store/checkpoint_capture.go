@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -100,7 +101,10 @@ func (c *checkpointer) capturePartition(i int) {
 			"S-20: during the capture at frame %d, partition %s-%d changed from %+v to %+v before it was captured",
 			c.seq, p.tp.Topic, p.tp.Partition, m.versions[i], p.version())
 	}
-	part := p.image(c.seq)
+	if c.scratch == nil {
+		c.scratch = new([event.BlockSize]byte)
+	}
+	part := p.image(c.seq, c.scratch)
 	if err := part.log.Validate(); err != nil {
 		invariant.Violated("S-20: the checkpoint of %s-%d could not be recovered: %v", p.tp.Topic, p.tp.Partition, err)
 	}

@@ -46,7 +46,7 @@ func (w *world) flush() {
 func (w *world) captureAtOnce() []byte {
 	m := w.store.ckpt.imageHeader()
 	for _, p := range w.store.parts.live {
-		m.parts = append(m.parts, p.image(m.seq))
+		m.parts = append(m.parts, p.image(m.seq, new([event.BlockSize]byte)))
 	}
 	return format.Wrap(format.MagicCheckpoint, m.encode())
 }

@@ -126,7 +126,9 @@ func decodeImage(settings log.Settings, envelope []byte) (*image, error) {
 func decodePayload(settings log.Settings, p []byte) (m *image, err error) {
 	f := format.Decoder{Rest: p}
 	m = &image{directory: f.UUID(), generation: f.Uint64(), seq: f.Uint64(), payload: p}
-	for n := f.Count(imagePartitionSize); n > 0; n-- {
+	count := f.Count(imagePartitionSize)
+	m.parts = slices.Grow(m.parts, count)
+	for range count {
 		part, err := decodeImagePartition(&f, settings)
 		if err != nil {
 			return nil, err
@@ -182,15 +184,17 @@ func (p *Partition) stagedLog() *log.Log {
 	return l
 }
 
-// image captures p for a checkpoint that covers the frames below seq.
-func (p *Partition) image(seq uint64) imagePartition {
+// image captures p for a checkpoint that covers the frames below seq. It overwrites scratch.
+func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imagePartition {
 	m := imagePartition{tp: p.tp, hw: p.hw, log: p.stagedLog()}
 	if p.applied.Seq == seq {
 		m.count = p.applied.Count
 	}
 	m.derived = p.derived.capture(p.log.End(), p.committedEnd())
 	if f := p.active(); f.size%event.BlockSize != 0 {
-		m.headCRC = record.Checksum(f.bytes(&p.tail, floorBlock(f.size), f.size))
+		head := scratch[:f.size%event.BlockSize]
+		f.copyBytes(head, &p.tail, floorBlock(f.size))
+		m.headCRC = record.Checksum(head)
 	}
 	for _, d := range damageFrom(p.damage, p.StagedStart()) {
 		if d.Kept {

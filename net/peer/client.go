@@ -253,7 +253,11 @@ func (c *Client) handleResponse(now event.Time, frame, pooled []byte) {
 		return
 	}
 	c.pending[0] = pendingRequest{}
-	c.pending = c.pending[1:]
+	if len(c.pending) == 1 {
+		c.pending = c.pending[:0] // the next request needs no allocation
+	} else {
+		c.pending = c.pending[1:]
+	}
 	c.served = true
 	if c.partial {
 		c.progressAt, c.partial = now, false // restart the timeout of the next request, which had to wait

@@ -97,6 +97,18 @@ func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataRes
 		to.Topic = nil // unknown topic ID
 	}
 	to.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
+	total := 0
+	for i := range t.Partitions {
+		total += len(t.Partitions[i].Replicas) + len(t.Partitions[i].ISR) + len(t.Partitions[i].Offline)
+	}
+	shared := make([]int32, 0, total) // one allocation for all lists of the topic
+	list := func(ids []event.NodeID) []int32 {
+		start := len(shared)
+		for _, id := range ids {
+			shared = append(shared, int32(id))
+		}
+		return shared[start:]
+	}
 	for i := range t.Partitions {
 		from, p := &t.Partitions[i], kmsg.NewMetadataResponseTopicPartition()
 		p.ErrorCode, p.Partition = int16(from.Code), from.Partition
@@ -104,7 +116,7 @@ func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataRes
 			p.ErrorCode = int16(event.CodeLeaderNotAvailable)
 		}
 		p.Leader, p.LeaderEpoch = int32(from.Leader.Node), from.Leader.Epoch
-		p.Replicas, p.ISR, p.OfflineReplicas = nodes(from.Replicas), nodes(from.ISR), nodes(from.Offline)
+		p.Replicas, p.ISR, p.OfflineReplicas = list(from.Replicas), list(from.ISR), list(from.Offline)
 		to.Partitions[i] = p
 	}
 	return to

@@ -218,12 +218,13 @@ func valueOf(op event.ConfigOp) event.ConfigEntry {
 }
 
 func (s *configChecker) topic(name string) *partitionBounds {
+	if known := s.topics[name]; known != nil {
+		return known
+	}
 	if s.topics == nil {
 		s.topics = map[string]*partitionBounds{}
 	}
-	if s.topics[name] == nil {
-		s.topics[name] = &partitionBounds{}
-	}
+	s.topics[name] = &partitionBounds{}
 	return s.topics[name]
 }
 

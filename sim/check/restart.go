@@ -37,7 +37,7 @@ func deletionsIn(l *ledger.Ledger) deletions {
 
 // fingerprint identifies a batch by the bytes that the leader does not overwrite.
 type fingerprint struct {
-	checksum uint32
+	checksum uint64 // wider than needed, because a map key without padding is hashed faster
 	size     int
 }
 
@@ -45,7 +45,7 @@ func fingerprintOf(b []byte) fingerprint {
 	if len(b) > record.HeaderSize && record.Batch(b).Codec() != record.CodecNone { // the broker may change the codec
 		b = slices.Concat(b[:record.HeaderSize], workload.RecordsOf(b))
 	}
-	return fingerprint{record.Checksum(b[stampedBytes:]), len(b)}
+	return fingerprint{uint64(record.Checksum(b[stampedBytes:])), len(b)}
 }
 
 // recoveredState is the result of one recovery. A damaged log keeps its last intact state, so a later recovery that

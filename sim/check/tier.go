@@ -284,7 +284,7 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 		held, _ := w.Replica(event.NodeID(node), tp)
 		for b := range record.Batches(got.Records) {
 			// A deposed leader can still serve what an unclean election has replaced.
-			current := held.Replica != nil && held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
+			current := held.Replica != nil && *held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
 			size += len(b)
 			if appended := c.appended(tp, b); appended == nil || current && uploaded != nil && appended != uploaded {

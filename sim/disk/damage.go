@@ -36,9 +36,8 @@ func (d *Disk) Unreadable(f event.File, off int64) bool {
 
 // PermanentlyUnreadable reports whether reads of the block of f at off fail until it is overwritten.
 func (d *Disk) PermanentlyUnreadable(f event.File, off int64) bool {
-	ino := d.index[f]
 	return slices.ContainsFunc(d.latent, func(b badBlock) bool {
-		return b.ino == ino && b.block == off/event.BlockSize && b.left < 0
+		return b.left < 0 && b.block == off/event.BlockSize && b.ino == d.index[f]
 	})
 }
 

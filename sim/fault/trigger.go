@@ -27,6 +27,39 @@ const (
 	AtMessage     Point = "hand-over" // a message between workers is sent or delivered
 )
 
+const pointCount = 12
+
+// index numbers the points from 0. The compiler makes this much faster than a search or a map.
+func (p Point) index() int {
+	switch p {
+	case AtSubmit:
+		return 0
+	case AtSubmitted:
+		return 1
+	case AtCompleted:
+		return 2
+	case AtEvent:
+		return 3
+	case AtDelivered:
+		return 4
+	case AtRequest:
+		return 5
+	case AtProduce:
+		return 6
+	case AtReply:
+		return 7
+	case AtReplied:
+		return 8
+	case AtBoot:
+		return 9
+	case AtPeerRequest:
+		return 10
+	case AtMessage:
+		return 11
+	}
+	panic("fault: unknown injection point " + p)
+}
+
 // Trigger specifies when a fault fires: the Nth time that Op passes Point, or at event number Event, whichever comes
 // first. If After is set, the trigger is inactive until that fault has fired.
 type Trigger struct {
@@ -80,15 +113,15 @@ type Scheduler struct {
 	HasRole func(node int, t *Trigger) bool
 
 	faults       []faultState
-	fired        map[int]bool // by fault ID; never iterated
-	armed        []armed      // cache, filled per point on first use
-	nextFallback uint64       // next fallback event number, at which the cache expires
+	fired        map[int]bool      // by fault ID; never iterated
+	armed        [pointCount]armed // cache by Point.index, filled on first use
+	nextFallback uint64            // next fallback event number, at which the cache expires
 }
 
 // armed caches the faults that can match one point, in plan order. A run passes points hundreds of thousands of
 // times, usually with no fault waiting.
 type armed struct {
-	point  Point
+	filled bool
 	faults []*faultState
 }
 
@@ -136,19 +169,20 @@ func (s *Scheduler) Observe(p *Occurrence) *Fault {
 			f.afterNode = p.Node
 		}
 	}
-	s.fired[due.ID], s.armed = true, nil
+	s.fired[due.ID] = true
+	clear(s.armed[:])
 	return due.Fault
 }
 
 // armedAt returns the faults that can match p. The set changes only when a fault fires or becomes overdue.
 func (s *Scheduler) armedAt(p *Occurrence) []*faultState {
 	if p.Event >= s.nextFallback {
-		s.armed, s.nextFallback = nil, math.MaxUint64
+		clear(s.armed[:])
+		s.nextFallback = math.MaxUint64
 	}
-	for i := range s.armed {
-		if a := &s.armed[i]; a.point == p.Point {
-			return a.faults
-		}
+	cached := &s.armed[p.Point.index()]
+	if cached.filled {
+		return cached.faults
 	}
 	var faults []*faultState
 	for i := range s.faults {
@@ -163,7 +197,7 @@ func (s *Scheduler) armedAt(p *Occurrence) []*faultState {
 			s.nextFallback = min(s.nextFallback, f.On.Event)
 		}
 	}
-	s.armed = append(s.armed, armed{p.Point, faults})
+	*cached = armed{true, faults}
 	return faults
 }
 
@@ -238,7 +272,7 @@ func (s *Scheduler) Stop() {
 	for i := range s.faults {
 		s.faults[i].done = true
 	}
-	s.armed = nil
+	clear(s.armed[:])
 }
 
 // Fired returns the number of faults that have fired.

@@ -132,7 +132,7 @@ func (l *Ledger) ObserveShard(index int, sh *shard.Shard) {
 	list, n := l.shards[l.node][index], 0
 	stopping := sh.Store().State() != store.Ready
 	for view := range sh.Replicas() {
-		if n == len(list) || list[n].Partition.TP != view.TP {
+		if n == len(list) || list[n].Log != view.Log && list[n].Partition.TP != view.TP { // a log has one partition
 			r := l.replicaOf(view)
 			list = slices.DeleteFunc(list, func(other *Replica) bool { return other == r })
 			list = slices.Insert(list, n, r)

@@ -102,11 +102,11 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
 		Deleted: a.Deleted,
 	}
-	if now == r.Progress && view.Tier == r.Tier && a.Limits == r.Limits {
+	if now == r.Progress && *view.Tier == r.Tier && a.Limits == r.Limits {
 		return false
 	}
 	p, prev := r.Partition, r.Progress
-	r.Progress, r.Tier, r.Limits = now, view.Tier, a.Limits
+	r.Progress, r.Tier, r.Limits = now, *view.Tier, a.Limits
 	p.Rewritten = max(p.Rewritten, r.Rewritten)
 	r.Path, r.Known = r.findPath(&prev)
 	if r.Known {

@@ -80,11 +80,10 @@ func (c dynamicConfigs) number(key string, otherwise int64) int64 {
 }
 
 // limitsOf returns l with the limits that the dynamic configs and the defaults determine.
-func (m *Model) limitsOf(
-	im *metadata.Image, t *metadata.Topic, p *metadata.Partition, l event.TopicLimits,
+func limitsOf(
+	configs dynamicConfigs, t *metadata.Topic, p *metadata.Partition, l event.TopicLimits,
 ) event.TopicLimits {
 	const week = 7 * 24 * 3_600_000
-	configs := configsOf(im, m.node.id, t.Name)
 	number := configs.number
 	// The default sizes depend on the store's settings.
 	l.MaxMessageBytes = int32(number("max.message.bytes", int64(l.MaxMessageBytes)))

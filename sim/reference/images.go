@@ -239,6 +239,7 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 	if im != m.broker().Image() {
 		return // the shard may be further ahead
 	}
+	configs := configsOf(im, m.node.id, "")
 	for _, r := range m.node.workers[m.worker].replicas {
 		s := r.current()
 		if s.Role == replica.Offline || s.Stopping || r.excluded {
@@ -248,8 +249,36 @@ func (m *Model) checkAssignments(im *metadata.Image) {
 		if p == nil || !slices.Contains(p.Replicas, m.node.id) || s.leader != p.Leader || s.Epoch != p.LeaderEpoch ||
 			s.PartitionEpoch != p.PartitionEpoch || !slices.Equal(s.isr, p.ISR) {
 			m.failf(property.ElectionRules, "%s: the shard has %s, but the metadata has %+v", r, s, p)
-		} else if want := m.limitsOf(im, t, p, s.Limits); want != s.Limits {
-			m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, s.Limits, want)
+			continue
 		}
+		configs.topic = im.Configs(event.ResourceTopic, t.Name)
+		m.checkLimits(r, configs, t, p)
 	}
+}
+
+// limitInputs is everything that checkLimits depends on.
+type limitInputs struct {
+	configs          dynamicConfigs
+	limits           event.TopicLimits
+	replicas, adding int
+	deleted          bool
+}
+
+func (a *limitInputs) equal(b *limitInputs) bool {
+	return a.limits == b.limits && a.replicas == b.replicas && a.adding == b.adding && a.deleted == b.deleted &&
+		slices.Equal(a.configs.topic, b.configs.topic) && slices.Equal(a.configs.broker, b.configs.broker) &&
+		slices.Equal(a.configs.cluster, b.configs.cluster)
+}
+
+// checkLimits checks that a replica enforces the limits that its configs give, unless the same inputs have passed.
+func (m *Model) checkLimits(r *replicaModel, configs dynamicConfigs, t *metadata.Topic, p *metadata.Partition) {
+	in := limitInputs{configs, r.current().Limits, len(p.Replicas), len(p.Adding), t.IsDeleted()}
+	if in.equal(&r.passedLimits) {
+		return
+	}
+	if want := limitsOf(configs, t, p, in.limits); want != in.limits {
+		m.failf(property.ElectionRules, "%s: the shard enforces %+v, but the configs give %+v", r, in.limits, want)
+		return
+	}
+	r.passedLimits = in
 }

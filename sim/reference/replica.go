@@ -48,6 +48,8 @@ type replicaModel struct {
 	trimming int64           // highest log start offset requested in this incarnation
 	expired  expiry
 	received map[int32]int64 // the part of reported that reached the leader
+
+	passedLimits limitInputs // see checkLimits
 }
 
 func (r *replicaModel) current() *state { return r.states[len(r.states)-1] }

@@ -224,7 +224,7 @@ func (r *Recorder) sample(node int) {
 		hosted[name] = true
 		r.observe(node, name, s)
 		r.sampleCompaction(node, name, &v)
-		r.sampleTier(node, name, v.TP, v.Tier)
+		r.sampleTier(node, name, v.TP, *v.Tier)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.nodes[node].replicas)) {
 		if !hosted[name] {

@@ -40,6 +40,7 @@ type Client struct {
 	defaultBroker int        // the bootstrap broker used for requests that any broker can serve
 	pauseUntil    event.Time // earliest start of the next operation
 	correlationID int32
+	lastMetadata  decodedMetadata
 
 	history []*history.Op
 	err     error

@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -92,11 +94,34 @@ func (c *Client) handleFrame(m Moment, l *conn, frame []byte) {
 	copy(l.waiting, l.waiting[1:])
 	l.waiting[len(l.waiting)-1] = call{}
 	l.waiting = l.waiting[:len(l.waiting)-1]
-	if err := readResponse(frame, w.correlation, w.response); err != nil {
+	response, err := c.decode(frame, &w)
+	if err != nil {
 		c.fail(err.Error())
 		return
 	}
-	w.then(m, w.response)
+	w.then(m, response)
+}
+
+// decodedMetadata is a Metadata response and its frame after the correlation ID.
+type decodedMetadata struct {
+	bytes    []byte
+	response *kmsg.MetadataResponse
+}
+
+// decode decodes the response to w, which the caller must not modify. A client that waits for a leader receives the
+// same Metadata response many times, and decodes it once.
+func (c *Client) decode(frame []byte, w *call) (kmsg.Response, error) {
+	resp, isMetadata := w.response.(*kmsg.MetadataResponse)
+	last := &c.lastMetadata
+	if isMetadata && last.response != nil && last.response.Version == resp.Version && len(frame) >= 4 &&
+		int32(binary.BigEndian.Uint32(frame)) == w.correlation && bytes.Equal(frame[4:], last.bytes) {
+		return last.response, nil
+	}
+	err := readResponse(frame, w.correlation, w.response)
+	if isMetadata && err == nil {
+		*last = decodedMetadata{append(last.bytes[:0], frame[4:]...), resp}
+	}
+	return w.response, err
 }
 
 // dropConn resets the connection to a broker and fails its in-flight requests. If that broker was the default, the

@@ -208,7 +208,11 @@ const retentionCheckKey = "log.retention.check.interval.ms"
 func (w *World) Config(node int, seed uint64) broker.Config {
 	c := w.nodes[node].config(seed, false)
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
-		s.Alloc = func(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
+		s.Alloc = func(size int) *event.Buffer {
+			b := w.arena.Take(size)
+			clear(b)
+			return event.NewBuffer(b, event.Machine{})
+		}
 	}
 	return c
 }

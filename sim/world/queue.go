@@ -136,8 +136,8 @@ func (q *itemHeap) pop() item {
 	q.items = q.items[:last]
 	i := 0
 	for down := 1; down < last; down = 2*i + 1 {
-		if down+1 < last && q.items[down+1].before(&q.items[down]) {
-			down++
+		if down+1 < last {
+			down += earlierOf(&q.items[down], &q.items[down+1])
 		}
 		if !q.items[down].before(&x) {
 			break
@@ -149,4 +149,12 @@ func (q *itemHeap) pop() item {
 		q.items[i] = x
 	}
 	return top
+}
+
+// earlierOf returns 0 if x is before y, and 1 otherwise. Either is equally likely, so it avoids a branch.
+func earlierOf(x, y *item) int {
+	if x.at == y.at && y.before(x) {
+		return 1
+	}
+	return int(uint64(y.at-x.at) >> 63) // times are not negative, so this cannot overflow
 }
