@@ -15,6 +15,7 @@ type Usage struct {
 	Runtime  int64 // held by the Go runtime: live heap, garbage, free pages and stacks
 	Heap     int64 // the part of Runtime that is objects or free pages
 	Live     int64 // heap that survived the last collection
+	Used     int64 // allocated from the pool, including the read caches
 	Free     int64 // in the pool's free lists
 	Cached   int64 // in the read caches
 
@@ -24,13 +25,17 @@ type Usage struct {
 // Limits keep a process within its budget.
 type Limits struct {
 	Cache    int64 // bytes for all read caches
+	Pool     int64 // bytes for the pool's used and free blocks
 	Runtime  int64 // soft limit of the Go runtime, in bytes
 	Exceeded bool  // evicting is not enough, so clients must slow down
 }
 
-// FreeLimit returns the bytes that a pool should keep for reuse under a budget. A checkpoint releases hundreds of
-// megabytes at once, which are needed again before the next one.
-func FreeLimit(budget int64) int64 { return min(budget/16, 1<<30) }
+// maxFree limits the bytes that a pool keeps for reuse. A checkpoint releases hundreds of megabytes at once, which are
+// needed again before the next one.
+const maxFree = 1 << 30
+
+// FreeLimit returns the bytes that a pool should keep for reuse even if other uses take the rest of the budget.
+func FreeLimit(budget int64) int64 { return min(budget/16, maxFree) }
 
 // plan gives the caches what all other uses leave, less a margin for growth until the next measurement.
 func plan(budget int64, u Usage) Limits {
@@ -42,6 +47,7 @@ func plan(budget int64, u Usage) Limits {
 	most, least := base+max(u.Live/2, min(budget/8, 256<<20)), base+max(u.Live/8, 24<<20)
 	return Limits{
 		Cache:    max(usable-FreeLimit(budget)-needed, 0),
+		Pool:     usable - (u.Resident - u.Used - u.Free),
 		Runtime:  max(min(most, usable-FreeLimit(budget)-(needed-u.Runtime)), least),
 		Exceeded: u.Resident-u.Cached > budget,
 	}
@@ -82,11 +88,12 @@ type Governor struct {
 	trimmedBytes int64 // allocated at the last trim
 }
 
-// Step measures the process, whose caches hold the given bytes. It applies Limits.Runtime, and leaves the other limits
-// to the caller.
+// Step measures the process, whose caches hold the given bytes. It applies Limits.Pool and Limits.Runtime, and
+// leaves the other limits to the caller.
 func (g *Governor) Step(now time.Time, cached int64) (Usage, Limits) {
 	u := g.measure(cached)
 	limits := plan(g.Budget, u)
+	g.Pool.SetRoom(limits.Pool)
 	if !g.OwnsRuntime {
 		return u, limits
 	}
@@ -135,7 +142,7 @@ func (g *Governor) measure(cached int64) Usage {
 	pool := g.Pool.Stats()
 	u := Usage{
 		Runtime: value(0) - value(1), Heap: value(2) + value(3), Live: value(4), allocated: value(5),
-		Free: pool.Free, Cached: cached,
+		Used: pool.Used, Free: pool.Free, Cached: cached,
 	}
 	u.Resident = u.Runtime + pool.Used + pool.Free
 	text, _ := os.ReadFile("/proc/self/statm") // without it, the estimate stands

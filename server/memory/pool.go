@@ -9,12 +9,13 @@ import (
 
 // Pool allocates and reuses buffers. It is safe for concurrent use.
 type Pool struct {
-	limit int64 // maximum free bytes kept mapped
+	limit int64 // free bytes that always stay mapped
 	arena arena
 
 	mu    sync.Mutex
 	free  [classes][][]byte
 	stats Stats
+	room  int64 // see SetRoom
 	// clock counts allocations, and wantedAt is its value when one last took from a class or found it empty.
 	clock    uint64
 	wantedAt [classes]uint64
@@ -31,8 +32,8 @@ type Stats struct {
 	Cold int64 // number of allocations that found no free block
 }
 
-// New returns a pool that keeps up to limit free bytes for reuse. It prefaults up to warm bytes, in block sizes
-// typical of a loaded broker.
+// New returns a pool that keeps up to limit free bytes for reuse, or what SetRoom allows. It prefaults up to warm bytes,
+// in block sizes typical of a loaded broker.
 func New(limit, warm int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {
@@ -132,12 +133,25 @@ func (p *Pool) put(b []byte) {
 	p.free[c] = append(p.free[c], b)
 	p.stats.Free += int64(size)
 	p.stats.Peak = max(p.stats.Peak, p.stats.Used+p.stats.Free)
-	over := p.stats.Free > p.limit
+	limit := p.freeLimit()
+	over := p.stats.Free > limit
 	p.mu.Unlock()
 	if over {
-		p.Trim(p.limit)
+		p.Trim(limit)
 	}
 }
+
+// SetRoom lets the pool keep more than its limit free, while its used and free blocks together fit in room bytes.
+func (p *Pool) SetRoom(room int64) {
+	p.mu.Lock()
+	p.room = room
+	limit := p.freeLimit()
+	p.mu.Unlock()
+	p.Trim(limit)
+}
+
+// freeLimit returns the free bytes that may stay mapped. The caller holds mu.
+func (p *Pool) freeLimit() int64 { return max(p.limit, min(p.room-p.stats.Used, maxFree)) }
 
 // Trim returns the free memory above limit bytes to the operating system. It starts with the class that was wanted
 // least recently. The class with the most is often the one that a checkpoint has just released, which is needed next.

@@ -214,3 +214,23 @@ func TestPool_KeepsTheSizeInUseEvenIfItHasTheMost(t *testing.T) {
 		t.Errorf("%d allocations mapped memory, want only the 16 of the first round", s.Cold)
 	}
 }
+
+func TestPool_KeepsMoreWhileThereIsRoom(t *testing.T) {
+	p := New(1<<20, 0)
+	defer p.Close()
+	p.SetRoom(8 << 20)
+	var list []*event.Buffer
+	for range 10 {
+		list = append(list, p.Alloc(1<<20))
+	}
+	for _, b := range list[2:] {
+		release(p, b)
+	}
+	if s := p.Stats(); s.Free != 6<<20 {
+		t.Errorf("with room for 8 MiB and 2 MiB in use: %+v", s)
+	}
+	p.SetRoom(0)
+	if s := p.Stats(); s.Free != 1<<20 {
+		t.Errorf("without room: %+v", s)
+	}
+}
