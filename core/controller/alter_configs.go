@@ -194,7 +194,7 @@ func checkResource(im *metadata.Image, r *event.ConfigAlteration) *rejection {
 		}
 		if brokerNamed(im, r.Name) == nil {
 			return reject(event.CodeInvalidRequest,
-				"No broker %q is registered: use a broker ID, or \"\" for all brokers.",
+				"No broker %q is registered: name a registered broker, or none for all brokers.",
 				r.Name)
 		}
 	case event.ResourceGroup: // the group need not exist

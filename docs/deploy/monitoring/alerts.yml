@@ -52,6 +52,15 @@ groups:
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync"
           description: Find it with `highwater topic describe`. Check `highwater cluster status --restart N` before any restart.
+      - alert: HighwaterHealingBlocked
+        expr: >-
+          max by (job, reason) (highwater_healing_waiting{reason=~"no-spare-.*|no-space|nothing-to-move|move-stalled"}
+          or highwater_healing_paused{reason="too-many-down"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} cannot heal itself ({{ $labels.reason }})"
+          description: "`highwater cluster status` says what self-healing needs."
       - alert: HighwaterPartitionsDamaged
         expr: sum without (found) (highwater_partitions_offline) > 0
         for: 1m

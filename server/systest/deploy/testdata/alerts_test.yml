@@ -14,6 +14,8 @@ tests:
       - {series: 'highwater_mirror_lag_seconds{instance="b",mirror="m",topic="t"}', values: 0+40x30}
       - {series: 'highwater_mirror_stopped_partitions{instance="b",mirror="m",topic="t"}', values: 0x12 1x18}
       - {series: 'highwater_mirror_problems{instance="b",mirror="m"}', values: 0x30}
+      - {series: 'highwater_healing_waiting{instance="b",reason="no-spare-broker"}', values: 3x30}
+      - {series: 'highwater_healing_waiting{instance="b",reason="queued"}', values: 3x30}
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 10m
@@ -28,3 +30,4 @@ tests:
           - {labels: '{alertname="HighwaterBackupOld"}', value: 1}
           - {labels: '{alertname="HighwaterMirrorLagging"}', value: 1}
           - {labels: '{alertname="HighwaterMirrorIncomplete"}', value: 1}
+          - {labels: '{alertname="HighwaterHealingBlocked"}', value: 1}

@@ -130,7 +130,7 @@ func (b *Broker) Launch(t testing.TB) {
 	b.cmd = exec.Command(b.binary, args...)
 	b.cmd.Env = environment()
 	b.cmd.Stdout, b.cmd.Stderr = b.log, b.log
-	if err := b.cmd.Start(); err != nil {
+	if err := StartChild(b.cmd); err != nil {
 		b.cmd = nil
 		t.Fatal(err)
 	}

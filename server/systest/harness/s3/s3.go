@@ -121,7 +121,7 @@ func (s *Server) Start(t testing.TB) {
 		"HOME=" + filepath.Dir(s.log), "MINIO_ROOT_USER=" + Key, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_BROWSER=off",
 		"MINIO_UPDATE=off", "AWS_ACCESS_KEY_ID=" + Key, "AWS_SECRET_ACCESS_KEY=" + Secret,
 	}
-	if err := s.cmd.Start(); err != nil {
+	if err := process.StartChild(s.cmd); err != nil {
 		t.Fatal(err)
 	}
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
