@@ -69,10 +69,14 @@ func encodeMetadata(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closin
 		r.Denied)
 	resp.ClusterID = &r.ClusterID
 	resp.ControllerID = int32(r.Controller)
+	resp.Brokers = make([]kmsg.MetadataResponseBroker, 0, len(r.Brokers))
 	for i := range r.Brokers {
 		if b := &r.Brokers[i]; !b.Fenced {
 			to := kmsg.NewMetadataResponseBroker()
-			to.NodeID, to.Host, to.Port, to.Rack = int32(b.Node), b.Host, b.Port, text(b.Rack)
+			to.NodeID, to.Host, to.Port = int32(b.Node), b.Host, b.Port
+			if b.Rack != "" {
+				to.Rack = &b.Rack
+			}
 			resp.Brokers = append(resp.Brokers, to)
 		}
 	}
@@ -93,6 +97,18 @@ func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataRes
 		to.Topic = nil // unknown topic ID
 	}
 	to.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
+	total := 0
+	for i := range t.Partitions {
+		total += len(t.Partitions[i].Replicas) + len(t.Partitions[i].ISR) + len(t.Partitions[i].Offline)
+	}
+	shared := make([]int32, 0, total) // one allocation for all lists of the topic
+	list := func(ids []event.NodeID) []int32 {
+		start := len(shared)
+		for _, id := range ids {
+			shared = append(shared, int32(id))
+		}
+		return shared[start:]
+	}
 	for i := range t.Partitions {
 		from, p := &t.Partitions[i], kmsg.NewMetadataResponseTopicPartition()
 		p.ErrorCode, p.Partition = int16(from.Code), from.Partition
@@ -100,7 +116,7 @@ func describedTopic(t *event.MetadataTopicReply, version int16) kmsg.MetadataRes
 			p.ErrorCode = int16(event.CodeLeaderNotAvailable)
 		}
 		p.Leader, p.LeaderEpoch = int32(from.Leader.Node), from.Leader.Epoch
-		p.Replicas, p.ISR, p.OfflineReplicas = nodes(from.Replicas), nodes(from.ISR), nodes(from.Offline)
+		p.Replicas, p.ISR, p.OfflineReplicas = list(from.Replicas), list(from.ISR), list(from.Offline)
 		to.Partitions[i] = p
 	}
 	return to
