@@ -17,7 +17,7 @@ import (
 //	core/store:            stage -> record -> move -> record        resumes after a crash once first recorded
 //	broker with m shards:  started by the caller afterwards         registers the new directories
 //
-// The first stage performs all the usual startup checks, but accepts no connections.
+// The first stage performs all the usual startup checks, but accepts no connections and appends no records.
 type Reshard struct {
 	from, to int
 	old      *Broker // nil once it has stopped

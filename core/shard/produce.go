@@ -256,6 +256,10 @@ func (s *Shard) produceRejection(p *partition, acks int16) (r event.ProduceParti
 		return s.storageErrorReply(), true
 	case s.store.State() != store.Ready || p.divergesFromTier():
 		return notLeaderReply(p.replica.LeaderHint()), true
+	case s.cfg.Store.Consolidate:
+		// The store is only open to be resharded. It may stay ready for long, and no client can reach the coordinators,
+		// so they must not record that sessions or transactions have timed out.
+		return notLeaderReply(unknownLeader()), true
 	case p.replica.Role() != replica.Leader:
 		r := notLeaderReply(p.replica.LeaderHint())
 		r.Reason = p.replica.Reason()
