@@ -125,7 +125,7 @@ var policy = []row{
 	{"server/systest/smoke", "server/systest/harness/*", "", "the smoke tests use only clients and the binary"},
 	{"server/systest/backup", "server/admin server/backup server/objectstore server/systest/harness/*",
 		"github.com/twmb/franz-go golang.org/x/sync", "the backup tests use clients, the binary and its output types"},
-	{"server/systest/healing", "server/admin server/systest/harness/*", "github.com/twmb/franz-go golang.org/x/sys",
+	{"server/systest/healing", "server/admin server/systest/harness/*", "github.com/twmb/franz-go",
 		"the tests of self-healing read the status that the binary prints"},
 	{"server/systest/deploy", "server/systest/harness/*", "go.yaml.in/yaml",
 		"the deployment tests read the shipped files and run the binary"},

@@ -313,10 +313,11 @@ func TestPartialRequests_BoundedMemory(t *testing.T) {
 		roundTrip[*kmsg.MetadataResponse](w, metadataRequest(target))
 		conns = append(conns, w)
 	}
-	closed := make(chan bool, connections)
+	// After 30 s, the broker closes any partial request, whether or not others need its memory.
+	closed, deadline := make(chan bool, connections), time.Now().Add(28*time.Second)
 	for _, w := range conns {
 		go func() {
-			if err := w.conn.SetDeadline(time.Now().Add(3 * timeout)); err != nil {
+			if err := w.conn.SetDeadline(deadline); err != nil {
 				closed <- false
 				return
 			}
@@ -328,7 +329,7 @@ func TestPartialRequests_BoundedMemory(t *testing.T) {
 		}()
 	}
 	ended := 0
-	for range connections {
+	for i := 0; i < connections && ended < connections/2; i++ {
 		if <-closed {
 			ended++
 		}

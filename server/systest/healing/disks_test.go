@@ -1,7 +1,6 @@
 package healing
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
@@ -97,21 +95,20 @@ func TestSlowDisk(t *testing.T) {
 // Other files fill the disk of one broker, whose replicas then go to a spare broker.
 func TestFillingDisk(t *testing.T) {
 	testsize.Require(t, testsize.Nightly, "starts four more brokers")
-	disk, data := device.New(t, "ext4"), process.DataDirs(t, 4)
-	data[0] = filepath.Join(disk.Dir, "data")
-	const fullPercent = 90
-	var fs unix.Statfs_t
-	target.Must(t, unix.Statfs(filepath.Dir(data[1]), &fs))
-	if fs.Bavail < fs.Blocks/100*(100-fullPercent+12) {
-		t.Skip("the other brokers' disk is too full to be a target")
+	// Every broker has its own device, because the host's file system may be too full to be a target.
+	var disks []*device.Disk
+	var data []string
+	for i := range 4 {
+		disks = append(disks, device.New(t, "ext4"))
+		data = append(data, filepath.Join(disks[i].Dir, "data"))
 	}
-	c := start(t, data, fmt.Sprint("self.healing.disk.full.percent=", fullPercent), "log.segment.bytes=1048576")
+	c := start(t, data, "log.segment.bytes=1048576")
 	_, verify := startLoad(t, c, ledger.Config{
 		Partitions: 8, Clients: 2, Window: 100, Size: 1000, Burst: 2, Pause: 20 * time.Millisecond,
 	})
 	awaitStatus(t, c, "a healthy cluster", isHealthy)
 
-	target.Must(t, disk.Fill(100<<20)) // of 1 GiB, and half of that is reserved for root
+	target.Must(t, disks[0].Fill(100<<20)) // of 1 GiB, and half of that is reserved for root
 	awaitStatus(t, c, "an empty broker 1", func(s *admin.Cluster) bool {
 		return isHealthy(s) && s.Brokers[0].Replicas == 0 && hasNote(s.Healing.Waits, "nothing-to-move", 1)
 	})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -184,9 +185,11 @@ func (d *Disk) PowerOff(t testing.TB) {
 		return // the loop device detaches when the last user of the mount exits
 	}
 	backing := fmt.Sprintf("/sys/block/%s/loop/backing_file", filepath.Base(d.loop))
+	// Another disk may take the loop device at once, and only the directory tells their files apart.
+	ours := strings.TrimPrefix(d.file(), filepath.Clean(os.TempDir()))
 	for begun := time.Now(); time.Since(begun) < 10*time.Second; time.Sleep(time.Millisecond) {
 		text, err := os.ReadFile(backing)
-		if err != nil || filepath.Base(string(text[:max(0, len(text)-1)])) != filepath.Base(d.file()) {
+		if err != nil || !strings.HasSuffix(strings.TrimSpace(string(text)), ours) {
 			return
 		}
 	}
