@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares the simulator's events per CPU second in this tree with those of an earlier commit. It uses those of the
-# first COUNT seeds of the profile replicas that have three brokers in both, and runs the two builds in turn.
+# first COUNT seeds of the profile replicas that have three brokers in both, and runs the two builds at once.
 # Usage: docs/benchmarks/simulator.sh [COMMIT [COUNT [ROUNDS]]]
 # OLD and NEW may name binaries that are already built, and SEEDS the list that an earlier comparison has printed.
 set -euo pipefail
@@ -37,10 +37,18 @@ rate() {
 			printf "%d", total["events_per_s"] * total["wall"] / total["cpu"]
 		}'
 }
+
+# The speed of a shared host changes from minute to minute, so both builds run at the same time. Where taskset exists,
+# they also share one CPU, because the CPUs of a virtual machine can differ in speed.
+if command -v taskset >/dev/null; then
+	taskset -cp "$(taskset -cp $$ | sed 's/.*[ ,-]//')" $$ >/dev/null
+fi
 for _ in $(seq "$rounds"); do
-	old=$(rate "$OLD")
+	rate "$OLD" >"$dir/old-rate" &
 	new=$(rate "$NEW")
-	echo "$old $new" | awk '{ printf "events per CPU second: old %d, new %d, ratio %.2f\n", $1, $2, $2 / $1 }'
+	wait $!
+	echo "$(cat "$dir/old-rate") $new" |
+		awk '{ printf "events per CPU second: old %d, new %d, ratio %.2f\n", $1, $2, $2 / $1 }'
 done | tee "$dir/rounds"
 awk '{ print $NF }' "$dir/rounds" | sort -n |
 	awk '{ r[NR] = $1 } END { printf "median ratio: %.2f\n", (r[int((NR + 1) / 2)] + r[int(NR / 2) + 1]) / 2 }'

@@ -46,5 +46,7 @@
 // A sync may fail and drop dirty data (FailSync). Subtrees can be copied and restored (snapshot.go). Disks that
 // ignore syncs are not modelled.
 //
+// The disks of consecutive runs can keep their contents in the same memory (arena.go).
+//
 // Start reading at disk.go, then crash.go.
 package disk
