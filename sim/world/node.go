@@ -72,7 +72,7 @@ type node struct {
 
 func newNode(w *World, id int) *node {
 	n := &node{
-		w: w, id: id, disk: disk.New(), backups: map[int]backup{},
+		w: w, id: id, disk: disk.NewIn(w.arena), backups: map[int]backup{},
 		partitionedUntil: make([]event.Time, w.plan.Header.NodeCount()),
 		blocks:           make([]linkBlock, w.plan.Header.NodeCount()),
 	}
@@ -102,7 +102,7 @@ func (n *node) boot() {
 	n.remountDirs()
 	n.changeDisks()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
-	n.heap = &heap{free: &w.free}
+	n.heap = &heap{free: &w.free, arena: w.arena}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
 	if len(w.nodes) > 1 {
 		n.peerAPI = api.NewForBrokers(api.Config{})
@@ -208,7 +208,11 @@ const retentionCheckKey = "log.retention.check.interval.ms"
 func (w *World) Config(node int, seed uint64) broker.Config {
 	c := w.nodes[node].config(seed, false)
 	for _, s := range append(pointersTo(c.Shards), &c.Metadata) {
-		s.Alloc = func(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) }
+		s.Alloc = func(size int) *event.Buffer {
+			b := w.arena.Take(size)
+			clear(b)
+			return event.NewBuffer(b, event.Machine{})
+		}
 	}
 	return c
 }
