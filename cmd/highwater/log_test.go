@@ -293,6 +293,26 @@ func TestLogDump_MarksDeletedBatches(t *testing.T) {
 	}
 }
 
+// A sparse segment is intact, also if only it or its partition is named.
+func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
+	testsize.Require(t, testsize.CI, "writes 160 MB")
+	t.Parallel()
+	data := t.TempDir()
+	runBroker(t, data, 1, strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s "+
+		"--warmup 0s --limits-for 0 --keep"))
+	if sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")); len(sets) == 0 {
+		t.Skip("the disk is too slow for the broker to retain chunks")
+	}
+	segments, _ := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.log")) // a valid pattern
+	for _, file := range segments {
+		for _, args := range [][]string{{"log", "verify", filepath.Dir(file)}, {"log", "dump", file}} {
+			if code, _, stderr := runCommand(args...); code != cli.ExitOK {
+				t.Fatalf("%v: exit %d, %s", args, code, stderr)
+			}
+		}
+	}
+}
+
 func TestLogDump(t *testing.T) {
 	dir := writePartitionDir(t, slices.Concat(batchAt(0, 0, 3), batchAt(3, 1, 2)))
 	code, stdout, _ := runCommand("log", "dump", dir)

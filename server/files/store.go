@@ -27,6 +27,34 @@ func ReadStoreWithoutJournal(root string, m event.Machine) (*store.Files, error)
 	return r.read(m), r.err
 }
 
+// A FillFunc puts the bytes that are stored in retained journal chunks into p, which holds the bytes of a segment file
+// from pos on. Its results are those of store.RetainedRanges.Fill.
+type FillFunc func(p []byte, pos int64) (n int, err error)
+
+// FindRetained returns the FillFunc of the segment file at path, according to the checkpoint of the store that contains
+// it. It returns nil if path is not that of a segment in a store.
+func FindRetained(path string) (FillFunc, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	partitionDir := filepath.Dir(path)
+	storeDir := filepath.Dir(filepath.Dir(partitionDir))
+	m, isStore := ParseStore(filepath.Base(storeDir))
+	partition, isPartition := Parse(event.File{Kind: event.DirTopics, Store: m}, filepath.Base(partitionDir))
+	segment, isSegment := Parse(partition, filepath.Base(path))
+	if !isStore || !isPartition || !isSegment {
+		return nil, nil
+	}
+	found, err := ReadStoreWithoutJournal(filepath.Dir(storeDir), m)
+	if err != nil {
+		return nil, err
+	}
+	x := store.Examine(found)
+	ranges := x.Retained(segment)
+	return func(p []byte, pos int64) (int, error) { return ranges.Fill(p, pos, found.Segment) }, nil
+}
+
 // ListPartitions returns the partitions that have a directory in m's store, in name order. It skips those pending
 // deletion.
 func ListPartitions(root string, m event.Machine) ([]event.TP, error) {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/server/files"
 )
 
 // maxBatchBytes is the largest batch that a segment can hold. A larger length field indicates corruption.
@@ -48,17 +49,29 @@ type segmentReader struct {
 }
 
 func openSegment(s segment) (*segmentReader, error) {
+	fill, err := s.findRetained()
+	if err != nil {
+		return nil, err
+	}
 	file, err := os.Open(s.path)
 	if err != nil {
 		return nil, err
 	}
 	var in io.Reader = file
-	if s.store != nil {
-		in = &filledFile{file: file, segment: s}
+	if fill != nil {
+		in = &filledFile{file: file, fill: fill}
 	}
 	return &segmentReader{
 		file: file, in: bufio.NewReaderSize(in, 1<<20), limit: s.written, alone: s.store == nil && isSparse(file),
 	}, nil
+}
+
+// findRetained returns the function that fills the holes of s, or nil if s is outside a store.
+func (s segment) findRetained() (files.FillFunc, error) {
+	if s.store == nil {
+		return files.FindRetained(s.path)
+	}
+	return func(p []byte, pos int64) (int, error) { return s.store.Retained.Fill(p, pos, s.read) }, nil
 }
 
 // isSparse reports whether less space is allocated for a file than its size needs.
@@ -74,7 +87,7 @@ func isSparse(file *os.File) bool {
 // filledFile reads a segment file, and takes the bytes of its holes from retained journal chunks.
 type filledFile struct {
 	file     *os.File
-	segment  segment
+	fill     files.FillFunc
 	position int64
 	err      error // why the bytes at position are unavailable
 }
@@ -84,7 +97,7 @@ func (f *filledFile) Read(p []byte) (int, error) {
 		return 0, f.err
 	}
 	n, err := f.file.Read(p)
-	n, f.err = f.segment.store.Retained.Fill(p[:n], f.position, f.segment.read)
+	n, f.err = f.fill(p[:n], f.position)
 	f.position += int64(n)
 	return n, err
 }

@@ -49,9 +49,9 @@ func newLogVerify() *cobra.Command {
 segment. A shard or metadata directory that is missing, swapped or restored from an older copy also
 counts as damage. No file is modified. The exit code is 10 if damage is found.
 
-The argument may also be a partition directory or a single segment file. The journal and checkpoints
-are then unavailable, so a partial batch at the end of the last segment is reported as a note, not
-as damage.`,
+The argument may also be a partition directory or a single segment file. The journal is then not
+replayed, so a partial batch at the end of the last segment is reported as a note, not as damage.
+Leave such files in their data directory: some of their records may be in retained journal chunks.`,
 		Args: cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			found, err := readOffline(args[0])

@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
 )
 
@@ -62,7 +60,7 @@ func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 		if hashes[name] == nil {
 			hashes[name] = sha256.New()
 		}
-		data, err := readSegment(b.Data, file)
+		data, err := readSegment(file)
 		if err != nil {
 			t.Fatal(fmt.Errorf("read a log: %w", err))
 		}
@@ -76,23 +74,18 @@ func hashLogs(t testing.TB, b *Broker) map[string]logDigest {
 }
 
 // readSegment returns the bytes of the segment at path, including those in retained journal chunks.
-func readSegment(root, path string) ([]byte, error) {
+func readSegment(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	dir := filepath.Dir(path)
-	m, _ := files.ParseStore(filepath.Base(filepath.Dir(filepath.Dir(dir))))
-	partition, _ := files.Parse(event.File{Kind: event.DirTopics, Store: m}, filepath.Base(dir))
-	segment, ok := files.Parse(partition, filepath.Base(path))
-	if !ok {
-		return nil, fmt.Errorf("%s is not the path of a segment", path)
-	}
-	found, err := files.ReadStoreWithoutJournal(root, m)
+	fill, err := files.FindRetained(path)
 	if err != nil {
 		return nil, err
 	}
-	x := store.Examine(found)
-	_, err = x.Retained(segment).Fill(data, 0, found.Segment)
+	if fill == nil {
+		return nil, fmt.Errorf("%s is not the path of a segment", path)
+	}
+	_, err = fill(data, 0)
 	return data, err
 }
