@@ -172,6 +172,7 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 
 // keepWritten caches the batches of a segment write, unless they use little of its buffer.
 func (rc *readCache) keepWritten(p *Partition, f *segmentFile, pos int64, data []byte, memory *event.Buffer) {
+	rc.expireReloads()
 	l := &rc.main
 	if rc.cfg.CacheReadAge > 0 && rc.now >= p.cacheUntil {
 		l = &rc.transient
@@ -226,13 +227,18 @@ func (rc *readCache) noteServed(x *span, n, end int64) {
 // noteLoaded records that the bytes [from, to) of a segment were read into the cache. If that has happened before, the
 // transient list was too short, and grows by as much.
 func (rc *readCache) noteLoaded(cf *cachedFile, from, to int64) {
-	if rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
-		rc.reloaded = 0
-	}
+	rc.expireReloads()
 	if from+(readAheadDepth+1)*rc.cfg.MaxReadBytes < cf.loadedTo { // loads that read ahead complete in any order
 		rc.reloaded, rc.reloadedAt = min(rc.reloaded+to-from, rc.cfg.CacheBytes), rc.now
 	}
 	cf.loadedTo = max(cf.loadedTo, to)
+}
+
+// expireReloads returns the transient list to its usual limit once readers have stopped missing it.
+func (rc *readCache) expireReloads() {
+	if rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
+		rc.reloaded = 0
+	}
 }
 
 func (rc *readCache) remove(x *span) {
@@ -261,7 +267,10 @@ func (rc *readCache) evict(out *event.Buf) {
 		limit = 0
 	}
 	transientLimit := min(limit/probationShare, maxTransient) + rc.reloaded
-	for rc.transient.bytes > transientLimit || rc.transient.bytes > 0 && rc.size() > limit {
+	// The list takes only unused space, unless readers have missed it. Then it shares the quarter of probation.
+	protected := min(rc.reloaded, limit/probationShare)
+	for rc.transient.bytes > transientLimit ||
+		rc.transient.bytes > 0 && rc.size() > limit && rc.transient.bytes+rc.probation.bytes > protected {
 		rc.remove(rc.transient.oldest)
 	}
 	for rc.size() > limit {

@@ -68,6 +68,51 @@ func TestReadCache_KeepsAScanOnlyIfItIsRepeated(t *testing.T) {
 	}
 }
 
+// A full cache must admit a range that is read repeatedly, but a range that does not fit may displace only a quarter.
+func TestReadCache_RepeatedScansOfAFullCache(t *testing.T) {
+	const batches, cacheBytes = 400, 1 << 20
+	for _, c := range []struct {
+		scanned int
+		fits    bool
+	}{{50, true}, {batches, false}} {
+		w := newColdWorld(t, batches, cacheBytes)
+		w.store.cfg.DirectBytes, w.store.cfg.DirectWrites, w.store.cfg.CacheReadAge = 8<<10, 4, 600*event.Second
+		w.readCached(batches-1, batches)
+		for range 100 {
+			w.appendAndFlush(14_000)
+		}
+		rc := &w.store.reader.cache
+		if rc.main.bytes < cacheBytes*9/10 {
+			t.Fatalf("the writes filled only %d bytes", rc.main.bytes)
+		}
+		var read int64
+		for range 4 {
+			read = w.readCached(0, c.scanned)
+		}
+		if (read == 0) != c.fits || rc.main.bytes < cacheBytes*7/10 {
+			t.Errorf("%d batches: the last scan read %d bytes from disk, and left %d in the main list", c.scanned, read,
+				rc.main.bytes)
+		}
+	}
+}
+
+// Writes that nobody reads must not keep the memory that a reader once needed.
+func TestReadCache_ShrinksAfterRepeatedScansEnd(t *testing.T) {
+	const batches = 400
+	w := newColdWorld(t, batches, 2<<20)
+	w.store.cfg.DirectBytes, w.store.cfg.DirectWrites, w.store.cfg.CacheReadAge = 8<<10, 4, 600*event.Second
+	w.readCached(0, batches)
+	w.readCached(0, batches)
+	w.now += 601 * event.Second
+	w.turn()
+	for range 100 {
+		w.appendAndFlush(14_000)
+	}
+	if size := w.store.CacheStats().Bytes; size > 600<<10 {
+		t.Errorf("the cache still holds %d bytes", size)
+	}
+}
+
 // A shard reads for its followers after the store's turn has ended. No event may be needed to evict what they leave.
 func TestReadCache_RequestsATickToEvictAfterARead(t *testing.T) {
 	const batches, cacheBytes = 400, 256 << 10
