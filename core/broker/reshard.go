@@ -88,6 +88,16 @@ func (m *Reshard) Shards() (from, to int) { return m.from, m.to }
 // Progress returns the number of partitions moved and the total to move. Both are 0 until the total is known.
 func (m *Reshard) Progress() (moved, total int) { return m.stores.Progress() }
 
+// RetainedBytes returns the bytes that must still be copied from retained journal chunks to segments.
+func (m *Reshard) RetainedBytes() (n int64) {
+	if m.old != nil {
+		for _, w := range m.old.Workers() {
+			n += w.shard.Stats().Store.Retained.Live
+		}
+	}
+	return n
+}
+
 // Step applies one event.
 func (m *Reshard) Step(ev *event.Event, out *event.Buf) {
 	if m.halting {

@@ -73,8 +73,8 @@ func (l *Loop) handleCQE(userData uint64, result int32) {
 	how, err := op.advance(result, l.c.Mode)
 	switch {
 	case err != nil && op.effect.Op == event.OpReadFile:
-		// The kernel merges adjacent reads that are submitted together, so one unreadable block fails its neighbors too,
-		// such as the other slot of a hard state. The portable loop repeats each read by itself.
+		// The kernel merges adjacent reads that are submitted together, so one unreadable block fails its neighbors
+		// too, such as the other slot of a hard state. The portable loop repeats each read by itself.
 		l.fallBackSlot(slot)
 	case how == stepDone:
 		o := completion{ev: op.event(err, l.c.Status), handle: op.handle, err: err}

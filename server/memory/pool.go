@@ -32,8 +32,8 @@ type Stats struct {
 	Cold int64 // number of allocations that found no free block
 }
 
-// New returns a pool that keeps up to limit free bytes for reuse, or what SetRoom allows. It prefaults up to warm bytes,
-// in block sizes typical of a loaded broker.
+// New returns a pool that keeps up to limit free bytes for reuse, or what SetRoom allows. It prefaults up to warm
+// bytes, in block sizes typical of a loaded broker.
 func New(limit, warm int64) *Pool {
 	p := &Pool{limit: limit, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	for left, size := warm, int64(largestWarm); size >= smallestWarm; size /= 2 {

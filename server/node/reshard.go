@@ -115,9 +115,13 @@ type reshardLogger struct {
 // Step implements stateMachine.
 func (t *reshardLogger) Step(ev *event.Event, out *event.Buf) {
 	t.Reshard.Step(ev, out)
-	moved, total := t.Progress()
-	if total > 0 && (!t.planned || time.Since(t.loggedAt) > progressInterval) {
+	due := time.Since(t.loggedAt) > progressInterval
+	switch moved, total := t.Progress(); {
+	case total > 0 && (!t.planned || due):
 		t.planned, t.loggedAt = true, time.Now()
 		t.log.Info("resharding in progress", "moved", moved, "partitions", total)
+	case due && t.RetainedBytes() > 0:
+		t.loggedAt = time.Now()
+		t.log.Info("resharding is copying retained journal chunks", "remaining_bytes", t.RetainedBytes())
 	}
 }
