@@ -15,10 +15,7 @@ import (
 
 func (g *consumerGroup) join(call *coordinator.Call, req *event.JoinGroup) event.Code {
 	if g.empty() {
-		g.erase()
-		classic := newClassicGroup(g.group)
-		g.group.membership = classic
-		return classic.join(call, req)
+		return g.downgradeEmpty().join(call, req)
 	}
 
 	_, hasCommonProtocol := g.support.firstCommon(req.Protocols, g.classics)

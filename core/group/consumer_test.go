@@ -217,3 +217,38 @@ func TestMigration_Refused(t *testing.T) {
 		h.is("heartbeat", old.heartbeat(), event.CodeNone)
 	}
 }
+
+// A KIP-848 group accepts any member ID, so only the epoch tells two memberships with the same ID apart.
+func TestMigration_EmptyGroupKeepsItsGeneration(t *testing.T) {
+	h := newHarness(t)
+	h.stable("")[0].leave()
+	old := h.stable("")[0]
+	delayed := *old
+	old.leave()
+	h.consumer("b", "").expect("5 [0 1 2 3 4 5] Stable")
+	h.is("join with the old member ID", old.join(), event.CodeNone)
+	h.is("commit of the earlier membership", delayed.commit("t", 9), event.CodeIllegalGeneration)
+}
+
+func TestMigration_EmptyGroupKeepsItsEpoch(t *testing.T) {
+	h := newHarness(t)
+	a := h.consumer("a", "")
+	a.expect("2 [0 1 2 3 4 5] Stable")
+	a.Epoch = event.EpochLeave
+	a.expect("-1 [] Empty")
+	visitor := h.classic("")
+	visitor.RequireMemberID = true
+	h.is("first join", visitor.join(), event.CodeMemberIDRequired)
+	h.Reload()
+	h.consumer("a", "").expect("4 [0 1 2 3 4 5] Stable")
+}
+
+func TestMigration_DowngradeKeepsTheEpochOfALeaver(t *testing.T) {
+	h := newHarness(t)
+	h.stable("")
+	b := h.consumer("b", "")
+	b.expect("2 [] Reconciling")
+	b.Epoch = event.EpochLeave
+	b.expect("-1 [] PreparingRebalance")
+	h.consumer("b", "").expect("3 [] Reconciling")
+}

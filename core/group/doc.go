@@ -83,6 +83,8 @@
 //	G-14  The lookup tables and totals of a group cover exactly its members and offsets.
 //	G-15  An offset follows its topic into the trash and out of it, and never replaces that of another stored topic.
 //	G-16  The targets of a streams group have each task once as active, and at most once in each process.
+//	G-17  A change between the classic and the KIP-848 type reuses no generation or epoch, so a member that joins
+//	      again with its old ID cannot commit under its earlier membership. (checked in simulation)
 //
 // Stored epochs and assignments come from a disk, so the package asserts nothing about their values. It does not
 // replicate or retry writes (core/coordinator), authorize requests, or track the records of share groups (core/share).

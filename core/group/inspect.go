@@ -60,6 +60,9 @@ type ShareView struct {
 // IDs returns the IDs of all groups, sorted.
 func (c *Coordinator) IDs() []string { return slices.Sorted(maps.Keys(c.groups)) }
 
+// Has reports whether a group exists.
+func (c *Coordinator) Has(id string) bool { return c.groups[id] != nil }
+
 // View returns the state of a group.
 func (c *Coordinator) View(id string) View {
 	g := c.groups[id]

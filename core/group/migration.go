@@ -23,6 +23,8 @@ func (c *Coordinator) upgrade(req *event.ConsumerHeartbeat) (*consumerGroup, eve
 
 	// The new membership is built and checked first, so that a failure leaves the classic group as it was.
 	g := newConsumerGroup(base)
+	g.epoch = max(old.generation, 1) // G-17
+	g.assignmentEpoch = g.epoch
 	if !old.empty() {
 		err := g.adoptMembers(old)
 		if err != nil {
@@ -57,8 +59,6 @@ func (g *consumerGroup) adoptMembers(old *classicGroup) error {
 		return fmt.Errorf("its protocol type is %s", old.protocolType)
 	}
 
-	g.epoch = max(old.generation, 1)
-	g.assignmentEpoch = g.epoch
 	for _, classic := range old.members {
 		err := g.adoptMember(classic)
 		if err != nil {
@@ -114,6 +114,16 @@ func (g *consumerGroup) adoptMember(classic *classicMember) error {
 	return nil
 }
 
+// downgradeEmpty converts a group without members to a classic one, and returns that.
+func (g *consumerGroup) downgradeEmpty() *classicGroup {
+	g.erase()
+	classic := newClassicGroup(g.group)
+	classic.generation = g.epoch // G-17
+	g.group.membership = classic
+	classic.store() // The record fits, because it has no members.
+	return classic
+}
+
 // downgradeIfAllClassic converts the group to a classic one, and starts a rebalance, once no KIP-848 member is left.
 func (g *consumerGroup) downgradeIfAllClassic() {
 	allClassic := !g.empty() && g.classics >= len(g.members)
@@ -122,13 +132,12 @@ func (g *consumerGroup) downgradeIfAllClassic() {
 	}
 
 	classic := newClassicGroup(g.group)
+	classic.generation = g.assignmentEpoch // No member has had a later epoch, including those that have left (G-17).
 	for _, m := range g.sortedMembers() {
 		// A join checks this, but members that were loaded from the log have passed no check (G-4).
 		if _, ok := g.support.firstCommon(m.protocols, g.classics); !ok {
 			return
 		}
-
-		classic.generation = max(classic.generation, m.epoch)
 
 		classic.add(&classicMember{
 			Member: m.Member, client: m.client, sessionMs: m.sessionMs, rebalanceMs: m.rebalanceMs,

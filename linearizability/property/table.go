@@ -375,8 +375,8 @@ var table = []Property{
 			"and the end of the retention time reset. A replaced coordinator may return its last value, but not " +
 			"with RequireStable."},
 	{Name: PartitionHandover, Was: "O75", KillsMutants: true,
-		Statement: "A commit is rejected once the partition has moved to another member, also if the group is " +
-			"deleted or changes type."},
+		Statement: "A commit is rejected once the partition has moved to another member, also if the group " +
+			"changes type, or is deleted and the sender has not joined again with the same member ID."},
 	{Name: StaticFencing, Was: "O76", KillsMutants: true,
 		Statement: "A static member is fenced only after another process has joined with its instance ID."},
 	{Name: GroupConvergence, Was: "O77", KillsMutants: true,

@@ -1,10 +1,12 @@
 package check
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/linearizability/model"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -43,6 +45,10 @@ type observedGroup struct {
 	// latest holds the member ID of each instance, unless a later request may have replaced it.
 	latest map[string]admission
 	joins  map[string]event.Body // by instance: the last request that may give it a new member ID
+	// Event numbers: the last step of a coordinator that did not have the group, and the last join of each member ID.
+	absentAt uint64
+	joinedAt map[string]uint64
+	returns  []admission // the first joins of known member IDs after a deletion, under the name in GroupOp.Member
 }
 
 // staleResponse is a response of a coordinator that had been replaced. Both fields are event numbers.
@@ -59,6 +65,7 @@ func newGroupChecker() *groupChecker {
 	for _, id := range workload.Groups() {
 		c.groups[id] = &observedGroup{
 			deposed: map[int][]staleResponse{}, latest: map[string]admission{}, joins: map[string]event.Body{},
+			joinedAt: map[string]uint64{},
 		}
 	}
 	return c
@@ -120,17 +127,46 @@ func (c *groupChecker) onEvent(w *world.World, node int, ev *event.Event) {
 			delete(g.latest, m.InstanceID)
 		}
 	}
+	if _, g := c.groupOf(req); g != nil {
+		g.noteJoin(req, w.Event())
+	}
 }
 
-// Stepped implements event.Observer. It notes whether a coordinator of the group that changes type knows the topic.
+// noteJoin notes whether req brings a member ID of a deleted group to its successor.
+func (g *observedGroup) noteJoin(req event.Body, now uint64) {
+	m, isNew := senderOf(req)
+	if _, classic := req.(*event.JoinGroup); m.MemberID == "" || !isNew && !classic {
+		return
+	}
+	if last := g.joinedAt[m.MemberID]; last != 0 && last < g.absentAt {
+		g.returns = append(g.returns, admission{cmp.Or(m.InstanceID, m.MemberID), now})
+	}
+	g.joinedAt[m.MemberID] = now
+}
+
+// mayBeCurrent reports whether the sender of a commit has since joined a new group with the same member ID. That group
+// counts its epochs from the start, so the commit may be the same request as one of the new membership.
+func (g *observedGroup) mayBeCurrent(commit *workload.GroupOp) bool {
+	return slices.ContainsFunc(g.returns, func(r admission) bool {
+		return r.memberID == commit.Member && commit.Assigned < r.at && r.at < commit.Return
+	})
+}
+
+// Stepped implements event.Observer. It notes whether a coordinator has its groups, and knows their topic.
 func (c *groupChecker) Stepped(ev *event.Event, _ []event.Effect) {
 	if ev.To.Role != event.RoleGroups {
 		return
 	}
 	runtime, _, _ := c.w.Broker(c.node).Coordinators(int(ev.To.Index))
 	for p := range runtime.Loaded() {
+		for _, id := range []string{workload.ConsumerGroup, workload.MigratingGroup} {
+			g := c.groups[id]
+			if g.partition != nil && g.partition.TP == p.TP() && !p.State().(*group.Coordinator).Has(id) {
+				g.absentAt = c.w.Event()
+			}
+		}
 		if p.Image().TopicNamed(c.w.Plan().Header.Topics[0].Name) != nil {
-			return
+			continue
 		}
 		if tp, _ := world.GroupPartition(p.Image(), workload.MigratingGroup); tp == p.TP() {
 			c.groups[workload.MigratingGroup].unresolvedAt = c.w.Event()
@@ -178,7 +214,7 @@ func (c *groupChecker) onEnd(w *world.World) {
 		g := c.groups[id]
 		for p := int32(0); p < fault.GroupPartitions && g.partition != nil; p++ {
 			ops := g.selectOps(all, id, p)
-			// Generations start again when a group is deleted or changes type.
+			// Generations start again when a group is deleted. A conversion gives all members the same one.
 			g.checkOwners(w, ops, id != workload.MigratingGroup && !w.Plan().Header.GroupExpiry)
 			for i := range g.partition.Branches {
 				report(w, c.checkOffsets(offsetsOnBranch(ops, g.partition.Branches[i:])))
@@ -237,7 +273,7 @@ func (g *observedGroup) checkOwners(w *world.World, ops []workload.GroupOp, gene
 				f = violated(property.CommitFencing, "stale commit %+v was accepted after assignment %+v", b, a)
 			case laterCommit && b.Assigned < a.Invoke && g.mayHaveDropped(ops, b.Assigned):
 				w.Hit("check/assigned-before-topic")
-			case laterCommit && b.Assigned < a.Invoke:
+			case laterCommit && b.Assigned < a.Invoke && !g.mayBeCurrent(&b):
 				f = violated(property.PartitionHandover, "commit %+v was accepted after the partition moved: %+v", b, a)
 			}
 			if f.text != "" && !report(w, f, g.lostSince(min(a.Invoke, b.Invoke), max(a.Return, b.Return))) {
