@@ -56,3 +56,23 @@ func TestStaleImage_WaitsForClientEpoch(t *testing.T) {
 		}
 	})
 }
+
+// A replaced leader misses markers. Its producers would abort and retry there for as long as it is cut off.
+func TestStaleImage_SendsTransactionsElsewhere(t *testing.T) {
+	codes := map[bool]event.Code{false: event.CodeInvalidTxnState, true: event.CodeNotLeaderOrFollower}
+	for stale, want := range codes {
+		s := ready(t)
+		s.from(event.MetadataManager, event.RequestID{}, &event.ImageStale{Stale: stale})
+		requestID := s.request(&event.Produce{
+			Acks: -1, TimeoutMs: 30, Partitions: []event.ProducePartition{{Name: "a", Batch: []byte("x")}},
+		})
+		m, e := take[*event.ShardProduce](s)
+		s.from(e.To, requestID, &event.ShardProduced{
+			Items: m.Items, Results: []event.ProducePartitionReply{{Code: event.CodeInvalidTxnState}},
+		})
+		got := s.out.Effects()[0].Body.(*event.ProduceReply).Partitions[0]
+		if closed := s.reply[requestID] == nil; got.Code != want || closed != stale {
+			t.Errorf("stale=%t: got %+v and closed=%t, want error %s", stale, got, closed, want)
+		}
+	}
+}

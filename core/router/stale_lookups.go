@@ -29,6 +29,17 @@ func (rt *Router) onImageStale(m *event.ImageStale) {
 	}
 }
 
+// revise returns the result of a batch as its producer should see it. A leader that has been replaced without learning
+// of it misses markers, and then rejects each later transaction of their producers. That error makes a client abort and
+// begin again at the same broker, so a router with a stale image sends the client to look for the leader instead.
+func (s staleLookups) revise(r event.ProducePartitionReply) event.ProducePartitionReply {
+	if s != nil && r.Code == event.CodeInvalidTxnState {
+		r.Code, r.CutOff = event.CodeNotLeaderOrFollower, true
+		r.Reason = "this broker is cut off from the active controller and may lack markers; nothing was appended"
+	}
+	return r
+}
+
 // count notes a Metadata or FindCoordinator request, and closes its connection if it has sent too many.
 func (s staleLookups) count(now event.Time, c event.ConnID, out *event.Buf) {
 	if mutant.Enabled(mutant.StaleBrokerKeepsClients) {

@@ -127,8 +127,13 @@ func (c *Coordinator) confirmRejection(code event.Code) {
 	switch code {
 	case event.CodeProducerFenced, event.CodeInvalidProducerIDMapping, event.CodeInvalidTxnState,
 		event.CodeTransactionAbortable:
-		c.runtime.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
+		c.confirmLeader()
 	}
+}
+
+// confirmLeader makes the next response wait for a write, which a deposed coordinator cannot commit (ADR 0064).
+func (c *Coordinator) confirmLeader() {
+	c.runtime.ConfirmLeader(appendKey(nil, "")) // the empty transactional ID is invalid
 }
 
 // waitList holds calls that cannot be served yet.
@@ -151,8 +156,15 @@ func (c *Coordinator) hold(list *waitList, call *coordinator.Call) {
 	}
 	list.calls = append(list.calls, call)
 	if len(list.calls) == 1 {
-		c.runtime.Schedule(&list.timer, maxWait, func() { c.release(list, c.failAsBusy) })
+		c.runtime.Schedule(&list.timer, maxWait, func() { c.giveUp(list) })
 	}
+}
+
+// giveUp fails the calls of list. A deposed coordinator may wait for markers or producer IDs for as long as it is cut
+// off, and clients retry CONCURRENT_TRANSACTIONS without looking for its successor, so it must not respond with that.
+func (c *Coordinator) giveUp(list *waitList) {
+	c.confirmLeader()
+	c.release(list, c.failAsBusy)
 }
 
 func (c *Coordinator) failAsBusy(call *coordinator.Call) {

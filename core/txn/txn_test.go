@@ -274,6 +274,17 @@ func TestDeposedCoordinator_ReturnsOnlyRetriableErrors(t *testing.T) {
 	}
 }
 
+// Clients retry CONCURRENT_TRANSACTIONS at the same broker, and the markers of a deposed coordinator may never arrive.
+func TestDeposedCoordinator_DoesNotReportConcurrentTransactions(t *testing.T) {
+	h := newHarness(t)
+	h.do(add(0, "t", 0))
+	h.Call(end(1, 0, true))
+	h.Failure = event.CodeRequestTimedOut
+	next := h.Call(add(0, "t", 0))
+	h.Advance(maxWait)
+	h.is("held request", next.Reply, "&{COORDINATOR_NOT_AVAILABLE  []}")
+}
+
 func TestIdleID_Expires(t *testing.T) {
 	h := newHarness(t)
 	h.Advance(59 * event.Second)
