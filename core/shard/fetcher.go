@@ -198,7 +198,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	}
 	size := int64(fetchMaxBytes)
 	if f.bulk {
-		size = s.throttles.follower.portion(cmp.Or(s.cfg.CatchUpBytes, size))
+		size = s.throttles.fetchSize(cmp.Or(s.cfg.CatchUpBytes, size))
 	}
 	wait := fetchMaxWait
 	f.pipeline.allowed = false
@@ -289,7 +289,8 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 	}
 	f.lastResponse = s.now
 	f.pipeline.onResponse(m, f.unflushed == 0, s.cfg.Store.MaxFrame)
-	s.throttles.onFetched(s.now, f, m.Partitions, s.partitions)
+	throttled := s.throttles.onFetched(s.now, f, m.Partitions, s.partitions)
+	copied := s.count.copied
 	out.Touch(len(m.Partitions))
 	for i := range m.Partitions {
 		a := &m.Partitions[i]
@@ -311,4 +312,5 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		}
 		s.markPositionChanged(p)
 	}
+	s.throttles.onApplied(throttled, int64(s.count.copied-copied))
 }

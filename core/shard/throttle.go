@@ -14,7 +14,16 @@ type throttles struct {
 	// releasedAt is the last turn that found the leader throttle open. All sessions may send in that turn, or the first
 	// would starve the others.
 	releasedAt event.Time
+	// window limits the bytes of a fetch under the follower throttle, or is 0. What the store cannot take at once is
+	// fetched and charged again, so large responses would spend most of the rate on bytes that are dropped.
+	window int64
 }
+
+// Bounds of throttles.window, in bytes.
+const (
+	minThrottledWindow = 16 << 10
+	maxThrottledWindow = 1 << 30
+)
 
 // throttleBurst is the unused time that a throttle can save up. Without it, a replica that has caught up would report
 // that only after a pause, when it is behind again.
@@ -78,20 +87,39 @@ func (t *throttles) fetchAt(f *fetcher) event.Time {
 	return max(t.catchUp.until, t.follower.until)
 }
 
-// onFetched charges a response that f received.
+// fetchSize lowers the size of a catch-up fetch to what the follower throttle and the store allow.
+func (t *throttles) fetchSize(size int64) int64 {
+	if t.follower.rate > 0 && t.window > 0 {
+		size = min(size, t.window)
+	}
+	return t.follower.portion(size)
+}
+
+// onApplied adapts the window, given the throttled bytes of a response and the bytes of it that were appended.
+func (t *throttles) onApplied(throttled, appended int64) {
+	if appended < throttled {
+		t.window = max(throttled/2, appended, minThrottledWindow)
+	} else if throttled > 0 {
+		t.window = min(t.window+t.window/2, maxThrottledWindow)
+	}
+}
+
+// onFetched charges a response that f received, and returns its bytes to which the follower throttle applies.
 func (t *throttles) onFetched(
 	now event.Time, f *fetcher, results []event.ReplicaResponse, partitions map[event.TP]*partition,
-) {
+) (throttled int64) {
 	if !f.bulk {
-		return
+		return 0
 	}
 	for i := range results {
 		n := recordBytes(&results[i])
 		t.catchUp.charge(now, n)
 		if p := partitions[results[i].TP]; p != nil && t.limitsFetching(p) {
 			t.follower.charge(now-throttleBurst, n)
+			throttled += n
 		}
 	}
+	return throttled
 }
 
 // limitsSending reports whether the leader throttle applies to a follower of p.
