@@ -75,6 +75,13 @@ func attachConfigs(r *run) world.Hooks {
 			}
 		},
 		OnBoot: func(_ *world.World, node int) { nodes[node].onBoot() },
+		OnEffect: func(_ *world.World, node int, e *event.Effect) {
+			if forward, ok := e.Body.(*event.Forward); ok {
+				if req, ok := forward.Request.(*event.AlterConfigs); ok {
+					nodes[node].onForward(req)
+				}
+			}
+		},
 		OnEvent: func(_ *world.World, node int, ev *event.Event) {
 			switch ev.Kind {
 			case event.KindConnClosed:

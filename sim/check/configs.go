@@ -23,7 +23,8 @@ import (
 // acknowledged once all of them have it.
 //
 // Concurrent config changes may apply in any order. A request ends when its response is sent, its connection closes,
-// or the node restarts. By then it has taken effect or never will.
+// or the node restarts. By then it has taken effect or never will. That is not so once the node has forwarded it: the
+// network may deliver it to the controller at any time, so only a response that states its outcome ends it.
 type configChecker struct {
 	clock       uint64
 	topics      map[string]*partitionBounds // by topic name
@@ -59,6 +60,7 @@ type change struct {
 	conn        event.ConnID // set for a request to this node
 	remote      *request     // set for a request to another node
 	endedAt     uint64       // logical time at which the request ended; 0 while in flight
+	forwarded   bool         // this node has sent it to a remote controller
 }
 
 // request identifies a request across the cluster.
@@ -159,12 +161,29 @@ func (s *configChecker) onConnClosed(c event.ConnID) {
 	s.endChanges(func(x *change) bool { return x.conn == c })
 }
 
-// endChanges marks the matching changes requested from this node as ended.
+// onForward records that this node sends req to a remote controller. The router may have copied the request, so each
+// change is taken to be the latest one with its value.
+func (s *configChecker) onForward(req *event.AlterConfigs) {
+	for i := range req.Resources {
+		r := &req.Resources[i]
+		for _, op := range r.Ops {
+			pending := s.setting(r.Type, r.Name, op.Key).pending
+			for j, c := range slices.Backward(pending) {
+				if c.remote == nil && c.value == valueOf(op) {
+					pending[j].forwarded, pending[j].endedAt = true, 0
+					break
+				}
+			}
+		}
+	}
+}
+
+// endChanges marks the matching changes requested from this node as ended, unless it has forwarded them.
 func (s *configChecker) endChanges(over func(*change) bool) {
 	s.clock++
 	for _, cfg := range s.settings {
 		for i := range cfg.pending {
-			if c := &cfg.pending[i]; c.remote == nil && c.endedAt == 0 && over(c) {
+			if c := &cfg.pending[i]; c.remote == nil && !c.forwarded && c.endedAt == 0 && over(c) {
 				c.endedAt = s.clock
 			}
 		}

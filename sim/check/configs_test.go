@@ -91,6 +91,26 @@ func TestConfigChecker_Configs(t *testing.T) {
 		map[string]property.Name{"": "", "3": property.ConfigValue, "5": property.ConfigValue})
 }
 
+func TestConfigChecker_ForwardedChange(t *testing.T) {
+	for name, end := range map[string]func(*script, event.RequestID){
+		"close":   func(s *script, id event.RequestID) { s.onConnClosed(id.Conn) },
+		"restart": func(s *script, _ event.RequestID) { s.onBoot() },
+		"timeout": func(s *script, id event.RequestID) { s.respond(id, "1", event.CodeRequestTimedOut) },
+		"success": func(s *script, id event.RequestID) { s.respond(id, "1", event.CodeNone) },
+	} {
+		s := &script{}
+		id := s.alter("1")
+		s.onForward(alteration("1"))
+		end(s, id)
+		s.respond(s.alter("2"), "2", event.CodeNone)
+		want := map[string]property.Name{"1": "", "2": ""}
+		if name == "success" {
+			want["1"] = property.ConfigValue
+		}
+		s.expect(t, name, want)
+	}
+}
+
 func TestConfigChecker_PartitionCounts(t *testing.T) {
 	s := &script{}
 	reports := func(n int, code event.Code) property.Name {
