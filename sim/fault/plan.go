@@ -233,6 +233,9 @@ type DiskTime struct {
 	Write     event.Time `json:"write_ns"`
 	Flush     event.Time `json:"flush_ns"` // durable writes and syncs
 	TailRatio int        `json:"tail_percent"`
+	// HealedTail, unless 0, limits that extra latency once the faults have ended. The slowest disks stall for longer
+	// than the sessions and write timeouts of a run, several times a second, and no bound on progress holds for those.
+	HealedTail event.Time `json:"healed_tail_ns,omitempty"`
 }
 
 // NetTime configures the latency and buffering of a network; see netsim.Config.

@@ -36,6 +36,10 @@ func (f *backupFeature) pending(w *World) string {
 	case busy:
 		return "a backup is in progress"
 	case w.ledger.Image().Level() < event.Level3 || w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Metadata)):
+	case !f.requested && w.now < w.pausesEnd:
+		return "a pause must end before the last backup"
+	case !f.requested && w.startPurge():
+		return "a deleted topic is being purged"
 	case !f.requested:
 		f.requested = true
 		f.client.RequestBackup()
@@ -45,6 +49,20 @@ func (f *backupFeature) pending(w *World) string {
 		w.Report(property.BackupProgress, "a backup fails without faults: "+failure.Error(), waiver.Of(waiver.Records))
 	}
 	return ""
+}
+
+// startPurge simulates an operator who purges a deleted topic that has lost a partition, and reports whether there is
+// one. No leader can be elected for it, so its open transactions and the backups that wait for them could never end.
+func (w *World) startPurge() bool {
+	for _, t := range w.Image(0).Trash() {
+		for p := range t.Partitions() {
+			if w.partitionLost(t.TP(p.Number)) {
+				w.startClient(workload.NewPurger(len(w.clients), &w.plan.Header, t.Name))
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Backups returns the backups that have been completed, oldest first.

@@ -15,7 +15,7 @@ import (
 type streamsFeature struct {
 	featureDefaults
 	final []*workload.Client // nil before the read phase, and once they have converged
-	since event.Time         // when they started
+	since event.Time         // when they started, or the last pause ended
 }
 
 func (*streamsFeature) configure(c *brokerSetup) {
@@ -59,6 +59,9 @@ func sourcePartitions(w *World) (count int) {
 func (f *streamsFeature) afterEvent(w *World) {
 	if f.final == nil {
 		return
+	}
+	if w.now < w.pausesEnd { // The coordinator's worker may be the one that is paused.
+		f.since = w.now
 	}
 	var members []workload.StreamsState
 	for _, c := range f.final {

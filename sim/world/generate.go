@@ -3,9 +3,13 @@ package world
 import (
 	"fmt"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/workload"
 )
+
+// healedDiskTail is the fault.DiskTime.HealedTail of generated plans.
+const healedDiskTail = 50 * event.Millisecond
 
 // expected is the measured length of a default-size run. It is used only to spread faults over the run.
 var expected = fault.Expected{Events: 8000, Writes: 220, Replies: 420, Messages: 1500}
@@ -62,6 +66,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	if p.Healing {
 		fault.DrawHealing(&plan.Header)
 	}
+	plan.Header.Disk.HealedTail = healedDiskTail
 	fault.DrawOutage(&plan.Header)
 	fault.DrawBudgets(&plan.Header)
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)

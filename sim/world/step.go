@@ -144,7 +144,11 @@ func (n *node) ioLatency(e *event.Effect) event.Time {
 	draw := n.diskTime.At(uint64(e.IO))
 	d += d * event.Time(draw%64) / 64
 	if draw>>32%8 == 0 {
-		d += d * event.Time(t.TailRatio) / 100 * event.Time(draw>>40%16)
+		tail := d * event.Time(t.TailRatio) / 100 * event.Time(draw>>40%16)
+		if t.HealedTail > 0 && n.w.phase != phaseChaos {
+			tail = min(tail, t.HealedTail)
+		}
+		d += tail
 	}
 	if e.Durable || e.Op == event.OpSyncFile {
 		d += n.flushDelay
