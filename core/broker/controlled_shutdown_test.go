@@ -47,6 +47,22 @@ func TestControlledShutdown_MovesLeadership(t *testing.T) {
 	}
 }
 
+// A broker that waits for its shards to stop must not use a core for that.
+func TestControlledShutdown_IdlesWhileShardsStop(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	mm := c.controller().broker.manager
+	var out event.Buf
+	mm.stopShards(&out)
+	ticks := 0
+	for end := mm.now + 5*event.Second; mm.NextDeadline() < end && ticks < 1000; ticks++ {
+		mm.Step(&event.Event{Kind: event.KindTick, Now: max(mm.now, mm.NextDeadline()), Wall: mm.wall}, &out)
+	}
+	if ticks == 1000 {
+		t.Errorf("the deadline %s stays due at %s", mm.NextDeadline(), mm.now)
+	}
+}
+
 // A waiting client gets a leader hint before its connection closes.
 func TestControlledShutdown_RedirectsClients(t *testing.T) {
 	c := newCluster(t, 3)

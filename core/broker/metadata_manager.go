@@ -212,6 +212,9 @@ func (mm *metadataManager) NextDeadline() event.Time {
 	if mm.log == nil || mm.readOnly || mm.store.State() != store.Ready {
 		return next
 	}
+	if mm.phase == stopping { // The other deadlines are no longer acted on, so they would stay due.
+		return min(next, mm.log.NextDeadline())
+	}
 	for i := range mm.pending {
 		j := &mm.pending[i]
 		next = min(next, j.deadline)

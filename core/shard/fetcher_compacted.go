@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
 )
 
 // compactionState is a partition's volatile state for log compaction.
@@ -72,4 +73,13 @@ func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out 
 	}
 	p.sourceEpoch = resp.LeaderEpoch + 1
 	return true
+}
+
+// mayEndWithoutRecord reports whether the committed log of p may end in an empty batch. Compaction keeps the last
+// record, but an unclean election can choose a replica that has copied only part of a compacted log. Consumers and
+// coordinators need that batch to reach the log end offset.
+func (p *partition) mayEndWithoutRecord() bool {
+	l := p.log.Log()
+	return l.Compaction().Rewritten == l.End() && len(p.log.Damaged()) == 0 &&
+		(p.replica.Role() == replica.Leader || p.replica.InSync())
 }

@@ -151,6 +151,7 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		to = st.HighWatermark
 	}
 	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
+	read.Empty = to == p.log.Log().End() && p.mayEndWithoutRecord()
 	done, now := s.readLog(read, w, i, out)
 	if now {
 		w.onRead(s, i, &done, out)

@@ -116,6 +116,7 @@ type Read struct {
 	Whole  bool   // return the first batch even if it is larger than Bytes
 	Beyond bool   // for replicas: read past damage; include empty batches, and trimmed ones that are still on disk
 	Cached bool   // use and fill the read cache
+	Empty  bool   // return the last batch if the range has only empty ones
 	Cookie uint64 // opaque to the store; returned with the result
 }
 
@@ -124,7 +125,7 @@ type ReadDone struct {
 	Read
 	// Code is CodeNone, CodeOffsetOutOfRange, CodeUnknownTopicOrPartition, CodeKafkaStorageError for damaged offsets,
 	// or CodeNotLeaderOrFollower if a truncation interrupted the read and the caller should retry. It is
-	// CodeOffsetNotAvailable if compaction has removed every record in the range.
+	// CodeOffsetNotAvailable if compaction has removed every record in the range, unless Read.Empty is set.
 	Code    event.Code
 	Batches [][]byte // whole batches in order, possibly several per slice; read-only, valid until Drop
 	Pos     int64    // byte position of the first batch in its segment

@@ -160,10 +160,11 @@ func (x *readOp) begin(s *logReader, p *Partition, base, pos int64, reason strin
 // visit adds b to the result if it is in range and fits, and retains its buffer.
 func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	r := &x.request
+	wantsEmpty := r.Beyond || r.Empty && x.bytes == 0 && b.NextOffset() == r.To
 	switch {
 	case b.NextOffset() <= r.From:
 		return true
-	case b.Count() == 0 && !r.Beyond: // some clients cannot read the empty batches that compaction leaves
+	case b.Count() == 0 && !wantsEmpty: // some clients cannot read the empty batches that compaction leaves
 		x.skipped += int64(len(b))
 		x.allEmpty = x.bytes == 0 && b.NextOffset() >= r.To
 		return b.NextOffset() < r.To

@@ -204,12 +204,14 @@ func (rw *Rewriter) Abandon() {
 // requestBothCopies schedules checkpoints until both checkpoint files reflect the current state, and returns the
 // generation at which they do. Recovery may fall back to the older one.
 func (c *checkpointer) requestBothCopies() (generation uint64) {
-	c.requested = c.generation + 2
+	generation = c.generation + 2
 	if c.phase != checkpointIdle {
-		c.requested++
+		generation++
 	}
+	// An earlier request is higher if it counted on a checkpoint that has since been aborted.
+	c.requested = max(c.requested, generation)
 	c.markDirty()
-	return c.requested
+	return generation
 }
 
 // expedite makes the checkpoints up to generation begin without delay.

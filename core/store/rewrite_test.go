@@ -35,3 +35,15 @@ func TestRewrite_WaitsForRemovalOfOldDirectory(t *testing.T) {
 	}
 	w.verify()
 }
+
+// Replaced files wait for the generation that they were given. If no checkpoint were scheduled for it, they would stay
+// on disk, and a clean stop would wait for their removal forever.
+func TestRewrite_RequestSurvivesAbortedCheckpoint(t *testing.T) {
+	c := &checkpointer{env: &env{}, phase: checkpointWriting, generation: 18}
+	first := c.requestBothCopies()
+	c.phase = checkpointIdle
+	if second := c.requestBothCopies(); first != 21 || second != 20 || c.requested != first {
+		t.Errorf("files wait for generations %d and %d, and %d is requested; want 21, 20 and 21",
+			first, second, c.requested)
+	}
+}

@@ -423,12 +423,13 @@ var table = []Property{
 			"appended, in batches whose headers agree with their records."},
 	{Name: LatestValue, Was: "O56", KillsMutants: true,
 		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
-			"value as the uncompacted history, and has the last record."},
+			"value as the uncompacted history, and has the last record unless an unclean election has cut it short."},
 	{Name: CompactionDelay, KillsMutants: true,
 		Statement: "A record is not compacted within min.compaction.lag.ms, and a tombstone or marker stays for " +
 			"delete.retention.ms after the pass that first covers it."},
 	{Name: CompactedReads, Was: "O57", KillsMutants: true,
-		Statement: "A fetch skips only tombstones and records whose key was written again, and has no empty batch."},
+		Statement: "A fetch skips only tombstones and records whose key was written again. It has no empty " +
+			"batch, except where an unclean election has cut a compacted log short."},
 
 	{Name: AbortedRead, Was: "O80", KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},

@@ -31,6 +31,7 @@ type compactionChecker struct {
 
 // keyedHistory is what was appended to one partition. Its maps are never iterated.
 type keyedHistory struct {
+	batches  *ledger.Partition
 	records  map[recordID]*keyedRecord
 	latest   map[string]int64         // highest offset of each key, in any epoch
 	served   map[int64][]servedRecord // records that a consumer received or skipped, and their predecessors
@@ -130,7 +131,7 @@ func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 	if h == nil {
 		h = &keyedHistory{
 			records: map[recordID]*keyedRecord{}, latest: map[string]int64{}, served: map[int64][]servedRecord{},
-			byOffset: map[int64][]*keyedRecord{},
+			byOffset: map[int64][]*keyedRecord{}, batches: p,
 		}
 		c.partitions[p.TP] = h
 		c.topicIDs[p.Name] = p.TP.Topic
@@ -156,6 +157,13 @@ func (h *keyedHistory) last(p ledger.Path) *keyedRecord {
 		return nil
 	}
 	return h.records[recordID{p[len(p)-1].Epoch, p.End() - 1}]
+}
+
+// endsCutLog reports whether b was the last batch of a log that an unclean election has cut short. Compaction had
+// preserved the last record of the longer log, not of this one.
+func (h *keyedHistory) endsCutLog(b record.Batch) bool {
+	appended := h.batches.Batch(b.LeaderEpoch(), b.NextOffset())
+	return appended != nil && h.batches.WasCutAfter(appended.Path)
 }
 
 // abandonedKeys returns for each key the offset below which compaction may have removed its records from r, because of
@@ -253,7 +261,7 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
 	for b := record.Batch(data); len(b) > 0; b = b[b.Size():] {
-		if b.Count() == 0 {
+		if b.Count() == 0 && !h.endsCutLog(b) {
 			return violated(property.CompactedReads, "has an empty batch at offset %d", b.BaseOffset())
 		}
 		last = h.records[recordID{b.LeaderEpoch(), b.NextOffset() - 1}]
@@ -311,7 +319,7 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 		case has && present[r.offset] != r:
 			return violated(property.CompactionSubsequence, "has a record of the wrong leader epoch at offset %d",
 				r.offset)
-		case !has && r.offset == l.End-1:
+		case !has && r.offset == l.End-1 && !l.Partition.WasCutAfter(l.Path):
 			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
 		case h.transactional:
 		case !has && r.offset < abandoned[r.key]:

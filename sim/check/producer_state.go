@@ -47,22 +47,23 @@ func (c producerStateChecker) check(w *world.World, r *ledger.Replica, held *sha
 		return
 	}
 	c[r] = now
-	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w), abandonedProducers(r)); text != "" {
+	abandoned := abandonedProducers(r, r.Rewritten)
+	if text := diffProducers(held, r.Path.From(r.Start), expirableBefore(w), abandoned); text != "" {
 		w.Failf(property.ProducerState, "%s, partition %s, offsets [%d, %d): %s", w.Process(int(r.Node)), r.Partition,
 			r.Start, r.End, text)
 	}
 }
 
-// abandonedProducers returns for each producer the offset below which compaction may have removed its batches from r,
-// because of a later batch or marker that an unclean election has lost. The result is never iterated.
-func abandonedProducers(r *ledger.Replica) map[int64]int64 {
-	if r.Rewritten == 0 || len(r.Partition.Branches) == 1 {
+// abandonedProducers returns for each producer the offset, up to limit, below which its batches in r had a later batch
+// or marker that an unclean election has lost. The result is never iterated.
+func abandonedProducers(r *ledger.Replica, limit int64) map[int64]int64 {
+	if limit == 0 || len(r.Partition.Branches) == 1 {
 		return nil
 	}
 	producers := map[int64]int64{}
 	for b, shared := range r.Abandoned() {
 		id := b.Header.ProducerID()
-		producers[id] = max(producers[id], min(shared, r.Rewritten))
+		producers[id] = max(producers[id], min(shared, limit))
 	}
 	return producers
 }

@@ -93,14 +93,15 @@ func (c txnChecker) diffStable(r *ledger.Replica, stable, start, hw int64) strin
 	for _, b := range branch.Committed.From(l.end) {
 		l.add(b.Header)
 	}
-	low, high, abandoned := hw, hw, abandonedProducers(r)
+	// Compaction and uploads apply the outcome of a transaction to its batches, which outlasts the loss of its marker.
+	low, high, abandoned := hw, hw, abandonedProducers(r, max(r.Rewritten, r.Tier.End))
 	for _, x := range l.txns {
 		if x.marker >= hw {
 			low = min(low, x.batches[0].BaseOffset())
 		}
 		for _, b := range x.batches {
-			removable := b.NextOffset() <= abandoned[b.ProducerID()] // by a lost abort marker
-			if x.marker > l.end && b.NextOffset() > start && !removable {
+			decided := b.NextOffset() <= abandoned[b.ProducerID()]
+			if x.marker > l.end && b.NextOffset() > start && !decided {
 				high = min(high, max(b.BaseOffset(), start))
 			}
 		}

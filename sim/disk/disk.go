@@ -158,10 +158,7 @@ func (d *Disk) execute(o *op, ev *event.Event) {
 	case event.OpRenameFile:
 		ev.Status = d.rename(o.File, *o.RenameTo)
 	case event.OpRemoveFile:
-		if d.keepHistory && o.File.Kind == event.FileSegment {
-			last, _ := d.DurableImage(o.File) // history does not yet have data made durable by a sync
-			d.history = append(d.history, last)
-		}
+		d.recordSegments(o.File.Kind, d.index[o.File])
 		d.remove(o.File)
 	case event.OpListDir:
 		ev.Files, ev.Status = d.list(o.File)
@@ -205,6 +202,9 @@ func (d *Disk) truncate(f event.File, length int64) event.Status {
 		return event.StatusNotFound
 	case length > ino.size() && !d.hasSpace(length-ino.size()):
 		return event.StatusNoSpace
+	}
+	if length < ino.sizes[0].size {
+		d.recordSegments(f.Kind, ino)
 	}
 	d.seq++
 	ino.zeroFrom(length, d.seq)

@@ -494,17 +494,26 @@ func TestHoldsInPieces(t *testing.T) {
 
 // EverHeld finds data of a removed segment that became durable through a sync rather than a durable write.
 func TestEverHeld_FindsSyncedData(t *testing.T) {
-	r := newHarnessWithFile(t, chunk, 't')
-	r.KeepHistory()
-	r.create(segment)
-	r.write(segment, 0, 'a', false)
-	r.syncFs()
-	r.write(segment, 0, 'v', false)
-	r.buf.RemoveFile(r.io(), segment)
-	r.ok()
-	if !r.EverHeld([]byte("aaa")) || r.EverHeld([]byte("vvv")) {
-		t.Errorf("EverHeld: synced = %v, unsynced = %v; want true, false",
-			r.EverHeld([]byte("aaa")), r.EverHeld([]byte("vvv")))
+	for _, loss := range []string{"file", "directory", "truncation"} {
+		r := newHarnessWithFile(t, chunk, 't')
+		r.KeepHistory()
+		r.create(segment)
+		r.write(segment, 0, 'a', false)
+		r.syncFs()
+		r.write(segment, 0, 'v', false)
+		switch loss {
+		case "file":
+			r.buf.RemoveFile(r.io(), segment)
+		case "directory":
+			r.buf.RemoveFile(r.io(), segment.Dir())
+		default:
+			r.buf.TruncateFile(r.io(), segment, 0)
+		}
+		r.ok()
+		if !r.EverHeld([]byte("aaa")) || r.EverHeld([]byte("vvv")) {
+			t.Errorf("%s: EverHeld: synced = %v, unsynced = %v; want true, false", loss,
+				r.EverHeld([]byte("aaa")), r.EverHeld([]byte("vvv")))
+		}
 	}
 }
 

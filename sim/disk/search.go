@@ -114,8 +114,22 @@ func matchSplitAt(needle, image []byte, at int, held func([]byte) bool) bool {
 // KeepHistory makes the disk retain every durable write, for EverHeld.
 func (d *Disk) KeepHistory() { d.keepHistory = true }
 
-// EverHeld reports whether, since KeepHistory, needle occurred in durable writes or in segments at their removal. It
-// may be split into up to three pieces, as by a direct write.
+// recordSegments adds the segments at or below ino, which may be nil, to the history before they lose data. The
+// history does not yet have what a sync has made durable.
+func (d *Disk) recordSegments(kind event.FileKind, ino *inode) {
+	if !d.keepHistory || ino == nil {
+		return
+	}
+	if kind == event.FileSegment {
+		d.history = append(d.history, ino.durableImage(nil))
+	}
+	for _, e := range ino.entries {
+		d.recordSegments(e.file.Kind, e.ino)
+	}
+}
+
+// EverHeld reports whether, since KeepHistory, needle occurred in durable writes or in segments that were removed or
+// truncated. It may be split into up to three pieces, as by a direct write.
 func (d *Disk) EverHeld(needle []byte) bool {
 	held := func(p []byte) bool {
 		return slices.ContainsFunc(d.history, func(write []byte) bool { return contains(write, p) })

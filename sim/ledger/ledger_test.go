@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
@@ -77,5 +78,43 @@ func TestReplica_ListsAbandonedBatches(t *testing.T) {
 		if got := maps.Collect(p.Replicas[node].Abandoned()); !maps.Equal(got, want) {
 			t.Errorf("node %d has abandoned %v, want %v", node, got, want)
 		}
+	}
+}
+
+func TestPartition_FindsWhereTheLogWasCut(t *testing.T) {
+	l := New(2, nil, allowBranches(true))
+	p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
+	lead(l, p, 0, 0, old)
+	lead(l, p, 1, 1, grow(old[:3], 4))
+	for n, want := range []bool{false, false, false, true, true, false} {
+		if got := p.WasCutAfter(old[:n]); got != want {
+			t.Errorf("after %d batches: got %t, want %t", n, got, want)
+		}
+	}
+}
+
+func TestPartition_SettlesOnceAllReplicasKnow(t *testing.T) {
+	l := New(2, nil, allowBranches(true))
+	p := l.Declare(event.TP{}, "t")
+	lead(l, p, 0, 0, grow(nil, 1))
+	for _, recovering := range []bool{true, false} {
+		p.Replicas[1].Log, p.Replicas[1].Recovering = &log.Log{}, recovering
+		if got := p.Settle(0, 9); got == recovering {
+			t.Errorf("a follower has Recovering=%t: got %t", recovering, got)
+		}
+	}
+}
+
+// Retention moves the end of an empty remote log, and leaves its last epoch as it was.
+func TestReplica_EmptyLogIgnoresStaleRemoteEpoch(t *testing.T) {
+	l := New(2, nil, allowBranches(false))
+	p, shared := l.Declare(event.TP{}, "t"), grow(nil, 2)
+	truncated, committed := grow(shared, 1), grow(shared, 1)
+	p.batches[position{0, 3}] = truncated[2]
+	lead(l, p, 0, 1, committed)
+	r := &p.Replicas[1]
+	r.Start, r.End, r.Tier = 3, 3, event.TierState{Active: true, Start: 3, End: 3}
+	if got, _ := r.findPath(&Progress{}); !got.HasPrefix(committed) {
+		t.Errorf("got path %v, want %v", got, committed)
 	}
 }

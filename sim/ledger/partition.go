@@ -76,6 +76,17 @@ func (p *Partition) BranchWith(path Path) *Branch {
 	return nil
 }
 
+// WasCutAfter reports whether an unclean election has abandoned committed batches that directly followed path.
+func (p *Partition) WasCutAfter(path Path) bool {
+	for i, b := range p.Branches[1:] {
+		earlier := p.Branches[i].Committed
+		if len(earlier) > len(path) && earlier.HasPrefix(path) && !b.Committed.HasPrefix(earlier[:len(path)+1]) {
+			return true
+		}
+	}
+	return false
+}
+
 // ReplacedAt returns the event number at which a leader first took over in an epoch after the last one that node has
 // led. ok is false if none has.
 func (p *Partition) ReplacedAt(node event.NodeID) (at uint64, ok bool) {
@@ -94,11 +105,12 @@ func (p *Partition) ReplacedAt(node event.NodeID) (at uint64, ok bool) {
 }
 
 // Settle records that every replica has left the earlier branches, and reports whether it did. It does not if the
-// leader of the given epoch has yet to take over, or a replica is still in an epoch of an earlier branch.
+// leader of the given epoch has yet to take over, or a replica is still in an epoch of an earlier branch. Nor does it
+// before all replicas know that the recovery has ended: until then, a follower may lower its high watermark.
 func (p *Partition) Settle(leaderEpoch int32, now uint64) bool {
 	newest := p.Branches[len(p.Branches)-1]
 	for i := range p.Replicas {
-		if r := &p.Replicas[i]; r.Log != nil && r.Epoch < newest.Epoch {
+		if r := &p.Replicas[i]; r.Log != nil && (r.Epoch < newest.Epoch || r.Recovering) {
 			return false
 		}
 	}

@@ -35,6 +35,7 @@ type Progress struct {
 	Damaged, Rebuilding     bool
 	Stopping                bool // the store accepts no more writes
 	Deleted                 bool // the topic is in the trash
+	Recovering              bool // its assignment shows an unclean election that some replica has yet to follow
 	HasManifest             bool // the leader knows the epochs of its remote records
 }
 
@@ -100,7 +101,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		Rewritten: local.Compaction().Rewritten, PageCursor: producers.Missing(), Producers: producers.Len(),
 		Epoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, Role: view.Replica.Role(),
 		Damaged: len(view.Damage) > 0, Rebuilding: view.Rebuilding, Stopping: stopping, HasManifest: view.HasManifest,
-		Deleted: a.Deleted,
+		Deleted: a.Deleted, Recovering: a.Recovering,
 	}
 	if now == r.Progress && *view.Tier == r.Tier && a.Limits == r.Limits {
 		return false
@@ -145,7 +146,8 @@ func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
 	if own := r.last.Below(r.End); !reset && own.End() == r.End && p.BranchWith(own) != nil {
 		return own, true
 	}
-	if uploaded := p.Batch(r.Tier.LastEpoch, r.End); uploaded != nil && r.End == r.Tier.End {
+	hasRemote := r.Tier.Start < r.Tier.End // Otherwise End may have moved on from the batch of LastEpoch.
+	if uploaded := p.Batch(r.Tier.LastEpoch, r.End); uploaded != nil && hasRemote && r.End == r.Tier.End {
 		return uploaded.Path, true
 	}
 	for _, b := range slices.Backward(p.Branches) {

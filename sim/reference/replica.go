@@ -78,6 +78,13 @@ func (m *Model) shardOf(tp event.TP) int {
 	return int(metadata.HashShard(tp, len(m.node.workers)))
 }
 
+// hasMovedSince reports whether the local replica of tp has left the shard to which im routes. Shards apply a move
+// before the routers do.
+func (m *Model) hasMovedSince(im *metadata.Image, tp event.TP) bool {
+	_, p := im.StoredPartition(tp)
+	return int(im.ShardOf(m.node.id, len(m.node.workers), tp.Topic, p)) != m.shardOf(tp)
+}
+
 func (m *Model) workerOf(tp event.TP) *worker { return &m.node.workers[m.shardOf(tp)] }
 
 func (m *Model) storeOf(tp event.TP) *store.Store { return m.broker().Shard(m.shardOf(tp)).Store() }

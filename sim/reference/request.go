@@ -200,6 +200,9 @@ func (m *Model) explain(
 	for _, im := range m.node.workers[m.worker].images[q.image:] {
 		var r *replicaModel
 		r, routed = m.route(im, at)
+		if r != nil && code == event.CodeNotLeaderOrFollower && m.hasMovedSince(im, r.TP) {
+			routed = code
+		}
 		if routed == code && code != event.CodeNone || metadata.InternalTopic(at.name) {
 			return mismatch{}, true
 		}

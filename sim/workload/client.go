@@ -33,6 +33,7 @@ type Client struct {
 	role   role
 	ops    []fault.Op
 	next   int          // index into ops
+	begun  int          // highest value of next
 	due    []event.Time // see DueTimes
 
 	conns         []conn     // by broker
@@ -149,6 +150,9 @@ func (c *Client) Done() bool {
 	return c.role.done(c)
 }
 
+// Progress returns how many of its planned operations the client has begun. Retries and repetitions do not count.
+func (c *Client) Progress() int { return c.begun }
+
 // NextDeadline returns when Tick should next be called, or event.Never.
 func (c *Client) NextDeadline() event.Time {
 	if c.role.done(c) {
@@ -220,6 +224,7 @@ func (c *Client) nextOp(m Moment) *fault.Op {
 // advance moves to the next planned operation and starts its pause.
 func (c *Client) advance(m Moment) {
 	c.next++
+	c.begun = max(c.begun, c.next)
 	if c.next < len(c.ops) {
 		c.setDue(m.Now + c.ops[c.next].Pause)
 	}

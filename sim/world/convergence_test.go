@@ -48,6 +48,20 @@ func TestHeal_LimitsStartWhenPausesEnd(t *testing.T) {
 	}
 }
 
+func TestHeal_EventLimitCountsFromProgress(t *testing.T) {
+	w := newWorld(plan(t, 1, "calm"), Options{})
+	w.nodes[0].boot()
+	w.enterPhase(phaseHeal)
+	w.phaseProgress-- // as if a client had begun an operation since
+	for _, want := range []bool{false, true} {
+		w.event += settleEvents + 1
+		w.advancePhase()
+		if w.failed != want {
+			t.Fatalf("after %d events: failed=%t, want %t", w.event, w.failed, want)
+		}
+	}
+}
+
 func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
 	w := newWorld(plan(t, 1, "calm"), Options{})
 	w.schedule(item{at: 2 * settleTime, kind: dueIO, node: w.nodes[0]})

@@ -19,7 +19,8 @@ import (
 //
 // A batch below the response's log start offset is exempt, since it may have been deleted before a retry or during a
 // long wait. A multi-partition response also waits for its slowest partition, while the others may be trimmed or
-// deleted. In plans that delete data it is therefore enough that the batch was durable at some point.
+// deleted. A paused leader can also act on the reports of followers that have since discarded their logs. In such
+// plans it is therefore enough that the batch was durable at some point.
 func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body) {
 	if w.hooks.OnReply != nil {
 		w.hooks.OnReply(w, n.id, t, request, reply)
@@ -70,9 +71,9 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 	}
 	holds := func(other *node) bool { return other.badDiskMayLack(tp) || other.holdsBatch(tp, offset, p.Batch) }
 	copies := w.countDurableCopies(n, part, holds, minCopies)
-	if copies < minCopies && n.hasDeleted(tp, offset) {
+	if copies < minCopies {
 		// While the response waited for another partition, a reassignment may have replaced a replica that held the
-		// batch with one that starts after it.
+		// batch, or a new topic with other replicas may have taken the name.
 		for id, other := range w.nodes {
 			if other != n && !slices.Contains(part.Replicas, event.NodeID(id)) && holds(other) {
 				copies++

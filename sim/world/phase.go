@@ -82,6 +82,11 @@ func (w *World) advancePhase() {
 	if w.now < w.pausesEnd { // the limits count from the end of the last pause
 		w.restartPhaseLimits()
 	}
+	if w.work() > w.phaseWork+settleEvents && w.clientProgress() > w.phaseProgress {
+		// The event limit detects a livelock. Clients that get on with their finite plans are not in one, however much
+		// background work the brokers do meanwhile.
+		w.restartEventLimit()
+	}
 	if w.phase != phaseChaos && w.phase != phaseEnd &&
 		(w.isOverdue(w.phaseAt+settleTime) || w.work() > w.phaseWork+settleEvents) {
 		w.Fail(property.Liveness,
@@ -130,7 +135,17 @@ func (w *World) work() uint64 { return w.event - w.arrivals }
 // restartPhaseLimits makes the time and event limits of the current phase count from now.
 func (w *World) restartPhaseLimits() {
 	w.phaseAt = w.now
-	w.phaseWork = w.work()
+	w.restartEventLimit()
+}
+
+func (w *World) restartEventLimit() { w.phaseWork, w.phaseProgress = w.work(), w.clientProgress() }
+
+// clientProgress returns the number of planned operations that the clients have begun.
+func (w *World) clientProgress() (ops int) {
+	for _, c := range w.clients {
+		ops += c.Progress()
+	}
+	return ops
 }
 
 func (w *World) enterPhase(p phase) {

@@ -61,26 +61,27 @@ type World struct {
 	queue  queue
 	pushed uint64
 
-	nodes        []*node
-	quorum       []event.Voter // bootstrap voters; nil in a single-node run
-	peerNet      netsim.Config // the inter-broker network
-	clients      []*client
-	unfinished   int // see clientsDone
-	phase        phase
-	phaseAt      event.Time
-	phaseWork    uint64     // the result of work when the limits of the phase last began
-	arrivals     uint64     // events that have delivered bytes
-	healedAt     event.Time // end of the chaos phase; 0 until then
-	healthySince event.Time // when all nodes became healthy in this phase; 0 if not yet
-	leaderSeen   bool       // the quorum has had a leader since then
-	quietSince   event.Time // start of the current catch-up period; 0 if none
-	lagging      event.TP   // the partition that describeReplicaLag last described
-	lastFlushed  int64      // totalFlushed at quietSince
-	caughtUp     bool       // the replicas have converged since then, so any lag is that of a later write
+	nodes         []*node
+	quorum        []event.Voter // bootstrap voters; nil in a single-node run
+	peerNet       netsim.Config // the inter-broker network
+	clients       []*client
+	unfinished    int // see clientsDone
+	phase         phase
+	phaseAt       event.Time
+	phaseWork     uint64     // the result of work when the limits of the phase last began
+	phaseProgress int        // likewise, of clientProgress
+	arrivals      uint64     // events that have delivered bytes
+	healedAt      event.Time // end of the chaos phase; 0 until then
+	healthySince  event.Time // when all nodes became healthy in this phase; 0 if not yet
+	leaderSeen    bool       // the quorum has had a leader since then
+	quietSince    event.Time // start of the current catch-up period; 0 if none
+	lagging       event.TP   // the partition that describeReplicaLag last described
+	lastFlushed   int64      // totalFlushed at quietSince
+	caughtUp      bool       // the replicas have converged since then, so any lag is that of a later write
 
 	reserve        int64             // bytes that each store reserves for a full disk
 	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
-	deletesData    bool              // the plan may delete records or topics
+	deletesData    bool              // the run may delete records, topics or replicas
 	uncleanElected map[event.TP]bool // an unclean election was allowed at some point; never iterated
 	electionsDue   bool              // see startUncleanElections
 
@@ -145,7 +146,8 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 	w.arena = opt.Arena
 	w.buf.Probing = opt.Probes || w.faults.NeedsProbes
 	w.result = Result{Seed: h.Seed, Label: h.Label, Verdict: VerdictOK}
-	w.deletesData = plan.DeletesData()
+	// A plan without operations belongs to an External, which runs for too long to keep the history of its disks.
+	w.deletesData = plan.DeletesData() || h.Replicated() && len(plan.Ops) > 0
 	w.uncleanElected, w.electionsDue = map[event.TP]bool{}, true
 	w.features = newFeatures(h)
 	if opt.Companion != nil {
