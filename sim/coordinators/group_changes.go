@@ -129,6 +129,15 @@ func (s *groupStep) checkOverdue() {
 	}
 }
 
+// checkConversion checks that a change between the classic and the KIP-848 type reuses no generation or epoch (G-17).
+func (s *groupStep) checkConversion() {
+	upgrades := s.before.Type == classicType && s.after.Type == consumerType
+	downgrades := s.before.Type == consumerType && s.after.Type == classicType
+	if upgrades && s.after.Epoch < s.before.Epoch || downgrades && s.after.Epoch < s.before.AssignmentEpoch {
+		s.failf(property.GroupAssignment, "the conversion goes back to generation or epoch %d", s.after.Epoch)
+	}
+}
+
 func (s *groupStep) checkAssignments() {
 	switch {
 	case s.before.Type == classicType && s.after.Type == classicType:

@@ -147,6 +147,7 @@ func (s *groupStep) checkChanges() {
 			s.failf(property.GroupFencing, "%v must fail with %s, but changes the group", s.request, s.rejection)
 		}
 		s.checkDepartures()
+		s.checkConversion()
 		s.checkAssignments()
 		s.checkOffsets()
 		s.checkStaged()
