@@ -48,12 +48,14 @@ type Mode struct {
 	DSync bool
 }
 
-// Config configures a Loop. All fields but Recover are required.
+// Config configures a Loop. All fields but LoneFrameBytes and Recover are required.
 type Config struct {
 	Mode  Mode
 	Files Files
 	// Fallback must also report its completions to Done. Loop.Close closes it.
 	Fallback Portable
+	// LoneFrameBytes is the size of the largest journal write that Fallback executes while the ring is idle.
+	LoneFrameBytes int64
 	// Alloc returns aligned memory for reads that supply no buffer.
 	Alloc func(size int) []byte
 	// Status maps an error to the status reported to the core.
@@ -114,7 +116,7 @@ func New(c Config) (*Loop, error) {
 // change until it completes.
 func (l *Loop) Submit(e *event.Effect) {
 	check(e)
-	if !l.suitsRing(e) {
+	if !l.suitsRing(e) || l.isLoneFrame(e) {
 		l.c.Fallback.Submit(e)
 		return
 	}
@@ -236,6 +238,17 @@ func (l *Loop) suitsRing(e *event.Effect) bool {
 		return e.Length > 0 && (!l.c.Mode.Direct || len(e.Data) == 0 || aligned(e.Data))
 	}
 	return e.Op == event.OpSyncFile
+}
+
+// isLoneFrame reports whether e is a small durable write to a journal while the ring is idle. A client is then waiting
+// for just this write, and a blocking system call spares it two wake-ups of the submitter.
+func (l *Loop) isLoneFrame(e *event.Effect) bool {
+	if !e.Durable || e.Op != event.OpWriteFile || e.File.Kind != event.FileChunk || e.Length > l.c.LoneFrameBytes {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.free) == len(l.slots)
 }
 
 // admit assigns free slots to queued operations, durable writes first, and pushes their SQEs. The caller holds mu.

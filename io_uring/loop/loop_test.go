@@ -209,6 +209,25 @@ func TestLoop_ReadsOfAClosedFileShareOneOpenAndUseTheRing(t *testing.T) {
 	}
 }
 
+func TestLoop_OnlySmallFramesBypassAnIdleRing(t *testing.T) {
+	r := newFixture(t, Mode{Direct: true})
+	r.loop.c.LoneFrameBytes = 2 * block
+	f := r.createFile(1, 8*block)
+	write := func(at int64, blocks int) func(*event.Buf, event.IOID) {
+		return func(b *event.Buf, io event.IOID) { b.WriteFile(io, f, at*block, pattern(1, blocks), true) }
+	}
+	large := r.submit(write(0, 3))
+	r.ok(write(4, 2))
+	<-large
+	if len(r.fallbacks) > 0 {
+		t.Fatalf("%s went to the portable loop", &r.fallbacks[0])
+	}
+	r.ok(write(6, 2))
+	if len(r.fallbacks) != 1 {
+		t.Error("a small frame went to the idle ring")
+	}
+}
+
 func TestLoop_WritesAndReadsBackInEveryMode(t *testing.T) {
 	for _, m := range modes {
 		t.Run(fmt.Sprintf("%+v", m), func(t *testing.T) {
