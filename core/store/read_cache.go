@@ -32,7 +32,7 @@ type readCache struct {
 	stats           CacheStats
 	reloaded        int64 // bytes that were read from disk again, without a pause of Config.CacheReadAge
 	reloadedAt      event.Time
-	evictionDue     bool // a read has extended the transient list since the last call of evict
+	evictionDue     bool // a list has grown, its limit has shrunk or a span was removed since the last call of evict
 }
 
 // CacheStats describes the read cache.
@@ -164,6 +164,7 @@ func (rc *readCache) insert(l *spanList, cf *cachedFile, pos int64, data []byte,
 	x := &span{file: cf, pos: from, data: data[from-pos : to-pos], memory: memory}
 	cf.cache, cf.spans = rc, slices.Insert(cf.spans, cf.search(from), x)
 	l.push(x)
+	rc.evictionDue = true
 	if l == &rc.probation {
 		rc.unread += x.cost()
 	}
@@ -236,8 +237,8 @@ func (rc *readCache) noteLoaded(cf *cachedFile, from, to int64) {
 
 // expireReloads returns the transient list to its usual limit once readers have stopped missing it.
 func (rc *readCache) expireReloads() {
-	if rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
-		rc.reloaded = 0
+	if rc.reloaded > 0 && rc.now >= rc.reloadedAt+rc.cfg.CacheReadAge {
+		rc.reloaded, rc.evictionDue = 0, true
 	}
 }
 
@@ -254,10 +255,11 @@ func (rc *readCache) remove(x *span) {
 	default:
 		cf.spans = slices.Delete(cf.spans, i, i+1)
 	}
-	rc.dropped = append(rc.dropped, x.memory)
+	rc.dropped, rc.evictionDue = append(rc.dropped, x.memory), true
 }
 
-// evict enforces the limit. It runs between events, so a span stays cached while the readers that waited for it run.
+// evict enforces the limit. It runs after each completion and turn, so a span stays cached while the readers that
+// waited for it run.
 func (rc *readCache) evict(out *event.Buf) {
 	limit := rc.cfg.CacheBytes
 	if mutant.Enabled(mutant.ReadCacheUnbounded) {

@@ -136,6 +136,26 @@ func TestReadCache_RequestsATickToEvictAfterARead(t *testing.T) {
 	}
 }
 
+// A load needs no disk read for the last block of a segment, so it too can end after the store's turn.
+func TestReadCache_RequestsATickWhenALoadShrinksTheLimit(t *testing.T) {
+	const batches = 400
+	w := newColdWorld(t, batches, 2<<20)
+	w.store.cfg.CacheReadAge = event.Second
+	w.readCached(0, batches)
+	w.readCached(0, batches)
+	w.now += event.Second
+	w.store.OnTick(w.now, &w.out)
+	w.turn()
+
+	w.store.reader.cache.noteLoaded(&cachedFile{}, 0, 0)
+	size, deadline := w.store.CacheStats().Bytes, w.store.NextDeadline()
+	w.store.OnTick(w.now, &w.out)
+	if after := w.store.CacheStats().Bytes; after == size || deadline > w.now {
+		t.Errorf("a tick at %s took the cache from %d to %d bytes, and the deadline was %s",
+			w.now, size, after, deadline)
+	}
+}
+
 func TestReadCache_KeepsWritesUntilTruncated(t *testing.T) {
 	for _, direct := range []int{0, 8 << 10} {
 		w := newColdWorld(t, 0, 4<<20)

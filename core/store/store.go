@@ -125,7 +125,8 @@ func (s *Store) nextWriteDeadline() event.Time {
 	if s.state != Ready && s.state != Stopping || s.ckpt.final {
 		return event.Never // only I/O completions make progress
 	}
-	if s.ckpt.isCapturing() {
+	// An entry can be staged after the turn's frame was submitted, as when a checkpoint begins at the end of the turn.
+	if s.ckpt.isCapturing() || s.writer.staged && s.journal.CanSubmit() {
 		return s.now
 	}
 	if mutant.Enabled(mutant.BoundTimerForgotten) {

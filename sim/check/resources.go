@@ -12,7 +12,8 @@ import (
 // resourceChecker checks the memory that caches keep alive (cache-memory) and the bytes read per operation
 // (bytes-read).
 type resourceChecker struct {
-	events       int
+	events       int                    // since the last check of the usage
+	midTurn      bool                   // the last event was not the last of its turn
 	largestBatch int64                  // in any produce request or coordinator's write so far
 	fetches      map[request]*fetchCost // in progress; never iterated
 }
@@ -30,7 +31,11 @@ const usageInterval = 61
 
 func (c *resourceChecker) onEvent(w *world.World, k *fault.Store, node int, ev *event.Event) violation {
 	c.events++
-	if c.events%usageInterval == 0 {
+	// A store evicts at the end of a turn. Until then, its cache may hold the buffers of the turn's direct writes.
+	due := c.events >= usageInterval && !c.midTurn
+	c.midTurn = ev.More
+	if due {
+		c.events = 0
 		for shard, u := range w.Usage(node) {
 			if v := c.checkUsage(k, u); v != (violation{}) {
 				w.Failf(v.invariant, "shard %d of node %d: %s", shard, node, v.text)

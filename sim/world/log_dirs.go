@@ -69,7 +69,7 @@ func (n *node) applyDirFault(f *fault.Fault) (applied bool) {
 	case f.Do == fault.DoUnmount:
 		n.dirs.missing = 1 << shard.Index
 		n.runWithoutShard()
-	case !n.mayLoseDisk():
+	case !n.mayLoseDisk() || n.dirs.missing>>shard.Index&1 != 0: // a new disk must be mounted to replace the old one
 		return false
 	default:
 		n.wiped, n.dirs.replaced = true, n.dirs.replaced|1<<shard.Index

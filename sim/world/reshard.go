@@ -60,6 +60,9 @@ func (n *node) createWorkers(hard store.HardState) bool {
 // checkShardIncarnations runs the server's startup check for stale shards, which no crash may trigger
 // (no-false-staleness).
 func (n *node) checkShardIncarnations(hard *store.HardState) {
+	if n.swapped != nil {
+		return // The server refuses another broker's directory before it compares the stores.
+	}
 	replaced := n.dirs.replaced|n.dirs.setAside != 0
 	if n.restore != nil || replaced || n.badDiskDamaged() || n.w.plan.Header.Label == fault.LabelDetect {
 		return // a fault may have replaced or destroyed a hard state
