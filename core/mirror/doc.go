@@ -24,8 +24,9 @@
 // Empty batches, called fillers, cover the offsets that the source no longer has. After a failed append the partition
 // discards its queue, waits for the other appends, and probes again. A response to an earlier fetch is then ignored.
 //
-// A partition that could lose or misplace a record stops for good, except as skip.go describes. Other errors are
-// retried. The end of the leader epoch or of the mirror closes the partition, in any state.
+// A partition that could lose or misplace a record stops for good, except as skip.go describes. One whose source topic
+// has another ID stops until the source names its own again. Other errors are retried. The end of the leader epoch or
+// of the mirror closes the partition, in any state.
 //
 // The partitions that one source broker leads share a stream, which has one fetch in flight.
 //

@@ -22,6 +22,30 @@ func TestLocate_NeverReturnsToADeposedLeader(t *testing.T) {
 	}
 }
 
+// A broker with old metadata can report an earlier topic of the same name, however often it is asked.
+func TestLocate_ContinuesWhenTheSourceNamesTheTopicAgain(t *testing.T) {
+	own := &event.MetadataTopicReply{Partitions: []event.MetadataPartition{{}}}
+	other := *own
+	own.ID, other.ID = event.UUID{1}, event.UUID{2}
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{Topic: own.ID})
+	for range recreatedAfter {
+		p.locate(&other)
+	}
+	p.locate(nil)
+	if !p.stopped() {
+		t.Fatal("the copy of a recreated topic has not stopped")
+	}
+	p.locate(own)
+	if p.stopped() {
+		t.Errorf("the copy is still stopped: %s", p.stopReason)
+	}
+	p.stop("the source was truncated")
+	p.locate(own)
+	if !p.stopped() {
+		t.Error("a copy that has stopped for another reason continues")
+	}
+}
+
 func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
 	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
 	p.probed, p.position, p.queueEnd = true, 9, 9

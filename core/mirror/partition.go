@@ -51,7 +51,7 @@ type partition struct {
 	loaded     bool   // progress includes the stored checkpoint
 	probed     bool   // the offsets below match the log
 	failure    string // why the last attempt failed, or ""
-	stopReason string // why the copy will never continue, or ""
+	stopReason string // why the copy has stopped, or ""
 
 	// Requests.
 	fetching      bool       // a stream has a request in flight for the partition
@@ -107,7 +107,7 @@ func (p *partition) setFailure(reason string) {
 	p.drainedAt = 0
 }
 
-// stop ends the copy for good, and keeps the first reason. Batches that are already queued are still appended.
+// stop ends the copy, and keeps the first reason. Batches that are already queued are still appended.
 func (p *partition) stop(reason string) {
 	p.stopReason = cmp.Or(p.stopReason, reason)
 	p.drainedAt = 0

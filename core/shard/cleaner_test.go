@@ -130,6 +130,31 @@ func TestCleaner_ReadOfRemovedOffsetsFails(t *testing.T) {
 	}
 }
 
+// No record may ever follow such a filler, and consumers, mirrors and backups must reach the end of the log.
+func TestRead_ReturnsOnlyAFillerThatEndsTheLog(t *testing.T) {
+	r, _ := newRestartedHarness(t, 1)
+	extend := func(b record.Batch) {
+		r.produce(1, 100, -1, b, 1)
+		r.drainIO()
+	}
+	wantRead := func(offset, base, next int64) {
+		t.Helper()
+		r.readFirstBatch(2, offset, false)
+		got := lastMessage[*event.ShardData](r).Results[0]
+		if len(got.Records) == 0 {
+			t.Fatalf("offset %d: got no batch and code %s", offset, got.Code)
+		}
+		if b := firstBatch(got.Records); b.BaseOffset() != base || b.NextOffset() != next {
+			t.Errorf("offset %d: got batch [%d, %d), want [%d, %d)", offset, b.BaseOffset(), b.NextOffset(), base, next)
+		}
+	}
+	extend(record.Filler(40, 45, 0))
+	extend(record.Filler(45, 50, 0))
+	wantRead(41, 45, 50)
+	extend(batch(1, 500, -1, 0))
+	wantRead(41, 50, 51)
+}
+
 type readCode event.Code
 
 func (c *readCode) onRead(_ *Shard, _ int, done *store.ReadDone, _ *event.Buf) {

@@ -151,6 +151,8 @@ func (s *Shard) beginRead(w *pendingRead, i int, deadline event.Time, out *event
 		to = st.HighWatermark
 	}
 	read := store.Read{TP: g.Item.TP, From: g.Item.Offset, To: to, Bytes: bytes, Whole: g.Whole, Cached: true}
+	// A leader's log can end in a filler after an unclean election, or if it is or was the copy of a mirror.
+	read.Final = to == p.log.Log().End() && p.replica.Role() == replica.Leader
 	done, now := s.readLog(read, w, i, out)
 	if now {
 		w.onRead(s, i, &done, out)

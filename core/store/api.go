@@ -117,6 +117,9 @@ type Read struct {
 	Beyond bool   // for replicas: read past damage; include empty batches, and trimmed ones that are still on disk
 	Cached bool   // use and fill the read cache
 	Cookie uint64 // opaque to the store; returned with the result
+	// Final is set if no record is known to follow To. If only empty batches remain, the last one is then returned,
+	// because the reader could not reach To otherwise.
+	Final bool
 }
 
 // ReadDone is the result of a Read.
@@ -124,7 +127,7 @@ type ReadDone struct {
 	Read
 	// Code is CodeNone, CodeOffsetOutOfRange, CodeUnknownTopicOrPartition, CodeKafkaStorageError for damaged offsets,
 	// or CodeNotLeaderOrFollower if a truncation interrupted the read and the caller should retry. It is
-	// CodeOffsetNotAvailable if compaction has removed every record in the range.
+	// CodeOffsetNotAvailable if compaction has removed every record in the range, unless Read.Final is set.
 	Code    event.Code
 	Batches [][]byte // whole batches in order, possibly several per slice; read-only, valid until Drop
 	Pos     int64    // byte position of the first batch in its segment

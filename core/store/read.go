@@ -71,7 +71,7 @@ func (lr *logReader) validateRead(p *Partition, r *Read) event.Code {
 		if r.From >= d.From {
 			return event.CodeKafkaStorageError
 		}
-		r.To = min(r.To, d.From)
+		r.To, r.Final = min(r.To, d.From), false
 	}
 	return event.CodeNone
 }
@@ -163,7 +163,7 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 	switch {
 	case b.NextOffset() <= r.From:
 		return true
-	case b.Count() == 0 && !r.Beyond: // some clients cannot read the empty batches that compaction leaves
+	case b.Count() == 0 && !x.takesEmpty(b): // some clients cannot read the empty batches that compaction leaves
 		x.skipped += int64(len(b))
 		x.allEmpty = x.bytes == 0 && b.NextOffset() >= r.To
 		return b.NextOffset() < r.To
@@ -180,6 +180,12 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 		x.result.Held = append(x.result.Held, memory)
 	}
 	return x.bytes < r.Bytes && b.NextOffset() < r.To
+}
+
+// takesEmpty reports whether the result includes the empty batch b.
+func (x *readOp) takesEmpty(b record.Batch) bool {
+	r := &x.request
+	return r.Beyond || r.Final && x.bytes == 0 && b.NextOffset() == r.To
 }
 
 // remaining returns how many more bytes to read, or 0 if a batch of next bytes does not fit.

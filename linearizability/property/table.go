@@ -253,8 +253,8 @@ var table = []Property{
 	{Name: BufferLeak, Class: Invariant, Was: "O21",
 		Statement: "A broker releases all buffers before it exits."},
 	{Name: CacheMemory, Was: "O41", KillsMutants: true,
-		Statement: "The buffers that written batches keep alive, and the saved index entries that are not in use, " +
-			"fit in their caches."},
+		Statement: "Between turns, the buffers that written batches keep alive, and the saved index entries that " +
+			"are not in use, fit in their caches."},
 	{Name: BytesRead, Class: Prediction, Was: "O42", KillsMutants: true,
 		Statement: "The shards read no more batches for a fetch than its limit allows. Each read of a segment " +
 			"exceeds its own limit by at most a few index intervals and batches."},
@@ -428,7 +428,8 @@ var table = []Property{
 		Statement: "A record is not compacted within min.compaction.lag.ms, and a tombstone or marker stays for " +
 			"delete.retention.ms after the pass that first covers it."},
 	{Name: CompactedReads, Was: "O57", KillsMutants: true,
-		Statement: "A fetch skips only tombstones and records whose key was written again, and has no empty batch."},
+		Statement: "A fetch skips only tombstones and records whose key was written again. It has no empty " +
+			"batch, unless the log ends in one and has nothing else to return."},
 
 	{Name: AbortedRead, Was: "O80", KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},

@@ -238,7 +238,8 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 		}
 		if h := c.partitions[tp]; h != nil {
 			data := slices.Concat(resp.Partitions[i].Records...)
-			if f := c.checkResponse(h, data, about[i].Offset, w.Event()); f.text != "" {
+			end := resp.Partitions[i].HighWatermark
+			if f := c.checkResponse(h, data, about[i].Offset, end, w.Event()); f.text != "" {
 				f.text = fmt.Sprintf("fetch of %s from offset %d on node %d %s", tp, about[i].Offset, node, f.text)
 				return f
 			}
@@ -247,13 +248,14 @@ func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, 
 	return violation{}
 }
 
-func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from int64, now uint64) violation {
+// checkResponse checks the batches of a fetch at offset from, whose response has the high watermark end.
+func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from, end int64, now uint64) violation {
 	present, last, err := c.match(h, data, from)
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
 	for b := record.Batch(data); len(b) > 0; b = b[b.Size():] {
-		if b.Count() == 0 {
+		if b.Count() == 0 && (b.Size() < len(data) || b.NextOffset() != end) {
 			return violated(property.CompactedReads, "has an empty batch at offset %d", b.BaseOffset())
 		}
 		last = h.records[recordID{b.LeaderEpoch(), b.NextOffset() - 1}]

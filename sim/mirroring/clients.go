@@ -154,10 +154,18 @@ func (a *actor) read(c *cluster, at place) *contents {
 // deleteCopy tries once to delete a topic of the target, which the mirror then copies again.
 func (a *actor) deleteCopy(name string) {
 	if t := a.target.topic(name); t != nil {
+		a.deleting[name] = true
 		a.exchange(a.target.Dial, a.rand.IntN(a.target.brokers), &kmsg.DeleteTopicsRequest{
 			TimeoutMillis: 1000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}},
 		})
 	}
+}
+
+// hasDeleted reports whether a topic of the target is gone at the operator's request. One that timed out may take
+// effect after the promotion.
+func (r *run) hasDeleted(name string) bool {
+	im := r.target.LatestImage()
+	return r.deleting[name] && im != nil && im.TopicNamed(name) == nil
 }
 
 // tryConfigure tries once to set configs, given as alternating keys and values, and returns the result.

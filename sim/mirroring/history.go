@@ -61,6 +61,8 @@ type committedLog struct {
 	partition *ledger.Partition // nil until it has a replica
 	deleted   int64             // the highest log start offset of any leader
 	compacted bool              // at some time
+	// starts is deleted for the leaders of each branch. An empty log may start inside a batch that its branch lacks.
+	starts map[*ledger.Branch]int64
 }
 
 func newHistory() *history {
@@ -69,7 +71,7 @@ func newHistory() *history {
 
 func (h *history) log(tp event.TP) *committedLog {
 	if h.logs[tp] == nil {
-		h.logs[tp] = &committedLog{history: h}
+		h.logs[tp] = &committedLog{history: h, starts: map[*ledger.Branch]int64{}}
 	}
 	return h.logs[tp]
 }
@@ -86,6 +88,8 @@ func (h *history) onChange(_ *world.World, c ledger.Change) {
 	l.compacted = l.compacted || c.Replica.Limits.Compacted
 	if c.Replica.Role == replica.Leader {
 		l.deleted = max(l.deleted, c.Replica.Visible)
+		b := l.partition.BranchAt(c.Replica.Epoch)
+		l.starts[b] = max(l.starts[b], c.Replica.Visible)
 	}
 }
 
@@ -97,14 +101,19 @@ func (l *committedLog) branches() (all [][]entry) {
 	for _, b := range slices.Backward(l.partition.Branches) {
 		var list []entry
 		for _, batch := range b.Committed {
-			for offset := int64(len(list)); offset < batch.Base; offset++ { // a gap, whose records have been deleted
-				list = append(list, entry{offset: offset, producer: -1})
-			}
-			list = append(list, l.history.contents[batch]...)
+			list = append(withGap(list, batch.Base), l.history.contents[batch]...)
 		}
-		all = append(all, list)
+		all = append(all, withGap(list, l.starts[b]))
 	}
 	return all
+}
+
+// withGap extends list to offset end, with entries for records that have been deleted.
+func withGap(list []entry, end int64) []entry {
+	for offset := int64(len(list)); offset < end; offset++ {
+		list = append(list, entry{offset: offset, producer: -1})
+	}
+	return list
 }
 
 // end returns the committed end of the current branch.
@@ -112,7 +121,8 @@ func (l *committedLog) end() int64 {
 	if l.partition == nil {
 		return 0
 	}
-	return l.partition.Branches[len(l.partition.Branches)-1].Committed.End()
+	b := l.partition.Branches[len(l.partition.Branches)-1]
+	return max(b.Committed.End(), l.starts[b])
 }
 
 // forked reports whether the partition has had an unclean election.

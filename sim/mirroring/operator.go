@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 const (
@@ -246,6 +248,14 @@ func (r *run) isOrphan(topic string) bool {
 	return source.Topic(origin.Topic) == nil
 }
 
+// namesOtherTopic reports whether reason gives the ID of a topic that the source has had under the given name. A broker
+// with old metadata may still report that one.
+func (r *run) namesOtherTopic(name, reason string) bool {
+	return slices.ContainsFunc(r.source.Ledger().Partitions(), func(p *ledger.Partition) bool {
+		return p.Name == name && strings.Contains(reason, "its ID is "+metadata.IDString(p.TP.Topic))
+	})
+}
+
 // repairStopped checks that the source's history explains why a partition has stopped (mirror-progress), and then has
 // the deleted records skipped or the topic copied again.
 func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
@@ -257,6 +267,8 @@ func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 		o.source.Hit("mirroring/truncated")
 	case says("recreated") && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
+	case says("recreated") && o.namesOtherTopic(at.topic, c.Reason):
+		return // The source has the copy's topic, so the copy must continue by itself.
 	case says("tombstones") && l.compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
 		o.source.Hit("mirroring/tombstones-expired")
 	default:

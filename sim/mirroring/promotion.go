@@ -130,6 +130,9 @@ func (o *operator) checkRecords(settled bool) {
 			return
 		}
 		got, l := o.mustCheckCopy(at, math.MaxInt64), o.sourceLog(at)
+		if got == nil {
+			continue
+		}
 		if got.end < want && (settled || !l.forked()) {
 			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
 		}
@@ -204,10 +207,11 @@ func (o *operator) checkGroups() {
 	})
 }
 
+// mustCheckCopy repeats checkCopy until it succeeds. It returns nil if the operator has deleted the topic.
 func (o *operator) mustCheckCopy(at place, limit int64) (got *contents) {
 	o.retry(property.Liveness, func() string {
 		got = o.checkCopy(at, limit)
-		if got == nil {
+		if got == nil && !o.hasDeleted(at.topic) {
 			return fmt.Sprintf("%s cannot be read", at)
 		}
 		return ""
@@ -244,7 +248,7 @@ func (o *operator) force() {
 		if !reported {
 			continue
 		}
-		if slices.ContainsFunc(o.mustCheckCopy(at, end).records, func(e entry) bool {
+		if got := o.mustCheckCopy(at, end); got != nil && slices.ContainsFunc(got.records, func(e entry) bool {
 			return e.offset >= end && e.key != localKey && (!e.marker || e.commit)
 		}) {
 			o.fail(property.PromotionWritable, "%s has records of the source after its reported end, offset %d", at,
@@ -277,6 +281,9 @@ func (o *operator) checkWritable() {
 	for _, at := range o.places(o.target) {
 		base := int64(-1)
 		o.retry(property.PromotionWritable, func() string {
+			if o.hasDeleted(at.topic) {
+				return ""
+			}
 			if base < 0 {
 				offset, code := o.produceLocal(at)
 				if code != event.CodeNone {

@@ -36,6 +36,7 @@ type run struct {
 	actors         []*actor
 	history        *history
 	filled         map[event.TP]int64 // the end of the deleted offsets that a copy has skipped; never iterated
+	deleting       map[string]bool    // the copies that the operator has asked to delete; never iterated
 	faults         *injector
 	outageUntil    event.Time // the link is down until then
 	settled        bool       // the source's clients have finished, and its faults have ended
@@ -58,7 +59,7 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	own, source := p.SplitMirror()
 	r := &run{plan: own, rand: rand.New(rand.NewPCG(p.Header.Seed, 0)), history: newHistory()}
 	r.faults = newInjector(r)
-	r.filled = map[event.TP]int64{}
+	r.filled, r.deleting = map[event.TP]int64{}, map[string]bool{}
 	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
 	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}))
 	r.began = r.target.Now()
