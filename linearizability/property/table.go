@@ -375,8 +375,8 @@ var table = []Property{
 			"and the end of the retention time reset. A replaced coordinator may return its last value, but not " +
 			"with RequireStable."},
 	{Name: PartitionHandover, Was: "O75", KillsMutants: true,
-		Statement: "A commit is rejected once the partition has moved to another member, also if the group is " +
-			"deleted or changes type."},
+		Statement: "A commit is rejected once the partition has moved to another member, also if the group " +
+			"changes type, or is deleted and the sender has not joined again with the same member ID."},
 	{Name: StaticFencing, Was: "O76", KillsMutants: true,
 		Statement: "A static member is fenced only after another process has joined with its instance ID."},
 	{Name: GroupConvergence, Was: "O77", KillsMutants: true,
@@ -423,13 +423,14 @@ var table = []Property{
 			"appended, in batches whose headers agree with their records."},
 	{Name: LatestValue, Was: "O56", KillsMutants: true,
 		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
-			"value as the uncompacted history, and has the last record."},
+			"value as the uncompacted history, and has the last record unless an unclean election has cut it short."},
 	{Name: CompactionDelay, KillsMutants: true,
 		Statement: "A record is not compacted within min.compaction.lag.ms, and a tombstone or marker stays for " +
 			"delete.retention.ms after the pass that first covers it."},
 	{Name: CompactedReads, Was: "O57", KillsMutants: true,
 		Statement: "A fetch skips only tombstones and records whose key was written again. It has no empty " +
-			"batch, unless the log ends in one and has nothing else to return."},
+			"batch, except where an unclean election has cut a compacted log short, or a mirror has ended the " +
+			"log in one."},
 
 	{Name: AbortedRead, Was: "O80", KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},
