@@ -135,6 +135,9 @@ func (c txnChecker) onReply(w *world.World, node int, _ event.RequestID, request
 				for b := range record.Batches(got.Records) {
 					got.LastStable = max(got.LastStable, b.NextOffset())
 				}
+				if r.Role == replica.Follower { // If it is tiered, it reports a start that may lag behind deletions.
+					got.LogStart = max(got.LogStart, r.Start)
+				}
 				check(r, got.LastStable, got.LogStart, got.HighWatermark)
 			}
 		}

@@ -150,12 +150,16 @@ func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
 	if uploaded := p.Batch(r.Tier.LastEpoch, r.End); uploaded != nil && hasRemote && r.End == r.Tier.End {
 		return uploaded.Path, true
 	}
+	followed := p.BranchAt(r.Epoch).Committed.Below(r.End) // Its leader may have been deposed since.
+	if followed.End() == r.End {
+		return followed, true
+	}
 	for _, b := range slices.Backward(p.Branches) {
 		if path := b.Committed.Below(r.End); path.End() == r.End {
 			return path, true
 		}
 	}
-	return p.BranchAt(r.Epoch).Committed.Below(r.End), true
+	return followed, true
 }
 
 // observeLeader records an election, and opens a branch if the newest leader may not continue the committed path. A

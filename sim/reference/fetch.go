@@ -185,7 +185,7 @@ func (s *state) readable(p *event.FetchPartition) int64 {
 func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartitionReply, near bool) bool {
 	if near && s.Role == replica.Follower && (p.CurrentEpoch < 0 || p.CurrentEpoch == s.Epoch) {
 		return got.Code == event.CodeNone && (!got.HasPreferred || got.Preferred == s.leader) ||
-			got.Code == event.CodeOffsetNotAvailable && p.Offset > visibleEnd(s) ||
+			got.Code == event.CodeOffsetNotAvailable && (p.Offset > visibleEnd(s) || s.mayOnlyHaveEmpty(p.Offset)) ||
 			got.Code == event.CodeOffsetOutOfRange && p.Offset < s.Start && p.Offset >= got.LogStart // deleted mid-read
 	}
 	if code := s.leaderCode(p.CurrentEpoch); code != event.CodeNone {
@@ -203,9 +203,18 @@ func (s *state) explainsFetch(p *event.FetchPartition, got *event.FetchPartition
 		return got.Code == event.CodeNone && got.Diverging && got.DivergingEpoch == epoch && got.DivergingEnd == end
 	case p.Offset <= s.End:
 		return got.Code == event.CodeNone && !got.Diverging ||
+			got.Code == event.CodeOffsetNotAvailable && s.mayOnlyHaveEmpty(p.Offset) ||
 			near && got.Code == event.CodeOffsetNotAvailable && p.Offset > s.HW // routed before it became the leader
 	}
 	return got.Code == event.CodeOffsetOutOfRange
+}
+
+// mayOnlyHaveEmpty reports whether compaction may have removed all visible records from offset on, while a later one
+// has yet to become visible. That happens to a follower that copies a compacted log, and after its unclean election.
+func (s *state) mayOnlyHaveEmpty(offset int64) bool {
+	end := visibleEnd(s)
+	awaitsMore := end < s.Rewritten || end < s.End || s.Role == replica.Follower
+	return offset < end && end <= s.Rewritten && awaitsMore
 }
 
 // holdsBatches reports whether got holds the next batches of the log, within the partition's limit. Only the first

@@ -64,7 +64,7 @@ func (w *World) checkDurableCopies(n *node, p *event.ProducePartition, offset in
 		return // the topic has since been deleted
 	}
 	part := topic.Partition(p.Partition)
-	minCopies := min(w.plan.LowestMinInsync(topic.Name), len(part.Replicas))
+	minCopies := min(w.plan.LowestMinInsync(topic.Name), len(part.Replicas)-len(part.Adding))
 	tp := event.TP{Topic: topic.ID, Partition: p.Partition}
 	if w.IsExternal() {
 		minCopies = w.external.lowestMinISR(tp, im.MinISR().Of(topic, part))
