@@ -38,14 +38,13 @@ type activeController struct {
 	growthChecked  *metadata.Image // the last image that was searched for internal topics with too few replicas
 }
 
+// nextDeadline returns when the next round has work that depends on the time. An open round must commit first.
 func (ac *activeController) nextDeadline() event.Time {
 	switch {
-	case ac.nextExpiry == 0 && ac.round.open:
+	case ac.round.open:
 		return event.Never
 	case ac.nextExpiry == 0:
 		return ac.trash.deadline()
-	case ac.round.open:
-		return ac.nextExpiry
 	}
 	return min(ac.nextExpiry, ac.graceEnds, ac.rebalancer.next, ac.trash.deadline())
 }
@@ -317,14 +316,21 @@ func (mm *metadataManager) commitRound(out *event.Buf) bool {
 // resignIfDiskHangs lets another voter lead if the open round cannot be appended because the metadata disk hangs, and
 // reports whether it did. Until the journal fills up, the other voters commit without this one's disk.
 func (mm *metadataManager) resignIfDiskHangs(out *event.Buf) bool {
-	waitingSince := min(mm.active.round.progressAt, mm.store.StalledSince())
-	othersSuffice := len(mm.log.Voters()) >= 3
-	if mm.now < waitingSince+mm.times.stall || !othersSuffice || mm.store.Full() {
+	if mm.now < mm.resignationTime() {
 		return false
 	}
 	out.Hit("broker/hung-controller-resigns")
 	mm.log.Resign(mm.now, out)
 	return true
+}
+
+// resignationTime returns when resignIfDiskHangs resigns unless the open round makes progress, or Never.
+func (mm *metadataManager) resignationTime() event.Time {
+	r := &mm.active.round
+	if len(r.waiting) == 0 || len(mm.log.Voters()) < 3 || mm.store.Full() {
+		return event.Never
+	}
+	return min(r.progressAt, mm.store.StalledSince()) + mm.times.stall
 }
 
 // respond sends the response to a request whose last record is at offset (-1 if none or unknown). A remote broker

@@ -300,6 +300,19 @@ func TestCluster_IsolatedControllerCommitsNothing(t *testing.T) {
 	}
 }
 
+// Sessions are checked between rounds, so one that expires during a round must not keep the controller ticking.
+func TestCluster_ControllerIdlesWhileItCannotCommit(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	mm := c.controller().broker.manager
+	mm.active.round = round{open: true, end: mm.log.End() + 1}
+	mm.active.nextExpiry = mm.now
+	mm.Step(&event.Event{Kind: event.KindTick, Now: mm.now, Wall: mm.wall}, &event.Buf{})
+	if next := mm.NextDeadline(); next <= mm.now {
+		t.Errorf("the deadline %s stays due at %s", next, mm.now)
+	}
+}
+
 // A request forwarded to a hung controller times out even though the connection stays open.
 func TestCluster_AHungControllerIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, 3)

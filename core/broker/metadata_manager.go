@@ -222,7 +222,9 @@ func (mm *metadataManager) NextDeadline() event.Time {
 			next = min(next, j.retryAt)
 		}
 	}
-	for _, at := range [...]event.Time{mm.layout.retryAt, mm.rebuild.notBefore, mm.eviction.metadataDueAt()} {
+	for _, at := range [...]event.Time{
+		mm.layout.retryAt, mm.rebuild.notBefore, mm.eviction.metadataDueAt(), mm.resignationTime(),
+	} {
 		if at > mm.now {
 			next = min(next, at)
 		}

@@ -10,7 +10,7 @@ import (
 
 // registration tracks the attempts to register this incarnation with the active controller.
 type registration struct {
-	next      event.Time // next attempt; Never once registered
+	next      event.Time // next attempt; Never once committed
 	committed bool
 	upTo      int64 // offset of the registration's last record, if committed
 }
@@ -85,7 +85,7 @@ func (mm *metadataManager) onRegistered(a *event.RegisterBrokerReply, out *event
 		mm.halt(event.HaltRefused, fmt.Sprintf(
 			"the active controller rejected this broker's registration (%s): %s", a.Code, a.Reason), out)
 	default:
-		r.committed, r.upTo = true, a.Offset
+		*r = registration{next: event.Never, committed: true, upTo: a.Offset}
 	}
 }
 
