@@ -76,10 +76,10 @@ func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out 
 }
 
 // mayEndWithoutRecord reports whether the committed log of p may end in an empty batch. Compaction keeps the last
-// record, but an unclean election can choose a replica that has copied only part of a compacted log. Consumers and
-// coordinators need that batch to reach the log end offset.
+// record, but an unclean election can choose a replica that has copied only part of a compacted log, and a mirror can end
+// its copy in a filler. Consumers and coordinators need that batch to reach the log end offset.
 func (p *partition) mayEndWithoutRecord() bool {
 	l := p.log.Log()
-	return l.Compaction().Rewritten == l.End() && len(p.log.Damaged()) == 0 &&
-		(p.replica.Role() == replica.Leader || p.replica.InSync())
+	return len(p.log.Damaged()) == 0 &&
+		(p.replica.Role() == replica.Leader || l.Compaction().Rewritten == l.End() && p.replica.InSync())
 }
