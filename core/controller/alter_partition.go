@@ -106,8 +106,9 @@ func validateISR(im *metadata.Image, tp event.TP, p *metadata.Partition, isr []e
 		return event.CodeNone
 	}
 	expands := slices.ContainsFunc(isr, func(m event.ISRMember) bool { return !slices.Contains(p.ISR, m.Node) })
-	if len(isr) == 0 || !leads && expands {
-		return event.CodeInvalidRequest // a leader that steps down cannot also add members
+	// A leader that steps down cannot also add members, unless it is the only one since an unclean election.
+	if len(isr) == 0 || !leads && expands && (!p.Recovering || len(p.ISR) > 1) {
+		return event.CodeInvalidRequest
 	}
 	for _, m := range isr {
 		b, active := im.Broker(m.Node), canHost(im, m.Node, tp)

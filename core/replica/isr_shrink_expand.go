@@ -36,17 +36,21 @@ func (c *isrChange) has(n event.NodeID) bool {
 //   - A follower with a slow disk is removed, and not added, while the leader can spare it.
 //   - A leader that is unfit or stalled, or whose own flushes lag, removes itself if another replica can take over,
 //     because it would otherwise block all commits. Only an unfit one gives up its place in the ELR.
+//   - A leader that may lose inherited records adds followers only to hand over to them, and leaves the ELR too.
 func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	if r.role != Leader || r.pendingISR.inFlight {
 		return event.ISRProposal{}, false
 	}
 	next := r.pendingISR.p.ISR[:0]
 	changed := false
-	inSync := func(p peer) bool { return slices.Contains(r.assignment.ISR, p.node) && now < r.shrinkISRDeadline(&p) }
 	blocked := r.unfit || r.stalled
-	stepDown := (blocked || now >= r.lagDeadline(r.log.Flushed())) && slices.ContainsFunc(r.peers, inSync)
+	stepDown := (blocked || now >= r.lagDeadline(r.log.Flushed())) && r.hasSuccessor(now)
 	if !stepDown && blocked && len(r.assignment.ISR) == 1 && len(r.assignment.ELR) > 0 && now >= r.offeredAt+r.cfg.Lag {
 		stepDown, r.offeredAt = true, now // ELR members have all committed records; the controller picks one
+	}
+	expand, intact := !stepDown, stepDown && !r.unfit
+	if r.mayLoseInheritedRecords() {
+		expand, intact = stepDown, false
 	}
 	for _, n := range r.sortedReplicas() {
 		inISR := slices.Contains(r.assignment.ISR, n)
@@ -57,7 +61,7 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 			if inISR {
 				include = now < r.shrinkISRDeadline(p) // otherwise, ISR shrink
 			} else {
-				include = !stepDown && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
+				include = expand && r.canExpandISR(now, p) && r.isNextToJoin(now, p) // ISR expand
 			}
 			include = include && (stepDown || !r.canSpare(now, n))
 		}
@@ -68,13 +72,33 @@ func (r *Replica) ProposeISRChange(now event.Time) (event.ISRProposal, bool) {
 	}
 	r.pendingISR.p = event.ISRProposal{
 		TP: r.assignment.TP, LeaderEpoch: r.assignment.LeaderEpoch, PartitionEpoch: r.assignment.PartitionEpoch,
-		ISR: next, Intact: stepDown && !r.unfit,
+		ISR: next, Intact: intact,
 	}
 	if !changed {
 		return event.ISRProposal{}, false
 	}
 	r.pendingISR.inFlight = true
 	return r.PendingProposal()
+}
+
+// mayLoseInheritedRecords reports whether this leader may have been elected uncleanly, and has not flushed the records
+// that it had then. A follower's high watermark from before the election can cover those records. If both replicas
+// were electable, this one could lose power and be elected without them, and the follower would stop.
+func (r *Replica) mayLoseInheritedRecords() bool {
+	a := &r.assignment
+	return a.Recovering && len(a.ISR) == 1 && len(a.ELR) == 0 && r.log.Flushed() < r.epochStart
+}
+
+// hasSuccessor reports whether a follower can take over from this leader. Below level 3, the controller may reject a
+// successor from outside the ISR.
+func (r *Replica) hasSuccessor(now event.Time) bool {
+	fromOutsideISR := r.mayLoseInheritedRecords() && r.assignment.Level >= event.Level3
+	return slices.ContainsFunc(r.peers, func(p peer) bool {
+		if slices.Contains(r.assignment.ISR, p.node) {
+			return now < r.shrinkISRDeadline(&p)
+		}
+		return fromOutsideISR && r.canExpandISR(now, &p) && r.isNextToJoin(now, &p)
+	})
 }
 
 // canSpare reports whether follower n has a slow disk, and commits need not wait for it: the ISR has enough other

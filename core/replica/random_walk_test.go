@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // TestCluster_RandomWalk runs three replicas and the real controller with lost, duplicated and reordered packets,
@@ -51,6 +52,7 @@ func drawStepKinds(draw draw) []string {
 func walkCluster(draw draw) error {
 	var trace []func() string // formatted only on failure
 	c, kinds := newCluster(1+draw("minISR", 3)), drawStepKinds(draw)
+	c.commit(metadata.LevelRecord(event.MaxLevel))
 	var err error
 	for range 10 + draw("steps", 190) {
 		id := event.NodeID(1 + draw("node", 3))

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // filledLog is a log that claims to have flushed records up to end.
@@ -38,6 +40,92 @@ func TestReplica_EmptyFollowerResetsAfterUncleanElection(t *testing.T) {
 		}
 		if d, _ := fetch(5); d.Action != Append {
 			t.Errorf("after the reset from %d: got %+v, want an append", offset, d)
+		}
+	}
+}
+
+// newUnflushedUncleanLeader returns a cluster in which node 3 was elected uncleanly with a record that it has not
+// flushed. Node 2 has stored a high watermark above that record, and has fetched from node 3. Node 1 is down.
+func newUnflushedUncleanLeader(t *testing.T, level event.Level) *cluster {
+	t.Helper()
+	c := newCluster(2)
+	c.commit(metadata.LevelRecord(level))
+	c.fence(3, true)
+	learnAll(c)
+	c.append(1, 1)
+	c.flush(1)
+	c.round(2)
+	c.round(2)
+	c.fetch(3)
+	c.deliverOrDrop(true, nil)
+	for _, id := range []event.NodeID{2, 1} {
+		c.crash(id)
+		c.fence(id, true)
+	}
+	c.fence(3, false)
+	if !c.electUnclean(3) {
+		t.Fatal("the unclean election failed")
+	}
+	c.start(2)
+	c.fence(2, false)
+	learnAll(c)
+	c.round(2)
+	if l := c.node(3).log; l.End() != 1 || l.Flushed() != 0 {
+		t.Fatalf("the leader has%s, flushed to %d, want one unflushed record", l, l.Flushed())
+	}
+	c.node(2).log.hwDisk = 1 // core/store never lowers the stored high watermark of records that it keeps
+	return c
+}
+
+func learnAll(c *cluster) {
+	for _, n := range c.nodes {
+		for c.applyNextAssignment(n.id) {
+			continue
+		}
+	}
+}
+
+// A follower must not become electable with a high watermark above records that another electable replica can lose.
+func TestCluster_UncleanLeaderLosesPowerBeforeItFlushes(t *testing.T) {
+	for _, stalled := range []bool{false, true} {
+		c := newUnflushedUncleanLeader(t, event.Level3)
+		c.node(3).r.SetStalled(stalled)
+		c.propose(3)
+		c.deliverOrDrop(true, nil)
+		for _, id := range []event.NodeID{2, 3} {
+			c.crash(id)
+			c.fence(id, true)
+		}
+		c.start(3)
+		c.fence(3, false)
+		if err := c.checkLiveness(); err != nil {
+			t.Errorf("stalled=%t: %v", stalled, err)
+		}
+	}
+}
+
+// An unclean leader admits followers once it has flushed. If its disk hangs first, a follower replaces it.
+func TestCluster_UncleanLeaderExpandsOrHandsOver(t *testing.T) {
+	flush := func(c *cluster) { c.flush(3) }
+	stall := func(c *cluster) { c.node(3).r.SetStalled(true) }
+	lag := func(c *cluster) { c.now += 2 * event.Second }
+	for name, test := range map[string]struct {
+		level event.Level
+		step  func(*cluster)
+		want  string
+	}{
+		"unflushed":          {event.Level3, func(*cluster) {}, "leader 3, ISR [3], ELR []"},
+		"flushed":            {event.Level3, flush, "leader 3, ISR [2 3], ELR []"},
+		"stalled":            {event.Level3, stall, "leader 2, ISR [2], ELR []"},
+		"lagging":            {event.Level3, lag, "leader 2, ISR [2], ELR []"},
+		"stalled at level 2": {event.Level2, stall, "leader 3, ISR [3], ELR []"},
+	} {
+		c := newUnflushedUncleanLeader(t, test.level)
+		test.step(c)
+		c.propose(3)
+		c.deliverOrDrop(true, nil)
+		if got := fmt.Sprintf("leader %d, ISR %v, ELR %v", c.a.Leader, c.a.ISR, c.elr); got != test.want {
+			t.Errorf("%s: got %s, want %s", name, got, test.want)
 		}
 	}
 }
