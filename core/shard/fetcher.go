@@ -312,5 +312,5 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		}
 		s.markPositionChanged(p)
 	}
-	s.throttles.onApplied(throttled, int64(s.count.copied-copied))
+	s.throttles.fetchWindow.adapt(throttled, int64(s.count.copied-copied))
 }

@@ -41,7 +41,7 @@ func (s *Shard) replicaFetchDeadline() event.Time {
 type pendingReplicaFetch struct {
 	from      event.Machine // state machine that forwards the response
 	requestID event.RequestID
-	follower  event.NodeID
+	follower  followerShard
 	reply     event.ReplicaFetched
 	contexts  []readContext // parallel to reply.Partitions
 	remaining int           // reads in flight, plus one while reads are still being started
@@ -58,7 +58,7 @@ func (s *Shard) serveSession(f *session, out *event.Buf) {
 	x.reply.BrokerEpoch, x.reply.Partitions = s.brokerEpoch, slices.Grow(f.ready, expected)
 	left := int64(f.request.MaxBytes)
 	f.readyBytes = 0
-	x.follower = f.node
+	x.follower = followerShard{f.node, f.shard}
 	n, allowance := 0, s.throttles.allowance(s.now, left)
 	for ; n < len(f.updated) && left > 0; n++ {
 		switch p := f.updated[n]; {

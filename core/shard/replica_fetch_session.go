@@ -147,6 +147,7 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		f.queueResult(a.ReplicaResponse)
 		return
 	}
+	s.throttles.onPosition(followerShard{f.node, f.shard}, st)
 	s.cachePosition(f, p, st)
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // throttles paces replication to and from replicas outside the ISR (KIP-73). It never delays a commit.
@@ -14,12 +15,48 @@ type throttles struct {
 	// releasedAt is the last turn that found the leader throttle open. All sessions may send in that turn, or the first
 	// would starve the others.
 	releasedAt event.Time
-	// window limits the bytes of a fetch under the follower throttle, or is 0. What the store cannot take at once is
-	// fetched and charged again, so large responses would spend most of the rate on bytes that are dropped.
-	window int64
+	// fetchWindow applies under the follower throttle, and sendWindow under the leader throttle.
+	fetchWindow, sendWindow window
+	// lastSent has at most one entry for each shard of another broker. It outlives sessions, because the size of a
+	// response can move a partition to the follower's other fetcher.
+	lastSent map[followerShard]throttledResponse
 }
 
-// Bounds of throttles.window, in bytes.
+// followerShard identifies a shard that fetches from this one.
+type followerShard struct {
+	node  event.NodeID
+	shard uint8
+}
+
+// throttledResponse describes the throttled records of a response. A follower drops records from the end.
+type throttledResponse struct {
+	bytes int64
+	tp    event.TP // the last partition with such records
+	end   int64    // the offset after them
+}
+
+// window limits the throttled bytes of a response, or is 0. What the follower's store cannot take at once is fetched
+// and charged again, so large responses would spend most of the rate on bytes that are dropped.
+type window int64
+
+// limit lowers size to the window.
+func (w *window) limit(size int64) int64 {
+	if *w == 0 {
+		return size
+	}
+	return min(size, int64(*w))
+}
+
+// adapt updates the window, given the throttled bytes of a response and the bytes known to have been appended.
+func (w *window) adapt(throttled, appended int64) {
+	if appended < throttled {
+		*w = window(max(throttled/2, appended, minThrottledWindow))
+	} else if throttled > 0 {
+		*w = min(*w+*w/2, maxThrottledWindow)
+	}
+}
+
+// Bounds of a window, in bytes.
 const (
 	minThrottledWindow = 16 << 10
 	maxThrottledWindow = 1 << 30
@@ -89,19 +126,10 @@ func (t *throttles) fetchAt(f *fetcher) event.Time {
 
 // fetchSize lowers the size of a catch-up fetch to what the follower throttle and the store allow.
 func (t *throttles) fetchSize(size int64) int64 {
-	if t.follower.rate > 0 && t.window > 0 {
-		size = min(size, t.window)
+	if t.follower.rate > 0 {
+		size = t.fetchWindow.limit(size)
 	}
 	return t.follower.portion(size)
-}
-
-// onApplied adapts the window, given the throttled bytes of a response and the bytes of it that were appended.
-func (t *throttles) onApplied(throttled, appended int64) {
-	if appended < throttled {
-		t.window = max(throttled/2, appended, minThrottledWindow)
-	} else if throttled > 0 {
-		t.window = min(t.window+t.window/2, maxThrottledWindow)
-	}
 }
 
 // onFetched charges a response that f received, and returns its bytes to which the follower throttle applies.
@@ -132,16 +160,50 @@ func (t *throttles) allowance(now event.Time, size int64) int64 {
 	if now < t.leader.until && now != t.releasedAt {
 		return 0
 	}
-	return t.leader.portion(size)
+	return t.leader.portion(t.sendWindow.limit(size))
 }
 
 // onSent charges a response to a follower.
 func (t *throttles) onSent(now event.Time, x *pendingReplicaFetch) {
+	var last *event.ReplicaResponse
+	total := int64(0)
 	for i, rc := range x.contexts {
-		if rc.p != nil && t.limitsSending(rc.p, x.follower) {
-			t.leader.charge(now-throttleBurst, recordBytes(&x.reply.Partitions[i]))
+		a := &x.reply.Partitions[i]
+		if rc.p != nil && t.limitsSending(rc.p, x.follower.node) && len(a.Records) > 0 {
+			n := recordBytes(a)
+			t.leader.charge(now-throttleBurst, n)
+			last, total = a, total+n
 		}
 	}
+	if last != nil {
+		t.rememberSent(x.follower, last, total)
+	}
+}
+
+// rememberSent records a response with the given throttled bytes, of which last holds the final ones.
+func (t *throttles) rememberSent(to followerShard, last *event.ReplicaResponse, bytes int64) {
+	sent := throttledResponse{bytes: bytes, tp: last.TP}
+	for b := range record.Batches(last.Records) {
+		sent.end = b.NextOffset()
+	}
+	if t.lastSent == nil {
+		t.lastSent = map[followerShard]throttledResponse{}
+	}
+	t.lastSent[to] = sent
+}
+
+// onPosition adapts the send window if st shows whether the follower has appended all of the last response.
+func (t *throttles) onPosition(from followerShard, st *event.ReplicaState) {
+	sent, ok := t.lastSent[from]
+	if !ok || sent.tp != st.TP {
+		return
+	}
+	delete(t.lastSent, from)
+	appended := int64(0)
+	if st.Offset >= sent.end {
+		appended = sent.bytes
+	}
+	t.sendWindow.adapt(sent.bytes, appended)
 }
 
 // releaseAt returns when the throttled partitions of f can be served, or Never if it has none.

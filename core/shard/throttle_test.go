@@ -1,6 +1,11 @@
 package shard
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
+)
 
 // A follower whose store takes only part of each response must not spend its rate on the rest.
 func TestThrottles_FetchSizeFollowsTheStore(t *testing.T) {
@@ -9,7 +14,7 @@ func TestThrottles_FetchSizeFollowsTheStore(t *testing.T) {
 	copyRounds := func(capacity int64) (fetched, appended int64) {
 		for range 100 {
 			n := th.fetchSize(size)
-			th.onApplied(n, min(n, capacity))
+			th.fetchWindow.adapt(n, min(n, capacity))
 			fetched += n
 			appended += min(n, capacity)
 		}
@@ -21,5 +26,32 @@ func TestThrottles_FetchSizeFollowsTheStore(t *testing.T) {
 	copyRounds(size)
 	if got := th.fetchSize(size); got != size {
 		t.Errorf("the fetch size is %d once the store keeps up, want %d", got, size)
+	}
+}
+
+// The same holds for a leader, which sees only the offset of the follower's next fetch.
+func TestThrottles_AllowanceFollowsTheFollower(t *testing.T) {
+	const size = 1 << 20
+	th := throttles{leader: pacer{rate: size}}
+	follower := followerShard{node: 2}
+	copyRounds := func(capacity int64) (sent, appended int64) { // each offset stands for one byte
+		for range 100 {
+			n := th.allowance(0, size)
+			b := record.NewBuilder()
+			b.BaseOffset = appended + n - 1
+			b.Add(0, nil, nil)
+			th.rememberSent(follower, &event.ReplicaResponse{Records: [][]byte{b.Build()}}, n)
+			sent += n
+			appended += min(n, capacity)
+			th.onPosition(follower, &event.ReplicaState{Offset: appended})
+		}
+		return sent, appended
+	}
+	if sent, appended := copyRounds(32 << 10); sent > 2*appended {
+		t.Errorf("sent %d bytes for the follower to append %d", sent, appended)
+	}
+	copyRounds(size)
+	if got := th.allowance(0, size); got != size {
+		t.Errorf("the allowance is %d once the follower keeps up, want %d", got, size)
 	}
 }
