@@ -76,8 +76,8 @@ func (s *Shard) followCompaction(p *partition, resp *event.ReplicaResponse, out 
 }
 
 // mayEndWithoutRecord reports whether the committed log of p may end in an empty batch. Compaction keeps the last
-// record, but an unclean election can choose a replica that has copied only part of a compacted log, and a mirror can end
-// its copy in a filler. Consumers and coordinators need that batch to reach the log end offset.
+// record, but an unclean election can choose a replica that has copied only part of a compacted log, and a mirror can
+// end its copy in a filler. Consumers and coordinators need that batch to reach the log end offset.
 func (p *partition) mayEndWithoutRecord() bool {
 	l := p.log.Log()
 	return len(p.log.Damaged()) == 0 &&
