@@ -111,7 +111,10 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 			if !ok || o == by || o.swapped != nil || o.wiped || o == n && lost.overlaps(more) {
 				return false
 			}
-			return held.Log.Flushed() >= lost.to && !slices.ContainsFunc(o.corruptions, func(d corruption) bool {
+			// A replica that has yet to follow an unclean election has other records at the same offsets.
+			replicas := w.ledger.Partition(tp).Replicas
+			same := held.Log.Flushed() >= lost.to && replicas[id].Path.HasPrefix(replicas[by.id].Path.Below(lost.to))
+			return same && !slices.ContainsFunc(o.corruptions, func(d corruption) bool {
 				return d.tp == tp && d.affected.overlaps(lost)
 			})
 		})
