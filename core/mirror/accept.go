@@ -18,9 +18,10 @@ func (p *partition) accept(result *event.FetchPartitionReply, sentMs int64) {
 	if wasFresh { // The copy has no record yet that a removed tombstone could have applied to.
 		p.progress.SafeMs = max(p.progress.SafeMs, sentMs)
 	}
+	p.noteClean(result)
 
 	for _, batch := range result.Records {
-		p.acceptBatch(batch, wasFresh)
+		p.acceptBatch(batch, wasFresh, result.Purged)
 		if p.stopped() || !p.probed {
 			return
 		}
@@ -45,13 +46,23 @@ func (p *partition) accept(result *event.FetchPartitionReply, sentMs int64) {
 	p.observeSourceEnd(result.HighWatermark, sentMs)
 }
 
+// noteClean updates Checkpoint.Clean for the records of a fetch.
+func (p *partition) noteClean(result *event.FetchPartitionReply) {
+	clean := max(result.Clean, result.Purged)
+	if p.fresh || p.skip != nil { // No earlier record stays.
+		p.progress.Clean = clean
+	} else if len(result.Records) > 0 {
+		p.progress.Clean = min(p.progress.Clean, clean)
+	}
+}
+
 // acceptBatch queues one fetched batch, with fillers for any gap before it. wasFresh is true if nothing had been copied
-// before the fetch.
-func (p *partition) acceptBatch(batch record.Batch, wasFresh bool) {
+// before the fetch. purged is the offset after the last tombstone or marker that the leader reports as removed, or 0.
+func (p *partition) acceptBatch(batch record.Batch, wasFresh bool, purged int64) {
 	if batch.NextOffset() <= p.position {
 		return
 	}
-	if reason := p.whyUnacceptable(batch, wasFresh); reason != "" {
+	if reason := p.whyUnacceptable(batch, wasFresh, purged); reason != "" {
 		p.stop(reason)
 		return
 	}
@@ -76,7 +87,7 @@ const compactedReason = "the source has compacted offsets from "
 func StoppedByCompaction(reason string) bool { return strings.HasPrefix(reason, compactedReason) }
 
 // whyUnacceptable returns why batch must not be the next one, or "".
-func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
+func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool, purged int64) string {
 	base, next := batch.BaseOffset(), batch.NextOffset()
 	largestBatch := p.manager.settings.LargestBatch()
 
@@ -86,6 +97,8 @@ func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
 	}
 	behindMs := p.manager.wall - p.progress.SafeMs
 	mayLackTombstones := compacted && !wasFresh && behindMs > p.tombstoneMs && !p.skipsCompacted // MI-2
+	// Each replica compacts on its own, so a new leader may long have removed a tombstone that the last one still had.
+	leaderIsCleaner := compacted && purged > max(p.position, p.progress.Clean) && !p.skipsCompacted
 
 	switch {
 	case base < p.queueEnd:
@@ -100,6 +113,10 @@ func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool) string {
 		return fmt.Sprintf(compactedReason+"%d, and may have removed tombstones or transaction "+
 			"markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
 			p.position, behindMs, p.tombstoneMs)
+	case leaderIsCleaner:
+		return fmt.Sprintf(compactedReason+"%d, and its leader has removed tombstones or transaction markers below "+
+			"offset %d, but the copy has records of a log that was compacted only below offset %d",
+			p.position, purged, p.progress.Clean)
 	}
 	return ""
 }

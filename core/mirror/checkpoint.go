@@ -40,6 +40,9 @@ type Checkpoint struct {
 	// Floor is the epoch of the source's leader that has confirmed End, if Epoch is -1 and End is not 0, and otherwise
 	// 0. An earlier leader of the source may lack the offsets below End without having been truncated.
 	Floor int32
+	// Clean is the lowest offset below which a leader of the source had compacted its log when it served the copy. The
+	// copy needs no tombstone below it. It is 0 if the source does not report that, as Kafka does not.
+	Clean int64
 }
 
 // Range is the offsets [From, To).
@@ -48,6 +51,7 @@ type Range struct{ From, To int64 }
 const (
 	checkpointFormat = "1 %s %d %d %d %t %t %t %t %t %t %d %d %d %d %d %s"
 	floorPrefix      = " floor="
+	cleanPrefix      = " clean="
 	// maxReason keeps a checkpoint well within the default offset.metadata.max.bytes.
 	maxReason = 500
 	// idleCheckpointMs is how often a checkpoint is written if only its times have changed.
@@ -58,13 +62,16 @@ const (
 
 // Metadata encodes everything but End.
 func (c *Checkpoint) Metadata() string {
-	floor := ""
-	if c.Floor > 0 { // Older releases ignore what follows the state.
-		floor = fmt.Sprint(floorPrefix, c.Floor)
+	optional := "" // Older releases ignore what follows the state.
+	if c.Floor > 0 {
+		optional += fmt.Sprint(floorPrefix, c.Floor)
+	}
+	if c.Clean > 0 {
+		optional += fmt.Sprint(cleanPrefix, c.Clean)
 	}
 	return fmt.Sprintf(checkpointFormat+"%s\n%.*s", c.Topic, c.Revision, c.Epoch, c.SourceEnd, c.Started, c.Paused,
 		c.Settled, c.Drained, c.Open, c.Overtaken, c.Skipped.From, c.Skipped.To, c.SafeMs, c.SyncedMs, c.WrittenMs,
-		c.State, floor, maxReason, c.Reason)
+		c.State, optional, maxReason, c.Reason)
 }
 
 // ParseCheckpoint decodes a committed offset. ok is false if it is not a checkpoint of the given topic.
@@ -77,6 +84,9 @@ func ParseCheckpoint(topic event.UUID, offset int64, text string) (c Checkpoint,
 		&c.WrittenMs, &c.State)
 	if _, floor, found := strings.Cut(fields, floorPrefix); found && err == nil {
 		_, err = fmt.Sscan(floor, &c.Floor)
+	}
+	if _, clean, found := strings.Cut(fields, cleanPrefix); found && err == nil {
+		_, err = fmt.Sscan(clean, &c.Clean)
 	}
 	return c, err == nil && offset >= 0 && id == hex.EncodeToString(topic[:])
 }

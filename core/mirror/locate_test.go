@@ -114,3 +114,27 @@ func TestPartition_KeepsTheEpochOfARewrittenFiller(t *testing.T) {
 		t.Errorf("got epoch %d, want the checkpoint's", p.progress.Epoch)
 	}
 }
+
+// The copy begins at a replica that still has a value, and continues at one that has removed it and its tombstone.
+func TestPartition_StopsAtALeaderThatHasPurgedMore(t *testing.T) {
+	settings, err := metadata.NewSettings(nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		clean, purged int64 // of the first leader, and of the second
+		stops         bool
+	}{{0, 0, false}, {0, 1, false}, {0, 5, true}, {4, 5, true}, {5, 5, false}} {
+		m := New(Config{Shards: 1})
+		m.settings = settings
+		p := newPartition(newLink(m), "t", event.TP{}, 0, metadata.Origin{})
+		p.probed, p.fresh, p.tombstoneMs = true, true, 1000
+		p.accept(&event.FetchPartitionReply{Records: [][]byte{batch(0, 0, -1)}, HighWatermark: 9, Clean: test.clean}, 0)
+		p.accept(&event.FetchPartitionReply{
+			Records: [][]byte{batch(8, 0, -1)}, HighWatermark: 9, Clean: 8, Purged: test.purged,
+		}, 0)
+		if StoppedByCompaction(p.stopReason) != test.stops {
+			t.Errorf("%+v: got the stop reason %q", test, p.stopReason)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func TestCheckpoint_RoundTrips(t *testing.T) {
 	c := Checkpoint{
 		Topic: event.UUID{1}, Revision: 2, End: 3, Epoch: -1, SourceEnd: 5, Started: true, Settled: true, Open: true,
 		SafeMs: 6, SyncedMs: 7, WrittenMs: 8, State: Stopped, Reason: "two\nlines",
-		Overtaken: true, Skipped: Range{1, 2}, Floor: 4,
+		Overtaken: true, Skipped: Range{1, 2}, Floor: 4, Clean: 9,
 	}
 	if got, ok := ParseCheckpoint(c.Topic, c.End, c.Metadata()); !ok || got != c {
 		t.Errorf("got %+v, want %+v", got, c)

@@ -4,16 +4,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/net/kafka"
 )
 
 // EncodeBackup is Encode for the Request of a backup.Call.
 func EncodeBackup(body event.Body) kmsg.Request {
 	switch b := body.(type) {
-	case *event.Fetch:
-		req := Encode(b).(*kmsg.FetchRequest)
-		req.UnknownTags.Set(kafka.TagCompaction, nil)
-		return req
 	case *event.ListTransactions:
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.StateFilters = b.States

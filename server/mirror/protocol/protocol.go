@@ -65,6 +65,7 @@ func MaxVersion(key int16) int16 {
 func encodeFetch(b *event.Fetch) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = -1, b.MaxWaitMs, b.MinBytes, b.MaxBytes
+	req.UnknownTags.Set(kafka.TagCompaction, nil)
 	for _, from := range b.Partitions {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != from.ID {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: from.Name, TopicID: from.ID})
