@@ -12,7 +12,6 @@ import (
 
 // groupFeature runs the members of consumer groups.
 type groupFeature struct {
-	featureDefaults
 	since      event.Time          // when the run began to wait for the groups to converge
 	partitions map[string]event.TP // by group ID, for when no node has metadata; never iterated
 }
