@@ -84,16 +84,25 @@ func TestMonitoring_Cluster(t *testing.T) {
 	run(t, highwater, "topic", "create", "strict", "--config", "min.insync.replicas=3", "-b", first.Address)
 	process.Run(t, timeout, highwater, "topic", "create", "strict", "-b", first.Address) // for the panel of errors
 	checkDashboard(t, p, first)
+	var healingMetrics []string // absent while there is nothing to heal
 	for _, name := range regexp.MustCompile(`highwater_\w+`).FindAllString(shipped(t, "monitoring/alerts.yml"), -1) {
-		// These need a mirror or a backup; see server/systest/mirror and server/systest/backup.
-		if !strings.HasPrefix(name, "highwater_mirror_") && !strings.HasPrefix(name, "highwater_backup_") {
+		switch {
+		case strings.HasPrefix(name, "highwater_mirror_"), strings.HasPrefix(name, "highwater_backup_"):
+			// These need a mirror or a backup; see server/systest/mirror and server/systest/backup.
+		case strings.HasPrefix(name, "highwater_healing_"):
+			healingMetrics = append(healingMetrics, name)
+		default:
 			p.awaitData(t, name)
 		}
 	}
+	run(t, highwater, "cluster", "maintenance", "start", "-b", first.Address)
 	p.awaitAlerts(t)
 
 	brokers[2].Kill(t)
 	p.awaitAlerts(t, "BrokerDown", "PartitionsWithoutLeader", "PartitionsUnderMinISR", "PartitionsUnderReplicated")
+	for _, name := range healingMetrics {
+		p.awaitData(t, name)
+	}
 	brokers[2].Start(t)
 	p.awaitAlerts(t)
 

@@ -122,7 +122,7 @@ func runRounds(
 			continue
 		}
 		for i, c := range []*target.Cluster{theirs, ours} {
-			wg.Go(func() { sessions[round][i] = run(c, round, "") })
+			wg.Go(func() { sessions[round][i] = run(c, round, "a") })
 		}
 	}
 	wg.Wait()
@@ -135,7 +135,8 @@ func runRounds(
 		unexplained := slices.DeleteFunc(slices.Sorted(maps.Keys(found)), known.explains)
 		if len(unexplained) > 0 && !t.Failed() {
 			fmt.Printf("differential: Kafka repeats round %d because of %s\n", round, unexplained[0])
-			if again := run(theirs, round, "-again"); again != nil {
+			// The names of both runs are equally long, because assignments contain a topic's name with its length.
+			if again := run(theirs, round, "b"); again != nil {
 				compared, found = compare(sc, again, pair[1])
 			}
 		}
