@@ -96,7 +96,7 @@ func TestReadCache_RepeatedScansOfAFullCache(t *testing.T) {
 	}
 }
 
-// Writes that nobody reads must not keep the memory that a reader once needed.
+// Writes without readers must not keep the memory that a reader once needed.
 func TestReadCache_ShrinksAfterRepeatedScansEnd(t *testing.T) {
 	const batches = 400
 	w := newColdWorld(t, batches, 2<<20)

@@ -99,7 +99,7 @@ func (w *World) isOverdue(deadline event.Time) bool {
 	return w.now > deadline && w.now > deadline+w.throttledTime()
 }
 
-// throttledTime returns how long the throttles take to give each throttled partition all its followers anew, if one
+// throttledTime returns how long the throttles take to copy each throttled partition to all its followers, if one
 // broker leads them all. A topic is throttled by its config, and any partition by a move of self-healing.
 func (w *World) throttledTime() event.Time {
 	h := &w.plan.Header
