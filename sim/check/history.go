@@ -111,6 +111,8 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		on := onBranch(ops, p.Branches, i)
 		if leaderChanged {
 			on = c.relaxLeaderAcks(on)
+		} else if len(p.Replicas) > 1 && !c.stable[at] {
+			on = c.markFollowerReads(on)
 		}
 		lost := lostOnlyCopy(p, &topic)
 		for _, v := range direct.Check(on, opt).Violations {

@@ -82,6 +82,20 @@ func (c *historyChecker) relaxLeaderAcks(ops []*history.Op) (relaxed []*history.
 	return relaxed
 }
 
+// markFollowerReads returns the history of a partition whose only replica has been without the leadership. That replica
+// then served consumers with a rack as a follower, although they took it for the leader.
+func (c *historyChecker) markFollowerReads(ops []*history.Op) []*history.Op {
+	ops = slices.Clone(ops)
+	for i, op := range ops {
+		if op.Kind == history.Fetch && op.Client < len(c.header.Clients) && c.header.Clients[op.Client].Rack != "" {
+			marked := *op
+			marked.Follower = true
+			ops[i] = &marked
+		}
+	}
+	return ops
+}
+
 // staleReads lists the properties that a read from an outdated replica can violate.
 var staleReads = []property.Name{property.AppendOrder, property.CommittedReads, property.LogStart}
 

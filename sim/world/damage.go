@@ -179,7 +179,8 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 		}
 		without.LosePower(disk.Crash{})
 		if survives { // the other slot may not be durable yet
-			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil
+			survives = store.Examine(readControlFiles(without, file.Store)).Refusal == nil &&
+				!n.mayTear(blockRef{file, event.BlockSize - at.off})
 			if !survives && f.Copies <= 1 {
 				n.w.hit("world/only-durable-slot-spared")
 			}
@@ -189,6 +190,12 @@ func (n *node) pickSlot(f *fault.Fault, kind event.FileKind, try uint64) (blockR
 		}
 	}
 	return blockRef{}, false
+}
+
+// mayTear reports whether a power loss of the plan could leave a block with neither its old nor its new content.
+func (n *node) mayTear(at blockRef) bool {
+	return !n.disk.IsDurable(at.file, at.off, event.BlockSize) &&
+		slices.ContainsFunc(n.w.plan.Faults, func(f fault.Fault) bool { return f.Shorn })
 }
 
 // readControlFiles reads a store's hard state, identity file and checkpoints, as the server does before startup.
