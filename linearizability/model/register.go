@@ -23,17 +23,48 @@ type registerState struct {
 }
 
 // RegisterLinearizable reports whether ops are linearizable.
-func RegisterLinearizable(ops []RegisterOp) bool {
+func RegisterLinearizable(ops []RegisterOp) bool { return searchRegister(withoutNeedlessWrites(ops)) }
+
+// withoutNeedlessWrites omits the writes with an unknown outcome that can be ordered last, because each of them would
+// double the search. A write that no read returned can only explain a read of -1, by expiring. Each such read needs at
+// most one, and an earlier write serves it as well as a later one.
+func withoutNeedlessWrites(ops []RegisterOp) []RegisterOp {
 	read := map[int64]bool{}
+	var kept, unread, emptyReads []RegisterOp
 	for _, op := range ops {
 		read[op.Value] = read[op.Value] || !op.Write
+		if !op.Write && op.Value == -1 {
+			emptyReads = append(emptyReads, op)
+		}
 	}
+	for _, op := range ops {
+		if op.Return != 0 || read[op.Value] {
+			kept = append(kept, op)
+		} else if op.Expires != 0 {
+			unread = append(unread, op)
+		}
+	}
+	sort.SliceStable(unread, func(i, j int) bool { return unread[i].Invoke < unread[j].Invoke })
+	candidates := make([]int, len(emptyReads)) // by read: the writes kept for it, which the other reads may use up
+	for _, w := range unread {
+		needed := false
+		for i, r := range emptyReads {
+			if w.Invoke <= r.Return && w.Expires <= r.Return && candidates[i] < len(emptyReads) {
+				candidates[i]++
+				needed = true
+			}
+		}
+		if needed {
+			kept = append(kept, w)
+		}
+	}
+	return kept
+}
+
+func searchRegister(ops []RegisterOp) bool {
 	var calls []porcupine.Operation
 	for _, op := range ops {
 		if op.Return == 0 {
-			if !read[op.Value] && op.Expires == 0 {
-				continue // can be ordered last
-			}
 			op.Return = math.MaxInt64
 		}
 		calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Invoke), Return: int64(op.Return)})
