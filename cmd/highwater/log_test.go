@@ -298,10 +298,16 @@ func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
 	testsize.Require(t, testsize.CI, "writes 160 MB")
 	t.Parallel()
 	data := t.TempDir()
-	runBroker(t, data, 1, strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s "+
-		"--warmup 0s --limits-for 0 --keep"))
-	if sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")); len(sets) == 0 {
-		t.Skip("the disk is too slow for the broker to retain chunks")
+	retains := func() bool {
+		sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")) // a valid pattern
+		return len(sets) > 0
+	}
+	for seconds := 2; !retains(); seconds *= 4 { // A slow disk needs longer to fill the journal.
+		if seconds > 32 {
+			t.Fatal("the broker retained no chunks under 32 s of load")
+		}
+		runBroker(t, data, 1, strings.Fields(fmt.Sprintf("bench produce --batch-size 16KiB --partitions 20 "+
+			"--rate 80MB --duration %ds --warmup 0s --limits-for 0 --keep", seconds)))
 	}
 	segments, _ := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.log")) // a valid pattern
 	for _, file := range segments {
