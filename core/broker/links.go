@@ -101,6 +101,9 @@ func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) 
 	}
 	countsFrom := func(n event.NodeID) event.Time { return mm.active.session(n, mm.now).linksCountFrom }
 	mm.active.graceEnds = event.Never
+	if len(mm.suspects) == 0 && !mm.active.hasUnreachable() {
+		return nil
+	}
 	for b := range im.Brokers() {
 		unreachable := mm.active.session(b.Node, mm.now).unreachable
 		if b.Node == mm.node {
@@ -146,4 +149,14 @@ func (mm *metadataManager) avoidBrokenLinks(im *metadata.Image, out *event.Buf) 
 		out.Hit("broker/leaders-demoted")
 	}
 	return records
+}
+
+// hasUnreachable reports whether any broker's last heartbeat has named an unreachable peer.
+func (ac *activeController) hasUnreachable() bool {
+	for i := range ac.sessions {
+		if len(ac.sessions[i].unreachable) > 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -17,6 +17,9 @@ func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
 	if mm.log.IsTrimmed(mm.image.Offset() + 1) {
 		return mm.loadSnapshot(out)
 	}
+	if !mm.log.CanRead(mm.image.Offset() + 1) {
+		return false
+	}
 	done, now := mm.log.Read(mm.image.Offset()+1, readBytes, out)
 	if !now {
 		return false

@@ -142,6 +142,7 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 		mm.store.OnTick(ev.Now, out)
 	case event.KindIODone:
 		mm.store.OnIO(ev, out)
+		mm.snapshot.tooSmall = logExtent{} // a restored index makes the size of the log more exact
 	case event.KindStop:
 		mm.beginShutdown(out)
 	case event.KindMessage:

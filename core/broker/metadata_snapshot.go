@@ -59,7 +59,12 @@ type snapshotWriter struct {
 	image   *metadata.Image // nil if idle
 	next    metadata.SnapshotCursor
 	batches []record.Batch // encoded but not yet written
+	// tooSmall is the log that snapshotDue last found too small. It is asked at every poll, and measuring is slow.
+	tooSmall logExtent
 }
+
+// logExtent is the start and end offset of a log.
+type logExtent struct{ start, end int64 }
 
 // snapshotRecords limits the snapshot records encoded in one step.
 const snapshotRecords = 128
@@ -106,12 +111,20 @@ const downloadGrowth = 8
 
 // snapshotDue reports whether the log is large enough, relative to the last snapshot, to justify writing another.
 func (mm *metadataManager) snapshotDue(out *event.Buf) bool {
+	local := mm.log.Partition().Log()
+	extent := logExtent{local.Start(), local.End()}
+	if extent == mm.snapshot.tooSmall {
+		return false
+	}
 	log, before := mm.log.Sizes()
 	limit := max(mm.snapshotBytes, 2*before)
 	if log >= limit && log/downloadGrowth < limit && mm.log.ServingDownload() {
 		// Otherwise, a download that takes longer than the interval between snapshots would never finish.
 		out.Hit("broker/snapshot-postponed")
 		return false
+	}
+	if log < limit {
+		mm.snapshot.tooSmall = extent
 	}
 	return log >= limit
 }

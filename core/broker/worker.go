@@ -29,6 +29,14 @@ type Worker struct {
 	event   event.Event     // scratch event passed to the state machines
 	stepped [2]bool         // whether the shard and the metadata manager were stepped in this turn
 	halting bool
+	// A deadline changes only in a step of its state machine, and most turns step few of them.
+	shardDue, managerDue, othersDue cachedDeadline
+}
+
+// cachedDeadline is a result of NextDeadline. The zero value is invalid.
+type cachedDeadline struct {
+	at    event.Time
+	valid bool
 }
 
 // WorkerOf returns the index of the worker that runs m.
@@ -163,6 +171,7 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		return
 	}
 	ev, from := &w.event, out.Len()
+	w.deadlineOf(m.Role).valid = false
 	switch {
 	case m == event.MetadataManager && w.manager != nil:
 		w.stepped[1] = ev.More
@@ -203,6 +212,9 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 		out.Observer.Stepped(ev, out.Effects()[from:])
 	}
 	out.Touch(1)
+	if out.Len() == from {
+		return
+	}
 	w.queue = out.TakeMessages(from, m, w.local, w.queue)
 	effects := out.Effects()[from:]
 	for i := range effects {
@@ -225,27 +237,33 @@ func (w *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
 		}
 		w.step(m.To, out)
 	}
-	clear(w.queue)
-	w.queue = w.queue[:0]
+	if len(w.queue) > 0 {
+		clear(w.queue)
+		w.queue = w.queue[:0]
+	}
 }
 
 // endTurn signals the end of the turn to the shard and the metadata manager if they were stepped in it, so that they
 // submit their group commits (K-5). It reports whether it signalled either.
 func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 	if role, ok := w.unflushed(); ok { // first, so that its batches join the shard's group commit
-		w.event = event.Event{Kind: event.KindTick, To: w.addr(role), Now: now, Wall: wall}
-		w.step(w.addr(role), out)
+		w.signalEndOfTurn(w.addr(role), now, wall, out)
 		return true
 	}
-	signalled := false
-	for i, m := range [...]event.Machine{w.shardAddr(), event.MetadataManager} {
-		if w.stepped[i] {
-			signalled = true
-			w.event = event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}
-			w.step(m, out)
-		}
+	signalled := w.stepped[0] || w.stepped[1]
+	if w.stepped[0] {
+		w.signalEndOfTurn(w.shardAddr(), now, wall, out)
+	}
+	if w.stepped[1] {
+		w.signalEndOfTurn(event.MetadataManager, now, wall, out)
 	}
 	return signalled
+}
+
+func (w *Worker) signalEndOfTurn(m event.Machine, now event.Time, wall int64, out *event.Buf) {
+	w.event = event.Event{} // assigning the fields afterwards spares a copy of the whole event
+	w.event.Kind, w.event.To, w.event.Now, w.event.Wall = event.KindTick, m, now, wall
+	w.step(m, out)
 }
 
 // unflushed returns a state machine that has output waiting for the end of the turn.
@@ -266,15 +284,39 @@ func (w *Worker) NextDeadline() event.Time {
 	if w.halting {
 		return event.Never
 	}
-	next := min(w.router.NextDeadline(), w.shard.NextDeadline(), w.groups.NextDeadline(), w.txns.NextDeadline(),
-		w.shares.NextDeadline())
-	if w.manager != nil {
-		next = min(next, w.manager.NextDeadline())
+	if !w.shardDue.valid {
+		w.shardDue = cachedDeadline{w.shard.NextDeadline(), true}
 	}
+	if !w.othersDue.valid {
+		w.othersDue = cachedDeadline{w.othersDeadline(), true}
+	}
+	next := min(w.shardDue.at, w.othersDue.at)
+	if w.manager == nil {
+		return next
+	}
+	if !w.managerDue.valid {
+		w.managerDue = cachedDeadline{w.manager.NextDeadline(), true}
+	}
+	return min(next, w.managerDue.at)
+}
+
+// othersDeadline returns the next deadline of the state machines other than the shard and the metadata manager.
+func (w *Worker) othersDeadline() event.Time {
+	next := min(w.router.NextDeadline(), w.groups.NextDeadline(), w.txns.NextDeadline(), w.shares.NextDeadline())
 	if w.mirrors != nil {
 		next = min(next, w.mirrors.NextDeadline())
 	}
 	return next
+}
+
+func (w *Worker) deadlineOf(role event.Role) *cachedDeadline {
+	switch role {
+	case event.RoleShard:
+		return &w.shardDue
+	case event.RoleMetadata:
+		return &w.managerDue
+	}
+	return &w.othersDue
 }
 
 // Ready reports whether the worker is serving requests.

@@ -273,7 +273,9 @@ func (b *Buf) TakeMessages(from int, sender Machine, local func(Machine) bool, d
 		}
 		kept++
 	}
-	clear(b.effects[kept:])
-	b.effects = b.effects[:kept]
+	if kept < len(b.effects) {
+		clear(b.effects[kept:])
+		b.effects = b.effects[:kept]
+	}
 	return dst
 }

@@ -39,12 +39,13 @@ const (
 // File identifies a file or directory in a data directory. Store is its owner: the metadata manager or a shard.
 // Fields that Kind does not use are zero.
 type File struct {
-	Kind      FileKind
-	Store     Machine
+	// The order leaves no padding between the fields, so that a File is hashed and compared in one piece.
 	Topic     UUID
-	Partition int32
 	Base      int64
+	Partition int32
 	Revision  uint32 // distinguishes the segments that compaction writes at one Base; 0 for the original
+	Store     Machine
+	Kind      FileKind
 }
 
 // TP returns the partition of a segment, index or partition directory.
@@ -93,13 +94,13 @@ func (f File) Path() string {
 	case FileSidecar:
 		return root + "/topics/identity"
 	case FileSegment:
-		return fmt.Sprintf("%s/topics/%s-%d/%020d%s.log", root, f.Topic, f.Partition, f.Base, f.revisionSuffix())
+		return f.segmentPath(root, ".log")
 	case FileIndex:
-		return fmt.Sprintf("%s/topics/%s-%d/%020d%s.index", root, f.Topic, f.Partition, f.Base, f.revisionSuffix())
+		return f.segmentPath(root, ".index")
 	case DirPartition:
-		return fmt.Sprintf("%s/topics/%s-%d", root, f.Topic, f.Partition)
+		return f.partitionPath(root)
 	case DirTombstone:
-		return fmt.Sprintf("%s/topics/%s-%d.deleted", root, f.Topic, f.Partition)
+		return f.partitionPath(root) + ".deleted"
 	case DirStore:
 		return root
 	case DirJournal:
@@ -108,6 +109,17 @@ func (f File) Path() string {
 		return root + "/topics"
 	}
 	return ""
+}
+
+func (f File) partitionPath(root string) string {
+	return root + "/topics/" + f.Topic.String() + "-" + strconv.Itoa(int(f.Partition))
+}
+
+// segmentPath pads the base offset to 20 digits, as Kafka does.
+func (f File) segmentPath(root, extension string) string {
+	const zeros = "00000000000000000000"
+	base := strconv.FormatInt(f.Base, 10)
+	return f.partitionPath(root) + "/" + zeros[len(base):] + base + f.revisionSuffix() + extension
 }
 
 func (f File) revisionSuffix() string {

@@ -148,9 +148,8 @@ func supportedVersion(version uint16) bool { return version >= 1 && version <= f
 
 // keyedChecksum returns the keyed CRC of header blocks, ignoring their CRC field.
 func keyedChecksum(secret *[16]byte, p []byte) uint32 {
-	var zero [4]byte
 	sum := record.Checksum(secret[:])
 	sum = record.ChecksumUpdate(sum, p[:crcAt])
-	sum = record.ChecksumUpdate(sum, zero[:])
+	sum = record.ChecksumZeroField(sum)
 	return record.ChecksumUpdate(sum, p[crcAt+4:])
 }

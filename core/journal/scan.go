@@ -53,7 +53,7 @@ func (f *ScannedFrame) body() []byte {
 // Scan returns every frame, of any incarnation, whose header is valid under secret, sorted by incarnation, sequence
 // number and position. It tries every block, so a damaged frame does not hide those after it.
 func Scan(secret [16]byte, chunks []ChunkImage) []ScannedFrame {
-	var list []ScannedFrame
+	list := make([]ScannedFrame, 0, countFrameMagic(chunks)) // growing it would copy the large headers repeatedly
 	for i := range chunks {
 		c := &chunks[i]
 		for at := int64(0); at+event.BlockSize <= int64(len(c.Data)); at += event.BlockSize {
@@ -68,4 +68,16 @@ func Scan(secret [16]byte, chunks []ChunkImage) []ScannedFrame {
 			cmp.Compare(a.Chunk, b.Chunk), cmp.Compare(a.Offset, b.Offset))
 	})
 	return list
+}
+
+// countFrameMagic returns the number of blocks that start like a frame.
+func countFrameMagic(chunks []ChunkImage) (n int) {
+	for i := range chunks {
+		for p := chunks[i].Data; len(p) >= event.BlockSize; p = p[event.BlockSize:] {
+			if binary.BigEndian.Uint32(p) == frameMagic {
+				n++
+			}
+		}
+	}
+	return n
 }

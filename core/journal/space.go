@@ -90,12 +90,14 @@ func (j *Journal) prepareChunks(now event.Time, out *event.Buf) {
 		}
 		j.prepare.grow()
 	}
-	j.prepare.startNext(&j.cfg, now, out)
+	if len(j.prepare.jobs) > 0 {
+		j.prepare.startNext(&j.cfg, now, out)
+	}
 }
 
 func (j *Journal) needsGrowth() bool {
-	free := j.ring.space() + int64(len(j.unregistered))*j.cfg.ChunkSize
-	return free < j.headroom() && len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0
+	return len(j.prepare.numbers) < j.cfg.MaxChunks && len(j.prepare.jobs) == 0 &&
+		j.ring.space()+int64(len(j.unregistered))*j.cfg.ChunkSize < j.headroom()
 }
 
 // headroom returns the free bytes that the journal tries to keep prepared.
@@ -109,11 +111,14 @@ func (j *Journal) headroom() int64 {
 
 // NeedsRegistration reports whether a prepared chunk will be needed soon but is not yet recorded in the superblock.
 func (j *Journal) NeedsRegistration() bool {
+	if len(j.unregistered) == 0 {
+		return false
+	}
 	needed := j.headroom()
 	if j.prepare.unfilled {
 		needed -= j.cfg.ChunkSize // so that one save registers several chunks
 	}
-	return len(j.unregistered) > 0 && j.ring.space() < needed
+	return j.ring.space() < needed
 }
 
 // preparing reports whether a chunk is being prepared or awaits registration.

@@ -180,7 +180,7 @@ func (j *Journal) needsSeal() bool {
 // OnTick seals an idle journal by writing a small frame that records all earlier frames as durable. A deferred frame
 // is used instead if there is one. OnTick also retries chunk preparation.
 func (j *Journal) OnTick(now event.Time, out *event.Buf) {
-	if j.needsSeal() && now >= j.sealAt {
+	if now >= j.sealAt && j.needsSeal() {
 		out.Hit("journal/sealed")
 		if !j.staged() {
 			j.Stage(Entry{Kind: EntrySeal})

@@ -226,3 +226,6 @@ func (s *Segment) merge(x Index) {
 	s.Index.Entries = append(x.Entries,
 		known[sort.Search(len(known), func(i int) bool { return known[i].Pos >= s.Index.From }):]...)
 }
+
+// Rewritten returns the Rewritten offset of Compaction, without copying the rest.
+func (l *Log) Rewritten() int64 { return l.compaction.Rewritten }

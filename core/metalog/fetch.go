@@ -126,11 +126,19 @@ func (l *Log) onRead(done store.ReadDone, out *event.Buf) {
 // Read returns complete committed batches starting at from, up to bytes but at least one. If now is false, there are
 // none or the read is still in flight; call it again after the next event. The caller must Drop the result.
 func (l *Log) Read(from, bytes int64, out *event.Buf) (done store.ReadDone, now bool) {
-	to := l.HighWatermark()
+	return l.pollRead(store.Read{TP: l.cfg.TP, From: from, To: l.readableEnd(), Bytes: bytes, Whole: true}, out)
+}
+
+// CanRead reports whether a call of Read would do anything. It is much cheaper than one that does not.
+func (l *Log) CanRead(from int64) bool {
+	return len(l.read) > 0 || l.reading == 0 && from < l.readableEnd()
+}
+
+func (l *Log) readableEnd() int64 {
 	if mutant.Enabled(mutant.MetadataEarly) {
-		to = l.End()
+		return l.End()
 	}
-	return l.pollRead(store.Read{TP: l.cfg.TP, From: from, To: to, Bytes: bytes, Whole: true}, out)
+	return l.HighWatermark()
 }
 
 // IsTrimmed reports whether offset is below the log start offset, and so covered only by the snapshot.

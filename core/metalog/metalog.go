@@ -132,9 +132,15 @@ func (l *Log) Poll(now event.Time, wall int64, out *event.Buf) {
 	if _, leads := l.raft.Leads(); l.raft.NextDeadline() <= now && (leads || !l.logDamaged()) {
 		l.applyOutputs(l.raft.Tick(now), out)
 	}
-	l.applyOutputs(nil, out)
-	l.advanceSnapshot(out)
-	l.retryParkedFetches(out)
+	if l.votersChanged || l.logChanged {
+		l.applyOutputs(nil, out)
+	}
+	if l.hasSnapshotWork() {
+		l.advanceSnapshot(out)
+	}
+	if len(l.fetches) > 0 {
+		l.retryParkedFetches(out)
+	}
 }
 
 // HandleRequest handles a request from another node. The response is a Reply effect for p.RequestID, now or later.

@@ -274,7 +274,8 @@ type deferredPiece struct {
 
 // storeDeferredPiece retries the deferred piece once the draft can be created.
 func (l *Log) storeDeferredPiece(out *event.Buf) {
-	if e := l.deferred; len(e.piece.Bytes) > 0 && l.canStartDownload() {
+	if len(l.deferred.piece.Bytes) > 0 && l.canStartDownload() {
+		e := l.deferred
 		l.piece = e.piece
 		l.storePiece(e.id, e.position, out)
 		l.piece = event.FetchSnapshotReply{}
@@ -446,3 +447,8 @@ func (l *Log) onCacheRead(done store.ReadDone, out *event.Buf) {
 }
 
 func (l *Log) pieceBytes() int64 { return int64(l.cfg.SnapshotPiece) }
+
+// hasSnapshotWork reports whether advanceSnapshot may have something to do.
+func (l *Log) hasSnapshotWork() bool {
+	return l.draft != nil || l.base != l.latest.id || len(l.deferred.piece.Bytes) > 0
+}

@@ -88,9 +88,6 @@ func (s *Shard) discardRecords(p *partition, t event.Truncation, out *event.Buf)
 // resumeTruncations applies the deferred assignments whose wait for the store has ended, and reports whether there
 // were any.
 func (s *Shard) resumeTruncations(out *event.Buf) (resumed bool) {
-	if len(s.truncating) == 0 {
-		return false
-	}
 	out.Touch(len(s.truncating))
 	isOver := func(p *partition) bool { return s.partitions[p.tp] != p || p.failback.deferred == nil }
 	for _, p := range s.truncating {

@@ -29,12 +29,8 @@ func holdBatch(p *partition, leaderBrokerEpoch int64, resp *event.ReplicaRespons
 // isFor reports whether h, which may be nil, belongs to p.
 func (h *heldBatch) isFor(p *partition) bool { return h != nil && h.p == p }
 
-// resume appends the batch if the store is ready, or drops it if it is obsolete. It reports whether it appended. h may
-// be nil.
+// resume appends the batch if the store is ready, or drops it if it is obsolete. It reports whether it appended.
 func (h *heldBatch) resume(s *Shard, out *event.Buf) bool {
-	if h == nil {
-		return false
-	}
 	p, b := h.p, record.Batch(h.response.Records[0])
 	if s.store.State() != store.Ready || p.fetcher == nil || p.log != h.log || len(p.log.Damaged()) > 0 ||
 		p.replica.Epoch() != h.response.LeaderEpoch || p.log.Log().End() != h.response.Offset {

@@ -64,9 +64,6 @@ func (s *Shard) isrCheckDeadline() event.Time {
 
 // shrinkOrExpandISRs runs the ISR check, if it is due, and proposes the resulting changes to the controller.
 func (s *Shard) shrinkOrExpandISRs(out *event.Buf) {
-	if s.now < s.isrCheckDeadline() {
-		return
-	}
 	next := s.now + max(s.cfg.Lag/isrChecksPerLag, event.Millisecond)
 	s.listLedPartitions()
 	out.Touch(len(s.isr.led))

@@ -47,12 +47,9 @@ func (x *producerExpiry) deadline(s *store.Store) event.Time {
 	return x.at
 }
 
-// run runs one step, if it is due.
+// run runs one step, which must be due.
 func (x *producerExpiry) run(s *Shard, out *event.Buf) {
 	now, stats := s.now, &s.count.producers
-	if now < x.deadline(s.store) {
-		return
-	}
 	list := s.store.Partitions()
 	first, _ := slices.BinarySearchFunc(list, x.from, func(p *store.Partition, tp event.TP) int {
 		return p.TP().Compare(tp)

@@ -116,13 +116,11 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
 }
 
-// recordPatches adds the store's completed patches to Stats.Repaired.
-func (s *Shard) recordPatches() {
-	for _, x := range s.store.TakePatched() {
-		if p := s.partitions[x.TP]; p != nil {
-			s.repaired.add(Repaired{
-				DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
-			})
-		}
+// recordPatch adds a patch that the store has completed to Stats.Repaired.
+func (s *Shard) recordPatch(x store.Patched) {
+	if p := s.partitions[x.TP]; p != nil {
+		s.repaired.add(Repaired{
+			DamagedRange: DamagedRange{Name: p.name, TP: x.TP, Damage: x.Damage},
+		})
 	}
 }

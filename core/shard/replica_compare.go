@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store"
 )
 
 // Checksums prove that a segment holds the bytes that were written to it, but not that all replicas wrote the same
@@ -29,13 +30,11 @@ func (s *Shard) Mismatches() []Mismatch { return s.mismatches.Latest }
 // maxCompareRanges limits the ranges in one fetch request. The rest wait for the next scrub round.
 const maxCompareRanges = 64
 
-// queueScrubbedRanges queues the ranges that the scrubber found intact for comparison with their leaders.
-func (s *Shard) queueScrubbedRanges() {
-	for _, x := range s.store.TakeScrubbed() {
-		if p := s.partitions[x.TP]; p != nil && p.fetcher != nil && len(p.fetcher.scrubbed) < maxCompareRanges &&
-			!slices.Contains(p.fetcher.scrubbed, x) {
-			p.fetcher.scrubbed = append(p.fetcher.scrubbed, x)
-		}
+// queueScrubbedRange queues a range that the scrubber found intact for comparison with its leader.
+func (s *Shard) queueScrubbedRange(x store.Scrubbed) {
+	if p := s.partitions[x.TP]; p != nil && p.fetcher != nil && len(p.fetcher.scrubbed) < maxCompareRanges &&
+		!slices.Contains(p.fetcher.scrubbed, x) {
+		p.fetcher.scrubbed = append(p.fetcher.scrubbed, x)
 	}
 }
 

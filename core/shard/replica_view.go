@@ -65,7 +65,7 @@ func (v *ReplicaView) set(p *partition) {
 	v.Rebuilding = p.log.Rebuilding()
 	v.Damage = p.log.Damaged()
 	v.Tier = &p.tier.state
-	v.HasManifest = p.tier.leader != nil && p.tier.leader.HasManifest()
+	v.HasManifest = p.HasManifest()
 	v.AssignmentSeq = p.assignmentSeq
 	v.part = p.log
 }
@@ -75,3 +75,28 @@ func (s *Shard) Usage() store.Usage { return s.store.Usage() }
 
 // LogStart returns the log start offset that clients see. It is below that of Log if older records are remote.
 func (v *ReplicaView) LogStart() int64 { return tier.LogStart(v.Tier, v.Log.Start()) }
+
+// HostedReplica is a replica of a shard. Its methods read single parts of a ReplicaView, for an observer that checks
+// every replica after every step and cannot afford to build the views.
+type HostedReplica = partition
+
+// Hosted returns the replicas that Replicas yields, in the same order. The caller must not modify or retain the slice.
+func (s *Shard) Hosted() []*HostedReplica { return s.orderedPartitions() }
+
+// View returns the whole view of p.
+func (p *partition) View() (v ReplicaView) {
+	v.set(p)
+	return v
+}
+
+// Stored returns the store's partition, which has the log, the damage and the producer state.
+func (p *partition) Stored() *store.Partition { return p.log }
+
+// Replica returns ReplicaView.Replica.
+func (p *partition) Replica() *replica.Replica { return p.replica }
+
+// AssignmentSeq returns ReplicaView.AssignmentSeq.
+func (p *partition) AssignmentSeq() uint64 { return p.assignmentSeq }
+
+// HasManifest returns ReplicaView.HasManifest.
+func (p *partition) HasManifest() bool { return p.tier.leader != nil && p.tier.leader.HasManifest() }

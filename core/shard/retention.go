@@ -38,9 +38,6 @@ func (s *Shard) retentionDeadline() event.Time {
 // runRetention runs one retention step, if it is due.
 func (s *Shard) runRetention(out *event.Buf) {
 	r := &s.retention
-	if s.now < s.retentionDeadline() {
-		return
-	}
 	list := s.store.Partitions()
 	at, _ := slices.BinarySearchFunc(list, r.from, func(p *store.Partition, tp event.TP) int {
 		return p.TP().Compare(tp)

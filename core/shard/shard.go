@@ -180,12 +180,7 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		}
 	case event.KindTick:
 		s.store.OnTick(ev.Now, out)
-		s.applyAssignments(out)
-		s.expireRequests(out)
-		s.runRetention(out)
-		s.expiry.run(s, out)
-		s.txnMonitor.run(s, out)
-		s.shrinkOrExpandISRs(out)
+		s.runTimers(out)
 	case event.KindResponse:
 		s.onFetchResponse(ev, out)
 	case event.KindMessage:
@@ -195,9 +190,13 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	}
 	s.pollStore(out)
 	s.space.run(s.now, s.store, out)
-	s.cleaner.step(ev, out)
+	if s.cleaner.enabled {
+		s.cleaner.step(ev, out)
+	}
 	if !s.terminated {
-		s.resumeReads(out)
+		if len(s.responseMemory.waiting) > 0 {
+			s.resumeReads(out)
+		}
 		s.tier.Run(ev.Kind == event.KindTick)
 	}
 	for !ev.More && !s.terminated {
@@ -209,6 +208,28 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 	if !ev.More && !s.terminated {
 		s.serveFollowers(out)
 		s.runFetchers(out)
+	}
+}
+
+// runTimers does the work that is due. A tick ends every turn, so it calls only the parts whose time has come.
+func (s *Shard) runTimers(out *event.Buf) {
+	if len(s.assignments) > 0 {
+		s.applyAssignments(out)
+	}
+	if s.now >= min(s.deadlines.Next(), s.produces.Next()) {
+		s.expireRequests(out)
+	}
+	if s.now >= s.retentionDeadline() {
+		s.runRetention(out)
+	}
+	if s.now >= s.expiry.deadline(s.store) {
+		s.expiry.run(s, out)
+	}
+	if s.now >= s.txnMonitor.at {
+		s.txnMonitor.run(s, out)
+	}
+	if s.now >= s.isrCheckDeadline() {
+		s.shrinkOrExpandISRs(out)
 	}
 }
 
@@ -276,7 +297,9 @@ func (s *Shard) NextDeadline() event.Time {
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
 // reports whether a blocked request made progress.
 func (s *Shard) pollStore(out *event.Buf) bool {
-	s.handleStoreState(out)
+	if s.store.State() != store.Ready || !s.readySent {
+		s.handleStoreState(out)
+	}
 	if s.terminated {
 		return false
 	}
@@ -298,15 +321,21 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	for _, done := range s.store.TakeReads() {
 		s.onReadDone(done, out)
 	}
-	verified := s.verifier.resume(s, out)
-	appended := s.resumeProduces(out)
-	appended = s.held.resume(s, out) || appended
-	trimmed := s.resumeTrims(out)
-	truncated := s.resumeTruncations(out)
-	s.recordPatches()
-	s.queueScrubbedRanges()
+	verified := len(s.verifier.ready) > 0 && s.verifier.resume(s, out)
+	appended := len(s.blocked) > 0 && s.resumeProduces(out)
+	appended = s.held != nil && s.held.resume(s, out) || appended
+	trimmed := len(s.blockedTrims) > 0 && s.resumeTrims(out)
+	truncated := len(s.truncating) > 0 && s.resumeTruncations(out)
+	for _, x := range s.store.TakePatched() {
+		s.recordPatch(x)
+	}
+	for _, x := range s.store.TakeScrubbed() {
+		s.queueScrubbedRange(x)
+	}
 	s.refreshDamaged()
-	s.reportChangedWatches(out)
+	if len(s.changedWatches) > 0 {
+		s.reportChangedWatches(out)
+	}
 	return verified || appended || trimmed || truncated
 }
 

@@ -21,11 +21,8 @@ type txnMonitor struct {
 // wake schedules a sample within a second.
 func (m *txnMonitor) wake(now event.Time) { m.at = min(m.at, now+event.Second) }
 
-// run takes a sample, if one is due, and aborts the transactions that a promoted mirror has left open.
+// run takes a sample, which must be due, and aborts the transactions that a promoted mirror has left open.
 func (m *txnMonitor) run(s *Shard, out *event.Buf) {
-	if s.now < m.at {
-		return
-	}
 	*m = txnMonitor{at: event.Never}
 
 	for _, stored := range s.store.Partitions() {

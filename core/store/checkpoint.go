@@ -74,7 +74,7 @@ type checkpointer struct {
 
 // maybeBegin begins a checkpoint if the journal is full enough or its oldest uncovered entry is old enough.
 func (c *checkpointer) maybeBegin(out *event.Buf) {
-	if c.final || c.phase != checkpointIdle || c.dirtySince == event.Never && !c.restart {
+	if !c.mayBegin() {
 		return
 	}
 	used, capacity := c.journal.Occupied()+c.direct.referencedBytes(), c.journal.Capacity()
@@ -368,4 +368,9 @@ func (c *checkpointer) beginForRecovery(hooks recoveryHooks, out *event.Buf) {
 func (c *checkpointer) endRecovery(first uint64) {
 	c.recovery = nil
 	c.releasedSeq, c.dirtySince = first, event.Never
+}
+
+// mayBegin reports whether no checkpoint is in progress and the last one is out of date.
+func (c *checkpointer) mayBegin() bool {
+	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart)
 }

@@ -100,7 +100,9 @@ func (c *consolidator) advance(out *event.Buf) {
 	if blocked := c.disk.queuedRetries() > 0; blocked != c.blocked {
 		c.blocked, sets.Changed = blocked, true
 	}
-	c.move(out)
+	if c.source != nil {
+		c.move(out)
+	}
 	for sets.Changed || c.now >= c.dueAt {
 		sets.Changed = false
 		c.plan(out)

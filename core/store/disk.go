@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"slices"
+	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
@@ -28,13 +30,19 @@ type diskIO struct {
 	}
 
 	lastID  uint64
-	pending map[event.IOID]completion // looked up, never iterated
+	pending []pendingIO // by increasing ID
 	retries retryQueue
 	reserve reserveState
 }
 
 // completion is the callback of a disk operation.
 type completion func(ev *event.Event, out *event.Buf)
+
+// pendingIO is an operation in flight.
+type pendingIO struct {
+	id   event.IOID
+	then completion
+}
 
 func (d *diskIO) nextID() event.IOID {
 	d.lastID++
@@ -44,7 +52,7 @@ func (d *diskIO) nextID() event.IOID {
 // register allocates an operation ID and stores its callback.
 func (d *diskIO) register(then completion) event.IOID {
 	id := d.nextID()
-	d.pending[id] = then
+	d.pending = append(d.pending, pendingIO{id, then})
 	return id
 }
 
@@ -242,11 +250,13 @@ func ceilBlock(n int64) int64  { return format.CeilBlock(n) }
 
 // takeCompletion removes and returns the callback of an operation. Journal operations have none.
 func (d *diskIO) takeCompletion(id event.IOID) (completion, bool) {
-	then, ok := d.pending[id]
-	if ok {
-		delete(d.pending, id)
+	i := sort.Search(len(d.pending), func(i int) bool { return d.pending[i].id >= id })
+	if i == len(d.pending) || d.pending[i].id != id {
+		return nil, false
 	}
-	return then, ok
+	then := d.pending[i].then
+	d.pending = slices.Delete(d.pending, i, i+1)
+	return then, true
 }
 
 // isIdle reports whether no operation is in flight or waiting for free space.

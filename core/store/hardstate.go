@@ -25,7 +25,9 @@ const voterSize = 24
 
 // encodeHard encodes the payload of a slot. The slot with the higher save number is the newer one.
 func encodeHard(h *HardState, save uint64) []byte {
-	p := format.AppendInt64(make([]byte, 0, 512), int64(save))
+	const fixedSize, usualVoterSize = 176, 48
+	size := fixedSize + 8*len(h.ShardIncarnations) + usualVoterSize*len(h.BootstrapVoters)
+	p := format.AppendInt64(make([]byte, 0, size), int64(save))
 	p = append(p, h.Directory[:]...)
 	p = append(p, h.Cluster[:]...)
 	p = format.AppendUint32(p, uint32(h.Node))
@@ -196,3 +198,6 @@ func (hs *hardStateWriter) initialize() {
 		Super: journal.Superblock{Secret: hs.cfg.Secret, Incarnation: 1, First: 1, Durable: 1},
 	}
 }
+
+// DurableLevel returns the Level of Hard, without copying the rest.
+func (s *Store) DurableLevel() event.Level { return s.hard.durable.Level }

@@ -13,7 +13,7 @@ type sidecar struct {
 }
 
 func encodeSidecar(c sidecar) []byte {
-	return format.AppendInt64(append([]byte(nil), c.directory[:]...), int64(c.generation))
+	return format.AppendInt64(append(make([]byte, 0, len(c.directory)+8), c.directory[:]...), int64(c.generation))
 }
 
 // decodeSidecar decodes one slot.

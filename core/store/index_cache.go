@@ -116,7 +116,7 @@ func (ic *indexCache) admit(p *Partition, f *segmentFile) {
 
 // evict enforces the limit. It runs between events, so an index stays loaded while its waiters are called.
 func (ic *indexCache) evict(out *event.Buf) {
-	for ic.whole.bytes+ic.windows.bytes > ic.cfg.IndexBytes {
+	for ic.exceedsLimit() {
 		var x *cachedIndex
 		if ic.windows.bytes > ic.cfg.IndexBytes/2 {
 			x = ic.windows.victim()
@@ -151,3 +151,5 @@ func (ic *indexCache) shrink(x *cachedIndex, out *event.Buf) {
 		ic.windows.push(x, int64(kept)*indexEntrySize)
 	}
 }
+
+func (ic *indexCache) exceedsLimit() bool { return ic.whole.bytes+ic.windows.bytes > ic.cfg.IndexBytes }

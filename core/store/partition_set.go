@@ -122,5 +122,17 @@ func (ps *partitionSet) checkInvariants() {
 
 // searchParts finds tp in a list that is sorted by TP.
 func searchParts(list []*Partition, tp event.TP) (int, bool) {
-	return slices.BinarySearchFunc(list, tp, func(p *Partition, tp event.TP) int { return p.tp.Compare(tp) })
+	low, high := 0, len(list)
+	for low < high { // unlike slices.BinarySearchFunc, this stops at an equal key and makes no indirect call
+		middle := (low + high) / 2
+		switch order := list[middle].tp.Compare(tp); {
+		case order < 0:
+			low = middle + 1
+		case order > 0:
+			high = middle
+		default:
+			return middle, true
+		}
+	}
+	return low, false
 }

@@ -18,7 +18,7 @@ func (s *Store) noteRefusal(now event.Time) {
 
 // expireRefusal forgets the refusal once the journal has advanced, or waits for no disk operation.
 func (s *Store) expireRefusal() {
-	if r := &s.refused; r.valid && (s.journal.Durable() > r.durable || s.journal.Quiet() && len(s.disk.pending) == 0) {
+	if r := &s.refused; s.journal.Durable() > r.durable || s.journal.Quiet() && len(s.disk.pending) == 0 {
 		r.valid = false
 	}
 }

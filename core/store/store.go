@@ -95,7 +95,8 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 	s.now = now
 	s.writer.stampInFlight()
 	if s.state == Ready || s.state == Stopping {
-		if s.journal.CanSubmit() {
+		appended := s.writer.staged || len(s.direct.runs.open) > 0
+		if appended && s.journal.CanSubmit() {
 			s.direct.closeRuns(out)
 			if s.writer.staged && s.state == Ready && s.AppendCapacity() > 0 {
 				s.writer.stageHighWatermarks()
@@ -103,7 +104,7 @@ func (s *Store) EndTurn(now event.Time, out *event.Buf) {
 			s.writer.staged = false
 		}
 		s.journal.EndTurn(now, out)
-		if s.state == Ready && s.AppendCapacity() <= 0 {
+		if appended && s.state == Ready && s.AppendCapacity() <= 0 {
 			out.Hit("store/throttled")
 		}
 	}
@@ -168,13 +169,26 @@ func (s *Store) advance(out *event.Buf) {
 	if s.state == Refused || s.state == Failed || s.state == Stopped {
 		return
 	}
-	defer s.expireRefusal()
-	s.reader.resumeQueued(out)
-	defer s.indexes.cache.evict(out)
-	defer s.reader.cache.evict(out)
-	if s.state == ReadOnly {
-		return
+	if len(s.reader.queued) > 0 {
+		s.reader.resumeQueued(out)
 	}
+	if s.state != ReadOnly {
+		s.advanceWrites(out)
+	}
+	if s.reader.cache.evictionDue || s.state == Stopped {
+		s.reader.cache.evict(out)
+	}
+	if s.indexes.cache.exceedsLimit() {
+		s.indexes.cache.evict(out)
+	}
+	if s.refused.valid {
+		s.expireRefusal()
+	}
+}
+
+// advanceWrites is the part of advance that a read-only store skips. It runs several times in each turn and usually
+// finds nothing to do, so it calls only the components that have work.
+func (s *Store) advanceWrites(out *event.Buf) {
 	if failed, reason := s.journal.Failed(); failed {
 		s.fail("journal: "+reason, out)
 		return
@@ -188,22 +202,42 @@ func (s *Store) advance(out *event.Buf) {
 		s.recovery.advance(out)
 	}
 	if s.state == Ready || s.state == Stopping {
-		s.writer.advanceFlushed(out)
-		s.writer.advanceTrims(out)
-		s.segments.advanceDeletions(out)
+		if len(s.writer.inFlight)+len(s.writer.unproven) > 0 {
+			s.writer.advanceFlushed(out)
+		}
+		if len(s.writer.trims) > 0 {
+			s.writer.advanceTrims(out)
+		}
+		if len(s.parts.deleted) > 0 {
+			s.segments.advanceDeletions(out)
+		}
 		if !s.ckpt.final { // the final checkpoint saves both
 			s.hard.maybeSaveBound(out)
 			s.hard.maybeSaveChunkCount(out)
 		}
 		s.mover.advance(out)
-		s.disk.maintainReserve(out)
-		s.ckpt.maybeBegin(out)
-		s.advanceStop(out)
+		if s.disk.reserve.wrongSize || s.disk.needsReserve() {
+			s.disk.maintainReserve(out)
+		}
+		if s.ckpt.mayBegin() {
+			s.ckpt.maybeBegin(out)
+		}
+		if s.stopRequested || s.state == Stopping {
+			s.advanceStop(out)
+		}
 	}
-	s.ckpt.advance(out)
-	s.segments.advance(out)
-	s.scrub.advance(out)
-	s.maybeFinishStop(out)
+	if s.ckpt.phase == checkpointWriting {
+		s.ckpt.advance(out)
+	}
+	if len(s.segments.queue) > 0 {
+		s.segments.advance(out)
+	}
+	if s.cfg.ScrubPeriod != 0 && s.now >= s.scrub.dueAt {
+		s.scrub.advance(out)
+	}
+	if s.ckpt.finalDone {
+		s.maybeFinishStop(out)
+	}
 	if invariant.Expensive {
 		s.parts.checkInvariants()
 	}

@@ -6,7 +6,6 @@ import "github.com/highwater-log/highwater/core/event"
 func (s *Store) wire() {
 	s.disk = diskIO{
 		env: &s.env, journal: s.journal, parts: &s.parts, sets: &s.retain.sets, owner: s,
-		pending: map[event.IOID]completion{},
 	}
 	s.parts = partitionSet{env: &s.env}
 	s.hard = hardStateWriter{env: &s.env, journal: s.journal, disk: &s.disk, boundAt: event.Never}

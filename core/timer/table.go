@@ -2,6 +2,7 @@ package timer
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -10,7 +11,10 @@ import (
 type ID uint8
 
 // Table holds the deadlines of one owner, one per id. The zero value has none set.
-type Table struct{ at []event.Time }
+type Table struct {
+	at   []event.Time
+	next event.Time // the minimum of at, which is read far more often than a timer is set
+}
 
 // Set sets or replaces the deadline of timer id.
 func (t *Table) Set(id ID, at event.Time) {
@@ -18,6 +22,7 @@ func (t *Table) Set(id ID, at event.Time) {
 		t.at = append(t.at, event.Never)
 	}
 	t.at[id] = at
+	t.next = slices.Min(t.at)
 }
 
 // SetEarlier is like Set, but keeps an existing earlier deadline.
@@ -26,7 +31,7 @@ func (t *Table) SetEarlier(id ID, at event.Time) { t.Set(id, min(at, t.At(id))) 
 // Clear disarms the timer id.
 func (t *Table) Clear(id ID) {
 	if int(id) < len(t.at) {
-		t.at[id] = event.Never
+		t.Set(id, event.Never)
 	}
 }
 
@@ -40,11 +45,10 @@ func (t *Table) At(id ID) event.Time {
 
 // Next returns the earliest deadline, or event.Never.
 func (t *Table) Next() event.Time {
-	next := event.Never
-	for _, at := range t.at {
-		next = min(next, at)
+	if len(t.at) == 0 {
+		return event.Never
 	}
-	return next
+	return t.next
 }
 
 // Due yields the timers that are due at now, ordered by deadline and then ID. Each is cleared first, so the loop body
@@ -68,7 +72,7 @@ func (t *Table) Due(now event.Time) iter.Seq[ID] {
 				return
 			}
 			first, last, lastID = false, t.at[id], id
-			t.at[id] = event.Never
+			t.Clear(ID(id))
 			if !yield(ID(id)) {
 				return
 			}

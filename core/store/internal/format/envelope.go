@@ -75,8 +75,7 @@ func Unwrap(magic uint32, p []byte) ([]byte, error) {
 		return nil, fmt.Errorf("payload length %d does not fit in %d bytes", n, len(p))
 	}
 	p = p[:EnvelopeSize+int(n)]
-	var zero [4]byte
-	sum := record.ChecksumUpdate(record.Checksum(p[:16]), zero[:])
+	sum := record.ChecksumZeroField(record.Checksum(p[:16]))
 	sum = record.ChecksumUpdate(sum, p[envelopeHeaderSize:])
 	if sum != le.Uint32(p[16:]) || le.Uint32(p[len(p)-4:]) != ^magic {
 		return nil, errors.New("checksum or end marker mismatch")
