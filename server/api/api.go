@@ -191,8 +191,9 @@ func (t handlerTable) lookup(key kafka.Key) *handler {
 // senderFor returns the sender that accepts body.
 func (t handlerTable) senderFor(body event.Body) (s sender, ok bool) {
 	for i := range t {
-		for _, s := range t[i].senders {
-			if s.accepts(body) {
+		for k := range t[i].senders {
+			if t[i].senders[k].accepts(body) {
+				s = t[i].senders[k]
 				s.key = t[i].key
 				return s, true
 			}

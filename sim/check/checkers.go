@@ -62,13 +62,13 @@ type run struct {
 // attachCheckers returns the hooks of all checkers that apply to p. They serve one run.
 func attachCheckers(p *fault.Plan, opt Options) world.Hooks {
 	r := &run{plan: p, opt: opt, compaction: newCompactionChecker()}
-	var hooks world.Hooks
+	var all []world.Hooks
 	for _, c := range checkers {
 		if c.applies(&p.Header) {
-			hooks = hooks.Then(c.attach(r))
+			all = append(all, c.attach(r))
 		}
 	}
-	return hooks
+	return world.Combine(all...)
 }
 
 // violation is the name of a property and a description of how it was violated. The zero value means no violation.

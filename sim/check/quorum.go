@@ -18,6 +18,13 @@ type quorumChecker struct {
 	images  map[int64]*image        // first image seen at each offset; never iterated
 	seen    []*metadata.Image       // latest image of each node
 	encoded []byte                  // scratch for digest
+	last    leadership              // which needs no second check
+}
+
+type leadership struct {
+	epoch   int32
+	process world.Process
+	valid   bool
 }
 
 // image is a metadata image and the node it was seen on.
@@ -32,7 +39,8 @@ const imageSampleRate = 4
 
 // onStepped checks a node after each of its steps (single-controller, metadata-agreement).
 func (q *quorumChecker) onStepped(w *world.World, node int) violation {
-	if epoch, leads := w.Leads(node); leads {
+	if epoch, leads := w.Leads(node); leads && (leadership{epoch, w.Process(node), true}) != q.last {
+		q.last = leadership{epoch, w.Process(node), true}
 		if q.leaders == nil {
 			q.leaders = map[int32]world.Process{}
 		}

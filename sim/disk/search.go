@@ -14,15 +14,24 @@ func (d *Disk) HoldsDurably(needle []byte) bool {
 	if d.holdsInRecentWrite(needle) {
 		return true
 	}
-	for _, info := range d.Files() {
-		if ino := d.durableInode(info.File); ino != nil {
-			d.scratch = ino.durableImage(d.scratch)
-			if contains(d.scratch, needle) {
+	files := d.Files()
+	for _, segments := range []bool{true, false} { // older records are most likely in a segment
+		for _, info := range files {
+			if (info.File.Kind == event.FileSegment) == segments && d.durablyContains(info.File, needle) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+func (d *Disk) durablyContains(f event.File, needle []byte) bool {
+	ino := d.durableInode(f)
+	if ino == nil {
+		return false
+	}
+	d.scratch = ino.durableImage(d.scratch)
+	return contains(d.scratch, needle)
 }
 
 // holdsInRecentWrite is HoldsDurably restricted to recent durable writes of a shard's records.
@@ -95,10 +104,19 @@ func matchSplit(needle, image []byte, held func([]byte) bool) bool {
 // matchSplitAt is matchSplit for the case that offset at of image is the first block boundary within needle. It tries
 // long heads first: a short head may match by chance, which causes a slow, failing search for the rest.
 func matchSplitAt(needle, image []byte, at int, held func([]byte) bool) bool {
+	last, first := -1, -1 // the bytes on either side of the boundary
+	if at > 0 {
+		last = int(image[at-1])
+	}
+	if at < len(image) {
+		first = int(image[at])
+	}
 	for from := min(event.BlockSize, len(needle)) - 1; from >= 0; from-- {
+		if from > 0 && int(needle[from]) != first && int(needle[from-1]) != last {
+			continue // neither side matches
+		}
 		n := (len(needle) - from) / event.BlockSize * event.BlockSize
-		if at+n > len(image) || n > 0 && image[at] != needle[from] ||
-			!bytes.Equal(image[at:at+n], needle[from:from+n]) {
+		if at+n > len(image) || !bytes.Equal(image[at:at+n], needle[from:from+n]) {
 			continue
 		}
 		head, rest := needle[:from], needle[from+n:]
@@ -147,6 +165,12 @@ const anchorLen = 32
 // similar headers.
 func contains(s, needle []byte) bool {
 	at := len(needle) / 2
+	for i := at; i+anchorLen <= len(needle) && i < at+anchorLen; i++ {
+		if needle[i] >= 0x80 && needle[i] != 0xff { // the search is fastest if its first byte is rare
+			at = i
+			break
+		}
+	}
 	part := needle[at:min(at+anchorLen, len(needle))]
 	for from := at; ; from++ {
 		i := bytes.Index(s[min(from, len(s)):], part)

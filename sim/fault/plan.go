@@ -1,8 +1,8 @@
 package fault
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -149,7 +149,7 @@ func (h *Header) RackOf(node int) string {
 	if h.Racks == 0 {
 		return ""
 	}
-	return fmt.Sprintf("rack-%d", node%h.Racks)
+	return "rack-" + strconv.Itoa(node%h.Racks)
 }
 
 // WorkersOf returns the number of shards, and thus workers, in a broker's given incarnation (starting at 1).

@@ -123,6 +123,7 @@ type Scheduler struct {
 type armed struct {
 	filled bool
 	faults []*faultState
+	from   event.Time // the earliest NotBefore among them
 }
 
 type faultState struct {
@@ -146,8 +147,15 @@ func NewScheduler(faults []Fault) *Scheduler {
 // Observe records an occurrence and returns the fault to inject, or nil. If several are due, the others fire at their
 // next matching occurrence.
 func (s *Scheduler) Observe(p *Occurrence) *Fault {
+	cached := &s.armed[p.Point.index()]
+	if !cached.filled || p.Event >= s.nextFallback {
+		s.fillArmed(cached, p)
+	}
+	if p.Now < cached.from {
+		return nil
+	}
 	var due *faultState
-	for _, f := range s.armedAt(p) {
+	for _, f := range cached.faults {
 		if p.Now < f.On.NotBefore {
 			continue
 		}
@@ -174,31 +182,26 @@ func (s *Scheduler) Observe(p *Occurrence) *Fault {
 	return due.Fault
 }
 
-// armedAt returns the faults that can match p. The set changes only when a fault fires or becomes overdue.
-func (s *Scheduler) armedAt(p *Occurrence) []*faultState {
+// fillArmed stores the faults that can match p in cached. The set changes only when a fault fires or becomes overdue.
+func (s *Scheduler) fillArmed(cached *armed, p *Occurrence) {
 	if p.Event >= s.nextFallback {
 		clear(s.armed[:])
 		s.nextFallback = math.MaxUint64
 	}
-	cached := &s.armed[p.Point.index()]
-	if cached.filled {
-		return cached.faults
-	}
-	var faults []*faultState
+	*cached = armed{filled: true, from: event.Never}
 	for i := range s.faults {
 		f := &s.faults[i]
 		if f.done || f.On.After != 0 && !s.fired[f.On.After] {
 			continue
 		}
 		if f.On.Point == p.Point || f.overdue(p) {
-			faults = append(faults, f)
+			cached.faults = append(cached.faults, f)
+			cached.from = min(cached.from, f.On.NotBefore)
 		}
 		if f.On.Event > p.Event {
 			s.nextFallback = min(s.nextFallback, f.On.Event)
 		}
 	}
-	*cached = armed{true, faults}
-	return faults
 }
 
 // overdue reports whether f has reached its fallback event number and can fire at p.

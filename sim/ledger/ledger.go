@@ -129,27 +129,40 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 
 // ObserveShard records the replicas of a shard after one of its steps.
 func (l *Ledger) ObserveShard(index int, sh *shard.Shard) {
-	list, n := l.shards[l.node][index], 0
+	list, hosted := l.shards[l.node][index], sh.Hosted()
 	stopping := sh.Store().State() != store.Ready
-	for view := range sh.Replicas() {
-		if n == len(list) || list[n].Log != view.Log && list[n].Partition.TP != view.TP { // a log has one partition
-			r := l.replicaOf(view)
+	for n := 0; n < len(hosted); n++ {
+		current := countCurrent(list[n:], hosted[n:], stopping)
+		if invariant.Expensive {
+			l.checkCurrent(list[n:n+current], hosted[n:], stopping)
+		}
+		n += current
+		if n == len(hosted) {
+			break
+		}
+		view := hosted[n].View()
+		if n == len(list) || list[n].Partition.TP != view.TP {
+			r := l.replicaOf(&view)
 			list = slices.DeleteFunc(list, func(other *Replica) bool { return other == r })
 			list = slices.Insert(list, n, r)
 		}
-		if r := list[n]; !r.isCurrent(view, stopping) {
-			l.observe(r, view, stopping)
-		} else if invariant.Expensive && l.observe(r, view, stopping) {
-			panic("ledger: isCurrent has missed a change of " + r.Partition.String())
-		}
-		n++
+		l.observe(list[n], &view, stopping)
 	}
-	for _, gone := range list[n:] {
+	for _, gone := range list[len(hosted):] {
 		gone.State, gone.touched = State{}, false
 		l.touched = slices.DeleteFunc(l.touched, func(r *Replica) bool { return r == gone })
 		l.listener.Changed(Change{Replica: gone})
 	}
-	l.shards[l.node][index] = list[:n]
+	l.shards[l.node][index] = list[:len(hosted)]
+}
+
+// checkCurrent panics if observe finds a change in a replica that countCurrent has counted.
+func (l *Ledger) checkCurrent(list []*Replica, hosted []*shard.HostedReplica, stopping bool) {
+	for i, r := range list {
+		if view := hosted[i].View(); l.observe(r, &view, stopping) {
+			panic("ledger: countCurrent has missed a change of " + r.Partition.String())
+		}
+	}
 }
 
 func (l *Ledger) replicaOf(view *shard.ReplicaView) *Replica {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/tier"
@@ -77,18 +78,26 @@ func (r *Replica) Abandoned() iter.Seq2[*Batch, int64] {
 	}
 }
 
-// isCurrent reports whether observe would find no change. It is several times faster, which matters because it runs
-// for every replica after every step of its shard. Builds with expensive invariants check that the two agree.
-func (r *Replica) isCurrent(view *shard.ReplicaView, stopping bool) bool {
-	local, producers := view.Log, view.Producers()
-	return r.Log == local && r.assignmentSeq == view.AssignmentSeq &&
-		r.Start == local.Start() && r.Flushed == local.Flushed() && r.End == local.End() &&
-		r.Generation == local.Generation() && r.ActiveBase == local.Active().Base &&
-		r.Rewritten == local.Compaction().Rewritten &&
-		r.HW == view.Replica.HighWatermark() && r.Role == view.Replica.Role() &&
-		r.PageCursor == producers.Missing() && r.Producers == producers.Len() &&
-		r.Damaged == (len(view.Damage) > 0) && r.Rebuilding == view.Rebuilding && r.Stopping == stopping &&
-		r.HasManifest == view.HasManifest
+// countCurrent returns the number of leading replicas in list that match those in hosted, and in which observe would
+// find no change. It is many times faster than observe, which matters because it covers every replica after every step
+// of its shard. Builds with expensive invariants check that the two agree.
+func countCurrent(list []*Replica, hosted []*shard.HostedReplica, stopping bool) int {
+	hosted = hosted[:min(len(list), len(hosted))]
+	for i, p := range hosted {
+		r, stored := list[i], p.Stored()
+		local, producers := stored.Log(), stored.Derived().(*producer.Table)
+		if r.Log != local || r.assignmentSeq != p.AssignmentSeq() ||
+			r.Start != local.Start() || r.Flushed != local.Flushed() || r.End != local.End() ||
+			r.Generation != local.Generation() || r.ActiveBase != local.Active().Base ||
+			r.Rewritten != local.Rewritten() ||
+			r.HW != p.Replica().HighWatermark() || r.Role != p.Replica().Role() ||
+			r.PageCursor != producers.Missing() || r.Producers != producers.Len() ||
+			r.Damaged != (len(stored.Damaged()) > 0) || r.Rebuilding != stored.Rebuilding() || r.Stopping != stopping ||
+			r.HasManifest != p.HasManifest() {
+			return i
+		}
+	}
+	return len(hosted)
 }
 
 // observe records the state of r, and reports whether it has changed.

@@ -54,8 +54,10 @@ func (m *Model) checkBrokers(
 
 // missingTopicCode returns the error for a topic name that does not exist.
 func missingTopicCode(name string) event.Code {
-	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-	if name == "" || name == "." || name == ".." || len(name) > 249 || strings.Trim(name, legal) != "" {
+	illegal := func(c rune) bool {
+		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '_' && c != '-'
+	}
+	if name == "" || name == "." || name == ".." || len(name) > 249 || strings.ContainsFunc(name, illegal) {
 		return event.CodeInvalidTopic
 	}
 	return event.CodeUnknownTopicOrPartition

@@ -19,11 +19,12 @@ type Model struct {
 	w     *world.World
 	nodes []*node
 	// The step in progress.
-	node   *node
-	worker int
-	now    event.Time // on the node's monotonic clock
-	wall   int64
-	clock  uint64 // counts state machine steps; orders states and requests
+	node    *node
+	stepped *broker.Broker // of node
+	worker  int
+	now     event.Time // on the node's monotonic clock
+	wall    int64
+	clock   uint64 // counts state machine steps; orders states and requests
 
 	highestWall int64                   // of any node so far
 	partitions  map[event.TP]*partition // never iterated
@@ -105,7 +106,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 }
 
 func (m *Model) onEvent(w *world.World, id int, ev *event.Event) {
-	m.w, m.node, m.now, m.wall = w, m.nodes[id], ev.Now, ev.Wall
+	m.w, m.node, m.stepped, m.now, m.wall = w, m.nodes[id], w.Broker(id), ev.Now, ev.Wall
 	m.highestWall = max(m.highestWall, ev.Wall)
 	if ev.Kind == event.KindIODone && (ev.Status == event.StatusIOError || ev.Status == event.StatusNoSpace) {
 		m.node.ioFailed = true
@@ -123,20 +124,26 @@ func (m *Model) Stepped(ev *event.Event, effects []event.Effect) {
 		m.routerStepped(ev, effects)
 	case event.RoleShard:
 		m.shardStepped(ev, effects)
-		m.trackResponseMemory(ev, effects)
+		if ev.Body != nil || len(effects) > 0 {
+			m.trackResponseMemory(ev, effects)
+		}
 		m.checkISRShrink(ev, effects)
-		m.checkWrites(ev, effects)
+		if ev.Kind == event.KindIODone || len(effects) > 0 {
+			m.checkWrites(ev, effects)
+		}
 	case event.RoleMetadata:
 		m.observeImage()
 		m.checkPublishedLevel(effects)
 		m.checkQuorum(ev, effects)
 		m.checkFencing(ev, effects)
-		m.checkWrites(ev, effects)
+		if ev.Kind == event.KindIODone || len(effects) > 0 {
+			m.checkWrites(ev, effects)
+		}
 	}
 	m.clock++
 }
 
-func (m *Model) broker() *broker.Broker { return m.w.Broker(int(m.node.id)) }
+func (m *Model) broker() *broker.Broker { return m.stepped }
 
 // failf reports a violation that only damage can explain.
 func (m *Model) failf(name property.Name, format string, args ...any) {

@@ -44,6 +44,7 @@ func (q *quorumModel) hasLeader(epoch int32) bool {
 
 // voterState is a process's quorum state after its previous step.
 type voterState struct {
+	led     int32 // the last epoch that it has led in this incarnation, or -1
 	started bool
 	hw, end int64
 	flushed int64
@@ -56,10 +57,10 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	if l == nil || len(m.nodes) == 1 {
 		return
 	}
-	hard, v, local := st.Hard(), &m.node.voter, l.Partition().Log()
-	self := event.VoterID{Node: m.node.id, Directory: hard.Directory}
+	v, local := &m.node.voter, l.Partition().Log()
 	if !v.started {
-		*v = voterState{started: true, hw: l.HighWatermark(), end: -1, behind: map[ballot]bool{}}
+		self := event.VoterID{Node: m.node.id, Directory: st.Hard().Directory}
+		*v = voterState{started: true, hw: l.HighWatermark(), end: -1, led: -1, behind: map[ballot]bool{}}
 		if got, want := l.Leader().Epoch, m.quorum.epochs[self]; got < want {
 			m.unless(m.local(waiver.Files).In(metadata.LogTP())).failf(property.QuorumRules,
 				"restarted in quorum epoch %d after using epoch %d", got, want)
@@ -74,7 +75,8 @@ func (m *Model) checkQuorum(ev *event.Event, effects []event.Effect) {
 	}
 	for i := range effects {
 		if p, ok := effects[i].Body.(*event.Packet); ok {
-			m.checkPacket(self, &hard, local, p)
+			hard := st.Hard()
+			m.checkPacket(event.VoterID{Node: m.node.id, Directory: hard.Directory}, &hard, local, p)
 		}
 	}
 	v.flushed = local.Flushed()
@@ -141,7 +143,7 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 			return 2*against < len(voters)
 		})
 	}
-	if leads && !q.hasLeader(epoch) {
+	if leads && v.led != epoch && !q.hasLeader(epoch) {
 		q.leaders[epoch] = m.node.id
 		if !majority(func(id event.VoterID) bool {
 			candidate, voted := q.votes[ballot{id, epoch}]
@@ -150,6 +152,9 @@ func (m *Model) checkMajorities(l *metalog.Log) {
 			m.failf(property.QuorumRules, "leads quorum epoch %d without the votes of a majority of %v", epoch,
 				l.Voters())
 		}
+	}
+	if leads {
+		v.led = epoch
 	}
 	if hw := l.HighWatermark(); hw > q.committed && hw > v.hw {
 		last := tier.EpochAt(local.Epochs(), hw-1)

@@ -36,7 +36,9 @@ func (m *Model) writesOf(owner event.Machine) *storeWrites {
 func (m *Model) checkWrites(ev *event.Event, effects []event.Effect) {
 	if ev.Kind == event.KindIODone {
 		s := m.writesOf(ev.To)
-		s.slots = slices.DeleteFunc(s.slots, func(w slotWrite) bool { return w.io == ev.IO })
+		if len(s.slots) > 0 {
+			s.slots = slices.DeleteFunc(s.slots, func(w slotWrite) bool { return w.io == ev.IO })
+		}
 		s.synced = s.synced || ev.IO == s.syncFs && ev.Status == event.StatusOK
 	}
 	for i := range effects {

@@ -33,6 +33,9 @@ func (c *clock) mono(now event.Time) event.Time {
 
 func (c *clock) at(now event.Time) event.Time {
 	d := now - c.since
+	if c.ppm == 0 {
+		return c.local + d
+	}
 	return c.local + d + d/million*event.Time(c.ppm) + d%million*event.Time(c.ppm)/million
 }
 

@@ -66,7 +66,9 @@ func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
 	w := newWorld(plan(t, 1, "calm"), Options{})
 	w.schedule(item{at: 2 * settleTime, kind: dueIO, node: w.nodes[0]})
 	for w.heal(); w.queue.len() > 0; {
-		if x := w.queue.pop(); x.kind == dueIO && x.at > x.node.maxIOLatency() {
+		var x item
+		w.queue.pop(&x)
+		if x.kind == dueIO && x.at > x.node.maxIOLatency() {
 			t.Errorf("an operation completes at %d, want at most %d", x.at, x.node.maxIOLatency())
 		}
 	}

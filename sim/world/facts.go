@@ -28,11 +28,18 @@ func (w *World) Rewritten(tp event.TP) int64 {
 func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 	switch w := r.w; ev.To.Role {
 	case event.RoleShard:
-		w.store.waiveFailedReads(r.node, ev)
+		if len(w.store.remembered) > 0 || ev.Kind == event.KindMessage {
+			w.store.waiveFailedReads(r.node, ev)
+		}
 		w.ledger.ObserveShard(int(ev.To.Index), r.node.broker.Shard(int(ev.To.Index)))
-		w.settleElections()
-		w.settleCopies()
-		if ev.Kind == event.KindTick { // It reads the disk, which is too slow for every step.
+		if len(w.elections) > 0 {
+			w.settleElections()
+		}
+		if len(w.lostCopies) > 0 {
+			w.settleCopies()
+		}
+		// It reads the disk, which is too slow for every step.
+		if ev.Kind == event.KindTick && len(r.node.damages.repairable) > 0 {
 			r.node.settleDamage()
 		}
 	case event.RoleMetadata:

@@ -22,6 +22,7 @@ type gate struct {
 	blocked   bool // until the next dueGate item
 
 	unread   []byte     // taken from the wire, and not yet read
+	buffer   []byte     // is reused for unread
 	end      netsim.End // follows unread
 	upload   admission.Upload
 	charged  int64
@@ -79,7 +80,13 @@ func (g *gate) wantsRead() bool {
 }
 
 func (g *gate) receive(p []byte, end netsim.End) {
-	g.unread, g.end = append(g.unread, p...), end
+	if len(g.unread) == 0 {
+		g.buffer = append(g.buffer[:0], p...)
+		g.unread = g.buffer
+	} else {
+		g.unread = append(g.unread, p...)
+	}
+	g.end = end
 	g.serve()
 }
 

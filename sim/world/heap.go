@@ -12,14 +12,16 @@ import (
 // heap is the buffer allocator of one process. It poisons and reuses released buffers, so a use after release sends
 // garbage to a client, and code that assumes zeroed memory writes garbage to disk.
 type heap struct {
-	free  *freeLists  // shared by all processes of a world
-	arena *disk.Arena // may be nil
-	live  int         // buffers allocated and not yet released
+	free  *freeLists     // shared by all processes of a world
+	arena *disk.Arena    // may be nil
+	live  int            // buffers allocated and not yet released
+	spare []event.Buffer // unused, and allocated together
 }
 
 // freeLists holds released buffers.
 type freeLists struct {
-	bySize map[int][][]byte // never iterated
+	blocks [][]byte          // of the most common size, one block
+	bySize map[int]*[][]byte // the others; never iterated
 	bytes  int
 }
 
@@ -28,24 +30,40 @@ const maxFreeBytes = 32 << 20
 
 // take returns a buffer of the given size, or nil.
 func (f *freeLists) take(size int) []byte {
-	list := f.bySize[size]
-	if len(list) == 0 {
+	list := f.listOf(size)
+	if len(*list) == 0 {
 		return nil
 	}
-	last := len(list) - 1
-	b := list[last]
-	list[last] = nil
-	f.bySize[size] = list[:last]
+	last := len(*list) - 1
+	b := (*list)[last]
+	(*list)[last] = nil
+	*list = (*list)[:last]
 	f.bytes -= size
 	return b
 }
 
 func (f *freeLists) put(b []byte) {
-	if f.bySize == nil || f.bytes > maxFreeBytes {
-		*f = freeLists{bySize: map[int][][]byte{}}
+	if f.bytes > maxFreeBytes {
+		*f = freeLists{}
 	}
-	f.bySize[len(b)] = append(f.bySize[len(b)], b)
+	list := f.listOf(len(b))
+	*list = append(*list, b)
 	f.bytes += len(b)
+}
+
+func (f *freeLists) listOf(size int) *[][]byte {
+	if size == event.BlockSize {
+		return &f.blocks
+	}
+	list := f.bySize[size]
+	if list == nil {
+		if f.bySize == nil {
+			f.bySize = map[int]*[][]byte{}
+		}
+		list = new([][]byte)
+		f.bySize[size] = list
+	}
+	return list
 }
 
 const poisonByte = 0xdb
@@ -59,7 +77,13 @@ func (h *heap) alloc(size int) *event.Buffer {
 		b = h.arena.Take(size)
 		poison(b)
 	}
-	return event.NewBuffer(b, event.Machine{})
+	if len(h.spare) == 0 {
+		h.spare = make([]event.Buffer, 32)
+	}
+	buffer := &h.spare[0]
+	*buffer = *event.NewBuffer(b, event.Machine{})
+	h.spare = h.spare[1:]
+	return buffer
 }
 
 func (h *heap) release(b *event.Buffer) {

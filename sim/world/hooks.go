@@ -45,24 +45,70 @@ type Hooks struct {
 }
 
 // Then returns hooks that call those of h and then those of next.
-func (h Hooks) Then(next Hooks) Hooks {
-	return Hooks{
-		Observer:    chainObservers(h.Observer, next.Observer),
-		OnEvent:     chain3(h.OnEvent, next.OnEvent),
-		OnEffect:    chain3(h.OnEffect, next.OnEffect),
-		OnChange:    chain2(h.OnChange, next.OnChange),
-		OnAppend:    chain2(h.OnAppend, next.OnAppend),
-		OnStepped:   chain2(h.OnStepped, next.OnStepped),
-		OnComplete:  chain3(h.OnComplete, next.OnComplete),
-		OnObject:    chain3(h.OnObject, next.OnObject),
-		OnFault:     chain3(h.OnFault, next.OnFault),
-		OnCrash:     chain3(h.OnCrash, next.OnCrash),
-		OnBoot:      chain2(h.OnBoot, next.OnBoot),
-		OnRecovered: chain2(h.OnRecovered, next.OnRecovered),
-		OnHealed:    chain1(h.OnHealed, next.OnHealed),
-		OnStopped:   chain1(h.OnStopped, next.OnStopped),
-		OnEnd:       chain2(h.OnEnd, next.OnEnd),
-		OnReply:     chain5(h.OnReply, next.OnReply),
+func (h Hooks) Then(next Hooks) Hooks { return Combine(h, next) }
+
+// Combine returns hooks that call those of all in order. They are faster than the result of several calls of Then.
+func Combine(all ...Hooks) (combined Hooks) {
+	var onEvent []func(*World, int, *event.Event)
+	var onEffect []func(*World, int, *event.Effect)
+	var onStepped []func(*World, int)
+	for _, h := range all {
+		combined = Hooks{
+			Observer:    chainObservers(combined.Observer, h.Observer),
+			OnChange:    chain2(combined.OnChange, h.OnChange),
+			OnAppend:    chain2(combined.OnAppend, h.OnAppend),
+			OnComplete:  chain3(combined.OnComplete, h.OnComplete),
+			OnReply:     chain5(combined.OnReply, h.OnReply),
+			OnObject:    chain3(combined.OnObject, h.OnObject),
+			OnFault:     chain3(combined.OnFault, h.OnFault),
+			OnCrash:     chain3(combined.OnCrash, h.OnCrash),
+			OnBoot:      chain2(combined.OnBoot, h.OnBoot),
+			OnRecovered: chain2(combined.OnRecovered, h.OnRecovered),
+			OnHealed:    chain1(combined.OnHealed, h.OnHealed),
+			OnStopped:   chain1(combined.OnStopped, h.OnStopped),
+			OnEnd:       chain2(combined.OnEnd, h.OnEnd),
+		}
+		if h.OnEvent != nil {
+			onEvent = append(onEvent, h.OnEvent)
+		}
+		if h.OnEffect != nil {
+			onEffect = append(onEffect, h.OnEffect)
+		}
+		if h.OnStepped != nil {
+			onStepped = append(onStepped, h.OnStepped)
+		}
+	}
+	combined.OnEvent, combined.OnEffect, combined.OnStepped = each3(onEvent), each3(onEffect), each2(onStepped)
+	return combined
+}
+
+// each2 and each3 return a function that calls all of list, or nil. They serve the hooks that run at every step, for
+// which the nested calls of a chain are too slow.
+func each2[A, B any](list []func(A, B)) func(A, B) {
+	switch len(list) {
+	case 0:
+		return nil
+	case 1:
+		return list[0]
+	}
+	return func(a A, b B) {
+		for _, f := range list {
+			f(a, b)
+		}
+	}
+}
+
+func each3[A, B, C any](list []func(A, B, C)) func(A, B, C) {
+	switch len(list) {
+	case 0:
+		return nil
+	case 1:
+		return list[0]
+	}
+	return func(a A, b B, c C) {
+		for _, f := range list {
+			f(a, b, c)
+		}
 	}
 }
 

@@ -25,6 +25,7 @@ type node struct {
 	clock clock
 	dirs  dirFaults
 	added addedDisks
+	roles knownRoles
 
 	incarnation      int // counts boots, starting at 1
 	up               bool

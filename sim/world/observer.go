@@ -23,8 +23,8 @@ func (NopObserver) Applying([]byte) {}
 // Saved implements event.Observer.
 func (NopObserver) Saved(event.Machine, any) {}
 
-// observerPair passes each call to first and then to second.
-type observerPair struct{ first, second event.Observer }
+// observerList passes each call to its observers in order.
+type observerList []event.Observer
 
 func chainObservers(first, second event.Observer) event.Observer {
 	if first == nil {
@@ -32,41 +32,55 @@ func chainObservers(first, second event.Observer) event.Observer {
 	} else if second == nil {
 		return first
 	}
-	return &observerPair{first, second}
+	var all observerList
+	for _, o := range []event.Observer{first, second} {
+		if list, ok := o.(*observerList); ok {
+			all = append(all, *list...)
+		} else {
+			all = append(all, o)
+		}
+	}
+	return &all
 }
 
 // Stepped implements event.Observer.
-func (o *observerPair) Stepped(ev *event.Event, effects []event.Effect) {
-	o.first.Stepped(ev, effects)
-	o.second.Stepped(ev, effects)
+func (l *observerList) Stepped(ev *event.Event, effects []event.Effect) {
+	for _, o := range *l {
+		o.Stepped(ev, effects)
+	}
 }
 
 // Appending implements event.Observer.
-func (o *observerPair) Appending(tp event.TP, batch []byte) {
-	o.first.Appending(tp, batch)
-	o.second.Appending(tp, batch)
+func (l *observerList) Appending(tp event.TP, batch []byte) {
+	for _, o := range *l {
+		o.Appending(tp, batch)
+	}
 }
 
 // Trimming implements event.Observer.
-func (o *observerPair) Trimming(tp event.TP, start int64) {
-	o.first.Trimming(tp, start)
-	o.second.Trimming(tp, start)
+func (l *observerList) Trimming(tp event.TP, start int64) {
+	for _, o := range *l {
+		o.Trimming(tp, start)
+	}
 }
 
 // Expiring implements event.Observer.
-func (o *observerPair) Expiring(tp event.TP, start int64) {
-	o.first.Expiring(tp, start)
-	o.second.Expiring(tp, start)
+func (l *observerList) Expiring(tp event.TP, start int64) {
+	for _, o := range *l {
+		o.Expiring(tp, start)
+	}
 }
 
 // Applying implements event.Observer.
-func (o *observerPair) Applying(batch []byte) {
-	o.first.Applying(batch)
-	o.second.Applying(batch)
+func (l *observerList) Applying(batch []byte) {
+	for _, o := range *l {
+		o.Applying(batch)
+	}
 }
 
 // Saved implements event.Observer.
-func (o *observerPair) Saved(store event.Machine, state any) {
-	o.first.Saved(store, state)
-	o.second.Saved(store, state)
+func (l *observerList) Saved(store event.Machine, state any) {
+	for _, o := range *l {
+		o.Saved(store, state)
+	}
 }

@@ -67,11 +67,11 @@ func (q *queue) len() int { return len(q.soon) + len(q.later.items) }
 
 func (q *queue) push(x *item) {
 	if len(q.soon) == maxSoon {
-		q.later.push(q.soon[0])
+		q.later.push(&q.soon[0])
 		q.soon = slices.Delete(q.soon, 0, 1)
 	}
 	if len(q.later.items) > 0 && !x.before(&q.later.items[0]) {
-		q.later.push(*x)
+		q.later.push(x)
 		return
 	}
 	i := len(q.soon)
@@ -90,14 +90,16 @@ func (q *queue) nextTime() event.Time {
 	return q.soon[len(q.soon)-1].at
 }
 
-func (q *queue) pop() item {
+// pop moves the first item to x. The queue must not be empty.
+func (q *queue) pop(x *item) {
 	if len(q.soon) == 0 {
-		return q.later.pop()
+		*x = q.later.items[0]
+		q.later.removeFirst()
+		return
 	}
 	last := len(q.soon) - 1
-	x := q.soon[last]
+	*x = q.soon[last]
 	q.soon = q.soon[:last]
-	return x
 }
 
 // expedite reschedules all items of kind k to no later than at.
@@ -115,8 +117,8 @@ func (q *queue) expedite(k kind, at event.Time) {
 // itemHeap is a binary heap of items.
 type itemHeap struct{ items []item }
 
-func (q *itemHeap) push(x item) {
-	q.items = append(q.items, x)
+func (q *itemHeap) push(x *item) {
+	q.items = append(q.items, item{})
 	i := len(q.items) - 1
 	for i > 0 {
 		up := (i - 1) / 2
@@ -126,29 +128,26 @@ func (q *itemHeap) push(x item) {
 		q.items[i] = q.items[up]
 		i = up
 	}
-	q.items[i] = x
+	q.items[i] = *x
 }
 
-func (q *itemHeap) pop() item {
+func (q *itemHeap) removeFirst() {
 	last := len(q.items) - 1
-	top, x := q.items[0], q.items[last]
-	q.items[last] = item{}
-	q.items = q.items[:last]
+	items, x := q.items[:last], &q.items[last]
 	i := 0
 	for down := 1; down < last; down = 2*i + 1 {
 		if down+1 < last {
-			down += earlierOf(&q.items[down], &q.items[down+1])
+			down += earlierOf(&items[down], &items[down+1])
 		}
-		if !q.items[down].before(&x) {
+		if !items[down].before(x) {
 			break
 		}
-		q.items[i] = q.items[down]
+		items[i] = items[down]
 		i = down
 	}
-	if last > 0 {
-		q.items[i] = x
-	}
-	return top
+	q.items[i] = *x
+	*x = item{}
+	q.items = items
 }
 
 // earlierOf returns 0 if x is before y, and 1 otherwise. Either is equally likely, so it avoids a branch.

@@ -27,7 +27,8 @@ func TestQueue_PopsInOrder(t *testing.T) {
 		}
 		for q.len() > 0 {
 			next := q.nextTime()
-			x := q.pop()
+			var x item
+			q.pop(&x)
 			if x.at != next {
 				t.Fatalf("popped %v, want an item that is due at time %d", x, next)
 			}

@@ -193,11 +193,33 @@ func (w *World) partitionLost(tp event.TP) bool {
 
 // hasRole reports whether a node has the partition role that t requires, according to its own metadata.
 func (w *World) hasRole(node int, t *fault.Trigger) bool {
-	_, p := w.triggerPartition(w.Image(node), t)
-	if p == nil {
-		return false
+	im, n := w.Image(node), w.nodes[node]
+	if im != n.roles.image {
+		n.roles = knownRoles{im, n.roles.list[:0]}
 	}
-	me := event.NodeID(node)
+	for _, known := range n.roles.list {
+		if known.trigger == t {
+			return known.has
+		}
+	}
+	_, p := w.triggerPartition(im, t)
+	has := p != nil && hasRoleIn(p, event.NodeID(node), t)
+	n.roles.list = append(n.roles.list, knownRole{t, has})
+	return has
+}
+
+// knownRoles holds the results of hasRole for one image. A trigger may ask for one at every step.
+type knownRoles struct {
+	image *metadata.Image
+	list  []knownRole
+}
+
+type knownRole struct {
+	trigger *fault.Trigger
+	has     bool
+}
+
+func hasRoleIn(p *metadata.Partition, me event.NodeID, t *fault.Trigger) bool {
 	switch t.Role {
 	case fault.RoleLeader:
 		return p.Leader == me

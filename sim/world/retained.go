@@ -35,8 +35,8 @@ func SegmentImage(d *disk.Disk, f event.File) []byte {
 }
 
 func hasRetainedChunks(d *disk.Disk, m event.Machine) bool {
-	return slices.ContainsFunc(d.Files(), func(info event.FileInfo) bool {
-		return info.File.Kind == event.FileChunkIndex && info.File.Store == m
+	return slices.ContainsFunc(d.List(event.File{Kind: event.DirJournal, Store: m}), func(info event.FileInfo) bool {
+		return info.File.Kind == event.FileChunkIndex
 	})
 }
 

@@ -251,7 +251,8 @@ func (w *World) failOnPanic(recovered any) {
 
 // dispatchNext advances the clock to the earliest scheduled item and handles it.
 func (w *World) dispatchNext() {
-	x := w.queue.pop()
+	var x item
+	w.queue.pop(&x)
 	w.now = max(w.now, x.at)
 	w.event++
 	w.dispatch(&x)

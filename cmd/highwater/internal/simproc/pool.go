@@ -222,7 +222,7 @@ func (c *child) stop(limits Limits) *DeathError {
 	_ = c.cmd.Wait()       // ProcessState has the outcome
 	death := &DeathError{Stderr: string(c.stderr.take()), Reason: c.cmd.ProcessState.String()}
 	if progress, unmap, err := mapProgress(c.shared); err == nil {
-		death.Progress = progress.Load()
+		death.Progress = *progress
 		unmap()
 	}
 	_, _ = c.shared.Close(), c.pipe.Close() // the parent wrote nothing that must last

@@ -37,12 +37,13 @@ const (
 
 // Call is a handler's connection to the parent.
 type Call struct {
-	progress *atomic.Uint64
+	progress *uint64
 	messages *json.Encoder
 }
 
-// SetProgress stores a number that the parent can read after the child has died. It makes no system call.
-func (c *Call) SetProgress(n uint64) { c.progress.Store(n) }
+// SetProgress stores a number that the parent can read after the child has died. It makes no system call, and needs
+// no atomic store, because the parent never reads it earlier.
+func (c *Call) SetProgress(n uint64) { *c.progress = n }
 
 // Write sends p to the output of Pool.Call.
 func (c *Call) Write(p []byte) (int, error) {
@@ -135,13 +136,13 @@ func readMetric(name string) uint64 {
 }
 
 // mapProgress maps the counter that a child shares with its parent.
-func mapProgress(f *os.File) (progress *atomic.Uint64, unmap func(), err error) {
+func mapProgress(f *os.File) (progress *uint64, unmap func(), err error) {
 	page, err := unix.Mmap(int(f.Fd()), 0, progressSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return nil, nil, err
 	}
 	unmap = func() { _ = unix.Munmap(page) } // it cannot fail for a whole mapping
-	return (*atomic.Uint64)(unsafe.Pointer(&page[0])), unmap, nil
+	return (*uint64)(unsafe.Pointer(&page[0])), unmap, nil
 }
 
 // CPUTime returns the user and system time of this process, and of its children that have ended.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"sync"
 
 	"github.com/highwater-log/highwater/server/platform"
@@ -36,3 +37,15 @@ var tuneGC = sync.OnceFunc(func() {
 	debug.SetGCPercent(100 * garbage / ballastBytes)
 	runtime.GC()
 })
+
+// minGarbage is the least garbage, in bytes, that is worth a collection between two simulations.
+const minGarbage = 16 << 20
+
+// collectBetweenRuns collects garbage while almost nothing is live, which is much cheaper than during a simulation.
+func collectBetweenRuns() {
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/gc/heap/live:bytes"}}
+	metrics.Read(heap)
+	if heap[0].Value.Uint64() > heap[1].Value.Uint64()+minGarbage {
+		runtime.GC()
+	}
+}

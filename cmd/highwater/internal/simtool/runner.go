@@ -93,7 +93,7 @@ func (r *runner) forShrinking(p *fault.Plan) *runner {
 func (r *runner) run(j job) (*outcome, error) {
 	j.Mutant, j.Lenient, j.Trace = enabledMutant(), !r.strict, j.trace != nil
 	out := &outcome{}
-	err := r.pool.Call(r.limits, j, out, j.trace)
+	err := r.pool.Call(r.limits, j.message(), out, j.trace)
 	var death *simproc.DeathError
 	if !errors.As(err, &death) {
 		return out, err
@@ -105,7 +105,8 @@ func (r *runner) run(j job) (*outcome, error) {
 	limits := r.limits
 	limits.CPU = max(limits.CPU, defaultLimits.CPU)
 	if j.Stop.Step > 0 {
-		if err := r.pool.Call(limits, j, out, nil); err != nil && !errors.As(err, new(*simproc.DeathError)) {
+		err := r.pool.Call(limits, j.message(), out, nil)
+		if err != nil && !errors.As(err, new(*simproc.DeathError)) {
 			return nil, err
 		}
 	}

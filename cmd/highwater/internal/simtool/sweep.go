@@ -116,7 +116,9 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	began, cpu := time.Now(), simproc.CPUTime()
 	progress := cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
 	var enoughFailures atomic.Bool
-	s.Run = func(p *fault.Plan) *world.Result { return s.via.result(job{Plan: p}) }
+	s.Run = func(p *fault.Plan) *world.Result {
+		return s.via.result(job{Plan: p, Origin: &origin{p.Header.Seed, s.Profile}})
+	}
 	s.Continue = func() bool {
 		inTime := s.budget == 0 || time.Since(began) < s.budget
 		return inTime && cmd.Context().Err() == nil && !enoughFailures.Load() && s.via.err() == nil

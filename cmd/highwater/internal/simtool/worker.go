@@ -20,6 +20,7 @@ import (
 // checkers, so they agree on the verdict.
 type job struct {
 	Plan      *fault.Plan
+	Origin    *origin // set if Plan is exactly what a seed generates
 	Mutant    string
 	Lenient   bool
 	Pin       bool   // return Result.Pinned
@@ -30,6 +31,20 @@ type job struct {
 	Stop      *stop  // nil to run to the end
 
 	trace io.Writer // where the parent writes the trace; may be nil
+}
+
+// origin lets the child generate a plan again, which is several times faster than sending it.
+type origin struct {
+	Seed    uint64
+	Profile string
+}
+
+// message returns what the parent sends for j.
+func (j job) message() job {
+	if j.Origin != nil {
+		j.Plan = nil
+	}
+	return j
 }
 
 // stop makes a run fail just before the step in which an earlier run of the plan ended its process.
@@ -64,11 +79,19 @@ func serveJobs(hooks world.Hooks) error {
 	arena := disk.NewArena(arenaBytes)
 	return simproc.Serve(func(j *job, call *simproc.Call) outcome {
 		arena.Reset()
+		collectBetweenRuns()
 		return j.run(call, hooks, arena)
 	})
 }
 
 func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out outcome) {
+	if j.Origin != nil {
+		var err error
+		j.Plan, err = world.Generate(j.Origin.Seed, j.Origin.Profile)
+		if err != nil {
+			panic(err) // the parent has generated the same plan
+		}
+	}
 	enableMutant(j.Mutant)
 	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient, Arena: arena}
 	if j.Trace {
