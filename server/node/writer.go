@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/server/socket"
 )
 
 // writeLoop encodes and sends replies until the connection closes.
@@ -178,8 +179,8 @@ func (c *connection) send() (int64, error) {
 	sent := int64(0)
 	for {
 		c.writeProgress.Store(int64(now))
-		part, size := l.front(admission.ProgressBytes)
-		if err := c.write(part); err != nil {
+		size, err := c.writeNext(l)
+		if err != nil {
 			return sent, err
 		}
 		c.counters.Sent(int64(size))
@@ -190,6 +191,21 @@ func (c *connection) send() (int64, error) {
 		l.advance(size)
 		now, _ = c.server.clock.read()
 	}
+}
+
+// writeNext writes a prefix of l and returns its size. It waits for the client to read at most
+// admission.ProgressBytes, so that the caller can record progress. It first offers the socket everything, because
+// writing large responses in parts of that size costs a third of the throughput.
+func (c *connection) writeNext(l *output) (int, error) {
+	accepted := 0
+	if plain, ok := c.socket.(*socket.Conn); ok && l.size > admission.ProgressBytes {
+		accepted = plain.TryWrite(l.bufs)
+	}
+	if accepted > 0 {
+		return accepted, nil
+	}
+	part, size := l.front(admission.ProgressBytes)
+	return size, c.write(part)
 }
 
 // front returns the first bytes of the output, up to limit, and their size. The caller may change the outer slice.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -153,9 +154,11 @@ func TestCommits_BothFlush(t *testing.T) {
 	compareCommits(t, "1 broker, both flush", setup{nodes: 1, kafka: []string{"log.flush.interval.messages=1"}})
 }
 
+var commitWindow = flag.Duration("commit-window", 8*time.Second, "measurement window of the Commits runs")
+
 // compareCommits runs 100 clients, each of which commits one offset of its own group at a time.
 func compareCommits(t *testing.T, name string, s setup) {
-	const clients, duration = 100, 8 * time.Second
+	const clients = 100
 	both(t, s, func(t *testing.T, c *target.Cluster) []figure {
 		adm := prepareGroups(t, c, 1)
 		var conns [clients]*groupConn
@@ -178,7 +181,7 @@ func compareCommits(t *testing.T, name string, s setup) {
 			return total
 		}
 		before, begun, cpu := run(groupWarmUp(c)), time.Now(), brokersCPU(t, c)
-		commits, took := run(duration)-before, time.Since(begun)
+		commits, took := run(*commitWindow)-before, time.Since(begun)
 		cpu = brokersCPU(t, c) - cpu
 		for i, want := range offsets {
 			if got, err := adm.FetchOffsets(t.Context(), groupName(i)); got[consumedTopic][0].At != want {
