@@ -61,7 +61,10 @@ func (r *rig) Read(from, _, _ int64, then func([][]byte, producer.Aborted), _ *e
 func (r *rig) produce() {
 	w := record.NewBuilder()
 	w.Add(0, nil, []byte("value"))
-	b := w.Build()
+	r.append(w.Build())
+}
+
+func (r *rig) append(b record.Batch) {
 	b.Stamp(r.log.End(), r.a.LeaderEpoch)
 	r.batches = append(r.batches, b)
 	r.log.Append(b)

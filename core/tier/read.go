@@ -63,8 +63,9 @@ func (p *Partition) Probe(offset int64) (bytes int64, availability Availability)
 
 // remoteRead is a call of Read in progress.
 type remoteRead struct {
-	to, limit int64
-	whole     bool
+	to, limit  int64
+	whole      bool
+	reachesEnd bool // to is the log end offset
 
 	records Records
 	bytes   int64 // size of records.Batches
@@ -73,7 +74,8 @@ type remoteRead struct {
 
 // Read returns cached batches, starting with the one that contains from and ending at or before to. They take at most
 // limit bytes, but if whole is set the first is returned in any case. They come from a single segment, because a
-// restored topic can reuse the producer IDs of an earlier one.
+// restored topic can reuse the producer IDs of an earlier one. Empty batches are left out, because some clients cannot
+// read them, unless the log ends in one and no record precedes it. A consumer needs that batch to reach the end.
 func (p *Partition) Read(from, to, limit int64, whole bool) (Records, Availability) {
 	availability := p.requireManifest()
 	if availability != Ready {
@@ -82,6 +84,7 @@ func (p *Partition) Read(from, to, limit int64, whole bool) (Records, Availabili
 
 	// The read continues in the next segment only if compaction has left nothing to return from this one.
 	read := remoteRead{to: to, limit: limit, whole: whole, records: Records{Next: from}}
+	read.reachesEnd = to == p.replica.Local().Log.End()
 	records := &read.records
 	for read.bytes == 0 && !read.full && records.Next < min(to, p.state.End) {
 		availability = p.readSegment(&read)
@@ -133,8 +136,8 @@ func (r *remoteRead) addBatches(data []byte, memory *event.Buffer) {
 	records := &r.records
 	first, end := 0, 0 // data[first:end] is the run of batches to add
 	for batch := range record.Batches([][]byte{data}) {
-		// Empty batches are skipped too, because some clients cannot read them.
-		if batch.NextOffset() <= records.Next || batch.Count() == 0 {
+		wantsEmpty := r.reachesEnd && r.bytes == 0 && batch.NextOffset() == r.to
+		if batch.NextOffset() <= records.Next || batch.Count() == 0 && !wantsEmpty {
 			records.add(data[first:end:end], memory)
 			end += len(batch)
 			first = end

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // A download that was corrupted in transit must not fail a reader that comes after the store has recovered, whether an
@@ -39,5 +40,32 @@ func TestRead_ForgetsACorruptDownload(t *testing.T) {
 		if records, got := r.p.Read(0, 1, 1<<20, true); got != Ready || records.Next != 1 {
 			t.Errorf("prefetch=%t: got %+v with availability %d, expected the record", prefetch, records, got)
 		}
+	}
+}
+
+func TestRead_ReturnsTheEmptyBatchThatEndsTheLog(t *testing.T) {
+	r := newRig(t)
+	r.produce()
+	r.append(record.Filler(1, 2, r.a.LeaderEpoch))
+	r.run(5 * event.Second)
+	r.wantEnd(2)
+	readFiller := func() [][]byte {
+		t.Helper()
+		for range 10 {
+			if records, got := r.p.Read(1, 2, 1<<20, true); got == Ready {
+				return records.Batches
+			}
+			r.run(2 * rigStep)
+		}
+		t.Fatal("offset 1 was never loaded")
+		return nil
+	}
+
+	if batches := readFiller(); len(batches) != 1 || !record.Batch(batches[0]).IsFiller() {
+		t.Errorf("got %d batches at the end of the log, expected the filler", len(batches))
+	}
+	r.produce()
+	if batches := readFiller(); len(batches) != 0 {
+		t.Errorf("got %d batches although a record follows the filler, expected none", len(batches))
 	}
 }
