@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // Loaded yields the partitions that serve calls. It is for the simulator's checkers, which must not modify them.
@@ -28,3 +29,28 @@ type Progress struct {
 
 // Progress returns the partition's counts.
 func (p *Partition) Progress() Progress { return Progress{p.operations, p.written, p.committed} }
+
+// Shadow is a State that only replays batches. It shares no memory limit, timer or log with its Runtime.
+type Shadow struct {
+	partition *Partition
+	Err       error // of the first batch that could not be replayed
+}
+
+// NewShadow returns an empty State of the runtime's type.
+func (r *Runtime) NewShadow() *Shadow {
+	p := &Partition{rt: &Runtime{cfg: r.cfg}, charges: charges{bytes: map[string]int64{}}}
+	p.state = r.cfg.NewState(p)
+	return &Shadow{partition: p}
+}
+
+// Replay applies whole batches, as a load would.
+func (s *Shadow) Replay(pieces ...[]byte) {
+	for b := range record.Batches(pieces) {
+		if s.Err == nil {
+			s.Err = s.partition.replayBatch(b)
+		}
+	}
+}
+
+// State returns the state machine, whose Loaded has not been called.
+func (s *Shadow) State() State { return s.partition.state }

@@ -22,6 +22,8 @@ type Coordinator struct {
 	producers producerTable
 	expiry    coordinator.Timer
 	buf       []byte // scratch space for one offset record
+
+	expiryPasses int // see ExpiryPasses
 }
 
 // group is a group ID with its offsets. Its membership can change type while the offsets stay.

@@ -29,7 +29,8 @@ func (c *Coordinator) expireGroups(ids []string) {
 	work := 0
 	for i, id := range ids {
 		if c.runtime.Unwritable().Code != event.CodeNone {
-			break
+			c.scheduleExpiry()
+			return
 		}
 		if work >= expiryStep {
 			c.runtime.Schedule(&c.expiry, expiryPause, func() { c.expireGroups(ids[i:]) })
@@ -41,6 +42,7 @@ func (c *Coordinator) expireGroups(ids []string) {
 			g.recharge()
 		}
 	}
+	c.expiryPasses++
 	c.scheduleExpiry()
 }
 

@@ -28,7 +28,8 @@ type MemberView struct {
 	event.Member
 	Classic                bool // it uses JoinGroup and SyncGroup
 	Epoch, PreviousEpoch   int32
-	SessionMs, RebalanceMs int32 // SessionMs is 0 unless the member is classic
+	SessionMs, RebalanceMs int32                 // SessionMs is 0 unless the member is classic
+	Protocols              []event.GroupProtocol // of a classic member
 
 	// In a KIP-848, share or streams group. The last has tasks in place of partitions, as package streams defines.
 	Process                    string
@@ -59,6 +60,15 @@ type ShareView struct {
 
 // IDs returns the IDs of all groups, sorted.
 func (c *Coordinator) IDs() []string { return slices.Sorted(maps.Keys(c.groups)) }
+
+// ExpiryPasses returns how many passes over all groups have ended.
+func (c *Coordinator) ExpiryPasses() int { return c.expiryPasses }
+
+// OpenProducers returns the sorted IDs of the producers that have staged an offset since their last marker.
+func (c *Coordinator) OpenProducers() []int64 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.producers.byID)),
+		func(id int64) bool { return len(c.producers.byID[id].staged) == 0 })
+}
 
 // Has reports whether a group exists.
 func (c *Coordinator) Has(id string) bool { return c.groups[id] != nil }
@@ -116,7 +126,7 @@ func (g *classicGroup) fillView(v *View) {
 		v.Members = append(v.Members, MemberView{
 			Member: m.Member, Classic: true, Epoch: g.generation, SessionMs: m.sessionMs, RebalanceMs: m.rebalanceMs,
 			Metadata: m.protocols.metadata(g.protocol), Assignment: m.assignment,
-			Joining: m.joinCall != nil, Syncing: m.syncCall != nil,
+			Joining: m.joinCall != nil, Syncing: m.syncCall != nil, Protocols: m.protocols,
 		})
 	}
 }
@@ -130,7 +140,7 @@ func (g *incrementalGroup) fillView(v *View) {
 			Member: m.Member, Classic: m.classic(), Epoch: m.epoch, PreviousEpoch: m.previousEpoch,
 			SessionMs: m.sessionMs, RebalanceMs: m.rebalanceMs, Topics: m.topics, Regex: m.regex, Assignor: m.assignor,
 			Target: slices.Clone(m.target), Assigned: slices.Clone(m.assigned), Revoking: slices.Clone(m.revoking),
-			Since: maps.Clone(m.since),
+			Since: maps.Clone(m.since), Protocols: m.protocols,
 		})
 	}
 }

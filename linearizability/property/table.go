@@ -339,7 +339,8 @@ var table = []Property{
 			"are outdated, or its state forbids the request. A rejected request changes nothing."},
 	{Name: GroupAssignment, KillsMutants: true,
 		Statement: "Only the leader of a classic group assigns partitions, once per generation. A member of a " +
-			"KIP-848 group keeps a partition, as its only owner, until it has released it."},
+			"KIP-848 group keeps a partition, as its only owner, until it has released it. Rebalances start and " +
+			"end when they are due, assignments are complete and balanced, and each member learns its own."},
 	{Name: GroupDescription, KillsMutants: true,
 		Statement: "The responses that store, read, list, describe or delete groups and offsets agree with the " +
 			"coordinator's state."},
@@ -364,7 +365,7 @@ var table = []Property{
 			"A rejected one changes nothing."},
 	{Name: CoordinatorLoading, KillsMutants: true,
 		Statement: "A coordinator or share partition loads a state that its predecessor had at or after its last " +
-			"committed write."},
+			"committed write. A replay of a coordinator's committed records gives its state."},
 
 	{Name: SingleOwner, Was: "O50", KillsMutants: true,
 		Statement: "A partition has one owner per group generation or member epoch."},
@@ -462,7 +463,7 @@ var table = []Property{
 			"records are read meanwhile."},
 	{Name: ShareSaving, KillsMutants: true,
 		Statement: "A share partition saves every change of its delivery counts and outcomes without further " +
-			"requests."},
+			"requests, and before it confirms the change or delivers records."},
 	{Name: ShareResponse, Was: "O122", KillsMutants: true,
 		Statement: "Acquired records are in the response, committed, and within the record and delivery limits."},
 	{Name: ShareOutcome, Was: "O123", KillsMutants: true,

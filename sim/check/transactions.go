@@ -42,7 +42,12 @@ func (c txnChecker) checkReplica(w *world.World, r *ledger.Replica, held *shard.
 		return
 	}
 	stable := max(held.Producers().LastStable(r.HW), r.Start)
-	if text := c.diffStable(r, stable, r.Start, r.HW); text != "" {
+	text := c.diffStable(r, stable, r.Start, r.HW)
+	if end := held.Log.End(); held.Producers().HasAbortedFrom(end) {
+		text = fmt.Sprintf("%s lists an aborted transaction whose marker is beyond the log end offset %d", r.Partition,
+			end)
+	}
+	if text != "" {
 		report(w, violated(property.StableOffsetState, "%s on node %d: %s", r.Role, r.Node, text),
 			waiver.Of(waiver.Damage).In(r.Partition.TP))
 	}

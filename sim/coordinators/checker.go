@@ -2,6 +2,7 @@ package coordinators
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -24,6 +25,7 @@ type checker struct {
 	txnLogs   map[event.TP]*storedViews[txn.View]
 	snapshots map[snapshotKey][]segment
 	delays    map[snapshotKey]*savedDelays
+	patterns  map[string]*regexp.Regexp
 
 	// The step in progress.
 	node    int
@@ -41,6 +43,8 @@ type process struct {
 	groups   map[event.TP]*groupPartition
 	txns     map[event.TP]*txnPartition
 	managers map[uint8]*shareManager // by worker
+	shadows  map[event.TP]*shadow
+	feeds    map[callKey]shadowFeed
 }
 
 // callKey identifies a CoordinatorCall.
@@ -55,7 +59,7 @@ func Hooks(h *fault.Header) world.Hooks {
 	c := &checker{
 		header: h, nodes: make([]*process, h.NodeCount()), groupLogs: map[event.TP]*storedViews[group.View]{},
 		txnLogs: map[event.TP]*storedViews[txn.View]{}, snapshots: map[snapshotKey][]segment{},
-		delays: map[snapshotKey]*savedDelays{},
+		delays: map[snapshotKey]*savedDelays{}, patterns: map[string]*regexp.Regexp{},
 	}
 	return world.Hooks{
 		Observer: c,
@@ -70,7 +74,7 @@ func (c *checker) onBoot(_ *world.World, node int) {
 	c.nodes[node] = &process{
 		ticked: map[uint8]event.Time{}, awaited: map[callKey]func(event.Body){},
 		groups: map[event.TP]*groupPartition{}, txns: map[event.TP]*txnPartition{},
-		managers: map[uint8]*shareManager{},
+		managers: map[uint8]*shareManager{}, shadows: map[event.TP]*shadow{}, feeds: map[callKey]shadowFeed{},
 	}
 }
 
@@ -91,12 +95,15 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 	groups, txns, shares := c.w.Broker(c.node).Coordinators(int(ev.To.Index))
 	switch ev.To.Role {
 	case event.RoleGroups:
+		c.feedShadows(groups, ev, effects)
 		for p := range groups.Loaded() {
 			c.groupsStepped(p, ev)
 		}
 	case event.RoleTransactions:
+		c.feedShadows(txns, ev, effects)
 		for p := range txns.Loaded() {
 			c.txnsStepped(p, ev)
+			c.checkMarkersSent(p, effects)
 		}
 	default:
 		c.sharesStepped(shares, ev, effects)

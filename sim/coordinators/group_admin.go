@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 )
@@ -25,6 +26,8 @@ func (s *groupStep) expectAdmin(req event.KeyedRequest) (event.Code, func(reply 
 		code := event.CodeNone
 		if s.before.Type == "" || s.before.Type == shareType {
 			code = event.CodeGroupIDNotFound
+		} else if s.before.Type == classicType && !isEmpty(s.before) && s.before.ProtocolType != consumerType {
+			code = event.CodeNonEmptyGroup
 		}
 		return code, func(reply event.Body) { s.checkOffsetsDeleted(req, reply.(*event.GroupReply)) }
 	case *event.DeleteGroup:
@@ -201,13 +204,25 @@ func (s *groupStep) checkShareOffsets(req *event.ShareOffsets, reply *event.Shar
 			case req.Action == event.AlterOffsets: // the leader's copy must be fenced, and no progress may remain
 				differs = differs || state.Start != p.Start || state.Token != 0 || len(state.Spans) > 0
 			default:
-				differs = differs || state.Start != p.Start
+				differs = differs || state.Start != p.Start || p.Lag > 0 && !s.partition.ends[p.Lag+finishedEnd(state)]
 			}
 		}
 		if differs {
 			s.failf(property.GroupDescription, "the request %v for share offsets returns %v", *req, t)
 		}
 	}
+}
+
+// finishedEnd returns the high watermark at which a share group with the given state has no lag.
+func finishedEnd(state *event.ShareState) int64 {
+	end, first := state.Start, state.Start
+	for _, span := range share.SavedSpans(state) {
+		if span.State == share.Finished {
+			end += span.End - first
+		}
+		first = span.End
+	}
+	return end
 }
 
 // checkShareOp is the rule for the loads and saves of a partition's leader.

@@ -237,3 +237,11 @@ func (s *groupStep) releases(m *group.MemberView, tp event.TP) bool {
 	}
 	return false
 }
+
+// checkSize checks that no member joins a group that is full.
+func (s *groupStep) checkSize() {
+	n, limit := len(s.after.Members), s.header.MaxMembers()
+	if s.after.Type != streamsType && n > len(s.before.Members) && n > limit {
+		s.failf(property.GroupFencing, "the group has %d members, but at most %d are allowed", n, limit)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/txn"
 )
 
 // sameGroup reports whether two views are equal. It runs for every group request, where reflect.DeepEqual is too slow.
@@ -26,5 +27,12 @@ func sameMember(a, b group.MemberView) bool {
 		slices.Equal(a.Target, b.Target) && slices.Equal(a.Assigned, b.Assigned) &&
 		slices.Equal(a.Revoking, b.Revoking) && maps.Equal(a.Since, b.Since) &&
 		bytes.Equal(a.Metadata, b.Metadata) && bytes.Equal(a.Assignment, b.Assignment) &&
-		a.Joining == b.Joining && a.Syncing == b.Syncing
+		a.Joining == b.Joining && a.Syncing == b.Syncing && sameProtocols(a.Protocols, b.Protocols)
+}
+
+// sameTxn is sameGroup for transactional IDs.
+func sameTxn(a, b *txn.View) bool {
+	return a.Exists == b.Exists && a.Producer == b.Producer && a.Previous == b.Previous && a.NextID == b.NextID &&
+		a.State == b.State && a.Bumped == b.Bumped && a.TimeoutMs == b.TimeoutMs && a.UpdatedAt == b.UpdatedAt &&
+		a.StartedAt == b.StartedAt && slices.Equal(a.Partitions, b.Partitions)
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/highwater-log/highwater/sim/pretty"
 )
 
+// maxOffsetMetadata is the default of offset.metadata.max.bytes.
+const maxOffsetMetadata = 4096
+
 // partitionsOf yields each partition of req with its topic, which is nil if the partition does not exist.
 func (s *groupStep) partitionsOf(req *event.OffsetCommit) iter.Seq2[*metadata.Topic, event.PartitionOffset] {
 	return func(yield func(*metadata.Topic, event.PartitionOffset) bool) {
@@ -66,9 +69,13 @@ func (s *groupStep) checkCommitted(req *event.OffsetCommit, reply *event.GroupRe
 	for t, p := range s.partitionsOf(req) {
 		got := reply.Items[i]
 		i++
-		if t == nil && got == event.CodeNone || t != nil && !agrees(got, s.rejection) {
+		want := s.rejection
+		if want == event.CodeNone && len(p.Metadata) > maxOffsetMetadata && got == event.CodeNone {
+			want = event.CodeOffsetMetadataTooLarge
+		}
+		if t == nil && got == event.CodeNone || t != nil && !agrees(got, want) {
 			s.failf(property.GroupFencing, "OffsetCommit %v got %s for partition %d, expected %s", *req, got,
-				p.Partition, s.rejection)
+				p.Partition, want)
 		} else if got == event.CodeNone {
 			if o := findOffset(s.after.Offsets, t.Name, p.Partition); o == nil || o.PartitionOffset != p {
 				s.failf(property.GroupDescription, "OffsetCommit %v succeeds, but does not store %v", *req, p)
@@ -152,6 +159,50 @@ func parseSubscription(data []byte) (subscription kmsg.ConsumerMemberMetadata) {
 	return subscription
 }
 
+// parseAssignment is like parseSubscription for the assignment of a classic member.
+func parseAssignment(data []byte) (list []event.PartitionNamed) {
+	var assignment kmsg.ConsumerMemberAssignment
+	if assignment.ReadFrom(data) != nil {
+		return nil
+	}
+	for _, t := range assignment.Topics {
+		for _, partition := range t.Partitions {
+			list = append(list, event.PartitionNamed{Name: t.Topic, Partition: partition})
+		}
+	}
+	return list
+}
+
+// withIDs returns partitions in the form that lists takes.
+func (s *groupStep) withIDs(partitions []event.PartitionNamed) []event.TopicPartitions {
+	list := make([]event.TopicPartitions, len(partitions))
+	for i, p := range partitions {
+		list[i].Partitions = []int32{p.Partition}
+		if t := s.image.TopicNamed(p.Name); t != nil {
+			list[i].ID = t.ID
+		}
+	}
+	return list
+}
+
+// checkExpired checks that an expiry pass leaves no offset that is due, and no group that has nothing.
+func (s *groupStep) checkExpired() {
+	v := s.before
+	hasRegex := slices.ContainsFunc(v.Members, func(m group.MemberView) bool { return m.Regex != "" })
+	settled := v.State == stateEmpty || v.State == stateStable && v.ProtocolType == consumerType && !hasRegex
+	if !settled || v.Type == shareType || len(v.Staged) > 0 || v.State != s.after.State || v.Epoch != s.after.Epoch {
+		return
+	}
+	for i := range s.after.Offsets {
+		if o := &s.after.Offsets[i]; s.isCurrent(o) && s.mayExpire(o) {
+			s.failf(property.OffsetLifetime, "an expiry pass at %d keeps the offset %v", s.wall, *o)
+		}
+	}
+	if v.State == stateEmpty && len(s.stored.after.Offsets)+len(v.Pending) == 0 {
+		s.failf(property.OffsetLifetime, "an expiry pass keeps the group, which has neither members nor offsets")
+	}
+}
+
 // subscribes reports whether a member of v has named topic in its subscription.
 func subscribes(v *group.View, topic string) bool {
 	return slices.ContainsFunc(v.Members, func(m group.MemberView) bool {
@@ -227,7 +278,10 @@ func (s *groupStep) isUnstable(t *metadata.Topic, partition int32) bool {
 func (s *groupStep) awaitTxnCommit(ev *event.Event, req *event.TxnOffsetCommit) {
 	g := s.tracked
 	g.txnCommits = append(g.txnCommits, req)
-	s.await(ev, func(event.Body) {
+	s.await(ev, func(reply event.Body) {
+		if markers := s.partition.markers; firstError(reply) == event.CodeNone {
+			markers[req.Producer.ID] = max(markers[req.Producer.ID], req.Producer.Epoch)
+		}
 		i := slices.Index(g.txnCommits, req)
 		g.txnCommits = slices.Delete(g.txnCommits, i, i+1)
 	})
@@ -250,6 +304,10 @@ func (s *groupStep) checkStaged() {
 		}) {
 			s.failf(property.GroupFencing, "no current member and producer has asked to stage %v", *o)
 		}
+		if !s.verified && !s.partition.inTransaction[o.ProducerID] {
+			s.failf(property.TransactionFencing, "%v is staged without asking the transaction coordinator", *o)
+		}
+		s.partition.inTransaction[o.ProducerID] = true
 	}
 	marker, isMarker := s.request.(*event.WriteMarker)
 	for i := range s.before.Staged {
@@ -264,10 +322,14 @@ func (s *groupStep) checkStaged() {
 	}
 }
 
-// checkMarker checks that a marker of an earlier producer epoch is rejected, and notes the epoch of any other.
+// checkMarker checks that a marker of an earlier producer or coordinator is rejected, and notes any other.
 func (c *checker) checkMarker(gp *groupPartition, ev *event.Event, marker *event.WriteMarker) {
 	id := marker.Producer.ID
-	outdated := marker.Producer.Epoch < gp.markers[id]
+	outdated := marker.Producer.Epoch < gp.markers[id] ||
+		marker.CoordinatorEpoch >= 0 && marker.CoordinatorEpoch < gp.coordinators[id]
+	if gp.runtime.Progress().Written > gp.written {
+		delete(gp.inTransaction, id)
+	}
 	c.await(ev, func(reply event.Body) {
 		if firstError(reply) != event.CodeNone {
 			return
@@ -276,5 +338,6 @@ func (c *checker) checkMarker(gp *groupPartition, ev *event.Event, marker *event
 			c.failf(property.TransactionFencing, "the marker %v is written after one of a later epoch", *marker)
 		}
 		gp.markers[id] = max(gp.markers[id], marker.Producer.Epoch)
+		gp.coordinators[id] = max(gp.coordinators[id], marker.CoordinatorEpoch)
 	})
 }

@@ -1,6 +1,7 @@
 package coordinators
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -21,15 +22,19 @@ func (s *groupStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 	switch req := req.(type) {
 	case *event.Heartbeat:
 		sender, s.rejection = s.classicSender(req.Member, req.Generation)
+		checkReply = func(event.Body) { s.checkNeedsNoJoin(sender) }
 	case *event.SyncGroup:
 		sender, s.rejection = s.classicSender(req.Member, req.Generation)
+		s.checkSyncProtocol(req)
 		checkReply = s.onSync(req)
 	case *event.JoinGroup:
 		sender, s.rejection = s.joiner(req)
 		renews = false
+		checkReply = s.onJoin(req, sender)
 	case *event.ConsumerHeartbeat:
 		sender, s.rejection = s.consumerSender(req)
 		renews = req.Epoch >= 0
+		checkReply = func(reply event.Body) { s.checkHeartbeat(req, sender, reply.(*event.ConsumerHeartbeatReply)) }
 	case *event.StreamsHeartbeat:
 		common := streams.Membership(req)
 		s.request = common
@@ -38,6 +43,11 @@ func (s *groupStep) checkRequest(ev *event.Event, req event.KeyedRequest) {
 		checkReply = func(reply event.Body) { s.checkTasksSent(common, reply.(*event.StreamsHeartbeatReply)) }
 	case *event.ShareHeartbeat:
 		sender, s.rejection = s.shareSender(req)
+		checkReply = func(reply event.Body) {
+			common := &event.ConsumerHeartbeat{Epoch: req.Epoch, Topics: req.Topics, RebalanceTimeoutMs: -1}
+			common.MemberID = req.MemberID
+			s.checkHeartbeat(common, sender, reply.(*event.ConsumerHeartbeatReply))
+		}
 	case *event.OffsetCommit:
 		if _, mirrored := metadata.MirrorOfMember(req.MemberID); mirrored {
 			return
@@ -150,10 +160,36 @@ func (s *groupStep) classicSender(id event.Member, generation int32) (*group.Mem
 	return m, event.CodeNone
 }
 
+// checkNeedsNoJoin checks a successful Heartbeat of m. In a KIP-848 group, only an error makes m reconcile.
+func (s *groupStep) checkNeedsNoJoin(m *group.MemberView) {
+	if s.before.Type == consumerType && s.partition.writable && mustRejoin(s.before, m) {
+		s.reportf(property.GroupAssignment, "member %s is not told to join again for its target", m.MemberID)
+	}
+}
+
+// checkSyncProtocol rejects a SyncGroup of a current member of a classic group that names another protocol (KIP-559).
+func (s *groupStep) checkSyncProtocol(req *event.SyncGroup) {
+	v := s.before
+	current := s.rejection == event.CodeNone || s.rejection == event.CodeRebalanceInProgress
+	if current && v.Type == classicType &&
+		(cmp.Or(req.Protocol, v.Protocol) != v.Protocol || cmp.Or(req.ProtocolType, v.ProtocolType) != v.ProtocolType) {
+		s.w.Hit("fencing/sync-protocol")
+		s.rejection = event.CodeInconsistentGroupProtocol
+	}
+}
+
 // onSync notes that a member has synchronized, and returns the check of its assignment.
 func (s *groupStep) onSync(req *event.SyncGroup) func(event.Body) {
-	if s.rejection != event.CodeNone || s.before.Type != classicType || !s.partition.writable {
+	if s.rejection != event.CodeNone || !s.partition.writable {
 		return nil
+	}
+	if s.before.Type == consumerType {
+		return func(reply event.Body) {
+			m, got := memberByID(s.before, req.MemberID), parseAssignment(reply.(*event.SyncGroupReply).Assignment)
+			if !s.lists(s.withIDs(got), m.Assigned) {
+				s.failf(property.GroupAssignment, "member %s receives the assignment %v", req.MemberID, got)
+			}
+		}
 	}
 	s.tracked.timers[req.MemberID].synced = req.Generation
 	m := memberByID(s.after, req.MemberID)
@@ -169,6 +205,9 @@ func (s *groupStep) onSync(req *event.SyncGroup) func(event.Body) {
 
 // joiner is the rule for JoinGroup.
 func (s *groupStep) joiner(req *event.JoinGroup) (*group.MemberView, event.Code) {
+	if code := s.checkJoinFields(req); code != event.CodeNone {
+		return nil, code
+	}
 	switch v := s.before; {
 	case v.Type == shareType, v.Type == streamsType && !isEmpty(v):
 		return nil, event.CodeInconsistentGroupProtocol

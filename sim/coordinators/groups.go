@@ -32,16 +32,25 @@ type groupPartition struct {
 	operations int64
 	writable   bool // before the step
 	groups     map[string]*trackedGroup
-	// markers has the producer epoch of the last marker of each producer ID. It is never iterated.
-	markers map[int64]int16
+	// markers has the producer epoch of the last marker or offset of each producer ID. It is never iterated.
+	markers      map[int64]int16
+	coordinators map[int64]int32 // the coordinator epoch of its last marker
+	// inTransaction has the producer IDs that may have staged an offset since their last marker. It is never iterated.
+	inTransaction map[int64]bool
+	written       int64 // records before the step
+	expiryPasses  int
+	// ends has the high watermarks that partition leaders have reported for share groups. It is never iterated.
+	ends map[int64]bool
 }
 
 // trackedGroup is a group as of the last step, with what its view does not show.
 type trackedGroup struct {
 	view   group.View
+	stable *group.View              // the last view in that state
 	timers map[string]*memberTimers // by member ID; never iterated
 	// The join or sync phase of a classic group does not time out before phaseEnd.
-	phaseEnd event.Time
+	phaseEnd  event.Time
+	rebalance rebalance
 	// txnCommits are the requests that have no response yet.
 	txnCommits []*event.TxnOffsetCommit
 	staged     map[group.OffsetView]precedence // never iterated
@@ -55,6 +64,7 @@ type groupStep struct {
 	tracked       *trackedGroup
 	image         *metadata.Image
 	before, after *group.View
+	verified      bool                                // the step handles a successful verification
 	stored        struct{ before, after *group.View } // as the coordinator has them; see byCurrentName
 	tick          bool
 	request       event.Rejectable // nil unless the step serves a request for this group, or a marker
@@ -66,25 +76,34 @@ func (c *checker) groupsStepped(p *coordinator.Partition, ev *event.Event) {
 	if gp == nil || gp.runtime != p {
 		gp = c.loadGroups(p, state)
 	}
+	if result, ok := ev.Body.(*event.ShareResult); ok {
+		gp.ends[result.End] = true
+	}
 	if operations := p.Progress().Operations; operations != gp.operations {
 		gp.operations = operations
 		c.checkGroups(gp, state, ev)
 	}
+	gp.written = p.Progress().Written
 	gp.writable = p.Unwritable().Code == event.CodeNone
 	c.groupLogs[p.TP()].advance(p)
+	c.compareShadow(p, gp.differsFromReplay)
 }
 
 // loadGroups starts to follow a partition that has just been loaded.
 func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator) *groupPartition {
 	gp := &groupPartition{
 		runtime: p, operations: p.Progress().Operations, groups: map[string]*trackedGroup{}, markers: map[int64]int16{},
+		coordinators: map[int64]int32{}, inTransaction: map[int64]bool{}, ends: map[int64]bool{},
+	}
+	for _, id := range state.OpenProducers() {
+		gp.inTransaction[id] = true
 	}
 	views := map[string]group.View{}
 	for _, id := range state.IDs() {
 		views[id] = state.View(id)
 		s := c.newGroupStep(gp, id, views[id])
 		s.updateTimers()
-		s.tracked.view = views[id]
+		s.adopt()
 	}
 	if c.groupLogs[p.TP()] == nil {
 		c.groupLogs[p.TP()] = &storedViews[group.View]{}
@@ -131,12 +150,18 @@ func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *
 	if isMarker && gp.writable {
 		c.checkMarker(gp, ev, marker)
 	}
+	result, isVerification := ev.Body.(*event.TxnResult)
 	for _, id := range slices.Sorted(maps.Keys(gp.groups)) {
 		s := c.newGroupStep(gp, id, state.View(id))
 		s.tick = ev.Kind == event.KindTick
 		s.request = req
+		s.verified = isVerification && result.Code == event.CodeNone
 		s.checkChanges()
+		if state.ExpiryPasses() != gp.expiryPasses {
+			s.checkExpired()
+		}
 	}
+	gp.expiryPasses = state.ExpiryPasses()
 }
 
 // checkChanges checks how the step has changed the group, and adopts its new state.
@@ -149,17 +174,29 @@ func (s *groupStep) checkChanges() {
 		s.checkDepartures()
 		s.checkConversion()
 		s.checkAssignments()
+		s.checkEpochs()
+		s.checkSize()
 		s.checkOffsets()
 		s.checkStaged()
 		s.checkShareStates()
 	}
 	if changed || len(s.stored.before.Offsets) != len(s.stored.after.Offsets) { // The views omit displaced offsets.
 		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.stored.after)
+		s.noteChange(s.partition.runtime, s.id)
 	}
 	s.checkOffsetOrder()
 	s.checkOverdue()
+	s.checkRebalance()
 	s.updateTimers()
+	s.adopt()
+}
+
+// adopt makes the state after the step the one before the next.
+func (s *groupStep) adopt() {
 	s.tracked.view = *s.stored.after
+	if s.after.State == stateStable || s.tracked.stable == nil {
+		s.tracked.stable = s.stored.after
+	}
 }
 
 func (s *groupStep) failf(name property.Name, format string, args ...any) {

@@ -20,8 +20,10 @@ type shareManager struct {
 	expiries map[lockKey]*lockExpiry // never iterated
 	saved    map[loadKey]*savedState // never iterated
 	// The calls that have no response yet. They are never iterated.
-	saves map[event.RequestID]*savedState
-	reads map[event.RequestID]bool
+	saves   map[event.RequestID]save
+	reads   map[event.RequestID]bool
+	letters map[event.RequestID][]int64 // the offsets whose dead letters are appended
+	loads   map[event.RequestID]string  // the group
 
 	backoffs shareBackoffs
 }
@@ -31,6 +33,7 @@ type shareSession struct {
 	group, member string
 	conn          event.ConnID
 	nextEpoch     int32
+	partitions    []event.TP
 }
 
 type lockKey struct {
@@ -79,7 +82,8 @@ func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects [
 	if m == nil {
 		m = &shareManager{
 			expiries: map[lockKey]*lockExpiry{}, saved: map[loadKey]*savedState{},
-			saves: map[event.RequestID]*savedState{}, reads: map[event.RequestID]bool{},
+			saves: map[event.RequestID]save{}, reads: map[event.RequestID]bool{},
+			letters: map[event.RequestID][]int64{}, loads: map[event.RequestID]string{},
 		}
 		c.process.managers[ev.To.Index] = m
 	}
@@ -106,16 +110,37 @@ func (c *checker) sharesStepped(state *share.Manager, ev *event.Event, effects [
 		s.checkDelaysEnded(v)
 	}
 	for i := range effects {
-		if op, ok := effects[i].Body.(*event.ShareOp); ok && op.Kind == event.ShareSave {
-			if v := findView(views, string(op.GroupID), op.TP); v != nil {
-				c.snapshots[snapshotKey{op.State.Start, string(op.State.Spans)}] = stored(v)
-				s.saveDelays(&op.State, v)
-			}
-		}
+		s.checkSent(&effects[i], views)
 	}
 	s.checkSaving(views, effects, !ev.More && !state.HasWork())
 	s.checkReadsPastDelays(views, effects)
 	m.views = views
+	if _, ok := ev.Body.(*event.ShareResult); ok {
+		delete(m.letters, ev.RequestID)
+		delete(m.loads, ev.RequestID)
+	}
+}
+
+// checkSent checks a request that the step sends to a shard or a relay.
+func (s *shareStep) checkSent(e *event.Effect, views []share.View) {
+	switch body := e.Body.(type) {
+	case *event.ShardRead:
+		if !body.Internal {
+			s.checkIsolation(&body.Items[0].Item, views)
+		}
+	case *event.ShardListOffsets:
+		s.checkReset(s.manager.loads[s.ev.RequestID], body.Items[0].Timestamp)
+	case *event.ShareOp:
+		switch v := findView(views, string(body.GroupID), body.TP); {
+		case body.Kind == event.ShareLoad:
+			s.manager.loads[e.RequestID] = string(body.GroupID)
+		case body.Kind == event.ShareAppend:
+			s.checkLetters(e.RequestID, body, views)
+		case body.Kind == event.ShareSave && v != nil:
+			s.snapshots[snapshotKey{body.State.Start, string(body.State.Spans)}] = stored(v)
+			s.saveDelays(&body.State, v)
+		}
+	}
 }
 
 func findView(views []share.View, group string, tp event.TP) *share.View {
@@ -180,11 +205,28 @@ func (s *shareStep) checkSession(req *event.ShareFetch, effects []event.Effect) 
 	if !req.AcknowledgeOnly {
 		m.sessions[i].conn = s.ev.RequestID.Conn
 	}
+	allowed := m.sessions[i].update(req)
 	if req.Epoch == event.EpochLeave {
 		s.closeSessions(isOwn)
 	}
 	s.request = req
 	s.awaitAcknowledged(req)
+	s.awaitDelivery(allowed)
+}
+
+// update applies req to the partitions of the session, and returns them.
+func (session *shareSession) update(req *event.ShareFetch) []event.TP {
+	var list []event.TP
+	if req.Epoch != event.EpochJoin {
+		list = slices.Clone(session.partitions)
+	}
+	for i := 0; i < len(req.Partitions) && !req.AcknowledgeOnly; i++ {
+		if tp := req.Partitions[i].TP; !slices.Contains(list, tp) {
+			list = append(list, tp)
+		}
+	}
+	session.partitions = slices.DeleteFunc(list, func(tp event.TP) bool { return slices.Contains(req.Forgotten, tp) })
+	return session.partitions
 }
 
 // awaitAcknowledged checks that the acknowledgements of a partition fail unless the sender holds all their offsets.
@@ -217,7 +259,8 @@ func (s *shareStep) awaitAcknowledged(req *event.ShareFetch) {
 // mayAcknowledge reports whether the sender holds all offsets of acks in v, which may be nil. As in Kafka, offsets
 // below the start are ignored.
 func (s *shareStep) mayAcknowledge(v *share.View, acks []event.Ack) bool {
-	if v == nil {
+	renews := slices.ContainsFunc(acks, func(ack event.Ack) bool { return ack.Type == event.AckRenew })
+	if v == nil || renews && s.groupConfig(v.Group, metadata.ShareRenew) == "false" {
 		return false
 	}
 	for g := range segments(v, v) {
@@ -244,15 +287,9 @@ func (s *shareStep) mayAcknowledge(v *share.View, acks []event.Ack) bool {
 
 // segments yields the offsets from the lower of two starts, divided wherever a status changes.
 func segments(before, after *share.View) iter.Seq[segment] {
-	at := func(v *share.View, offset int64) share.SpanView {
-		if offset < v.Start {
-			return share.SpanView{End: v.Start, State: share.Finished}
-		}
-		return v.Spans[slices.IndexFunc(v.Spans, func(s share.SpanView) bool { return s.End > offset })]
-	}
 	return func(yield func(segment) bool) {
 		for first := min(before.Start, after.Start); first < math.MaxInt64; {
-			g := segment{first: first, before: at(before, first), after: at(after, first)}
+			g := segment{first: first, before: spanAt(before, first), after: spanAt(after, first)}
 			g.end = min(g.before.End, g.after.End)
 			g.before.End, g.after.End = 0, 0
 			if !yield(g) {
@@ -284,6 +321,9 @@ func stored(v *share.View) (list []segment) {
 
 // checkLoaded checks that a partition continues with the statuses that were saved.
 func (s *shareStep) checkLoaded(v *share.View) {
+	if found, ok := s.ev.Body.(*event.ShardListedOffsets); ok {
+		s.checkStart(v, found)
+	}
 	result, ok := s.ev.Body.(*event.ShareResult)
 	if !ok {
 		return

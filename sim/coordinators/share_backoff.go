@@ -148,7 +148,7 @@ func (b *shareBackoffs) follow(s *shareStep, effects []event.Effect) {
 	b.fetch = nil
 	if !b.busy && len(s.closed) == 0 && req.MaxRecords > 0 && req.MaxBytes > 0 {
 		b.fetch = req
-		b.fetchKey = callKey{s.ev.To, s.ev.RequestID, s.ev.Body.(*event.CoordinatorCall).Index}
+		b.fetchKey = s.call()
 	}
 	b.busy = true
 }

@@ -11,6 +11,12 @@ import (
 // saveRetry is longer than a share partition waits before it repeats a failed save.
 const saveRetry = 2 * event.Second
 
+// save is a snapshot that has no response yet.
+type save struct {
+	*savedState
+	version int64
+}
+
 // loadKey identifies one load of a group's state in a partition.
 type loadKey struct {
 	group string
@@ -20,9 +26,10 @@ type loadKey struct {
 
 // savedState is what a share partition has sent to its coordinator.
 type savedState struct {
-	statuses []segment // of the last snapshot, or as loaded; nil if a save has failed since
-	inFlight int
-	retryBy  event.Time // after a failure
+	statuses        []segment // of the last snapshot, or as loaded; nil if a save has failed since
+	inFlight        int
+	sent, committed int64      // versions
+	retryBy         event.Time // after a failure
 }
 
 // checkSaving checks that a share partition with nothing to wait for has sent every change to its coordinator. It may
@@ -32,7 +39,10 @@ func (s *shareStep) checkSaving(views []share.View, effects []event.Effect, turn
 	savedOf := func(v *share.View) *savedState {
 		key := loadKey{v.Group, v.TP, v.Token}
 		if m.saved[key] == nil {
-			m.saved[key] = &savedState{statuses: stored(v)}
+			m.saved[key] = &savedState{}
+			if _, loaded := s.ev.Body.(*event.ShareResult); loaded { // Otherwise the leader has chosen the start.
+				m.saved[key].statuses = stored(v)
+			}
 		}
 		return m.saved[key]
 	}
@@ -40,11 +50,13 @@ func (s *shareStep) checkSaving(views []share.View, effects []event.Effect, turn
 	case *event.ShardData:
 		delete(m.reads, s.ev.RequestID)
 	case *event.ShareResult:
-		if saved := m.saves[s.ev.RequestID]; saved != nil {
+		if saved, ok := m.saves[s.ev.RequestID]; ok {
 			delete(m.saves, s.ev.RequestID)
 			saved.inFlight--
 			if body.Code != event.CodeNone {
 				saved.statuses, saved.retryBy = nil, s.now+saveRetry
+			} else {
+				saved.committed = max(saved.committed, saved.version)
 			}
 		}
 	}
@@ -55,8 +67,9 @@ func (s *shareStep) checkSaving(views []share.View, effects []event.Effect, turn
 		case *event.ShareOp:
 			if v := findView(views, string(body.GroupID), body.TP); v != nil && body.Kind == event.ShareSave {
 				saved := savedOf(v)
-				*saved = savedState{statuses: stored(v), inFlight: saved.inFlight + 1}
-				m.saves[effects[i].RequestID] = saved
+				*saved = savedState{statuses: stored(v), inFlight: saved.inFlight + 1, committed: saved.committed}
+				saved.sent = body.State.Version
+				m.saves[effects[i].RequestID] = save{saved, saved.sent}
 			}
 		}
 	}
@@ -71,7 +84,8 @@ func (s *shareStep) checkSaving(views []share.View, effects []event.Effect, turn
 
 func (s *shareStep) compareSaved(v *share.View, saved []segment) {
 	if saved == nil {
-		s.failf(property.ShareSaving, "share group %q does not repeat a failed save of %s", v.Group, v.TP)
+		s.failf(property.ShareSaving, "share group %q does not save the start of %s, or repeat a failed save",
+			v.Group, v.TP)
 	} else if now := stored(v); !slices.Equal(now, saved) {
 		s.failf(property.ShareSaving, "share group %q does not save a change of %s: %s", v.Group, v.TP,
 			firstDifference(now, saved))

@@ -22,8 +22,10 @@ func (s *shareStep) checkWindow(before, after *share.View) {
 			continue
 		}
 		if g.before.Holder == "" && g.after.Holder == "" {
-			if g.before != g.after && !s.mayChangeUnlocked(&g) {
+			if g.before != g.after && !s.mayChangeUnlocked(after, &g) {
 				s.failAt(property.ShareFencing, after, &g, g.first, "without a lock")
+			} else if g.before != g.after && g.before.State == share.Available {
+				s.checkRead(after, &g, &data.Results[0])
 			}
 			continue
 		}
@@ -63,7 +65,7 @@ func (s *shareStep) validAcks(v *share.View) []event.Ack {
 }
 
 // mayChangeUnlocked reports whether the step may make the change of offsets that no member holds.
-func (s *shareStep) mayChangeUnlocked(g *segment) bool {
+func (s *shareStep) mayChangeUnlocked(v *share.View, g *segment) bool {
 	_, isRead := s.ev.Body.(*event.ShardData)
 	switch g.before.State {
 	case share.Available:
@@ -73,7 +75,7 @@ func (s *shareStep) mayChangeUnlocked(g *segment) bool {
 	case share.Acquired: // the response could not deliver them
 		return g.after == share.SpanView{State: share.Available, Deliveries: g.before.Deliveries - 1}
 	case share.Rejected, share.Exhausted:
-		return g.after.State == share.Finished
+		return g.after.State == share.Finished && s.hasDeadLetters(v, g)
 	}
 	return false
 }
@@ -121,8 +123,8 @@ func (s *shareStep) checkLocked(v *share.View, g *segment, offset int64, acks []
 		}
 	}
 	switch {
-	case reaches(g, want):
-	case reaches(g, unacknowledged): // valid acknowledgements can fail for another reason, such as an ACL
+	case s.reaches(v, g, want):
+	case s.reaches(v, g, unacknowledged): // valid acknowledgements can fail for another reason, such as an ACL
 		s.acknowledged[v.TP].ineffective = true
 	case want.State == share.Delayed && g.after.Holder == "":
 		s.failAt(property.ShareBackoff, v, g, offset, pretty.Sprintf("but should become %v", want))
@@ -134,7 +136,7 @@ func (s *shareStep) checkLocked(v *share.View, g *segment, offset int64, acks []
 
 // reaches reports whether the offsets of g get the status want. Without a dead-letter topic, a failed record is
 // finished at once.
-func reaches(g *segment, want share.SpanView) bool {
+func (s *shareStep) reaches(v *share.View, g *segment, want share.SpanView) bool {
 	failed := want.State == share.Rejected || want.State == share.Exhausted
-	return g.after == want || failed && g.after.State == share.Finished
+	return g.after == want || failed && g.after.State == share.Finished && s.hasDeadLetters(v, g)
 }

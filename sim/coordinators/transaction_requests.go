@@ -2,7 +2,6 @@ package coordinators
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -28,7 +27,7 @@ func (s *txnStep) failf(name property.Name, format string, args ...any) {
 // is reports whether the state after the step is want, apart from the time of its record.
 func (s *txnStep) is(want txn.View) bool {
 	want.UpdatedAt = s.after.UpdatedAt
-	return reflect.DeepEqual(&want, s.after)
+	return sameTxn(&want, s.after)
 }
 
 // checkRequest checks the effect of a request, and arranges for its response to be checked. A request that must wait
@@ -131,6 +130,8 @@ func (s *txnStep) isPrevious(p event.Producer) bool { return p == s.before.Previ
 func (s *txnStep) initProducer(req *event.InitProducerID) (txn.View, event.Code) {
 	caller, v := event.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, *s.before
 	switch {
+	case req.TimeoutMs <= 0 || req.TimeoutMs > maxTxnTimeoutMs:
+		return v, event.CodeInvalidTransactionTimeout
 	case !v.Exists:
 		v = txn.View{Exists: true, Producer: s.after.Producer, NextID: -1}
 	case s.isPrevious(caller) && v.State != event.TxnOngoing:

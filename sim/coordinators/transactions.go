@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"math"
-	"reflect"
 	"regexp"
 	"slices"
 
@@ -13,13 +12,15 @@ import (
 	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // txnPartition follows one partition of __transaction_state during one leader epoch.
 type txnPartition struct {
 	runtime    *coordinator.Partition
 	operations int64
-	writable   bool // before the step
+	writable   bool  // before the step
+	written    int64 // records before the step
 	ids        map[string]*trackedTxn
 }
 
@@ -28,10 +29,14 @@ type trackedTxn struct {
 	view txn.View
 	// Its transaction times out, or the idle ID expires, between these times of the coordinator's monotonic clock.
 	earliest, latest event.Time
+	prepareRecord    int64 // the outcome is not committed before this many records are
 }
 
 // txnRetry is how long a coordinator may wait before it tries a timeout again.
 const txnRetry = 200 * event.Millisecond
+
+// maxTxnTimeoutMs is the default of transaction.max.timeout.ms.
+const maxTxnTimeoutMs = 900_000
 
 // lastEpoch is the highest epoch that a producer gets.
 const lastEpoch = math.MaxInt16 - 1
@@ -64,6 +69,8 @@ func (c *checker) txnsStepped(p *coordinator.Partition, ev *event.Event) {
 		}
 	}
 	tp.operations = p.Progress().Operations
+	c.compareShadow(p, tp.differsFromReplay)
+	tp.written = p.Progress().Written
 	tp.writable = p.Unwritable().Code == event.CodeNone
 }
 
@@ -110,7 +117,7 @@ func (c *checker) checkTxn(
 	t := tp.track(id)
 	before, after := t.view, state.View(id)
 	s := &txnStep{checker: c, id: id, image: tp.runtime.Image(), before: &before, after: &after}
-	changed := !reflect.DeepEqual(&before, &after)
+	changed := !sameTxn(&before, &after)
 	switch {
 	case req != nil && tp.writable:
 		s.checkRequest(ev, req)
@@ -120,6 +127,9 @@ func (c *checker) checkTxn(
 		s.checkCompletion()
 	}
 
+	if isPrepared(&after) && (before.State != after.State || before.Producer != after.Producer) {
+		t.prepareRecord = tp.written + 1
+	}
 	due := c.now + millis(c.lifetime(&after))
 	if before.Exists != after.Exists || before.State != after.State || before.Producer != after.Producer {
 		t.earliest = due
@@ -136,6 +146,7 @@ func (c *checker) checkTxn(
 	}
 	if changed {
 		t.view = after
+		c.noteChange(tp.runtime, id)
 		c.txnLogs[tp.runtime.TP()].add(tp.runtime, id, after)
 	}
 }
@@ -166,6 +177,28 @@ func (s *txnStep) checkCompletion() {
 	if !s.after.Exists || sameEpoch && s.after.State == opposite ||
 		s.after.Producer.ID == s.before.Producer.ID && s.after.Producer.Epoch < s.before.Producer.Epoch {
 		s.failf(property.TransactionFencing, "it does not keep its outcome and epoch")
+	}
+}
+
+// checkMarkersSent checks that each marker for a transaction of p has its outcome, and follows its commit.
+func (c *checker) checkMarkersSent(p *coordinator.Partition, effects []event.Effect) {
+	tp := c.process.txns[p.TP()]
+	for i := range effects {
+		m, ok := effects[i].Body.(*event.WriteMarker)
+		if !ok {
+			continue
+		}
+		for _, id := range slices.Sorted(maps.Keys(tp.ids)) {
+			t := tp.ids[id]
+			if v := &t.view; v.Exists && v.Producer.ID == m.Producer.ID && (m.Producer != v.Producer ||
+				m.Commit != (v.State == event.TxnPrepareCommit) || m.Bumped != v.Bumped ||
+				m.CoordinatorEpoch != p.Epoch() || p.Progress().Committed < t.prepareRecord) {
+				text := pretty.Sprintf("transactional ID %q sends the marker %v in coordinator epoch %d, but is %v; "+
+					"record %d has the outcome, and %d are committed", id, *m, p.Epoch(), *v, t.prepareRecord,
+					p.Progress().Committed)
+				c.w.Report(property.TransactionFencing, text, waiver.Of(waiver.Metadata)) // IDs may be issued twice
+			}
+		}
 	}
 }
 

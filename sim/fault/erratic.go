@@ -1,6 +1,9 @@
 package fault
 
-import "cmp"
+import (
+	"cmp"
+	"math"
+)
 
 // Erratic is the role of a client that takes part in groups, transactions and share groups, often with outdated
 // knowledge, and that sends the administrative requests about them. It is also the name of a profile.
@@ -12,6 +15,10 @@ type ErraticLimits struct {
 	IDExpirationMs     int64 `json:"id_expiration_ms,omitempty"` // transactional.id.expiration.ms
 	FirstEpoch         int16 `json:"first_epoch,omitempty"`      // of a new transactional ID
 	AllowEveryone      bool  `json:"allow_everyone,omitempty"`   // allow.everyone.if.no.acl.found
+	// Varied is set if the clients also change their subscriptions, protocols, timeouts and group configs, and send
+	// invalid values.
+	Varied     bool `json:"varied,omitempty"`
+	MaxMembers int  `json:"max_members,omitempty"` // of a classic group, a KIP-848 group and a share group
 }
 
 // weekMs is the default of offsets.retention.minutes and of transactional.id.expiration.ms.
@@ -55,4 +62,12 @@ func (h *Header) ShareDeliveries() int {
 // UsesCoordinators reports whether the run has clients of groups, transactions or share groups.
 func (h *Header) UsesCoordinators() bool {
 	return h.Groups || h.Transactions != nil || h.Share != nil || h.Erratic != nil
+}
+
+// MaxMembers returns the limit on the members of a group that is not a streams group.
+func (h *Header) MaxMembers() int {
+	if h.Erratic == nil || h.Erratic.MaxMembers == 0 || h.Outage != nil || h.Budgets != nil || h.Healing != nil {
+		return math.MaxInt32 // The canaries of those three features rely on joining their groups.
+	}
+	return h.Erratic.MaxMembers
 }

@@ -20,6 +20,8 @@ type TxnLimits struct {
 	FirstEpoch   int16 `json:"first_epoch,omitempty"`   // of a new transactional ID
 	// DelayOneIn is the share of markers and verifications between brokers that the network delays.
 	DelayOneIn int `json:"delay_one_in,omitempty"`
+	// StaleMarkers is set if the clients send abort markers for their earlier epochs, as a mistaken operator would.
+	StaleMarkers bool `json:"stale_markers,omitempty"`
 	// PlainTopics is the number of topics, counted from the last, that plain producers and consumers use. The
 	// transactional clients use the others.
 	PlainTopics int `json:"plain_topics,omitempty"`
@@ -58,6 +60,7 @@ func drawTransactions(h *Header, plain bool, s *Seq) {
 	h.Transactions = &TxnLimits{
 		AbortedIndex: Pick(s, 0, 1, 2, 4), PageBytes: Pick[int64](s, 0, 256),
 		FirstEpoch: Pick(s, 0, int16(math.MaxInt16-s.Between(1, 12))), DelayOneIn: Pick(s, 0, 2, 4),
+		StaleMarkers: true,
 	}
 	own := len(h.Topics)
 	if h.Topics[own-1].ToDelete {

@@ -45,7 +45,10 @@ func AddErraticClients(p *fault.Plan) (ids []int) {
 	s := fault.NewRand(h.Seed, fault.StreamWorkload, uint64(len(h.Clients))).Seq()
 	h.Cleaner = cmp.Or(h.Cleaner, &fault.Cleaner{BackoffMs: 200, MapBytes: 4 << 10})
 	h.ACLs = h.ACLs || s.OneIn(4)
-	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4)}
+	h.Erratic = &fault.ErraticLimits{AllowEveryone: s.OneIn(4), Varied: true}
+	if !h.Groups && h.Share == nil && s.OneIn(3) {
+		h.Erratic.MaxMembers = 2
+	}
 	// Other clients rely on their offsets and transactional IDs until the end of the run.
 	if h.Transactions == nil {
 		// A producer whose ID expires between two of its requests could never finish a transaction.
@@ -106,6 +109,7 @@ type erratic struct {
 	busy       bool
 	notBefore  event.Time
 	restricted bool  // the current operation is the tenant's
+	ownTopic   bool  // the current operation may name ErraticTopic
 	pollOffset int64 // of the next long poll
 
 	coordinators map[destination]int // never iterated
@@ -142,6 +146,7 @@ func (e *erratic) pump(c *Client, m Moment) {
 	op := &c.ops[c.next]
 	c.advance(m)
 	e.Seq = choices(op.Variant)
+	e.ownTopic = op.Do == DoUseGroup || op.Do == DoUseTransaction
 	e.restricted = e.h.ACLs && e.sendsAsTenant(op.Do)
 	switch op.Do {
 	case DoContendOffset:
@@ -177,6 +182,9 @@ func (e *erratic) sendsAsTenant(do string) bool {
 	}
 	return e.OneIn(4)
 }
+
+// varies reports true once in n calls, and never unless the plan has fault.ErraticLimits.Varied.
+func (e *erratic) varies(n int) bool { return e.h.Erratic.Varied && e.OneIn(n) }
 
 // anyVersion gives req a served version that is at least oldest.
 func (e *erratic) anyVersion(req kmsg.Request, oldest int16) kmsg.Request {
@@ -242,6 +250,9 @@ func (e *erratic) tell(to destination, req kmsg.Request) {
 
 // anyTopic returns the name of the first topic, or sometimes of another that may not exist.
 func (e *erratic) anyTopic() string {
+	if e.ownTopic && e.varies(6) {
+		return ErraticTopic
+	}
 	topics := e.c.topics
 	return fault.Pick(e.Seq, topics[0].Name, topics[0].Name, topics[0].Name, topics[len(topics)-1].Name, missingTopic)
 }

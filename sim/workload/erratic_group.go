@@ -16,6 +16,7 @@ type erraticMember struct {
 	joined          *kmsg.JoinGroupResponse
 	step            string // of the classic protocol; "" to join
 	topic           int    // index of the subscribed topic
+	options         memberOptions
 }
 
 // The steps of a classic member after JoinGroup.
@@ -77,7 +78,14 @@ func (e *erratic) sender() (as membership, current bool) {
 
 func (e *erratic) useGroup() {
 	g, to := &e.group, destination{key: erraticGroup}
+	if e.varies(12) {
+		e.changeOptions()
+	}
 	switch n := e.Below(40); {
+	case n >= 22 && e.varies(12):
+		e.changeTopic()
+	case n == 39 && g.current.epoch > 0 && e.varies(2):
+		e.confuseGroupType(erraticGroup)
 	case n < 22 && g.classic, n == 0 && g.current.epoch > 0:
 		e.advanceClassic()
 	case n < 22:
@@ -147,7 +155,7 @@ func (e *erratic) onGroupError(code int16, current bool) int16 {
 
 // timeouts returns the client's session and rebalance timeouts, which differ so that each can be the one that ends.
 func (e *erratic) timeouts() (sessionMs, rebalanceMs int32) {
-	ms := e.h.GroupSession()
+	ms := e.h.GroupSession() >> e.group.options.halvings
 	return ms / int32(1+e.c.id%2), ms / int32(1+e.c.id%3)
 }
 
@@ -176,7 +184,7 @@ func (e *erratic) join(as membership, current bool) {
 	g := &e.group
 	topic := e.c.topics[g.topic].Name
 	subscription := kmsg.ConsumerMemberMetadata{
-		Version: 1, Topics: []string{topic},
+		Version: 1, Topics: e.subscription(),
 		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: topic, Partitions: as.owned}},
 	}
 	req := &kmsg.JoinGroupRequest{
@@ -184,7 +192,9 @@ func (e *erratic) join(as membership, current bool) {
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
 	}
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = e.timeouts()
-	sendToCoordinator(e, destination{key: erraticGroup}, e.anyVersion(req, 5), func(r *kmsg.JoinGroupResponse) int16 {
+	e.anyVersion(req, 5)
+	e.varyJoin(req)
+	sendToCoordinator(e, destination{key: erraticGroup}, req, func(r *kmsg.JoinGroupResponse) int16 {
 		switch event.Code(r.ErrorCode) {
 		case event.CodeNone:
 			g.adopt(membership{id: r.MemberID, epoch: r.Generation, owned: as.owned})
@@ -202,7 +212,14 @@ func (e *erratic) sync(as membership, current bool) {
 	req := &kmsg.SyncGroupRequest{
 		Version: 4, Group: erraticGroup, MemberID: as.id, InstanceID: as.instance, Generation: as.epoch,
 	}
+	if e.varies(4) {
+		req.Version, req.ProtocolType = 5, new("consumer")
+		req.Protocol = fault.Pick(e.Seq, g.joined.Protocol, g.joined.Protocol, new("sticky"))
+	}
 	members := g.joined.Members
+	if len(members) > 1 && e.varies(6) {
+		members = members[1:] // The first member gets no assignment.
+	}
 	if len(members) == 0 {
 		members = []kmsg.JoinGroupResponseMember{{MemberID: as.id}}
 	}
@@ -234,7 +251,7 @@ func (e *erratic) consumerHeartbeat(leaving bool) {
 	as, current := e.sender()
 	req := &kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: erraticGroup, MemberID: as.id, InstanceID: as.instance, MemberEpoch: as.epoch,
-		SubscribedTopicNames: []string{e.c.topics[g.topic].Name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		SubscribedTopicNames: e.subscription(), Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
 	_, req.RebalanceTimeoutMillis = e.timeouts()
 	switch {
@@ -250,6 +267,7 @@ func (e *erratic) consumerHeartbeat(leaving bool) {
 	case len(as.owned) > 0:
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: as.topicID, Partitions: as.owned}}
 	}
+	e.varyHeartbeat(req)
 	missesResponse := e.OneIn(8)
 	sendToCoordinator(e, destination{key: erraticGroup}, req, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 {
 		if r.ErrorCode == 0 && !missesResponse {
@@ -317,6 +335,7 @@ func (e *erratic) commit() {
 			}},
 		})
 	}
+	e.varyCommit(req)
 	sendToCoordinator(e, destination{key: group}, req,
 		func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }

@@ -26,8 +26,10 @@ type delivery struct {
 
 func (e *erratic) useShareGroup() {
 	switch n, s := e.Below(20), &e.share; {
-	case !s.configured:
+	case !s.configured || e.varies(40):
 		e.configureShareGroup()
+	case n < 2 && s.epoch > 0 && e.varies(3):
+		e.confuseGroupType(erraticShareGroup)
 	case n < 2:
 		e.tell(destination{key: erraticShareGroup}, e.shareAdminRequest())
 	case n < 6 || s.epoch == 0 && n < 12:
@@ -45,6 +47,7 @@ func (e *erratic) configureShareGroup() {
 			{Name: "share.auto.offset.reset", Value: new("earliest")},
 		},
 	}}}
+	e.varyShareConfigs(&req.Resources[0])
 	sendTo(e, e.c.defaultBroker, req, func(*kmsg.IncrementalAlterConfigsResponse) { e.share.configured = true })
 }
 
@@ -89,6 +92,12 @@ func (e *erratic) shareHeartbeat() {
 	}
 	if s.epoch > 0 {
 		req.MemberEpoch = fault.Pick(e.Seq, s.epoch, s.epoch, s.epoch+1, event.EpochLeave, event.EpochLeave)
+	}
+	if e.varies(3) {
+		req.SubscribedTopicNames = e.someTopics()
+	}
+	if s.epoch > 0 && e.varies(3) {
+		req.MemberEpoch, req.SubscribedTopicNames = s.epoch, nil // unchanged
 	}
 	sendToCoordinator(e, destination{key: erraticShareGroup}, req, func(r *kmsg.ShareGroupHeartbeatResponse) int16 {
 		if r.ErrorCode == 0 || event.Code(r.ErrorCode) == event.CodeUnknownMemberID {
@@ -153,14 +162,20 @@ func (e *erratic) shareFetch() {
 			{FirstOffset: d.first, LastOffset: d.last, AcknowledgeTypes: []int8{int8(kind)}},
 		}
 	}
-	sendTo(e, broker, &kmsg.ShareFetchRequest{
+	req := &kmsg.ShareFetchRequest{
 		Version: 2, GroupID: new(erraticShareGroup), MemberID: new(e.shareMemberID()), ShareSessionEpoch: epoch,
 		MaxWaitMillis: int32(e.Below(30)), MinBytes: 1, MaxBytes: 1 << 16, MaxRecords: int32(e.LogBetween(1, 8)),
 		ShareAcquireMode: fault.Pick[int8](e.Seq, 0, 1, 1),
 		Topics: []kmsg.ShareFetchRequestTopic{
 			{TopicID: t.id, Partitions: []kmsg.ShareFetchRequestTopicPartition{p}},
 		},
-	}, func(r *kmsg.ShareFetchResponse) {
+	}
+	if epoch > 0 && e.varies(4) {
+		req.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{
+			{TopicID: t.id, Partitions: []int32{e.anyPartition()}},
+		}
+	}
+	sendTo(e, broker, req, func(r *kmsg.ShareFetchResponse) {
 		onResult(r.ErrorCode)
 		for _, topic := range r.Topics {
 			for i := range topic.Partitions {

@@ -62,6 +62,8 @@ func (e *erratic) onProducerError(code int16, current bool) int16 {
 func (e *erratic) useTransaction() {
 	as, current := e.producerOf()
 	switch n := e.Below(20); {
+	case n < 3 && e.producer.former.Epoch > 0 && e.varies(3):
+		e.abortEnded()
 	case n < 3:
 		e.tell(coordinatorOf(e.transactionalID()), e.txnAdminRequest())
 	case n < 5 && e.producer.open && e.producer.former.ID >= 0:
@@ -93,10 +95,13 @@ func (e *erratic) initProducer(as event.Producer, current bool) {
 	if current && e.OneIn(2) {
 		as = event.Producer{ID: -1, Epoch: -1}
 	}
-	id := e.transactionalID()
+	id, timeoutMs := e.transactionalID(), int32(e.LogBetween(20, 400)*e.h.NodeCount())
+	if e.varies(12) {
+		timeoutMs = fault.Pick[int32](e.Seq, 0, 900_001) // Both are invalid.
+	}
 	sendToCoordinator(e, coordinatorOf(id), &kmsg.InitProducerIDRequest{
 		Version: 4, TransactionalID: &id, ProducerID: as.ID, ProducerEpoch: as.Epoch,
-		TransactionTimeoutMillis: int32(e.LogBetween(20, 400) * e.h.NodeCount()),
+		TransactionTimeoutMillis: timeoutMs,
 	}, func(r *kmsg.InitProducerIDResponse) int16 {
 		if r.ErrorCode == 0 {
 			e.producer.adopt(r.ProducerID, r.ProducerEpoch)

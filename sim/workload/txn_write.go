@@ -106,12 +106,23 @@ func (x *transactor) write(batches int) {
 	}
 	to := x.chooseOutput()
 	x.addPartition(to, func() {
-		x.produce(to, true, x.orAbort(func() { x.write(batches - 1) }))
+		x.produce(to, true, x.orAbort(func() {
+			x.sendStaleMarker(to)
+			x.write(batches - 1)
+		}))
 		x.keepForReplay()
 		if batches == 1 && x.op.Do == DoLateWrite {
 			x.delayPastAbort(x.pending)
 		}
 	})
+}
+
+// sendStaleMarker sometimes asks a partition of the open transaction to abort that of the previous epoch.
+func (x *transactor) sendStaleMarker(to destination) {
+	if limits := x.h.Transactions; limits != nil && limits.StaleMarkers && x.producer.Epoch > 0 && x.rand.OneIn(12) {
+		ended := event.Producer{ID: x.producer.ID, Epoch: x.producer.Epoch - 1}
+		x.sendUnawaited(&txnCall{to: to, broker: noLeader, req: abortMarker(ended, to.topic.Name, to.partition)})
+	}
 }
 
 // chooseOutput returns the partition for the next batch of the transaction.

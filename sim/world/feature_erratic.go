@@ -1,6 +1,7 @@
 package world
 
 import (
+	"math"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/metadata"
@@ -16,6 +17,11 @@ func (*erraticFeature) configure(c *brokerSetup) {
 	c.configureShareGroups()
 	if c.header.ACLs {
 		c.set(metadata.AllowEveryone, strconv.FormatBool(limits.AllowEveryone))
+	}
+	if most := c.header.MaxMembers(); most < math.MaxInt32 {
+		for _, key := range []string{metadata.GroupMaxSize, metadata.ConsumerMaxSize, metadata.ShareMaxSize} {
+			c.setInt(key, int64(most))
+		}
 	}
 	if limits.FirstEpoch != 0 {
 		c.FirstProducerEpoch = limits.FirstEpoch
