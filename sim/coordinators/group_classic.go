@@ -189,6 +189,8 @@ func (s *groupStep) checkRebalance() {
 		s.checkPhaseEnds()
 	} else if continues && s.after.State == stateCompleting {
 		s.checkGeneration()
+	} else if continues && s.tick && s.before.State == stateStable && len(s.before.Members) == len(s.after.Members) {
+		s.failf(property.GroupAssignment, "a timer starts a rebalance, although it removes no member")
 	}
 	s.updatePhase()
 	allJoined := !slices.ContainsFunc(s.after.Members, func(m group.MemberView) bool { return !m.Joining })
