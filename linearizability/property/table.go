@@ -119,6 +119,8 @@ const (
 	LatestValue           Name = "latest-value"
 	CompactionDelay       Name = "compaction-delay"
 	CompactedReads        Name = "compacted-reads"
+	CompactionBounds      Name = "compaction-bounds"
+	CompactionProgress    Name = "compaction-progress"
 
 	// Transactions.
 	AbortedRead          Name = "aborted-read"
@@ -157,6 +159,7 @@ const (
 	PromotionComplete Name = "promotion-complete"
 	PromotionQuiet    Name = "promotion-quiet"
 	PromotionWritable Name = "promotion-writable"
+	MirrorSteps       Name = "mirror-steps"
 	MirrorProgress    Name = "mirror-progress"
 	FailbackExact     Name = "failback-exact"
 	FailbackConverges Name = "failback-converges"
@@ -431,6 +434,12 @@ var table = []Property{
 		Statement: "A fetch skips only tombstones and records whose key was written again. It has no empty " +
 			"batch, except where an unclean election has cut a compacted log short, or a mirror has ended the " +
 			"log in one."},
+	{Name: CompactionBounds, Class: Invariant,
+		Statement: "After the final shutdown, a compacted replica has one record for each key below its clean " +
+			"offset, and has removed tombstones and markers only below its purged offset."},
+	{Name: CompactionProgress, KillsMutants: true,
+		Statement: "After faults end, every replica makes the compaction passes that max.compaction.lag.ms and " +
+			"min.cleanable.dirty.ratio require."},
 
 	{Name: AbortedRead, Was: "O80", KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},
@@ -472,7 +481,7 @@ var table = []Property{
 
 	{Name: UploadedRecords, Was: "O130", KillsMutants: true,
 		Statement: "Every committed manifest names objects that exist and hold, without gaps, the batches that " +
-			"leaders appended below the last stable offset."},
+			"leaders appended below the last stable offset, with their epochs and largest timestamps."},
 	{Name: ReferencedObjects, Was: "O131", KillsMutants: true,
 		Statement: "No object is overwritten, or deleted while the committed manifest names it."},
 	{Name: LocalRetention, Was: "O132", KillsMutants: true,
@@ -484,8 +493,8 @@ var table = []Property{
 		Statement: "A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded " +
 			"ones."},
 	{Name: TierConvergence, Was: "O135", KillsMutants: true,
-		Statement: "After faults end, all sealed segments are uploaded, local retention is applied, and no orphan or " +
-			"object of a deleted topic remains."},
+		Statement: "After faults end, all sealed segments are uploaded, local and total retention are applied, and " +
+			"no orphan or object of a deleted topic remains."},
 	{Name: TieredOffsets, Was: "O136", KillsMutants: true,
 		Statement: "A leader appends only at or above the committed end of remote storage, also after an unclean " +
 			"election."},
@@ -504,7 +513,7 @@ var table = []Property{
 		Statement: "A copied group offset is not beyond the copy, and does not move a local consumer back."},
 	{Name: PromotionComplete, Was: "O145", KillsMutants: true,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
-			"configs."},
+			"configs, and has deleted the records that the source has."},
 	{Name: PromotionQuiet, KillsMutants: true,
 		Statement: "A promotion without force waits until the source's groups have not committed for the quiet " +
 			"period."},
@@ -516,6 +525,9 @@ var table = []Property{
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
+	{Name: MirrorSteps, Class: Invariant,
+		Statement: "A mirror does not fetch while it is paused, reports only committed records as copied, and " +
+			"prepares no promotion while the source has an open transaction."},
 	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
 		Statement: "After faults end, every partition catches up, or has stopped for a reason that the source's " +
 			"history confirms."},

@@ -320,6 +320,9 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
+	if f := h.checkBounds(l, present); f.text != "" {
+		return f
+	}
 	newest, abandoned := map[string]*keyedRecord{}, h.abandonedKeys(l)
 	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
 		n, has := newest[r.key], present[r.offset] != nil
@@ -338,6 +341,29 @@ func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, dat
 		case has && !r.tombstone && present[n.offset] == nil:
 			return violated(property.LatestValue,
 				"has key %q at offset %d, but not the tombstone at %d that deleted it", r.key, r.offset, n.offset)
+		}
+	}
+	return violation{}
+}
+
+// checkBounds checks that the compaction state of l describes its records, since followers and mirrors decide by it
+// whether they have missed something (compaction-bounds). After an unclean election, a record may have been displaced
+// by one that is lost.
+func (h *keyedHistory) checkBounds(l *ledger.Replica, present map[int64]*keyedRecord) violation {
+	if len(l.Partition.Branches) > 1 {
+		return violation{}
+	}
+	state, next := l.Log.Compaction(), map[string]*keyedRecord{}
+	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
+		later, has := next[r.key], present[r.offset] != nil
+		next[r.key] = r
+		switch {
+		case !has && r.offset >= state.Purged && (r.batch.control || r.tombstone && later == nil && !h.transactional):
+			return violated(property.CompactionBounds,
+				"lacks the tombstone or marker at offset %d, but has purged only below %d", r.offset, state.Purged)
+		case has && later != nil && later.offset < state.Clean && present[later.offset] != nil && !h.transactional:
+			return violated(property.CompactionBounds, "has key %q at offset %d and offset %d, but is clean below %d",
+				r.key, r.offset, later.offset, state.Clean)
 		}
 	}
 	return violation{}

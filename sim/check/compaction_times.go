@@ -16,6 +16,13 @@ type compactionTimeChecker struct {
 	clocks   []wallClock // by node
 	replicas map[*ledger.Replica]*compactedReplica
 	furthest map[event.TP]event.Compaction
+	waits    map[tombstoneWait]bool // those that a pass has begun
+}
+
+// tombstoneWait is the wall time since which the tombstones of a partition below an offset wait to expire.
+type tombstoneWait struct {
+	tp           event.TP
+	below, since int64
 }
 
 // wallClock summarizes the readings of a clock that can jump, in milliseconds.
@@ -36,6 +43,7 @@ type compactedReplica struct {
 func attachCompactionTimes(r *run) world.Hooks {
 	c := &compactionTimeChecker{
 		replicas: map[*ledger.Replica]*compactedReplica{}, furthest: map[event.TP]event.Compaction{},
+		waits: map[tombstoneWait]bool{},
 	}
 	for range r.plan.Header.NodeCount() {
 		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64})
@@ -68,8 +76,13 @@ func (c *compactionTimeChecker) onChange(w *world.World, change ledger.Change) {
 	if last.log == r.Log && last.state == state {
 		return
 	}
+	wait := tombstoneWait{r.Partition.TP, state.Tombstones, state.TombstonesSince}
 	if last.log == r.Log {
 		report(w, c.checkPass(r, last, state))
+		c.waits[wait] = true
+	} else if wait.below > 0 && !c.waits[wait] {
+		w.Failf(property.CompactionDelay, "node %d recovers %s with tombstones below offset %d that have waited "+
+			"since %d, but no pass has covered them at that time", r.Node, r.Partition, wait.below, wait.since)
 	}
 	last.log, last.state, last.clock = r.Log, state, c.clocks[r.Node]
 	furthest := c.furthest[r.Partition.TP]

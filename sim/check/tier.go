@@ -199,10 +199,15 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 	}
 	for _, s := range m.Segments {
 		if l.segments[s.Index.ID] == nil {
-			l.segments[s.Index.ID] = c.checkSegment(tp, &s)
+			l.segments[s.Index.ID] = c.checkSegment(tp, m, &s)
 			l.remote = append(l.remote, s)
 		}
 		l.keys = append(l.keys, l.segments[s.Index.ID]...)
+	}
+	last, p := l.uploaded[state.End], c.w.Ledger().Partition(tp)
+	if state.Start < state.End && last != nil && last.Epoch != state.LastEpoch && len(p.Branches) == 1 {
+		c.failUnlessDamaged(property.UploadedRecords, p, "the last remote record, at offset %d, has leader epoch %d, "+
+			"but the committed state says %d", state.End-1, last.Epoch, state.LastEpoch)
 	}
 	for _, key := range l.keys {
 		c.referenced[key] = tp
@@ -213,7 +218,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 }
 
 // checkSegment reads a segment and returns its keys.
-func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string) {
+func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segment) (keys []string) {
 	keys = []string{tier.IndexKey(tp, s.Index.ID)}
 	blocks, err := s.DecodeIndex(c.w.Object(keys[0]))
 	if err != nil {
@@ -228,6 +233,7 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 			c.failf(property.UploadedRecords, tp, "the committed object %s is missing or invalid", key)
 			return keys
 		}
+		c.checkBlock(tp, m, s, &block, data[:block.Size])
 		for b := range record.Batches([][]byte{data[:block.Size]}) {
 			appended := c.appended(tp, b)
 			if appended == nil || b.BaseOffset() > next || b.NextOffset() <= next {
@@ -238,6 +244,24 @@ func (c *tierChecker) checkSegment(tp event.TP, s *tier.Segment) (keys []string)
 		}
 	}
 	return keys
+}
+
+// checkBlock checks what the manifest and the index say about the batches of a block. Retention and the lookups by
+// time and by leader epoch use that instead of the batches (uploaded-records).
+func (c *tierChecker) checkBlock(tp event.TP, m *tier.Manifest, s *tier.Segment, block *tier.Block, batches []byte) {
+	p, newest := c.w.Ledger().Partition(tp), int64(-1)
+	for b := range record.Batches([][]byte{batches}) {
+		newest = max(newest, b.MaxTimestamp())
+		last := b.NextOffset() - 1
+		if last >= m.Start && len(p.Branches) == 1 && tier.EpochAt(m.Epochs, last) != b.LeaderEpoch() {
+			c.failUnlessDamaged(property.UploadedRecords, p,
+				"offset %d has leader epoch %d, but the manifest lists the epochs %v", last, b.LeaderEpoch(), m.Epochs)
+		}
+	}
+	if newest != block.MaxTimestamp || newest > s.MaxTimestamp {
+		c.failf(property.UploadedRecords, tp, "the block that ends with offset %d has the largest timestamp %d, but "+
+			"its index says %d and the manifest %d", block.End-1, newest, block.MaxTimestamp, s.MaxTimestamp)
+	}
 }
 
 // appended returns the batch of the ledger that has the same bytes as b, or nil.

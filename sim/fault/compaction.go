@@ -5,6 +5,8 @@ type Cleaner struct {
 	BackoffMs int64 `json:"backoff_ms"`
 	MapBytes  int64 `json:"map_bytes"`
 	Rate      int64 `json:"rate,omitempty"` // bytes per second
+	// Converges makes the run wait after its faults until no pass is due.
+	Converges bool `json:"converges,omitempty"`
 }
 
 // CompactedTopic holds the configs of a compacted topic. Zero means unset.
@@ -24,6 +26,7 @@ func drawCompaction(h *Header, s *Seq) {
 		BackoffMs: Pick[int64](s, 10, 20, 50), MapBytes: Pick[int64](s, 1<<10, 4<<10, 1<<20),
 		Rate: Pick[int64](s, 0, 0, 4<<20),
 	}
+	h.Cleaner.Converges = true
 	if h.NodeCount() > 1 {
 		h.Cleaner.BackoffMs *= 8 // cluster runs last longer
 	}

@@ -16,6 +16,8 @@ type TierLimits struct {
 	// ManifestBytes limits the manifests that a shard keeps in memory; 0 for the default.
 	ManifestBytes int64 `json:"manifest_bytes,omitempty"`
 
+	// Expires makes the run wait after its faults until retention has deleted all that it must.
+	Expires bool `json:"expires,omitempty"`
 	// Until faults end, one in this many requests has each fault; 0 for none.
 	Errors    int `json:"errors,omitempty"`    // it fails without effect
 	Ambiguous int `json:"ambiguous,omitempty"` // it fails, but takes effect, sometimes much later
@@ -56,6 +58,7 @@ func DrawTiering(h *Header) {
 		Latency: event.Time(s.LogBetween(100, 3000)) * event.Microsecond,
 		Errors:  rate(), Ambiguous: rate(), Delays: rate(), Lost: rate(), Corrupt: rate(),
 	}
+	h.Tier.Expires = true
 	limits := NewRand(h.Seed, StreamKnobs, 132).Seq()
 	h.Tier.ManifestBytes = Pick[int64](limits, 0, 0, 64, 512)
 	if h.NodeCount() > 1 {

@@ -16,6 +16,8 @@
 // With fault.FailbackSetup, a third cluster mirrors the target and is promoted by force, so that the two diverge. At
 // the end, the target fails back from it under further faults (failback.go).
 //
+// steps.go checks the requests and checkpoints of the mirror managers as they are sent.
+//
 // A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
 //
 // Start with run.go, then operator.go and promotion.go.

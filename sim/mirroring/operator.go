@@ -29,6 +29,7 @@ type operator struct {
 	state   string          // that the operator last asked for; "" until it has created the mirror
 	moved   event.UUID      // the target's topic in which movedGroup has committed
 	reached map[place]int64 // the source's ends when the promotion was first requested; never iterated
+	deleted map[place]int64 // the offsets below which no replica of the source had records then; never iterated
 }
 
 func (o *operator) play() {
@@ -92,6 +93,7 @@ func (o *operator) configureMirror(configs ...string) {
 func (o *operator) setState(state string) {
 	if state == metadata.MirrorPromoting && o.reached == nil {
 		o.reached = o.sourceEnds()
+		o.deleted = o.sourceStarts()
 	}
 	o.state = state
 	o.configureMirror(metadata.MirrorState, state)
@@ -152,6 +154,22 @@ func (r *run) sourceEnds() map[place]int64 {
 		ends[at] = r.history.log(event.TP{Topic: r.source.topic(at.topic).ID, Partition: at.partition}).end()
 	}
 	return ends
+}
+
+// sourceStarts returns the lowest log start offset among the running replicas of each source partition.
+func (r *run) sourceStarts() map[place]int64 {
+	starts := map[place]int64{}
+	for _, at := range r.places(r.source) {
+		p := r.source.Ledger().Partition(r.source.topic(at.topic).TP(at.partition))
+		for i := range p.Replicas {
+			if held := &p.Replicas[i]; held.Log != nil {
+				if lowest, found := starts[at]; !found || held.Visible < lowest {
+					starts[at] = held.Visible
+				}
+			}
+		}
+	}
+	return starts
 }
 
 // inspect uses the target as its clients would before a promotion.

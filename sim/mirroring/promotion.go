@@ -136,6 +136,10 @@ func (o *operator) checkRecords(settled bool) {
 		if got.end < want && (settled || !l.forked()) {
 			o.fail(property.PromotionComplete, "%s ends at offset %d, but the source had reached %d", at, got.end, want)
 		}
+		if settled && !l.forked() && got.start < min(o.deleted[at], got.end) {
+			o.fail(property.PromotionComplete, "%s starts at offset %d, but the source had deleted up to %d",
+				at, got.start, o.deleted[at])
+		}
 		if settled && l.forked() {
 			if checker, text := compare(got, l.branches(), l.compacted, false); checker == property.MirrorPrefix {
 				o.fail(property.PromotionComplete, "%s follows a branch that the source has lost: it %s", at, text)

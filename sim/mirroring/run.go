@@ -61,7 +61,8 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	r.faults = newInjector(r)
 	r.filled, r.deleting = map[event.TP]int64{}, map[string]bool{}
 	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
-	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}))
+	steps := &stepChecker{run: r}
+	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}).Then(steps.hooks()))
 	r.began = r.target.Now()
 	if p.Header.Mirror.Failback != nil {
 		r.standby = newStandby(r, opt)

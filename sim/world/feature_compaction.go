@@ -1,16 +1,27 @@
 package world
 
 import (
+	"fmt"
 	"math"
 
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/shard"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// compactionFeature configures the cleaner.
-type compactionFeature struct{ featureDefaults }
+// compactionFeature configures the cleaner, and waits for the passes that are due.
+type compactionFeature struct {
+	featureDefaults
+	lag     string     // what the last check found
+	since   event.Time // first check that found it
+	checkAt event.Time // next check
+}
+
+// compactionLimit is how long a pass may be due in a healthy cluster.
+const compactionLimit = 20 * event.Second
 
 func (*compactionFeature) configure(c *brokerSetup) {
 	c.NewCodec = func() compact.Codec { return workload.Recompressor{Codec: kafka.NewCodec(kafka.Limits{})} }
@@ -22,6 +33,75 @@ func (*compactionFeature) configure(c *brokerSetup) {
 		c.setInt("log.cleaner.dedupe.buffer.size", cleaner.MapBytes)
 		c.setInt("log.cleaner.io.max.bytes.per.second", cleaner.Rate)
 	}
+}
+
+// pending waits until no pass is due, and fails the run if one is not made.
+func (f *compactionFeature) pending(w *World) string {
+	if c := w.plan.Header.Cleaner; c == nil || !c.Converges || w.now < f.checkAt {
+		return f.lag
+	}
+	f.checkAt = w.now + 20*event.Millisecond
+	if lag := w.describeCompactionLag(); lag != f.lag {
+		f.lag = lag
+		f.since = w.now
+	}
+	if f.lag != "" && w.now > max(w.healthySince, f.since)+compactionLimit {
+		w.Fail(property.CompactionProgress, f.lag)
+	}
+	return f.lag
+}
+
+// describeCompactionLag describes a replica of the plan's topics that needs a pass, or returns "".
+func (w *World) describeCompactionLag() string {
+	for id, n := range w.nodes {
+		if !n.up || n.halted != 0 {
+			continue
+		}
+		for held := range w.Replicas(id) {
+			a := held.Replica.Assignment()
+			if !a.Limits.Compacted || w.plan.Header.TopicNamed(a.Name).Compacted == nil || w.isDamaged(held.TP) {
+				continue
+			}
+			if key := dueBy(&held, n.clock.wall(w.now, w.trueWallMs())); key != "" {
+				return fmt.Sprintf("%s-%d on node %d is compacted only below offset %d, although %s requires a pass",
+					a.Name, held.TP.Partition, id, held.Log.Compaction().Clean, key)
+			}
+		}
+	}
+	return ""
+}
+
+// dueBy returns the config that requires a pass over a replica at the wall time, or "". It considers only logs whose
+// records are all stable and older than min.compaction.lag.ms.
+func dueBy(held *shard.ReplicaView, wall int64) string {
+	l, policy := held.Log, held.Replica.Assignment().Limits.Compaction
+	stable := held.Producers().LastStable(min(held.Replica.HighWatermark(), l.Flushed()))
+	if len(held.Damage) > 0 || held.Rebuilding || stable < l.End() || l.Compaction().Rewritten > l.End() {
+		return ""
+	}
+	var dirty, total int64
+	overdue := false
+	for i := range l.Segments() {
+		g := &l.Segments()[i]
+		if g.MaxTimestamp > wall-policy.MinLagMs {
+			return ""
+		}
+		isDirty := g.Size > 0 && g.End > max(l.Compaction().Clean, l.Start())
+		overdue = overdue || isDirty && wall-max(g.First, 0) > policy.MaxLagMs
+		if g != l.Active() {
+			total += g.Size
+			if isDirty {
+				dirty += g.Size
+			}
+		}
+	}
+	switch {
+	case overdue:
+		return "max.compaction.lag.ms"
+	case dirty > 0 && dirty*1000 >= total*policy.MinDirtyPermille:
+		return "min.cleanable.dirty.ratio"
+	}
+	return ""
 }
 
 // wasCompacted reports whether some replica has compacted the batch of p at offset. The batch was then committed, and

@@ -78,6 +78,11 @@ func (w *World) describeTierLag() string {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
 			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, p.Tier.Manifest.ID))) // nil if there is none
+			if w.plan.Header.Tier.Expires && !excused && m != nil {
+				if text := w.describeRetentionLag(tp, p, m); text != "" {
+					return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
+				}
+			}
 			maps.DeleteFunc(unclaimed, func(key string, _ object) bool {
 				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
 					return false
@@ -120,6 +125,38 @@ func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
 		return fmt.Sprintf("is uploaded up to offset %d, but sealed up to %d", p.Tier.End, sealed)
 	case limits.LocalBytes == 0 && l.Start() < sealed:
 		return fmt.Sprintf("keeps offset %d locally, although it is uploaded up to %d", l.Start(), p.Tier.End)
+	}
+	return ""
+}
+
+// describeRetentionLag describes records that the leader of p must delete, locally or from its manifest m, or returns
+// "". It considers only the oldest segments, and only timestamps that are not in the leader's future.
+func (w *World) describeRetentionLag(tp event.TP, p *metadata.Partition, m *tier.Manifest) string {
+	held, ok := w.Replica(p.Leader, tp)
+	if !ok || !p.Tier.Active || len(held.Damage) > 0 || held.Log.Start() > p.Tier.End {
+		return ""
+	}
+	limits, wall := &held.Replica.Assignment().Limits, w.nodes[p.Leader].clock.wall(w.now, w.trueWallMs())
+	isOlder := func(timestamp, ms int64) bool { return timestamp >= 0 && ms >= 0 && wall-timestamp > ms }
+	if m.Start != p.Tier.Start {
+		return fmt.Sprintf("starts at offset %d, but a restore from its manifest at %d", p.Tier.Start, m.Start)
+	}
+	local := &held.Log.Segments()[0]
+	if local.End > held.Log.Start() && local.End <= p.Tier.End && isOlder(local.MaxTimestamp, limits.Tier.LocalMs) {
+		return fmt.Sprintf("keeps offset %d locally for longer than local.retention.ms=%d",
+			held.Log.Start(), limits.Tier.LocalMs)
+	}
+	if len(m.Segments) == 0 || !limits.Deleted {
+		return ""
+	}
+	following := int64(0)
+	for _, s := range m.Segments[1:] {
+		following += s.Size
+	}
+	surplus := limits.RetentionBytes >= 0 && following >= limits.RetentionBytes
+	if surplus || isOlder(m.Segments[0].MaxTimestamp, limits.RetentionMs) {
+		return fmt.Sprintf("keeps offset %d in remote storage, beyond retention.bytes=%d or retention.ms=%d",
+			p.Tier.Start, limits.RetentionBytes, limits.RetentionMs)
 	}
 	return ""
 }
