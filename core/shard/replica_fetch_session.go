@@ -161,12 +161,12 @@ func (s *Shard) cachePosition(f *session, p *partition, st *event.ReplicaState) 
 }
 
 // clearPositions drops the positions cached on p by f and by the sessions that f replaced, and reports whether p is
-// in f.updated. A position from the follower's other fetcher (normal or catch-up) is kept: the leader cannot tell
-// which is newer, and an unneeded response is cheap.
+// in f.updated. A position from another fetcher of the same broker (normal or catch-up, on any shard) is kept: the
+// leader cannot tell which is newer. An unneeded response is cheap, but a fetcher never repeats a dropped position.
 func (p *partition) clearPositions(f *session) (listed bool) {
 	x, _ := p.takePosition(f)
 	p.positions = slices.DeleteFunc(p.positions, func(x followerPosition) bool {
-		return x.session.node == f.node && x.session.bulk == f.bulk
+		return x.session.node == f.node && x.session.shard == f.shard && x.session.bulk == f.bulk
 	})
 	return x.listed
 }

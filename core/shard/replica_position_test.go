@@ -4,7 +4,8 @@ import (
 	"testing"
 )
 
-// A follower's regular and catch-up sessions use different connections, so their requests arrive in any order.
+// A follower's sessions, a regular and a catch-up one for each shard, use different connections, so their requests
+// arrive in any order.
 func TestPositions_AreKeptPerSession(t *testing.T) {
 	regular, catchUp := &session{node: 2}, &session{node: 2, bulk: true}
 	p := &partition{positions: []followerPosition{{session: regular}}}
@@ -14,6 +15,10 @@ func TestPositions_AreKeptPerSession(t *testing.T) {
 	p.clearPositions(catchUp)
 	if len(p.positions) != 1 {
 		t.Fatal("a late request in one session removed the position of the other")
+	}
+	p.clearPositions(&session{node: 2, shard: 1})
+	if len(p.positions) != 1 {
+		t.Fatal("a late request from the follower's previous shard removed the position of its current one")
 	}
 	p.clearPositions(&session{node: 2})
 	if len(p.positions) != 0 {
