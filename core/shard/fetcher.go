@@ -37,6 +37,7 @@ type fetcher struct {
 	unflushed     int          // number of partitions with writes that are not yet durable
 	lastResponse  event.Time   // time of the last response, or of the fetcher's creation
 	pipeline      pipeline
+	link          link
 	scrubbed      []store.Scrubbed // intact ranges for the leader to compare
 }
 
@@ -200,6 +201,7 @@ func (s *Shard) sendFetch(f *fetcher, out *event.Buf) {
 	if f.bulk {
 		size = s.throttles.fetchSize(cmp.Or(s.cfg.CatchUpBytes, size))
 	}
+	size = f.link.onRequest(s.now, size)
 	wait := fetchMaxWait
 	f.pipeline.allowed = false
 	if f.unflushed > 0 {
@@ -312,5 +314,7 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 		}
 		s.markPositionChanged(p)
 	}
-	s.throttles.fetchWindow.adapt(throttled, int64(s.count.copied-copied))
+	appended := int64(s.count.copied - copied)
+	s.throttles.fetchWindow.adapt(throttled, appended)
+	f.link.onResponse(s.now, responseBytes(m), appended)
 }

@@ -27,13 +27,7 @@ func (pl *pipeline) onResponse(m *event.ReplicaFetched, flushed bool, maxFrame i
 	if !flushed {
 		return
 	}
-	size := 0
-	for i := range m.Partitions {
-		for _, records := range m.Partitions[i].Records {
-			size += len(records)
-		}
-	}
-	pl.active = size >= maxFrame/pipelineShare
+	pl.active = responseBytes(m) >= int64(maxFrame/pipelineShare)
 	pl.allowed = pl.active
 }
 

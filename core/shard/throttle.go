@@ -35,8 +35,8 @@ type throttledResponse struct {
 	end   int64    // the offset after them
 }
 
-// window limits the throttled bytes of a response, or is 0. What the follower's store cannot take at once is fetched
-// and charged again, so large responses would spend most of the rate on bytes that are dropped.
+// window limits the bytes of a response under a throttle or on a slow link, or is 0. What the follower's store cannot
+// take at once is fetched again, so large responses would spend most of the rate on bytes that are dropped.
 type window int64
 
 // limit lowers size to the window.
