@@ -266,6 +266,12 @@ func (r *recovery) loadPartialBlock(p *Partition, f *segmentFile, out *event.Buf
 			if reason == "" {
 				return
 			}
+			if f.unresolved {
+				// The block may lie after the truncation point, where a power loss can leave anything. The scan for
+				// that point reads and verifies the batches before it.
+				f.head = nil
+				return
+			}
 			out.Hit("store/head-lost")
 			f.head = make([]byte, n)
 			// Mark only the last offset. Earlier blocks are intact, and a read will find the exact range.

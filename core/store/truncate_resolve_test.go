@@ -40,3 +40,34 @@ func TestTruncate_ScanMeetsCorruptBatch(t *testing.T) {
 		}
 	}
 }
+
+// A power loss can keep the old size of a truncated file without its old contents. Recovery must not need them.
+func TestTruncate_RecoveryIgnoresDiscardedLastBlock(t *testing.T) {
+	w := newFilledWorld(t, 6, 900)
+	w.checkpoint()
+	w.crash(false) // unlike a clean stop, this leaves the file longer than its batches
+	w.reopen()
+	tp := testTP(0)
+	batches := w.model()[tp].batches
+	last, to := batches[len(batches)-1], batches[len(batches)-1].BaseOffset()
+	if !w.flip(event.FileSegment, last, len(last)-1) {
+		t.Fatal("the batch is not in its segment")
+	}
+	w.do(op{kind: "truncate", tp: tp, to: to})
+	p := w.store.Get(tp)
+	if !p.hasUnresolvedTruncation() {
+		t.Fatal("the position of the truncation is known without a scan")
+	}
+	w.turn()
+	for !w.store.IsDurable(p) {
+		w.step()
+	}
+	w.crash(false)
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("%v: %s", state, w.store.Refusal().Text)
+	}
+	if p = w.store.Get(tp); len(p.Damaged()) > 0 || p.Log().End() != to {
+		t.Fatalf("damage %+v and end %d, want no damage and end %d", p.Damaged(), p.Log().End(), to)
+	}
+	w.verify()
+}
