@@ -38,8 +38,10 @@ func (m *Manifest) memory() int64 {
 	return int64(len(m.Segments)) * segmentSize
 }
 
-// setManifest records the manifest that p.state names, or nil if it is not known yet.
+// setManifest records the manifest that p.state names, or nil if it is not known yet. It forgets a failed load, which
+// would otherwise fail readers again once next is unloaded.
 func (p *Partition) setManifest(next *Manifest) {
+	p.reloadAt = 0
 	p.manifest = next
 	p.summary = nil
 	if next != nil {
@@ -195,8 +197,8 @@ func (p *Partition) applyLoadedManifest(get *event.ObjectRequest, result *event.
 		p.setManifest(emptyManifest())
 		return ""
 	default:
-		p.reloadAt = m.now + FailureMemory
 		p.setManifest(nil)
+		p.reloadAt = m.now + FailureMemory
 	}
 	return problem
 }

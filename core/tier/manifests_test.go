@@ -73,3 +73,25 @@ func TestManifests_RetentionAppliesWhileUnloaded(t *testing.T) {
 	}
 	r.wantUnloaded()
 }
+
+func TestManifests_FailedLoadIsForgottenAfterASuccess(t *testing.T) {
+	r := newRigWithHistory(t, 5)
+	r.fails = func(q *event.ObjectRequest) bool { return q.Key != OwnerKey }
+	r.p.Probe(0)
+	r.run(rigStep)
+	if _, a := r.p.Probe(0); a != Failed {
+		t.Fatalf("offset 0 has availability %d after the failed load, expected Failed", a)
+	}
+
+	// A task loads the manifest, which is then unloaded to make room.
+	r.fails = nil
+	r.p.beginTask()
+	r.p.loadManifest()
+	r.run(rigStep)
+	r.p.readUntil = 0
+	r.m.unloadManifests(true)
+	r.wantUnloaded()
+	if _, a := r.p.Probe(0); a != Loading {
+		t.Errorf("offset 0 has availability %d after a successful load, expected Loading", a)
+	}
+}
