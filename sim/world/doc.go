@@ -31,7 +31,7 @@
 //	        brokers stays broken while canary clients must progress; see feature_outage.go)
 //	stop    clean shutdown, then a power loss that drops all unflushed data (there must be none)
 //	rejoin  clusters only: the restarted nodes converge again; Header.NoFinalRestart skips stop and rejoin
-//	read    a final client reads every log
+//	read    a final client reads every log, once the brokers have forgotten the failed reads of the object store
 //
 // A crash happens at the injection point named by the fault's trigger, and the node's next action is not executed.
 // The disk keeps what would survive a kill or a power loss, and connections close or go silent. The node later

@@ -23,6 +23,7 @@ type objectStore struct {
 
 	failed     map[*event.ObjectResult]bool // of reads, until a shard has got them; never iterated
 	remembered []failedRead
+	lastFailed event.Time // when the last read that a fault has failed is delivered, possibly later; 0 if none
 }
 
 // failedRead is a read whose failure a broker may still report to clients.
@@ -49,6 +50,13 @@ func (s *objectStore) waiveFailedReads(n *node, ev *event.Event) {
 			w.Process(n.id), n.now() + tier.FailureMemory, w.waive(waiver.StoreFault, n.scope(waiver.Remote)),
 		})
 	}
+}
+
+// failuresForgotten reports whether every read that a fault has failed is delivered, and forgotten by its broker. A
+// request that was delayed during the faults can fail long after they have ended. The time is doubled because the
+// broker counts it on its own clock, from when its shard gets the result.
+func (s *objectStore) failuresForgotten(w *World) bool {
+	return s.lastFailed == 0 || w.now >= s.lastFailed+2*tier.FailureMemory
 }
 
 type object struct {
@@ -107,6 +115,9 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 		w.hit("world/object-lost")
 		effect = event.Never
 	}
+	if c.readsRecords() && c.result.Error != "" {
+		s.lastFailed = max(s.lastFailed, reply)
+	}
 	s.requests[s.count], c.steps = c, 1
 	w.schedule(item{at: reply, kind: dueObjectResult, a: s.count, node: n})
 	if effect != event.Never {
@@ -117,6 +128,9 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 		w.schedule(item{at: effect, kind: dueObjectEffect, a: s.count, node: n})
 	}
 }
+
+// readsRecords reports whether c reads an object that a consumer may need.
+func (c *objectCall) readsRecords() bool { return c.Op == event.ObjectGet && c.Key != tier.OwnerKey }
 
 // has reports whether c has a fault that hits one in n requests.
 func (c *objectCall) has(w *World, n int) bool {
@@ -145,8 +159,11 @@ func (n *node) dispatchObject(x *item) {
 		result.N, result.Objects = copy(c.Data, c.read), c.result.Objects
 	}
 	corrupt := result.N > 0 && c.has(w, w.plan.Header.Tier.Corrupt)
-	if c.Op == event.ObjectGet && c.Key != tier.OwnerKey && (corrupt || result.Error != "") {
+	if c.readsRecords() && (corrupt || result.Error != "") {
 		w.store.failed[&result] = true
+		if corrupt {
+			w.store.lastFailed = max(w.store.lastFailed, w.now)
+		}
 	}
 	if corrupt {
 		w.hit("world/object-corrupted")
