@@ -70,5 +70,6 @@ func (dw *directWriter) prepareOversized(p *Partition, size, maxTimestamp int64,
 	p.markBusy(f)
 	dw.segments.enqueue(p)
 	dw.segments.advance(out)
+	dw.readCache.evict(out) // it retains the buffers of the writes just started
 	return AwaitSegment
 }

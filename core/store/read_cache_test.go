@@ -231,3 +231,23 @@ func TestReadCache_ScanKeepsRereadRange(t *testing.T) {
 		t.Error("the scan fitted in the cache")
 	}
 }
+
+// A follower prepares an oversized batch after the store's turn has ended, so no later call enforces the limit.
+func TestReadCache_StaysWithinItsLimitWhilePreparingAnOversizedBatch(t *testing.T) {
+	const cacheBytes = 1 << 10
+	w := newColdWorld(t, 3, cacheBytes)
+	w.store.cfg.LargestBatch, w.store.cfg.WriteBehind = 2<<20, 1<<20
+	for range 4 {
+		w.appendAndFlush(3000)
+	}
+	p := w.store.Get(testTP(0))
+	f := p.active()
+	f.wantsDirect = true
+	before := f.submitted
+	if a := w.store.PrepareAppend(w.now, p, 1<<20, 0, &w.out); a != AwaitSegment || f.submitted == before {
+		t.Fatalf("got admission %d and %d submitted bytes, want a roll that writes the segment", a, f.submitted-before)
+	}
+	if size := w.store.CacheStats().Bytes; size > cacheBytes {
+		t.Errorf("the cache holds %d bytes, want at most %d", size, cacheBytes)
+	}
+}
