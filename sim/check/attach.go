@@ -151,9 +151,15 @@ func attachIdempotence(*run) world.Hooks {
 		},
 		OnReply: onReplyTo(func(w *world.World, node int, req *event.Produce, reply *event.ProduceReply) violation {
 			c.now = w.Event()
-			return c.onReply(req, reply, func(p *event.ProducePartition, f violation, lost waiver.Scope) bool {
+			return c.onReply(req, reply, func(p *event.ProducePartition, f violation, lost []waiver.Scope) bool {
 				t := topicOn(w, node, p.Name, p.ID)
-				return t != nil && report(w, f, lost.In(t.TP(p.Partition)))
+				if t == nil {
+					return false
+				}
+				for i := range lost {
+					lost[i] = lost[i].In(t.TP(p.Partition))
+				}
+				return report(w, f, lost...)
 			})
 		}),
 	}

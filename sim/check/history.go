@@ -115,22 +115,64 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 			on = c.markFollowerReads(on)
 		}
 		lost := lostOnlyCopy(p, &topic)
+		var restarted []waiver.Scope // A log that restarts at the end of remote storage has no producer state.
+		if i > 0 && topic.Tiered != nil {
+			restarted = append(restarted, waiver.Of(waiver.Records).In(p.TP))
+		}
+		on, destroyed := c.withoutDestroyedOriginals(p, on, restarted)
 		for _, v := range direct.Check(on, opt).Violations {
 			var scopes []waiver.Scope
 			switch {
-			case v.Invariant == property.Idempotence && i > 0 && topic.Tiered != nil:
-				// A log that restarts at the end of remote storage has no producer state.
-				scopes = append(scopes, waiver.Of(waiver.Records).In(p.TP))
+			case v.Invariant == property.Idempotence:
+				scopes = restarted
 			case slices.Contains(staleReads, v.Invariant):
 				scopes = lost
 			}
 			c.report(violation{v.Invariant, v.Detail()}, scopes...)
 		}
 		if c.search && !lossReported {
-			c.checkLinearizable(on, leaderChanged, lost...)
+			c.checkLinearizable(on, leaderChanged, slices.Concat(lost, destroyed)...)
 		}
 	}
 	return final.complete || lossReported
+}
+
+// withoutDestroyedOriginals reports each retried idempotent record that was stored again although its original had been
+// read. Damage that destroyed the original explains that, provided that its offset was deleted (see lossesOfOriginal),
+// and so do the given scopes. It returns ops without the reads of such originals, and the scopes of that damage.
+func (c *historyChecker) withoutDestroyedOriginals(
+	p *ledger.Partition, ops []*history.Op, scopes []waiver.Scope,
+) (kept []*history.Op, destroyed []waiver.Scope) {
+	retried, last := map[history.Value]*history.Op{}, map[history.Value]int64{} // never iterated
+	for _, op := range ops {
+		for i, v := range op.Values {
+			if op.Kind == history.Produce && op.PID >= 0 && op.Attempts > 1 {
+				retried[v] = op
+			}
+			if op.Acked() {
+				last[v] = max(last[v], op.Offset+int64(i))
+			}
+		}
+		for _, r := range op.Records {
+			last[r.Value] = max(last[r.Value], r.Offset)
+		}
+	}
+	isDestroyed := func(r history.Record) bool {
+		write := retried[r.Value]
+		if write == nil || r.Offset >= min(last[r.Value], p.Trimmed) {
+			return false
+		}
+		damage := waiver.Of(waiver.Damage).In(p.TP).Offsets(r.Offset, r.Offset+1).During(write.Invoke, waiver.Unbounded)
+		destroyed = append(destroyed, damage)
+		return c.report(violated(property.Idempotence, "%s: %v is at offsets %d and %d, expected it once; in %s", p,
+			r.Value, r.Offset, last[r.Value], write), append(slices.Clip(scopes), damage)...)
+	}
+	for _, op := range ops {
+		if !slices.ContainsFunc(op.Records, isDestroyed) {
+			kept = append(kept, op)
+		}
+	}
+	return kept, destroyed
 }
 
 // finalProgress is how far the final reader got in one partition.

@@ -255,3 +255,28 @@ func TestDamageRuns_LeaveDataToCheck(t *testing.T) {
 		t.Errorf("%d of %d runs left no data to check, want at most two thirds", vacuous, damaged)
 	}
 }
+
+func TestHistoryChecker_AcceptsASecondCopyOnlyOfADestroyedAndDeletedRecord(t *testing.T) {
+	write := produceOp(1, 10, 1)
+	write.PID, write.Attempts, write.Return = 7, 2, 30
+	read := &history.Op{
+		Kind: history.Fetch, Topic: "t", TopicID: tID, Invoke: 12, Return: 13, Outcome: history.OK, HighWatermark: 1,
+		Records: []history.Record{{Offset: 0, Value: write.Values[0]}},
+	}
+	for name, tt := range map[string]struct {
+		damagedFrom, trimmed int64
+		want                 property.Name
+	}{
+		"destroyed and deleted": {0, 1, ""},
+		"only destroyed":        {0, 0, property.Idempotence},
+		"only deleted":          {1, 1, property.Idempotence},
+	} {
+		var got violation
+		c := newHistoryChecker(recordFirst(&got, waiver.Of(waiver.Damage).Offsets(tt.damagedFrom, waiver.Unbounded)))
+		c.partitions[0].Trimmed = tt.trimmed
+		c.checkPartition(partitionKey{"t", 0}, []*history.Op{write, read})
+		if got.invariant != tt.want {
+			t.Errorf("%s: got %v, want a violation of %q", name, got, tt.want)
+		}
+	}
+}

@@ -88,9 +88,9 @@ func (w *idempotenceChecker) onDeleteTopics(req *event.DeleteTopics) {
 }
 
 // onReply checks the response to a request that was passed to onProduce. If a batch has moved, it passes the violation
-// to moved, with the records that an unclean election would have to have replaced. moved reports whether it was waived.
+// to moved, with the losses that would explain it. moved reports whether it was waived.
 func (w *idempotenceChecker) onReply(
-	req *event.Produce, resp *event.ProduceReply, moved func(*event.ProducePartition, violation, waiver.Scope) bool,
+	req *event.Produce, resp *event.ProduceReply, moved func(*event.ProducePartition, violation, []waiver.Scope) bool,
 ) violation {
 	for i := range min(len(req.Partitions), len(resp.Partitions)) {
 		key, b, ok := producerOf(&req.Partitions[i])
@@ -104,7 +104,7 @@ func (w *idempotenceChecker) onReply(
 			if prev == nil {
 				return f
 			}
-			lost := waiver.Of(waiver.Records).Offsets(0, max(prev.base, this.base)+1).During(prev.at, w.now)
+			lost := lossesOfOriginal(*prev, this, resp.Partitions[i].LogStart)
 			if slices.Contains(w.deleted, key.topic) {
 				s.acked = []ackedBatch{this} // The earlier acknowledgements may belong to a deleted topic.
 			} else if moved != nil && moved(&req.Partitions[i], f, lost) {
@@ -115,6 +115,15 @@ func (w *idempotenceChecker) onReply(
 		}
 	}
 	return violation{}
+}
+
+// lossesOfOriginal returns the losses after which no replica knows the original of a retried batch: an unclean election
+// has replaced it, or it was destroyed and its offsets were then deleted. Until that deletion, a damaged log must
+// reject the retry (ADR 0006).
+func lossesOfOriginal(original, retry ackedBatch, logStart int64) []waiver.Scope {
+	replaced := waiver.Of(waiver.Records).Offsets(0, max(original.base, retry.base)+1)
+	destroyed := waiver.Of(waiver.Damage).Offsets(original.base, min(original.base+int64(original.count), logStart))
+	return []waiver.Scope{replaced.During(original.at, retry.at), destroyed.During(original.at, retry.at)}
 }
 
 // check checks the response for one batch. If that has moved, it also returns the earlier acknowledgement.

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // batch returns a single-record batch whose value is label.
@@ -92,5 +93,27 @@ func TestIdempotenceChecker_IgnoresAcksZero(t *testing.T) {
 	w.onProduce(req)
 	if f := w.onReply(req, produceReply(0, -1), nil); f != (violation{}) {
 		t.Fatal(f)
+	}
+}
+
+func TestLossesOfOriginal_DamageMustHaveDestroyedItAndBeenDeleted(t *testing.T) {
+	original, retry := ackedBatch{count: 2, base: 4, at: 100}, ackedBatch{count: 2, base: 9, at: 200}
+	for name, c := range map[string]struct {
+		damagedFrom, logStart int64
+		repairedAt            uint64
+		want                  bool
+	}{
+		"destroyed and deleted":     {4, 6, 150, true},
+		"not deleted":               {4, 4, 150, false},
+		"unknown log start":         {4, -1, 150, false},
+		"only later batches":        {6, 9, 150, false},
+		"repaired before the batch": {0, 9, 99, false},
+	} {
+		var set waiver.Set
+		set.Issue(waiver.Damaged, waiver.Of(waiver.Damage).Offsets(c.damagedFrom, waiver.Unbounded), 50).
+			Close(c.repairedAt)
+		if got := set.Match(lossesOfOriginal(original, retry, c.logStart)...); got != c.want {
+			t.Errorf("%s: waived is %t, want %t", name, got, c.want)
+		}
 	}
 }
