@@ -58,7 +58,8 @@ func (f shadowFeed) complete(response event.Body) {
 	case *event.ShardData:
 		f.shadow.Replay(r.Results[0].Records...)
 	case *event.ShardProduced:
-		if slices.ContainsFunc(r.Results, func(p event.ProducePartitionReply) bool { return p.Code != event.CodeNone }) {
+		failed := func(p event.ProducePartitionReply) bool { return p.Code != event.CodeNone }
+		if slices.ContainsFunc(r.Results, failed) {
 			return // The coordinator sends all of the batches again.
 		}
 		for i := range f.written {

@@ -54,9 +54,9 @@ func (s *objectStore) waiveFailedReads(n *node, ev *event.Event) {
 
 // failuresForgotten reports whether every read that a fault has failed is delivered, and forgotten by its broker. A
 // request that was delayed during the faults can fail long after they have ended. The time is doubled because the
-// broker counts it on its own clock, from when its shard gets the result.
+// broker counts it on its own clock, from when its shard gets the result. A final restart clears the failures at once.
 func (s *objectStore) failuresForgotten(w *World) bool {
-	return s.lastFailed == 0 || w.now >= s.lastFailed+2*tier.FailureMemory
+	return !w.plan.Header.NoFinalRestart || s.lastFailed == 0 || w.now >= s.lastFailed+2*tier.FailureMemory
 }
 
 type object struct {

@@ -48,8 +48,7 @@ func (w *World) advancePhase() {
 	case phaseHeal:
 		w.checkElection()
 		if w.clientsDone() && w.checkConverged() && !w.startUncleanElections() && w.featuresConverged() &&
-			// Unless a restart clears it, a broker reports a failed object read for a while, even to the final reader.
-			(!w.plan.Header.NoFinalRestart || w.store.failuresForgotten(w)) {
+			w.store.failuresForgotten(w) {
 			if w.hooks.OnHealed != nil && len(w.nodes) > 1 {
 				w.hooks.OnHealed(w)
 			}
