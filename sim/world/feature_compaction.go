@@ -18,6 +18,7 @@ type compactionFeature struct {
 	lag     string     // what the last check found
 	since   event.Time // first check that found it
 	checkAt event.Time // next check
+	cleaned int64      // the largest result of cleanOffsets so far
 }
 
 // compactionLimit is how long a pass may be due in a healthy cluster.
@@ -45,10 +46,29 @@ func (f *compactionFeature) pending(w *World) string {
 		f.lag = lag
 		f.since = w.now
 	}
+	if f.lag != "" && w.cleanOffsets() > f.cleaned {
+		// A small key map covers a few offsets in each pass, so the time to finish has no bound of its own. The logs
+		// are finite, and compactionLimit bounds each pass.
+		f.cleaned = w.cleanOffsets()
+		w.restartPhaseLimits()
+	}
 	if f.lag != "" && w.now > max(w.healthySince, f.since)+compactionLimit {
 		w.Fail(property.CompactionProgress, f.lag)
 	}
 	return f.lag
+}
+
+// cleanOffsets returns the sum of the clean offsets of all running replicas.
+func (w *World) cleanOffsets() (sum int64) {
+	for id, n := range w.nodes {
+		if !n.up || n.halted != 0 {
+			continue
+		}
+		for held := range w.Replicas(id) {
+			sum += held.Log.Compaction().Clean
+		}
+	}
+	return sum
 }
 
 // describeCompactionLag describes a replica of the plan's topics that needs a pass, or returns "".
