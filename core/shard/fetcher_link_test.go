@@ -26,7 +26,8 @@ func TestFetcher_AsksForLessOnSlowNetwork(t *testing.T) {
 				smallest = min(smallest, l.body.(*event.ReplicaFetch).MaxBytes)
 			}
 		}
-		if limited, want := smallest < fetchMaxBytes, 2*latency >= slowResponse; limited != want || log.End() < batches {
+		limited, want := smallest < fetchMaxBytes, 2*latency >= slowResponse
+		if limited != want || log.End() < batches {
 			t.Errorf("latency %v: copied %d of %d batches, and the smallest request was for %d bytes; want a limit: %t",
 				latency, log.End(), batches, smallest, want)
 		}

@@ -59,6 +59,7 @@ type view struct {
 	hw      int64
 	replica *replica.Replica
 	branch  *ledger.Branch // on which its records are committed
+	damaged bool
 }
 
 func newReplicaChecker() *replicaChecker {
@@ -86,7 +87,7 @@ func (r *replicaChecker) checkMismatches(w *world.World, node int) {
 func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.ReplicaView) {
 	p, prev := s.Partition, r.views[s]
 	branch := cmp.Or(p.BranchWith(s.Path.Below(s.HW)), p.BranchAt(s.Epoch))
-	got := view{w.Process(int(s.Node)), p.TP, s.Epoch, s.Role == replica.Leader, s.HW, held.Replica, branch}
+	got := view{w.Process(int(s.Node)), p.TP, s.Epoch, s.Role == replica.Leader, s.HW, held.Replica, branch, s.Damaged}
 	r.views[s] = got
 	checkComplete(w, s)
 	if prev.process != got.process {
@@ -113,6 +114,9 @@ func (r *replicaChecker) check(w *world.World, s *ledger.Replica, held *shard.Re
 	scopes := []waiver.Scope{waiver.Of(waiver.Records).In(p.TP).During(w.Event(), w.Event())}
 	if replaced {
 		scopes = append(scopes, waiver.Of(waiver.Files).On(s.Node).In(p.TP))
+	}
+	if replaced && prev.damaged { // A failed sync drops the dirty data of other stores too, which they then repair.
+		scopes = append(scopes, waiver.Of(waiver.Disk).On(s.Node))
 	}
 	report(w, f, scopes...)
 }

@@ -77,11 +77,14 @@ func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
 func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
 	w := &World{plan: &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "a", Replicas: 3, MinInsync: 2}}}}}
 	topic, p := &metadata.Topic{Name: "a"}, &metadata.Partition{Replicas: []event.NodeID{0, 1, 2}}
-	wiped, corrupt := &node{wiped: true}, &node{corruptions: []corruption{{}}}
+	wiped, corrupt, failed := &node{wiped: true}, &node{corruptions: []corruption{{}}}, &node{hadWriteError: true}
 	for i, tc := range []struct {
 		nodes []*node
 		want  bool
-	}{{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true}} {
+	}{
+		{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true},
+		{[]*node{failed, failed, {}}, false}, {[]*node{wiped, failed, {}}, true},
+	} {
 		w.nodes = tc.nodes
 		if w.mayLose(topic, p) != tc.want {
 			t.Errorf("case %d: want %v", i, tc.want)

@@ -175,13 +175,15 @@ func (w *World) Replica(n event.NodeID, tp event.TP) (held shard.ReplicaView, ok
 
 // mayLose reports whether wiped disks or unrepairable damage explain why a partition has no leader.
 //
-// If one replica was wiped, corrupted replicas count as lost too. A wiped broker stays in the ISR until the
-// controller notices, and replicas that detect corruption in the meantime leave it as the only member. The partition
+// If one replica was wiped, those with corruption or a write error count as lost too. A wiped broker stays in the ISR
+// until the controller notices, and replicas that resign in the meantime leave it as the only member. The partition
 // then has no leader even though the data may still exist.
 func (w *World) mayLose(t *metadata.Topic, p *metadata.Partition) bool {
 	tp := t.TP(p.Number)
 	anyWiped := slices.ContainsFunc(p.Replicas, func(n event.NodeID) bool { return w.nodes[n].wiped })
-	gone := func(node int) bool { return w.nodes[node].wiped || anyWiped && w.wasCorrupted(node, tp) }
+	gone := func(node int) bool {
+		return w.nodes[node].wiped || anyWiped && (w.wasCorrupted(node, tp) || w.nodes[node].hadWriteError)
+	}
 	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.isDamaged(tp)
 }
 
