@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -239,6 +240,18 @@ func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
 	}
 }
 
+// lowestOffset returns the lowest base offset among the entries of tp in the block. That is not the first entry's if
+// the log was truncated or replaced within the frame.
+func (b *badBlock) lowestOffset(tp event.TP) int64 {
+	lowest := int64(math.MaxInt64)
+	for i := range b.entries {
+		if e := &b.entries[i]; e.TP == tp {
+			lowest = min(lowest, e.Base)
+		}
+	}
+	return lowest
+}
+
 // checkDamaged recovers d and compares the result with that of the intact copy.
 func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 	s := t.open(d)
@@ -270,7 +283,7 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 					bad.text, want.TP(), end))
 			}
 		case hit >= 0 && len(got.Damaged()) > 0:
-			from := min(bad.entries[hit].Base, want.Log().End()) // an earlier write may be torn in both copies
+			from := min(bad.lowestOffset(want.TP()), want.Log().End()) // an earlier write may be torn in both copies
 			if got.Log().End() < want.Log().End() || got.Damaged()[0].From < from {
 				text = fmt.Sprintf("log ends at %d with damage %+v, expected end %d and no damage before the block",
 					got.Log().End(), got.Damaged(), want.Log().End())

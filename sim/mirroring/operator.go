@@ -30,6 +30,7 @@ type operator struct {
 	moved   event.UUID      // the target's topic in which movedGroup has committed
 	reached map[place]int64 // the source's ends when the promotion was first requested; never iterated
 	deleted map[place]int64 // the offsets below which no replica of the source had records then; never iterated
+	image   *metadata.Image // of the source then
 }
 
 func (o *operator) play() {
@@ -94,6 +95,7 @@ func (o *operator) setState(state string) {
 	if state == metadata.MirrorPromoting && o.reached == nil {
 		o.reached = o.sourceEnds()
 		o.deleted = o.sourceStarts()
+		o.image = o.source.LatestImage()
 	}
 	o.state = state
 	o.configureMirror(metadata.MirrorState, state)

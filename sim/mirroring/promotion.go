@@ -122,6 +122,7 @@ func (o *operator) checkRecords(settled bool) {
 	copies := o.places(o.target)
 	for _, at := range o.places(o.source) {
 		want, existed := o.reached[at]
+		existed = existed && o.image.TopicNamed(at.topic).ID == o.source.topic(at.topic).ID // not another of that name
 		if !existed || !settled && (want == 0 || o.plan.Header.TopicNamed(at.topic).Name == "") {
 			continue
 		}
