@@ -66,7 +66,8 @@ func TestTruncate_RecoveryIgnoresDiscardedLastBlock(t *testing.T) {
 	if state := w.reopen(); state != Ready {
 		t.Fatalf("%v: %s", state, w.store.Refusal().Text)
 	}
-	if p = w.store.Get(tp); len(p.Damaged()) > 0 || p.Log().End() != to {
+	p = w.store.Get(tp)
+	if len(p.Damaged()) > 0 || p.Log().End() != to {
 		t.Fatalf("damage %+v and end %d, want no damage and end %d", p.Damaged(), p.Log().End(), to)
 	}
 	w.verify()
