@@ -24,6 +24,7 @@ const (
 	Disk                         // a disk has failed an operation or changed a file, even if no data is lost
 	Clock                        // the wall clock has jumped or stood still
 	Remote                       // the broker has failed to read an object, or remembers that it has
+	Writes                       // a disk has failed a write or a sync, so its replicas resign from the ISR and ELR
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.

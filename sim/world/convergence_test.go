@@ -9,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // withoutOps returns a fault-free plan of three brokers and no client operations.
@@ -77,17 +78,22 @@ func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
 func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
 	w := &World{plan: &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "a", Replicas: 3, MinInsync: 2}}}}}
 	topic, p := &metadata.Topic{Name: "a"}, &metadata.Partition{Replicas: []event.NodeID{0, 1, 2}}
-	wiped, corrupt, failed := &node{wiped: true}, &node{corruptions: []corruption{{}}}, &node{hadWriteError: true}
+	wiped, corrupt := &node{wiped: true}, &node{corruptions: []corruption{{}}}
 	for i, tc := range []struct {
 		nodes []*node
 		want  bool
-	}{
-		{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true},
-		{[]*node{failed, failed, {}}, false}, {[]*node{wiped, failed, {}}, true},
-	} {
+	}{{[]*node{wiped, {}, {}}, false}, {[]*node{corrupt, corrupt, {}}, false}, {[]*node{wiped, corrupt, {}}, true}} {
 		w.nodes = tc.nodes
 		if w.mayLose(topic, p) != tc.want {
 			t.Errorf("case %d: want %v", i, tc.want)
+		}
+	}
+
+	w.waivers.Issue(waiver.DiskFault, waiver.Of(waiver.Writes).On(1), 0)
+	for _, first := range []*node{{}, wiped} {
+		w.nodes = []*node{first, {}, {}}
+		if got := w.mayLose(topic, p); got != first.wiped {
+			t.Errorf("with a write error on another replica: got %t, want %t", got, first.wiped)
 		}
 	}
 }

@@ -45,7 +45,6 @@ type node struct {
 	blocks           []linkBlock  // likewise
 	pausedUntil      event.Time   // end of a whole-process pause
 	wiped            bool         // the disk was replaced with an empty one at some point
-	hadWriteError    bool         // a write or a sync has failed at some point, other than for lack of space
 	swapped          *node        // the node whose disk this one has; nil normally
 	diskTime         fault.Rand
 	heap             *heap

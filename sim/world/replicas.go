@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // catchUpDeadline is how long replicas may take, without faults or writes, to get in sync or at least make progress
@@ -182,7 +183,8 @@ func (w *World) mayLose(t *metadata.Topic, p *metadata.Partition) bool {
 	tp := t.TP(p.Number)
 	anyWiped := slices.ContainsFunc(p.Replicas, func(n event.NodeID) bool { return w.nodes[n].wiped })
 	gone := func(node int) bool {
-		return w.nodes[node].wiped || anyWiped && (w.wasCorrupted(node, tp) || w.nodes[node].hadWriteError)
+		writeError := waiver.Of(waiver.Writes).On(event.NodeID(node))
+		return w.nodes[node].wiped || anyWiped && (w.wasCorrupted(node, tp) || w.waivers.Covers(writeError))
 	}
 	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.isDamaged(tp)
 }

@@ -36,8 +36,7 @@ func (n *node) waiveFault(f *fault.Fault) {
 		// The waiver covers only the change. Checkers ask whether one lies between the two readings that they compare.
 		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock)).Close(n.w.event)
 	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFailDisk:
-		n.hadWriteError = true
-		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk|waiver.Writes))
 	case fault.DoFull, fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError,
 		fault.DoTruncate, fault.DoDeleteFile, fault.DoRestore:
 		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
