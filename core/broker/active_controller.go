@@ -279,7 +279,16 @@ func (mm *metadataManager) decideOne(
 	if reply == nil {
 		invariant.Violated("K-3: no controller handler for %T", q.body)
 	}
+	if o, ok := out.Observer.(DecisionObserver); ok {
+		o.Decided(im, q.body, records, reply)
+	}
 	return records, reply
+}
+
+// DecisionObserver is an event.Observer that also sees the decisions of the controller.
+type DecisionObserver interface {
+	// Decided is called when the controller has decided a request that depends only on im. It will append records.
+	Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body)
 }
 
 // commitRound appends the open round's remaining batches, and sends its responses once the image includes them all.

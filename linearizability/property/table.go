@@ -151,18 +151,23 @@ const (
 	TieredOffsets     Name = "tiered-offsets"
 
 	// Mirroring.
-	MirrorPrefix      Name = "mirror-prefix"
-	MirrorSkips       Name = "mirror-skips"
-	MirrorTombstones  Name = "mirror-tombstones"
-	MirrorReadOnly    Name = "mirror-read-only"
-	MirrorOffsets     Name = "mirror-offsets"
-	PromotionComplete Name = "promotion-complete"
-	PromotionQuiet    Name = "promotion-quiet"
-	PromotionWritable Name = "promotion-writable"
-	MirrorSteps       Name = "mirror-steps"
-	MirrorProgress    Name = "mirror-progress"
-	FailbackExact     Name = "failback-exact"
-	FailbackConverges Name = "failback-converges"
+	MirrorPrefix         Name = "mirror-prefix"
+	MirrorSkips          Name = "mirror-skips"
+	MirrorTombstones     Name = "mirror-tombstones"
+	MirrorReadOnly       Name = "mirror-read-only"
+	MirrorOffsets        Name = "mirror-offsets"
+	PromotionComplete    Name = "promotion-complete"
+	PromotionQuiet       Name = "promotion-quiet"
+	PromotionWritable    Name = "promotion-writable"
+	MirrorSteps          Name = "mirror-steps"
+	MirrorRate           Name = "mirror-rate"
+	MirrorStatus         Name = "mirror-status"
+	MirrorRounds         Name = "mirror-rounds"
+	MirrorAdministration Name = "mirror-administration"
+	MirrorPermissions    Name = "mirror-permissions"
+	MirrorProgress       Name = "mirror-progress"
+	FailbackExact        Name = "failback-exact"
+	FailbackConverges    Name = "failback-converges"
 
 	// The run as a whole.
 	Liveness        Name = "liveness"
@@ -509,9 +514,10 @@ var table = []Property{
 	{Name: MirrorTombstones, Was: "O142", KillsMutants: true,
 		Statement: "A copy has the tombstone of each deleted value that it holds, and the marker of each transaction."},
 	{Name: MirrorReadOnly, Was: "O143", KillsMutants: true,
-		Statement: "A mirrored topic rejects clients' writes."},
+		Statement: "A mirrored topic, its origin and the group of its mirror reject clients' changes."},
 	{Name: MirrorOffsets, Was: "O144", KillsMutants: true,
-		Statement: "A copied group offset is not beyond the copy, and does not move a local consumer back."},
+		Statement: "A copied group offset is not beyond the copy. It is stored unless it would move a local " +
+			"consumer back, a member subscribes to the topic, or the mirror has changed since it was read."},
 	{Name: PromotionComplete, Was: "O145", KillsMutants: true,
 		Statement: "After a promotion without force, the target has the source's records, offsets, partitions and " +
 			"configs, and has deleted the records that the source has."},
@@ -526,9 +532,23 @@ var table = []Property{
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
-	{Name: MirrorSteps, Class: Invariant,
-		Statement: "A mirror does not fetch while it is paused, reports only committed records as copied, and " +
-			"prepares no promotion while the source has an open transaction."},
+	{Name: MirrorSteps, Class: Invariant, KillsMutants: true,
+		Statement: "The leader of a copy fetches, appends and deletes exactly what the source's responses call for, " +
+			"as soon as that is due. It fetches nothing while the mirror is paused or the copy must stop."},
+	{Name: MirrorRate, KillsMutants: true,
+		Statement: "A broker fetches no faster than its share of a mirror's rate limit allows."},
+	{Name: MirrorStatus, KillsMutants: true,
+		Statement: "The state, end, lag, problems, notes and metrics that a mirror reports follow from the responses " +
+			"that its brokers have received."},
+	{Name: MirrorRounds, Class: Invariant, KillsMutants: true,
+		Statement: "In each refresh interval, a mirror copies the topics, partitions, configs and group offsets that " +
+			"it selects, and no others. It promotes itself exactly when it has been complete for the quiet period."},
+	{Name: MirrorAdministration, KillsMutants: true,
+		Statement: "The controller accepts exactly the valid changes of a mirror, and each raises its revision. A " +
+			"description has the mirror's configs and topics, and none of its secrets."},
+	{Name: MirrorPermissions, KillsMutants: true,
+		Statement: "Describing a mirror needs DescribeConfigs on the cluster, and changing it AlterConfigs. A " +
+			"failback, and a mirror that copies users, ACLs, quotas or schemas, also need Alter."},
 	{Name: MirrorProgress, Was: "O147", KillsMutants: true,
 		Statement: "After faults end, every partition catches up, or has stopped for a reason that the source's " +
 			"history confirms."},

@@ -22,6 +22,9 @@ type MirrorSetup struct {
 	// LateCommits is how long a group of the source keeps committing after the last promotion has been requested.
 	LateCommits event.Time     `json:"late_commits_ns,omitempty"`
 	Failback    *FailbackSetup `json:"failback,omitempty"`
+	// Second is how long a second mirror of the target runs before its operator ends it. Its source is scripted, and
+	// the seed determines what happens to it. With 0, there is none.
+	Second event.Time `json:"second_ns,omitempty"`
 }
 
 // FailbackSetup adds a third cluster, the standby, which mirrors the target and is promoted by force. At the end of the
@@ -80,6 +83,7 @@ func (h *Header) TargetHeader() Header {
 		Seed: h.Seed + 1, Label: LabelSurvive, Nodes: h.Mirror.Nodes, Shards: h.Shards, MessageDelay: h.MessageDelay,
 		Turn: h.Turn, WallMs: h.WallMs, Disk: h.Disk, Net: h.Net, PeerNet: h.Net, Store: h.Store, Cleaner: h.Cleaner,
 		MirrorTarget: true,
+		ACLs:         h.Mirror.Second > 0,
 		Level:        h.Level,
 		Topics:       []Topic{{Replicas: int16(h.Mirror.Nodes)}}, // stands for the topics that the mirror creates
 	}
@@ -124,6 +128,7 @@ func (p *Plan) AddMirror() {
 	if g.OneIn(3) {
 		h.Mirror.Failback = &FailbackSetup{PromoteAt: event.Second + drawMirrorTime(g.Seq)/2, Faults: g.Below(5)}
 	}
+	h.Mirror.Second = Pick(g.Seq, 3*event.Second, 4*event.Second, 6*event.Second)
 }
 
 // drawMirrorTime returns a time within mirrorSpan, after the clusters have started.
@@ -237,6 +242,7 @@ func (m *MirrorSetup) validate() error {
 		within("mirror.failback.promote_at_ns", 0, maxTime, failback.PromoteAt),
 		within("mirror.failback.faults", 0, 100, failback.Faults),
 		within("mirror.nodes", 1, maxNodes, m.Nodes),
+		within("mirror.second_ns", 0, 60*event.Second, m.Second),
 		within("mirror.late_commits_ns", 0, 10*event.Second, m.LateCommits),
 	)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -34,7 +35,7 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 		return
 	}
 	t := c.target.LatestImage().Topic(tp.Topic)
-	if t == nil || metadata.InternalTopic(t.Name) {
+	if t == nil || metadata.InternalTopic(t.Name) || strings.HasPrefix(t.Name, firstTopic) {
 		return
 	}
 	at := place{t.Name, tp.Partition}

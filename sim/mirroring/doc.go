@@ -16,7 +16,12 @@
 // With fault.FailbackSetup, a third cluster mirrors the target and is promoted by force, so that the two diverge. At
 // the end, the target fails back from it under further faults (failback.go).
 //
-// steps.go checks the requests and checkpoints of the mirror managers as they are sent.
+// With fault.MirrorSetup.Second, the target has a second mirror, whose source is a table in memory
+// (scripted_source.go). Its operator changes its patterns, rate and state at random, and finally deletes it, while
+// clients join its groups, change its topics and send invalid or unauthorized requests (second.go). The first mirror
+// avoids all of that, so that its copies can be compared with the source's history.
+//
+// Package model checks every step of all mirrors, in the target and the standby.
 //
 // A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
 //

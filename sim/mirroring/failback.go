@@ -12,6 +12,7 @@ import (
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/mirroring/model"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -36,7 +37,7 @@ func newStandby(r *run, opt world.Options) *standby {
 	h.Seed, h.Mirror = h.Seed+1, &fault.MirrorSetup{Nodes: 1}
 	h = h.TargetHeader()
 	cfg := world.ExternalConfig{
-		Header: &h, WallMs: h.WallMs, Lenient: opt.Lenient,
+		Header: &h, WallMs: h.WallMs, Lenient: opt.Lenient, Hooks: model.Hooks(1),
 		CallMirror: func(call *event.MirrorCall, respond func(*event.MirrorResult)) {
 			r.execute(s.cluster, r.target, call, respond)
 		},

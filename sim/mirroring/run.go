@@ -16,6 +16,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mirroring/model"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -31,8 +32,9 @@ type run struct {
 	rand           *rand.Rand
 	now            event.Time
 	source, target *cluster
-	standby        *standby   // nil unless the plan has a failback
-	began          event.Time // the target's clock when the source's was 0
+	standby        *standby        // nil unless the plan has a failback
+	scripted       *scriptedSource // nil unless the plan has a second mirror
+	began          event.Time      // the target's clock when the source's was 0
 	actors         []*actor
 	history        *history
 	filled         map[event.TP]int64 // the end of the deleted offsets that a copy has skipped; never iterated
@@ -61,8 +63,8 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	r.faults = newInjector(r)
 	r.filled, r.deleting = map[event.TP]int64{}, map[string]bool{}
 	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
-	steps := &stepChecker{run: r}
-	r.target = r.newTarget(opt, targetHooks.Then(world.Hooks{Observer: gaps}).Then(steps.hooks()))
+	hooks := world.Combine(targetHooks, world.Hooks{Observer: gaps}, model.Hooks(p.Header.Mirror.Nodes))
+	r.target = r.newTarget(opt, hooks)
 	r.began = r.target.Now()
 	if p.Header.Mirror.Failback != nil {
 		r.standby = newStandby(r, opt)
@@ -104,6 +106,9 @@ func (r *run) newTarget(opt world.Options, hooks world.Hooks) *cluster {
 func (r *run) Start(source *world.External) {
 	r.source = &cluster{External: source, brokers: r.plan.Header.NodeCount()}
 	r.faults.start()
+	if r.plan.Header.Mirror.Second > 0 {
+		r.startSecond()
+	}
 	if r.standby != nil {
 		r.spawn(r.standby.follow)
 	}
@@ -227,6 +232,13 @@ func (a *actor) retry(checker property.Name, try func() (obstacle string)) {
 
 // exchange sends req on a new connection, and returns the response or nil. dial is Dial or DialInternal.
 func (a *actor) exchange(dial func(int, func()) *world.Conn, node int, req kmsg.Request) kmsg.Response {
+	return a.exchangeAs("", dial, node, req)
+}
+
+// exchangeAs is exchange with a client ID, unless that is "".
+func (a *actor) exchangeAs(
+	client string, dial func(int, func()) *world.Conn, node int, req kmsg.Request,
+) kmsg.Response {
 	arrived := true
 	var conn *world.Conn
 	if node >= 0 {
@@ -239,7 +251,11 @@ func (a *actor) exchange(dial func(int, func()) *world.Conn, node int, req kmsg.
 	defer conn.Close()
 	api, _ := kafka.Lookup(kafka.Key(req.Key()))
 	req.SetVersion(min(api.Max, protocol.MaxVersion(req.Key())))
-	out, in := kmsg.NewRequestFormatter().AppendRequest(nil, req, 0), []byte(nil)
+	formatter := kmsg.NewRequestFormatter()
+	if client != "" {
+		formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(client))
+	}
+	out, in := formatter.AppendRequest(nil, req, 0), []byte(nil)
 	conn.Send(out) // requests are smaller than the buffer
 	complete := func() bool { return len(in) >= 4 && len(in)-4 >= int(binary.BigEndian.Uint32(in)) }
 	deadline := a.now + requestTimeout
@@ -297,11 +313,14 @@ func (a *actor) coordinator(c *cluster, group string) int {
 
 // callMirror executes a request of a target broker, as server/mirror does.
 func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResult)) {
-	source := r.source
-	if call.Mirror == failbackName {
-		source = r.standby.cluster
+	switch call.Mirror {
+	case secondName:
+		r.scripted.call(call, respond)
+	case failbackName:
+		r.execute(r.target, r.standby.cluster, call, respond)
+	default:
+		r.execute(r.target, r.source, call, respond)
 	}
-	r.execute(r.target, source, call, respond)
 }
 
 // execute sends a request of a broker of cluster own to that cluster or to the source of its mirror.

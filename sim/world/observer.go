@@ -1,6 +1,10 @@
 package world
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+)
 
 // NopObserver is an event.Observer that does nothing. A checker embeds it and overrides the methods that it needs.
 type NopObserver struct{}
@@ -75,6 +79,15 @@ func (l *observerList) Expiring(tp event.TP, start int64) {
 func (l *observerList) Applying(batch []byte) {
 	for _, o := range *l {
 		o.Applying(batch)
+	}
+}
+
+// Decided implements broker.DecisionObserver.
+func (l *observerList) Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body) {
+	for _, o := range *l {
+		if decisions, ok := o.(broker.DecisionObserver); ok {
+			decisions.Decided(im, request, records, reply)
+		}
 	}
 }
 
