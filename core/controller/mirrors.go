@@ -154,7 +154,8 @@ func checkCopy(m *metadata.Mirror) *rejection {
 
 // deleteMirror refuses to make topics writable as a side effect.
 func deleteMirror(im *metadata.Image, m *metadata.Mirror, a *configChange) ([]metadata.Record, *rejection) {
-	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted {
+	// A mirror that does not exist has the ID 0, like the origin of a topic that was promoted on its own.
+	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted && m.ID != 0 {
 		return nil, reject(event.CodePolicyViolation,
 			"Mirror %q still writes %d topic(s). Promote it first, or pause it and delete them.", m.Name, n)
 	}

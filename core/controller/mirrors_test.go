@@ -42,6 +42,17 @@ func withMirror(t *testing.T) (*metadata.Image, metadata.Mirror) {
 	return im, m
 }
 
+func TestAlterMirror_DeletesTwiceAfterATopicWasPromotedAlone(t *testing.T) {
+	im, _ := withMirror(t)
+	for i, key := range []string{"topic.t", "state", "state"} {
+		var reason string
+		im, reason = changeMirror(im, "m", unset(key))
+		if reason != "" {
+			t.Fatalf("request %d, which deletes %s: %s", i+1, key, reason)
+		}
+	}
+}
+
 func TestAlterMirror_Rejects(t *testing.T) {
 	im, m := withMirror(t)
 	for _, c := range []struct {

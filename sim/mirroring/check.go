@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -35,7 +34,7 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 		return
 	}
 	t := c.target.LatestImage().Topic(tp.Topic)
-	if t == nil || metadata.InternalTopic(t.Name) || strings.HasPrefix(t.Name, firstTopic) {
+	if t == nil || metadata.InternalTopic(t.Name) || isScripted(t.Name) {
 		return
 	}
 	at := place{t.Name, tp.Partition}

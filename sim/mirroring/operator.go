@@ -140,7 +140,8 @@ func (a *actor) awaitOpenTransaction(c *cluster) {
 	a.await(func() bool {
 		for node := range c.brokers {
 			for held := range c.Replicas(node) {
-				if end := held.Log.End(); held.Producers().LastStable(end) < end {
+				if end := held.Log.End(); held.Producers().LastStable(end) < end &&
+					!isScripted(c.Ledger().Partition(held.TP).Name) {
 					return true
 				}
 			}

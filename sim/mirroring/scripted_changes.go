@@ -3,6 +3,7 @@ package mirroring
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -17,6 +18,11 @@ const (
 	laterTopic  = "ext-later" // is created during the run
 	faultyTopic = "ext-faulty"
 )
+
+// isScripted reports whether a topic of the target has come from the scripted source.
+func isScripted(topic string) bool {
+	return strings.HasPrefix(topic, firstTopic) || topic == metadata.SchemasTopic
+}
 
 // scriptedGroups are the groups whose offsets change.
 var scriptedGroups = []string{"app", "app-2", "batch"}
@@ -52,10 +58,7 @@ func newScriptedSource(r *run, random *rand.Rand) *scriptedSource {
 	s.addTopic(secondTopic, 1)
 	s.addTopic(faultyTopic, 1).deleted = true
 	s.addTopic(laterTopic, 1).deleted = true
-	if s.oneIn(2) {
-		t := s.topic(pick(s.rand, secondTopic, laterTopic))
-		t.configs = append(t.configs, originVia("upstream"))
-	}
+	s.topic(pick(s.rand, secondTopic, laterTopic, laterTopic)).configs = []event.Config{originVia("upstream")}
 	for _, id := range scriptedGroups {
 		s.groups = append(s.groups, &scriptedGroup{ListedGroup: event.ListedGroup{ID: id, Type: "classic"}})
 	}
@@ -121,19 +124,19 @@ func (s *scriptedSource) change() {
 
 // fail makes one type of request fail for a while, or all.
 func (s *scriptedSource) fail() {
-	s.failing = pick(s.rand, "", "Metadata", "Fetch", "ListOffsets", "DescribeConfigs", "ListGroups", "OffsetFetch",
-		"MirrorCopy")
+	s.failing = pick(s.rand, "", "Metadata", "Fetch", "Fetch", "ListOffsets", "DescribeConfigs", "ListGroups",
+		"OffsetFetch", "MirrorCopy")
 	s.failingUntil = s.run.now + pick(s.rand, 300*ms, 600*ms, 600*ms, 4500*ms)
 }
 
 // write appends a batch, or ends a transaction.
 func (s *scriptedSource) write(l *scriptedLog) {
-	if len(l.open) > 0 && s.oneIn(3) {
+	if len(l.open) > 0 && s.oneIn(4) {
 		s.endTransaction(l)
 		return
 	}
 	w := record.NewBuilder()
-	if s.oneIn(3) {
+	if s.oneIn(2) {
 		w.Transactional, w.ProducerID, w.ProducerEpoch, w.BaseSequence = true, 1+s.rand.Int64N(3), 0, 0
 		if !slices.ContainsFunc(l.open, func(t openTransaction) bool { return t.producer == w.ProducerID }) {
 			l.open = append(l.open, openTransaction{w.ProducerID, l.end})
@@ -170,7 +173,7 @@ func (s *scriptedSource) changeLog() {
 	case n < 8 && len(l.batches) > 0: // Retention deletes records that the copy probably has.
 		l.start = max(l.start, pick(s.rand, l.end, pick(s.rand, l.batches...).BaseOffset()))
 	case n < 12: // It also deletes some that the copy lacks, with the markers of the open transactions.
-		l.end += 1 + s.rand.Int64N(3)
+		l.end += pick[int64](s.rand, 1, 1, 2, 3)
 		l.start, l.open = l.end, nil
 		if s.oneIn(2) {
 			s.write(l)
@@ -198,14 +201,20 @@ func (s *scriptedSource) compact(l *scriptedLog) {
 	}
 }
 
-// commit changes an offset of a group, or only its metadata.
-func (s *scriptedSource) commit() {
-	g, t := s.groups[s.rand.IntN(len(scriptedGroups))], s.anyTopic()
+func (s *scriptedSource) anyGroup() *scriptedGroup { return s.groups[s.rand.IntN(len(scriptedGroups))] }
+
+func (s *scriptedSource) commit() { s.commitIn(s.anyGroup(), s.anyTopic()) }
+
+// commitIn changes an offset of a group, or only its metadata.
+func (s *scriptedSource) commitIn(g *scriptedGroup, t *scriptedTopic) {
 	number := s.rand.IntN(len(t.partitions))
 	end := t.partitions[number].end
 	o := event.PartitionOffset{
 		Partition: int32(number), Offset: pick(s.rand, end, end, end+2, s.rand.Int64N(end+1), 0, -1),
 		Metadata: pick(s.rand, "", "a", "b"),
+	}
+	if s.oneIn(60) {
+		o.Metadata = strings.Repeat("a", 5000) // more than the target accepts
 	}
 	i := slices.IndexFunc(g.offsets, func(other event.TopicOffsets) bool { return other.Name == t.name })
 	if i < 0 {
@@ -234,11 +243,12 @@ func (s *scriptedSource) changeConfig() {
 // changeTopic creates, extends, deletes or recreates a topic.
 func (s *scriptedSource) changeTopic() {
 	switch t, later, n := s.topic(secondTopic), s.topic(laterTopic), s.rand.IntN(8); {
-	case n < 2 && later.deleted:
-		later.deleted = false
-	case n < 3 && len(t.partitions) < 2:
+	case n < 4 && later.deleted:
+		later.deleted, later.partitions = false, nil
+		s.addPartition(later)
+	case n < 2 && len(t.partitions) < 2:
 		s.addPartition(t)
-	case n < 4:
+	case n < 3:
 		t.deleted = !t.deleted
 	case n < 5 && !t.earlierID.IsZero(): // The original topic is undeleted.
 		t.id, t.earlierID = t.earlierID, t.id
@@ -274,6 +284,13 @@ func (s *scriptedSource) recover() {
 				l.elect(0)
 			}
 			l.deposed = l.leader
+		}
+	}
+	for _, g := range s.groups {
+		for _, t := range g.offsets {
+			for i := range t.Partitions {
+				t.Partitions[i].Metadata = ""
+			}
 		}
 	}
 }

@@ -26,7 +26,8 @@ type scriptedSource struct {
 	// Until failingUntil, requests whose type has the name failing get errors. All do if that is "".
 	failing      string
 	failingUntil event.Time
-	users        int // changes of its users so far
+	describedAt  event.Time // when the last response with configs arrives
+	users        int        // changes of its users so far
 }
 
 type scriptedTopic struct {
@@ -77,10 +78,14 @@ func (s *scriptedSource) call(call *event.MirrorCall, respond func(*event.Mirror
 		failing := a.now < s.failingUntil && strings.HasSuffix(fmt.Sprintf("%T", call.Request), s.failing)
 		if !failing {
 			result = &event.MirrorResult{Reply: s.reply(call, event.CodeNone)}
-		} else if _, isCopy := call.Request.(*event.MirrorCopy); !isCopy && s.oneIn(2) {
+		} else if _, isCopy := call.Request.(*event.MirrorCopy); !isCopy && !s.oneIn(3) {
 			result = &event.MirrorResult{Reply: s.reply(call, event.CodeLeaderNotAvailable)}
 		}
-		a.sleep(pick(s.rand, 5*ms, 5*ms, 10*ms, 10*ms, 20*ms, 20*ms, 40*ms, 150*ms))
+		delay := pick(s.rand, 5*ms, 5*ms, 10*ms, 10*ms, 20*ms, 20*ms, 40*ms, 150*ms)
+		if _, ok := call.Request.(*event.DescribeConfigs); ok {
+			s.describedAt = a.now + delay
+		}
+		a.sleep(delay)
 		respond(result)
 	})
 }
@@ -183,8 +188,9 @@ func (s *scriptedSource) hasNews(req *event.Fetch) bool {
 func (s *scriptedSource) fetch(p *event.FetchPartition, room int, code event.Code) event.FetchPartitionReply {
 	l, missing := s.log(p.Name, p.Partition, p.CurrentEpoch)
 	switch {
-	case code != event.CodeNone:
-		return event.FetchPartitionReply{Code: pick(s.rand, code, event.CodeThrottlingQuotaExceeded)}
+	case code != event.CodeNone: // A deposed leader may lack records.
+		code = pick(s.rand, code, event.CodeThrottlingQuotaExceeded, event.CodeOffsetOutOfRange, event.CodeNone)
+		return event.FetchPartitionReply{Code: code, Diverging: code == event.CodeNone}
 	case l == nil:
 		return event.FetchPartitionReply{Code: missing}
 	case s.topic(p.Name).id != p.ID:

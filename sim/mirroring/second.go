@@ -2,7 +2,9 @@ package mirroring
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,9 +63,13 @@ func (d *administrator) create(server string) {
 	if !d.oneIn(6) {
 		configs = append(configs, metadata.MirrorReplicas, "1")
 	}
-	key, value := d.anySetting()
-	if key != metadata.MirrorTopics && key != metadata.MirrorRefresh {
-		configs = append(configs, key, value)
+	if d.oneIn(2) {
+		configs = append(configs, metadata.MirrorSkipDeleted, ".*")
+	}
+	for range 3 {
+		if key, value := d.anySetting(); !slices.Contains(configs, key) {
+			configs = append(configs, key, value)
+		}
 	}
 	d.setState(metadata.MirrorRunning, configs...)
 }
@@ -76,7 +82,7 @@ func (d *administrator) anySetting() (key, value string) {
 		[2]string{metadata.MirrorExclude, pick(d.rand, firstTopic, laterTopic, "ext-.*", "")},
 		[2]string{metadata.MirrorGroups, pick(d.rand, ".*", "app", "app.*", "none", "")},
 		[2]string{metadata.MirrorExcludeGroups, pick(d.rand, "app", "batch|app-2", "")},
-		[2]string{metadata.MirrorRate, pick(d.rand, "400", "1500", "0")},
+		[2]string{metadata.MirrorRate, pick(d.rand, "150", "400", "1500", "0")},
 		[2]string{metadata.MirrorRefresh, pick(d.rand, "300", "1200")},
 		[2]string{metadata.MirrorSkipDeleted, topics},
 		[2]string{metadata.MirrorSkipCompacted, topics},
@@ -163,8 +169,9 @@ func (d *administrator) end() {
 	} else {
 		d.promote()
 	}
-	for range 4 {
+	for range 2 {
 		d.sendAny()
+		d.describeTopic(pick(d.rand, firstTopic, secondTopic))
 	}
 	d.removeKey(metadata.MirrorState)
 	d.sendAny()
@@ -180,19 +187,21 @@ func (d *administrator) promote() {
 	d.setState(metadata.MirrorPromoting, metadata.MirrorRate, "0", metadata.MirrorSkipDeleted, ".*",
 		metadata.MirrorSkipCompacted, ".*", metadata.MirrorQuietPeriod, pick(d.rand, "1000", "1200"))
 	d.repairCopies(true)
-	d.sleep(pick(d.rand, 700*ms, 1100*ms, 1500*ms))
+	d.awaitQuiet(1200 * ms)
 	s.endTransactions()
-	switch d.rand.IntN(5) {
-	case 0:
+	d.awaitQuiet(1200 * ms)
+	d.sleep(pick(d.rand, 0, 0, 300*ms, 450*ms))
+	switch d.rand.IntN(7) {
+	case 0, 1, 2:
 		s.write(s.topic(firstTopic).partitions[0])
 		s.endTransactions()
-	case 1:
+	case 3:
 		s.commit()
 		s.commit()
-	case 2:
+	case 4:
 		s.fail()
 		s.failingUntil = d.now + 600*ms
-	case 3:
+	case 5:
 		s.changeTopic()
 	}
 	for until := d.now + 2500*ms; d.now < until && d.second().State == metadata.MirrorPromoting; {
@@ -202,12 +211,34 @@ func (d *administrator) promote() {
 	d.set(d.anySetting())
 }
 
+// awaitQuiet waits for the quiet period of a promotion to begin, but no longer than limit.
+func (d *administrator) awaitQuiet(limit event.Time) {
+	isQuiet := func(c event.ConfigEntry) bool {
+		return c.Key == metadata.MirrorWaiting && strings.HasPrefix(c.Value, "confirming")
+	}
+	for until := d.now + limit; d.now < until; d.sleep(20 * ms) {
+		if slices.ContainsFunc(d.configs(d.target, event.ResourceMirror, secondName), isQuiet) {
+			return
+		}
+	}
+}
+
 // reuseName creates and deletes another mirror with the same name. The topics that the first has left are in its way.
 func (d *administrator) reuseName() {
 	d.create(pick(d.rand, scriptedServer, scriptedServer, targetServer))
-	d.sleep(700 * ms)
-	d.sendAny()
-	d.removeKey(metadata.MirrorState)
+	for range 5 {
+		d.validateFailback(secondName, pick(d.rand, firstTopic, secondTopic))
+	}
+	d.sleep(300 * ms)
+
+	// The mirror ends just as its coordinator creates a topic.
+	s, t, until := d.source, d.source.topic(faultyTopic), d.now+event.Second
+	t.deleted, t.code, t.id, t.configs, s.describedAt = false, event.CodeNone, event.UUID{0: 0xf}, nil, until
+	ahead := pick(d.rand, 4*ms, 8*ms)
+	d.await(func() bool { return d.now+ahead >= min(s.describedAt, until) })
+	if d.oneIn(2) {
+		d.removeKey(metadata.MirrorState)
+	}
 	d.setState(metadata.MirrorPromoted)
 	d.removeKey(metadata.MirrorState)
 }

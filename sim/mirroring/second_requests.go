@@ -142,19 +142,24 @@ func (d *administrator) changeIdle() {
 func (d *administrator) validateChange(topic string) {
 	name := pick(d.rand, secondName, secondName, idleName, mirrorName)
 	op := event.ConfigOp{Op: event.ConfigDelete, Key: metadata.MirrorTopicPrefix + topic}
-	switch t, n := d.target.Ledger().Image().TopicNamed(topic), d.rand.IntN(6); {
+	switch n := d.rand.IntN(6); {
 	case n == 0:
 		op.Key = metadata.MirrorState
 	case n == 1:
 		op = event.ConfigOp{Key: metadata.MirrorState, Value: pick(d.rand, metadata.MirrorRunning, "stopped")}
-	case n < 5 && t != nil:
-		op.Op, op.Value = event.ConfigSet, d.anyFailback(t)
+	case n < 4:
+		d.validateFailback(name, topic)
+		return
 	}
 	d.alter(d.anyClient(), name, true, op)
 }
 
-// anyFailback returns a failback of t that may have one flaw.
-func (d *administrator) anyFailback(t *metadata.Topic) string {
+// validateFailback asks whether the named mirror accepts a failback that may have one flaw.
+func (d *administrator) validateFailback(name, topic string) {
+	t := d.target.Ledger().Image().TopicNamed(topic)
+	if t == nil {
+		return
+	}
 	f := metadata.Failback{Topic: t.ID, Origin: metadata.Origin{Mirror: "any", Clusters: []string{scriptedCluster}}}
 	for p := range t.Partitions() {
 		f.Partitions = append(f.Partitions, event.Truncation{Epoch: p.LeaderEpoch + 1})
@@ -171,7 +176,7 @@ func (d *administrator) anyFailback(t *metadata.Topic) string {
 	case 4:
 		f.Origin.Clusters[0] = d.target.Ledger().Image().ClusterID()
 	}
-	return f.String()
+	d.alter(d.anyClient(), name, true, event.ConfigOp{Key: metadata.MirrorTopicPrefix + topic, Value: f.String()})
 }
 
 // describe lists the mirrors, or reads the configs of a mirror or a topic.
@@ -186,10 +191,17 @@ func (d *administrator) describe(topic string) {
 	case 1:
 		r.Keys = []string{metadata.MirrorState, metadata.MirrorPassword, metadata.MirrorTopicPrefix + topic}
 	case 2:
-		client, r = "", event.ConfigResource{Type: event.ResourceTopic, Name: topic}
-		r.Keys = pick(d.rand, nil, []string{metadata.OriginConfig, metadata.PromotedOriginConfig})
+		d.describeTopic(topic)
+		return
 	}
 	d.send(client, protocol.Encode(&event.DescribeConfigs{Resources: []event.ConfigResource{r}}))
+}
+
+func (d *administrator) describeTopic(topic string) {
+	keys := pick(d.rand, nil, []string{metadata.OriginConfig, metadata.PromotedOriginConfig})
+	d.send("", protocol.Encode(&event.DescribeConfigs{
+		Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: topic, Keys: keys}},
+	}))
 }
 
 // changePermission allows the tenant an operation on the cluster, or revokes that.
@@ -258,7 +270,7 @@ func (d *administrator) intrude(topic string) {
 // commitLocally commits an offset in the target that is near the one in the source. It may also repeat a commit of the
 // mirror, as if that had been delayed.
 func (d *administrator) commitLocally(topic string) {
-	g := d.source.groups[d.rand.IntN(len(scriptedGroups))]
+	g := d.source.anyGroup()
 	o := event.PartitionOffset{}
 	if len(g.offsets) > 0 {
 		t := pick(d.rand, g.offsets...)
@@ -281,7 +293,8 @@ func (d *administrator) commitLocally(topic string) {
 // join adds a member to a group in the target, until its session ends. It is a consumer of topic, or a classic member
 // whose subscription the coordinator cannot read.
 func (d *administrator) join(topic string) {
-	group := pick(d.rand, scriptedGroups...)
+	g := d.source.anyGroup()
+	group := g.ID
 	var req kmsg.Request = &kmsg.ConsumerGroupHeartbeatRequest{
 		Group: group, MemberID: "consumer", RebalanceTimeoutMillis: 500, SubscribedTopicNames: []string{topic},
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
@@ -293,4 +306,5 @@ func (d *administrator) join(topic string) {
 		}
 	}
 	d.exchange(d.target.Dial, d.coordinator(d.target, group), req)
+	d.source.commitIn(g, d.source.topic(topic))
 }

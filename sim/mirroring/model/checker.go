@@ -19,6 +19,7 @@ type checker struct {
 	brokers  []*broker
 	patterns map[string]*regexp.Regexp
 	local    map[storedOffset]bool // the offsets that clients of this cluster have committed
+	drafts   []*metadata.Image     // that the controller has had after each request about ACLs or configs
 
 	// The step in progress.
 	node int

@@ -30,9 +30,12 @@ func (d *decision) refuseIf(broken bool, code event.Code) {
 func (c *checker) Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body) {
 	decide := func() *decision { return &decision{checker: c, before: im, after: controller.Draft(im, records)} }
 	switch req := request.(type) {
+	case *event.CreateACLs, *event.DeleteACLs:
+		c.drafts = append(c.drafts, decide().after)
 	case *event.AlterConfigs:
-		change := &req.Resources[0]
-		if d := decide(); change.Type == event.ResourceMirror && len(req.Resources) == 1 && !req.Replace {
+		d, change := decide(), &req.Resources[0]
+		c.drafts = append(c.drafts, d.after)
+		if change.Type == event.ResourceMirror && len(req.Resources) == 1 && !req.Replace {
 			d.checkMirror(change, req.ValidateOnly, firstCode(reply))
 		} else if !sameOrigin(d.before, d.after, change.Name) {
 			c.failf(property.MirrorAdministration, "%v changes the origin of the topic", *req)
@@ -143,6 +146,8 @@ func (d *decision) checkValue(op event.ConfigOp) {
 		valid = oneOf("running paused promoting promoted") // No run restores a backup.
 	case metadata.MirrorProtocol:
 		valid = oneOf("PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL")
+	case metadata.MirrorHostnameCheck:
+		valid = oneOf("https none")
 	case metadata.MirrorMechanism:
 		valid = oneOf("PLAIN SCRAM-SHA-256 SCRAM-SHA-512 OAUTHBEARER")
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 
+// maxOffsetMetadata is the default of offset.metadata.max.bytes.
+const maxOffsetMetadata = 4096
+
 // storedOffset identifies an offset that a group has stored, also after its coordinator has moved.
 type storedOffset struct {
 	group, topic string
@@ -132,9 +135,13 @@ func (c *offsetChecker) checkCopied(
 			case mayConsume(after, t.Name):
 				code = event.CodeGroupSubscribedToTopic
 			}
+			ahead := c.local[identify(id, &old)] && old.Offset >= o.Offset
+			if code == event.CodeNone && !ahead && len(o.Metadata) > maxOffsetMetadata {
+				code = event.CodeOffsetMetadataTooLarge
+			}
 			codes = append(codes, code)
 			o.LeaderEpoch = -1
-			kept := code != event.CodeNone || c.local[identify(id, &old)] && old.Offset >= o.Offset
+			kept := code != event.CodeNone || ahead
 			if kept && got != old {
 				c.failf(property.MirrorOffsets, "group %s: a copy (%s) replaces the offset %v of topic %s with %v", id,
 					code, old.PartitionOffset, requested.Name, got.PartitionOffset)

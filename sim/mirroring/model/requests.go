@@ -25,6 +25,9 @@ type arrival struct {
 	worker    uint8
 	image     int // the index of the worker's image then
 	principal string
+	// cluster has the image of each running broker then, and drafted the length of checker.drafts.
+	cluster []*metadata.Image
+	drafted int
 }
 
 func newRequestChecker(c *checker) requestChecker {
@@ -41,7 +44,14 @@ func (c *requestChecker) stepped(ev *event.Event) {
 		*event.CreatePartitions, *event.OffsetCommit, *event.JoinGroup, *event.ConsumerHeartbeat, *event.Produce,
 		*event.DeleteRecords:
 		if ev.Kind == event.KindRequest && ev.Client.Principal != event.BrokerPrincipal && len(c.images[worker]) > 0 {
-			c.arrived[ev.RequestID] = arrival{worker, len(c.images[worker]) - 1, ev.Client.Principal}
+			a := arrival{worker: worker, image: len(c.images[worker]) - 1, principal: ev.Client.Principal}
+			for node := range c.brokers {
+				if im := c.w.Image(node); im != nil {
+					a.cluster = append(a.cluster, im)
+				}
+			}
+			a.drafted = len(c.drafts)
+			c.arrived[ev.RequestID] = a
 		}
 	}
 }
@@ -60,7 +70,23 @@ func (c *requestChecker) onReply(id event.RequestID, req, reply event.Body) {
 			return
 		}
 	}
+	if _, forwarded := req.(*event.AlterConfigs); forwarded && a.principal == workload.Tenant &&
+		firstCode(reply) == event.CodeClusterAuthorizationFailed && c.controllerMayDeny(&a, req) {
+		return
+	}
 	c.failf(name, "%v by %s gets %v, expected %s", req, a.principal, reply, want)
+}
+
+// controllerMayDeny reports whether the controller, which authorizes a request again, has had an image that denies it.
+func (c *requestChecker) controllerMayDeny(a *arrival, req event.Body) bool {
+	images := a.cluster
+	for i, draft := range c.drafts {
+		follows := func(im *metadata.Image) bool { return draft.Offset() > im.Offset() }
+		if i >= a.drafted || slices.ContainsFunc(a.cluster, follows) {
+			images = append(images, draft)
+		}
+	}
+	return slices.ContainsFunc(images, func(im *metadata.Image) bool { return !tenantMay(im, req) })
 }
 
 // mismatch returns the property that a response violates under one image, and what was expected. The property is ""

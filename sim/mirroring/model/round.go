@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -14,6 +15,9 @@ import (
 
 // maxUnsettled is how many consecutive rounds may withhold their status while a group coordinator is unavailable.
 const maxUnsettled = 6
+
+// The limits on the problems in a status, and on its notes.
+const maxLines, maxLineBytes = 50, 600
 
 // coordinator is what a broker's rounds have found at one revision of a mirror.
 type coordinator struct {
@@ -48,14 +52,25 @@ func (m *messages) add(phrases ...string) { *m = append(*m, phrases) }
 
 // match reports whether lines are as many as the messages, and have each of them.
 func (m messages) match(lines []string) bool {
+	if len(m) > maxLines {
+		return len(lines) == maxLines+1 // The last line counts the others.
+	}
 	for _, phrases := range m {
-		if !slices.ContainsFunc(lines, func(line string) bool {
-			return !slices.ContainsFunc(phrases, func(phrase string) bool { return !strings.Contains(line, phrase) })
-		}) {
+		if !slices.ContainsFunc(lines, func(line string) bool { return hasPhrases(line, phrases) }) {
 			return false
 		}
 	}
-	return len(lines) == len(m) || len(m) > 50 // A longer list is cut.
+	return len(lines) == len(m)
+}
+
+// hasPhrases reports whether a line has each phrase, or may have had before it was cut.
+func hasPhrases(line string, phrases []string) bool {
+	for _, phrase := range phrases {
+		if !strings.Contains(line, strings.ReplaceAll(strings.ToValidUTF8(phrase, ""), "\n", " ")) {
+			return len(line) > maxLineBytes-utf8.UTFMax
+		}
+	}
+	return true
 }
 
 // round is one pass of the coordinator.
