@@ -276,6 +276,8 @@ func (r *round) checkStatus() {
 	case after[metadata.MirrorChecked] != revision || waiting != "" != (state == metadata.MirrorPromoting):
 		r.failf(property.MirrorStatus, "the status is of revision %s and waits for %q, but revision %s is %s",
 			after[metadata.MirrorChecked], waiting, revision, state)
+	case strings.HasPrefix(waiting, "confirming") && !r.coordinator.quiet:
+		r.failf(property.MirrorStatus, "the quiet period of the promotion runs despite an obstacle: %s", obstacle)
 	case !r.problems.match(lines(metadata.MirrorProblems)):
 		r.failf(property.MirrorStatus, "the problems are %q, expected %v", after[metadata.MirrorProblems], r.problems)
 	case !r.notes.match(lines(metadata.MirrorNotes)):
