@@ -255,5 +255,9 @@ func digest(values ...any) uint64 {
 	for _, b := range fmt.Appendln(nil, values...) {
 		hash = (hash ^ uint64(b)) * prime
 	}
-	return hash
+	// FNV is almost linear in its last bytes, so small changes of two offsets could cancel out in a sum. The finalizer
+	// of SplitMix64 prevents that.
+	hash = (hash ^ hash>>30) * 0xbf58476d1ce4e5b9
+	hash = (hash ^ hash>>27) * 0x94d049bb133111eb
+	return hash ^ hash>>31
 }
