@@ -90,7 +90,12 @@ func (g *Guard) CheckFetch(
 	}
 	a, code := access{g, im, client}, event.CodeNone
 	for i := range parts {
-		if p := &parts[i]; i == 0 || p.ID != parts[i-1].ID || p.Name != parts[i-1].Name {
+		p := &parts[i]
+		startsTopic := i == 0 || p.ID != parts[i-1].ID || p.Name != parts[i-1].Name
+		if mutant.Enabled(mutant.ACLFetchChecksFirstID) {
+			startsTopic = i == 0 || p.Name != parts[i-1].Name
+		}
+		if startsTopic {
 			code = a.topicOrID(event.ACLRead, p.Name, p.ID).Code
 		}
 		if code != event.CodeNone {

@@ -185,6 +185,10 @@ func (p *Pass) keeps(offset int64, r *record.Record, aborted bool) bool {
 	if mutant.Enabled(mutant.CompactDropsLast) {
 		last++
 	}
+	tombstone := r.Value == nil
+	if mutant.Enabled(mutant.CompactDropsEmptyValues) {
+		tombstone = len(r.Value) == 0
+	}
 	switch {
 	case offset >= last:
 		return true
@@ -194,7 +198,7 @@ func (p *Pass) keeps(offset int64, r *record.Record, aborted bool) bool {
 		return false
 	case p.keys.hasLater(r.Key, offset):
 		return false
-	case r.Value != nil:
+	case !tombstone:
 		return true
 	case offset < p.Purge:
 		p.purged = max(p.purged, offset+1)

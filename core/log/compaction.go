@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Compaction is the compaction state of a log.
@@ -84,6 +85,9 @@ func (l *Log) decodeCompaction(d *decoder) {
 	c := &l.compaction
 	c.Purged, c.Clean, c.Rewritten = d.int64(), d.int64(), d.int64()
 	c.Tombstones, c.TombstonesSince = d.int64(), d.int64()
+	if mutant.Enabled(mutant.CompactForgetsPurged) {
+		c.Purged = 0
+	}
 	for i := range l.segments {
 		l.segments[i].Revision = uint32(d.uint64())
 	}

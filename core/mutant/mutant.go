@@ -305,6 +305,12 @@ const (
 	ShareAcksAnyLock         // a member may acknowledge records that another one holds
 	CompactPurgesEarly       // tombstones are removed without waiting for delete.retention.ms
 
+	// Compaction, tiering and ACLs, in cases that ordinary clients do not reach.
+	CompactDropsEmptyValues // a record with an empty value counts as a tombstone
+	CompactForgetsPurged    // recovery loses the offset below which tombstones were removed
+	TierCopiesWhenDisabled  // remote.log.copy.disable has no effect
+	ACLFetchChecksFirstID   // a fetch by topic ID needs only the permission for its first topic
+
 	// Deleted topics.
 	TrashGetsNoMarkers  // a transaction ends without markers in its deleted topics
 	TrashLosesOffsets   // group offsets stay under the name that a deleted topic had

@@ -104,7 +104,11 @@ func (q *uploadQueue) run(m *Manager) {
 func (p *Partition) uploadEnd(local *Local) int64 {
 	limits := &p.limits.Tier
 	nextIsDeleted := p.state.Active && local.Start > p.state.End
-	if !limits.Enabled || limits.CopyDisabled || nextIsDeleted {
+	disabled := limits.CopyDisabled
+	if mutant.Enabled(mutant.TierCopiesWhenDisabled) {
+		disabled = false
+	}
+	if !limits.Enabled || disabled || nextIsDeleted {
 		return 0
 	}
 

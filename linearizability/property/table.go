@@ -121,6 +121,8 @@ const (
 	CompactedReads        Name = "compacted-reads"
 	CompactionBounds      Name = "compaction-bounds"
 	CompactionProgress    Name = "compaction-progress"
+	CompactedProducers    Name = "compacted-producers"
+	CompactionLayout      Name = "compaction-layout"
 
 	// Transactions.
 	AbortedRead          Name = "aborted-read"
@@ -149,6 +151,8 @@ const (
 	TieredReads       Name = "tiered-reads"
 	TierConvergence   Name = "tier-convergence"
 	TieredOffsets     Name = "tiered-offsets"
+	UploadPolicy      Name = "upload-policy"
+	PrefixOwner       Name = "prefix-owner"
 
 	// Mirroring.
 	MirrorPrefix         Name = "mirror-prefix"
@@ -327,9 +331,11 @@ var table = []Property{
 		Statement: "An acknowledged credential change is committed, is described correctly, and survives failover, " +
 			"snapshots and restarts."},
 	{Name: Authorization, Was: "O91", KillsMutants: true,
-		Statement: "A request is allowed or denied as the committed ACLs say, and a revoked permission stays revoked."},
+		Statement: "A request is allowed or denied as the committed ACLs say, and a revoked permission stays " +
+			"revoked. A denial is audited, and does not name a hidden topic."},
 	{Name: ACLChanges, Was: "O92", KillsMutants: true,
-		Statement: "An acknowledged ACL or quota change is committed, and survives failover, snapshots and restarts."},
+		Statement: "An acknowledged ACL or quota change is committed, and survives failover, snapshots and " +
+			"restarts. ACLs change only as requested, and each change is audited."},
 	{Name: TopicCodec, Was: "O100", KillsMutants: true,
 		Statement: "A leader stores batches with the topic's compression.type."},
 	{Name: ReplicationThrottle, Was: "O101", KillsMutants: true,
@@ -431,21 +437,30 @@ var table = []Property{
 		Statement: "Every replica and fetch response of a compacted partition is a subsequence of what its leaders " +
 			"appended, in batches whose headers agree with their records."},
 	{Name: LatestValue, Was: "O56", KillsMutants: true,
-		Statement: "After the final shutdown, every replica of a compacted partition gives each key the same latest " +
-			"value as the uncompacted history, and has the last record unless an unclean election has cut it short."},
+		Statement: "Each compacted segment, and every replica after the final shutdown, gives each key the same " +
+			"latest committed value as the uncompacted history. A replica has the last record unless an unclean " +
+			"election has cut it short."},
 	{Name: CompactionDelay, KillsMutants: true,
-		Statement: "A record is not compacted within min.compaction.lag.ms, and a tombstone or marker stays for " +
-			"delete.retention.ms after the pass that first covers it."},
+		Statement: "Only stable, flushed records of a compacted topic are compacted, and not within " +
+			"min.compaction.lag.ms. A tombstone or marker stays for delete.retention.ms after the pass that first " +
+			"covers it."},
 	{Name: CompactedReads, Was: "O57", KillsMutants: true,
-		Statement: "A fetch skips only tombstones and records whose key was written again. It has no empty " +
-			"batch, except where an unclean election has cut a compacted log short, or a mirror has ended the " +
-			"log in one."},
-	{Name: CompactionBounds, Class: Invariant,
-		Statement: "After the final shutdown, a compacted replica has one record for each key below its clean " +
-			"offset, and has removed tombstones and markers only below its purged offset."},
+		Statement: "A fetch skips only tombstones, markers, and records that are aborted, have no key or were " +
+			"replaced by a committed one. It has no empty batch, except where an unclean election has cut a " +
+			"compacted log short, or a mirror has ended the log in one."},
+	{Name: CompactionBounds, Class: Invariant, KillsMutants: true,
+		Statement: "Below its clean offset, a compacted replica has one record for each key, and none that is " +
+			"aborted or has no key, except the last. It lacks tombstones and markers only below its purged offset, " +
+			"also after it has copied them or restarted."},
 	{Name: CompactionProgress, KillsMutants: true,
-		Statement: "After faults end, every replica makes the compaction passes that max.compaction.lag.ms and " +
-			"min.cleanable.dirty.ratio require."},
+		Statement: "Tombstones and markers wait to expire, and are then removed. After faults end, every replica " +
+			"makes the compaction passes that its configs require."},
+	{Name: CompactedProducers, KillsMutants: true,
+		Statement: "Compaction keeps the headers of each live producer's last batches, its last marker, and the " +
+			"marker of every remaining record."},
+	{Name: CompactionLayout, Class: Prediction,
+		Statement: "A pass begins only when its configs allow that. It merges as many segments as segment.bytes " +
+			"and retention allow, and the result has their age."},
 
 	{Name: AbortedRead, Was: "O80", KillsMutants: true,
 		Statement: "A read_committed fetch returns no record of an aborted or open transaction."},
@@ -499,11 +514,17 @@ var table = []Property{
 		Statement: "A fetch from a tiered topic returns the appended bytes and, once they are uploaded, the uploaded " +
 			"ones."},
 	{Name: TierConvergence, Was: "O135", KillsMutants: true,
-		Statement: "After faults end, all sealed segments are uploaded, local and total retention are applied, and " +
-			"no orphan or object of a deleted topic remains."},
+		Statement: "After faults end, all that is due is uploaded, local and total retention are applied, the " +
+			"manifests and metrics are current, and no orphan or object of a deleted topic remains."},
 	{Name: TieredOffsets, Was: "O136", KillsMutants: true,
-		Statement: "A leader appends only at or above the committed end of remote storage, also after an unclean " +
-			"election."},
+		Statement: "A leader appends only at or above the committed end of remote storage, and to a log that " +
+			"agrees with it, also after an unclean election."},
+	{Name: UploadPolicy, KillsMutants: true,
+		Statement: "A leader uploads only what local retention would delete, and sealed segments that have reached " +
+			"the copy lag. With remote.log.copy.disable, it begins no upload."},
+	{Name: PrefixOwner,
+		Statement: "A broker writes or deletes objects, and deletes uploaded local records, only while it has last " +
+			"found its cluster to own the prefix. It does not claim a prefix whose owner has disappeared."},
 
 	{Name: MirrorPrefix, Was: "O140", KillsMutants: true,
 		Statement: "Every record of a copy is in the source's committed history, at the same offset. If an unclean " +

@@ -39,7 +39,8 @@ var checkers = []struct {
 	{always, func(r *run) world.Hooks { return reference.New(r.plan.Header.NodeCount()).Hooks() }},
 	{func(h *fault.Header) bool { return h.Share != nil }, attachShare},
 	{func(h *fault.Header) bool { return h.Tier != nil }, attachTier},
-	{always, attachCompactionTimes},
+	{func(h *fault.Header) bool { return h.Tier != nil }, attachTierOwner},
+	{always, attachCompactionPasses},
 	{func(h *fault.Header) bool { return h.Trash != nil }, attachTrash},
 	{func(h *fault.Header) bool { return h.Backup != nil }, attachBackups},
 	{func(h *fault.Header) bool { return h.Healing != nil }, attachHealing},
@@ -61,7 +62,7 @@ type run struct {
 
 // attachCheckers returns the hooks of all checkers that apply to p. They serve one run.
 func attachCheckers(p *fault.Plan, opt Options) world.Hooks {
-	r := &run{plan: p, opt: opt, compaction: newCompactionChecker()}
+	r := &run{plan: p, opt: opt, compaction: newCompactionChecker(p)}
 	var all []world.Hooks
 	for _, c := range checkers {
 		if c.applies(&p.Header) {

@@ -13,8 +13,8 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
-	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -27,6 +27,9 @@ type compactionChecker struct {
 	codec      *kafka.Codec
 	partitions map[event.TP]*keyedHistory // never iterated
 	topicIDs   map[string]event.UUID      // of the latest topic with each name; never iterated
+
+	producersExpire bool // within the run
+	compactsScratch bool // workload.ScratchTopic becomes compacted after it has got records
 }
 
 // keyedHistory is what was appended to one partition. Its maps are never iterated.
@@ -36,9 +39,9 @@ type keyedHistory struct {
 	latest   map[string]int64         // highest offset of each key, in any epoch
 	served   map[int64][]servedRecord // records that a consumer received or skipped, and their predecessors
 	byOffset map[int64][]*keyedRecord
-	// transactional means that the latest record of a key may be aborted or a marker. The property lost-transaction
-	// then replaces latest-value and compacted-reads.
-	transactional bool
+	appended map[*ledger.Batch]*keyedBatch
+	newest   map[int64]*keyedBatch // of each producer, in any epoch
+	branches []*keyedBranch
 }
 
 // servedRecord is a record, and the event number from which responses had it at its offset.
@@ -53,13 +56,16 @@ type recordID struct {
 }
 
 type keyedRecord struct {
-	offset, timestamp int64
-	key               string
-	tombstone         bool
-	checksum          uint32
-	value             history.Value
-	batch             batchIdentity
-	previous          *keyedRecord // nil at the start of the leader's log
+	offset, timestamp  int64
+	key                string
+	keyless, tombstone bool
+	checksum           uint32
+	value              history.Value
+	batch              batchIdentity
+	previous           *keyedRecord // nil at the start of the leader's log
+
+	// What some branch has committed about the record; see keyedHistory.replay.
+	committed, aborted, replaced bool
 }
 
 // batchIdentity is the part of a batch's header that compaction preserves.
@@ -90,10 +96,11 @@ func checkHeader(b record.Batch, records []keyedRecord) error {
 	return nil
 }
 
-func newCompactionChecker() *compactionChecker {
+func newCompactionChecker(p *fault.Plan) *compactionChecker {
 	return &compactionChecker{
 		codec: kafka.NewCodec(kafka.Limits{}), partitions: map[event.TP]*keyedHistory{},
-		topicIDs: map[string]event.UUID{},
+		topicIDs: map[string]event.UUID{}, producersExpire: p.Header.ProducerExpiryMs > 0,
+		compactsScratch: slices.ContainsFunc(p.Ops, func(op fault.Op) bool { return op.Do == workload.DoCompact }),
 	}
 }
 
@@ -114,7 +121,7 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 		list = append(list, keyedRecord{
 			offset: b.BaseOffset() + int64(r.Index), timestamp: timestamp, key: string(r.Key),
 			tombstone: r.Value == nil, checksum: record.Checksum(r.Encoded), value: workload.KeyedValue(r),
-			batch: identityOf(b),
+			keyless: r.Key == nil, batch: identityOf(b),
 		})
 		return nil
 	})
@@ -123,20 +130,20 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 
 // onAppend records the keys of a batch that a leader appends.
 func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
-	if a.Replica.Role != replica.Leader || !a.Replica.Limits.Compacted {
+	p, b, compacted := a.Replica.Partition, a.Data, a.Replica.Limits.Compacted
+	if a.Replica.Role != replica.Leader || !compacted && !(c.compactsScratch && p.Name == workload.ScratchTopic) {
 		return
 	}
-	p, b := a.Replica.Partition, a.Data
 	h := c.partitions[p.TP]
 	if h == nil {
 		h = &keyedHistory{
 			records: map[recordID]*keyedRecord{}, latest: map[string]int64{}, served: map[int64][]servedRecord{},
-			byOffset: map[int64][]*keyedRecord{}, batches: p,
+			byOffset: map[int64][]*keyedRecord{}, appended: map[*ledger.Batch]*keyedBatch{},
+			newest: map[int64]*keyedBatch{}, batches: p,
 		}
 		c.partitions[p.TP] = h
 		c.topicIDs[p.Name] = p.TP.Topic
 	}
-	h.transactional = h.transactional || b.Transactional()
 	list, err := c.decode(b)
 	if err != nil {
 		w.Failf(property.CompactionSubsequence, "%s: appended an invalid batch at %d: %v", p, b.BaseOffset(), err)
@@ -148,7 +155,18 @@ func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 		h.records[recordID{b.LeaderEpoch(), r.offset}] = r
 		h.byOffset[r.offset] = append(h.byOffset[r.offset], r)
 		h.latest[r.key] = max(h.latest[r.key], r.offset)
+		if r.keyless && compacted {
+			w.Failf(property.ProduceResponse, "%s is compacted, but its leader appends a record without a key at "+
+				"offset %d", p, r.offset)
+		}
 	}
+
+	marker, _ := b.Marker()
+	appended := &keyedBatch{header: a.Batch.Header, records: list, commits: marker.Commit}
+	if earlier := h.newest[b.ProducerID()]; earlier != nil && earlier.header.Control() {
+		earlier.superseded = true
+	}
+	h.appended[a.Batch], h.newest[b.ProducerID()] = appended, appended
 }
 
 // last returns the last record of a path, or nil.
@@ -170,20 +188,6 @@ func (h *keyedHistory) endsCutLog(b record.Batch) bool {
 func (h *keyedHistory) endsCopy(b record.Batch, end int64) bool {
 	appended := h.batches.Batch(b.LeaderEpoch(), b.NextOffset())
 	return appended != nil && appended.Header.IsFiller() && b.NextOffset() == end
-}
-
-// abandonedKeys returns for each key the offset below which compaction may have removed its records from r, because of
-// a later one that an unclean election has lost. The result is never iterated.
-func (h *keyedHistory) abandonedKeys(r *ledger.Replica) map[string]int64 {
-	keys := map[string]int64{}
-	for b, shared := range r.Abandoned() {
-		for offset := b.Base; offset < b.Next; offset++ {
-			if lost := h.records[recordID{b.Epoch, offset}]; lost != nil {
-				keys[lost.key] = max(keys[lost.key], min(shared, r.Rewritten))
-			}
-		}
-	}
-	return keys
 }
 
 // gapEnd returns the end of the run of offsets that starts at offset and that compaction may have removed. A fetch
@@ -234,7 +238,7 @@ func (c *compactionChecker) match(h *keyedHistory, data []byte, from int64) (
 	return present, last, nil
 }
 
-// onFetch checks that a response skips only tombstones and records that have a successor (compacted-reads).
+// onFetch checks that a response skips only tombstones, markers and obsolete records (compacted-reads).
 func (c *compactionChecker) onFetch(w *world.World, node int, req *event.Fetch, resp *event.FetchReply) violation {
 	about := resp.Named
 	if about == nil {
@@ -274,12 +278,12 @@ func (c *compactionChecker) checkResponse(h *keyedHistory, data []byte, from, en
 		}
 		last = h.records[recordID{b.LeaderEpoch(), b.NextOffset() - 1}]
 	}
+	h.replay()
 	for r := last; r != nil; r = r.previous {
 		if list := h.served[r.offset]; len(list) == 0 || list[len(list)-1].keyedRecord != r {
 			h.served[r.offset] = append(list, servedRecord{r, now})
 		}
-		if r.offset >= from && present[r.offset] != r && !r.tombstone && h.latest[r.key] == r.offset &&
-			!h.transactional {
+		if r.offset >= from && present[r.offset] != r && !r.tombstone && !r.batch.control && !r.isObsolete() {
 			return violated(property.CompactedReads, "skips offset %d, the latest value of key %q", r.offset, r.key)
 		}
 	}
@@ -294,10 +298,7 @@ func (c *compactionChecker) onStopped(w *world.World) {
 			if h == nil || r.Log == nil || r.Damaged || r.Rewritten > r.End {
 				continue
 			}
-			if f := c.checkReplica(h, r, readLogFiles(w, node, p.TP, r.Log)); f.text != "" {
-				f.text = fmt.Sprintf("%s on node %d %s", p, node, f.text)
-				report(w, f, waiver.Of(waiver.Damage).In(p.TP))
-			}
+			reportLog(w, r, c.checkReplica(h, r, readLogFiles(w, node, p.TP, r.Log)))
 		}
 	}
 }
@@ -314,59 +315,27 @@ func readLogFiles(w *world.World, node int, tp event.TP, l *log.Log) (data []byt
 	return data[min(pos, int64(len(data))):]
 }
 
-// checkReplica checks that replaying data gives each key the same value as replaying the history of l (latest-value).
-func (c *compactionChecker) checkReplica(h *keyedHistory, l *ledger.Replica, data []byte) violation {
-	present, _, err := c.match(h, data, l.Start)
+// checkReplica checks that replaying data gives each key the same value as replaying the history of r (latest-value),
+// and that the compaction state of r describes data (compaction-bounds).
+func (c *compactionChecker) checkReplica(h *keyedHistory, r *ledger.Replica, data []byte) violation {
+	present, _, err := c.match(h, data, r.Start)
 	if err != nil {
 		return violation{property.CompactionSubsequence, err.Error()}
 	}
-	if f := h.checkBounds(l, present); f.text != "" {
-		return f
-	}
-	newest, abandoned := map[string]*keyedRecord{}, h.abandonedKeys(l)
-	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
-		n, has := newest[r.key], present[r.offset] != nil
-		switch {
-		case has && present[r.offset] != r:
-			return violated(property.CompactionSubsequence, "has a record of the wrong leader epoch at offset %d",
-				r.offset)
-		case !has && r.offset == l.End-1 && !l.Partition.WasCutAfter(l.Path):
-			return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.offset)
-		case h.transactional:
-		case !has && r.offset < abandoned[r.key]:
-		case n == nil && !has && !r.tombstone:
-			return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
-		case n == nil:
-			newest[r.key] = r
-		case has && !r.tombstone && present[n.offset] == nil:
-			return violated(property.LatestValue,
-				"has key %q at offset %d, but not the tombstone at %d that deleted it", r.key, r.offset, n.offset)
-		}
-	}
-	return violation{}
-}
-
-// checkBounds checks that the compaction state of l describes its records, since followers and mirrors decide by it
-// whether they have missed something (compaction-bounds). After an unclean election, a record may have been displaced
-// by one that is lost.
-func (h *keyedHistory) checkBounds(l *ledger.Replica, present map[int64]*keyedRecord) violation {
-	if len(l.Partition.Branches) > 1 {
+	if !r.Known || r.Start == r.End {
 		return violation{}
 	}
-	state, next := l.Log.Compaction(), map[string]*keyedRecord{}
-	for r := h.last(l.Path); r != nil && r.offset >= l.Start; r = r.previous {
-		later, has := next[r.key], present[r.offset] != nil
-		next[r.key] = r
-		switch {
-		case !has && r.offset >= state.Purged && (r.batch.control || r.tombstone && later == nil && !h.transactional):
-			return violated(property.CompactionBounds,
-				"lacks the tombstone or marker at offset %d, but has purged only below %d", r.offset, state.Purged)
-		case has && later != nil && later.offset < state.Clean && present[later.offset] != nil && !h.transactional:
-			return violated(property.CompactionBounds, "has key %q at offset %d and offset %d, but is clean below %d",
-				r.key, r.offset, later.offset, state.Clean)
-		}
+	scan := c.newScan(r)
+	if f := scan.addAll(data); f.text != "" {
+		return f
 	}
-	return violation{}
+	if first := record.Batch(data); len(first) == 0 || first.BaseOffset() > r.Start {
+		return violated(property.LatestValue, "lacks its first batch, at offset %d", r.Start)
+	}
+	if h.last(r.Path) != nil && present[r.End-1] == nil && !r.Partition.WasCutAfter(r.Path) {
+		return violated(property.LatestValue, "lacks its last record, %d, so no consumer reaches the end", r.End-1)
+	}
+	return scan.checkBounds()
 }
 
 // fillGaps puts the records that compaction removed back into the fetches of a history, so that the history checkers

@@ -40,7 +40,7 @@ type compactedReplica struct {
 	minLagMs, deleteRetentionMs int64
 }
 
-func attachCompactionTimes(r *run) world.Hooks {
+func attachCompactionPasses(r *run) world.Hooks {
 	c := &compactionTimeChecker{
 		replicas: map[*ledger.Replica]*compactedReplica{}, furthest: map[event.TP]event.Compaction{},
 		waits: map[tombstoneWait]bool{},
@@ -48,7 +48,9 @@ func attachCompactionTimes(r *run) world.Hooks {
 	for range r.plan.Header.NodeCount() {
 		c.clocks = append(c.clocks, wallClock{now: math.MinInt64, highest: math.MinInt64})
 	}
-	return world.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}
+	passes := &passChecker{histories: r.compaction, clocks: c.clocks, replicas: map[*ledger.Replica]*cleanedReplica{}}
+	return world.Hooks{OnEvent: c.onEvent, OnChange: c.onChange}.Then(
+		world.Hooks{OnChange: passes.onChange, OnAppend: passes.onAppend})
 }
 
 func (c *compactionTimeChecker) onEvent(_ *world.World, node int, ev *event.Event) {

@@ -29,6 +29,8 @@ type tierChecker struct {
 	partitions map[event.TP]*tieredLog
 	deletions  map[partitionKey]int64 // highest offset of a DeleteRecords request
 	referenced map[string]event.TP    // by key
+	policies   map[*ledger.Replica]*uploadPolicy
+	purging    map[event.UUID]event.Time // since when the metadata has listed each deleted topic
 }
 
 // tieredLog is what is known of one partition.
@@ -43,8 +45,12 @@ type tieredLog struct {
 func attachTier(*run) world.Hooks {
 	c := &tierChecker{
 		partitions: map[event.TP]*tieredLog{}, deletions: map[partitionKey]int64{}, referenced: map[string]event.TP{},
+		policies: map[*ledger.Replica]*uploadPolicy{}, purging: map[event.UUID]event.Time{},
 	}
-	return world.Hooks{Observer: c, OnEvent: c.onEvent, OnAppend: c.onAppend, OnObject: c.onObject, OnReply: c.onReply}
+	return world.Hooks{
+		Observer: c, OnEvent: c.onEvent, OnChange: c.onChange, OnAppend: c.onAppend, OnObject: c.onObject,
+		OnReply: c.onReply,
+	}
 }
 
 func (c *tierChecker) failf(name property.Name, tp event.TP, format string, args ...any) {
@@ -72,9 +78,18 @@ func (c *tierChecker) onEvent(w *world.World, node int, ev *event.Event) {
 }
 
 func (c *tierChecker) onAppend(_ *world.World, a ledger.Append) {
-	if r := a.Replica; r.Role == replica.Leader && r.Tier.Active && a.Data.BaseOffset() < r.Tier.End {
+	r := a.Replica
+	if r.Role != replica.Leader || !r.Tier.Active {
+		return
+	}
+	if a.Data.BaseOffset() < r.Tier.End {
 		c.failf(property.TieredOffsets, r.Partition.TP,
 			"the leader appends at offset %d, but remote storage ends at %d", a.Data.BaseOffset(), r.Tier.End)
+	}
+	uploaded := r.Partition.Batch(r.Tier.LastEpoch, r.Tier.End)
+	if uploaded != nil && r.Known && max(r.Start, r.Tier.Start) < r.Tier.End && !r.Path.HasPrefix(uploaded.Path) {
+		c.failUnlessDamaged(property.TieredOffsets, r.Partition,
+			"the leader continues a log that differs from remote storage below offset %d", r.Tier.End)
 	}
 }
 
@@ -96,10 +111,16 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 					c.checkProposal(&held, &q.State)
 				}
 			}
+			for _, topic := range req.Purged {
+				c.checkPurged(topic)
+			}
 		}
 	}
 	if im := c.w.Ledger().Image(); im != c.image {
 		c.image = im
+		for topic := range im.Purges() {
+			c.purging[topic] = cmp.Or(c.purging[topic], c.w.Now())
+		}
 		for t := range im.StoredTopics() {
 			for p := range t.Partitions() {
 				if tp := (event.TP{Topic: t.ID, Partition: p.Number}); p.Tier != c.log(tp).state {
@@ -118,6 +139,9 @@ func (c *tierChecker) checkProposal(held *shard.ReplicaView, next *event.TierSta
 	if next.End > max(held.Tier.End, next.Start, stable) {
 		c.failUnlessDamaged(property.UploadedRecords, p,
 			"offsets up to %d are uploaded, but the last stable offset is %d", next.End, stable)
+	}
+	if next.End > max(held.Tier.End, next.Start) {
+		c.checkUploadDue(&p.Replicas[c.node], next.End)
 	}
 	deletable := max(held.LogStart(), held.Tier.Start, c.deletions[partitionKey{p.Name, p.TP.Partition}], p.Expired)
 	if held.Tier.Start == held.Tier.End {
@@ -205,7 +229,7 @@ func (c *tierChecker) checkCommitted(tp event.TP, state event.TierState) {
 		l.keys = append(l.keys, l.segments[s.Index.ID]...)
 	}
 	last, p := l.uploaded[state.End], c.w.Ledger().Partition(tp)
-	if state.Start < state.End && last != nil && last.Epoch != state.LastEpoch && len(p.Branches) == 1 {
+	if state.Start < state.End && last != nil && last.Epoch != state.LastEpoch {
 		c.failUnlessDamaged(property.UploadedRecords, p, "the last remote record, at offset %d, has leader epoch %d, "+
 			"but the committed state says %d", state.End-1, last.Epoch, state.LastEpoch)
 	}
@@ -224,8 +248,9 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 	if err != nil {
 		c.failf(property.UploadedRecords, tp, "the committed index %s is missing or invalid: %v", keys[0], err)
 	}
-	next := s.Base
+	next, size, newest := s.Base, int64(0), int64(-1)
 	for _, block := range blocks {
+		size, newest = size+int64(block.Size), max(newest, block.MaxTimestamp)
 		key := tier.DataKey(tp, s.Index.ID, block.Part)
 		data := c.w.Object(key)
 		keys, data = append(keys, key), data[min(int(block.Pos), len(data)):]
@@ -243,6 +268,15 @@ func (c *tierChecker) checkSegment(tp event.TP, m *tier.Manifest, s *tier.Segmen
 			next, c.log(tp).uploaded[b.NextOffset()] = b.NextOffset(), appended
 		}
 	}
+	// Retention deletes by the size and the times. The clocks of the brokers may differ by their skew.
+	if s.End != next || s.Size != size || s.MaxTimestamp != newest {
+		c.failf(property.UploadedRecords, tp, "the manifest lists %+v, but the segment ends at offset %d, and has %d "+
+			"bytes and the largest timestamp %d", *s, next, size, newest)
+	}
+	if h := &c.w.Plan().Header; s.Uploaded < h.WallMs-h.ClockSpreadMs() || s.Uploaded > m.Written {
+		report(c.w, violated(property.UploadedRecords, "%s: the manifest of time %d lists %+v, but the run began at %d",
+			tp, m.Written, *s, h.WallMs), waiver.Of(waiver.Clock))
+	}
 	return keys
 }
 
@@ -253,7 +287,7 @@ func (c *tierChecker) checkBlock(tp event.TP, m *tier.Manifest, s *tier.Segment,
 	for b := range record.Batches([][]byte{batches}) {
 		newest = max(newest, b.MaxTimestamp())
 		last := b.NextOffset() - 1
-		if last >= m.Start && len(p.Branches) == 1 && tier.EpochAt(m.Epochs, last) != b.LeaderEpoch() {
+		if last >= m.Start && tier.EpochAt(m.Epochs, last) != b.LeaderEpoch() {
 			c.failUnlessDamaged(property.UploadedRecords, p,
 				"offset %d has leader epoch %d, but the manifest lists the epochs %v", last, b.LeaderEpoch(), m.Epochs)
 		}
@@ -311,6 +345,10 @@ func (c *tierChecker) onReply(w *world.World, node int, _ event.RequestID, reque
 			current := held.Replica != nil && *held.Tier == c.log(tp).state && held.Replica.Role() == replica.Leader
 			uploaded := c.log(tp).uploaded[b.NextOffset()]
 			size += len(b)
+			if b.NextOffset() > got.HighWatermark || req.ReadCommitted && b.NextOffset() > got.LastStable {
+				c.failf(property.TieredReads, tp, "a fetch returns offset %d with high watermark %d and last stable "+
+					"offset %d", b.NextOffset()-1, got.HighWatermark, got.LastStable)
+			}
 			if appended := c.appended(tp, b); appended == nil || current && uploaded != nil && appended != uploaded {
 				c.failf(property.TieredReads, tp,
 					"a fetch returns a batch [%d, %d) of epoch %d that differs from the appended or uploaded one",

@@ -17,6 +17,7 @@ type Expected struct {
 // Faults generates the faults for a run with header h.
 func Faults(h *Header, p Profile, want Expected) []Fault {
 	g := &generator{clients: len(h.Clients), nodes: h.NodeCount(), topics: len(h.Topics), want: want}
+	g.tiered = h.Topics[0].Tiered != nil
 	for i := range families {
 		k := &families[i]
 		if k.draw == nil || !p.Enabled(h.Seed, k.family) {
@@ -42,6 +43,7 @@ type generator struct {
 	clients int
 	nodes   int
 	topics  int
+	tiered  bool // the first topic is tiered
 	want    Expected
 	faults  []Fault
 }

@@ -98,6 +98,8 @@ func (p *Profile) drawFamilies(s *Seq) {
 	staleLeaderOneIn := uint64(12)
 	if p.Mirrored { // only an unclean election makes a mirror's source diverge
 		staleLeaderOneIn = 3
+	} else if p.Tiered { // or a log diverge from remote storage
+		staleLeaderOneIn = 6
 	}
 	switch {
 	case !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):

@@ -22,7 +22,7 @@ type TierLimits struct {
 	Errors    int `json:"errors,omitempty"`    // it fails without effect
 	Ambiguous int `json:"ambiguous,omitempty"` // it fails, but takes effect, sometimes much later
 	Delays    int `json:"delays,omitempty"`    // it takes up to seconds, so its sender may be deposed by then
-	Lost      int `json:"lost,omitempty"`      // a put succeeds without effect
+	Lost      int `json:"lost,omitempty"`      // a put stores half or nothing, or the owner is missing
 	Corrupt   int `json:"corrupt,omitempty"`   // a get returns changed or fewer bytes
 	// All requests fail from OutageFrom for OutageFor.
 	OutageFrom event.Time `json:"outage_from,omitempty"`
@@ -102,16 +102,25 @@ func (g *generator) addStaleLeader() {
 	}
 	millis := func(low, high int) event.Time { return event.Time(g.Between(low, high)) * event.Millisecond }
 	on := Trigger{Role: RoleFollower, Point: AtEvent, Nth: g.LogBetween(1, 300)}
-	if g.OneIn(2) {
+	staleProduces, lastProduces := [2]int{4, 16}, [2]int{10, 40}
+	outgrows := g.tiered && !g.OneIn(3)
+	if outgrows { // Only its leader epochs then show that the stale log differs from remote storage.
+		staleProduces, lastProduces = [2]int{10, 20}, [2]int{4, 10}
+	}
+	if outgrows || g.OneIn(2) {
 		isolated := g.add(Fault{
 			Do: DoPartition, Isolate: true, For: millis(2000, 4000),
 			On: Trigger{Role: RoleLeader, Point: AtProduce, Nth: g.LogBetween(1, 10)},
 		})
-		on = Trigger{SameNode: true, Point: AtProduce, Nth: g.Between(4, 16), After: isolated.ID}
+		on = Trigger{
+			SameNode: true, Point: AtProduce, Nth: g.Between(staleProduces[0], staleProduces[1]), After: isolated.ID,
+		}
 	}
 	stale := g.addCrash(DoKill)
 	stale.On, stale.For = on, millis(5000, 8000)
-	on = Trigger{Role: RoleLastInSync, Point: AtProduce, Nth: g.Between(10, 40), After: stale.ID}
+	on = Trigger{
+		Role: RoleLastInSync, Point: AtProduce, Nth: g.Between(lastProduces[0], lastProduces[1]), After: stale.ID,
+	}
 	last := g.addCrash(DoKill)
 	last.On, last.For = on, millis(6000, 9000)
 }

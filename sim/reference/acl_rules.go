@@ -2,6 +2,7 @@ package reference
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -97,8 +98,49 @@ func (p *principal) config(op event.ACLOperation, kind int8, name string) event.
 		return p.topic(op, name)
 	case event.ResourceGroup:
 		return p.group(op, name)
+	case event.ResourceBackup: // Listings must omit nothing, or the backup would be incomplete.
+		return cmp.Or(p.cluster(event.ACLAlter), p.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
+			p.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
+	case event.ResourceDeletedTopic: // The list omits what the client may not describe.
+		return event.CodeNone
 	}
 	return p.cluster(op)
+}
+
+// describesAll returns denial unless p may describe every name of a kind, existing or not.
+func (p *principal) describesAll(kind event.ACLResource, denial event.Code) event.Code {
+	code := p.need(event.ACLDescribe, kind, "~", denial)
+	for a := range p.image.ACLs() {
+		if code == event.CodeNone && a.Resource == kind {
+			code = cmp.Or(p.need(event.ACLDescribe, kind, a.Name, denial),
+				p.need(event.ACLDescribe, kind, a.Name+"~", denial))
+		}
+	}
+	return code
+}
+
+// formerName returns the name that a topic in the trash had, or any other name unchanged.
+func formerName(name string) string {
+	name, _, _ = strings.Cut(name, "@")
+	return name
+}
+
+// alterDeleted is the rule for purging or undeleting a topic.
+func (p *principal) alterDeleted(r *event.ConfigAlteration) event.Code {
+	name := formerName(r.Name)
+	code := p.topicOrCluster(event.ACLDelete, event.ACLDelete, name)
+	if r.Ops[0].Key != metadata.UndeleteKey {
+		return code
+	}
+	newName := r.Ops[0].Value
+	code = cmp.Or(code, p.topicOrCluster(event.ACLCreate, event.ACLCreate, newName))
+	if newName != name {
+		code = cmp.Or(code, p.topic(event.ACLRead, name))
+	}
+	if len(r.Ops) > 1 {
+		code = cmp.Or(code, p.topic(event.ACLAlterConfigs, newName))
+	}
+	return code
 }
 
 // writesAnyTopic reports whether some topic name, existing or not, may be written (KIP-679).
@@ -131,6 +173,9 @@ func (p *principal) denials(req event.Body) (d denials) {
 		if req.Txn != nil {
 			d.whole = p.transaction(event.ACLWrite, string(req.Txn.ID))
 		}
+		if req.Restore {
+			d.whole = cmp.Or(p.cluster(event.ACLAlter), d.whole)
+		}
 		d.items = each(req.Partitions, func(i *event.ProducePartition) event.Code {
 			return p.topicOrID(event.ACLWrite, i.Name, i.ID)
 		})
@@ -145,7 +190,7 @@ func (p *principal) denials(req event.Body) (d denials) {
 		})
 	case *event.ListOffsets:
 		d.items = each(req.Partitions, func(i *event.ListOffsetsPartition) event.Code {
-			return p.topic(event.ACLDescribe, i.Name)
+			return p.topic(event.ACLDescribe, formerName(i.Name))
 		})
 	case *event.OffsetForLeaderEpoch:
 		d.items = each(req.Partitions, func(i *event.EpochPartition) event.Code {
@@ -188,6 +233,9 @@ func (p *principal) topicDenials(req event.Body) []event.Code {
 		return each(req.Names, func(name *string) event.Code { return p.topic(event.ACLDescribe, *name) })
 	case *event.CreateTopics:
 		return each(req.Topics, func(t *event.CreateTopic) event.Code {
+			if code := p.cluster(event.ACLAlter); t.Restore != nil && code != event.CodeNone {
+				return code
+			}
 			return p.topicOrCluster(event.ACLCreate, event.ACLCreate, t.Name)
 		})
 	case *event.DeleteTopics:
@@ -210,6 +258,9 @@ func (p *principal) topicDenials(req event.Body) []event.Code {
 		})
 	case *event.AlterConfigs:
 		return each(req.Resources, func(r *event.ConfigAlteration) event.Code {
+			if r.Type == event.ResourceDeletedTopic {
+				return p.alterDeleted(r)
+			}
 			return p.config(event.ACLAlterConfigs, r.Type, r.Name)
 		})
 	}
@@ -217,9 +268,13 @@ func (p *principal) topicDenials(req event.Body) []event.Code {
 }
 
 func (p *principal) clusterDenial(req event.Body) event.Code {
-	switch req.(type) {
-	case *event.DescribeACLs, *event.DescribeCredentials, *event.DescribeQuorum, *event.ListPartitionReassignments,
-		*event.DescribeLogDirs:
+	switch req := req.(type) {
+	case *event.DescribeCredentials:
+		if req.Export {
+			return p.cluster(event.ACLAlter)
+		}
+		return p.cluster(event.ACLDescribe)
+	case *event.DescribeACLs, *event.DescribeQuorum, *event.ListPartitionReassignments, *event.DescribeLogDirs:
 		return p.cluster(event.ACLDescribe)
 	case *event.CreateACLs, *event.DeleteACLs, *event.AlterCredentials, *event.AlterPartitionReassignments,
 		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter,
@@ -321,4 +376,21 @@ func selects(f *event.ACLFilter, a *event.ACL) bool {
 		return f.AnyName || covers(a, f.Name)
 	}
 	return (f.Pattern == event.ACLAny || f.Pattern == a.Pattern) && (f.AnyName || f.Name == a.Name)
+}
+
+// isValidFilter reports whether each enumeration in f has a value that Kafka defines, other than UNKNOWN.
+func isValidFilter(f *event.ACLFilter) bool {
+	return 1 <= f.Resource && f.Resource <= 7 && 1 <= f.Pattern && f.Pattern <= 4 &&
+		1 <= f.Operation && f.Operation <= 15 && 1 <= f.Permission && f.Permission <= 3
+}
+
+// isValidACL reports whether CreateACLs must accept a.
+func isValidACL(a *event.ACL) bool {
+	f := event.ACLFilter{ACL: *a}
+	specific := a.Resource != event.ACLAny && a.Pattern >= event.ACLLiteral && a.Operation != event.ACLAny &&
+		a.Permission != event.ACLAny
+	_, rangeErr := netip.ParsePrefix(a.Host)
+	return isValidFilter(&f) && specific && a.Name != "" && strings.Contains(a.Principal, ":") &&
+		(a.Resource != event.ACLCluster || a.Name == event.ACLClusterName) &&
+		(rangeErr == nil || !strings.Contains(a.Host, "/"))
 }

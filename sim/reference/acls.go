@@ -1,12 +1,15 @@
 package reference
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
+	"github.com/highwater-log/highwater/sim/world"
 )
 
 // checkACLChange checks that an acknowledged change held in an image committed while the request was in progress.
@@ -26,20 +29,13 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 	switch req := q.body.(type) {
 	case *event.CreateACLs:
 		for i, a := range req.ACLs {
-			m.checkACLChange(q, reply.(*event.ItemsReply).Items[i].Code, func(im *metadata.Image) bool {
-				return im.HasACL(a)
-			})
+			code := reply.(*event.ItemsReply).Items[i].Code
+			m.checkValidity(a, isValidACL(&a), code)
+			m.checkACLChange(q, code, func(im *metadata.Image) bool { return im.HasACL(a) })
 		}
 	case *event.DeleteACLs:
-		m.checkACLChange(q, reply.(*event.DeleteACLsReply).Filters[0].Code, func(im *metadata.Image) bool {
-			return !slices.ContainsFunc(slices.Collect(im.ACLs()), func(a *metadata.ACLRecord) bool {
-				return selects(&req.Filters[0], &a.ACL)
-			})
-		})
-		for _, a := range reply.(*event.DeleteACLsReply).Filters[0].ACLs {
-			if !selects(&req.Filters[0], &a) {
-				m.failf(property.ACLChanges, "the filter %s deletes %+v", pretty.Value(req.Filters[0]), a)
-			}
+		for i := range req.Filters {
+			m.checkDeletedACLs(q, &req.Filters[i], &reply.(*event.DeleteACLsReply).Filters[i])
 		}
 	case *event.DescribeACLs:
 		m.checkACLDescription(req, reply.(*event.MatchedACLs))
@@ -47,6 +43,96 @@ func (m *Model) checkAccessChange(q *request, reply event.Body) {
 		m.checkACLChange(q, reply.(*event.ItemsReply).Items[0].Code, func(im *metadata.Image) bool {
 			return req.Entries[0].Values[0].Remove == (im.QuotaCount() == 0)
 		})
+	}
+}
+
+// checkValidity checks that exactly the invalid ACLs and filters are rejected as such.
+func (m *Model) checkValidity(item any, valid bool, code event.Code) {
+	if valid && code == event.CodeInvalidRequest || !valid && code == event.CodeNone {
+		m.failf(property.ACLChanges, "the ACL or filter %s gets error %s", pretty.Value(item), code)
+	}
+}
+
+// selected returns the ACLs of im that f selects.
+func selected(im *metadata.Image, f *event.ACLFilter) (acls []event.ACL) {
+	for a := range im.ACLs() {
+		if selects(f, &a.ACL) {
+			acls = append(acls, a.ACL)
+		}
+	}
+	return acls
+}
+
+// checkDeletedACLs checks that got lists what a filter selected at some time, and that it then selected nothing.
+func (m *Model) checkDeletedACLs(q *request, f *event.ACLFilter, got *event.MatchedACLs) {
+	m.checkValidity(*f, isValidFilter(f), got.Code)
+	m.checkACLChange(q, got.Code, func(im *metadata.Image) bool { return len(selected(im, f)) == 0 })
+	if got.Code == event.CodeNone && !slices.ContainsFunc(m.images[q.latest:], func(im *metadata.Image) bool {
+		return slices.Equal(selected(im, f), got.ACLs)
+	}) {
+		m.failf(property.ACLChanges, "the filter %s deletes %+v, which matches no metadata from offset %d on",
+			pretty.Value(*f), got.ACLs, m.images[q.latest].Offset())
+	}
+}
+
+// auditLog is what the brokers have audited, and the ACL changes that clients have requested.
+type auditLog struct {
+	deniedAt  uint64   // event number of the last denial
+	changes   []string // details of the changes of ACLs
+	creations map[event.ACL]bool
+	filters   []event.ACLFilter
+}
+
+// noteRequest records the ACL changes in a request.
+func (l *auditLog) noteRequest(body event.Body) {
+	switch req := body.(type) {
+	case *event.CreateACLs:
+		for _, a := range req.ACLs {
+			l.creations[a] = true
+		}
+	case *event.DeleteACLs:
+		l.filters = append(l.filters, req.Filters...)
+	}
+}
+
+// noteAudits records the audit entries of the current step.
+func (m *Model) noteAudits(w *world.World, _ int) {
+	for _, entry := range w.Audits() {
+		if entry.Denied {
+			m.audit.deniedAt = w.Event()
+		} else if strings.HasSuffix(entry.Request, "ACLs") {
+			m.audit.changes = append(m.audit.changes, entry.Detail)
+		}
+	}
+}
+
+// checkChangedACLs checks that each ACL which one batch has added or removed was requested and audited.
+func (m *Model) checkChangedACLs(before, im *metadata.Image) {
+	check := func(a *event.ACL, requested bool) {
+		text := fmt.Sprintf("%+v", *a)
+		audited := false
+		for i := len(m.audit.changes) - 1; i >= 0 && !audited; i-- {
+			audited = strings.Contains(m.audit.changes[i], text)
+		}
+		if !requested || !audited {
+			m.failf(property.ACLChanges, "the ACL %s changes at metadata offset %d (requested: %t, audited: %t)", text,
+				im.Offset(), requested, audited)
+		}
+	}
+	if before.ACLCount() < im.ACLCount() {
+		for a := range im.ACLs() {
+			if !before.HasACL(a.ACL) {
+				check(&a.ACL, m.audit.creations[a.ACL] && isValidACL(&a.ACL))
+			}
+		}
+	} else if before.ACLCount() > im.ACLCount() {
+		for a := range before.ACLs() {
+			if !im.HasACL(a.ACL) {
+				check(&a.ACL, slices.ContainsFunc(m.audit.filters, func(f event.ACLFilter) bool {
+					return isValidFilter(&f) && selects(&f, &a.ACL)
+				}))
+			}
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package reference
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -94,11 +95,27 @@ func (m *Model) checkAuthorization(q *request, reply event.Body) {
 	if !isBatch {
 		a.checkDenials(q.body, reply)
 		a.checkVisibility(q.body, reply)
+		a.checkAudited(reply)
 		return
 	}
 	for i, item := range reply.(*event.GroupBatchReply).Items {
 		a.checkDenials(batch.Items[i], item)
 		a.checkVisibility(batch.Items[i], item)
+	}
+}
+
+// checkAudited checks that a broker has audited a request that gets a denial. Coordinators also deny requests for
+// reasons of their own, such as a reserved group.
+func (a *authorization) checkAudited(reply event.Body) {
+	if _, keyed := a.q.body.(event.KeyedRequest); keyed {
+		return
+	}
+	whole, items := results(a.q.body, reply)
+	isDenial := func(code event.Code) bool { return denial(code) != event.CodeNone }
+	audited := a.m.audit.deniedAt >= a.q.event ||
+		slices.ContainsFunc(a.m.w.Audits(), func(entry event.Audit) bool { return entry.Denied })
+	if !audited && (isDenial(whole) || slices.ContainsFunc(items, isDenial)) {
+		a.m.failf(property.Authorization, "%s by %s is denied, but not audited", pretty.Value(a.q.body), a.q.restricted)
 	}
 }
 
@@ -229,6 +246,21 @@ func (a *authorization) checkVisibility(req, reply event.Body) {
 			}
 			return p.isDenied(r.Denied, event.ACLCluster, event.ACLClusterName)
 		})
+	case *event.DescribeConfigsReply:
+		for i := range r.Resources {
+			if got := &r.Resources[i]; got.Type == event.ResourceDeletedTopic && got.Code == event.CodeNone {
+				a.checkTrash(got.Configs)
+			}
+		}
+	case *event.ProduceReply:
+		for i, named := range req.(*event.Produce).Partitions {
+			got, name := &r.Partitions[i], a.m.topicName(named.ID)
+			if name != "" && got.Code == event.CodeTopicAuthorizationFailed {
+				a.expect("it is told", got.Reason, func(p *principal) bool {
+					return strings.Contains(got.Reason, name) == p.may(event.ACLDescribe, event.ACLTopic, name)
+				})
+			}
+		}
 	case *event.CreateTopicsReply:
 		for i := range r.Topics {
 			if t := &r.Topics[i]; t.Code == event.CodeNone {
@@ -240,6 +272,16 @@ func (a *authorization) checkVisibility(req, reply event.Body) {
 	default:
 		a.checkCoordinatorVisibility(req, reply)
 	}
+}
+
+// checkTrash checks the list of deleted topics.
+func (a *authorization) checkTrash(listed []event.Config) {
+	a.expect("it sees the deleted topics", listed, func(p *principal) bool {
+		visible := slices.DeleteFunc(slices.Clone(a.m.routerImage().Trash()), func(t *metadata.Topic) bool {
+			return !p.may(event.ACLDescribe, event.ACLTopic, formerName(t.Name))
+		})
+		return slices.EqualFunc(visible, listed, func(t *metadata.Topic, c event.Config) bool { return t.Name == c.Key })
+	})
 }
 
 func (a *authorization) checkCoordinatorVisibility(req, reply event.Body) {
@@ -323,12 +365,8 @@ func (p *principal) isDenied(denied event.ACLOperations, kind event.ACLResource,
 
 // checkACLDescription compares the response to DescribeACLs with the router's image.
 func (m *Model) checkACLDescription(req *event.DescribeACLs, reply *event.MatchedACLs) {
-	var want []event.ACL
-	for a := range m.routerImage().ACLs() {
-		if selects(&req.Filter, &a.ACL) {
-			want = append(want, a.ACL)
-		}
-	}
+	m.checkValidity(req.Filter, isValidFilter(&req.Filter), reply.Code)
+	want := selected(m.routerImage(), &req.Filter)
 	if reply.Code == event.CodeNone && !slices.Equal(reply.ACLs, want) {
 		m.failf(property.ACLChanges, "the filter %s selects %+v, expected %+v", pretty.Value(req.Filter),
 			reply.ACLs, want)

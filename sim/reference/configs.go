@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -96,10 +97,48 @@ func limitsOf(
 		l.MinInsyncReplicas = min(l.MinInsyncReplicas, int32(len(p.Replicas)-len(p.Adding)))
 	}
 	kind, _ := configs.get("message.timestamp.type")
-	_, policy := configs.get("cleanup.policy")
-	l.LogAppendTime, l.Deleted = kind == "LogAppendTime", l.Deleted || policy == event.SourceDefault
+	l.LogAppendTime = kind == "LogAppendTime"
+	policy, source := configs.get("cleanup.policy")
+	l.Deleted = source == event.SourceDefault || strings.Contains(policy, "delete")
+	l.Compacted = strings.Contains(policy, "compact")
+	l.Compaction, l.Tier = compactionOf(configs), tierLimitsOf(configs, &l)
 	l.Deleted = l.Deleted && !t.IsDeleted() // retention stops in the trash
 	return l
+}
+
+func compactionOf(configs dynamicConfigs) event.CompactionPolicy {
+	policy := event.CompactionPolicy{
+		MinLagMs:          configs.number("min.compaction.lag.ms", 0),
+		MaxLagMs:          configs.number("max.compaction.lag.ms", math.MaxInt64),
+		DeleteRetentionMs: configs.number("delete.retention.ms", 86_400_000), MinDirtyPermille: 500,
+	}
+	if text, source := configs.get("min.cleanable.dirty.ratio"); source != event.SourceDefault {
+		ratio, _ := strconv.ParseFloat(text, 64) // the controller validated it
+		policy.MinDirtyPermille = int64(math.Round(ratio * 1000))
+	}
+	return policy
+}
+
+func tierLimitsOf(configs dynamicConfigs, total *event.TopicLimits) event.TierLimits {
+	if enabled, _ := configs.get(metadata.RemoteEnable); enabled != "true" {
+		return event.TierLimits{}
+	}
+	local := func(key string, otherwise int64) int64 {
+		if limit := configs.number(key, -2); limit != -2 {
+			return limit
+		}
+		if !total.Deleted {
+			return -1
+		}
+		return otherwise
+	}
+	disabled, _ := configs.get(metadata.RemoteCopyDisable)
+	return event.TierLimits{
+		Enabled: true, CopyDisabled: disabled == "true",
+		LocalBytes: local("local.retention.bytes", total.RetentionBytes),
+		LocalMs:    local("local.retention.ms", total.RetentionMs),
+		LagBytes:   configs.number("remote.copy.lag.bytes", -1), LagMs: configs.number("remote.copy.lag.ms", 0),
+	}
 }
 
 func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got *event.ConfigResourceReply) {

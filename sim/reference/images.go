@@ -123,6 +123,7 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 		}
 	}
 	m.checkTrashChange(before, im)
+	m.checkChangedACLs(before, im)
 	for t := range im.StoredTopics() {
 		if !m.creatable[t.ClientName()] && !metadata.InternalTopic(t.Name) {
 			m.failf(property.AdminResponse, "topic %s exists, but no request could create it", t.Name)

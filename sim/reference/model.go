@@ -33,6 +33,7 @@ type Model struct {
 	settable    map[[2]string]bool      // topics and config keys that a request may have set
 	producerIDs map[int64]bool
 	quorum      quorumModel
+	audit       auditLog
 	codec       *kafka.Codec
 	converter   *kafka.Converter // created on first use
 }
@@ -75,6 +76,7 @@ func New(nodes int) *Model {
 	m := &Model{
 		partitions: map[event.TP]*partition{}, creatable: map[string]bool{}, producerIDs: map[int64]bool{},
 		settable: map[[2]string]bool{}, quorum: newQuorumModel(), codec: kafka.NewCodec(kafka.Limits{}),
+		audit: auditLog{creations: map[event.ACL]bool{}},
 	}
 	for id := range nodes {
 		m.nodes = append(m.nodes, &node{id: event.NodeID(id)})
@@ -84,7 +86,10 @@ func New(nodes int) *Model {
 
 // Hooks returns the hooks that attach the model to a world.
 func (m *Model) Hooks() world.Hooks {
-	return world.Hooks{OnBoot: m.onBoot, OnEvent: m.onEvent, OnChange: m.onChange, OnAppend: m.onAppend, Observer: m}
+	return world.Hooks{
+		OnBoot: m.onBoot, OnEvent: m.onEvent, OnChange: m.onChange, OnAppend: m.onAppend, OnStepped: m.noteAudits,
+		Observer: m,
+	}
 }
 
 func (m *Model) onBoot(w *world.World, id int) {

@@ -185,9 +185,22 @@ func (m *Model) mayReject(q *request, r *replicaModel, w window, s *state, b rec
 		return s.Log != nil && (code == limitCode(&s.Limits, len(b), timestamps, q.wall) ||
 			code == limitCode(&s.Limits, len(b), timestamps, m.wall) ||
 			code == limitCode(&s.Limits, m.storedSize(&s.Limits, b), nil, 0))
+	case event.CodeInvalidRecord: // Package check covers the records that a compacted topic accepts.
+		return s.Limits.Compacted && m.lacksKey(b)
 	case event.CodeOutOfOrderSequence, event.CodeInvalidProducerEpoch, event.CodeDuplicateSequence:
 		want, _, certain := m.sequenceVerdict(s, b)
 		return code == want || !certain
+	}
+	return false
+}
+
+// lacksKey reports whether a record of b has no key.
+func (m *Model) lacksKey(b record.Batch) bool {
+	records := m.codec.Records(b)
+	for r, ok := records.Next(); ok; r, ok = records.Next() {
+		if r.NullKey {
+			return true
+		}
 	}
 	return false
 }

@@ -47,6 +47,7 @@ func (m *Model) routerStepped(ev *event.Event, effects []event.Effect) {
 		}
 		n.requests[ev.RequestID] = q
 		m.noteCreations(ev.Body)
+		m.audit.noteRequest(ev.Body)
 		if f, ok := ev.Body.(*event.Fetch); ok {
 			q.parts = n.sessions[q.conn].partitionsOf(f)
 		}

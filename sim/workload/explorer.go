@@ -96,8 +96,14 @@ func (e *explorer) pump(c *Client, m Moment) {
 
 // choose returns the next experiment and the broker to send it to.
 func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
-	if op.Do == DoAuthorize {
+	now := c.wallMs + int64(m.Now/event.Millisecond)
+	switch op.Do {
+	case DoAuthorize:
 		return e.authorize(c)
+	case DoGrant, DoRevoke, DoUseGrants:
+		return e.useACLs(c, op), c.defaultBroker
+	case DoCompact, DoProduceKeyed, DoValidateTiers, DoAlterTier, DoResetTier, DoReadHistory:
+		return e.useStorage(c, op, now)
 	}
 	if op.Do == DoFinalize || op.Do == DoDescribeLogDirs {
 		return e.operate(op, &c.topics[op.Topic]), c.defaultBroker
@@ -110,7 +116,7 @@ func (e *explorer) choose(c *Client, m Moment, op *fault.Op) (experiment, int) {
 		return e.changeDisks(op, &c.topics[op.Topic]), to
 	}
 	index := op.Topic
-	scratch, kind, now := len(c.topics)-1, e.Below(20), c.wallMs+int64(m.Now/event.Millisecond)
+	scratch, kind := len(c.topics)-1, e.Below(20)
 	if !c.topics[scratch].known && kind >= 10 {
 		e.stale = true
 		return e.createScratch(), c.defaultBroker

@@ -194,9 +194,7 @@ func (e *explorer) alterConfig() experiment {
 			want = append(want, event.CodeInvalidRequest) // it may not have registered yet
 		}
 	}
-	return experiment{req: req, want: want, outcome: func(r kmsg.Response) int16 {
-		return r.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
-	}}
+	return experiment{req: req, want: want, outcome: alterConfigsCode}
 }
 
 func (e *explorer) replaceConfigs() experiment {

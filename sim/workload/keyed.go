@@ -12,27 +12,48 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
-// keyOf returns the key of the record that carries v on a compacted topic, and whether it is a tombstone. Most keys
-// are used only for a while, so that a later write does not hide a lost or resurrected value.
-func keyOf(v history.Value) (key []byte, tombstone bool) {
+// keyOf returns the key of the record that carries v on a compacted topic, and its kind of value. Most keys are used
+// only for a while, so that a later write does not hide a lost or resurrected value. One key is empty.
+func keyOf(v history.Value) ([]byte, valueKind) {
 	draw := rand.Mix2(uint64(v.Client()), v.Number())
 	n := draw % 3
 	if draw>>8%3 > 0 {
 		n = 3 + v.Number()/4 + draw>>16%12
 	}
-	return strconv.AppendUint([]byte("k"), n, 10), draw>>32%3 == 0
+	kind := fullValue
+	if draw>>32%3 == 0 {
+		kind = nullValue
+	} else if draw>>40%6 == 0 {
+		kind = emptyValue
+	}
+	if n == 0 {
+		return []byte{}, kind
+	}
+	return strconv.AppendUint([]byte("k"), n, 10), kind
 }
 
-// keyedBatch is appendBatch for a compacted topic. A tombstone carries its history value in a header. One batch in
-// four is compressed. Each record's timestamp is up to disorderMs earlier than it would be in order.
+// valueKind distinguishes tombstones from empty values, which compaction must keep.
+type valueKind uint8
+
+const (
+	fullValue valueKind = iota
+	emptyValue
+	nullValue
+)
+
+// keyedBatch is appendBatch for a compacted topic. A null or empty value leaves the history value to a header. One
+// batch in four is compressed. Each record's timestamp is up to disorderMs earlier than it would be in order.
 func keyedBatch(id identity, now, disorderMs int64, values []history.Value, size int) []byte {
 	w := record.NewBuilder()
 	w.ProducerID, w.ProducerEpoch, w.BaseSequence = id.pid, id.epoch, id.sequence
 	for i, v := range values {
 		timestamp := now + int64(i) - int64(rand.Mix2(v.Number(), uint64(v.Client()))%uint64(disorderMs+1))
-		if key, tombstone := keyOf(v); tombstone {
+		switch key, kind := keyOf(v); kind {
+		case nullValue:
 			w.Add(timestamp, key, nil, record.Header{Key: "v", Value: v.Append(nil, size)})
-		} else {
+		case emptyValue:
+			w.Add(timestamp, key, []byte{}, record.Header{Key: "v", Value: v.Append(nil, size)})
+		default:
 			w.Add(timestamp, key, v.Append(nil, size))
 		}
 	}
@@ -58,7 +79,8 @@ func KeyedValue(r *record.Record) history.Value {
 		payload = value
 	}
 	v := history.ParseValue(payload)
-	if key, tombstone := keyOf(v); !bytes.Equal(key, r.Key) || tombstone != (r.Value == nil) {
+	key, kind := keyOf(v)
+	if r.Key == nil || !bytes.Equal(key, r.Key) || (kind == nullValue) != (r.Value == nil) {
 		return history.Foreign
 	}
 	return v

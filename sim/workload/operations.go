@@ -27,7 +27,10 @@ func Operations() map[string][]string {
 			DoFetch, DoCommit, DoFetchOffsets, DoInitProducer, DoProduceInTxn, DoCommitInTxn, DoCommitTxn, DoAbortTxn,
 		},
 		fault.Processor: {DoHeartbeat, DoLeave, DoVanish, DoCommitTxn, DoAbortTxn, DoAbandonTxn},
-		fault.Explorer:  {DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs, DoMoveReplicas, DoCordon},
+		fault.Explorer: {
+			DoExplore, DoAuthorize, DoFinalize, DoDescribeLogDirs, DoMoveReplicas, DoCordon, DoGrant, DoUseGrants,
+			DoRevoke, DoCompact, DoProduceKeyed, DoValidateTiers, DoAlterTier, DoResetTier, DoReadHistory,
+		},
 		fault.Transactor: {
 			DoProduce, DoFetch, DoCommitTxn, DoAbortTxn, DoAbandonTxn, DoLateWrite, DoReplay, DoFirstStage,
 			DoSecondStage,

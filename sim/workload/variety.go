@@ -49,8 +49,8 @@ func AddVariety(p *fault.Plan) {
 	}
 	acls := fault.NewRand(h.Seed, fault.StreamVariety, 1).Seq()
 	h.ACLs = acls.OneIn(3)
-	for range explorerOps {
-		if h.ACLs {
+	for i := range explorerOps {
+		if h.ACLs && i%2 == 0 {
 			p.Ops = append(p.Ops, fault.Op{Client: len(h.Clients), Do: DoAuthorize, Variant: uint32(acls.Next())})
 		}
 		p.Ops = append(p.Ops, fault.Op{

@@ -3,12 +3,14 @@ package world
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -82,7 +84,11 @@ func (w *World) describeCompactionLag() string {
 			if !a.Limits.Compacted || w.plan.Header.TopicNamed(a.Name).Compacted == nil || w.isDamaged(held.TP) {
 				continue
 			}
-			if key := dueBy(&held, n.clock.wall(w.now, w.trueWallMs())); key != "" {
+			// A leader keeps expired tombstones for a while after a follower has copied from the clean part.
+			p := w.ledger.Partition(held.TP)
+			hasLed := slices.ContainsFunc(p.Elections, func(e ledger.Election) bool { return int(e.Node) == id })
+			mayPurge := !hasLed || len(a.Replicas) == 1 && !p.Reassigned
+			if key := dueBy(&held, n.clock.wall(w.now, w.trueWallMs()), mayPurge); key != "" {
 				return fmt.Sprintf("%s-%d on node %d is compacted only below offset %d, although %s requires a pass",
 					a.Name, held.TP.Partition, id, held.Log.Compaction().Clean, key)
 			}
@@ -91,9 +97,9 @@ func (w *World) describeCompactionLag() string {
 	return ""
 }
 
-// dueBy returns the config that requires a pass over a replica at the wall time, or "". It considers only logs whose
+// dueBy returns what requires a pass over a replica at the wall time, or "". It considers only logs whose
 // records are all stable and older than min.compaction.lag.ms.
-func dueBy(held *shard.ReplicaView, wall int64) string {
+func dueBy(held *shard.ReplicaView, wall int64, mayPurge bool) string {
 	l, policy := held.Log, held.Replica.Assignment().Limits.Compaction
 	stable := held.Producers().LastStable(min(held.Replica.HighWatermark(), l.Flushed()))
 	if len(held.Damage) > 0 || held.Rebuilding || stable < l.End() || l.Compaction().Rewritten > l.End() {
@@ -115,7 +121,14 @@ func dueBy(held *shard.ReplicaView, wall int64) string {
 			}
 		}
 	}
+	state := l.Compaction()
 	switch {
+	case mayPurge && l.Start() < state.Tombstones && state.Tombstones <= l.Active().Base &&
+		wall-state.TombstonesSince >= policy.DeleteRetentionMs:
+		return "delete.retention.ms"
+	case state.Clean > max(l.Start(), l.Segments()[l.Find(min(state.Clean, l.End()))].Base) &&
+		state.Clean < l.Active().Base:
+		return "a full key map"
 	case overdue:
 		return "max.compaction.lag.ms"
 	case dirty > 0 && dirty*1000 >= total*policy.MinDirtyPermille:

@@ -70,6 +70,7 @@ func (w *World) describeTierLag() string {
 		}
 	}
 	unclaimed := maps.Clone(s.objects)
+	remoteBytes, allLed := int64(0), !damaged
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
@@ -78,11 +79,15 @@ func (w *World) describeTierLag() string {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
 			m, _ := tier.DecodeManifest(w.Object(tier.ManifestKey(tp, p.Tier.Manifest.ID))) // nil if there is none
-			if w.plan.Header.Tier.Expires && !excused && m != nil {
-				if text := w.describeRetentionLag(tp, p, m); text != "" {
+			if w.plan.Header.Tier.Expires && !excused {
+				if text := cmp.Or(w.describeRetentionLag(tp, p, m), w.describeManifestLag(t, p, m)); text != "" {
 					return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 				}
 			}
+			for i := 0; m != nil && i < len(m.Segments); i++ {
+				remoteBytes += m.Segments[i].Size
+			}
+			allLed = allLed && (!excused || !p.Tier.Active)
 			maps.DeleteFunc(unclaimed, func(key string, _ object) bool {
 				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
 					return false
@@ -100,8 +105,51 @@ func (w *World) describeTierLag() string {
 			return "object " + key + " is an orphan"
 		}
 	}
+	if !allLed || !w.allNodes((*node).healthy) {
+		return ""
+	}
+	return w.describeMetricsLag(remoteBytes)
+}
+
+// describeMetricsLag compares the metrics of all brokers with the size of the committed manifests' segments.
+func (w *World) describeMetricsLag(remoteBytes int64) string {
+	var sum tier.Stats
+	for _, n := range w.nodes {
+		for i := range n.shards() {
+			stats := n.broker.Shard(i).Stats().Tier
+			sum.RemoteBytes += stats.RemoteBytes
+			sum.PendingBytes += stats.PendingBytes
+		}
+	}
+	if sum.RemoteBytes != remoteBytes || sum.PendingBytes != 0 {
+		return fmt.Sprintf("the brokers report %d remote bytes and %d that are due for upload, expected %d and 0",
+			sum.RemoteBytes, sum.PendingBytes, remoteBytes)
+	}
 	return ""
 }
+
+// expiredBelow returns the end of the oldest segments of l that certainly exceed a limit in bytes or milliseconds, and
+// end at or below stable. A negative limit is unlimited.
+func expiredBelow(l *log.Log, stable, bytes, ms, wall int64) int64 {
+	end, following := l.Start(), int64(0)
+	for i := range l.Segments() {
+		following += l.Segments()[i].Size
+	}
+	for i := range l.Segments() {
+		g := &l.Segments()[i]
+		following -= g.Size
+		exceeds := bytes >= 0 && following >= bytes || isOlder(g.MaxTimestamp, ms, wall)
+		if g.Size == 0 || g.End > stable || !exceeds {
+			break
+		}
+		end = max(end, g.End)
+	}
+	return end
+}
+
+func isOlder(timestamp, ms, wall int64) bool { return timestamp >= 0 && ms >= 0 && wall-timestamp > ms }
+
+func (w *World) wallOf(id event.NodeID) int64 { return w.nodes[id].clock.wall(w.now, w.trueWallMs()) }
 
 func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
 	if p.Leader == metadata.NoLeader {
@@ -113,50 +161,86 @@ func (w *World) describeUploadLag(tp event.TP, p *metadata.Partition) string {
 	}
 	limits, l := &held.Replica.Assignment().Limits.Tier, held.Log
 	stable := min(held.Producers().LastStable(held.Replica.HighWatermark()), l.Flushed())
+	wall := w.wallOf(p.Leader)
+	expired := expiredBelow(l, stable, limits.LocalBytes, limits.LocalMs, wall)
 	sealed := min(l.Segments()[l.Find(stable)].Base, stable)
-	if limits.LagMs < 0 { // only what exceeds the local size limit is certainly due
-		sealed = min(sealed, l.FirstRetained(log.Retention{Bytes: limits.LocalBytes, Ms: -1}, stable, 0))
+	if limits.LagMs != 0 && limits.LagBytes != 0 {
+		sealed = min(sealed, expiredBelow(l, stable, limits.LagBytes, limits.LagMs, wall))
 	}
-	switch {
+	switch due := max(sealed, expired); {
 	case p.Tier.Active != limits.Enabled:
 		return "has not applied remote.storage.enable"
 	case !p.Tier.Active || len(held.Damage) > 0:
-	case p.Tier.End < sealed:
-		return fmt.Sprintf("is uploaded up to offset %d, but sealed up to %d", p.Tier.End, sealed)
-	case limits.LocalBytes == 0 && l.Start() < sealed:
-		return fmt.Sprintf("keeps offset %d locally, although it is uploaded up to %d", l.Start(), p.Tier.End)
+	case !limits.CopyDisabled && p.Tier.End < due && (l.Start() < due || p.Tier.End < sealed):
+		return fmt.Sprintf("is uploaded up to offset %d, but %+v requires that up to %d", p.Tier.End, *limits, due)
+	case l.Start() < expiredBelow(l, min(stable, p.Tier.End), limits.LocalBytes, limits.LocalMs, wall):
+		return fmt.Sprintf("keeps offset %d locally, beyond %+v, although it is uploaded up to %d", l.Start(), *limits,
+			p.Tier.End)
 	}
 	return ""
 }
 
-// describeRetentionLag describes records that the leader of p must delete, locally or from its manifest m, or returns
-// "". It considers only the oldest segments, and only timestamps that are not in the leader's future.
+// describeRetentionLag describes records that the leader of p must delete, or returns "". m is the manifest of p, and
+// may be nil. It considers only the oldest segment, and only timestamps that are not in the leader's future.
 func (w *World) describeRetentionLag(tp event.TP, p *metadata.Partition, m *tier.Manifest) string {
 	held, ok := w.Replica(p.Leader, tp)
 	if !ok || !p.Tier.Active || len(held.Damage) > 0 || held.Log.Start() > p.Tier.End {
 		return ""
 	}
-	limits, wall := &held.Replica.Assignment().Limits, w.nodes[p.Leader].clock.wall(w.now, w.trueWallMs())
-	isOlder := func(timestamp, ms int64) bool { return timestamp >= 0 && ms >= 0 && wall-timestamp > ms }
-	if m.Start != p.Tier.Start {
+	limits, l, wall := &held.Replica.Assignment().Limits, held.Log, w.wallOf(p.Leader)
+	if m != nil && m.Start != p.Tier.Start {
 		return fmt.Sprintf("starts at offset %d, but a restore from its manifest at %d", p.Tier.Start, m.Start)
 	}
-	local := &held.Log.Segments()[0]
-	if local.End > held.Log.Start() && local.End <= p.Tier.End && isOlder(local.MaxTimestamp, limits.Tier.LocalMs) {
-		return fmt.Sprintf("keeps offset %d locally for longer than local.retention.ms=%d",
-			held.Log.Start(), limits.Tier.LocalMs)
-	}
-	if len(m.Segments) == 0 || !limits.Deleted {
+	if !limits.Deleted {
 		return ""
 	}
-	following := int64(0)
-	for _, s := range m.Segments[1:] {
-		following += s.Size
+
+	committed := min(held.Replica.HighWatermark(), l.Flushed())
+	expired := expiredBelow(l, committed, limits.RetentionBytes, limits.RetentionMs, wall) > p.Tier.Start
+	if m != nil && len(m.Segments) > 0 {
+		following := int64(0)
+		for _, s := range m.Segments[1:] {
+			following += s.Size
+		}
+		for i := range l.Segments() {
+			if g := &l.Segments()[i]; g.Base >= p.Tier.End {
+				following += g.Size
+			}
+		}
+		expired = limits.RetentionBytes >= 0 && following >= limits.RetentionBytes ||
+			isOlder(m.Segments[0].MaxTimestamp, limits.RetentionMs, wall)
 	}
-	surplus := limits.RetentionBytes >= 0 && following >= limits.RetentionBytes
-	if surplus || isOlder(m.Segments[0].MaxTimestamp, limits.RetentionMs) {
-		return fmt.Sprintf("keeps offset %d in remote storage, beyond retention.bytes=%d or retention.ms=%d",
-			p.Tier.Start, limits.RetentionBytes, limits.RetentionMs)
+	if expired {
+		return fmt.Sprintf("keeps offset %d beyond retention.bytes=%d or retention.ms=%d", p.Tier.Start,
+			limits.RetentionBytes, limits.RetentionMs)
+	}
+	return ""
+}
+
+// describeManifestLag describes how a restore from m, which may be nil, would differ from the topic t, or returns "".
+func (w *World) describeManifestLag(t *metadata.Topic, p *metadata.Partition, m *tier.Manifest) string {
+	held, ok := w.Replica(p.Leader, t.TP(p.Number))
+	if !ok || m == nil || len(held.Damage) > 0 || held.Log.Start() > p.Tier.End {
+		return ""
+	}
+	// A manifest also has the retention that the topic inherits.
+	limits := held.Replica.Assignment().Limits
+	if !limits.Deleted {
+		limits.RetentionBytes, limits.RetentionMs = -1, -1
+	}
+	want := map[string]string{
+		"retention.bytes": fmt.Sprint(limits.RetentionBytes), "retention.ms": fmt.Sprint(limits.RetentionMs),
+	}
+	for _, c := range w.Image(0).Configs(event.ResourceTopic, t.Name) {
+		want[c.Key] = c.Value
+	}
+	got := map[string]string{}
+	for _, c := range m.Configs {
+		got[c.Key] = c.Value
+	}
+	if m.Topic != t.Name || m.Partitions != t.Count() || !maps.Equal(got, want) {
+		return fmt.Sprintf("has a manifest for topic %s with %d partitions and the configs %v, expected %d and %v",
+			m.Topic, m.Partitions, got, t.Count(), want)
 	}
 	return ""
 }

@@ -55,10 +55,14 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 		workload.FocusProduces(&plan.Header, plan.Ops)
 	}
 	workload.AddVariety(plan)
+	workload.AddStorageOps(plan)
 	if p.LogDirs || p.Upgrade {
 		workload.AddOperator(plan)
 	}
 	addCoordinatedClients(plan, p.Features)
+	if plan.Header.ACLs {
+		workload.AddGrants(plan)
+	}
 	if p.Trash {
 		workload.AddUndeleter(plan)
 	}

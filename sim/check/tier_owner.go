@@ -1,0 +1,82 @@
+package check
+
+import (
+	"strings"
+
+	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// ownerChecker checks that a shard relies on the object store only while it has last seen that its cluster owns the
+// prefix (prefix-owner).
+type ownerChecker struct {
+	world.NopObserver
+	w      *world.World
+	shards [][]ownerView // by node and worker
+	node   int
+	view   *ownerView // of the step in progress
+}
+
+// ownerView is what a shard has learned about the owner of the prefix since its start.
+type ownerView struct {
+	read            *event.ObjectRequest // of the owner; nil unless it is in flight
+	owned, wasOwned bool
+}
+
+func attachTierOwner(r *run) world.Hooks {
+	c := &ownerChecker{shards: make([][]ownerView, r.plan.Header.NodeCount())}
+	return world.Hooks{
+		Observer: c, OnEvent: c.onEvent,
+		OnBoot: func(w *world.World, node int) { c.shards[node] = make([]ownerView, w.Shards(node)) },
+	}
+}
+
+func (c *ownerChecker) onEvent(w *world.World, node int, ev *event.Event) {
+	c.w, c.node, c.view = w, node, &c.shards[node][broker.WorkerOf(ev.To)]
+	result, ok := ev.Body.(*event.ObjectResult)
+	if v := c.view; ok && v.read != nil && v.read.ID == result.ID {
+		owner := strings.TrimSpace(string(v.read.Data[:result.N]))
+		v.owned = result.Error == "" && owner == w.Image(node).ClusterID()
+		v.wasOwned = v.wasOwned || v.owned
+		v.read = nil
+	}
+}
+
+// Stepped implements event.Observer.
+func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
+	for i := range effects {
+		if effects[i].Op != event.OpObject {
+			continue
+		}
+		req, v := effects[i].Body.(*event.ObjectRequest), &c.shards[c.node][broker.WorkerOf(ev.To)]
+		switch modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete; {
+		case req.Key != tier.OwnerKey:
+			if modifies && !v.owned {
+				c.w.Failf(property.PrefixOwner, "broker %d sends a %s of %q %q, although it has not found its cluster "+
+					"to own the prefix", c.node, req.Op, req.Key, req.Keys)
+			}
+		case !modifies:
+			v.read = req
+		case v.wasOwned || !req.IfAbsent:
+			c.w.Failf(property.PrefixOwner, "broker %d claims a prefix that has had an owner", c.node)
+		}
+	}
+}
+
+// Trimming implements event.Observer.
+func (c *ownerChecker) Trimming(tp event.TP, start int64) {
+	if c.view == nil || c.view.owned {
+		return
+	}
+	held, ok := c.w.Replica(event.NodeID(c.node), tp)
+	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.Start {
+		report(c.w, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
+			"although it has not found its cluster to own the prefix", c.node, tp, start),
+			waiver.Of(waiver.Damage).In(tp))
+	}
+}

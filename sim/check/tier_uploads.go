@@ -1,0 +1,73 @@
+package check
+
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// uploadPolicy is the tier configs of a replica.
+type uploadPolicy struct {
+	limits event.TierLimits
+	// begun is the offset up to which an upload may have begun under earlier configs. Such an upload may finish.
+	begun int64
+}
+
+func (c *tierChecker) onChange(_ *world.World, change ledger.Change) {
+	r := change.Replica
+	policy := c.policies[r]
+	switch {
+	case change.View == nil:
+	case policy == nil:
+		c.policies[r] = &uploadPolicy{limits: r.Limits.Tier}
+	case policy.limits != r.Limits.Tier:
+		if policy.limits.Enabled && !policy.limits.CopyDisabled {
+			policy.begun = r.HW
+		}
+		policy.limits = r.Limits.Tier
+	}
+}
+
+// checkUploadDue checks that the configs ask the leader r to upload the records below end (upload-policy). They have
+// only become older since the upload began, and more bytes follow them.
+func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
+	uploaded := r.Path.Below(end)
+	if len(uploaded) == 0 || end <= c.policies[r].begun {
+		return
+	}
+	last, limits := uploaded[len(uploaded)-1], r.Limits.Tier
+	following, _ := r.Path.From(end).Measure()
+	exceeds := func(bytes, ms int64) bool {
+		// A segment whose timestamps are missing or in the future ages from its last append.
+		idle := int64((c.w.Now()-last.AppendedAt)/event.Millisecond) + 1
+		return bytes >= 0 && following >= bytes || ms >= 0 && max(c.wall-last.Header.MaxTimestamp(), idle) >= ms
+	}
+	sealed := end <= r.ActiveBase
+	due := exceeds(limits.LocalBytes, limits.LocalMs) || sealed && exceeds(limits.LagBytes, limits.LagMs)
+	if limits.CopyDisabled || !due {
+		scopes := []waiver.Scope{waiver.Of(waiver.Damage).In(r.Partition.TP)}
+		if !limits.CopyDisabled {
+			scopes = append(scopes, waiver.Of(waiver.Clock).On(r.Node))
+		}
+		report(c.w, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, although "+
+			"the last has timestamp %d, %d bytes follow it, the active segment begins at %d, and the limits are %+v",
+			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits), scopes...)
+	}
+}
+
+// purgeIntervals is the number of intervals after which the objects of a deleted topic are removed again.
+const purgeIntervals = 20
+
+// checkPurged checks that a broker has waited for the late uploads of a deleted topic (tier-convergence).
+func (c *tierChecker) checkPurged(topic event.UUID) {
+	since, known := c.purging[topic]
+	waited := c.w.Now() - since
+	waited += waited*event.Time(c.w.MaxDrift())/1_000_000 + event.Millisecond
+	if interval := event.Time(c.w.Plan().Header.Tier.IntervalMs) * event.Millisecond; known &&
+		waited < purgeIntervals*interval {
+		c.w.Failf(property.TierConvergence, "broker %d ends the purge of topic %s after %d ms, expected %d intervals",
+			c.node, topic, waited/event.Millisecond, purgeIntervals)
+	}
+}
