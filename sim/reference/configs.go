@@ -101,16 +101,17 @@ func limitsOf(
 	policy, source := configs.get("cleanup.policy")
 	l.Deleted = source == event.SourceDefault || strings.Contains(policy, "delete")
 	l.Compacted = strings.Contains(policy, "compact")
-	l.Compaction, l.Tier = compactionOf(configs), tierLimitsOf(configs, &l)
+	l.Compaction, l.Tier = compactionOf(configs, l.Compaction.DeleteRetentionMs), tierLimitsOf(configs, &l)
 	l.Deleted = l.Deleted && !t.IsDeleted() // retention stops in the trash
 	return l
 }
 
-func compactionOf(configs dynamicConfigs) event.CompactionPolicy {
+// compactionOf needs the default of delete.retention.ms, which is a static config of the broker in some runs.
+func compactionOf(configs dynamicConfigs, deleteRetentionMs int64) event.CompactionPolicy {
 	policy := event.CompactionPolicy{
 		MinLagMs:          configs.number("min.compaction.lag.ms", 0),
 		MaxLagMs:          configs.number("max.compaction.lag.ms", math.MaxInt64),
-		DeleteRetentionMs: configs.number("delete.retention.ms", 86_400_000), MinDirtyPermille: 500,
+		DeleteRetentionMs: configs.number("delete.retention.ms", deleteRetentionMs), MinDirtyPermille: 500,
 	}
 	if text, source := configs.get("min.cleanable.dirty.ratio"); source != event.SourceDefault {
 		ratio, _ := strconv.ParseFloat(text, 64) // the controller validated it
