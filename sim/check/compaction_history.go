@@ -302,7 +302,8 @@ func (s *logScan) addMissing(r *keyedRecord, b *keyedBatch) violation {
 				offset, r.offset)
 		}
 		if s.isNeeded(b) {
-			return violated(property.CompactedProducers, "lacks offset %d, the last marker of producer %d", r.offset, id)
+			return violated(property.CompactedProducers, "lacks offset %d, the last marker of producer %d",
+				r.offset, id)
 		}
 		delete(s.open, id)
 	case r.isObsolete():

@@ -304,8 +304,8 @@ func (x *removal) check(state log.Compaction) violation {
 	if state.Rewritten >= x.end && state.Purged >= x.purged {
 		return violation{}
 	}
-	return violated(property.CompactionBounds, "lacks records of [%d, %d), and tombstones or markers below %d, but has "+
-		"the state %+v", x.base, x.end, x.purged, state)
+	return violated(property.CompactionBounds, "lacks records of [%d, %d), and tombstones or markers below %d, but "+
+		"has the state %+v", x.base, x.end, x.purged, state)
 }
 
 // checkRecovered checks that a new log of r has the compaction state of the removals that have survived, and forgets

@@ -17,9 +17,8 @@ import (
 type ownerChecker struct {
 	world.NopObserver
 	w      *world.World
-	shards [][]ownerView // by node and worker
+	shards [][]ownerView // by node and shard
 	node   int
-	view   *ownerView // of the step in progress
 }
 
 // ownerView is what a shard has learned about the owner of the prefix since its start.
@@ -32,14 +31,25 @@ func attachTierOwner(r *run) world.Hooks {
 	c := &ownerChecker{shards: make([][]ownerView, r.plan.Header.NodeCount())}
 	return world.Hooks{
 		Observer: c, OnEvent: c.onEvent,
-		OnBoot: func(w *world.World, node int) { c.shards[node] = make([]ownerView, w.Shards(node)) },
+		OnBoot: func(_ *world.World, node int) { c.shards[node] = nil },
 	}
 }
 
+// view returns what a shard of the current node knows.
+func (c *ownerChecker) view(shard int) *ownerView {
+	for len(c.shards[c.node]) <= shard {
+		c.shards[c.node] = append(c.shards[c.node], ownerView{})
+	}
+	return &c.shards[c.node][shard]
+}
+
 func (c *ownerChecker) onEvent(w *world.World, node int, ev *event.Event) {
-	c.w, c.node, c.view = w, node, &c.shards[node][broker.WorkerOf(ev.To)]
+	c.w, c.node = w, node
 	result, ok := ev.Body.(*event.ObjectResult)
-	if v := c.view; ok && v.read != nil && v.read.ID == result.ID {
+	if !ok {
+		return
+	}
+	if v := c.view(broker.WorkerOf(ev.To)); v.read != nil && v.read.ID == result.ID {
 		owner := strings.TrimSpace(string(v.read.Data[:result.N]))
 		v.owned = result.Error == "" && owner == w.Image(node).ClusterID()
 		v.wasOwned = v.wasOwned || v.owned
@@ -53,7 +63,7 @@ func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
 		if effects[i].Op != event.OpObject {
 			continue
 		}
-		req, v := effects[i].Body.(*event.ObjectRequest), &c.shards[c.node][broker.WorkerOf(ev.To)]
+		req, v := effects[i].Body.(*event.ObjectRequest), c.view(broker.WorkerOf(ev.To))
 		switch modifies := req.Op == event.ObjectPut || req.Op == event.ObjectDelete; {
 		case req.Key != tier.OwnerKey:
 			if modifies && !v.owned {
@@ -70,13 +80,13 @@ func (c *ownerChecker) Stepped(ev *event.Event, effects []event.Effect) {
 
 // Trimming implements event.Observer.
 func (c *ownerChecker) Trimming(tp event.TP, start int64) {
-	if c.view == nil || c.view.owned {
-		return
-	}
-	held, ok := c.w.Replica(event.NodeID(c.node), tp)
-	if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.Start {
-		report(c.w, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
-			"although it has not found its cluster to own the prefix", c.node, tp, start),
-			waiver.Of(waiver.Damage).In(tp))
+	for i := range c.w.Broker(c.node).Workers() {
+		held, ok := c.w.Broker(c.node).Shard(i).Replica(tp)
+		if ok && held.Replica.Role() == replica.Leader && held.Tier.Active && start > held.Tier.Start &&
+			!c.view(i).owned {
+			report(c.w, violated(property.PrefixOwner, "broker %d deletes its local records of %s below offset %d, "+
+				"although it has not found its cluster to own the prefix", c.node, tp, start),
+				waiver.Of(waiver.Damage).In(tp))
+		}
 	}
 }

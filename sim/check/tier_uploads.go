@@ -51,7 +51,7 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 		if !limits.CopyDisabled {
 			scopes = append(scopes, waiver.Of(waiver.Clock).On(r.Node))
 		}
-		report(c.w, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, although "+
+		report(c.w, violated(property.UploadPolicy, "%s, broker %d: offsets up to %d are uploaded at time %d, but "+
 			"the last has timestamp %d, %d bytes follow it, the active segment begins at %d, and the limits are %+v",
 			r.Partition, r.Node, end, c.wall, last.Header.MaxTimestamp(), following, r.ActiveBase, limits), scopes...)
 	}

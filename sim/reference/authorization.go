@@ -280,7 +280,9 @@ func (a *authorization) checkTrash(listed []event.Config) {
 		visible := slices.DeleteFunc(slices.Clone(a.m.routerImage().Trash()), func(t *metadata.Topic) bool {
 			return !p.may(event.ACLDescribe, event.ACLTopic, formerName(t.Name))
 		})
-		return slices.EqualFunc(visible, listed, func(t *metadata.Topic, c event.Config) bool { return t.Name == c.Key })
+		return slices.EqualFunc(visible, listed, func(t *metadata.Topic, c event.Config) bool {
+			return t.Name == c.Key
+		})
 	})
 }
 

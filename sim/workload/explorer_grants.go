@@ -112,7 +112,8 @@ func (e *explorer) drawGrants(c *Client) (acls []kmsg.CreateACLsRequestCreation)
 		case 7:
 			a.PermissionType, a.Operation = kmsg.ACLPermissionType(e.Below(5)), kmsg.ACLOperation(e.Below(4))
 		case 8:
-			a.ResourceType, a.ResourcePatternType = kmsg.ACLResourceType(e.Below(3)), kmsg.ACLResourcePatternType(e.Below(6))
+			a.ResourceType = kmsg.ACLResourceType(e.Below(3))
+			a.ResourcePatternType = kmsg.ACLResourcePatternType(e.Below(6))
 		}
 		acls = append(acls, a)
 	}

@@ -226,7 +226,9 @@ func (e *explorer) validateTiers(c *Client, t *topic) experiment {
 		policy := fault.Pick(e.Seq, "delete", "delete", "delete", "delete", "compact", "delete,compact")
 		configs := append(s.configs(), "remote.storage.enable=true", "cleanup.policy="+policy,
 			fmt.Sprint("retention.bytes=", s.bytes.total), fmt.Sprint("retention.ms=", s.ms.total))
-		candidate := kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("never-", i), NumPartitions: 1, ReplicationFactor: 1}
+		candidate := kmsg.CreateTopicsRequestTopic{
+			Topic: fmt.Sprint("never-", i), NumPartitions: 1, ReplicationFactor: 1,
+		}
 		for _, config := range configs {
 			key, value, _ := strings.Cut(config, "=")
 			candidate.Configs = append(candidate.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
