@@ -458,7 +458,7 @@ var table = []Property{
 	{Name: CompactedProducers, KillsMutants: true,
 		Statement: "Compaction keeps the headers of each live producer's last batches, its last marker, and the " +
 			"marker of every remaining record."},
-	{Name: CompactionLayout, Class: Prediction,
+	{Name: CompactionLayout, Class: Invariant,
 		Statement: "A pass begins only when its configs allow that. It merges as many segments as segment.bytes " +
 			"and retention allow, and the result has their age."},
 

@@ -22,8 +22,10 @@ type TierLimits struct {
 	Errors    int `json:"errors,omitempty"`    // it fails without effect
 	Ambiguous int `json:"ambiguous,omitempty"` // it fails, but takes effect, sometimes much later
 	Delays    int `json:"delays,omitempty"`    // it takes up to seconds, so its sender may be deposed by then
-	Lost      int `json:"lost,omitempty"`      // a put stores half or nothing, or the owner is missing
+	Lost      int `json:"lost,omitempty"`      // a put succeeds without effect
 	Corrupt   int `json:"corrupt,omitempty"`   // a get returns changed or fewer bytes
+	// LosesParts makes some lost puts store half of their data, and lets the owner of the prefix be missing as often.
+	LosesParts bool `json:"loses_parts,omitempty"`
 	// All requests fail from OutageFrom for OutageFor.
 	OutageFrom event.Time `json:"outage_from,omitempty"`
 	OutageFor  event.Time `json:"outage_for,omitempty"`
@@ -59,6 +61,7 @@ func DrawTiering(h *Header) {
 		Errors:  rate(), Ambiguous: rate(), Delays: rate(), Lost: rate(), Corrupt: rate(),
 	}
 	h.Tier.Expires = true
+	h.Tier.LosesParts = true
 	limits := NewRand(h.Seed, StreamKnobs, 132).Seq()
 	h.Tier.ManifestBytes = Pick[int64](limits, 0, 0, 64, 512)
 	if h.NodeCount() > 1 {

@@ -238,7 +238,7 @@ func (w *World) describeManifestLag(t *metadata.Topic, p *metadata.Partition, m 
 	for _, c := range m.Configs {
 		got[c.Key] = c.Value
 	}
-	// A restore takes the highest count, so the manifests of older partitions need not follow when a topic grows.
+	// A restore also counts the partitions that it finds, so older manifests need not follow when a topic grows.
 	if m.Topic != t.Name || m.Partitions <= p.Number || m.Partitions > t.Count() || !maps.Equal(got, want) {
 		return fmt.Sprintf("has a manifest for topic %s with %d partitions and the configs %v, expected %d and %v",
 			m.Topic, m.Partitions, got, t.Count(), want)

@@ -112,13 +112,13 @@ func (n *node) requestObject(r *event.ObjectRequest) {
 			effect += long()
 		}
 	case r.Op == event.ObjectPut && c.has(w, t.Lost):
-		if r.Key != tier.OwnerKey && c.draw.OneIn(3) {
+		if t.LosesParts && r.Key != tier.OwnerKey && c.draw.OneIn(3) {
 			c.Data = c.Data[:len(c.Data)/2]
 			break
 		}
 		w.hit("world/object-lost")
 		effect = event.Never
-	case r.Op == event.ObjectGet && r.Key == tier.OwnerKey && c.has(w, t.Lost): // as if the store were not mounted
+	case t.LosesParts && r.Op == event.ObjectGet && r.Key == tier.OwnerKey && c.has(w, t.Lost):
 		c.result.Error, c.result.NotFound = "no such object", true
 		effect = event.Never
 	}
