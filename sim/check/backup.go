@@ -281,6 +281,9 @@ func (r *restore) checkContent(log *committedLog) {
 			r.report(property.BackupContent, logs, "%s has the value at offset %d, but not its tombstone at %d",
 				p, rec.offset, later.offset)
 		}
+		if rec.key == nil { // It replaces nothing, not even a record whose key is empty.
+			continue
+		}
 		if later == nil {
 			last[string(rec.key)] = rec
 		}
