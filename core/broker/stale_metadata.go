@@ -25,7 +25,8 @@ func (mm *metadataManager) confirmImage() {
 	}
 }
 
-// checkFreshness runs once per heartbeat interval, and tells the routers when their image becomes stale or current.
+// checkFreshness runs once per heartbeat interval. It tells the routers and share managers when their image becomes
+// stale or current.
 func (mm *metadataManager) checkFreshness(out *event.Buf) {
 	f := &mm.freshness
 	wasStale := f.intervals >= staleAfter
@@ -35,8 +36,10 @@ func (mm *metadataManager) checkFreshness(out *event.Buf) {
 	}
 	if stale := f.intervals >= staleAfter; stale != wasStale {
 		for i := range mm.shards {
-			router := event.Machine{Role: event.RoleRouter, Index: uint8(i)}
-			out.SendMachine(router, event.RequestID{}, &event.ImageStale{Stale: stale})
+			for _, role := range []event.Role{event.RoleRouter, event.RoleShare} {
+				to := event.Machine{Role: role, Index: uint8(i)}
+				out.SendMachine(to, event.RequestID{}, &event.ImageStale{Stale: stale})
+			}
 		}
 	}
 }

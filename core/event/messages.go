@@ -305,7 +305,8 @@ type ImageUpdate struct{ Image any }
 // ImageAdopted acknowledges an ImageUpdate. The router's later responses use that image or a newer one.
 type ImageAdopted struct{}
 
-// ImageStale tells a router whether the quorum has failed to confirm its image for longer than a broker's session.
+// ImageStale tells a router or a share manager whether the quorum has failed to confirm its image for longer than a
+// broker's session.
 type ImageStale struct{ Stale bool }
 
 // CheckpointBegun notifies the other shards that a checkpoint is starting. They may start their own to share the cost

@@ -335,6 +335,7 @@ const (
 	RebalanceIgnoresLinks   // preferred leaders are restored although others cannot reach them
 	CutOffLeaderWaits       // a leader without followers and controller holds requests until they time out
 	StaleBrokerKeepsClients // a broker with stale metadata responds to lookups forever
+	StaleBrokerKeepsReaders // a broker with stale metadata returns empty fetches forever
 	HungDiskKeepsIdle       // a shard whose disk hangs keeps leading the partitions that get no writes
 	SlowUploadKept          // the connection that waits for receive memory is closed, not the slow one that holds it
 	SlowReaderKept          // a client that does not read keeps the response memory that others wait for

@@ -325,6 +325,7 @@ func All() []Info {
 		{RebalanceIgnoresLinks, "rebalance-ignores-links", ProgressTests, "replicas"},
 		{CutOffLeaderWaits, "cut-off-leader-waits", ProgressTests, "replicas"},
 		{StaleBrokerKeepsClients, "stale-broker-keeps-clients", Simulator, "mixed"},
+		{StaleBrokerKeepsReaders, "stale-broker-keeps-readers", ProgressTests, "replicas"},
 		{HungDiskKeepsIdle, "hung-disk-keeps-idle", Simulator, "mixed"},
 		{SlowUploadKept, "slow-upload-kept", Simulator, "mixed"},
 		{SlowReaderKept, "slow-reader-kept", Simulator, "mixed"},

@@ -143,7 +143,7 @@ func (w *produceWait) onProduced(rt *Router, ev *event.Event, m *event.ShardProd
 		invariant.Violated("F-3: shard response has %d items but %d results", len(m.Items), len(m.Results))
 	}
 	for i, item := range m.Items {
-		w.reply.Partitions[item.Index] = rt.staleLookups.revise(m.Results[i])
+		w.reply.Partitions[item.Index] = rt.stale.revise(m.Results[i])
 	}
 	w.pending.remove(int(ev.From.Index))
 	if !w.pending.empty() {

@@ -46,10 +46,10 @@ type Router struct {
 	ids       producerIDs
 	singles   []singleProduce // unused part of the current slab
 
-	identities   map[event.ConnID]*event.Identity // of the open connections
-	guard        *acl.Guard                       // nil if ACLs are not enforced
-	staleLookups staleLookups
-	screened     map[event.RequestID]acl.Decision // of requests in the purgatory
+	identities map[event.ConnID]*event.Identity // of the open connections
+	guard      *acl.Guard                       // nil if ACLs are not enforced
+	stale      *staleClients
+	screened   map[event.RequestID]acl.Decision // of requests in the purgatory
 
 	sessions  sessions
 	poolShare fair.Share            // as of image
@@ -100,6 +100,7 @@ func (rt *Router) Step(ev *event.Event, out *event.Buf) {
 	}
 	rt.expire(now, out)
 	rt.finishScreened(out.Effects()[first:])
+	rt.stale.noteFetches(out.Effects()[first:])
 }
 
 // NextDeadline returns when the next KindTick is due.
@@ -172,7 +173,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 	case *event.Metadata:
 		rt.metadata(now, t, req, out)
 		if len(req.Topics) > 0 { // tools that inspect a broken cluster ask for all topics, or for none
-			rt.staleLookups.count(now, t.Conn, out)
+			rt.stale.countLookup(now, t.Conn, out)
 		}
 	case *event.DescribeTopicPartitions:
 		out.Reply(t, rt.describeTopicPartitions(req, out))
@@ -196,7 +197,7 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator:
 		rt.findCoordinator(now, t, req, out)
-		rt.staleLookups.count(now, t.Conn, out)
+		rt.stale.countLookup(now, t.Conn, out)
 	case *event.InitProducerID:
 		rt.initProducerID(now, t, out)
 	default:
@@ -211,9 +212,13 @@ func (rt *Router) serveFromShards(now event.Time, t event.RequestID, req event.R
 	case *event.WriteTxnMarkers:
 		rt.writeTxnMarkers(t, req, out)
 	case *event.Fetch:
-		rt.fetch(now, t, req, out)
+		if rt.stale.admitFetch(now, t.Conn, out) {
+			rt.fetch(now, t, req, out)
+		}
 	case *event.ShareFetch:
-		rt.shareFetch(t, req, out)
+		if req.MaxRecords == 0 || rt.stale.admitFetch(now, t.Conn, out) { // Acknowledgements alone are always served.
+			rt.shareFetch(t, req, out)
+		}
 	case *event.ListOffsets:
 		rt.listOffsets(t, req, out)
 	case *event.DescribeLogDirs:
@@ -236,7 +241,7 @@ func (rt *Router) onMessage(ev *event.Event, out *event.Buf) {
 		rt.onImage(ev.Now, m.Image.(*metadata.Image), out)
 		out.SendMachine(ev.From, event.RequestID{}, &event.ImageAdopted{})
 	case *event.ImageStale:
-		rt.onImageStale(m)
+		rt.onImageStale(ev.Now, m)
 	case *event.PIDBlock:
 		rt.onPIDBlock(m, out)
 	case *event.ShardProduced:
@@ -302,7 +307,7 @@ func (rt *Router) onConnClosed(c event.ConnID, out *event.Buf) {
 	rt.sessions.drop(c)
 	rt.closeShareSessions(c, out)
 	delete(rt.identities, c)
-	delete(rt.staleLookups, c)
+	rt.stale.forget(c)
 	for _, left := range slices.Clone(rt.purgatory.Drop(c)) {
 		out.Hit("router/cancelled")
 		delete(rt.screened, left.RequestID)

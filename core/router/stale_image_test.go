@@ -76,3 +76,63 @@ func TestStaleImage_SendsTransactionsElsewhere(t *testing.T) {
 		}
 	}
 }
+
+// A replaced leader gets no more records, and its consumers get no error that would make them look for the new one.
+func TestStaleImage_DisconnectsIdleConsumers(t *testing.T) {
+	const wait = 600 * event.Millisecond
+	for _, tc := range []struct {
+		name     string
+		staleFor event.Time // before the first fetch; -1 if the image is current
+		pieces   []int      // sizes of the records in each response
+		served   int        // of 100 fetches
+	}{
+		{"current image", -1, nil, 100},
+		{"records arrive", 0, []int{10}, 100},
+		{"no records", 0, nil, 2},
+		{"no records during a long outage", 600 * event.Second, nil, int(maxStaleIdle / wait)},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s := ready(t)
+			s.from(event.MetadataManager, event.RequestID{}, &event.ImageStale{Stale: tc.staleFor >= 0})
+			s.advance(max(tc.staleFor, 0))
+			served := 0
+			for ; served < 100; served++ {
+				requestID, shards := s.startFetch(0, 0, 1000, 600)
+				if effects := s.out.Effects(); len(effects) == 1 && effects[0].Op == event.OpCloseConn {
+					break
+				}
+				s.watched(2)
+				for i, shard := range shards {
+					s.state(shard, requestID, i, event.CodeNone, 10)
+				}
+				for i, shard := range shards {
+					take[*event.ShardRead](s)
+					s.data(shard, requestID, i, tc.pieces...)
+				}
+				s.advance(wait)
+			}
+			if served != tc.served {
+				t.Errorf("the router served %d fetches, want %d", served, tc.served)
+			}
+		})
+	}
+}
+
+// Otherwise a consumer with a long fetch wait would stay for one more wait.
+func TestStaleImage_CountsFetchThatWasWaiting(t *testing.T) {
+	s := ready(t)
+	requestID, shards := s.startFetch(5000, 1, 1000, 600)
+	s.watched(2)
+	for i, shard := range shards {
+		s.state(shard, requestID, i, event.CodeNone, 0)
+	}
+	s.from(event.MetadataManager, event.RequestID{}, &event.ImageStale{Stale: true})
+	s.advance(5 * event.Second)
+	if s.reply[requestID] == nil {
+		t.Fatal("the waiting fetch got no response")
+	}
+	s.startFetch(5000, 1, 1000, 600)
+	if effects := s.out.Effects(); len(effects) != 1 || effects[0].Op != event.OpCloseConn {
+		t.Errorf("got the effects %v, want the connection closed", effects)
+	}
+}

@@ -24,6 +24,7 @@ type fixture struct {
 	tp     event.TP
 	client *event.Identity // the sender of the next requests
 	level  event.Level     // 0 for the latest
+	hung   bool            // the disk completes nothing
 }
 
 func newFixture(t *testing.T, configs ...string) *fixture {
@@ -74,7 +75,9 @@ func (f *fixture) sleep(d event.Time) (reply event.Body) {
 				f.Fatal(e.String())
 			case event.OpRelease:
 			default:
-				f.queue = append(f.queue, f.disk.Do(&e))
+				if !f.hung {
+					f.queue = append(f.queue, f.disk.Do(&e))
+				}
 			}
 		}
 	}

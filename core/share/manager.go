@@ -55,6 +55,7 @@ type Manager struct {
 	maxFetchBytes int64
 
 	image  *metadata.Image // nil until the broker is ready
+	stale  bool            // the quorum has not confirmed the image recently
 	guard  *acl.Guard
 	groups map[string]*group
 	byConn map[event.ConnID][]*session
@@ -115,6 +116,8 @@ func (m *Manager) onMessage(ev *event.Event) {
 	switch body := ev.Body.(type) {
 	case *event.ImageUpdate:
 		m.onImage(body.Image.(*metadata.Image))
+	case *event.ImageStale:
+		m.onImageStale(body.Stale)
 	case *event.CoordinatorCall:
 		m.onCall(ev.From, ev.RequestID, body.Request)
 	case *event.CancelRequest:
@@ -130,6 +133,16 @@ func (m *Manager) onImage(image *metadata.Image) {
 	m.image = image
 	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
 		m.groups[name].onImage()
+	}
+}
+
+// onImageStale wakes the requests, whose commitTimeout has changed.
+func (m *Manager) onImageStale(stale bool) {
+	m.stale = stale
+	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
+		for _, p := range m.groups[name].sortedPartitions() {
+			p.wakeAll()
+		}
 	}
 }
 

@@ -11,8 +11,14 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// commitTimeout is how long a request waits for its snapshots, once it has stopped acquiring.
-const commitTimeout = 5 * event.Second
+// commitTimeout returns how long a request waits for its snapshots, once it has stopped acquiring. With a stale image
+// the leader or the coordinator may have been replaced, and the router can redirect a client only between its fetches.
+func (m *Manager) commitTimeout() event.Time {
+	if m.stale {
+		return event.Second
+	}
+	return 5 * event.Second
+}
 
 // request is a ShareFetch in progress. It applies its acknowledgements, acquires records from one partition at a time,
 // and then waits until the changes are committed. Both kinds of change usually share one snapshot.
@@ -29,7 +35,8 @@ type request struct {
 	reasons acl.ReasonBudget
 
 	committing bool       // the request has stopped acquiring
-	deadline   event.Time // of acquiring, and then of committing
+	deadline   event.Time // of acquiring
+	stoppedAt  event.Time // when it stopped acquiring
 
 	reading  bool  // a read is in flight
 	cursor   int   // modulo len(items), the item that is read next
@@ -220,10 +227,10 @@ func (r *request) advance() event.Time {
 
 	if !r.committing {
 		r.committing = true
-		r.deadline = now + commitTimeout
+		r.stoppedAt = now
 	}
-	if now < r.deadline && r.awaitsSnapshot() {
-		return r.deadline
+	if end := r.stoppedAt + r.manager.commitTimeout(); now < end && r.awaitsSnapshot() {
+		return end
 	}
 	r.finish()
 	return event.Never
@@ -336,7 +343,7 @@ func (r *request) completeResult(it *item) {
 	} else {
 		it.result.Ack = failure(event.CodeRequestTimedOut, "The group's coordinator has not stored the "+
 			"acknowledgements within %d ms. If it never does, the records are delivered again.",
-			int64(commitTimeout/event.Millisecond))
+			int64(r.manager.commitTimeout()/event.Millisecond))
 	}
 }
 

@@ -295,3 +295,22 @@ func TestDeadLetters_WaitForTheirTopic(t *testing.T) {
 	f.want(f.letters(), []string{fmt.Sprintf(":"+rejected, 0)})
 	f.wantProgress(2, 0, "")
 }
+
+// A client leaves a replaced leader only between its requests, and franz-go gives one up after 5 s without looking for
+// another leader.
+func TestAcknowledge_WaitsLessWithStaleImage(t *testing.T) {
+	for stale, want := range map[bool]event.Time{false: 5 * event.Second, true: event.Second} {
+		f := newFixture(t)
+		f.produce(1, "x")
+		m := f.join()
+		m.fetch(1)
+
+		f.hung = true
+		f.queue = append(f.queue, event.Event{
+			Kind: event.KindMessage, To: event.Machine{Role: event.RoleShare}, Body: &event.ImageStale{Stale: stale},
+		})
+		began := f.now
+		f.want(m.ack(0, 0, event.AckAccept), event.CodeRequestTimedOut)
+		f.want(f.now-began, want)
+	}
+}

@@ -41,9 +41,10 @@ func failoverFailure(seed int) (reason any) {
 func TestMutants_AreFoundByCuts(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	cuts := map[mutant.ID]cut{
-		mutant.BrokenLinksIgnored:    {"A>B", "B>A"},
-		mutant.RebalanceIgnoresLinks: {"A>B"},
-		mutant.CutOffLeaderWaits:     {"A>C"},
+		mutant.BrokenLinksIgnored:      {"A>B", "B>A"},
+		mutant.RebalanceIgnoresLinks:   {"A>B"},
+		mutant.StaleBrokerKeepsReaders: {"A>C", "A>B"},
+		mutant.CutOffLeaderWaits:       {"A>C"},
 	}
 	for _, m := range mutant.DetectedBy(mutant.ProgressTests) {
 		mutant.Enable(m)

@@ -52,7 +52,7 @@ func allCuts() (cuts []cut) {
 	return cuts
 }
 
-// Writes, offset commits and transactions resume while a cut lasts, and leaderships then stay where they are.
+// Writes, reads, offset commits and transactions resume while a cut lasts, and leaderships then stay where they are.
 func TestCuts_ClientsProgressDuringTheFault(t *testing.T) {
 	few := []cut{{"A>C", "B>C"}, {"A>B", "B>A"}}
 	simple := append([]cut{
@@ -105,7 +105,7 @@ func runCut(t *testing.T, c cut, refuse bool) error {
 	if r.Verdict != world.VerdictOK || len(r.Stale) > 0 {
 		t.Fatalf("%s: %s; faults that never fired: %v", r.Checker, r.Text, r.Stale)
 	}
-	if want := 3 * clientsPerKind; len(p.last) != want {
+	if want := 4 * clientsPerKind; len(p.last) != want {
 		t.Fatalf("%d of %d clients ever succeeded: %v", len(p.last), want, p.last)
 	}
 	for client := range p.last {
@@ -128,13 +128,15 @@ func runCut(t *testing.T, c cut, refuse bool) error {
 
 const clientsPerKind = 3
 
-// cutPlan has a producer for each partition, and as many clients that commit offsets and that run transactions.
-// The producers wait as long for a response as the Java client does.
+// cutPlan has a producer and a consumer for each partition, and as many clients that commit offsets and that run
+// transactions. The producers wait as long for a response as the Java client does.
 func cutPlan(c cut, refuse bool) *fault.Plan {
 	plan := fault.Cluster(3)
 	h := &plan.Header
 	h.Topics[0].Partitions = clientsPerKind
-	h.Groups, h.Transactions = true, &fault.TxnLimits{}
+	h.Topics = append(h.Topics, h.Topics[0]) // Plain consumers do not read transactions.
+	h.Topics[1].Name = "plain"
+	h.Groups, h.Transactions = true, &fault.TxnLimits{PlainTopics: 1}
 	h.GroupSessionMs, h.FaultsUntil = 45_000, cutBegins+cutLasts
 	admin := slices.IndexFunc(h.Clients, func(c fault.Client) bool { return c.Role == fault.Admin })
 	plan.Ops = append(plan.Ops, fault.Op{ // for the internal topics, as in a real cluster of three
@@ -154,7 +156,9 @@ func cutPlan(c cut, refuse bool) *fault.Plan {
 	}
 	for i := range int32(clientsPerKind) {
 		add(fault.Client{Role: fault.Producer, Idempotent: true, InFlight: 1, Timeout: 30 * event.Second},
-			fault.Op{Do: workload.DoProduce, Acks: -1, Partition: i})
+			fault.Op{Do: workload.DoProduce, Acks: -1, Topic: 1, Partition: i})
+		add(fault.Client{Role: fault.Consumer, MaxWait: 100, Timeout: 30 * event.Second},
+			fault.Op{Do: workload.DoFetch, Topic: 1, Partition: i, Pause: event.Second / 2})
 		add(fault.Client{Role: fault.Member, Group: groups[i], Timeout: event.Second},
 			fault.Op{Do: workload.DoCommit, Pause: event.Second / 2})
 		add(fault.Client{Role: fault.Transactor, Group: fmt.Sprint("txn-", i), TxnVersion: 2, Timeout: event.Second},
@@ -221,6 +225,10 @@ func (p *progress) onReply(w *world.World, node int, _ event.RequestID, request,
 	case *event.Produce:
 		if req.Txn == nil {
 			p.record(fmt.Sprint("the producer of partition ", req.Partitions[0].Partition), w.Now())
+		}
+	case *event.Fetch:
+		if len(reply.(*event.FetchReply).Partitions[0].Records) > 0 {
+			p.record(fmt.Sprint("the consumer of partition ", req.Partitions[0].Partition), w.Now())
 		}
 	case *event.OffsetCommit:
 		p.record(fmt.Sprint("group ", req.GroupID), w.Now())

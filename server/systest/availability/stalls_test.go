@@ -57,8 +57,8 @@ var stallFaults = []stallFault{
 	{name: "A and B cannot connect to each other", blocked: "A>B B>A"},
 }
 
-// stalls holds the longest stall of produce, offset commit, transaction and share delivery.
-type stalls [4]time.Duration
+// stalls holds the longest stall of produce, offset commit, transaction, fetch and share delivery.
+type stalls [5]time.Duration
 
 func TestStalls_ControllerInboundBlocked(t *testing.T) {
 	testsize.Require(t, testsize.CI, "blocks links between real brokers")
@@ -75,12 +75,12 @@ func TestNightly_Stalls(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				s := measureStalls(t, f, 25*time.Second) // long enough for several leader rebalances
-				rows[i] = fmt.Sprintf("| %s | %.1f s | %.1f s | %.1f s | %.1f s |\n",
-					f.name, s[0].Seconds(), s[1].Seconds(), s[2].Seconds(), s[3].Seconds())
+				rows[i] = fmt.Sprintf("| %s | %.1f s | %.1f s | %.1f s | %.1f s | %.1f s |\n",
+					f.name, s[0].Seconds(), s[1].Seconds(), s[2].Seconds(), s[3].Seconds(), s[4].Seconds())
 			})
 		}
 	})
-	table := "| Fault | Produce | Offset commit | Transaction | Share group |\n|---|---|---|---|---|\n" +
+	table := "| Fault | Produce | Offset commit | Transaction | Consumer | Share group |\n|---|---|---|---|---|---|\n" +
 		strings.Join(rows, "")
 	t.Log("\n" + table)
 	if !golden.Updating() || t.Failed() || slices.Contains(rows, "") {
@@ -139,7 +139,7 @@ func measureStalls(t *testing.T, f stallFault, lasts time.Duration) (longest sta
 				client.name, stall, controller, err)
 		}
 	}
-	t.Logf("longest stalls of produce, offset commit, transaction and share delivery: %v", longest)
+	t.Logf("longest stalls of produce, offset commit, transaction, fetch and share delivery: %v", longest)
 	if len(links) == 0 {
 		return longest
 	}
@@ -229,8 +229,12 @@ func startStallLoad(t *testing.T, c *target.Cluster, impatient bool) *stallLoad 
 		})
 		id := keyCoordinatedBy(t, i+1, adm.FindTxnCoordinators)
 		start(2, fmt.Sprint("the transactional ID of broker ", i+1), writeTransaction, kgo.TransactionalID(id))
+		start(3, fmt.Sprint("the consumer of partition ", i), func(ctx context.Context, cl *kgo.Client) error {
+			return cl.PollFetches(ctx).Err()
+		}, kgo.FetchMaxWait(500*time.Millisecond),
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{stallTopic: {i: kgo.NewOffset().AtEnd()}}))
 		shared := keyCoordinatedBy(t, i+1, adm.FindGroupCoordinators, group)
-		start(3, fmt.Sprint("the share group of broker ", i+1), acceptFromEveryPartition,
+		start(4, fmt.Sprint("the share group of broker ", i+1), acceptFromEveryPartition,
 			kgo.ShareGroup(shared), kgo.ConsumeTopics(stallTopic), kgo.FetchMaxWait(100*time.Millisecond))
 	}
 	return load
