@@ -164,6 +164,7 @@ const (
 	PromotionQuiet       Name = "promotion-quiet"
 	PromotionWritable    Name = "promotion-writable"
 	MirrorSteps          Name = "mirror-steps"
+	MirrorSchedule       Name = "mirror-schedule"
 	MirrorRate           Name = "mirror-rate"
 	MirrorStatus         Name = "mirror-status"
 	MirrorRounds         Name = "mirror-rounds"
@@ -554,8 +555,10 @@ var table = []Property{
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
 	{Name: MirrorSteps, Class: Invariant, KillsMutants: true,
-		Statement: "The leader of a copy fetches, appends and deletes exactly what the source's responses call for, " +
-			"as soon as that is due. It fetches nothing while the mirror is paused or the copy must stop."},
+		Statement: "The leader of a copy fetches, appends and deletes exactly what the source's responses call for. " +
+			"It fetches nothing while the mirror is paused or the copy must stop."},
+	{Name: MirrorSchedule, Class: Prediction, KillsMutants: true,
+		Statement: "A mirror sends each request as soon as it is due, in the usual order, and sends no others."},
 	{Name: MirrorRate, KillsMutants: true,
 		Statement: "A broker fetches no faster than its share of a mirror's rate limit allows."},
 	{Name: MirrorStatus, KillsMutants: true,

@@ -20,6 +20,9 @@ type checker struct {
 	patterns map[string]*regexp.Regexp
 	local    map[storedOffset]bool // the offsets that clients of this cluster have committed
 	drafts   []*metadata.Image     // that the controller has had after each request about ACLs or configs
+	// diverged is set once a mirror has departed from the predicted schedule. That is only a warning without
+	// --strict, but the model no longer knows the mirror's state.
+	diverged bool
 
 	// The step in progress.
 	node int
@@ -69,6 +72,9 @@ func (c *checker) onBoot(w *world.World, node int) {
 }
 
 func (c *checker) failf(name property.Name, format string, args ...any) {
+	if name == property.MirrorSchedule {
+		c.diverged = true
+	}
 	c.w.Failf(name, "broker %d: %s", c.node, pretty.Sprintf(format, args...))
 }
 
@@ -84,7 +90,9 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		b.offsets.stepped(ev, effects)
 	case event.RoleMirror:
 		c.now, c.wall = ev.Now, ev.Wall
-		b.managerStepped(ev, effects)
+		if !c.diverged {
+			b.managerStepped(ev, effects)
+		}
 	}
 }
 
@@ -150,7 +158,7 @@ func (b *broker) adopt(im *metadata.Image) {
 
 func (b *broker) checkImage() {
 	if len(b.links) > 0 && b.image != b.announced {
-		b.failf(property.MirrorSteps, "the mirrors follow the metadata at offset %d, but the broker has reached %d",
+		b.failf(property.MirrorSchedule, "the mirrors follow the metadata at offset %d, but the broker has reached %d",
 			b.image.Offset(), b.announced.Offset())
 	}
 }

@@ -144,7 +144,7 @@ func (p *partition) onShardRequest(body event.Body) func(event.Body) {
 	switch req := body.(type) {
 	case *event.ProbeMirror:
 		if !p.loaded || p.probed || p.appends > 0 || req.LeaderEpoch != p.leaderEpoch {
-			p.failf(property.MirrorSteps, "the log is probed out of turn, or in leader epoch %d", req.LeaderEpoch)
+			p.failf(property.MirrorSchedule, "the log is probed out of turn, or in leader epoch %d", req.LeaderEpoch)
 		}
 		p.probing = true
 		p.probes++

@@ -219,7 +219,7 @@ func (l *link) onListOffsets(from event.NodeID, req *event.ListOffsets) func(eve
 			return nil
 		}
 		if item.Timestamp != timestamp || item.CurrentEpoch < 0 {
-			p.failf(property.MirrorSteps, "the source is asked for %v, expected timestamp %d and its leader epoch",
+			p.failf(property.MirrorSchedule, "the source is asked for %v, expected timestamp %d and its leader epoch",
 				item, timestamp)
 		}
 		p.asking = p.asking || forStarts

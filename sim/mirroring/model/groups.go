@@ -173,7 +173,7 @@ type endCheck struct {
 func (r *round) onReadEnds(broker event.NodeID, req *event.ListOffsets) func(event.Body) {
 	if r.ends.copies == nil {
 		if r.inFlight+len(r.due) > 0 {
-			r.failf(property.MirrorRounds, "the source's ends are read before the offsets have been copied")
+			r.failf(property.MirrorSchedule, "the source's ends are read before the offsets have been copied")
 		}
 		r.ends = endCheck{copies: r.copiesByName(), source: map[event.PartitionNamed]int64{}}
 	}

@@ -121,7 +121,7 @@ func (l *link) onCall(call *event.MirrorCall) func(event.Body) {
 	case *event.MirrorCopy:
 		return l.onCopyAccess(req)
 	}
-	l.failf(property.MirrorSteps, "%s is sent outside a round", pretty.Name(call.Request))
+	l.failf(property.MirrorSchedule, "%s is sent outside a round", pretty.Name(call.Request))
 	return nil
 }
 
@@ -161,11 +161,11 @@ func (l *link) beforeTick() {
 // afterTick checks that the tick has sent every request that is due.
 func (l *link) afterTick() {
 	if len(l.copies) > 0 && !l.locating && l.now >= l.locateAt {
-		l.failf(property.MirrorSteps, "the source's metadata is not read, although that is due")
+		l.failf(property.MirrorSchedule, "the source's metadata is not read, although that is due")
 	}
 	for _, p := range l.copies {
 		if due := p.overdue(); due != "" {
-			p.failf(property.MirrorSteps, "%s is due, but is not sent", due)
+			p.failf(property.MirrorSchedule, "%s is due, but is not sent", due)
 		}
 	}
 	l.checkRoundDue()
@@ -175,7 +175,7 @@ func (l *link) onLocate(req *event.Metadata) func(event.Body) {
 	asked := l.copies
 	for _, p := range asked {
 		if !slices.Contains(req.Topics, event.MetadataTopic{Name: p.topic}) {
-			p.failf(property.MirrorSteps, "the request for the source's metadata omits the topic")
+			p.failf(property.MirrorSchedule, "the request for the source's metadata omits the topic")
 		}
 	}
 	l.locating, l.locateAt = true, l.now+l.def.refresh()
@@ -203,7 +203,7 @@ func (l *link) onLocate(req *event.Metadata) func(event.Body) {
 // afterStep checks that the step has asked the source for the offsets that the copies need.
 func (l *link) afterStep() {
 	if len(l.unbounded) > 0 {
-		l.unbounded[0].failf(property.MirrorSteps, "a fetch is out of range, but the source's start is not read")
+		l.unbounded[0].failf(property.MirrorSchedule, "a fetch is out of range, but the source's start is not read")
 	}
 	if len(l.unmeasured) > 0 {
 		l.unmeasured[0].failf(property.MirrorStatus, "the lag is not measured while the copy is paused or limited")

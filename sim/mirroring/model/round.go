@@ -118,14 +118,14 @@ func (l *link) checkRoundDue() {
 	roundDue := c.current == nil && l.now >= c.nextAt
 	accessDue := l.def.copiesAccess() && !c.access.busy && (!l.hasCopiedAccess() || l.now >= c.access.nextAt)
 	if (roundDue || accessDue) && !l.def.paused() && l.coordinates() {
-		l.failf(property.MirrorRounds, "the coordinator does not read the source, although that is due")
+		l.failf(property.MirrorSchedule, "the coordinator does not read the source, although that is due")
 	}
 }
 
 func (l *link) startRound() func(event.Body) {
 	c := &l.coordinator
 	if l.def.paused() || !l.coordinates() || c.current != nil || l.now < c.nextAt {
-		l.failf(property.MirrorRounds, "a round starts while the mirror is %s, although none is due on this broker",
+		l.failf(property.MirrorSchedule, "a round starts while the mirror is %s, although none is due on this broker",
 			l.def.state)
 	}
 	c.current = &round{link: l, due: map[task]func(event.Body){}}
@@ -190,7 +190,7 @@ func (r *round) onRequest(body event.Body) func(event.Body) {
 	case *event.ListOffsets:
 		return r.await(r.onReadEnds(call.Broker, req))
 	}
-	r.failf(property.MirrorRounds, "a round sends %s", pretty.Name(call.Request))
+	r.failf(property.MirrorSchedule, "a round sends %s", pretty.Name(call.Request))
 	return nil
 }
 
@@ -212,7 +212,7 @@ func (r *round) afterStep() {
 		t := slices.MinFunc(slices.Collect(maps.Keys(r.due)), func(a, b task) int {
 			return strings.Compare(a.action+a.subject, b.action+b.subject)
 		})
-		r.failf(property.MirrorRounds, "a round ends, but does not %s %s", t.action, t.subject)
+		r.failf(property.MirrorSchedule, "a round ends, but does not %s %s", t.action, t.subject)
 	}
 	if r.checkpoints != nil {
 		r.endGroups()
@@ -324,7 +324,7 @@ func (l *link) onCopyAccess(req *event.MirrorCopy) func(event.Body) {
 	}
 	early := a.busy || l.hasCopiedAccess() && l.now < a.nextAt
 	if *req != want || early || !l.def.copiesAccess() || l.def.paused() || !l.coordinates() {
-		l.failf(property.MirrorRounds, "%v is sent, expected %v when it is due on this broker", *req, want)
+		l.failf(property.MirrorSchedule, "%v is sent, expected %v when it is due on this broker", *req, want)
 	}
 	a.busy = true
 	began, revision := l.now, l.def.revision
