@@ -166,6 +166,7 @@ var Names = []string{
 	"router/session-cache-full",
 	"router/session-evicted",
 	"router/session-refused",
+	"router/stale-fetches",
 	"router/stale-lookups",
 	"router/start-too-long",
 	"router/too-early",
