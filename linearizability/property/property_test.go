@@ -43,7 +43,8 @@ func TestTable_FewPropertiesArePredictions(t *testing.T) {
 			got = append(got, p.Name)
 		}
 	}
-	if want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement}; !slices.Equal(got, want) {
+	want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement, MirrorSchedule}
+	if !slices.Equal(got, want) {
 		t.Errorf("the predictions are %v, want %v", got, want)
 	}
 	for _, name := range []Name{Assertion("J-4"), "custom"} {

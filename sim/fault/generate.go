@@ -17,7 +17,7 @@ type Expected struct {
 // Faults generates the faults for a run with header h.
 func Faults(h *Header, p Profile, want Expected) []Fault {
 	g := &generator{clients: len(h.Clients), nodes: h.NodeCount(), topics: len(h.Topics), want: want}
-	g.tiered = h.Topics[0].Tiered != nil
+	g.tiered = len(h.Topics) > 0 && h.Topics[0].Tiered != nil
 	for i := range families {
 		k := &families[i]
 		if k.draw == nil || !p.Enabled(h.Seed, k.family) {
