@@ -131,7 +131,8 @@ func (c *compactionChecker) decode(b record.Batch) (list []keyedRecord, err erro
 // onAppend records the keys of a batch that a leader appends.
 func (c *compactionChecker) onAppend(w *world.World, a ledger.Append) {
 	p, b, compacted := a.Replica.Partition, a.Data, a.Replica.Limits.Compacted
-	if a.Replica.Role != replica.Leader || !compacted && !(c.compactsScratch && p.Name == workload.ScratchTopic) {
+	compactedLater := c.compactsScratch && p.Name == workload.ScratchTopic
+	if a.Replica.Role != replica.Leader || !compacted && !compactedLater {
 		return
 	}
 	h := c.partitions[p.TP]

@@ -176,7 +176,8 @@ func (c *passChecker) checkReplacement(
 
 	// The pass is complete.
 	f := last.checkExpiry(r, waitChanged)
-	if f.text == "" && !last.reconfigured && !pass.uncertain && !(waitChanged && last.state.Tombstones > 0) {
+	endedWait := waitChanged && last.state.Tombstones > 0
+	if f.text == "" && !last.reconfigured && !pass.uncertain && !endedWait {
 		f = pass.checkDue(r, c.clocks[r.Node].highest)
 	}
 	last.pass, last.markers, last.reconfigured = nil, pass.markers, false

@@ -137,7 +137,7 @@ func (r *round) await(then func(event.Body)) func(event.Body) {
 	r.inFlight++
 	return func(reply event.Body) {
 		r.inFlight--
-		r.broker.round = r
+		r.round = r
 		if r.coordinator.current == r {
 			then(reply)
 		}
