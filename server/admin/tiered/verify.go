@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -18,6 +20,9 @@ import (
 
 // parallelSegments is the number of segments that are read at a time.
 const parallelSegments = 8
+
+// leaderTimeout is how long a verification waits for a partition to have a leader that responds.
+const leaderTimeout = 30 * time.Second
 
 // Report is the result of verifying or restoring one partition.
 type Report struct {
@@ -179,6 +184,39 @@ func Committed(ctx context.Context, store objectstore.Store, tp event.TP, state 
 	return p, nil
 }
 
+// askLeader returns the state of a partition. A verification can take hours, so the leader in topic may be outdated.
+func askLeader(
+	ctx context.Context, cl *kgo.Client, topic admin.Topic, number int32,
+) (state event.TierState, err error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	err = admin.Retry(ctx, admin.Every(250*time.Millisecond), func() (again bool, err error) {
+		topic.Partitions = slices.DeleteFunc(slices.Clone(topic.Partitions), func(p admin.Partition) bool {
+			return p.Partition != number
+		})
+		t := admin.DescribeTiering(ctx, cl, []admin.Topic{topic})
+		switch {
+		case len(t.Partitions) > 0:
+			state = t.Partitions[0].State
+			return false, nil
+		case len(t.Unknown) == 0:
+			return false, fmt.Errorf("the leader of %s-%d no longer reports it as tiered: try again",
+				topic.Name, number)
+		}
+
+		current, err := admin.FindTopic(ctx, cl, topic.Name)
+		if errors.Is(err, kerr.UnknownTopicOrPartition) || err == nil && current.ID != topic.ID {
+			return false, fmt.Errorf("topic %q was deleted during its verification: try again", topic.Name)
+		}
+		if err == nil {
+			topic = current
+		}
+		return true, fmt.Errorf("no leader has reported on %s for %v: try again, or use --from",
+			t.Unknown[0], leaderTimeout)
+	})
+	return state, err
+}
+
 // VerifyLive checks a partition of a running cluster. Its leader may meanwhile replace the manifest and delete
 // segments, so a problem counts only if its object is still referenced afterwards.
 func (v *Verifier) VerifyLive(
@@ -189,18 +227,14 @@ func (v *Verifier) VerifyLive(
 		return r, fmt.Errorf("topic %q has the invalid ID %q", topic.Name, topic.ID)
 	}
 	id := event.UUID(raw)
-	topic.Partitions = slices.DeleteFunc(slices.Clone(topic.Partitions), func(p admin.Partition) bool {
-		return p.Partition != number
-	})
 	current := func() (p *Partition, err error) {
 		var last event.TierState
 		for range 10 {
-			t := admin.DescribeTiering(ctx, cl, []admin.Topic{topic})
-			if len(t.Partitions) == 0 {
-				return nil, fmt.Errorf("the leader of %s-%d no longer reports it as tiered: try again",
-					topic.Name, number)
+			var state event.TierState
+			state, err = askLeader(ctx, cl, topic, number)
+			if err != nil {
+				return nil, err
 			}
-			state := t.Partitions[0].State
 			if p != nil && state.Manifest == last.Manifest {
 				break
 			}

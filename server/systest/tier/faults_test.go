@@ -15,6 +15,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
+	"github.com/highwater-log/highwater/server/admin/tiered"
 	"github.com/highwater-log/highwater/server/objectstore"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/s3"
@@ -143,6 +144,23 @@ func TestOutage(t *testing.T) {
 	c.wantOffset("t", -4, 200)
 	server.Start(t)
 	c.checkRecovery(400)
+}
+
+func TestVerify_FollowsLeaderChange(t *testing.T) {
+	t.Parallel()
+	c := start(t, 3, directory(t))
+	c.createTopic("t", 1, 3, allRemote...)
+	target.Must(t, c.produce("t", 1, 0, 200))
+	c.await("t", func(p admin.TieredPartition) bool { return offloaded(p) && p.RemoteEnd == 200 })
+	cl := c.Client(t)
+	before, err := admin.FindTopic(t.Context(), cl, "t")
+	target.Must(t, err)
+	c.Nodes[before.Partitions[0].Leader-1].Kill(t)
+
+	report, err := (&tiered.Verifier{Store: c.store}).VerifyLive(t.Context(), cl, before, 0)
+	if err != nil || report.End != 200 || len(report.Problems) > 0 {
+		t.Errorf("got %+v and the error %v, want 200 intact records", report, err)
+	}
 }
 
 func TestBadObjects(t *testing.T) {

@@ -1,11 +1,14 @@
 package admincmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/admin"
@@ -81,6 +84,22 @@ func verifyTierStore(
 	return all, nil
 }
 
+// describeWhenLed is describe, but waits for every partition to have a leader that responds.
+func (o *tierOptions) describeWhenLed(
+	ctx context.Context, cl *kgo.Client, names []string,
+) (topics []admin.Topic, state *admin.Tiering, err error) {
+	waiting, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	err = admin.Retry(waiting, admin.Every(250*time.Millisecond), func() (again bool, err error) {
+		topics, state, err = o.describe(ctx, cl, names)
+		if err != nil || len(state.Unknown) == 0 {
+			return false, err
+		}
+		return true, fmt.Errorf("no leader reports on %s: try again, or use --from", state.Unknown[0])
+	})
+	return topics, state, err
+}
+
 func verifyTierCluster(
 	cmd *cobra.Command, o *tierOptions, v *tiered.Verifier, names []string,
 ) ([]tiered.Report, error) {
@@ -94,11 +113,9 @@ func verifyTierCluster(
 	if err != nil {
 		return nil, err
 	}
-	topics, state, err := o.describe(ctx, cl, names)
+	topics, state, err := o.describeWhenLed(ctx, cl, names)
 	if err != nil {
 		return nil, err
-	} else if len(state.Unknown) > 0 {
-		return nil, fmt.Errorf("no leader reports on %s: try again, or use --from", state.Unknown[0])
 	}
 	var all []tiered.Report
 	for i, p := range state.Partitions {
