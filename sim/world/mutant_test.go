@@ -43,7 +43,7 @@ func TestMutants_AreFoundByCuts(t *testing.T) {
 	cuts := map[mutant.ID]cut{
 		mutant.BrokenLinksIgnored:      {"A>B", "B>A"},
 		mutant.RebalanceIgnoresLinks:   {"A>B"},
-		mutant.StaleBrokerKeepsReaders: {"A>C", "A>B"},
+		mutant.StaleBrokerKeepsReaders: {"A>C", "B>C", "C>A", "C>B"},
 		mutant.CutOffLeaderWaits:       {"A>C"},
 	}
 	for _, m := range mutant.DetectedBy(mutant.ProgressTests) {
