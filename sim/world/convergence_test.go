@@ -49,6 +49,27 @@ func TestHeal_LimitsStartWhenPausesEnd(t *testing.T) {
 	}
 }
 
+// The heal phase boots a node before its downtime ends. That downtime must not end a later outage.
+func TestBoot_EarlierDowntimeDoesNotEndALaterOne(t *testing.T) {
+	w := newWorld(plan(t, 1, "calm"), Options{})
+	n := w.nodes[0]
+	for _, downtime := range []event.Time{event.Second, 5 * event.Second} {
+		n.boot()
+		n.crash(&fault.Fault{Do: fault.DoKill, For: downtime})
+	}
+	for !n.up {
+		var x item
+		w.queue.pop(&x)
+		if x.kind == dueBoot {
+			w.now = x.at
+			w.dispatch(&x)
+		}
+	}
+	if w.now != 5*event.Second {
+		t.Errorf("the node booted at %d ns, want 5 s", w.now)
+	}
+}
+
 func TestHeal_EventLimitCountsFromProgress(t *testing.T) {
 	w := newWorld(plan(t, 1, "calm"), Options{})
 	w.nodes[0].boot()

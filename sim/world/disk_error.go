@@ -133,5 +133,10 @@ func (n *node) onStopped() {
 // restart kills the process and boots a new one after the given delay.
 func (n *node) restart(c disk.Crash, after event.Time) {
 	n.terminate(c, false)
-	n.w.schedule(item{at: n.w.now + after, kind: dueBoot, node: n})
+	n.scheduleBoot(after)
+}
+
+// scheduleBoot boots the node after the given delay, unless it has booted in the meantime.
+func (n *node) scheduleBoot(after event.Time) {
+	n.w.schedule(item{at: n.w.now + after, kind: dueBoot, a: uint64(n.incarnation), node: n})
 }

@@ -123,7 +123,7 @@ func (n *node) crash(f *fault.Fault) {
 	if w.hooks.OnCrash != nil {
 		w.hooks.OnCrash(w, n.id, powerLoss)
 	}
-	w.schedule(item{at: w.now + f.For, kind: dueBoot, node: n})
+	n.scheduleBoot(f.For)
 }
 
 // crashOthers crashes all other running nodes, each with its own seed and downtime.

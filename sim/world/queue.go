@@ -18,7 +18,7 @@ const (
 	dueTick                         // timer of worker b of incarnation a
 	dueTurn                         // worker b of incarnation a processes its inbox
 	dueMessage                      // a message between workers of incarnation a arrives; b is from<<8 | to
-	dueBoot                         // the node boots
+	dueBoot                         // the node boots, if incarnation a is still its latest
 	dueFreeSpace                    // a disk-full fault expires
 	dueRestart                      // the operator restarts incarnation a after a disk failure
 	dueResume                       // a pause of incarnation a ends

@@ -301,7 +301,7 @@ func (w *World) dispatch(x *item) {
 			x.node.resume()
 		}
 	case dueBoot:
-		if !x.node.up && w.phase != phaseEnd {
+		if !x.node.up && uint64(x.node.incarnation) == x.a && w.phase != phaseEnd {
 			x.node.boot()
 		}
 	case duePeerDial, duePeerDialDone, duePeerTick, duePeerTimeout:
