@@ -149,7 +149,12 @@ func (c *cluster) applyNextAssignment(id event.NodeID) bool {
 		return false
 	}
 	c.applied[id]++
-	n.r.Assign(c.now, c.history[c.applied[id]], n.brokerEpoch)
+	a, epoch := c.history[c.applied[id]], n.r.Epoch()
+	n.r.Assign(c.now, a, n.brokerEpoch)
+	if a.Recovering && a.Leader == id && a.LeaderEpoch > epoch {
+		// The winner of an unclean election lowers its high watermark to what it has flushed at this moment.
+		c.lastHW[id] = min(c.lastHW[id], n.log.flushed)
+	}
 	c.recordCommitted() // the next assignment may end its leadership
 	return true
 }

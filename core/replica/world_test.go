@@ -376,9 +376,6 @@ func (w *world) checkInvariants() error {
 			return fmt.Errorf("node %d stopped itself: %s", n.id, n.r.Reason())
 		}
 		if hw := n.r.HighWatermark(); n.up {
-			if n.r.Role() == Leader && n.r.Assignment().Recovering {
-				w.lastHW[n.id] = min(w.lastHW[n.id], n.log.flushed)
-			}
 			if hw < w.lastHW[n.id] {
 				return fmt.Errorf("high watermark of %d fell from %d to %d", n.id, w.lastHW[n.id], hw)
 			}
