@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/api"
 )
 
@@ -15,7 +17,8 @@ const InternalSeed = "local.invalid:9092"
 
 // DialInternal connects a Kafka client in this process to a broker of the cluster, with the broker's own identity. It
 // needs no client listener and no credentials: it reaches this broker through memory, and the others through their
-// inter-broker listeners. address is InternalSeed or an address from a response on such a connection.
+// inter-broker listeners. address is InternalSeed or an address from a response on such a connection. A connection to
+// another broker closes once that broker is fenced, so that a broker that hangs does not hold up the client.
 func (s *Server) DialInternal(ctx context.Context, network, address string) (net.Conn, error) {
 	return s.DialAs(event.BrokerPrincipal, "127.0.0.1")(ctx, network, address)
 }
@@ -44,6 +47,9 @@ func (s *Server) DialAs(principal, host string) func(ctx context.Context, networ
 func (s *Server) dialPeerAs(
 	ctx context.Context, node event.NodeID, address string, client *event.Identity,
 ) (net.Conn, error) {
+	if s.isFenced(node) {
+		return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("broker %d at %s is fenced", node, address)}
+	}
 	socket, err := s.peers.Dial(ctx, node, address)
 	if err != nil {
 		return nil, err
@@ -51,7 +57,42 @@ func (s *Server) dialPeerAs(
 	if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
-	return socket, nil
+	return closeWhen(socket, func() bool { return s.isFenced(node) }), nil
+}
+
+// isFenced reports whether node is fenced or no longer registered. The caller must know that there is an image.
+func (s *Server) isFenced(node event.NodeID) bool {
+	b := s.Image().Broker(node)
+	return b == nil || b.Fenced
+}
+
+// watchInterval is how often closeWhen evaluates its condition. It is short compared with a broker's session timeout.
+const watchInterval = 500 * time.Millisecond
+
+// watchedConn is the result of closeWhen.
+type watchedConn struct {
+	net.Conn
+	stopWatching context.CancelFunc
+}
+
+// closeWhen returns socket as a connection that closes by itself once condition returns true.
+func closeWhen(socket net.Conn, condition func() bool) net.Conn {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		for admin.Sleep(ctx, watchInterval) == nil {
+			if condition() {
+				_ = socket.Close() // the owner learns of it from its next read or write
+				return
+			}
+		}
+	}()
+	return &watchedConn{Conn: socket, stopWatching: cancel}
+}
+
+// Close closes the socket and ends the watch.
+func (c *watchedConn) Close() error {
+	c.stopWatching()
+	return c.Conn.Close()
 }
 
 // brokerAt returns the broker that internal clients know by address, or event.NoNode.

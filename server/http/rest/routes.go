@@ -50,7 +50,7 @@ func transient(err error) bool {
 
 // retry calls try until its result is not transient. Between the calls it refreshes t, unless that is nil.
 func retry(r *gateway.Request, t *logs.Topic, try func() error) error {
-	err := try() // outside the timeout, because detecting a hung leader can take all of it
+	err := try() // outside the timeout, because a request to an unresponsive leader can take all of it
 	ctx, cancel := context.WithTimeout(r.Context(), retryTimeout)
 	defer cancel()
 	backoff := admin.Backoff{First: 10 * time.Millisecond, Max: 250 * time.Millisecond}

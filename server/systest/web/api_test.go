@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
@@ -295,8 +294,8 @@ func TestStream_ResumesAcrossLeaderKill(t *testing.T) {
 	others[0].await(503, "NOT_ENOUGH_REPLICAS", `POST /topics/t/messages {"messages":[{"value":""}]}`)
 }
 
-func TestNightly_PublishOutlastsHungLeader(t *testing.T) {
-	testsize.Require(t, testsize.Nightly, "waits for a request timeout")
+// A request that waits for a hung leader moves to its successor once the leader is fenced.
+func TestPublish_OutlastsHungLeader(t *testing.T) {
 	t.Parallel()
 	cluster, callers := start(t, 3, "")
 	callers[0].createTopic("t", 3)
@@ -304,5 +303,10 @@ func TestNightly_PublishOutlastsHungLeader(t *testing.T) {
 		`{"partition":0,"value":""},{"partition":1,"value":""},{"partition":2,"value":""}]}`
 	callers[0].want(200, "", publish)
 	cluster.Nodes[2].Process.(*process.Broker).Freeze(t)
+	began := time.Now()
 	callers[0].want(200, "", publish)
+	const produceTimeout = 15 * time.Second
+	if took := time.Since(began); took > produceTimeout {
+		t.Errorf("the request took %s, so it waited for its timeout at the hung leader", took)
+	}
 }
