@@ -97,7 +97,7 @@ func TestUnreachableServers(t *testing.T) {
 		code     int
 		wantText string
 	}{
-		{"no listener", process.FreeAddress(t), exitError, "Start one with: highwater serve"},
+		{"no listener", process.FreeAddress(t), exitError, "--bootstrap-server, or start one with: highwater serve"},
 		{"silent server", startSilentServer(t), exitTimeout, "no response within 1s"},
 		{"HTTP server", startCannedServer(t, "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"), exitError, ""},
 		{"server closes the connection", startCannedServer(t, ""), exitError, ""},
