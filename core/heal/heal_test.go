@@ -177,6 +177,19 @@ func (x *cluster) logged(request string) (n int) {
 	return len(x.log) - len(except(x.log, []string{request}))
 }
 
+// The operator learns of a missing spare broker while there is still time to add one.
+func TestLostBroker_WarnsOfMissingSpareBeforeTheTimeout(t *testing.T) {
+	for racks, want := range map[string]bool{"abc": true, "abcc": false} {
+		x := newCluster(t, racks, on(1, 2, 3))
+		x.fence(3, true)
+		x.run(2)
+		x.expect("[1 2 3]", WaitOutage)
+		if detail := x.healer.Status().Waits[0].Detail; strings.Contains(detail, "spare broker is missing") != want {
+			t.Errorf("%d brokers: got %q", len(racks), detail)
+		}
+	}
+}
+
 func TestLostBroker(t *testing.T) {
 	x := newCluster(t, "abcac", on(1, 2, 3), on(3, 2, 4))
 	x.fence(3, true)

@@ -341,8 +341,12 @@ func (v *pass) describeOutages() {
 		}
 		switch {
 		case n.down > 0 && !v.isOverdue(n):
-			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; its replicas are replaced in %s", n.id, what,
-				formatTime(n.outage), formatTime(max(v.timeout-n.outage, v.h.graceUntil-v.Now)))
+			outlook := "its replicas are replaced in %s"
+			if v.lacksSpareBroker(n) {
+				outlook = "its replicas are due for replacement in %s, but a spare broker is missing"
+			}
+			v.waitFor(WaitOutage, n.id, n.down, "broker %d %s for %s; "+outlook, n.id, what, formatTime(n.outage),
+				formatTime(max(v.timeout-n.outage, v.h.graceUntil-v.Now)))
 		case n.down > 0 && v.isPaused():
 			v.waitFor(WaitPaused, n.id, n.down, "the replicas of broker %d are lost, but self-healing is paused", n.id)
 		case n.down == 0 && n.broker != nil && n.broker.Fenced && v.isOverdue(n):
@@ -350,6 +354,20 @@ func (v *pass) describeOutages() {
 				"highwater cluster unregister-broker %d", n.id, n.id)
 		}
 	}
+}
+
+// lacksSpareBroker reports whether a replica of n is down, and every active broker has that partition already.
+func (v *pass) lacksSpareBroker(n *node) bool {
+	for i := range v.partitions {
+		p := &v.partitions[i]
+		isSpare := func(other *node) bool {
+			return other.isActive() && !other.broker.ControllerOnly() && !slices.Contains(p.Replicas, other.id)
+		}
+		if slices.Contains(p.Replicas, n.id) && v.isDown(n, p) && !slices.ContainsFunc(v.nodes, isSpare) {
+			return true
+		}
+	}
+	return false
 }
 
 // byUrgency returns the indexes of the partitions that match, those with the fewest in-sync replicas first and those in
