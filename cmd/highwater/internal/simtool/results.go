@@ -218,6 +218,10 @@ func (r *sweepReport) describeUnmetPairs() string {
 	if len(r.Pairs) == 0 {
 		return "all"
 	}
+	const listed = 10 // a sweep of a few seeds leaves hundreds
+	if more := len(r.UnmetPairs) - listed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(r.UnmetPairs[:listed], " "), more)
+	}
 	return cmp.Or(strings.Join(r.UnmetPairs, " "), "none")
 }
 
