@@ -31,6 +31,14 @@ func (a *admin) deadline(c *Client) event.Time {
 	return max(a.backoff, c.pauseUntil, a.retryAt)
 }
 
+// nextAttempt returns when a client that repeats one request may send it again.
+func (a *admin) nextAttempt() event.Time {
+	if a.busy {
+		return event.Never
+	}
+	return a.backoff
+}
+
 func (a *admin) pump(c *Client, m Moment) {
 	if a.busy || m.Now < a.backoff || a.done(c) {
 		return

@@ -59,12 +59,7 @@ func (h *hoarder) done(*Client) bool {
 	return !h.busy && (h.refusals >= hoarderRefusals || h.requests >= hoarderRequests)
 }
 
-func (h *hoarder) deadline(*Client) event.Time {
-	if h.busy {
-		return event.Never
-	}
-	return h.backoff
-}
+func (h *hoarder) deadline(*Client) event.Time { return h.nextAttempt() }
 
 func (h *hoarder) pump(c *Client, m Moment) {
 	if h.busy || h.done(c) || m.Now < h.backoff {

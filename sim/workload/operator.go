@@ -93,12 +93,7 @@ func NewFinalizer(id int, h *fault.Header) *Client {
 
 func (f *finalizer) done(*Client) bool { return f.finalized }
 
-func (f *finalizer) deadline(*Client) event.Time {
-	if f.busy {
-		return event.Never
-	}
-	return f.backoff
-}
+func (f *finalizer) deadline(*Client) event.Time { return f.nextAttempt() }
 
 func (f *finalizer) pump(c *Client, m Moment) {
 	if f.busy || f.finalized || m.Now < f.backoff {

@@ -24,12 +24,7 @@ func NewPurger(id int, h *fault.Header, name string) *Client {
 
 func (p *purger) done(*Client) bool { return p.answered }
 
-func (p *purger) deadline(*Client) event.Time {
-	if p.busy {
-		return event.Never
-	}
-	return p.backoff
-}
+func (p *purger) deadline(*Client) event.Time { return p.nextAttempt() }
 
 func (p *purger) pump(c *Client, m Moment) {
 	if p.busy || m.Now < p.backoff || p.answered {
