@@ -19,7 +19,9 @@ type State struct {
 	Tier   event.TierState
 	Limits event.TopicLimits
 	Path   Path // what the log holds or has deleted; nil unless Known
-	Known  bool // a leader appended the log's last batch
+	// Known reports whether a leader appended the log's last batch. sim/reference fails the run if an undamaged log
+	// lacks that, so other checkers may skip such a replica.
+	Known bool
 }
 
 // Progress is the part of a State that any step may change.

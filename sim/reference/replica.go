@@ -135,7 +135,11 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 		s.epochStart, s.epochSince = s.End, m.now
 	}
 	r.states = append(r.states, s)
-	if !r.excluded {
+	switch {
+	case !s.Known && !s.Damaged:
+		m.failf(property.LogStructure, "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s,
+			s.epochs)
+	case s.Known && !r.excluded:
 		m.checkState(r, prev, s, c.Commits)
 	}
 	r.last, r.lastBoot = s, m.node.boots
@@ -145,13 +149,6 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 }
 
 func (m *Model) checkState(r *replicaModel, prev, s *state, commits bool) {
-	if !s.Known {
-		if !s.Damaged {
-			m.failf(property.LogStructure, "%s: no leader appended a batch that ends this log: %s with epochs %v", r, s,
-				s.epochs)
-		}
-		return
-	}
 	if h := &m.w.Plan().Header; prev.Log == nil && len(h.ShardCounts) > 0 && h.RetentionCheckMs > 0 {
 		r.resharded = max(r.resharded, s.Start) // retention also runs during resharding, which is not observed
 	}
