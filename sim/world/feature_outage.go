@@ -420,14 +420,21 @@ func (f *outageFeature) checkLeaders(w *World) {
 		return
 	}
 	f.nextSearch = w.now + 100*event.Millisecond
+	overdue := w.now > f.begins+f.bound(w)
+	serves := func(node int) bool {
+		// The active controller needs no outbound connection to stay unfenced or to commit. It learns only of the
+		// broken links that it tries to use, and may have demoted their other ends.
+		needsNoConnection := w.plan.Header.Outage.Kind == fault.OutageOutbound && node == w.activeController()
+		return !slices.Contains(f.broken, node) || overdue && needsNoConnection
+	}
 	f.unserved = slices.DeleteFunc(f.unserved, func(tp event.TP) bool {
 		deleted := w.ledger.Image().Topic(tp.Topic) == nil
 		return deleted || slices.ContainsFunc(w.nodes, func(n *node) bool {
 			held, ok := w.Replica(event.NodeID(n.id), tp)
-			return ok && held.Replica.Role() == replica.Leader && !slices.Contains(f.broken, n.id)
+			return ok && held.Replica.Role() == replica.Leader && serves(n.id)
 		})
 	})
-	if len(f.unserved) > 0 && w.now > f.begins+f.bound(w) {
+	if len(f.unserved) > 0 && overdue {
 		f.fail(w, fmt.Sprintf("no working broker leads %s", f.unserved[0]))
 	}
 }
