@@ -37,13 +37,13 @@ func newStandby(r *run, opt world.Options) *standby {
 	h.Seed, h.Mirror = h.Seed+1, &fault.MirrorSetup{Nodes: 1}
 	h = h.TargetHeader()
 	cfg := world.ExternalConfig{
-		Header: &h, WallMs: h.WallMs, Lenient: opt.Lenient, Hooks: model.Hooks(1),
+		Header: &h, WallMs: h.WallMs, Lenient: opt.Lenient, Hooks: model.Hooks(1).Then(opt.MirrorHooks[Standby]),
 		CallMirror: func(call *event.MirrorCall, respond func(*event.MirrorResult)) {
 			r.execute(s.cluster, r.target, call, respond)
 		},
 	}
 	if opt.Trace != nil {
-		cfg.Trace = prefixWriter{opt.Trace, "standby "}
+		cfg.Trace = prefixWriter{opt.Trace, Standby + " "}
 	}
 	s.cluster = &cluster{External: world.NewExternal(cfg), brokers: 1}
 	s.SetWall(h.WallMs)
@@ -54,7 +54,7 @@ func newStandby(r *run, opt world.Options) *standby {
 func (s *standby) step() {
 	s.AdvanceTo(s.began + s.run.now)
 	if checker, text := s.Failure(); checker != "" {
-		s.run.fail(checker, "in the standby: %s", text)
+		s.run.fail(checker, "%s%s", verdictPrefix(Standby), text)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/check"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -76,6 +78,19 @@ func TestRun_PinnedPlanRepeatsTheRun(t *testing.T) {
 	again := check.Run(first.Pinned, world.Options{}, check.Options{})
 	if first.Verdict != world.VerdictOK || again.Digest != first.Digest || again.Crashes != 1 {
 		t.Errorf("the pinned plan gave %s with %d crashes, want %s", again.Line(), again.Crashes, first.Line())
+	}
+}
+
+func TestFailedCluster_NamesTheClusterWhoseCheckerFailed(t *testing.T) {
+	fail := world.Hooks{OnAppend: func(w *world.World, _ ledger.Append) { w.Failf(property.LogStructure, "stop") }}
+	for want, opt := range map[string]world.Options{
+		mirroring.Source: {Hooks: fail},
+		mirroring.Target: {MirrorHooks: map[string]world.Hooks{mirroring.Target: fail}},
+	} {
+		r := check.Run(mirrored(nil), opt, check.Options{})
+		if got := mirroring.FailedCluster(r.Text); r.Checker != property.LogStructure || got != want {
+			t.Errorf("got %s for the verdict %q of %s, want %s", got, r.Text, r.Checker, want)
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,8 +53,39 @@ type cluster struct {
 	brokers int
 }
 
-// Run is world.Run for a plan with a mirror. opt applies to the source, and targetHooks to the target. The trace has
-// the lines of both, and those of the target begin with "target".
+// The names of the clusters.
+const (
+	Source  = "source"
+	Target  = "target"
+	Standby = "standby" // only in a plan with a failback
+)
+
+// Clusters returns the names of the clusters of p, or nil if it has no mirror.
+func Clusters(p *fault.Plan) []string {
+	switch {
+	case !p.IsMirror():
+		return nil
+	case p.Header.Mirror.Failback == nil:
+		return []string{Source, Target}
+	}
+	return []string{Source, Target, Standby}
+}
+
+// FailedCluster returns the name of the cluster whose checkers gave a verdict. It is Source for a verdict that compares
+// clusters.
+func FailedCluster(verdict string) string {
+	for _, name := range []string{Target, Standby} {
+		if strings.HasPrefix(verdict, verdictPrefix(name)) {
+			return name
+		}
+	}
+	return Source
+}
+
+func verdictPrefix(cluster string) string { return "in the " + cluster + ": " }
+
+// Run is world.Run for a plan with a mirror. opt.Hooks apply to the source, and targetHooks to the target, before those
+// in opt.MirrorHooks. The trace has the lines of all clusters, and those of the others begin with their names.
 func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Result {
 	if err := world.Validate(p); err != nil {
 		return world.Run(p, opt) // which reports the error
@@ -64,7 +96,7 @@ func Run(p *fault.Plan, opt world.Options, targetHooks world.Hooks) *world.Resul
 	r.filled, r.deleting = map[event.TP]int64{}, map[string]bool{}
 	gaps := &gapChecker{run: r, firstRecord: map[event.TP]int64{}}
 	hooks := world.Combine(targetHooks, world.Hooks{Observer: gaps}, model.Hooks(p.Header.Mirror.Nodes))
-	r.target = r.newTarget(opt, hooks)
+	r.target = r.newTarget(opt, hooks.Then(opt.MirrorHooks[Target]))
 	r.began = r.target.Now()
 	if p.Header.Mirror.Failback != nil {
 		r.standby = newStandby(r, opt)
@@ -95,7 +127,7 @@ func (r *run) newTarget(opt world.Options, hooks world.Hooks) *cluster {
 		Header: &h, WallMs: h.WallMs, CallMirror: r.callMirror, Probes: opt.Probes, Lenient: opt.Lenient, Hooks: hooks,
 	}
 	if opt.Trace != nil {
-		cfg.Trace = prefixWriter{opt.Trace, "target "}
+		cfg.Trace = prefixWriter{opt.Trace, Target + " "}
 	}
 	c := &cluster{External: world.NewExternal(cfg), brokers: h.NodeCount()}
 	c.SetWall(h.WallMs)
@@ -133,7 +165,7 @@ func (r *run) Step() (done bool) {
 		r.target.Settle()
 	}
 	if checker, text := r.target.Failure(); checker != "" {
-		r.fail(checker, "in the target: %s", text)
+		r.fail(checker, "%s%s", verdictPrefix(Target), text)
 	}
 	return r.done
 }

@@ -45,6 +45,7 @@ type focus struct {
 var (
 	partitionPattern  = regexp.MustCompile(`[\w.-]+[-/]\d+`)
 	spelledOutPattern = regexp.MustCompile(`partition (\d+) of topic "?([\w.-]+)`)
+	topicPattern      = regexp.MustCompile(`topic "?([\w.-]*\w)`)
 	numberPattern     = regexp.MustCompile(`(?i)partition[ :](\d+)`)
 	offsetPattern     = regexp.MustCompile(`(?i)(?:offsets? \[?|offset:|tombstone at |record, |consumed \[)(\d+)`)
 	eventPattern      = regexp.MustCompile(`(?:events? |Invoke:|Assigned:)(\d+)(?:(?:-| Return:)(\d+))?`)
@@ -222,9 +223,13 @@ func (f *focus) addRecentKeys(r *Recorder) {
 // metadata log for a verdict about the quorum, and otherwise the one that was active last.
 func (f *focus) guessPartition(known []string) string {
 	last := slices.IndexFunc(known, func(name string) bool { return name != MetadataLog })
+	topic := topicPattern.FindStringSubmatch(f.verdict)
+	ofTopic := slices.IndexFunc(known, func(name string) bool { return topic != nil && topicOf(name) == topic[1] })
 	switch {
 	case len(f.related) > 0:
 		return f.related[0]
+	case ofTopic >= 0 && f.subject&acls == 0:
+		return known[ofTopic]
 	case last < 0 || f.subject&acls != 0 || quorumPattern.MatchString(f.verdict):
 		return MetadataLog
 	}

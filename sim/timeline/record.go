@@ -281,6 +281,7 @@ func (r *Recorder) sampleImage(im *metadata.Image) {
 		if old.Topic(t.ID) == nil {
 			r.add(allBrokers, MetadataLog, KindChange, "controller creates topic %s", t.Name)
 		}
+		r.sampleConfigs(old, im, t)
 		for p := range t.Partitions() {
 			_, was := old.Partition(event.TP{Topic: t.ID, Partition: p.Number})
 			if was != nil && was.PartitionEpoch != p.PartitionEpoch {

@@ -17,6 +17,7 @@ import (
 // transactions.
 type Timeline struct {
 	Profile    string   `json:"profile"`
+	Cluster    string   `json:"cluster,omitempty"` // of a plan with a mirror: source, target or standby
 	Brokers    int      `json:"brokers"`
 	Operations int      `json:"operations"`        // in the plan
 	Faults     int      `json:"faults"`            // in the plan
@@ -86,6 +87,9 @@ func (r *Recorder) Timeline(result *world.Result, partition string) (*Timeline, 
 	}
 	if f.subject&acls != 0 {
 		t.Entries = append(t.Entries, r.aclsInForce(f.verdict)...)
+	}
+	if t.Checker != nil && configPattern.MatchString(t.Checker.Property+" "+t.Verdict) {
+		t.Entries = append(t.Entries, r.configsInForce(t.Partition)...)
 	}
 	for _, op := range f.ops {
 		t.insertInvolved(op)
@@ -172,6 +176,9 @@ func (e *Entry) Seconds() string { return fmt.Sprintf("%.4f", float64(e.Time)/1e
 // Heading identifies the run and the partition in one line.
 func (t *Timeline) Heading() string {
 	subject := "partition " + t.Partition
+	if t.Cluster != "" {
+		subject += " of the " + t.Cluster
+	}
 	const listed = 5
 	others := slices.Concat(t.Related, t.Keys)
 	if len(others) > 0 {

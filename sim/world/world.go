@@ -37,6 +37,8 @@ type Options struct {
 	Pin    bool      // compute Result.Pinned
 	// Companion is nil unless the plan has a mirror. Unlike the other options, it takes part in the run.
 	Companion Companion
+	// MirrorHooks are like Hooks, for the other clusters of a plan with a mirror, by name. It may be nil.
+	MirrorHooks map[string]Hooks
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool

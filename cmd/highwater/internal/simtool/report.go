@@ -18,6 +18,7 @@ func newSimReport() *cobra.Command {
 	var (
 		out             cli.Output
 		page, partition string
+		cluster         string
 		lines           uint16
 		via             = newRunner()
 	)
@@ -37,7 +38,7 @@ The exit code is 0 if the report was written, whatever the verdict.`,
 			if err != nil {
 				return err
 			}
-			run, err := via.following(p).run(job{Plan: p, Timeline: true, Partition: partition})
+			run, err := via.following(p).run(job{Plan: p, Timeline: true, Partition: partition, Cluster: cluster})
 			if err != nil {
 				return err
 			}
@@ -65,6 +66,8 @@ The exit code is 0 if the report was written, whatever the verdict.`,
 	cmd.Flags().StringVar(&page, "html", "", "also write a self-contained page to this `FILE`")
 	cmd.Flags().StringVar(&partition, "partition", "",
 		"partition to show, such as alpha-0 or "+timeline.MetadataLog+" (default: the one in the verdict)")
+	cmd.Flags().StringVar(&cluster, "cluster", "",
+		"cluster of a plan with a mirror: source, target or standby (default: the one that failed, or the source)")
 	cmd.Flags().Uint16Var(&lines, "lines", timelineLines, "number of entries in the text, essential or not")
 	return cmd
 }

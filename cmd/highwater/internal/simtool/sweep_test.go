@@ -105,6 +105,7 @@ func TestMirror_RepeatsFromItsPlan(t *testing.T) {
 	digest := regexp.MustCompile(`seed=2 digest=\w+`).FindString(swept)
 	runSim(t, "run --profile mirror --seed 2 --plan p", 0, digest+" events=")
 	runSim(t, "replay p --history h", 0, digest+" events=")
+	runSim(t, "report p --cluster target --partition alpha-0 --lines 10000", 0, "topic's configs: ")
 }
 
 func TestBadInput_Exits2(t *testing.T) {
@@ -124,6 +125,7 @@ func TestBadInput_Exits2(t *testing.T) {
 		"replay rejected":                  "broker configuration",
 		"report rejected":                  "broker configuration",
 		"shrink rejected --for 0":          "broker configuration",
+		"report p --cluster target":        "no mirror",
 		"report .":                         "not a complete bundle",
 		"report p --partition alpha-99":    "use one of",
 	} {

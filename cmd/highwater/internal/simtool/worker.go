@@ -1,8 +1,11 @@
 package simtool
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/mirroring"
 	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -27,6 +31,7 @@ type job struct {
 	History   bool   // return Result.History
 	Timeline  bool   // return the timeline of Partition
 	Partition string // see timeline.Recorder.Timeline
+	Cluster   string // of a plan with a mirror, which has Partition; "" for the one that failed
 	Trace     bool   // write the trace to the call's output
 	Stop      *stop  // nil to run to the end
 
@@ -97,15 +102,15 @@ func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out
 	if j.Trace {
 		opt.Trace = call
 	}
-	var recorder timeline.Recorder
+	var recorders map[string]*timeline.Recorder
 	if j.Timeline {
-		opt.Hooks = recorder.Hooks()
+		recorders = attachRecorders(&opt)
 	}
 	opt.Hooks = opt.Hooks.Then(j.countSteps(call)).Then(hooks)
 	out.Result = runChecked(j.Plan, opt)
 	if j.Timeline {
 		var err error
-		out.Timeline, err = recorder.Timeline(out.Result, j.Partition)
+		out.Timeline, err = j.timeline(recorders, out.Result)
 		if err != nil {
 			out.TimelineError = err.Error()
 		}
@@ -114,6 +119,31 @@ func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out
 		out.History = nil
 	}
 	return out
+}
+
+// attachRecorders sets the hooks of opt, and returns a recorder for each cluster that a plan may have, by name.
+func attachRecorders(opt *world.Options) map[string]*timeline.Recorder {
+	source, target, standby := new(timeline.Recorder), new(timeline.Recorder), new(timeline.Recorder)
+	opt.Hooks = source.Hooks()
+	opt.MirrorHooks = map[string]world.Hooks{mirroring.Target: target.Hooks(), mirroring.Standby: standby.Hooks()}
+	return map[string]*timeline.Recorder{mirroring.Source: source, mirroring.Target: target, mirroring.Standby: standby}
+}
+
+// timeline returns the timeline that j asks for.
+func (j *job) timeline(recorders map[string]*timeline.Recorder, result *world.Result) (*timeline.Timeline, error) {
+	clusters := mirroring.Clusters(j.Plan)
+	if j.Cluster != "" && !slices.Contains(clusters, j.Cluster) {
+		return nil, fmt.Errorf("the plan has no cluster %q to select: it has %s", j.Cluster,
+			cmp.Or(strings.Join(clusters, ", "), "no mirror"))
+	}
+	name := cmp.Or(j.Cluster, mirroring.FailedCluster(result.Text))
+	t, err := recorders[name].Timeline(result, j.Partition)
+	if err != nil || clusters == nil {
+		return t, err
+	}
+	// Each cluster has seen only its own lines of the plan.
+	t.Cluster, t.Profile, t.Operations, t.Faults = name, j.Plan.Header.Profile, len(j.Plan.Ops), len(j.Plan.Faults)
+	return t, nil
 }
 
 // countSteps returns hooks that tell the parent which step is running, and that carry out j.Stop.
