@@ -41,7 +41,11 @@ func (c *connection) login() (string, error) {
 func (c *connection) loginStep(ctx context.Context) (response []byte, err error) {
 	frame, err := readFrame(c.socket, c.listener.security.MaxReceive)
 	if errors.Is(err, io.EOF) {
-		err = cmp.Or(c.session.Abandoned(), err)
+		if mechanism := c.session.InProgress(); mechanism != "" {
+			c.server.warnings.warn("abandoned-login", "client disconnected during authentication",
+				"client", c.socket.RemoteAddr().String(), "mechanism", mechanism)
+		}
+		err = cmp.Or(c.session.Refusal(), err)
 	}
 	if err != nil {
 		return nil, err

@@ -92,16 +92,21 @@ func (a *Authenticator) NewSession() *Session { return &Session{listener: a} }
 // User returns the authenticated user's name, or "" before the first exchange succeeds. It never changes after that.
 func (s *Session) User() string { return s.user }
 
-// Abandoned returns the failure to report if the client disconnects before it has authenticated, or nil if it has not
-// tried to.
-func (s *Session) Abandoned() error {
-	switch {
-	case s.exchange != nil:
-		return fmt.Errorf("the client disconnected during %s authentication", s.mechanism)
-	case s.refused:
-		return fmt.Errorf("the client's SASL mechanism is not in %s", config.Mechanisms)
+// InProgress returns the mechanism of the exchange that is in progress, or "" if there is none.
+func (s *Session) InProgress() string {
+	if s.exchange == nil {
+		return ""
 	}
-	return nil
+	return s.mechanism
+}
+
+// Refusal returns the failure to report if the client disconnects before it has authenticated. It is nil unless the
+// client has asked for a mechanism that is not enabled, and for no other since.
+func (s *Session) Refusal() error {
+	if !s.refused || s.exchange != nil {
+		return nil
+	}
+	return fmt.Errorf("the client's SASL mechanism is not in %s", config.Mechanisms)
 }
 
 // Admits reports whether the caller may serve a request frame. If not, it must pass the frame to Step. Before

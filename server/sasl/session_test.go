@@ -231,14 +231,16 @@ func TestScram_ClientsCannotComputeTheSaltOfAnUnknownUser(t *testing.T) {
 
 func TestSession_ReportsAnAbandonedLoginButNotAProbe(t *testing.T) {
 	s := newAuthenticator(t).NewSession()
-	if err := s.Abandoned(); err != nil {
-		t.Error(err)
+	if s.Refusal() != nil || s.InProgress() != "" {
+		t.Errorf("a new session has the refusal %v and the exchange %q", s.Refusal(), s.InProgress())
 	}
-	for _, c := range [][2]string{{"GSSAPI", config.Mechanisms}, {config.Plain, "during PLAIN"}} {
-		begin(t, s, c[0])
-		if s.Abandoned() == nil || !strings.Contains(s.Abandoned().Error(), c[1]) {
-			t.Errorf("after %s: %v", c[0], s.Abandoned())
-		}
+	begin(t, s, "GSSAPI")
+	if s.Refusal() == nil || !strings.Contains(s.Refusal().Error(), config.Mechanisms) || s.InProgress() != "" {
+		t.Errorf("after GSSAPI: got the refusal %v and the exchange %q", s.Refusal(), s.InProgress())
+	}
+	begin(t, s, config.Plain)
+	if s.Refusal() != nil || s.InProgress() != config.Plain {
+		t.Errorf("after PLAIN: got the refusal %v and the exchange %q", s.Refusal(), s.InProgress())
 	}
 }
 
