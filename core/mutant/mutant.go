@@ -154,6 +154,8 @@ const (
 	TruncatedVotersKept  // Raft keeps a voter set whose record was truncated
 	LastBatchUninherited // a reset follower does not learn of the batch that ends at its log start
 
+	FullFollowerSkipsPages // a follower with a full disk joins the ISR without the producers of deleted batches
+
 	CodecIgnored        // a batch keeps the producer's codec although the topic sets another
 	OversizedUnprepared // a batch larger than a frame is written before its segment's name is durable
 	LeaderUnthrottled   // a leader ignores its replication throttle

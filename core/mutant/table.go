@@ -184,6 +184,7 @@ func All() []Info {
 		{SilentFollowerStays, "silent-follower-stays", Simulator, "clusters"},
 		{TruncatedVotersKept, "truncated-voters-kept", Simulator, "clusters"},
 		{LastBatchUninherited, "last-batch-uninherited", Simulator, "clusters"},
+		{FullFollowerSkipsPages, "full-follower-skips-pages", Simulator, "tier-clusters"},
 		{CodecIgnored, "codec-ignored", Simulator, "policies"},
 		{OversizedUnprepared, "oversized-unprepared", Simulator, "policies"},
 		{LeaderUnthrottled, "leader-unthrottled", Simulator, "policies-clusters"},

@@ -228,8 +228,9 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 	f.sendChangesAt = event.Never
 	for _, p := range f.changed {
 		next, ok := p.replica.NextFetch()
-		if !s.store.Full() { // a full follower must still learn the log start offset, to free space
-			next.ProducersCursor = p.producers().Missing()
+		next.ProducersCursor = p.producers().Missing()
+		if mutant.Enabled(mutant.FullFollowerSkipsPages) && s.store.Full() {
+			next.ProducersCursor = 0
 		}
 		wait := s.held.isFor(p)
 		if len(p.log.Damaged()) > 0 {
@@ -309,6 +310,10 @@ func (s *Shard) onFetchResponse(ev *event.Event, out *event.Buf) {
 			s.applyRequestedReset(p, a, out)
 		case inheritPage(s.store, p, a, out):
 			out.Hit("shard/producer-page-inherited")
+		case isProducerPage(a) && s.store.Full():
+			// The follower cannot store the page, so it stays out of the ISR. Deleting records may free the space.
+			s.followLogStart(p, a.LogStart, out)
+			p.retryAt = s.now + fetchBackoff
 		default:
 			s.applyFetchResponse(p, m.BrokerEpoch, a, out)
 		}

@@ -62,15 +62,20 @@ func (f *session) serveProducerPage(p *partition, st *event.ReplicaState, maxByt
 	}
 	if checkLeader(p, st.LeaderEpoch) == event.CodeNone && f.readyBytes < fetchMaxBytes {
 		a.Producers = p.producers().Page(st.LogStart, st.ProducersCursor, maxBytes)
+		a.LogStart = p.log.Log().Start()
 		f.readyBytes += len(a.Producers)
 	}
 	p.clearPositions(f)
 	f.queueResult(a)
 }
 
+func isProducerPage(resp *event.ReplicaResponse) bool {
+	return resp.Code == event.CodeOffsetNotAvailable && len(resp.Producers) > 0
+}
+
 // inheritPage reports whether resp had the next page of producer state for follower p, and there was space for it.
 func inheritPage(s *store.Store, p *partition, resp *event.ReplicaResponse, out *event.Buf) bool {
-	return resp.Code == event.CodeOffsetNotAvailable && len(resp.Producers) > 0 && !p.log.Rebuilding() && !s.Full() &&
+	return isProducerPage(resp) && !p.log.Rebuilding() && !s.Full() &&
 		s.AppendCapacity() >= int64(len(resp.Producers)) && s.InheritPage(p.log, resp.Producers, out)
 }
 

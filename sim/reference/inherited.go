@@ -74,7 +74,7 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		if v := table.Check(b.Header); v.Kind != producer.Duplicate || v.Base != b.Base {
 			// A tiered log restarts without producer state if an unclean election has replaced uploaded records.
 			restarted := waiver.Of(waiver.Records).In(r.TP).Offsets(0, min(s.Start, s.Tier.End)+1)
-			m.unless(waiver.Of(waiver.Disk), restarted).failf(property.InheritedState,
+			m.unless(waiver.Of(waiver.Damage).In(r.TP), restarted).failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
 				r, v, b.Base, b.Next, s)
 		}
