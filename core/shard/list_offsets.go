@@ -181,9 +181,10 @@ func (w *pendingLookup) complete(s *Shard, i int, done *store.ReadDone, out *eve
 	r := &w.response.Results[i]
 	r.Code = done.Code
 	if r.Code == event.CodeNone {
+		_, absent := latestOffset(w.contexts[i].p)
+		absent = cmp.Or(absent, w.ifAbsent[i])
 		if len(done.Batches) == 0 {
-			_, code := latestOffset(w.contexts[i].p)
-			r.Code = cmp.Or(code, w.ifAbsent[i])
+			r.Code = absent
 		} else {
 			b := firstBatch(done.Batches)
 			r.Batch, r.Epoch = b, b.LeaderEpoch()
@@ -193,10 +194,23 @@ func (w *pendingLookup) complete(s *Shard, i int, done *store.ReadDone, out *eve
 			if len(done.Batches) > 1 {
 				r.Next = firstBatch(done.Batches[1:])
 			}
+			if absent != event.CodeNone && w.matchesOnlyDeletedRecords(s, i) {
+				*r = event.ListOffsetsPartitionReply{Code: absent, Offset: -1, Timestamp: -1, Epoch: -1}
+			}
 			w.limitBatches(s, i, out)
 		}
 	}
 	w.finish(s, out)
+}
+
+// matchesOnlyDeletedRecords reports whether the log starts inside the only batch found for item i, after the records
+// that match. Without a resolver, it reports whether that is possible.
+func (w *pendingLookup) matchesOnlyDeletedRecords(s *Shard, i int) bool {
+	r := w.response.Results[i]
+	if r.Offset < 0 || r.Next != nil {
+		return false
+	}
+	return s.cfg.ResolveOffset == nil || s.cfg.ResolveOffset(r, w.items[i].Timestamp).Offset < 0
 }
 
 // finish marks one item as done and sends the response after the last. Partitions whose leadership changed during the

@@ -32,4 +32,18 @@ func TestListOffsets_ASearchBelowAnEarlyHighWatermarkProvesNothing(t *testing.T)
 	if got := w.response.Results[0].Code; got != event.CodeOffsetNotAvailable {
 		t.Errorf("got %s, want OFFSET_NOT_AVAILABLE", got)
 	}
+
+	// The same holds if it finds a batch in which only deleted records match.
+	for _, resolved := range []int64{-1, 1} {
+		leader.s.cfg.ResolveOffset = func(event.ListOffsetsPartitionReply, int64) event.ListOffsetsPartitionReply {
+			return event.ListOffsetsPartitionReply{Offset: resolved}
+		}
+		straddling := batch(2, 10, -1, 0)
+		straddling.Stamp(-1, 0) // The log starts at its second record.
+		w.remaining, w.response.Results[0] = 2, event.ListOffsetsPartitionReply{Offset: -1}
+		w.complete(leader.s, 0, &store.ReadDone{Batches: [][]byte{straddling}}, &leader.out)
+		if got := w.response.Results[0].Code; (got == event.CodeOffsetNotAvailable) != (resolved < 0) {
+			t.Errorf("got %s for a batch whose first match is %d", got, resolved)
+		}
+	}
 }
