@@ -102,6 +102,9 @@ func (x *cluster) Change(id event.VoterID, add bool) string {
 	return ""
 }
 
+// noFlush is the flush latency of a broker that is idle.
+const noFlush event.Time = -1
+
 // run lets every running broker report, and the controller decide, once per second.
 func (x *cluster) run(seconds int) {
 	const size = 10 << 20
@@ -111,6 +114,9 @@ func (x *cluster) run(seconds int) {
 			disk := event.DiskLoad{Stores: b.Directories[1:], Size: diskSize}
 			disk.Free = diskSize / 100 * (100 - x.other[b.Node])
 			report := &event.LoadReport{Flush: max(x.flush[b.Node], event.Millisecond)}
+			if x.flush[b.Node] == noFlush {
+				report.Flush = 0
+			}
 			t := x.im.TopicNamed("t")
 			for p := range t.Partitions() {
 				if slices.Contains(p.Replicas, b.Node) && !slices.Contains(p.Adding, b.Node) {
@@ -478,6 +484,31 @@ func TestSlowDisk_LagsAfterBeingInSync(t *testing.T) {
 	x.run(20)
 	if p := x.im.TopicNamed("t").Partition(0); slices.Contains(p.ISR, 3) || !x.im.Broker(3).Slow {
 		t.Errorf("got the ISR %v and slow=%t, want broker 3 lagging and demoted", p.ISR, x.im.Broker(3).Slow)
+	}
+}
+
+func TestSlowDisk_IdlePeers(t *testing.T) {
+	for name, c := range map[string]struct {
+		last event.Time // the last flush of the idle brokers
+		idle []event.NodeID
+	}{
+		"their last flush hung": {10 * event.Second, on(4, 5)},
+		"all others are idle":   {event.Millisecond, on(2, 3, 4, 5)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			x := newCluster(t, "aaaaa", on(1, 2, 3))
+			for _, latency := range []event.Time{c.last, noFlush} {
+				for _, n := range c.idle {
+					x.flush[n] = latency
+				}
+				x.run(1)
+			}
+			x.flush[1] = 200 * event.Millisecond
+			x.run(30)
+			if !x.im.Broker(1).Slow {
+				t.Error("the slow broker is not demoted")
+			}
+		})
 	}
 }
 

@@ -80,17 +80,25 @@ func (v *pass) isCatchingUp(n *node) bool {
 	return n.copies > 0 || !n.report.wasInSync && v.Now < n.report.since+v.timeout
 }
 
-// compareSpeed compares a new measurement of n with the median of the other brokers' latest.
+// compareSpeed compares a new measurement of n with the median of the other brokers' latest. Brokers that have not
+// flushed lately count only if none has, because the last flush of an idle broker may date from a fault of its disk.
 func (v *pass) compareSpeed(n *node, s *diskSpeed) {
 	if s.measuredAt == s.comparedAt {
 		return
 	}
 	s.comparedAt = s.measuredAt
-	var others []event.Time
+	var others, idle []event.Time
 	for _, o := range v.nodes {
-		if o != n && o.isActive() && o.report != nil && o.report.speed.flush > 0 {
+		switch {
+		case o == n || !o.isActive() || o.report == nil || o.report.speed.flush == 0:
+		case v.Now-o.report.speed.measuredAt > reportLifetime:
+			idle = append(idle, o.report.speed.flush)
+		default:
 			others = append(others, o.report.speed.flush)
 		}
+	}
+	if len(others) == 0 {
+		others = idle
 	}
 	if len(others) == 0 {
 		return
