@@ -119,7 +119,7 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 		if i > 0 && topic.Tiered != nil {
 			restarted = append(restarted, waiver.Of(waiver.Records).In(p.TP))
 		}
-		on, destroyed := c.withoutDestroyedOriginals(p, on, restarted)
+		on, destroyed := c.splitRepeatedWrites(p, on, restarted)
 		for _, v := range direct.Check(on, opt).Violations {
 			var scopes []waiver.Scope
 			switch {
@@ -137,12 +137,13 @@ func (c *historyChecker) checkPartition(at partitionKey, ops []*history.Op) (com
 	return final.complete || lossReported
 }
 
-// withoutDestroyedOriginals reports each retried idempotent record that was stored again although its original had been
-// read. Damage that destroyed the original explains that, provided that its offset was deleted (see lossesOfOriginal),
-// and so do the given scopes. It returns ops without the reads of such originals, and the scopes of that damage.
-func (c *historyChecker) withoutDestroyedOriginals(
+// splitRepeatedWrites reports each retried idempotent record that was stored again although its original had been read.
+// Damage that destroyed the original explains that, provided that its offset was deleted (see lossesOfOriginal), and so
+// do the given scopes. It returns a history in which each such original belongs to a write of its own, with other
+// values and an unknown outcome, and the scopes of that damage.
+func (c *historyChecker) splitRepeatedWrites(
 	p *ledger.Partition, ops []*history.Op, scopes []waiver.Scope,
-) (kept []*history.Op, destroyed []waiver.Scope) {
+) (split []*history.Op, destroyed []waiver.Scope) {
 	retried, last := map[history.Value]*history.Op{}, map[history.Value]int64{} // never iterated
 	for _, op := range ops {
 		for i, v := range op.Values {
@@ -157,7 +158,7 @@ func (c *historyChecker) withoutDestroyedOriginals(
 			last[r.Value] = max(last[r.Value], r.Offset)
 		}
 	}
-	isDestroyed := func(r history.Record) bool {
+	isOriginal := func(r history.Record) bool {
 		write := retried[r.Value]
 		if write == nil || r.Offset >= min(last[r.Value], p.Trimmed) {
 			return false
@@ -167,12 +168,57 @@ func (c *historyChecker) withoutDestroyedOriginals(
 		return c.report(violated(property.Idempotence, "%s: %v is at offsets %d and %d, expected it once; in %s", p,
 			r.Value, r.Offset, last[r.Value], write), append(slices.Clip(scopes), damage)...)
 	}
+	var originals originalWrites
 	for _, op := range ops {
-		if !slices.ContainsFunc(op.Records, isDestroyed) {
-			kept = append(kept, op)
+		read := op
+		for i, r := range op.Records {
+			if !isOriginal(r) {
+				continue
+			}
+			if read == op {
+				read = new(*op)
+				read.Records = slices.Clone(op.Records)
+			}
+			read.Records[i].Value = originals.valueOf(retried[r.Value], r)
 		}
+		split = append(split, read)
 	}
-	return kept, destroyed
+	return append(split, originals.ops...), destroyed
+}
+
+// originalWrites holds a write for each place, other than the last, at which a retried write was stored.
+type originalWrites struct {
+	ops   []*history.Op
+	index map[storedWrite]*history.Op // never iterated
+}
+
+type storedWrite struct {
+	write *history.Op
+	base  int64
+}
+
+// valueOf returns the value that stands for r, which is a record of an earlier attempt of write.
+func (o *originalWrites) valueOf(write *history.Op, r history.Record) history.Value {
+	const firstNumber, numbersPerWrite = 1 << 39, 1 << 20 // Clients use far lower numbers.
+	i := slices.Index(write.Values, r.Value)
+	at := storedWrite{write, r.Offset - int64(i)}
+	if o.index[at] == nil {
+		original := &history.Op{
+			Client: write.Client, N: write.N, Kind: history.Produce, Topic: write.Topic, TopicID: write.TopicID,
+			Partition: write.Partition, Invoke: write.Invoke, Outcome: history.Unknown, Acks: write.Acks, Attempts: 1,
+			Offset: -1, PID: -1,
+		}
+		for n := range write.Values {
+			number := firstNumber + numbersPerWrite*uint64(len(o.ops)) + uint64(n)
+			original.Values = append(original.Values, history.NewValue(write.Client, number))
+		}
+		if o.index == nil {
+			o.index = map[storedWrite]*history.Op{}
+		}
+		o.index[at] = original
+		o.ops = append(o.ops, original)
+	}
+	return o.index[at].Values[i]
 }
 
 // finalProgress is how far the final reader got in one partition.
