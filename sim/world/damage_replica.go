@@ -179,6 +179,11 @@ func (n *node) unrepairedSegment() string {
 		if !ok || d.at.file.Kind != event.FileSegment || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
 			continue
 		}
+		// A later fault may have destroyed the copy from which the node would repair its own.
+		if n.w.waivers.Covers(waiver.Of(waiver.Damage).In(d.tp).Offsets(d.affected.from, d.affected.to).
+			During(n.w.event, n.w.event)) {
+			continue
+		}
 		for _, s := range held.Log.Segments() {
 			if _, bad := n.scanSegment(d.at.file, held.Log.Start()); bad && s.Base == d.at.file.Base &&
 				s.Revision == d.at.file.Revision {
