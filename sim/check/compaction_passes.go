@@ -109,7 +109,8 @@ func (c *passChecker) onNewGeneration(w *world.World, r *ledger.Replica, last *c
 	if f.text != "" {
 		last.pass, last.markers = nil, nil
 	}
-	reportLog(w, r, f, waiver.Of(waiver.Files).On(r.Node).In(r.Partition.TP).During(w.Event(), w.Event()))
+	unreadable := waiver.Of(waiver.Files | waiver.Unsynced).On(r.Node).In(r.Partition.TP)
+	reportLog(w, r, f, unreadable.During(w.Event(), w.Event()))
 }
 
 func hasRevision(segments []log.Segment, base int64, revision uint32) bool {

@@ -25,6 +25,7 @@ const (
 	Clock                        // the wall clock has jumped or stood still
 	Remote                       // the broker has failed to read an object, or remembers that it has
 	Writes                       // a disk has failed a write or a sync, so its replicas resign from the ISR and ELR
+	Unsynced                     // a failed sync has dropped data that the running process still expects in its files
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // ioFailure describes how an in-flight disk operation will fail.
@@ -22,6 +23,9 @@ func (n *node) failIO(io event.IOID, x ioFailure, ev *event.Event) {
 	if x.dropsData {
 		n.failConcurrentSyncs(io)
 		if n.disk.FailSync(io, x.seed, x.keep, ev) {
+			if n.dropped == nil {
+				n.dropped = n.w.waive(waiver.DiskFault, n.scope(waiver.Unsynced))
+			}
 			return
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/netsim"
+	"github.com/highwater-log/highwater/sim/waiver"
 )
 
 // node is one simulated host: a persistent disk and a broker process that can crash and restart.
@@ -40,12 +41,13 @@ type node struct {
 	accepted         uint64
 	budgets          *nodeBudgets // nil without fault.Header.Budgets
 	links            []*link
-	peerConns        []*peerConn  // outgoing connections to other brokers
-	partitionedUntil []event.Time // by destination node
-	blocks           []linkBlock  // likewise
-	pausedUntil      event.Time   // end of a whole-process pause
-	wiped            bool         // the disk was replaced with an empty one at some point
-	swapped          *node        // the node whose disk this one has; nil normally
+	peerConns        []*peerConn    // outgoing connections to other brokers
+	partitionedUntil []event.Time   // by destination node
+	blocks           []linkBlock    // likewise
+	pausedUntil      event.Time     // end of a whole-process pause
+	wiped            bool           // the disk was replaced with an empty one at some point
+	swapped          *node          // the node whose disk this one has; nil normally
+	dropped          *waiver.Waiver // set if a sync has dropped data in this incarnation
 	diskTime         fault.Rand
 	heap             *heap
 	killed           bool                     // the last crash was a kill, so recovery may read unflushed data
@@ -100,6 +102,10 @@ func (n *node) boot() {
 	n.failing = map[event.IOID]ioFailure{}
 	n.stopping, n.noSpace, n.readOnly, n.syncFsFailed, n.syncFsOps = false, false, false, false, nil
 	n.pausedUntil = 0
+	if n.dropped != nil {
+		n.dropped.Close(w.event)
+		n.dropped = nil
+	}
 	n.remountDirs()
 	n.changeDisks()
 	w.ledger.Boot(event.NodeID(n.id), n.shards())
