@@ -75,6 +75,9 @@ func (q *PeerRequest) Frame(correlation int32) []byte {
 // afterwards. On error the caller must close the connection.
 func (q *PeerRequest) Response(frame []byte) (event.Body, error) {
 	body, err := q.sender.read(kafka.BrokerAPIs(), frame, q.Body)
+	if f, ok := body.(*event.Forwarded); ok && f.Code == event.CodeNone && f.Reply == nil {
+		return nil, fmt.Errorf("response for API key %d: it has neither an error code nor a result", q.sender.key)
+	}
 	if p, ok := body.(*event.Packet); ok {
 		p.To, p.RequestID = q.Body.(*event.Packet).From, q.RequestID
 	}
