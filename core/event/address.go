@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// Address returns "host:port", bracketing an IPv6 host unless it is bracketed already.
+// Address returns "host:port", with brackets around an IPv6 host. host may have them already.
 func Address(host string, port uint16) string {
-	if strings.Contains(host, ":") && host[0] != '[' {
+	host = strings.Trim(host, "[]")
+	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}
 	return host + ":" + strconv.Itoa(int(port))

@@ -264,7 +264,7 @@ func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
 	}
 	out.Hit("store/damaged")
 	if d.Entry.Epoch > p.log.LastEpoch() {
-		p.log.Assign(d.Entry.Epoch, max(d.Entry.Base, p.log.End()))
+		p.log.Assign(d.Entry.Epoch, max(min(d.Entry.Base, d.Entry.End), p.log.End()))
 	}
 	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged but are lost: journal frame %d: %s",
 		d.Seq, d.Reason), out)
