@@ -12,6 +12,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	corebackup "github.com/highwater-log/highwater/core/backup"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/backup"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
@@ -109,7 +110,7 @@ func (b *backupProgress) show(p backup.Progress) {
 	defer b.mu.Unlock()
 	cause := ""
 	if p.Retrying != nil {
-		cause = p.Retrying.Error()
+		cause = admin.ErrorText(p.Retrying)
 	}
 	if time.Since(b.shown) < backupProgressInterval || cause != "" && cause == b.cause {
 		return
@@ -118,7 +119,7 @@ func (b *backupProgress) show(p backup.Progress) {
 	done, rate := formatBytes(p.Bytes), formatBytes(int64(float64(p.Bytes)/time.Since(b.began).Seconds()))
 	switch {
 	case p.Retrying != nil:
-		cli.Linef(b.w, "retrying: %v", p.Retrying)
+		cli.Linef(b.w, "retrying: %s", cause)
 	case p.Total > 0:
 		cli.Linef(b.w, "%s of %s (%d%%), %s/s", done, formatBytes(p.Total), 100*p.Bytes/p.Total, rate)
 	case p.Remaining > 0:

@@ -98,7 +98,7 @@ func (s *statusCheck) run(cmd *cobra.Command, check func(context.Context, *kgo.C
 			return false, err
 		}
 		if !announced {
-			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, err)
+			cli.Linef(cmd.ErrOrStderr(), "waiting up to %s: %s", s.wait, admin.ErrorText(err))
 			announced = true
 		}
 		return true, err
