@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,6 +123,10 @@ func TestForgedCounts(t *testing.T) {
 // TestMemoryPerByte measures worst-case memory amplification by filling each array with minimal elements.
 func TestMemoryPerByte(t *testing.T) {
 	testsize.Require(t, testsize.CI, "fills every array of every request version")
+	race := debug.BuildSetting{Key: "-race", Value: "true"}
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, race) {
+		t.Skip("the race detector turns off optimizations, so the code allocates more than in the released binary")
+	}
 	a := New(Config{})
 	worst, where := 0.0, ""
 	eachVersion(func(row kafka.API, v int16) {
