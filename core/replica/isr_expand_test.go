@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
 )
 
 // Both followers are caught up, but the controller has fenced follower 2, which is dead or only cut off from it.
@@ -34,5 +35,28 @@ func TestReplica_FencedFollowerDoesNotKeepAnotherOutOfTheISR(t *testing.T) {
 		if !slices.Contains(a.ISR, 3) || dead && rejections != 1 {
 			t.Errorf("dead %v: got ISR %v after %d rejections", dead, a.ISR, rejections)
 		}
+	}
+}
+
+// The leader's log starts at 5, inside the batch that begins at 3. A new follower first restarts its log at 5, and then
+// at 3 to copy that batch. As the leader, it would return the deleted records until it has advanced its start again.
+func TestReplica_FollowerJoinsOnlyAfterTrimmingTheFirstBatch(t *testing.T) {
+	a := assignment(1, 1, 1)
+	a.ISR = []event.NodeID{1}
+	l := log.New(log.Settings{}, 5)
+	r := New(Config{Self: 1, Lag: event.Second}, filledLog{l, 15}, 15)
+	r.Assign(0, a, 7)
+	fetch := func(start, end int64) (joins bool) {
+		f := fetchAt(2, 1, -1, end)
+		f.LogStart = start
+		r.recordProgress(r.peer(2), f)
+		_, joins = r.ProposeISRChange(0)
+		return joins
+	}
+	if fetch(5, 5) || fetch(3, 15) {
+		t.Fatal("the follower joined with log start offset 3")
+	}
+	if !fetch(5, 15) {
+		t.Fatal("the follower did not join with log start offset 5")
 	}
 }

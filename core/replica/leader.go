@@ -109,7 +109,11 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 		f.Flushed = f.Offset
 	}
 	p.matched, p.silent = true, false
-	p.flushed, p.logStart = max(p.flushed, f.Flushed), max(p.logStart, f.LogStart) // fetches may be reordered
+	p.flushed = max(p.flushed, f.Flushed) // fetches may be reordered
+	// An empty log that is behind may start inside a batch. Its start then moves back when it copies that batch.
+	if f.Offset > f.LogStart || f.Offset >= max(r.hw, r.epochStart) {
+		p.logStart = max(p.logStart, f.LogStart)
+	}
 	r.advanceHW()
 }
 
