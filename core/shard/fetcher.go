@@ -229,8 +229,10 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 	for _, p := range f.changed {
 		next, ok := p.replica.NextFetch()
 		next.ProducersCursor = p.producers().Missing()
-		if mutant.Enabled(mutant.FullFollowerSkipsPages) && s.store.Full() {
-			next.ProducersCursor = 0
+		if mutant.Enabled(mutant.FullFollowerSkipsPages) {
+			if s.store.Full() {
+				next.ProducersCursor = 0
+			}
 		}
 		wait := s.held.isFor(p)
 		if len(p.log.Damaged()) > 0 {
