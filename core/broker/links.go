@@ -93,7 +93,8 @@ func (mm *metadataManager) recentlyDemoted() (nodes []event.NodeID) {
 }
 
 // brokenLinks returns the reported links whose ends are both active. It omits those of a broker that was fenced a
-// moment ago, because the reports may date from its absence.
+// moment ago, because the reports may date from its absence. It also omits the links to a broker that has not contacted
+// this controller: a new controller fences a dead broker only after the others have begun to report it.
 func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) {
 	active := func(n event.NodeID) bool {
 		b := im.Broker(n)
@@ -111,6 +112,9 @@ func (mm *metadataManager) brokenLinks(im *metadata.Image) (links []event.Link) 
 		}
 		for _, to := range unreachable {
 			if to == b.Node || !active(b.Node) || !active(to) {
+				continue
+			}
+			if to != mm.node && !mm.active.session(to, mm.now).contacted {
 				continue
 			}
 			if from := max(countsFrom(b.Node), countsFrom(to)); mm.now < from {

@@ -64,6 +64,25 @@ func TestCluster_ControllerWakesWhenALinkReportCounts(t *testing.T) {
 	}
 }
 
+// A broker that died before this controller took over is still active. Reports about it must move no leadership, which
+// could otherwise go to another dead broker and remove the living replicas from the ISR.
+func TestCluster_NewControllerIgnoresLinksToSilentBrokers(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	lead := c.controller()
+	mm := lead.broker.manager
+	from, to := c.others()
+	*mm.active.session(from, lead.now) = brokerSession{node: from, contacted: true, unreachable: []event.NodeID{to}}
+	*mm.active.session(to, lead.now) = brokerSession{node: to, lastSeen: lead.now}
+	if links := mm.brokenLinks(mm.image); len(links) > 0 {
+		t.Errorf("got broken links %v before broker %d has sent a heartbeat, want none", links, to)
+	}
+	mm.active.session(to, lead.now).contacted = true
+	if links := mm.brokenLinks(mm.image); len(links) != 1 {
+		t.Errorf("got broken links %v, want the one to broker %d", links, to)
+	}
+}
+
 func TestMetadataProgress_CountsOnlyIntervalsWithoutProgress(t *testing.T) {
 	for _, c := range []struct {
 		name              string
