@@ -2,6 +2,7 @@ package group
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -58,7 +59,7 @@ func (g *group) expire() (examined int) {
 
 	g.followRenames()
 	subscribed, known := g.membership.subscriptions()
-	emptySince := int64(-1)
+	emptySince := int64(math.MinInt64)
 	joining := false
 	if classic, ok := g.membership.(*classicGroup); ok {
 		joining = len(classic.pending) > 0
