@@ -55,7 +55,13 @@ func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 // sizeAt returns the byte position of offset to in its segment, or unknownSize if finding it needs a read.
 func (p *Partition) sizeAt(to int64) int64 {
 	g := &p.log.Segments()[p.log.Find(to)]
-	if to >= p.log.End() || to >= g.End {
+	if to >= p.log.End() {
+		return g.Size
+	}
+	if to >= g.End { // the offset is in a lost range
+		if p.file(g.Base).unresolved {
+			return unknownSize // g.Size is only a lower bound
+		}
 		return g.Size
 	}
 	if to <= g.Base {
