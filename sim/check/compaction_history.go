@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
@@ -311,13 +312,23 @@ func (s *logScan) addMissing(r *keyedRecord, b *keyedBatch) violation {
 	case !r.tombstone:
 		return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
 	default:
-		if value := s.latest[r.key]; value != nil && !value.tombstone && value.offset >= start {
+		if value := s.latest[r.key]; value != nil && !value.tombstone && value.offset >= s.undeletedFrom(b) {
 			return violated(property.LatestValue,
 				"has key %q at offset %d, but not the tombstone at %d that deleted it", r.key, value.offset, r.offset)
 		}
 	}
 	s.purged = r.offset + 1
 	return violation{}
+}
+
+// undeletedFrom returns the first offset that is not deleted, for a replica that has the batch b. If the leader's log
+// starts inside b, a new follower copies b whole, and advances its own log start offset once it has flushed it.
+func (s *logScan) undeletedFrom(b *keyedBatch) int64 {
+	start, trimmed := s.replica.Start, s.replica.Partition.Trimmed
+	if start == b.header.BaseOffset() && start < trimmed && s.replica.Role != replica.Leader {
+		return trimmed
+	}
+	return start
 }
 
 // checkBounds checks that the compaction state of the replica describes the scanned batches, since followers and
