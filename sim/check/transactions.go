@@ -168,13 +168,13 @@ func coordinatorLoss(w *world.World) []waiver.Scope {
 
 // checkTxnHistory checks the history of the transactional clients. A partition may stop early if it is damaged or has
 // lost a marker, but what it serves up to there must be right.
-func checkTxnHistory(w *world.World, r *world.Result) {
+func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections) {
 	stopped := map[partitionKey]bool{} // never iterated
 	for _, op := range r.History {
 		if op.Kind != history.Transaction && op.Kind != history.ReadCommitted || op.Final && r.HaltReason != "" {
 			continue
 		}
-		if f := checkProgress(op); f != (violation{}) {
+		if f := checkProgress(op, stale); f != (violation{}) {
 			// A coordinator ends a transaction only once all of its partitions have taken the marker.
 			lost := waiver.Of(waiver.Records | waiver.Damage)
 			if op.Kind != history.Transaction {
@@ -227,11 +227,44 @@ func txnLoss(w *world.World, v *direct.Violation) (scopes []waiver.Scope) {
 	return scopes
 }
 
+// staleRejections lists the batches that a replaced leader has rejected as out of order. Such a leader lacks what its
+// successor has appended, so it has forgotten nothing.
+type staleRejections []staleRejection
+
+type staleRejection struct {
+	producer int64
+	event    uint64
+}
+
+func (s *staleRejections) onReply(w *world.World, node int, request, reply event.Body) {
+	req, ok := request.(*event.Produce)
+	resp, answered := reply.(*event.ProduceReply)
+	if !ok || !answered {
+		return
+	}
+	for i, got := range resp.Partitions {
+		if got.Code != event.CodeOutOfOrderSequence {
+			continue
+		}
+		p := &req.Partitions[i]
+		if r := replicaOn(w, node, p.Name, p.ID, p.Partition); r != nil && r.Epoch < r.Partition.LeaderEpoch {
+			*s = append(*s, staleRejection{record.Batch(p.Batch).ProducerID(), w.Event()})
+		}
+	}
+}
+
+// explains reports whether a replaced leader has rejected a batch of the producer of op since op began.
+func (s staleRejections) explains(op *history.Op) bool {
+	return slices.ContainsFunc(s, func(x staleRejection) bool {
+		return x.producer == op.PID && x.event >= op.Invoke && (op.Return == 0 || x.event <= op.Return)
+	})
+}
+
 // checkProgress checks that the final reader found no hanging transaction, and that no leader forgot the sequence of a
 // transaction (idempotence).
-func checkProgress(op *history.Op) violation {
+func checkProgress(op *history.Op, stale staleRejections) violation {
 	switch code := event.Code(op.Code); {
-	case code == event.CodeOutOfOrderSequence:
+	case code == event.CodeOutOfOrderSequence && !stale.explains(op):
 		return violated(property.Idempotence, "a batch in sequence got OUT_OF_ORDER_SEQUENCE_NUMBER: %+v", *op)
 	case !op.Final || code == event.CodeNone || code == event.CodeOffsetOutOfRange:
 		return violation{}
@@ -248,6 +281,13 @@ func checkProgress(op *history.Op) violation {
 }
 
 func attachTransactions(*run) world.Hooks {
-	c := txnChecker{}
-	return world.Hooks{OnStepped: onTouched(c.checkReplica), OnReply: c.onReply, OnEnd: checkTxnHistory}
+	c, stale := txnChecker{}, &staleRejections{}
+	return world.Hooks{
+		OnStepped: onTouched(c.checkReplica),
+		OnReply: func(w *world.World, node int, id event.RequestID, request, reply event.Body) {
+			c.onReply(w, node, id, request, reply)
+			stale.onReply(w, node, request, reply)
+		},
+		OnEnd: func(w *world.World, r *world.Result) { checkTxnHistory(w, r, *stale) },
+	}
 }
