@@ -158,11 +158,26 @@ func compare(got *contents, branches [][]entry, compacted, forced bool) (checker
 			open[e.producer] = at
 		}
 	}
-	if first := firstOpen(history[:got.end]); got.stable < first && !forced {
+	if first := firstOpen(history[:got.end]); got.stable < first && !forced && !hangsFromReplaced(got, branches) {
 		return property.MirrorTombstones, fmt.Sprintf(
 			"has last stable offset %d, but the source has ended every transaction before offset %d", got.stable, first)
 	}
 	return "", ""
+}
+
+// hangsFromReplaced reports whether the last stable offset of got can be that of a transaction in records which an
+// unclean election has replaced. If the source deleted those offsets before the next fetch, no epoch was left to reveal
+// the truncation, and the copy has continued with the first branch.
+func hangsFromReplaced(got *contents, branches [][]entry) bool {
+	history := branches[0][:got.end]
+	for _, replaced := range branches[1:] {
+		for n := range min(got.start, got.end, int64(len(replaced))) {
+			if firstOpen(slices.Concat(replaced[:n+1], history[n+1:])) <= got.stable {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // firstOpen returns the offset of the first record of prefix whose transaction has no marker there, or else its end.
