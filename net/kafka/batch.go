@@ -169,7 +169,7 @@ func (c *Codec) FindTimestamp(b record.Batch, floor, ts int64) (offset, timestam
 }
 
 // FindMax returns the offset and timestamp of the first record with the largest timestamp among those in b with
-// offset >= floor. ok is false if there is none. An error means that the batch cannot be decoded.
+// offset >= floor. ok is false if none of them has a timestamp. An error means that the batch cannot be decoded.
 func (c *Codec) FindMax(b record.Batch, floor int64) (offset, timestamp int64, ok bool, err error) {
 	offset, timestamp = -1, -1
 	r := c.Records(b)
@@ -179,7 +179,7 @@ func (c *Codec) FindMax(b record.Batch, floor int64) (offset, timestamp int64, o
 			return offset, timestamp, ok, r.Err()
 		}
 		o, ts := b.BaseOffset()+int64(rec.OffsetDelta), timestampOf(b, rec)
-		if o >= floor && (!ok || ts > timestamp) {
+		if o >= floor && ts > timestamp {
 			offset, timestamp, ok = o, ts, true
 		}
 	}
