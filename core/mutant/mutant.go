@@ -155,6 +155,7 @@ const (
 	LastBatchUninherited // a reset follower does not learn of the batch that ends at its log start
 
 	FullFollowerSkipsPages // a follower with a full disk joins the ISR without the producers of deleted batches
+	DeletedDamageForgotten // a replica that lost deleted batches is not repaired, although it lacks their producers
 
 	CodecIgnored        // a batch keeps the producer's codec although the topic sets another
 	OversizedUnprepared // a batch larger than a frame is written before its segment's name is durable

@@ -185,6 +185,7 @@ func All() []Info {
 		{TruncatedVotersKept, "truncated-voters-kept", Simulator, "clusters"},
 		{LastBatchUninherited, "last-batch-uninherited", Simulator, "clusters"},
 		{FullFollowerSkipsPages, "full-follower-skips-pages", Simulator, "tier-clusters"},
+		{DeletedDamageForgotten, "deleted-damage-forgotten", Simulator, "tier-clusters"},
 		{CodecIgnored, "codec-ignored", Simulator, "policies"},
 		{OversizedUnprepared, "oversized-unprepared", Simulator, "policies"},
 		{LeaderUnthrottled, "leader-unthrottled", Simulator, "policies-clusters"},

@@ -112,6 +112,11 @@ func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d",
 			p.name, p.tp.Partition, start, end)
 	}
+	if p.log.DerivedHasGaps() && len(p.replica.Assignment().ISR) > 1 {
+		// The trim would hide the damage, but not restore the producer state. The leader is about to resign instead.
+		out.Hit("shard/trim-awaits-repair")
+		return
+	}
 	s.store.Trim(p.log, start, out)
 }
 

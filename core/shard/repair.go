@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -25,14 +26,24 @@ type damageState struct {
 // isImpaired reports whether p is damaged or on a read-only store.
 func (s *Shard) isImpaired(p *partition) bool { return s.readOnly || len(p.log.Damaged()) > 0 }
 
+// isLastCopy reports whether p is damaged and leads, and no other replica could be elected.
+func (p *partition) isLastCopy() bool {
+	a := p.replica.Assignment()
+	return len(p.log.Damaged()) > 0 && p.replica.Role() == replica.Leader && len(a.ISR) == 1 && len(a.ELR) == 0
+}
+
 // refreshDamaged rebuilds the list of damaged partitions if it may be stale.
-func (s *Shard) refreshDamaged() {
+func (s *Shard) refreshDamaged(out *event.Buf) {
 	if n := s.store.DamageChanges(); !s.damage.valid || n != s.damage.count || s.readOnly != s.damage.readOnly {
 		for _, p := range s.damage.parts {
 			p.replica.SetUnfitToLead(false) // startRepairs sets it again if p is still damaged
 		}
 		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
 		for _, p := range s.orderedPartitions() {
+			if p.isLastCopy() {
+				s.store.ForgetDeletedDamage(p.log, out) // No replica could supply better producer state.
+				s.refreshWatches(p)
+			}
 			if s.isImpaired(p) && len(p.replica.Assignment().Replicas) > 1 {
 				s.damage.parts = append(s.damage.parts, p)
 			}

@@ -332,7 +332,7 @@ func (s *Shard) pollStore(out *event.Buf) bool {
 	for _, x := range s.store.TakeScrubbed() {
 		s.queueScrubbedRange(x)
 	}
-	s.refreshDamaged()
+	s.refreshDamaged(out)
 	if len(s.changedWatches) > 0 {
 		s.reportChangedWatches(out)
 	}

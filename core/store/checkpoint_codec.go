@@ -196,7 +196,11 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 		f.copyBytes(head, &p.tail, floorBlock(f.size))
 		m.headCRC = record.Checksum(head)
 	}
-	for _, d := range damageFrom(p.damage, p.StagedStart()) {
+	damage := p.damage
+	if len(p.trims) > 0 {
+		damage = damageFrom(damage, p.StagedStart())
+	}
+	for _, d := range damage {
 		if d.Kept {
 			m.damage = append(m.damage, d)
 		}

@@ -112,7 +112,8 @@ func (p *Partition) Offline() (event.Code, string) {
 		p.tp.Topic, p.tp.Partition, d.From, d.To, d.Reason)
 }
 
-// Damaged lists the damaged ranges, lowest first.
+// Damaged lists the damaged ranges, lowest first. The first can lie below the log start offset: recovery found that
+// Derived lacks batches which were already deleted. See Store.ForgetDeletedDamage.
 func (p *Partition) Damaged() []Damage { return p.damage }
 
 // intactEnd returns the first damaged offset, or the log end offset.
@@ -120,7 +121,7 @@ func (p *Partition) intactEnd() int64 {
 	if len(p.damage) == 0 {
 		return p.log.End()
 	}
-	return min(p.damage[0].From, p.log.End())
+	return min(max(p.damage[0].From, p.log.Start()), p.log.End())
 }
 
 // markDamaged records the part of d that is at or above the log start offset.

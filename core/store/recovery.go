@@ -57,6 +57,7 @@ type recovery struct {
 	hasDirect     bool          // there are direct entries after the checkpoint
 	directEntries []directEntry // those entries, until they are validated
 	holes         []hole        // segments that are too short
+	gapped        []*Partition  // partitions whose batches the replay found missing
 }
 
 // Open starts recovery, formatting the directory if it is empty. Recovery has ended when State is no longer Opening.

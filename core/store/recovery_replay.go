@@ -96,7 +96,7 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 	case journal.EntryTruncate:
 		return r.replayTruncate(p, seq, e, out)
 	case journal.EntryLogStart:
-		r.writer.applyTrim(p, e.Base, seq, out)
+		r.replayTrim(p, e.Base, seq, out)
 	case journal.EntryHighWater:
 		p.hw = max(p.hw, e.Base)
 		p.hwRecorded = p.hw
@@ -221,7 +221,7 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 			e.TP.Topic, e.TP.Partition, e.Base, b.base, b.next)
 	}
 	size := p.sizeAt(e.Base)
-	if size == unknownSize && e.End > 0 && e.End < p.log.Segments()[p.log.Find(e.Base)].Size {
+	if g := &p.log.Segments()[p.log.Find(e.Base)]; size == unknownSize && e.Base < g.End && 0 < e.End && e.End < g.Size {
 		size = e.End
 	}
 	r.writer.applyTruncate(p, e.Base, size, seq, out)
@@ -230,6 +230,21 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 		r.writer.applyRoll(p, seq, out)
 	}
 	return ""
+}
+
+// replayTrim applies a trim entry. If the trim deletes batches that were lost after it was written, the producer state
+// lacks them although nobody gave them up. Their damage then stays, below the log start offset.
+func (r *recovery) replayTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
+	before := p.damage
+	r.writer.applyTrim(p, start, seq, out)
+	_, outlivesBatches := p.derived.current.(PagedDerived)
+	if mutant.Enabled(mutant.DeletedDamageForgotten) {
+		return
+	}
+	if outlivesBatches && len(before) > 0 && before[0].To <= start && slices.Contains(r.gapped, p) {
+		out.Hit("store/deleted-damage-kept")
+		p.damage = slices.Insert(p.damage, 0, before[0])
+	}
 }
 
 // replayMissing marks the offsets up to base as lost, since frame seq shows that they existed.
@@ -241,6 +256,9 @@ func (r *recovery) replayMissing(p *Partition, base int64, seq uint64, out *even
 // offset are preserved, so that other replicas are not told to truncate records lost only here.
 func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string, out *event.Buf) {
 	out.Hit("store/gap")
+	if !slices.Contains(r.gapped, p) {
+		r.gapped = append(r.gapped, p)
+	}
 	p.markDamaged(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
 	r.writer.skipToOffset(p, base, seq)
 	r.writer.dropSegments(p, p.log.RemoveBelowStart(), seq, out)

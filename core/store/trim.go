@@ -166,6 +166,18 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 	}
 }
 
+// ForgetDeletedDamage forgets the damage of p that lies below the log start offset, and so accepts that Derived lacks
+// those batches. It is not journaled: after a crash, the damage may be listed again.
+func (s *Store) ForgetDeletedDamage(p *Partition, out *event.Buf) {
+	if len(p.damage) == 0 || p.damage[0].To > p.log.Start() {
+		return
+	}
+	out.Hit("store/deleted-damage-forgotten")
+	s.writer.ckpt.captureBeforeChange(p)
+	p.dropDamageBelow(p.log.Start())
+	s.writer.reader.rebuildDerived(p, out)
+}
+
 // dropDamageBelow forgets damage below the log start offset. If none remains, derived state that had stopped at the
 // damage is marked for a rebuild.
 func (p *Partition) dropDamageBelow(start int64) {
