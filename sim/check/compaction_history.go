@@ -163,7 +163,7 @@ func (s *logScan) addAll(data []byte) violation {
 		}
 		data = rest
 		if b.NextOffset() <= s.replica.Start {
-			s.next = b.NextOffset()
+			s.addDeleted(b)
 			continue
 		}
 		last := s.history.batches.Batch(b.LeaderEpoch(), b.NextOffset())
@@ -176,6 +176,16 @@ func (s *logScan) addAll(data []byte) violation {
 		}
 	}
 	return violation{}
+}
+
+// addDeleted scans a batch below the log start offset. While a segment holds its records, it needs their marker.
+func (s *logScan) addDeleted(b record.Batch) {
+	s.next = b.NextOffset()
+	if b.Control() {
+		delete(s.open, b.ProducerID())
+	} else if b.Transactional() && b.Count() > 0 {
+		s.open[b.ProducerID()] = b.BaseOffset()
+	}
 }
 
 // add scans b, which stands for the appended batches up to last.
