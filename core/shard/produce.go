@@ -18,6 +18,7 @@ type pendingProduce struct {
 	from      event.Machine
 	requestID event.RequestID
 	key       uint64 // key in Shard.produces
+	wall      int64  // the clock when the request arrived, in milliseconds
 	txn       *event.ProduceTxn
 	principal string     // the client
 	share     fair.Share // of the limits on producer IDs
@@ -69,7 +70,7 @@ func (s *Shard) newProduce(ev *event.Event, m *event.ShardProduce) *pendingProdu
 		w = &pendingProduce{response: event.ShardProduced{Results: make([]event.ProducePartitionReply, n)}}
 	}
 	w.from, w.requestID, w.acks, w.remaining, w.response.Items = ev.From, ev.RequestID, m.Acks, len(m.Items), m.Items
-	w.txn = m.Txn
+	w.txn, w.wall = m.Txn, s.wall
 	w.principal, w.share = m.Principal, fair.Share(m.SharePercent)
 	for i := range w.response.Results {
 		w.response.Results[i].Code = codePending
@@ -171,9 +172,9 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 		return true
 	}
 	limits := &p.replica.Assignment().Limits
-	if code, reason := s.checkTopicLimits(limits, item); code != event.CodeNone {
+	if code, reason := s.checkTopicLimits(limits, item, w.wall); code != event.CodeNone {
 		r := invalidBatchReply(p, code, reason)
-		r.Rules = s.recordRules(limits, code)
+		r.Rules = recordRules(limits, code, w.wall)
 		s.completeProduceItem(w, i, r, out)
 		return true
 	}

@@ -38,7 +38,7 @@ func TestTopicLimits_Timestamps(t *testing.T) {
 			MaxMessageBytes: 1 << 20, SegmentBytes: 1 << 20, TimestampBefore: c.before, TimestampAfter: c.after,
 			LogAppendTime: c.appendTime,
 		}
-		code, reason := r.s.checkTopicLimits(limits, &event.ShardProduceItem{Batch: b, Earliest: c.earliest})
+		code, reason := r.s.checkTopicLimits(limits, &event.ShardProduceItem{Batch: b, Earliest: c.earliest}, r.s.wall)
 		if code != c.want || (reason == "") != (code == event.CodeNone) {
 			t.Errorf("%s: code %d %q, want %d", name, code, reason, c.want)
 		}

@@ -43,7 +43,7 @@ type node struct {
 	boots      int
 	id         event.NodeID
 	workers    []worker
-	requests   map[event.RequestID]*request // never iterated
+	requests   map[event.RequestID]*request // iterated only where the order does not matter
 	sessions   map[event.ConnID]*session    // never iterated
 	image      *metadata.Image
 	stores     []storeWrites // by world.StoreNumber

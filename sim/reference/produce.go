@@ -107,7 +107,11 @@ func limitCode(l *event.TopicLimits, size int, timestamps []int64, wall int64) e
 func (m *Model) checkAppend(r *replicaModel, b *batch) {
 	s, h := r.current(), b.Header
 	m.checkCodec(r, h)
-	if code := limitCode(&s.Limits, h.Size(), b.Timestamps, m.wall); code != event.CodeNone {
+	code := limitCode(&s.Limits, h.Size(), b.Timestamps, m.wall)
+	if code == event.CodeInvalidTimestamp && m.arrivedInTime(&s.Limits, b) {
+		code = event.CodeNone
+	}
+	if code != event.CodeNone {
 		m.failf(property.ProduceResponse,
 			"%s: leader appends %d bytes with timestamps %v at time %d, expected error %s under %+v", r, h.Size(),
 			b.Timestamps, m.wall, code, s.Limits)
@@ -123,6 +127,20 @@ func (m *Model) checkAppend(r *replicaModel, b *batch) {
 			"%s: leader appends sequence %d of producer %d epoch %d, expected error %s (duplicate: %t): %s", r,
 			h.BaseSequence(), h.ProducerID(), h.ProducerEpoch(), code, original != nil, s)
 	}
+}
+
+// arrivedInTime reports whether b is in a pending request, and had valid timestamps when that arrived.
+func (m *Model) arrivedInTime(l *event.TopicLimits, b *batch) bool {
+	holds := func(p event.ProducePartition) bool {
+		return p.Rejected == event.CodeNone && slices.Equal(ledger.Timestamps(m.codec, p.Batch), b.Timestamps)
+	}
+	for _, q := range m.node.requests {
+		req, ok := q.body.(*event.Produce)
+		if ok && limitCode(l, 0, b.Timestamps, q.wall) == event.CodeNone && slices.ContainsFunc(req.Partitions, holds) {
+			return true
+		}
+	}
+	return false
 }
 
 func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.ProduceReply) {

@@ -45,7 +45,7 @@ func (c *worker) apply(ev *event.Event) bool {
 			w.hooks.OnEffect(w, n.id, &effects[i])
 		}
 	}
-	if early && len(effects) > 0 && !rejectsTimestamp(effects[0].Body) {
+	if early && len(effects) > 0 {
 		c.failEarlyTick(ev, &effects[0])
 	}
 	w.collectProbes()

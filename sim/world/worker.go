@@ -183,18 +183,3 @@ func (c *worker) failEarlyTick(ev *event.Event, e *event.Effect) {
 		"broker %d, worker %d: a tick %d us before the deadline caused %s (%T, %s), expected no effect", c.n.id,
 		c.index, (c.deadline-ev.Now)/event.Microsecond, e.Op, e.Body, e.File.Path())
 }
-
-// rejectsTimestamp reports whether body rejects a batch for its timestamp. A batch that waits for journal space is
-// validated again at every step and can become too old by the wall clock, which needs no deadline.
-func rejectsTimestamp(body event.Body) bool {
-	var results []event.ProducePartitionReply
-	switch b := body.(type) {
-	case *event.ProduceReply:
-		results = b.Partitions
-	case *event.ShardProduced:
-		results = b.Results
-	}
-	return slices.ContainsFunc(results, func(r event.ProducePartitionReply) bool {
-		return r.Code == event.CodeInvalidTimestamp
-	})
-}
