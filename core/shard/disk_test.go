@@ -13,7 +13,8 @@ type fakeDisk struct {
 	files  map[event.File][]byte
 	broken bool // fail every write
 
-	noSpaceToCompact bool // writes to compacted segments find the disk full
+	noSpaceToCompact   bool // writes to compacted segments find the disk full
+	noSpaceForSegments bool // so do writes to all segments
 }
 
 func newFakeDisk() *fakeDisk { return &fakeDisk{files: map[event.File][]byte{}} }
@@ -78,7 +79,7 @@ func (d *fakeDisk) write(e *event.Effect) event.Status {
 		return event.StatusNotFound
 	case d.broken:
 		return event.StatusIOError
-	case d.noSpaceToCompact && e.File.Revision > 0:
+	case d.noSpaceToCompact && e.File.Revision > 0, d.noSpaceForSegments && e.File.Kind == event.FileSegment:
 		return event.StatusNoSpace
 	case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
 		panic("write is not aligned: " + e.File.Path())

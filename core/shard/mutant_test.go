@@ -10,11 +10,17 @@ import (
 
 func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
-	mutant.Enable(mutant.ResetReportedEarly)
-	if err := checkFollowerReset(t); err == nil {
-		t.Errorf("mutant %v survived", mutant.ResetReportedEarly)
-	} else {
-		t.Logf("%v: %v", mutant.ResetReportedEarly, err)
+	for m, check := range map[mutant.ID]func(*testing.T) error{
+		mutant.ResetReportedEarly:     checkFollowerReset,
+		mutant.FullFollowerSkipsPages: checkFullFollower,
+		mutant.DeletedDamageForgotten: checkDeletedDamage,
+	} {
+		mutant.Enable(m)
+		if err := check(t); err == nil {
+			t.Errorf("mutant %v survived", m)
+		} else {
+			t.Logf("%v: %v", m, err)
+		}
 	}
 	mutant.Enable(mutant.ReadIgnoresMemory)
 	if answeredAboveLimit(t) == 1 {
