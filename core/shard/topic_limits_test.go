@@ -44,3 +44,25 @@ func TestTopicLimits_Timestamps(t *testing.T) {
 		}
 	}
 }
+
+// The broker's own delay must not make a batch too old.
+func TestTopicLimits_TimestampsAreCheckedAsOfArrival(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	r.assign(true, 1)
+	r.drainIO()
+	large := batch(1, 20_000, -1, 0)
+	r.configure("timestamp.before", r.s.wall-large.BaseTimestamp(), 1)
+	const many = 8
+	for i := range many {
+		r.produce(1, uint64(i), -1, large, 1)
+	}
+	if r.s.Stats().Blocked == 0 {
+		t.Fatal("no request waits for the journal")
+	}
+	r.wait(10 * event.Millisecond)
+	r.drainIO()
+	if got := r.s.Stats().Batches; got != many {
+		t.Errorf("got %d batches appended, want %d", got, many)
+	}
+}

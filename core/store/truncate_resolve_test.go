@@ -72,3 +72,35 @@ func TestTruncate_RecoveryIgnoresDiscardedLastBlock(t *testing.T) {
 	}
 	w.verify()
 }
+
+// Replay knows only a lower bound of the size of a segment whose truncation is unresolved. If the batch after that
+// segment is lost, a second truncation to the same offset must not take the bound for the size.
+func TestTruncate_ReplayedIntoLostRangeAfterUnresolvedSegment(t *testing.T) {
+	w := newFilledWorld(t, 40, 200)
+	w.stop()
+	w.reopen()
+	tp := testTP(0)
+	to := w.model()[tp].batches[3].BaseOffset()
+	apply := func(o op) {
+		w.do(o)
+		w.turn()
+		w.runFor(100 * event.Millisecond)
+	}
+	apply(op{kind: "truncate", tp: tp, to: to})
+	lost := w.batch(w.model()[tp], 200)
+	apply(op{kind: "append", tp: tp, batch: lost})
+	apply(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 200)})
+	apply(op{kind: "truncate", tp: tp, to: to})
+	w.crash(false)
+	if !w.flip(event.FileChunk, lost, 100) {
+		t.Fatal("the batch is not in the journal")
+	}
+	for round := range 2 {
+		if state := w.reopen(); state != Ready {
+			t.Fatalf("round %d: %v: %s", round, state, w.store.Refusal().Text)
+		}
+		w.verify()
+		w.checkpoint()
+		w.crash(false)
+	}
+}

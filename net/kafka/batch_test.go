@@ -371,6 +371,7 @@ func TestFindByTime(t *testing.T) {
 		{[]int64{10, 20, 30}, 103, 0, -1, -1, -1, -1},
 		{[]int64{30, 10, 30, 20}, 0, 25, 100, 30, 100, 30}, // unsorted: the first match wins
 		{[]int64{30, 10, 30, 20}, 101, 25, 102, 30, 102, 30},
+		{[]int64{30, -1}, 101, 0, -1, -1, -1, -1}, // only a record without a timestamp is left
 	}
 	for _, test := range tests {
 		for _, codec := range codecCases {

@@ -126,8 +126,9 @@ func fuzzCodec(f *testing.F, codec int8, memory fuzz.Memory) {
 		if !reflect.DeepEqual(again, v) { // read-ahead before an error may differ
 			t.Fatalf("reused codec returned %+v, new codec %+v", v, again)
 		}
-		if _, _, found, err := reused.FindMax(b, 0); v.OK() && (!found || err != nil) {
-			t.Fatalf("FindMax found no record in a valid batch: %v", err)
+		newest := record.Batch(b).MaxTimestamp()
+		if _, _, found, err := reused.FindMax(b, 0); v.OK() && (found != (newest >= 0) || err != nil) {
+			t.Fatalf("FindMax returned %t and %v for a valid batch with max timestamp %d", found, err, newest)
 		}
 		if v.OK() && codec == record.CodecGzip {
 			standard, err := gzip.NewReader(bytes.NewReader(compressed))
