@@ -233,7 +233,7 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 }
 
 // replayTrim applies a trim entry. If the trim deletes batches that were lost after it was written, the producer state
-// lacks them although nobody gave them up. Their damage then stays, below the log start offset.
+// lacks them although no operator accepted that loss. Their damage then stays, below the log start offset.
 func (r *recovery) replayTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
 	before := p.damage
 	r.writer.applyTrim(p, start, seq, out)
