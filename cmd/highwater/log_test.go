@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/cmd/highwater/internal/logtool"
@@ -84,6 +86,12 @@ func TestLogVerify_Segments(t *testing.T) {
 // runBroker runs a real broker on data, appends n records to one topic, runs the commands, and stops it cleanly.
 func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	t.Helper()
+	runBrokerWith(t, data, n, 0, slices.Values(commands))
+}
+
+// runBrokerWith is runBroker with a config.Config.CheckpointAge, and with commands that may depend on the earlier ones.
+func runBrokerWith(t *testing.T, data string, n int, checkpointAge time.Duration, commands iter.Seq[[]string]) {
+	t.Helper()
 	c, err := config.Load("", nil, []config.Setting{
 		{Key: config.LogDirs, Value: data}, {Key: config.Listeners, Value: "127.0.0.1:0"}, {
 			Key: config.JournalSize, Value: "64MiB",
@@ -92,6 +100,7 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.CheckpointAge = checkpointAge
 	s, err := node.Start(c, node.Options{
 		Log: slog.New(slog.DiscardHandler), Fatal: func(p any, _ func(io.Writer)) { panic(p) },
 	})
@@ -110,7 +119,7 @@ func runBroker(t *testing.T, data string, n int, commands ...[]string) {
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		t.Error(err)
 	}
-	for _, command := range commands {
+	for command := range commands {
 		if code, _, stderr := runCommand(append(command, "-b", s.Addresses()[0])...); code != cli.ExitOK {
 			t.Errorf("%v: exit %d, %s", command, code, stderr)
 		}
@@ -302,12 +311,18 @@ func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
 		sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")) // a valid pattern
 		return len(sets) > 0
 	}
-	for seconds := 2; !retains(); seconds *= 4 { // A slow disk needs longer to fill the journal.
-		if seconds > 32 {
-			t.Fatal("the broker retained no chunks under 32 s of load")
+	// With checkpoints only by occupancy, any write rate counts as sustained load. A slow machine needs more rounds.
+	runBrokerWith(t, data, 1, 24*time.Hour, func(yield func([]string) bool) {
+		load := strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s " +
+			"--warmup 0s --limits-for 0 --keep")
+		for range 100 {
+			if retains() || !yield(load) {
+				return
+			}
 		}
-		runBroker(t, data, 1, strings.Fields(fmt.Sprintf("bench produce --batch-size 16KiB --partitions 20 "+
-			"--rate 80MB --duration %ds --warmup 0s --limits-for 0 --keep", seconds)))
+	})
+	if !retains() {
+		t.Fatal("the broker retained no chunks")
 	}
 	segments, _ := filepath.Glob(filepath.Join(data, "shard-*", "topics", "*", "*.log")) // a valid pattern
 	for _, file := range segments {

@@ -76,6 +76,10 @@ type Config struct {
 	TopologyValid bool
 	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
 	IgnoredEnv []string
+
+	// CheckpointAge has no key. If it is not zero, it replaces the longest time that a shard's journal entry waits for a
+	// checkpoint. A shard retains journal chunks only if half of its journal fills within that time.
+	CheckpointAge time.Duration
 }
 
 // IsSet reports whether key was configured explicitly.

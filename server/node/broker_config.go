@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -78,6 +79,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	c.Metadata.Alloc = s.buffers.Alloc
 	for i := range c.Shards {
 		c.Shards[i].Alloc, c.Shards[i].IndexBytes = s.buffers.Alloc, s.config.IndexCacheBytes
+		c.Shards[i].CheckpointAge = cmp.Or(event.Time(s.config.CheckpointAge), c.Shards[i].CheckpointAge)
 	}
 	c.Configs, c.Server = s.effectiveConfig(&c, advertised).Effective()
 	return c, nil
