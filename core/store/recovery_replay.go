@@ -221,7 +221,8 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 			e.TP.Topic, e.TP.Partition, e.Base, b.base, b.next)
 	}
 	size := p.sizeAt(e.Base)
-	if g := &p.log.Segments()[p.log.Find(e.Base)]; size == unknownSize && e.Base < g.End && 0 < e.End && e.End < g.Size {
+	g := &p.log.Segments()[p.log.Find(e.Base)]
+	if size == unknownSize && e.Base < g.End && 0 < e.End && e.End < g.Size {
 		size = e.End
 	}
 	r.writer.applyTruncate(p, e.Base, size, seq, out)

@@ -77,8 +77,8 @@ type Config struct {
 	// IgnoredEnv lists the HIGHWATER_ environment variables that resemble no key.
 	IgnoredEnv []string
 
-	// CheckpointAge has no key. If it is not zero, it replaces the longest time that a shard's journal entry waits for a
-	// checkpoint. A shard retains journal chunks only if half of its journal fills within that time.
+	// CheckpointAge has no key. If it is not zero, it replaces the longest time that a shard's journal entry waits for
+	// a checkpoint. A shard retains journal chunks only if half of its journal fills within that time.
 	CheckpointAge time.Duration
 }
 
