@@ -311,7 +311,8 @@ func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
 		sets, _ := filepath.Glob(filepath.Join(data, "shard-*", "journal", "*.index")) // a valid pattern
 		return len(sets) > 0
 	}
-	// With checkpoints only by occupancy, any write rate counts as sustained load. A slow machine needs more rounds.
+	// Checkpoints begin only by occupancy, so a slow machine can fill the journal over several rounds. The offered
+	// rate must stay high, because batches have to make up most of the journal's bytes.
 	runBrokerWith(t, data, 1, 24*time.Hour, func(yield func([]string) bool) {
 		load := strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s " +
 			"--warmup 0s --limits-for 0 --keep")
