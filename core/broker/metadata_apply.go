@@ -12,8 +12,19 @@ import (
 // readBytes limits the metadata log bytes read and applied in one step.
 const readBytes = 64 << 10
 
-// applyCommitted applies up to readBytes of committed records to the image (K-2).
+// applyCommitted applies up to readBytes of committed records to the image (K-2). It reports whether the caller
+// must start over, as it must after a halt: the image may then lack this broker.
 func (mm *metadataManager) applyCommitted(out *event.Buf) bool {
+	applied := mm.applyNext(out)
+	if !applied && mm.phase == stopping {
+		out.Hit("broker/halted-while-applying")
+		return true
+	}
+	return applied
+}
+
+// applyNext does one read of the snapshot or the log. It reports whether the image is current, or has been replaced.
+func (mm *metadataManager) applyNext(out *event.Buf) bool {
 	if mm.log.IsTrimmed(mm.image.Offset() + 1) {
 		return mm.loadSnapshot(out)
 	}

@@ -26,9 +26,9 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 		mm.readOnly = true
 		mm.log.Resign(mm.now, out) // let a voter with a healthy disk lead
 	}
-	for mm.applyCommitted(out) || mm.publish(out) {
+	for mm.phase == serving && (mm.applyCommitted(out) || mm.publish(out)) {
 	}
-	if mm.publisher.stage != published {
+	if mm.phase != serving || mm.publisher.stage != published {
 		return
 	}
 	mm.resetController(mm.active.epoch, event.CodeKafkaStorageError, reason, out)
