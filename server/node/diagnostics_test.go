@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -71,5 +72,31 @@ func BenchmarkClientActivity(b *testing.B) {
 		c.noteClientNames(frame)
 		c.activity.Requests.Add(1)
 		c.activity.ProducedBytes.Add(100)
+	}
+}
+
+// A broker without a quorum has no metadata, but can still reach the configured voters.
+func TestDiagnostics_AreForwardedWithoutMetadata(t *testing.T) {
+	peers, clients := []string{freeAddress(t), freeAddress(t)}, []string{freeAddress(t), freeAddress(t)}
+	voters := fmt.Sprintf("0@%s,1@%s,2@%s", peers[0], peers[1], freeAddress(t))
+	for id := range peers {
+		c, err := config.Load("", nil, parseSettings([]string{
+			"log.dirs=" + t.TempDir(), "journal.bytes=64MiB", "log.reserve.bytes=0", "num.shards=1",
+			fmt.Sprint("node.id=", id), config.Listeners + "=" + clients[id], config.Quorum + "=" + voters,
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Start(c, Options{Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { stopServer(t, s) })
+	}
+
+	q := &diagnostics.Query{Subject: diagnostics.SubjectProcess, Node: new(int32(1))}
+	content, err := admin.DiagnoseAt(t.Context(), nil, clients[0], 30*time.Second, q)
+	if err != nil || !strings.Contains(string(content), clients[1]) {
+		t.Errorf("got %s, %v, want the description of the process at %s", content, err, clients[1])
 	}
 }

@@ -39,7 +39,14 @@ func (s *Server) DialAs(principal, host string) func(ctx context.Context, networ
 			}
 			return near, nil
 		}
-		return s.dialPeerAs(ctx, node, address, client)
+		if s.isFenced(node) {
+			return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("broker %d at %s is fenced", node, address)}
+		}
+		socket, err := s.dialPeerAs(ctx, node, address, client)
+		if err != nil {
+			return nil, err
+		}
+		return closeWhen(socket, func() bool { return s.isFenced(node) }), nil
 	}
 }
 
@@ -47,9 +54,6 @@ func (s *Server) DialAs(principal, host string) func(ctx context.Context, networ
 func (s *Server) dialPeerAs(
 	ctx context.Context, node event.NodeID, address string, client *event.Identity,
 ) (net.Conn, error) {
-	if s.isFenced(node) {
-		return nil, &net.OpError{Op: "dial", Err: fmt.Errorf("broker %d at %s is fenced", node, address)}
-	}
 	socket, err := s.peers.Dial(ctx, node, address)
 	if err != nil {
 		return nil, err
@@ -57,12 +61,16 @@ func (s *Server) dialPeerAs(
 	if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
-	return closeWhen(socket, func() bool { return s.isFenced(node) }), nil
+	return socket, nil
 }
 
-// isFenced reports whether node is fenced or no longer registered. The caller must know that there is an image.
+// isFenced reports whether node is fenced or no longer registered. Without metadata, no node is known to be.
 func (s *Server) isFenced(node event.NodeID) bool {
-	b := s.Image().Broker(node)
+	image := s.loops[0].image.Load()
+	if image == nil {
+		return false
+	}
+	b := image.Broker(node)
 	return b == nil || b.Fenced
 }
 
