@@ -39,7 +39,7 @@ func (c *Client) AddClientFlags(cmd *cobra.Command) {
 const clientID = "highwater"
 
 // Reach waits up to the timeout for any bootstrap broker to respond. It returns the bootstrap addresses with that
-// broker first and without those that hang, and a Dialer that works until ctx is done.
+// broker first and without those that fail or hang, and a Dialer that works until ctx is done.
 func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err error) {
 	d, err = c.newDialer(ctx)
 	if err != nil {
@@ -54,7 +54,7 @@ func (c *Client) Reach(ctx context.Context) (seeds []string, d *Dialer, err erro
 	if c.dialer == nil {
 		c.dialer = d
 	}
-	return d.withoutHung(slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first])), d, nil
+	return d.responding(slices.Concat(c.Bootstrap[first:], c.Bootstrap[:first])), d, nil
 }
 
 // newDialer checks the flags and loads the security settings.

@@ -91,12 +91,15 @@ func (d *Dialer) firstResponder(addresses []string) (index int, err error) {
 	return index, err
 }
 
-// withoutHung removes the addresses whose probes do not end within seedWait. A client takes turns between its seeds,
-// so it would wait for each of them, even after the cluster has fenced the broker. It still finds a broker that was
-// only slow in the cluster's metadata.
-func (d *Dialer) withoutHung(seeds []string) []string {
+// responding removes the addresses whose probes do not succeed within seedWait. A client takes turns between its seeds,
+// so it would wait for each that hangs, and could fail a request because of one that is down. It still finds a broker
+// that was only slow in the cluster's metadata.
+func (d *Dialer) responding(seeds []string) []string {
 	deadline := time.Now().Add(seedWait)
-	return slices.DeleteFunc(seeds, func(address string) bool { return !d.probe(address).await(d.ctx, deadline) })
+	return slices.DeleteFunc(seeds, func(address string) bool {
+		p := d.probe(address)
+		return !p.await(d.ctx, deadline) || p.err != nil
+	})
 }
 
 // await reports whether the probe has ended by the deadline, or by the end of ctx.
