@@ -176,3 +176,22 @@ func TestLoad_ReadsOlderVersions(t *testing.T) {
 		}
 	}
 }
+
+// The receiver's log start offset can advance during a transfer, so a page can have batches that it has applied itself.
+func TestMerge_IgnoresBatchesThatAreKnown(t *testing.T) {
+	leader, follower := New(100), New(100)
+	follower.ExpectPages()
+	for i := range int32(Window) {
+		b := newBatch(1, 0, i, 1, int64(i))
+		leader.Apply(b)
+		if i >= 2 {
+			follower.Apply(b)
+		}
+	}
+	if _, ok := follower.Merge(leader.Page(4, follower.Missing(), 1<<20)); !ok {
+		t.Fatal("the page was rejected")
+	}
+	if got, want := windows(follower), windows(leader); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -87,8 +87,12 @@ func (t *Table) Merge(p []byte) (complete, ok bool) {
 	return t.missing == 0, true
 }
 
-// prepend adds the state from batches that precede those that e was derived from.
+// prepend adds the state from batches that precede those that e was derived from. If the log start offset has advanced
+// during the transfer, earlier may also have some of those.
 func (e *entry) prepend(earlier entry) {
+	if e.n > 0 {
+		earlier.truncate(e.window[0].base)
+	}
 	if e.txn.markerEnd == 0 {
 		e.txn.markerEnd, e.txn.markerEpoch = earlier.txn.markerEnd, earlier.txn.markerEpoch
 		e.txn.coordinator = earlier.txn.coordinator

@@ -101,6 +101,12 @@ func (r *Replica) hasSuccessor(now event.Time) bool {
 	})
 }
 
+// IsOnlyCandidate reports whether this replica leads, and no other could be elected: the ISR has no other member, and
+// the ELR is empty or the controller has found none of its members alive.
+func (r *Replica) IsOnlyCandidate() bool {
+	return r.role == Leader && len(r.assignment.ISR) == 1 && (len(r.assignment.ELR) == 0 || r.offerRefused)
+}
+
 // canSpare reports whether follower n has a slow disk, and commits need not wait for it: the ISR has enough other
 // members that keep up, and at least two, so that a committed record is never on one disk only.
 func (r *Replica) canSpare(now event.Time, n event.NodeID) bool {
@@ -206,6 +212,9 @@ func (r *Replica) OnProposalResponse(now event.Time, resp ProposalResponse) {
 	}
 	if resp.Code != event.CodeIneligibleReplica {
 		return
+	}
+	if len(r.pendingISR.p.ISR) == 0 {
+		r.offerRefused = true
 	}
 	for _, m := range r.pendingISR.p.ISR {
 		if p := r.peer(m.Node); p != nil && !slices.Contains(r.assignment.ISR, m.Node) {

@@ -64,9 +64,11 @@ type Replica struct {
 	// stalled is set while the disk hangs; see SetStalled.
 	stalled bool
 	// offeredAt is when this replica, as the sole ISR member, last offered leadership to the ELR.
-	offeredAt  event.Time
-	assignment event.Assignment
-	hw         int64
+	offeredAt event.Time
+	// offerRefused is set once the controller has found no live ELR member for such an offer in this leader epoch.
+	offerRefused bool
+	assignment   event.Assignment
+	hw           int64
 
 	// Leader state.
 	epochStart int64 // start offset of the leader epoch (REPL3)

@@ -59,6 +59,7 @@ func (r *Replica) roleIn(a event.Assignment) Role {
 func (r *Replica) transitionTo(now event.Time, role Role, reason string) {
 	r.role, r.since, r.reason = role, now, reason
 	r.epochStart = 0
+	r.offerRefused = false
 	r.lag.reset()
 	r.pendingISR.reset()
 	r.leaderBrokerEpoch, r.leaderRestarted = -1, false

@@ -98,6 +98,9 @@ func (s *Shard) trimItem(w *pendingTrim, i int, out *event.Buf) bool {
 		p.trims = append(p.trims, trimAck{w, i, start})
 		p.tier.leader.Wake()
 		return true
+	case !p.mayTrim(out): // The leader is about to resign.
+		s.completeTrimItem(w, i, event.CodeNotLeaderOrFollower, -1, out)
+		return true
 	case !s.store.CanTrim():
 		return false
 	}
@@ -111,11 +114,6 @@ func (s *Shard) advanceLogStart(p *partition, start int64, out *event.Buf) {
 	if end := p.replica.HighWatermark(); start > end {
 		invariant.Violated("H-7: advancing log start offset of %s-%d to %d, beyond high watermark %d",
 			p.name, p.tp.Partition, start, end)
-	}
-	if p.log.DerivedHasGaps() && len(p.replica.Assignment().ISR) > 1 {
-		// The trim would hide the damage, but not restore the producer state. The leader is about to resign instead.
-		out.Hit("shard/trim-awaits-repair")
-		return
 	}
 	s.store.Trim(p.log, start, out)
 }

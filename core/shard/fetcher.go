@@ -228,6 +228,9 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 	f.sendChangesAt = event.Never
 	for _, p := range f.changed {
 		next, ok := p.replica.NextFetch()
+		if ok && len(p.log.Damaged()) > 0 && s.safeToRepair(p) {
+			s.store.RepairDeletedDamage(p.log, out)
+		}
 		next.ProducersCursor = p.producers().Missing()
 		if mutant.Enabled(mutant.FullFollowerSkipsPages) {
 			if s.store.Full() {

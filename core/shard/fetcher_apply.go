@@ -133,7 +133,7 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 func (s *Shard) followLogStart(p *partition, start int64, out *event.Buf) {
 	start = min(start, p.replica.HighWatermark(), p.log.Log().Flushed())
 	switch {
-	case start <= p.log.Log().Start():
+	case start <= p.log.Log().Start(), !p.mayTrim(out):
 	case s.store.CanTrim():
 		s.advanceLogStart(p, start, out)
 	default:

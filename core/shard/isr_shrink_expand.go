@@ -156,6 +156,9 @@ func (s *Shard) onAlterPartitionReply(m *event.AlterPartitionReply, out *event.B
 			s.failPending(p, notLeaderReply(p.replica.LeaderHint()), out)
 			s.onRoleChanged(p)
 		}
+		if len(p.log.Damaged()) > 0 { // it may have become the only candidate
+			s.damage.valid = false
+		}
 		s.notifyProgress(p, out)
 	}
 }

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
 )
 
@@ -14,6 +13,7 @@ import (
 //     offset, and the follower discards its log and copies it again.
 //   - If the leader is damaged too, the follower keeps its log and retries. Between them, the replicas may still hold
 //     every record.
+//   - If only deleted batches are lost, the follower keeps its log, and fetches their producer state in pages.
 
 // damageState caches the list of partitions that are damaged or on a read-only store.
 type damageState struct {
@@ -26,10 +26,14 @@ type damageState struct {
 // isImpaired reports whether p is damaged or on a read-only store.
 func (s *Shard) isImpaired(p *partition) bool { return s.readOnly || len(p.log.Damaged()) > 0 }
 
-// isLastCopy reports whether p is damaged and leads, and no other replica could be elected.
-func (p *partition) isLastCopy() bool {
-	a := p.replica.Assignment()
-	return len(p.log.Damaged()) > 0 && p.replica.Role() == replica.Leader && len(a.ISR) == 1 && len(a.ELR) == 0
+// mayTrim reports whether the log start offset of p may advance. A trim would hide damage without restoring the
+// producer state that it cost, so it waits for the repair, unless no other replica could lead.
+func (p *partition) mayTrim(out *event.Buf) bool {
+	if p.log.DerivedHasGaps() && !p.replica.IsOnlyCandidate() {
+		out.Hit("shard/trim-awaits-repair")
+		return false
+	}
+	return true
 }
 
 // refreshDamaged rebuilds the list of damaged partitions if it may be stale.
@@ -40,7 +44,7 @@ func (s *Shard) refreshDamaged(out *event.Buf) {
 		}
 		s.damage = damageState{valid: true, count: n, readOnly: s.readOnly}
 		for _, p := range s.orderedPartitions() {
-			if p.isLastCopy() {
+			if len(p.log.Damaged()) > 0 && p.replica.IsOnlyCandidate() {
 				s.store.ForgetDeletedDamage(p.log, out) // No replica could supply better producer state.
 				s.refreshWatches(p)
 			}

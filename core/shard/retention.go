@@ -78,7 +78,7 @@ func (s *Shard) applyRetention(p *partition, out *event.Buf) (all bool) {
 		policy.Ms = -1
 	}
 	start, more := p.log.Log().RetentionStart(policy, p.replica.HighWatermark(), s.wall)
-	if start <= p.log.Log().Start() {
+	if start <= p.log.Log().Start() || !p.mayTrim(out) {
 		return true
 	}
 	if !s.store.CanTrim() {

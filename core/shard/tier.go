@@ -119,7 +119,7 @@ func (r tieredReplica) Local() tier.Local {
 }
 
 func (r tieredReplica) Trim(start int64, out *event.Buf) bool {
-	if !r.shard.store.CanTrim() {
+	if !r.shard.store.CanTrim() || !r.partition.mayTrim(out) {
 		return false
 	}
 	r.shard.advanceLogStart(r.partition, start, out)

@@ -257,9 +257,7 @@ func (r *recovery) replayMissing(p *Partition, base int64, seq uint64, out *even
 // offset are preserved, so that other replicas are not told to truncate records lost only here.
 func (r *recovery) replayGap(p *Partition, base int64, seq uint64, reason string, out *event.Buf) {
 	out.Hit("store/gap")
-	if !slices.Contains(r.gapped, p) {
-		r.gapped = append(r.gapped, p)
-	}
+	r.noteGap(p)
 	p.markDamaged(Damage{From: p.log.End(), To: base, Kept: true, Reason: reason})
 	r.writer.skipToOffset(p, base, seq)
 	r.writer.dropSegments(p, p.log.RemoveBelowStart(), seq, out)
@@ -278,7 +276,13 @@ func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
 	}
 	p := r.parts.live[i]
 	p.replayed.advance(d.Seq)
-	if p.isCheckpointed(d.Seq, p.replayed.Count) || !holdsBatches(d.Entry.Kind) || d.Entry.End <= p.log.End() {
+	if p.isCheckpointed(d.Seq, p.replayed.Count) {
+		return
+	}
+	if d.Entry.Kind == journal.EntryProducerSnapshot {
+		r.replayLostState(p, d, out)
+	}
+	if !holdsBatches(d.Entry.Kind) || d.Entry.End <= p.log.End() {
 		return
 	}
 	out.Hit("store/damaged")
@@ -287,6 +291,26 @@ func (r *recovery) replayDamage(d journal.Damage, out *event.Buf) {
 	}
 	r.replayGap(p, d.Entry.End, d.Seq, fmt.Sprintf("were acknowledged but are lost: journal frame %d: %s",
 		d.Seq, d.Reason), out)
+}
+
+// replayLostState marks the deleted batches of p as damaged, because the state that it inherited for them is lost.
+func (r *recovery) replayLostState(p *Partition, d journal.Damage, out *event.Buf) {
+	if p.log.Start() == 0 || p.hasDeletedDamage() {
+		return
+	}
+	out.Hit("store/inherited-state-lost")
+	r.noteGap(p)
+	p.damage = slices.Insert(p.damage, 0, Damage{
+		To: p.log.Start(), Kept: true,
+		Reason: fmt.Sprintf("are deleted, but their producer state is lost: journal frame %d: %s", d.Seq, d.Reason),
+	})
+	p.noteDamageChange()
+}
+
+func (r *recovery) noteGap(p *Partition) {
+	if !slices.Contains(r.gapped, p) {
+		r.gapped = append(r.gapped, p)
+	}
 }
 
 // replayPrefix keeps the bytes of a partial block, in case the block in the segment was torn while it was rewritten.

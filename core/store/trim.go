@@ -169,13 +169,31 @@ func (lw *logWriter) dropSegments(p *Partition, gone []int64, seq uint64, out *e
 // ForgetDeletedDamage forgets the damage of p that lies below the log start offset, and so accepts that Derived lacks
 // those batches. It is not journaled: after a crash, the damage may be listed again.
 func (s *Store) ForgetDeletedDamage(p *Partition, out *event.Buf) {
-	if len(p.damage) == 0 || p.damage[0].To > p.log.Start() {
+	if !p.hasDeletedDamage() {
 		return
 	}
 	out.Hit("store/deleted-damage-forgotten")
 	s.writer.ckpt.captureBeforeChange(p)
 	p.dropDamageBelow(p.log.Start())
 	s.writer.reader.rebuildDerived(p, out)
+}
+
+// RepairDeletedDamage is ForgetDeletedDamage for a caller that can obtain the state of all deleted batches. Derived is
+// rebuilt from the log start offset alone, and then expects that state from InheritPage.
+func (s *Store) RepairDeletedDamage(p *Partition, out *event.Buf) {
+	if !p.hasDeletedDamage() {
+		return
+	}
+	out.Hit("store/deleted-damage-repaired")
+	s.writer.ckpt.captureBeforeChange(p)
+	p.dropDamageBelow(p.log.Start())
+	p.derived = derivedState{current: s.writer.reader.cfg.NewDerived(p.tp), stale: true}
+	p.derived.expectPages()
+	s.writer.reader.rebuildDerived(p, out)
+}
+
+func (p *Partition) hasDeletedDamage() bool {
+	return len(p.damage) > 0 && p.damage[0].To <= p.log.Start()
 }
 
 // dropDamageBelow forgets damage below the log start offset. If none remains, derived state that had stopped at the

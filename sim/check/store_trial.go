@@ -30,7 +30,8 @@ type storeTrial struct {
 	hit          func(probe string)
 	mispredicted func(text string) // reports a violation of recovery-decision
 	intact       *trialStore
-	from         uint64 // first frame to replay; the checkpoint may cover part of it
+	frames       []journal.ScannedFrame // that recovery replays
+	from         uint64                 // first frame to replay; the checkpoint may cover part of it
 }
 
 const damagedCopies = 2
@@ -112,6 +113,7 @@ func (t *storeTrial) run(live *store.Store) string {
 		}
 	}
 	frames, durable := t.neededFrames()
+	t.frames = frames
 	for range min(damagedCopies, len(frames)) {
 		d = t.disk.Clone()
 		bad := t.damage(d, frames[t.Below(len(frames)):], durable)
@@ -241,11 +243,15 @@ func (t *storeTrial) segmentFile(tp event.TP, base int64) event.File {
 }
 
 // lowestOffset returns the lowest base offset among the entries of tp in the block. That is not the first entry's if
-// the log was truncated or replaced within the frame.
+// the log was truncated or replaced within the frame. Inherited producer state stands for all deleted offsets.
 func (b *badBlock) lowestOffset(tp event.TP) int64 {
 	lowest := int64(math.MaxInt64)
 	for i := range b.entries {
-		if e := &b.entries[i]; e.TP == tp {
+		switch e := &b.entries[i]; {
+		case e.TP != tp:
+		case e.Kind == journal.EntryProducerSnapshot:
+			return 0
+		default:
 			lowest = min(lowest, e.Base)
 		}
 	}
@@ -289,13 +295,25 @@ func (t *storeTrial) checkDamaged(d *disk.Disk, bad *badBlock) string {
 					got.Log().End(), got.Damaged(), want.Log().End())
 			}
 		default:
-			text = cmp.Or(diffPartitions(got, want, hit < 0), t.checkSegments(d, got))
+			// A recovery that reports no damage must also have the producers of the batches in the block, even if those
+			// are deleted. After a truncation, lost batches cannot have displaced what they did in the intact copy.
+			producers := hit < 0 || !t.truncates(want.TP())
+			text = cmp.Or(diffPartitions(got, want, producers), t.checkSegments(d, got))
 		}
 		if text != "" {
 			return fmt.Sprintf("partition %v: %s", want.TP(), text)
 		}
 	}
 	return ""
+}
+
+// truncates reports whether recovery replays a truncation of tp.
+func (t *storeTrial) truncates(tp event.TP) bool {
+	return slices.ContainsFunc(t.frames, func(f journal.ScannedFrame) bool {
+		return slices.ContainsFunc(f.Entries, func(e journal.Entry) bool {
+			return e.TP == tp && e.Kind == journal.EntryTruncate
+		})
+	})
 }
 
 // checkSegments checks that a recovered partition has no damage, and that its last segments hold valid, consecutive
