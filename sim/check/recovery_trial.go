@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -216,5 +215,5 @@ func violationFromPanic(r any) violation {
 		number, _, _ := strings.Cut(v.Text, ":")
 		return violation{property.Assertion(number), v.Text}
 	}
-	return violation{property.Panic, fmt.Sprint(r)}
+	return violation{property.Panic, world.DescribePanic(r)}
 }

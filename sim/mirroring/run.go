@@ -216,7 +216,7 @@ func (r *run) spawn(body func(*actor)) *actor {
 	a.resume, a.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			if p := recover(); p != nil && p != any(errEnded) {
-				r.fail(property.Panic, "%v", p)
+				r.fail(property.Panic, "%s", world.DescribePanic(p))
 			}
 		}()
 		a.yield = yield

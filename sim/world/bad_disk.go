@@ -29,7 +29,9 @@ func (n *node) replaceDisk() {
 	n.wipe()
 	n.damaged = false
 	// The internal topics have a min.insync.replicas of 1, so this may have been their last in-sync replica.
+	// The operator's earlier elections do not cover that loss.
 	n.w.electionsDue = true
+	clear(n.w.uncleanElected)
 	if n.w.phase == phaseRejoin {
 		n.w.hit("world/bad-disk-replaced-late")
 	}

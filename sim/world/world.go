@@ -84,7 +84,7 @@ type World struct {
 	reserve        int64             // bytes that each store reserves for a full disk
 	pausesEnd      event.Time        // end of the last pause that began in the chaos phase
 	deletesData    bool              // the run may delete records, topics or replicas
-	uncleanElected map[event.TP]bool // an unclean election was allowed at some point; never iterated
+	uncleanElected map[event.TP]bool // an unclean election was allowed since a disk was last replaced
 	electionsDue   bool              // see startUncleanElections
 
 	ledger     *ledger.Ledger
@@ -247,7 +247,7 @@ func (w *World) failOnPanic(recovered any) {
 		number, _, _ := strings.Cut(r.Text, ":")
 		w.Fail(property.Assertion(number), r.Text)
 	default:
-		w.Fail(property.Panic, fmt.Sprint(r))
+		w.Fail(property.Panic, DescribePanic(r))
 	}
 }
 

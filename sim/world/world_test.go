@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"flag"
 	"runtime/debug"
+	"strings"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -128,6 +129,9 @@ func TestRun_PanicFailsRun(t *testing.T) {
 	}}})
 	if r.Verdict != VerdictFail || r.Checker != property.Panic {
 		t.Fatal(r.Line())
+	}
+	if want := ", in world.TestRun_PanicFailsRun.func1 (world_test.go:"; !strings.Contains(r.Text, want) {
+		t.Errorf("got %q, want the origin of the panic: %q", r.Text, want)
 	}
 }
 
