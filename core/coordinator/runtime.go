@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/timer"
 	"github.com/highwater-log/highwater/core/wait"
 )
@@ -167,6 +168,9 @@ func (r *Runtime) onImage(image *metadata.Image) {
 
 func (r *Runtime) onCall(partition int32, c *Call) {
 	if int(partition) >= len(r.partitions) || r.partitions[partition] == nil {
+		if mutant.Enabled(mutant.CoordinatorDropsCall) {
+			return
+		}
 		r.send(c, c.Request.ErrorReply(event.Failure{Code: event.CodeNotCoordinator}))
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Group states, with the names that clients expect.
@@ -185,6 +186,9 @@ func (g *classicGroup) failCalls(m *classicMember, code event.Code) {
 		g.joined--
 	}
 	g.group.coordinator.fail(m.joinCall, code)
+	if mutant.Enabled(mutant.GroupAbandonsSync) {
+		m.syncCall = nil
+	}
 	g.group.coordinator.fail(m.syncCall, code)
 	m.joinCall = nil
 	m.syncCall = nil

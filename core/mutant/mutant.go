@@ -170,6 +170,8 @@ const (
 	GroupIgnoresRelease    // a KIP-848 member never gets the partitions that it waits for
 	GroupStaticIDUnwritten // a static member's new ID is stored only when the rebalance ends
 	GroupExpiresEarly      // offsets expire without regard to their commit time
+	GroupAbandonsSync      // a SyncGroup that waits when its member leaves or joins again gets no response
+	CoordinatorDropsCall   // a request that arrives after its partition was unloaded gets no response
 
 	// Share groups.
 	ShareRespondsEarly      // a response does not wait for its snapshot to commit

@@ -86,6 +86,7 @@ const (
 	TransactionDescription Name = "transaction-description"
 	ShareFencing           Name = "share-fencing"
 	CoordinatorLoading     Name = "coordinator-loading"
+	CoordinatorResponse    Name = "coordinator-response"
 
 	// Consumer groups.
 	SingleOwner       Name = "single-owner"
@@ -381,6 +382,9 @@ var table = []Property{
 	{Name: CoordinatorLoading, KillsMutants: true,
 		Statement: "A coordinator or share partition loads a state that its predecessor had at or after its last " +
 			"committed write. A replay of a coordinator's committed records gives its state."},
+	{Name: CoordinatorResponse, KillsMutants: true,
+		Statement: "A running coordinator or share manager responds to every request within the timeouts of its " +
+			"writes and of a rebalance, even if the client has gone."},
 
 	{Name: SingleOwner, Was: "O50", KillsMutants: true,
 		Statement: "A partition has one owner per group generation or member epoch."},

@@ -39,6 +39,7 @@ type checker struct {
 // process is what the checker knows of one incarnation of a broker.
 type process struct {
 	ticked   map[uint8]event.Time // by worker
+	open     []openCalls          // by worker
 	awaited  map[callKey]func(reply event.Body)
 	groups   map[event.TP]*groupPartition
 	txns     map[event.TP]*txnPartition
@@ -83,6 +84,7 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 	switch ev.To.Role {
 	case event.RoleRouter:
 		if ev.Kind == event.KindTick {
+			c.checkResponses(c.process.openCalls(ev.To.Index), ev.Now-c.process.ticked[ev.To.Index])
 			c.process.ticked[ev.To.Index] = ev.Now
 		}
 		return
@@ -91,15 +93,18 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		return
 	}
 
+	c.process.openCalls(ev.To.Index).track(ev, effects)
 	c.now, c.wall, c.ticked = ev.Now, ev.Wall, c.process.ticked[ev.To.Index]
 	groups, txns, shares := c.w.Broker(c.node).Coordinators(int(ev.To.Index))
 	switch ev.To.Role {
 	case event.RoleGroups:
+		c.checkCallsHeld(ev.To, groups)
 		c.feedShadows(groups, ev, effects)
 		for p := range groups.Loaded() {
 			c.groupsStepped(p, ev)
 		}
 	case event.RoleTransactions:
+		c.checkCallsHeld(ev.To, txns)
 		c.feedShadows(txns, ev, effects)
 		for p := range txns.Loaded() {
 			c.txnsStepped(p, ev)

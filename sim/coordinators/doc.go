@@ -6,7 +6,7 @@
 //
 // A coordinator handles one request at a time, so its state before a step decides whether the sender is current. The
 // checks therefore hold whether or not the request is late, the clocks are right or the coordinator has been replaced.
-// They are of eight kinds:
+// They are of nine kinds:
 //
 //	fencing       A request that is outdated in any one operand is rejected and changes nothing. No other is.
 //	lifetimes     A member, offset, transaction, transactional ID, lock or backoff lasts for its configured time.
@@ -18,6 +18,7 @@
 //	delivery      A share group acquires the records that a read shows, and its responses and dead letters match them.
 //	order         Of the offsets committed for a partition, with or without transactions, the last one written counts.
 //	saving        A share partition sends every change to its coordinator without waiting for another request.
+//	responses     Every request gets a response within a bound.
 //
 // Each operand of a fencing rule has a probe named fencing/*, which shows that it was the reason for a rejection. The
 // erratic clients of package workload provoke them.
