@@ -47,13 +47,16 @@ func (s *Shard) followerFetchState(
 		// Its metadata may lag. The leader may already have uploaded the records that it has told p to delete.
 		st.LogStart = min(st.LogStart, p.tier.state.Start)
 	}
-	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset) &&
-		(!item.ReadCommitted || p.checkTxnState() == event.CodeNone)
+	lacksTxnState := item.ReadCommitted && p.checkTxnState() != event.CodeNone
+	inRange := log.Start() <= item.Offset && item.Offset <= log.End() && !damagedAt(p, item.Offset) && !lacksTxnState
 	if inRange {
 		st.Bytes, st.Slack = known.size(p, item.Offset, readableEnd(item, st))
 	}
-	if leader := p.replica.LeaderHint().Node; leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)) {
+	switch leader := p.replica.LeaderHint().Node; {
+	case leader >= 0 && st.Bytes == 0 && (!inRange || !s.isCaughtUp(p)):
 		st.HasPreferred, st.Preferred = true, leader
+	case lacksTxnState: // An empty response would state a last stable offset that the follower does not know.
+		st.Code = event.CodeNotLeaderOrFollower
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // A follower deletes what its leader has uploaded, and may do so before its metadata shows any upload.
@@ -41,5 +42,29 @@ func TestFollowerFetch_DoesNotReportUploadedRecordsAsDeleted(t *testing.T) {
 		if got := r.s.fetchState(p, &item, nil); got.Code != event.CodeNone || got.LogStart != tc.want {
 			t.Errorf("%s: got %s and log start offset %d, want %d", tc.name, got.Code, got.LogStart, tc.want)
 		}
+	}
+}
+
+// A follower that may have lost a marker does not know the last stable offset. Without a leader it cannot redirect.
+func TestFollowerFetch_FailsWithoutTransactionStateAndLeader(t *testing.T) {
+	c := newJournalOnlyCluster(t, 2)
+	c.produceOn(1, batch(1, 100, -1, 0), 1)
+	c.run(event.Second)
+	r := c.node(2)
+	corruptJournal(t, r, valueOf(100))
+	c.boot(r)
+	p := r.s.partitions[partitionOf(1)]
+	txn := record.Builder{ProducerID: 1, Transactional: true}
+	txn.Add(0, nil, nil)
+	p.producers().Apply(txn.Build())
+	a := c.assignment(c.topics[0])
+	a.Leader, a.LeaderEpoch, a.PartitionEpoch = event.NoNode, a.LeaderEpoch+1, a.PartitionEpoch+1
+	r.s.assignPartition(&a, &r.out)
+
+	item := event.ShardFetchItem{
+		TP: p.tp, CurrentEpoch: -1, LastFetchedEpoch: -1, AllowFollower: true, ReadCommitted: true,
+	}
+	if got := r.s.fetchState(p, &item, nil); got.Code != event.CodeNotLeaderOrFollower {
+		t.Errorf("got %s and last stable offset %d, want NOT_LEADER_OR_FOLLOWER", got.Code, got.LastStable)
 	}
 }
