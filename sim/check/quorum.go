@@ -106,10 +106,13 @@ type metadataBatch struct {
 }
 
 // onStopped compares the metadata logs on disk, up to the offset that every node had applied
-// (final-metadata-agreement).
+// (final-metadata-agreement). A node that restarted during the shutdown may have applied nothing.
 func (q *quorumChecker) onStopped(w *world.World) {
 	committed := event.Never
 	for _, im := range q.seen {
+		if im == nil {
+			return
+		}
 		committed = min(committed, event.Time(im.Offset()+1))
 	}
 	log := map[int64]metadataBatch{}
