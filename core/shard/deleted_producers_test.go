@@ -26,9 +26,16 @@ func (c *cluster) produceAndDelete() {
 		c.run(10 * event.Millisecond)
 		leader.now = c.now
 	}
-	leader.message(2, 0, &event.ShardDeleteRecords{
+	c.deleteRecords(deletedProducers)
+}
+
+// deleteRecords deletes the records of topic 1 below offset. Node 1 must lead it.
+func (c *cluster) deleteRecords(offset int64) {
+	leader := c.node(1)
+	leader.now = c.now
+	leader.message(2, uint64(offset), &event.ShardDeleteRecords{
 		Deadline: c.now + event.Second, Index: []int{0}, TP: []event.TP{partitionOf(1)},
-		Items: []event.DeleteRecordsPartition{{Offset: deletedProducers}},
+		Items: []event.DeleteRecordsPartition{{Offset: offset}},
 	})
 	c.collect(leader)
 	c.run(100 * event.Millisecond)

@@ -229,7 +229,7 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 	for _, p := range f.changed {
 		next, ok := p.replica.NextFetch()
 		if ok && len(p.log.Damaged()) > 0 && s.safeToRepair(p) {
-			s.store.RepairDeletedDamage(p.log, out)
+			s.repairProducerState(p, out)
 		}
 		next.ProducersCursor = p.producers().Missing()
 		if mutant.Enabled(mutant.FullFollowerSkipsPages) {
@@ -245,6 +245,8 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 					p.retryAt = s.now + fetchBackoff/4 // can take seconds: direct writes wait for a checkpoint
 				}
 			}
+		} else if p.log.Repairing() {
+			p.retryAt = s.now + fetchBackoff
 		} else if p.needsReset() {
 			next.ReplicaState = fullCopyRequest(&next.ReplicaState)
 		}

@@ -44,8 +44,12 @@ func duplicateReply(p *partition, v producer.Verdict) event.ProducePartitionRepl
 }
 
 // producerSnapshot encodes the first page of the producer state for offsets before below. A replica whose log starts
-// there needs it to detect duplicates of deleted batches. Each page is journaled in one frame, like a batch.
+// there needs it to detect duplicates of deleted batches. Each page is journaled in one frame, like a batch. The
+// result is empty, but not nil, if the receiver must ask for all pages later.
 func (s *Shard) producerSnapshot(p *partition, below, maxBytes int64) []byte {
+	if below > 0 && p.hasInferiorState() {
+		return []byte{}
+	}
 	return p.producers().Page(below, 0, s.cfg.Producers.pageBytes(maxBytes))
 }
 
@@ -60,7 +64,7 @@ func (f *session) serveProducerPage(p *partition, st *event.ReplicaState, maxByt
 		TP: st.TP, Code: event.CodeOffsetNotAvailable, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset,
 		LastEpoch: st.LastEpoch, HighWatermark: -1,
 	}
-	if checkLeader(p, st.LeaderEpoch) == event.CodeNone && f.readyBytes < fetchMaxBytes {
+	if checkLeader(p, st.LeaderEpoch) == event.CodeNone && !p.hasInferiorState() && f.readyBytes < fetchMaxBytes {
 		a.Producers = p.producers().Page(st.LogStart, st.ProducersCursor, maxBytes)
 		a.LogStart = p.log.Log().Start()
 		f.readyBytes += len(a.Producers)

@@ -26,10 +26,15 @@ type damageState struct {
 // isImpaired reports whether p is damaged or on a read-only store.
 func (s *Shard) isImpaired(p *partition) bool { return s.readOnly || len(p.log.Damaged()) > 0 }
 
+// hasInferiorState reports whether the producer state of p may lack batches, and another replica could lead instead.
+func (p *partition) hasInferiorState() bool {
+	return p.log.DerivedHasGaps() && !p.replica.IsOnlyCandidate()
+}
+
 // mayTrim reports whether the log start offset of p may advance. A trim would hide damage without restoring the
 // producer state that it cost, so it waits for the repair, unless no other replica could lead.
 func (p *partition) mayTrim(out *event.Buf) bool {
-	if p.log.DerivedHasGaps() && !p.replica.IsOnlyCandidate() {
+	if p.hasInferiorState() {
 		out.Hit("shard/trim-awaits-repair")
 		return false
 	}
@@ -129,6 +134,13 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
+}
+
+// repairProducerState begins the repair of follower p if it has lost batches that are deleted.
+func (s *Shard) repairProducerState(p *partition, out *event.Buf) {
+	if damage, found := s.store.RepairDeletedDamage(p.log, out); found {
+		s.repaired.add(Repaired{DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: damage}, StateOnly: true})
+	}
 }
 
 // recordPatch adds a patch that the store has completed to Stats.Repaired.

@@ -76,7 +76,8 @@ type DamagedRange struct {
 // Repaired is a damaged range that was restored from another replica.
 type Repaired struct {
 	DamagedRange
-	FullCopy bool // the whole log was copied, rather than the range patched in place
+	FullCopy  bool // the whole log was copied, rather than the range patched in place
+	StateOnly bool // the records were deleted, so only their producer state is copied
 }
 
 // DamagedRanges lists all damage, in partition order. It visits every partition, so call it only when the damage

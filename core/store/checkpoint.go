@@ -275,6 +275,7 @@ func (c *checkpointer) finish(out *event.Buf) {
 	default:
 		c.releaseFrames(out)
 		c.releaseReplaced()
+		c.finishRepairs()
 	}
 }
 

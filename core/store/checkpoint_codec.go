@@ -196,7 +196,7 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 		f.copyBytes(head, &p.tail, floorBlock(f.size))
 		m.headCRC = record.Checksum(head)
 	}
-	damage := p.damage
+	damage := append(p.derived.captureRepair(), p.damage...)
 	if len(p.trims) > 0 {
 		damage = damageFrom(damage, p.StagedStart())
 	}

@@ -21,6 +21,7 @@ type derivedState struct {
 	stale     bool              // current must be rebuilt
 	partial   bool              // the last rebuild stopped at damage
 	rebuild   *derivedRebuild   // rebuild in progress, or nil
+	repair    *derivedRepair    // repair in progress, or nil
 	snapshots []derivedSnapshot // by offset; at most maxSnapshots
 	appended  int64             // bytes of batches after the newest snapshot
 }
@@ -115,8 +116,8 @@ func (d *derivedState) load(state []byte, end int64) {
 	}
 }
 
-func (d *derivedState) expectPages() {
-	if paged, ok := d.current.(PagedDerived); ok {
+func expectPages(d Derived) {
+	if paged, ok := d.(PagedDerived); ok {
 		paged.ExpectPages()
 	}
 }
@@ -194,7 +195,10 @@ func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
 	}
 	r := &derivedRebuild{reader: lr, p: p, state: lr.cfg.NewDerived(p.tp), from: p.log.Start()}
 	d.rebuild, d.partial, d.appended = r, false, 0
-	if n := len(d.snapshots) - 1; n >= 0 && d.snapshots[n].offset >= max(r.from, p.log.Compaction().Purged) &&
+	if d.repair != nil {
+		d.snapshots = nil
+		expectPages(r.state)
+	} else if n := len(d.snapshots) - 1; n >= 0 && d.snapshots[n].offset >= max(r.from, p.log.Compaction().Purged) &&
 		r.state.Load(d.snapshots[n].state) == nil {
 		out.Hit("store/derived-from-snapshot")
 		r.from = d.snapshots[n].offset
@@ -244,6 +248,9 @@ func (r *derivedRebuild) finish(reason string, out *event.Buf) {
 	switch {
 	case reason == cursorDone:
 		d.current, d.stale = r.state, false
+		if d.repair != nil {
+			r.reader.ckpt.saveRepair()
+		}
 	case reason == cursorInvalidated && !r.p.deleted:
 		r.reader.rebuildDerived(r.p, out)
 	default:

@@ -86,7 +86,7 @@ func (p *Partition) Rebuilding() bool { return p.derived.stale }
 
 // DerivedHasGaps reports whether damage may have kept batches from Derived.
 func (p *Partition) DerivedHasGaps() bool {
-	return p.derived.partial || slices.ContainsFunc(p.damage, func(d Damage) bool { return d.Kept })
+	return p.derived.partial || p.Repairing() || slices.ContainsFunc(p.damage, func(d Damage) bool { return d.Kept })
 }
 
 // Buffered returns the batch that contains offset if it is in memory, as every unflushed batch is, and nil otherwise.
@@ -238,7 +238,7 @@ func (s *Store) Create(tp event.TP, base int64, out *event.Buf) *Partition {
 func (s *Store) create(tp event.TP, e journal.Entry, out *event.Buf) *Partition {
 	p := s.parts.newPartition(tp, e.Base)
 	if e.Pos == inPages {
-		p.derived.expectPages()
+		expectPages(p.derived.current)
 	}
 	s.parts.insert(p)
 	seq, _, _ := s.writer.stage(p, e)

@@ -23,6 +23,9 @@ type logReader struct {
 		readReusable(p *Partition, f *segmentFile, then func(log.Index, *event.Buf), out *event.Buf)
 		require(p *Partition, f *segmentFile, then func(reason string, out *event.Buf), out *event.Buf)
 	}
+	ckpt interface {
+		saveRepair()
+	}
 
 	cache     readCache
 	completed []ReadDone         // for the next TakeReads

@@ -147,7 +147,7 @@ func (r *recovery) replayUnknown(seq uint64, e *journal.Entry) (reason string) {
 	}
 	p := r.parts.newPartition(e.TP, e.Base)
 	if e.Pos == inPages {
-		p.derived.expectPages()
+		expectPages(p.derived.current)
 	}
 	for _, g := range r.parts.deleted {
 		if g.p.tp == e.TP {
@@ -234,15 +234,16 @@ func (r *recovery) replayTruncate(p *Partition, seq uint64, e *journal.Entry, ou
 }
 
 // replayTrim applies a trim entry. If the trim deletes batches that were lost after it was written, the producer state
-// lacks them although no operator accepted that loss. Their damage then stays, below the log start offset.
+// lacks them although no operator accepted that loss. Their damage then stays, below the log start offset, as
+// does damage that was there already.
 func (r *recovery) replayTrim(p *Partition, start int64, seq uint64, out *event.Buf) {
-	before := p.damage
+	before, keeps := p.damage, p.hasDeletedDamage() || slices.Contains(r.gapped, p)
 	r.writer.applyTrim(p, start, seq, out)
 	_, outlivesBatches := p.derived.current.(PagedDerived)
 	if mutant.Enabled(mutant.DeletedDamageForgotten) {
 		return
 	}
-	if outlivesBatches && len(before) > 0 && before[0].To <= start && slices.Contains(r.gapped, p) {
+	if outlivesBatches && len(before) > 0 && before[0].To <= start && keeps {
 		out.Hit("store/deleted-damage-kept")
 		p.damage = slices.Insert(p.damage, 0, before[0])
 	}

@@ -178,20 +178,6 @@ func (s *Store) ForgetDeletedDamage(p *Partition, out *event.Buf) {
 	s.writer.reader.rebuildDerived(p, out)
 }
 
-// RepairDeletedDamage is ForgetDeletedDamage for a caller that can obtain the state of all deleted batches. Derived is
-// rebuilt from the log start offset alone, and then expects that state from InheritPage.
-func (s *Store) RepairDeletedDamage(p *Partition, out *event.Buf) {
-	if !p.hasDeletedDamage() {
-		return
-	}
-	out.Hit("store/deleted-damage-repaired")
-	s.writer.ckpt.captureBeforeChange(p)
-	p.dropDamageBelow(p.log.Start())
-	p.derived = derivedState{current: s.writer.reader.cfg.NewDerived(p.tp), stale: true}
-	p.derived.expectPages()
-	s.writer.reader.rebuildDerived(p, out)
-}
-
 func (p *Partition) hasDeletedDamage() bool {
 	return len(p.damage) > 0 && p.damage[0].To <= p.log.Start()
 }

@@ -34,7 +34,7 @@ func (s *Store) wire() {
 	}
 	s.reader = logReader{
 		env: &s.env, disk: &s.disk, parts: &s.parts, segments: &s.segments, indexes: &s.indexes,
-		cache: readCache{env: &s.env},
+		ckpt: &s.ckpt, cache: readCache{env: &s.env},
 	}
 	s.scrub = scrubber{
 		env: &s.env, disk: &s.disk, parts: &s.parts, writer: &s.writer, segments: &s.segments,

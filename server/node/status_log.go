@@ -129,6 +129,8 @@ func (c *workerStatus) logNewDamage(server *Server, s *metrics.Snapshot) {
 		copied := "damaged range"
 		if r.FullCopy {
 			copied = "whole partition"
+		} else if r.StateOnly {
+			copied = "producer state of deleted records"
 		}
 		server.logDamage(slog.LevelWarn, "damage found and repaired from another replica: check the disk",
 			&r.DamagedRange,
