@@ -21,7 +21,7 @@ const (
 // openCalls holds the calls of one worker's coordinators that have no result yet. The router sets no deadline on them,
 // and a client that gives up hides a missing result by retrying on another connection.
 type openCalls struct {
-	running event.Time // the worker's monotonic time, without pauses
+	running event.Time // advances with the worker's clock; see checkResponses
 	calls   []openCall // oldest first
 }
 
@@ -83,12 +83,13 @@ func isLoaded(runtime *coordinator.Runtime, partition int32) bool {
 }
 
 // checkResponses checks that no call of the worker is overdue (coordinator-response). elapsed is the time since the
-// worker's previous tick.
+// worker's previous tick. It counts only if the broker's disk is idle, because the timeout of a write does not limit
+// the wait for that disk.
 func (c *checker) checkResponses(o *openCalls, elapsed event.Time) {
-	o.running += min(elapsed, maxTickGap)
-	if len(o.calls) == 0 {
+	if len(o.calls) == 0 || c.w.Disk(c.node).Pending() > 0 {
 		return
 	}
+	o.running += min(elapsed, maxTickGap)
 
 	oldest := &o.calls[0]
 	limit := maxResponseTime + 2*millis(c.header.GroupSession())
