@@ -198,7 +198,7 @@ func TestDeletedProducers_DamagedReplicasRepairEachOther(t *testing.T) {
 	c.checkRepaired(t, deletedProducers+2)
 }
 
-// The follower has lost a deleted batch, and has the only good copy of records that nobody has read on the leader.
+// The follower has lost a deleted batch, and has the only good copy of records that the leader has not read.
 func TestDeletedProducers_RepairKeepsTheLog(t *testing.T) {
 	c := newJournalOnlyCluster(t, 2)
 	leader, follower := c.node(1), c.node(2)
