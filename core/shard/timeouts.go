@@ -23,9 +23,7 @@ func (s *Shard) expireRequests(out *event.Buf) {
 }
 
 // needsFollowers reports whether p, which may be nil, cannot commit without another replica.
-func needsFollowers(p *partition) bool {
-	return p != nil && (len(p.replica.Assignment().ISR) > 1 || !p.replica.EnoughReplicas())
-}
+func needsFollowers(p *partition) bool { return p != nil && p.replica.NeedsFollowers() }
 
 // expireTrim fails the items that wait for followers, and the others after localWriteGrace.
 func (s *Shard) expireTrim(w *pendingTrim, out *event.Buf) {

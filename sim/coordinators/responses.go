@@ -83,10 +83,10 @@ func isLoaded(runtime *coordinator.Runtime, partition int32) bool {
 }
 
 // checkResponses checks that no call of the worker is overdue (coordinator-response). elapsed is the time since the
-// worker's previous tick. It counts only if the broker's disk is idle, because the timeout of a write does not limit
-// the wait for that disk.
+// worker's previous tick. It counts only if the broker's disk is idle and all its workers run, because timeouts limit
+// the waits for other brokers, and not those within the process.
 func (c *checker) checkResponses(o *openCalls, elapsed event.Time) {
-	if len(o.calls) == 0 || c.w.Disk(c.node).Pending() > 0 {
+	if len(o.calls) == 0 || c.w.Disk(c.node).Pending() > 0 || c.w.Now() < c.w.PausedUntil(c.node) {
 		return
 	}
 	o.running += min(elapsed, maxTickGap)

@@ -1,0 +1,36 @@
+package shard
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// A leader that is alone in the ISR waits for a follower from the moment that it proposes to add it. If it then hears
+// from neither the follower nor the controller, its requests must fail at their timeout, and not localWriteGrace later.
+func TestTimeouts_CoverProposedISRMember(t *testing.T) {
+	for request, want := range map[string]string{
+		"produce 1/1 -1 1 1": "c1/1 produced 0:error 7",
+		"trim 1/1 10000 1@1": "c1/1 deleted 0:error 7",
+	} {
+		c := newIdleCluster(t, 1)
+		for _, line := range []string{
+			"stall 2", "1: produce 1/0 -1 1 1", "run 5000", "block-metadata 1", "resume 2", "run 1000", "stall 2",
+		} {
+			c.command(strings.Fields(line))
+		}
+		leader := c.node(1).s.partitions[partitionOf(1)].replica
+		if proposal, _ := leader.PendingProposal(); len(leader.Assignment().ISR) != 1 || len(proposal.ISR) != 2 {
+			t.Fatalf("the ISR is %v with proposal %v, want a pending expansion", leader.Assignment().ISR, proposal.ISR)
+		}
+
+		c.mute = false
+		c.command(strings.Fields("1: " + request))
+		c.run(10 * event.Second)
+		if !slices.ContainsFunc(c.transcript, func(line string) bool { return strings.HasSuffix(line, want) }) {
+			t.Errorf("%q has not timed out, want %q in:\n%s", request, want, strings.Join(c.transcript, "\n"))
+		}
+	}
+}
