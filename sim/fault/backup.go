@@ -19,7 +19,7 @@ func drawBackup(h *Header, p *Profile, s *Seq) {
 	if p.Transactions {
 		oneIn = 3
 	}
-	if p.Name != Backup && (p.Name != Mixed || !s.OneIn(oneIn)) {
+	if p.Name != Backup && (!p.drawsAllFeatures() || !s.OneIn(oneIn)) {
 		return
 	}
 	h.Backup = &BackupSetup{

@@ -42,10 +42,11 @@ func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
 	p.drawTopology(s)
-	if name == Mirror {
+	if name == Mirror || name == Unclean && !p.Replicated {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
-	if name == Retained && seed%4 > 0 { // a single broker gets more appends and disk faults, and runs faster
+	// A single broker gets more appends and disk faults, and runs faster.
+	if name == Retained && seed%4 > 0 || name == Damage && (seed%2 > 0 || !p.Replicated) {
 		p.Nodes, p.Cluster, p.Replicated = 1, false, false
 	}
 	p.drawHealingTopology(seed)
@@ -69,6 +70,11 @@ func drawMixed(seed uint64, name string) Profile {
 	p.Retained = name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
 	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
+}
+
+// drawsAllFeatures reports whether p is Mixed, or differs from it only in its topologies and faults.
+func (p *Profile) drawsAllFeatures() bool {
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean
 }
 
 func (p *Profile) drawTopology(s *Seq) {
@@ -102,7 +108,9 @@ func (p *Profile) drawFamilies(s *Seq) {
 		staleLeaderOneIn = 6
 	}
 	switch {
-	case !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):
+	case p.Name == Unclean:
+		p.addLostCopies(1)
+	case p.Name == Damage, !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):
 		p.Families = append(p.Families, anyDamage...)
 		if p.Cluster {
 			p.Families = append(p.Families, Chance{StaleRestore, 1, 4})
@@ -111,12 +119,17 @@ func (p *Profile) drawFamilies(s *Seq) {
 		p.BadDisk = true
 		p.Families = append(p.Families, oneBadDisk...)
 	case p.Replicated:
-		p.Families = append(p.Families, lostCopies...)
-		p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
-		if p.LogDirs {
-			p.Families = append(p.Families, Chance{DiskLoss, 7, 8}, Chance{DiskChange, 2, 3})
-		}
+		p.addLostCopies(staleLeaderOneIn)
 	case p.Cluster:
 		p.Families = append(p.Families, Chance{Wipe, 1, 4}, Chance{Swap, 1, 8})
+	}
+}
+
+// addLostCopies adds the families that destroy some of the copies in a replicated cluster.
+func (p *Profile) addLostCopies(staleLeaderOneIn uint64) {
+	p.Families = append(p.Families, lostCopies...)
+	p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
+	if p.LogDirs {
+		p.Families = append(p.Families, Chance{DiskLoss, 7, 8}, Chance{DiskChange, 2, 3})
 	}
 }

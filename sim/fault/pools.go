@@ -13,7 +13,7 @@ const (
 
 // drawPools adds shares to some runs with coordinators, and shares and growth to the runs of the profile Growth.
 func drawPools(h *Header, p *Profile, s *Seq) {
-	h.Pools = p.Name == Growth || p.Name == Mixed && (p.Groups || p.Transactions) && s.OneIn(6)
+	h.Pools = p.Name == Growth || p.drawsAllFeatures() && (p.Groups || p.Transactions) && s.OneIn(6)
 	if p.Name == Growth {
 		h.GrowAt = event.Time(s.Between(500, 3000)) * event.Millisecond
 	}

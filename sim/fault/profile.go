@@ -92,6 +92,8 @@ const (
 	Growth              = "growth"
 	Mirror              = "mirror"
 	Backup              = "backup"
+	Damage              = "damage"
+	Unclean             = "unclean"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -337,6 +339,8 @@ var profiles = []Profile{
 	},
 	{Name: Healing, summary: "like mixed, always with self-healing and a fault that lasts", base: anyOfMix},
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
+	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
+	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
 }
 
 // Profiles returns the profile names, the default first.
