@@ -75,6 +75,27 @@ func TestBackoff_DoesNotHoldUpLaterRecords(t *testing.T) {
 	f.want(b.fetch(500), "[{300 399 1}]")
 }
 
+func TestBackoff_FetchWithoutWaitSeesWhatEndsInItsTurn(t *testing.T) {
+	f := newFixture(t, "share.redelivery.backoff.ms=4000", "share.partition.max.record.locks=100")
+	f.produce(100, "v")
+	f.produce(1, "v")
+	a, b := f.join(), f.join()
+	f.want(a.fetch(100), "[{0 99 1}]")
+	f.want(b.fetch(100), "[]")
+
+	fetchBeforeTick := func(after event.Time) []event.Acquired {
+		f.sleep(after - 500*event.Millisecond)
+		f.now += 500 * event.Millisecond
+		b.epoch++
+		return f.call(b.conn, &event.ShareFetch{
+			Group: "g", Member: fmt.Sprint(b.conn), Epoch: b.epoch - 1, MaxBytes: 1 << 20, MaxRecords: 100,
+			Partitions: []event.ShareFetchPartition{{TP: f.tp}},
+		}).(*event.ShareFetchReply).Partitions[0].Acquired
+	}
+	f.want(fetchBeforeTick(30*event.Second), "[{100 100 1}]") // The lock ends.
+	f.want(fetchBeforeTick(4*event.Second), "[{0 99 2}]")     // The delay ends.
+}
+
 func TestBackoff_LimitsTheWaitingRecords(t *testing.T) {
 	f := newFixture(t, "share.redelivery.backoff.ms=3600000", "share.partition.max.record.locks=100")
 	for range 30 {

@@ -224,6 +224,11 @@ func (r *request) advance() event.Time {
 	if acquiring && now < r.deadline && r.wantsMoreRecords() {
 		return r.deadline
 	}
+	if acquiring && r.hasWokenPartition() {
+		// A lock or a delay that ends in this turn can make records available, so the request runs again afterwards.
+		r.manager.wake(&r.task)
+		return event.Never
+	}
 
 	if !r.committing {
 		r.committing = true
@@ -237,6 +242,16 @@ func (r *request) advance() event.Time {
 }
 
 func (r *request) isLatestFetch() bool { return r.session.fetch == r }
+
+// hasWokenPartition reports whether the task of one of the request's partitions has yet to run in this turn.
+func (r *request) hasWokenPartition() bool {
+	for i := range r.items {
+		if p := r.items[i].partition; p != nil && p.task.woken {
+			return true
+		}
+	}
+	return false
+}
 
 // saveChanges asks for a snapshot of each partition that the request has changed since it last asked.
 func (r *request) saveChanges() {
