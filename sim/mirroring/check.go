@@ -3,6 +3,7 @@ package mirroring
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -49,7 +50,8 @@ func (c *gapChecker) Appending(tp event.TP, batch []byte) {
 }
 
 // checkCopy reads a partition of the target, and compares it with the source's history. It returns nil if the read
-// fails. Records from offset limit on are the target's own.
+// fails. Records from offset limit on are the target's own. If limit is math.MaxInt64, the result omits the abort
+// markers that a promotion has appended.
 func (a *actor) checkCopy(at place, limit int64) *contents {
 	got, checker, text := a.readAndCompare(at, limit)
 	if checker == property.MirrorTombstones {
@@ -75,6 +77,10 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 		return got, property.MirrorSkips,
 			fmt.Sprintf("starts at offset %d, but the source has deleted only up to %d", got.start, l.deleted)
 	}
+	branches := l.branches()
+	if a.isPromoted() && limit == math.MaxInt64 {
+		got = withoutPromotionAborts(got, branches)
+	}
 	copied := *got
 	copied.end = min(got.end, limit)
 	// A copy begins or skips with a filler, and trims its log a moment later. gapChecker has checked the filler.
@@ -82,7 +88,6 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
 		return e.offset < copied.start || e.offset >= copied.end
 	})
-	branches := l.branches()
 	for i := range branches {
 		violated, how := compare(&copied, branches[i:], l.compacted, limit < got.end)
 		if i == 0 || violated == "" {
@@ -175,6 +180,40 @@ func hangsFromReplaced(got *contents, branches [][]entry) bool {
 			if firstOpen(slices.Concat(replaced[:n+1], history[n+1:])) <= got.stable {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// withoutPromotionAborts returns got without the markers at its end with which a promotion has aborted the
+// transactions that hangsFromReplaced describes. The source has no such markers.
+func withoutPromotionAborts(got *contents, branches [][]entry) *contents {
+	rest, aborted := *got, map[int64]bool{}
+	for i, e := range slices.Backward(got.records) {
+		copied := slices.ContainsFunc(branches, func(b []entry) bool { return slices.Contains(b, e) })
+		if copied || !e.marker || e.commit || e.offset != rest.end-1 || aborted[e.producer] ||
+			!isOpenFromReplaced(e.producer, got.start, e.offset, branches) {
+			break
+		}
+		aborted[e.producer] = true
+		rest.end, rest.stable, rest.records = e.offset, min(rest.stable, e.offset), got.records[:i]
+	}
+	return &rest
+}
+
+// isOpenFromReplaced reports whether a branch has replaced a transactional record of the producer below offset start,
+// and has no marker of the producer in the offsets [start, end).
+func isOpenFromReplaced(producer, start, end int64, branches [][]entry) bool {
+	for i, history := range branches {
+		if int64(len(history)) < start || slices.ContainsFunc(history[start:], func(e entry) bool {
+			return e.offset < end && e.marker && e.producer == producer
+		}) {
+			continue
+		}
+		if slices.ContainsFunc(slices.Concat(branches[i+1:]...), func(e entry) bool {
+			return e.offset < start && !e.marker && e.producer == producer && e != history[e.offset]
+		}) {
+			return true
 		}
 	}
 	return false
