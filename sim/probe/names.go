@@ -390,6 +390,7 @@ var Names = []string{
 	"world/crash-with-many-in-flight",
 	"world/crash-with-none-in-flight",
 	"world/cut-in-recovery-from-kill",
+	"world/damage-left-transaction-open",
 	"world/damage-lost-nothing",
 	"world/damage-repaired",
 	"world/disk-error-freezes",

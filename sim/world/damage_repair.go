@@ -88,7 +88,23 @@ func (n *node) hasRepaired(d *repairableDamage) bool {
 	} else if p := n.w.ledger.Partition(d.tp); p == nil || !n.hasRestored(p) || d.ofCluster && !n.w.isWhole(p) {
 		return false
 	}
-	return !slices.ContainsFunc(d.blocks, n.stillHolds) && !slices.ContainsFunc(d.segments, n.mayBeBroken)
+	if slices.ContainsFunc(d.blocks, n.stillHolds) || slices.ContainsFunc(d.segments, n.mayBeBroken) {
+		return false
+	}
+	if d.ofCluster && n.w.mayLackDeletedMarker(d.tp) {
+		n.w.hit("world/damage-left-transaction-open")
+		return false
+	}
+	return true
+}
+
+// mayLackDeletedMarker reports whether the leader of tp awaits the marker of a transaction that began below its local
+// log start offset. If damage has destroyed the only copy of that marker and the log has been trimmed past it, the log
+// is whole, but the transaction stays open. tp must have a leader.
+func (w *World) mayLackDeletedMarker(tp event.TP) bool {
+	_, meta := w.ledger.Image().StoredPartition(tp)
+	held, ok := w.Replica(meta.Leader, tp)
+	return ok && held.Producers().LastStable(held.Replica.HighWatermark()) < held.Log.Start()
 }
 
 // hasRecoveredAllStores reports whether every shard of a ready node is in service. A broker with several disks can be
