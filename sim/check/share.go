@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -12,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 	"github.com/highwater-log/highwater/sim/world"
@@ -56,10 +58,11 @@ type shareLock struct {
 }
 
 type shareRecord struct {
-	delivered, lettered bool
-	accepted, rejected  bool   // a consumer has asked for this
-	settledAt           uint64 // event number of the first confirmation of either
-	copied              *history.Value
+	fetchedAt          uint64 // event number of the last request that received it, or 0
+	lettered           bool
+	accepted, rejected bool   // a consumer has asked for this
+	settledAt          uint64 // event number of the first confirmation of either
+	copied             *history.Value
 }
 
 func attachShare(*run) world.Hooks {
@@ -77,13 +80,40 @@ func attachShare(*run) world.Hooks {
 // failf reports a violation about a record. Only the loss of the record, of the group's state or of a dead letter
 // explains it, at or after event number since.
 func (c *shareChecker) failf(name property.Name, at shareOffset, since uint64, format string, args ...any) {
+	report(c.w, at.violated(name, fmt.Sprintf(format, args...)), c.losses(at, since)...)
+}
+
+func (at shareOffset) violated(name property.Name, text string) violation {
+	return violated(name, "offset %d of partition %d: %s", at.offset, at.partition, text)
+}
+
+func (c *shareChecker) losses(at shareOffset, since uint64) []waiver.Scope {
 	const loss = waiver.Records | waiver.Damage
 	scopes := lossIn(c.w, loss, since, metadata.OffsetsTopic, workload.DeadLetterTopic)
 	if t := c.w.Ledger().Image().TopicNamed(c.w.Plan().Header.Topics[0].Name); t != nil {
 		scopes = append(scopes, waiver.Of(loss).In(t.TP(at.partition)).Offsets(at.offset, at.offset+1))
 	}
-	report(c.w, violated(name, "offset %d of partition %d: %s", at.offset, at.partition, fmt.Sprintf(format, args...)),
-		scopes...)
+	return scopes
+}
+
+// replacedMarkers returns the scopes of the markers that ended the transaction of the record at offset, and that the
+// newest branch of p lacks, from event number since. The producer's next marker then decides the transaction again.
+func replacedMarkers(p *ledger.Partition, offset int64, since uint64) (scopes []waiver.Scope) {
+	lost := waiver.Of(waiver.Records).In(p.TP).During(since, waiver.Unbounded)
+	newest := p.Branches[len(p.Branches)-1].Committed
+	for _, branch := range p.Branches {
+		rest := branch.Committed.From(offset)
+		if len(rest) == 0 || !rest[0].Header.Transactional() {
+			continue
+		}
+		i := slices.IndexFunc(rest, func(b *ledger.Batch) bool {
+			return b.Header.Control() && b.Header.ProducerID() == rest[0].Header.ProducerID()
+		})
+		if i > 0 && !slices.Contains(newest, rest[i]) {
+			scopes = append(scopes, lost.Offsets(rest[i].Base, rest[i].Next))
+		}
+	}
+	return scopes
 }
 
 func (c *shareChecker) record(at shareOffset) *shareRecord {
@@ -190,7 +220,7 @@ func (c *shareChecker) onResponse(now event.Time, req shareRequest, reply *event
 
 func (c *shareChecker) onDelivery(now event.Time, req shareRequest, at shareOffset) {
 	r, key := c.record(at), shareLockKey{c.node, at}
-	r.delivered = true
+	r.fetchedAt = req.arrived
 	if r.settledAt != 0 && r.settledAt < req.arrived {
 		c.failf(property.ShareRedelivery, at, r.settledAt,
 			"delivered again, although its acknowledgement was confirmed at event %d", r.settledAt)
@@ -257,8 +287,13 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 			}
 		}
 		for at := (shareOffset{op.Partition, op.Offset}); at.offset < op.End && t.Compacted == nil; at.offset++ {
-			if c.record(at).delivered && !visible[at.offset] {
-				c.failf(property.ShareResponse, at, 0, "was delivered, but a read_committed consumer does not see it")
+			if r := c.record(at); r.fetchedAt != 0 && !visible[at.offset] {
+				f := at.violated(property.ShareResponse, "was delivered, but a read_committed consumer does not see it")
+				scopes := c.losses(at, 0)
+				if p := w.Ledger().Partition(tpOf(op)); p != nil {
+					scopes = append(scopes, replacedMarkers(p, at.offset, r.fetchedAt)...)
+				}
+				report(w, f, scopes...)
 			}
 		}
 	}
