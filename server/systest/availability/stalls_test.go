@@ -154,7 +154,9 @@ func measureStalls(t *testing.T, f stallFault, lasts time.Duration) (longest sta
 	return longest
 }
 
-// checkStatusNamesLinks checks that every broker leads to a report that names blocked links, and no other cause.
+// checkStatusNamesLinks checks that every broker leads to a report that names blocked links, and no other cause. It
+// repeats the request, because the controller ignores a broker's links for a few seconds after unfencing it, and a busy
+// host can let a session expire at any time.
 func checkStatusNamesLinks(t *testing.T, c *target.Cluster, blocked [][2]int) {
 	t.Helper()
 	var reports sync.WaitGroup
@@ -162,26 +164,29 @@ func checkStatusNamesLinks(t *testing.T, c *target.Cluster, blocked [][2]int) {
 		cl := target.Value(admin.NewClient(t.Context(), "status", kgo.SeedBrokers(address)))
 		defer cl.Close()
 		reports.Go(func() {
-			status, err := admin.DescribeCluster(t.Context(), cl)
-			if err != nil {
-				t.Errorf("status from %s: %v", address, err)
-				return
-			}
-			named, links := 0, 0
-			for _, finding := range status.Findings {
-				switch finding.ID {
-				case admin.FindingNoController, admin.FindingDiskOffline:
-					t.Errorf("status from %s names a wrong cause: %+v", address, finding)
-				case admin.FindingLinkBroken:
-					links = finding.Count
-					for _, l := range blocked {
-						text := fmt.Sprintf("broker %d cannot reach broker %d", l[0], l[1])
-						named += strings.Count(finding.Reason, text)
+			err := target.Retry(t.Context(), 3*maxStall, func() error {
+				status, err := admin.DescribeCluster(t.Context(), cl)
+				if err != nil {
+					t.Errorf("status from %s: %v", address, err)
+					return nil
+				}
+				named, links := 0, 0
+				for _, finding := range status.Findings {
+					switch finding.ID {
+					case admin.FindingNoController, admin.FindingDiskOffline:
+						t.Errorf("status from %s names a wrong cause: %+v", address, finding)
+					case admin.FindingLinkBroken:
+						links = finding.Count
+						for _, l := range blocked {
+							text := fmt.Sprintf("broker %d cannot reach broker %d", l[0], l[1])
+							named += strings.Count(finding.Reason, text)
+						}
 					}
 				}
-			}
-			if named == 0 || named != links {
-				t.Errorf("status from %s does not name the links %v: %+v", address, blocked, status.Findings)
+				return target.Expect(named > 0 && named == links, "its findings are %+v", status.Findings)
+			})
+			if err != nil {
+				t.Errorf("status from %s does not name the links %v: %v", address, blocked, err)
 			}
 		})
 	}
