@@ -91,7 +91,8 @@ func (l *Log) SkipTo(base int64) {
 	if base <= l.end {
 		invariant.Violated("L-6: skipping to offset %d, which is not above log end offset %d", base, l.end)
 	}
-	if l.Active().Size == 0 {
+	// Size cannot tell whether the segment is empty, because it is only a lower bound until Resolve is called.
+	if l.Active().Base == l.end {
 		l.segments = l.segments[:len(l.segments)-1]
 	}
 	l.segments = append(l.segments, emptySegment(base))

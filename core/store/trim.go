@@ -128,7 +128,7 @@ func (lw *logWriter) applyTrim(p *Partition, start int64, seq uint64, out *event
 
 // skipToOffset starts a new segment at base, above the log end offset.
 func (lw *logWriter) skipToOffset(p *Partition, base int64, seq uint64) {
-	if p.active().size == 0 {
+	if p.active().base == p.log.End() {
 		p.markObsolete(p.active().base, seq)
 		if !lw.hard.isProven(seq) {
 			lw.unproven = append(lw.unproven, frameWaiter{seq, p})

@@ -104,3 +104,43 @@ func TestTruncate_ReplayedIntoLostRangeAfterUnresolvedSegment(t *testing.T) {
 		w.crash(false)
 	}
 }
+
+// The lower bound of the size of an unresolved segment can be 0. A truncation into the lost range after that segment
+// must not take it for empty and drop it.
+func TestTruncate_ReplayedInsideLostRangeKeepsUnresolvedSegment(t *testing.T) {
+	w := newFilledWorld(t, 40, 200)
+	w.stop()
+	w.reopen()
+	tp := testTP(0)
+	from := w.model()[tp].batches[3].BaseOffset()
+	apply := func(o op) {
+		w.do(o)
+		w.turn()
+		w.runFor(100 * event.Millisecond)
+	}
+	apply(op{kind: "truncate", tp: tp, to: from})
+	for range 2 {
+		apply(op{kind: "append", tp: tp, batch: w.batch(w.model()[tp], 200)})
+	}
+	first, second := w.model()[tp].batches[3], w.model()[tp].batches[4]
+	to := second.BaseOffset()
+	apply(op{kind: "truncate", tp: tp, to: to})
+	w.crash(false)
+	if !w.flip(event.FileChunk, first, 100) || !w.flip(event.FileChunk, second, 100) {
+		t.Fatal("the batches are not in the journal")
+	}
+	for round := range 2 {
+		if state := w.reopen(); state != Ready {
+			t.Fatalf("round %d: %v: %s", round, state, w.store.Refusal().Text)
+		}
+		p := w.store.Get(tp)
+		if d := p.Damaged(); len(d) != 1 || d[0].From != from || d[0].To != to || p.Log().End() != to {
+			t.Fatalf("round %d: damage %+v and end %d, want [%d, %d)", round, d, p.Log().End(), from, to)
+		}
+		if g := p.Log().Segments()[0]; g.Base != 0 || g.End != from || g.Size == 0 {
+			t.Fatalf("round %d: first segment is [%d, %d), %d bytes, want [0, %d)", round, g.Base, g.End, g.Size, from)
+		}
+		w.checkpoint()
+		w.crash(false)
+	}
+}
