@@ -174,6 +174,9 @@ func (d *Disk) tearWrite(o *op, k key, keep Keep) {
 	if keep == KeepNone {
 		return
 	}
+	if o.Durable && o.File.Kind == event.FileSegment {
+		d.addRecent(span{file: o.File, off: o.Offset, n: n})
+	}
 	d.seq++
 	first := int(o.Offset / event.BlockSize)
 	for i := 0; i < len(o.Data)/event.BlockSize; i++ {

@@ -36,7 +36,7 @@ type Disk struct {
 type span struct {
 	file   event.File
 	off, n int64
-	data   []byte // aliased by the file's pages until they are overwritten
+	data   []byte // aliased by the file's pages until they are overwritten; nil if a crash interrupted the write
 }
 
 // op is one operation in flight.
@@ -232,13 +232,17 @@ func (d *Disk) write(o *op) (int64, event.Status) {
 	}
 	if o.Durable {
 		ino.raiseMinSize(o.Offset + n)
-		d.newest = (d.newest + 1) % len(d.recent)
-		d.recent[d.newest] = span{o.File, o.Offset, n, o.snapshot}
+		d.addRecent(span{o.File, o.Offset, n, o.snapshot})
 		if d.keepHistory {
 			d.history = append(d.history, o.snapshot)
 		}
 	}
 	return n, event.StatusOK
+}
+
+func (d *Disk) addRecent(w span) {
+	d.newest = (d.newest + 1) % len(d.recent)
+	d.recent[d.newest] = w
 }
 
 func (d *Disk) read(o *op, ev *event.Event) {

@@ -557,3 +557,24 @@ func TestPowerLoss_GarblesOnlyUnsyncedBlocks(t *testing.T) {
 		t.Fatalf("in flight %v, unsynced %v", flight, unsynced)
 	}
 }
+
+// Recovery may accept a direct write that never completed, so a fault injector must know of it. An interrupted journal
+// write may be torn, and must not count as a frame.
+func TestRecent_IncludesInterruptedSegmentWrites(t *testing.T) {
+	for name, crash := range map[string]func(*Disk, Crash){"kill": (*Disk).Kill, "power loss": (*Disk).LosePower} {
+		for file, want := range map[event.File]bool{segment: true, chunk: false} {
+			r := newHarnessWithFile(t, file, 'a')
+			r.buf.WriteFile(r.io(), file, event.BlockSize, block1('x'), true)
+			r.submit()
+			crash(r.Disk, Crash{InFlight: KeepAll})
+			got := false
+			r.Recent(func(f event.File, off, n int64) bool {
+				got = f == file && off == event.BlockSize && n == event.BlockSize
+				return false
+			})
+			if got != want {
+				t.Errorf("%s: the write to %s is listed = %t, want %t", name, file.Path(), got, want)
+			}
+		}
+	}
+}

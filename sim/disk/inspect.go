@@ -77,7 +77,8 @@ func (d *Disk) DurableWrite(kind event.FileKind, store event.Machine, rank int) 
 	return event.File{}, 0, 0, false
 }
 
-// Recent visits the recent durable writes, newest first, until visit returns false.
+// Recent visits the recent durable writes, newest first, until visit returns false. For segments, it includes those
+// that a crash interrupted, because recovery may find them intact.
 func (d *Disk) Recent(visit func(f event.File, off, n int64) bool) {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]

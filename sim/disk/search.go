@@ -44,7 +44,7 @@ func (d *Disk) holdsInRecentWrite(needle []byte) bool {
 func (d *Disk) anyRecentWrite(wanted func(*span) bool) bool {
 	for i := range d.recent {
 		w := &d.recent[(d.newest+len(d.recent)-i)%len(d.recent)]
-		if mayHoldRecords(&w.file) && wanted(w) && d.stillDurable(w) {
+		if w.data != nil && mayHoldRecords(&w.file) && wanted(w) && d.stillDurable(w) {
 			return true
 		}
 	}
