@@ -437,4 +437,5 @@ var Names = []string{
 	"world/throttled",
 	"world/two-replicas-corrupted",
 	"world/unclean-election",
+	"world/unproven-direct-spared",
 }

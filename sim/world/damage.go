@@ -120,25 +120,31 @@ func (n *node) pickFileBlock(f *fault.Fault, kind event.FileKind, draw uint64) (
 			break
 		}
 		info := files[rand.Mix3(f.Seed, 3, try+64*draw)%uint64(len(files))]
-		if at, ok := n.randomBlock(info.File, rand.Mix3(f.Seed, 4, try+64*draw)); ok && !n.isUnprovenWrite(at) {
+		at, ok := n.randomBlock(info.File, rand.Mix3(f.Seed, 4, try+64*draw))
+		if ok && !n.hasUnprovenWrite(at, at.off+event.BlockSize) {
 			return at, true
 		}
 	}
 	return blockRef{}, false
 }
 
-// isUnprovenWrite reports whether a block belongs to a direct write that no later journal frame proves durable yet.
-// Damage there is indistinguishable from a torn write (see pickFrameBlock).
-func (n *node) isUnprovenWrite(at blockRef) (unproven bool) {
+// hasUnprovenWrite reports whether one of the blocks from first up to byte end belongs to a direct write that no later
+// journal frame proves durable yet. Damage there is indistinguishable from a torn write (see pickFrameBlock).
+func (n *node) hasUnprovenWrite(first blockRef, end int64) (unproven bool) {
 	frames := 0
 	n.disk.Recent(func(f event.File, off, length int64) bool {
-		if f.Kind == event.FileChunk && f.Store == at.file.Store {
+		if f.Kind == event.FileChunk && f.Store == first.file.Store {
 			frames++
 		}
-		unproven = unproven || f == at.file && off < at.off+event.BlockSize && at.off < off+length
+		unproven = unproven || f == first.file && off < end && first.off < off+length
 		return !unproven && frames < n.protectedFrames()
 	})
-	return unproven
+	if unproven || first.file.Kind != event.FileSegment {
+		return unproven
+	}
+	// The writes of other stores may have displaced this one from the recent writes.
+	_, entries := n.directEntries(first.file.Store)
+	return mayHoldEntry(first.file, end, entries)
 }
 
 // protectedFrames returns how many of a store's newest journal frames are exempt from damage.

@@ -1,6 +1,8 @@
 package world
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
@@ -25,32 +27,56 @@ func (n *node) pickDirectBlock(f *fault.Fault) (blockRef, bool) {
 // provenDirectBlocks returns the blocks of m's recent direct writes that later journal frames prove durable. Recovery
 // cannot mistake damage to them for a torn write.
 func (n *node) provenDirectBlocks(m event.Machine) (blocks []blockRef) {
-	super := store.Examine(readControlFiles(n.disk, m)).Hard.Super
-	frames, durable := journal.Scan(super.Secret, n.journalChunks(m)), uint64(0)
-	for i := range frames {
-		if frames[i].Incarnation == super.Incarnation {
-			durable = max(durable, frames[i].Durable)
-		}
-	}
+	proven, unproven := n.directEntries(m)
 	n.disk.Recent(func(file event.File, off, length int64) bool {
 		if file.Kind != event.FileSegment || file.Store != m {
 			return true
 		}
-		segment, _ := n.disk.Image(file)
-		for i := range frames {
-			if x := &frames[i]; x.Incarnation != super.Incarnation || x.Seq >= durable ||
-				!hasDirectEntry(x.Entries, file.TP(), segment, off) {
-				continue
-			}
-			for at := off; at < off+length; at += event.BlockSize {
-				if n.disk.Written(file, at) {
-					blocks = append(blocks, blockRef{file, at})
-				}
+		if segment, _ := n.disk.Image(file); !hasDirectEntry(proven, file.TP(), segment, off) {
+			return true
+		}
+		// A small proven entry can start within a block of the next write, so a match does not prove that write.
+		for at := off; at < off+length; at += event.BlockSize {
+			if mayHoldEntry(file, at+event.BlockSize, unproven) {
+				n.w.hit("world/unproven-direct-spared")
+			} else if n.disk.Written(file, at) {
+				blocks = append(blocks, blockRef{file, at})
 			}
 		}
 		return true
 	})
 	return blocks
+}
+
+// directEntries returns the direct entries in the journal of m, by whether a later frame proves them durable.
+func (n *node) directEntries(m event.Machine) (proven, unproven []journal.Entry) {
+	super := store.Examine(readControlFiles(n.disk, m)).Hard.Super
+	frames := slices.DeleteFunc(journal.Scan(super.Secret, n.journalChunks(m)), func(f journal.ScannedFrame) bool {
+		return f.Incarnation != super.Incarnation
+	})
+	durable := uint64(0)
+	for i := range frames {
+		durable = max(durable, frames[i].Durable)
+	}
+	for i := range frames {
+		for _, e := range frames[i].Entries {
+			switch {
+			case e.Kind != journal.EntryDirect:
+			case frames[i].Seq < durable:
+				proven = append(proven, e)
+			default:
+				unproven = append(unproven, e)
+			}
+		}
+	}
+	return proven, unproven
+}
+
+// mayHoldEntry reports whether a segment may hold bytes of one of the direct entries below byte end.
+func mayHoldEntry(segment event.File, end int64, entries []journal.Entry) bool {
+	return slices.ContainsFunc(entries, func(e journal.Entry) bool {
+		return e.TP == segment.TP() && e.Base >= segment.Base && e.Pos < end
+	})
 }
 
 func (n *node) journalChunks(m event.Machine) (chunks []journal.ChunkImage) {
@@ -84,7 +110,7 @@ func (n *node) replaysDirectWrite(segment event.File, records offsetRange) bool 
 // segment. Entries do not name their segment, and another one may have a write at the same position.
 func hasDirectEntry(entries []journal.Entry, tp event.TP, segment []byte, off int64) bool {
 	for _, e := range entries {
-		if e.Kind == journal.EntryDirect && e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize &&
+		if e.TP == tp && off-event.BlockSize < e.Pos && e.Pos < off+event.BlockSize &&
 			e.Pos+record.HeaderSize <= int64(len(segment)) && record.Batch(segment[e.Pos:]).BaseOffset() == e.Base {
 			return true
 		}

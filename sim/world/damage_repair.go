@@ -91,7 +91,10 @@ func (n *node) hasRepaired(d *repairableDamage) bool {
 	if slices.ContainsFunc(d.blocks, n.stillHolds) || slices.ContainsFunc(d.segments, n.mayBeBroken) {
 		return false
 	}
-	if d.ofCluster && n.w.mayLackDeletedMarker(d.tp) {
+	lacksMarker := func(p *ledger.Partition) bool {
+		return (d.tp == event.TP{} || d.tp == p.TP) && n.w.mayLackDeletedMarker(p.TP)
+	}
+	if d.ofCluster && slices.ContainsFunc(n.w.ledger.Partitions(), lacksMarker) {
 		n.w.hit("world/damage-left-transaction-open")
 		return false
 	}
@@ -100,9 +103,12 @@ func (n *node) hasRepaired(d *repairableDamage) bool {
 
 // mayLackDeletedMarker reports whether the leader of tp awaits the marker of a transaction that began below its local
 // log start offset. If damage has destroyed the only copy of that marker and the log has been trimmed past it, the log
-// is whole, but the transaction stays open. tp must have a leader.
+// is whole, but the transaction stays open.
 func (w *World) mayLackDeletedMarker(tp event.TP) bool {
 	_, meta := w.ledger.Image().StoredPartition(tp)
+	if meta == nil || meta.Leader == metadata.NoLeader {
+		return false
+	}
 	held, ok := w.Replica(meta.Leader, tp)
 	return ok && held.Producers().LastStable(held.Replica.HighWatermark()) < held.Log.Start()
 }

@@ -50,10 +50,8 @@ func (n *node) pickSegmentTruncation(f *fault.Fault) (event.File, int64, bool) {
 	if f.Do == fault.DoDeleteFile {
 		at.off, size = 0, 0
 	}
-	for end, _ := n.disk.Size(at.file); at.off < end; at.off += event.BlockSize {
-		if n.isUnprovenWrite(at) {
-			return event.File{}, 0, false
-		}
+	if end, _ := n.disk.Size(at.file); n.hasUnprovenWrite(at, end) {
+		return event.File{}, 0, false
 	}
 	return at.file, size, true
 }
