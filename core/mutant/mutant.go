@@ -335,16 +335,18 @@ const (
 	SlowFollowerNeverCounts // a slow follower leaves the ISR even if that stops commits
 
 	// Liveness mutants, detected by the tests of progress during a fault in sim/world.
-	AnnouncementIsContact   // BeginQuorumEpoch and its response always count as contact
-	BrokenLinksIgnored      // a broker that others cannot reach keeps its leaderships
-	RebalanceIgnoresLinks   // preferred leaders are restored although others cannot reach them
-	CutOffLeaderWaits       // a leader without followers and controller holds requests until they time out
-	StaleBrokerKeepsClients // a broker with stale metadata responds to lookups forever
-	StaleBrokerKeepsReaders // a broker with stale metadata returns empty fetches forever
-	HungDiskKeepsIdle       // a shard whose disk hangs keeps leading the partitions that get no writes
-	SlowUploadKept          // the connection that waits for receive memory is closed, not the slow one that holds it
-	SlowReaderKept          // a client that does not read keeps the response memory that others wait for
-	LongPollKept            // a long poll keeps the request budget that others wait for
+	AnnouncementIsContact    // BeginQuorumEpoch and its response always count as contact
+	BrokenLinksIgnored       // a broker that others cannot reach keeps its leaderships
+	TimeoutIgnoresJoining    // a write that waits only for a proposed ISR member does not time out
+	ControllerTimeoutIgnored // a request waits for the controller beyond its timeout
+	RebalanceIgnoresLinks    // preferred leaders are restored although others cannot reach them
+	CutOffLeaderWaits        // a leader without followers and controller holds requests until they time out
+	StaleBrokerKeepsClients  // a broker with stale metadata responds to lookups forever
+	StaleBrokerKeepsReaders  // a broker with stale metadata returns empty fetches forever
+	HungDiskKeepsIdle        // a shard whose disk hangs keeps leading the partitions that get no writes
+	SlowUploadKept           // the connection that waits for receive memory is closed, not the slow one that holds it
+	SlowReaderKept           // a client that does not read keeps the response memory that others wait for
+	LongPollKept             // a long poll keeps the request budget that others wait for
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

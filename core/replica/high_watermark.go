@@ -23,8 +23,11 @@ func (r *Replica) EnoughReplicas() bool { return len(r.assignment.ISR) >= r.MinI
 // NeedsFollowers reports whether the leader cannot commit alone. A follower that the leader has proposed for the ISR
 // counts already, for as long as the controller has not decided.
 func (r *Replica) NeedsFollowers() bool {
-	proposed := func(p peer) bool { return r.inProposedISR(p.node) }
-	return len(r.assignment.ISR) > 1 || !r.EnoughReplicas() || slices.ContainsFunc(r.peers, proposed)
+	expanding := slices.ContainsFunc(r.peers, func(p peer) bool { return r.inProposedISR(p.node) })
+	if mutant.Enabled(mutant.TimeoutIgnoresJoining) {
+		expanding = false
+	}
+	return len(r.assignment.ISR) > 1 || !r.EnoughReplicas() || expanding
 }
 
 // advanceHW moves the leader's high watermark to the minimum flushed offset in the maximal ISR (committed plus

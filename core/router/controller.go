@@ -1,6 +1,9 @@
 package router
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // controllerWait is a request waiting for the active controller.
 type controllerWait struct {
@@ -17,6 +20,9 @@ func (rt *Router) sendToController(now event.Time, t event.RequestID, req event.
 			Code: event.CodeRequestTimedOut, Reason: "The request's timeout is not positive, so nothing was changed.",
 		}))
 		return
+	}
+	if mutant.Enabled(mutant.ControllerTimeoutIgnored) {
+		timeout = event.DefaultTimeout
 	}
 	rt.purgatory.Park(t, now+timeout, &controllerWait{requestID: t, req: req.(event.Rejectable)})
 	rt.forward(t, req, out)

@@ -16,6 +16,7 @@ const (
 	NoGaps           Name = "no-gaps"
 	FetchSize        Name = "fetch-size"
 	RequestTimeout   Name = "request-timeout"
+	RequestDeadline  Name = "request-deadline"
 	ProducerState    Name = "producer-state"
 
 	// Replication.
@@ -224,6 +225,9 @@ var table = []Property{
 	{Name: RequestTimeout, Was: "O34", KillsMutants: true,
 		Statement: "An empty fetch response or a produce timeout is sent only after the requested time has elapsed, " +
 			"regardless of the wall clock."},
+	{Name: RequestDeadline, KillsMutants: true,
+		Statement: "A Produce outside a transaction, a DeleteRecords and a request for the controller get a response " +
+			"by their timeout, not counting the time that the broker waits for its own disk."},
 	{Name: ProducerState, Class: Invariant, Was: "O43",
 		Statement: "A replica's producer state equals a replay of its log, apart from producers that were idle for " +
 			"long enough to expire."},

@@ -22,6 +22,7 @@ var checkers = []struct {
 }{
 	{always, attachResources},
 	{always, attachTimeouts},
+	{always, attachDeadlines},
 	{func(h *fault.Header) bool { return h.Groups }, attachGroups},
 	{always, attachConfigs},
 	{always, attachTopics},

@@ -1,0 +1,91 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/world"
+)
+
+// deadlineSlack covers late timers and the messages between the workers of a broker.
+const deadlineSlack = 200 * event.Millisecond
+
+// deadlineChecker checks that one process responds to requests by their timeout (request-deadline). A timeout limits
+// the wait for other brokers, so time counts only while the process is ready, runs, and does not wait for its disk.
+type deadlineChecker struct {
+	ready   bool
+	now     event.Time // the broker's monotonic clock at the last event
+	counted event.Time
+	open    []openRequest
+}
+
+type openRequest struct {
+	id      event.RequestID
+	request event.Request
+	due     event.Time // in counted time
+}
+
+func attachDeadlines(r *run) world.Hooks {
+	nodes := make([]deadlineChecker, r.plan.Header.NodeCount())
+	return world.Hooks{
+		OnBoot:      func(_ *world.World, node int) { nodes[node] = deadlineChecker{} },
+		OnRecovered: func(_ *world.World, node int) { nodes[node].ready = true },
+		OnEvent: func(w *world.World, node int, ev *event.Event) {
+			c := &nodes[node]
+			elapsed := ev.Now - c.now
+			if len(c.open) > 0 && elapsed > 0 && c.ready && wasIdle(w, node, ev, elapsed) {
+				report(w, c.advance(node, elapsed))
+			}
+			c.onEvent(ev)
+		},
+		OnReply: func(_ *world.World, node int, id event.RequestID, _, _ event.Body) { nodes[node].onReply(id) },
+	}
+}
+
+// wasIdle reports whether a node was neither paused nor waiting for its disk in the given time before ev. The factor
+// of two allows for the drift of its clock.
+func wasIdle(w *world.World, node int, ev *event.Event, elapsed event.Time) bool {
+	return ev.Kind != event.KindIODone && w.Disk(node).Pending() == 0 && w.Now()-2*elapsed > w.PausedUntil(node)
+}
+
+// advance adds to the counted time, and returns a violation if a request is then overdue.
+func (c *deadlineChecker) advance(node int, elapsed event.Time) violation {
+	c.counted += elapsed
+	for _, o := range c.open {
+		if late := c.counted - o.due; late > deadlineSlack {
+			c.onReply(o.id) // A run continues after a warning.
+			return violated(property.RequestDeadline,
+				"broker %d: %T %s has no response %d ms after its timeout of %d ms",
+				node, o.request, o.id, late/event.Millisecond, o.request.Descriptor().Timeout/event.Millisecond)
+		}
+	}
+	return violation{}
+}
+
+func (c *deadlineChecker) onEvent(ev *event.Event) {
+	c.now = ev.Now
+	switch {
+	case ev.Kind == event.KindConnClosed:
+		c.open = slices.DeleteFunc(c.open, func(o openRequest) bool { return o.id.Conn == ev.RequestID.Conn })
+	case ev.Kind == event.KindRequest && ev.Client != nil:
+		if req, ok := ev.Body.(event.Request); ok && hasDeadline(req) {
+			c.open = append(c.open, openRequest{ev.RequestID, req, c.counted + req.Descriptor().Timeout})
+		}
+	}
+}
+
+func (c *deadlineChecker) onReply(id event.RequestID) {
+	c.open = slices.DeleteFunc(c.open, func(o openRequest) bool { return o.id == id })
+}
+
+// hasDeadline reports whether the timeout of req covers all its waits for other brokers.
+func hasDeadline(req event.Request) bool {
+	switch r := req.(type) {
+	case *event.Produce:
+		return r.Txn == nil // The verification by the transaction coordinator has timeouts of its own.
+	case *event.DeleteRecords:
+		return true
+	}
+	return req.Descriptor().Route == event.RouteController
+}
