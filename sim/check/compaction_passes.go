@@ -59,9 +59,6 @@ func reportLog(w *world.World, r *ledger.Replica, f violation, scopes ...waiver.
 		return
 	}
 	f.text = fmt.Sprintf("%s on node %d %s", r.Partition, r.Node, f.text)
-	if f.invariant == property.CompactedProducers { // A jump of any leader's clock can expire a producer.
-		scopes = append(scopes, waiver.Of(waiver.Clock))
-	}
 	report(w, f, append(scopes, waiver.Of(waiver.Damage).In(r.Partition.TP))...)
 }
 

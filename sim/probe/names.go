@@ -438,4 +438,5 @@ var Names = []string{
 	"world/two-replicas-corrupted",
 	"world/unclean-election",
 	"world/unproven-direct-spared",
+	"world/write-errors-recovered",
 }

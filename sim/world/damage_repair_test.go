@@ -1,6 +1,7 @@
 package world
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -8,6 +9,7 @@ import (
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
+	"github.com/highwater-log/highwater/sim/workload"
 )
 
 func TestDamage_WaiversEndWithIt(t *testing.T) {
@@ -58,5 +60,23 @@ func TestDamage_WaiversEndWithIt(t *testing.T) {
 	n.forgetDamage()
 	if w.waivers.Covers(n.scope(waiver.Files|waiver.Copy|waiver.Halt)) || n.mayHalt() {
 		t.Error("damage to the previous disk is still waived")
+	}
+}
+
+// A write error explains a partition without a leader only until the broker is back in the ISR.
+func TestWriteError_WaiverEndsWithRecovery(t *testing.T) {
+	plan := fault.Cluster(3)
+	plan.Ops = workload.Generate(&plan.Header, workload.ClusterSize)
+	plan.AddFaults(fault.Fault{
+		Family: fault.WriteError, Do: fault.DoWriteError,
+		On: fault.Trigger{Node: 1, Point: fault.AtSubmit, Op: fault.DurableWrite, Nth: 60},
+	})
+	var waived []bool // without repetitions
+	onStepped := func(w *World, _ int) {
+		waived = slices.Compact(append(waived, w.waivers.Covers(waiver.Of(waiver.Writes).On(1))))
+	}
+	r := Run(plan, Options{Hooks: Hooks{OnStepped: onStepped}})
+	if want := []bool{false, true, false}; r.Verdict != VerdictOK || !slices.Equal(waived, want) {
+		t.Errorf("got waiver states %v and %s, want %v and a passing run", waived, r.Line(), want)
 	}
 }

@@ -42,6 +42,9 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		if ev.Kind == event.KindTick && len(r.node.damages.repairable) > 0 {
 			r.node.settleDamage()
 		}
+		if ev.Kind == event.KindTick && r.node.failedWrites != nil {
+			r.node.settleWrites()
+		}
 	case event.RoleMetadata:
 		r.node.waiveLostMetadata()
 		if w.ledger.ObserveImage(r.node.broker.Image()) {

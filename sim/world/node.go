@@ -67,6 +67,7 @@ type node struct {
 	damages      fileDamage
 	damaged      bool // the disk has unrepairable damage
 	deadUntil    event.Time
+	failedWrites *failedWrites
 	fullUntil    event.Time
 	slowUntil    event.Time
 	slowBy       event.Time

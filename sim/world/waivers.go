@@ -36,11 +36,46 @@ func (n *node) waiveFault(f *fault.Fault) {
 		// The waiver covers only the change. Checkers ask whether one lies between the two readings that they compare.
 		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock)).Close(n.w.event)
 	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFailDisk:
-		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk|waiver.Writes))
+		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+		n.waiveWrites()
 	case fault.DoFull, fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError,
 		fault.DoTruncate, fault.DoDeleteFile, fault.DoRestore:
 		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
 	}
+}
+
+// failedWrites is the waiver for the latest write error of a node. It is nil if the node has recovered from all.
+type failedWrites struct {
+	waiver      *waiver.Waiver
+	incarnation int
+}
+
+// waiveWrites lets the node's replicas resign, until settleWrites finds that they have all returned.
+func (n *node) waiveWrites() {
+	if n.failedWrites == nil {
+		n.failedWrites = &failedWrites{waiver: n.w.waive(waiver.DiskFault, n.scope(waiver.Writes))}
+	}
+	n.failedWrites.incarnation = n.incarnation
+}
+
+// settleWrites revokes the waiver for write errors once the node has restarted, has working disks, and is in the ISR of
+// all its partitions.
+func (n *node) settleWrites() {
+	restarted := n.incarnation > n.failedWrites.incarnation && n.ready
+	if !restarted || len(n.failing) > 0 || n.w.now < n.deadUntil || !n.hasRecoveredAllStores() {
+		return
+	}
+	id := event.NodeID(n.id)
+	for t := range n.w.ledger.Image().StoredTopics() {
+		for p := range t.Partitions() {
+			if slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {
+				return
+			}
+		}
+	}
+	n.w.hit("world/write-errors-recovered")
+	n.failedWrites.waiver.Revoke()
+	n.failedWrites = nil
 }
 
 // isDamaged reports whether the log of tp may be damaged beyond repair.
