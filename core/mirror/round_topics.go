@@ -7,6 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 )
 
 const (
@@ -38,6 +39,9 @@ func (r *round) onSourceRead(reply *event.MetadataReply) {
 		r.selectTopic(&reply.Topics[i])
 	}
 	for _, local := range m.image.TopicsOf(def) {
+		if mutant.Enabled(mutant.MirrorHidesDeletion) {
+			break
+		}
 		if !listed[local.Name] {
 			r.addProblem("topic %s has been deleted from the source, or the mirror's user may not describe it",
 				local.Name)
@@ -197,6 +201,9 @@ func (r *round) addPartitions(source *event.MetadataTopicReply, local *metadata.
 }
 
 func (r *round) alterConfigs(topic string, ops []event.ConfigOp) {
+	if mutant.Enabled(mutant.MirrorKeepsConfigs) {
+		return
+	}
 	if len(ops) == 0 {
 		return
 	}

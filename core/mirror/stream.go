@@ -190,6 +190,9 @@ func (s *stream) adaptSize(sent *sentFetch, received int64) {
 
 // throttle delays the link's next fetch by the time that the received bytes take at its rate.
 func (l *link) throttle(sent *sentFetch, received int64) {
+	if mutant.Enabled(mutant.MirrorUnthrottled) {
+		return
+	}
 	if sent.rate <= 0 || sent.revision != l.def.Revision {
 		return
 	}

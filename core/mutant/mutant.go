@@ -284,6 +284,10 @@ const (
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorIgnoresCommits    // a promotion does not wait for the source's groups to stop committing
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
+	MirrorUnthrottled       // a mirror ignores its rate limit
+	MirrorKeepsConfigs      // a copy keeps its configs when the source's change
+	MirrorHidesDeletion     // the status omits that the source has deleted a topic
+	MirrorNeedsNoAlter      // AlterConfigs alone permits a failback, or a mirror of users and ACLs
 
 	// Failbacks.
 	FailbackKeepsTail     // replicas keep the records that a failback discards
