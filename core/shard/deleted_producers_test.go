@@ -311,3 +311,24 @@ func TestRetention_WaitsForRepairOfOnePartitionOnly(t *testing.T) {
 		})
 	}
 }
+
+// A producer that still retries a batch has sent at most four later ones, so their truncation must not displace it.
+func TestDeletedProducers_RetryIsRecognizedAfterTruncation(t *testing.T) {
+	c := newJournalOnlyCluster(t, 2)
+	c.produceAndDelete()
+	c.produceOn(1, batch(1, 50, -1, 0), 1)
+	r := c.node(1)
+	for seq := range int32(4) {
+		r.produce(4, uint64(seq), -1, batch(1, 100, 0, seq+1), 1)
+	}
+	c.collect(r)
+	c.lose(func(*packet) bool { return true })
+	c.lead(2, 1)
+	c.run(event.Second)
+	c.lead(1, 1)
+	c.run(event.Second)
+	if !r.probes["shard/replica-truncated"] {
+		t.Fatal("node 1 did not truncate its log")
+	}
+	c.checkRepaired(t, deletedProducers+1)
+}
