@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -26,7 +27,8 @@ type cluster struct {
 	commandStart    event.Time    // start time of the current command
 	transcript      []string
 	mute            bool
-	metadataBlocked event.NodeID // receives no metadata updates, as if its metadata disk hung
+	objects         map[string][]byte // remote storage, by key
+	metadataBlocked event.NodeID      // receives no metadata updates, as if its metadata disk hung
 }
 
 // leadership is the committed controller state for partition 0 of a topic.
@@ -37,6 +39,7 @@ type leadership struct {
 	epoch          int32
 	partitionEpoch int32
 	isr            []event.NodeID
+	tier           event.TierAssignment
 }
 
 // packet is a replica fetch request or response in flight.
@@ -48,7 +51,7 @@ type packet struct {
 }
 
 func newCluster(t fataler, n int, configure ...func(*store.Config)) *cluster {
-	c := &cluster{t: t, now: event.Second, latency: 100 * event.Microsecond}
+	c := &cluster{t: t, now: event.Second, latency: 100 * event.Microsecond, objects: map[string][]byte{}}
 	for i := range n {
 		r := newHarness(t)
 		r.node = event.NodeID(i + 1)
@@ -74,7 +77,7 @@ func (c *cluster) boot(r *harness) {
 			c.packets = append(c.packets, packet{l.to, l.from, c.now + c.latency, l.seq, nil})
 		}
 	}
-	m := &event.ShardAssign{Full: true, BrokerEpoch: r.broker}
+	m := &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Cluster: "test"}
 	for _, x := range c.topics {
 		m.Assign = append(m.Assign, c.assignment(x))
 	}
@@ -106,7 +109,7 @@ func (c *cluster) publish(topics ...int) {
 		if r.node == c.metadataBlocked {
 			continue
 		}
-		m := &event.ShardAssign{BrokerEpoch: r.broker}
+		m := &event.ShardAssign{BrokerEpoch: r.broker, Cluster: "test"}
 		for _, x := range c.topics {
 			if slices.Contains(topics, x.topic) {
 				m.Assign = append(m.Assign, c.assignment(x))
@@ -121,6 +124,7 @@ func (c *cluster) assignment(x *leadership) event.Assignment {
 	a.Leader, a.LeaderEpoch, a.LeaderBrokerEpoch, a.PartitionEpoch, a.ISR = x.leader, x.epoch, x.brokerEpoch,
 		x.partitionEpoch, slices.Clone(x.isr)
 	a.LeaderAddress = fmt.Sprint("node-", x.leader)
+	a.Tier = x.tier
 	a.Replicas = nil
 	for i := range c.nodes {
 		a.Replicas = append(a.Replicas, event.NodeID(i+1))
@@ -156,6 +160,10 @@ func (c *cluster) collect(r *harness) {
 			}
 		case *event.AlterPartition:
 			c.alterPartition(r, m)
+		case *event.ObjectRequest:
+			c.serveObject(r, m)
+		case *event.CommitTier:
+			c.commitTier(r, m)
 		case *event.ShardAssigned, *event.ShardReady:
 		default:
 			c.logf(r, "%s", render(&e))
@@ -227,6 +235,41 @@ func (c *cluster) alterPartition(r *harness, m *event.AlterPartition) {
 		Kind: event.KindMessage, From: event.MetadataManager,
 		Body: &event.AlterPartitionReply{Codes: make([]event.Code, len(m.Partitions))},
 	})
+}
+
+// commitTier commits the progress of tiered storage.
+func (c *cluster) commitTier(r *harness, m *event.CommitTier) {
+	for _, commit := range m.Commits {
+		for _, x := range c.topics {
+			if partitionOf(x.topic) == commit.TP && x.epoch == commit.LeaderEpoch {
+				x.tier = event.TierAssignment{State: commit.State, Partitions: 1}
+				c.publish(x.topic)
+			}
+		}
+	}
+	c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.CommitTierReply{}})
+}
+
+// serveObject responds to a request to remote storage. Every listing has one page.
+func (c *cluster) serveObject(r *harness, m *event.ObjectRequest) {
+	result := &event.ObjectResult{ID: m.ID}
+	switch data, found := c.objects[m.Key]; {
+	case m.Op == event.ObjectPut:
+		c.objects[m.Key] = slices.Clone(m.Data)
+	case m.Op == event.ObjectGet && found:
+		result.N = copy(m.Data, data[m.Offset:])
+	case m.Op == event.ObjectGet:
+		result.Error, result.NotFound = "not found", true
+	case m.Op == event.ObjectList:
+		for _, key := range slices.Sorted(maps.Keys(c.objects)) {
+			if strings.HasPrefix(key, m.Key) && key > m.After {
+				result.Objects = append(result.Objects, event.ObjectInfo{Key: key, Size: int64(len(c.objects[key]))})
+			}
+		}
+	default:
+		maps.DeleteFunc(c.objects, func(key string, _ []byte) bool { return slices.Contains(m.Keys, key) })
+	}
+	c.step(r, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: result})
 }
 
 func (c *cluster) logf(r *harness, format string, args ...any) {

@@ -13,8 +13,9 @@ type fakeDisk struct {
 	files  map[event.File][]byte
 	broken bool // fail every write
 
-	noSpaceToCompact   bool // writes to compacted segments find the disk full
-	noSpaceForSegments bool // so do writes to all segments
+	noSpaceToCompact      bool // writes to compacted segments find the disk full
+	noSpaceForSegments    bool // so do writes to all segments
+	noSpaceForCheckpoints bool // so do writes to checkpoints
 }
 
 func newFakeDisk() *fakeDisk { return &fakeDisk{files: map[event.File][]byte{}} }
@@ -79,7 +80,8 @@ func (d *fakeDisk) write(e *event.Effect) event.Status {
 		return event.StatusNotFound
 	case d.broken:
 		return event.StatusIOError
-	case d.noSpaceToCompact && e.File.Revision > 0, d.noSpaceForSegments && e.File.Kind == event.FileSegment:
+	case d.noSpaceToCompact && e.File.Revision > 0, d.noSpaceForSegments && e.File.Kind == event.FileSegment,
+		d.noSpaceForCheckpoints && e.File.Kind == event.FileCheckpoint:
 		return event.StatusNoSpace
 	case e.Offset%event.BlockSize != 0 || e.Length%event.BlockSize != 0:
 		panic("write is not aligned: " + e.File.Path())

@@ -10,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // fataler is the subset of testing.TB and rapid.T that the harness needs.
@@ -27,6 +28,7 @@ type harness struct {
 	cfg              store.Config
 	producers        ProducerConfig
 	cleaner          CleanerConfig
+	tier             tier.Config
 	s                *Shard
 	disk             *fakeDisk
 	out              event.Buf
@@ -83,7 +85,7 @@ func (r *harness) start() {
 	r.epoch++
 	r.s = New(Config{
 		Node: r.node, Lag: 2 * event.Second, Store: r.cfg, RetentionCheck: event.Second, Producers: r.producers,
-		Cleaner: r.cleaner, Rebuildable: r.rebuildable,
+		Cleaner: r.cleaner, Rebuildable: r.rebuildable, Tier: r.tier,
 	})
 	r.step(event.Event{Kind: event.KindStart})
 }

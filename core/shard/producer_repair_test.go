@@ -1,11 +1,13 @@
 package shard
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // appendInternal appends a batch to topic 1 on node 1, without the verification of its transaction.
@@ -147,5 +149,126 @@ func TestProducerPages_AreNotServedByDamagedLeader(t *testing.T) {
 	}
 	if first := r.s.producerSnapshot(p, 1, 1000); first == nil || len(first) > 0 {
 		t.Errorf("got first page %#v, want an empty one, so that the follower asks again", first)
+	}
+}
+
+// The follower rebuilds its state from a log in which compaction has removed or emptied all batches of a producer.
+func TestProducerRepair_CompactedPartition(t *testing.T) {
+	c := newJournalOnlyCluster(t, 2)
+	leader, follower := c.node(1), c.node(2)
+	leader.cleaner = CleanerConfig{Backoff: event.Second, MapBytes: 1 << 20}
+	leader.cfg.CheckpointAge = event.Second
+	c.boot(leader)
+	c.lead(1, 1)
+	c.run(event.Second)
+	c.produceAndDelete()
+	leader.limits.Compacted = true
+	c.publish(1)
+	const batches = 20
+	for i := range int32(batches) {
+		b := record.Builder{ProducerID: 30 + int64(i/10), BaseSequence: i % 10}
+		b.Add(1000, []byte("key"), valueOf(50))
+		c.produceOn(1, b.Build(), 1)
+	}
+	c.run(5 * event.Second)
+
+	follower.disk = newFakeDisk()
+	c.topics[0].isr = []event.NodeID{1}
+	c.boot(follower)
+	c.lead(1, 1)
+	c.run(5 * event.Second)
+	source := leader.s.partitions[partitionOf(1)]
+	corruptJournal(t, follower, leader.s.producerSnapshot(source, deletedProducers, 30000))
+	follower.cleaner = leader.cleaner
+	c.boot(follower)
+	c.run(10 * event.Second)
+
+	p := follower.s.partitions[partitionOf(1)]
+	if !follower.probes["store/deleted-damage-repaired"] || p.log.Log().Rewritten() <= deletedProducers {
+		t.Fatal("the follower did not repair the state of a compacted log")
+	}
+	c.checkRepaired(t, deletedProducers+batches)
+	got := slices.Collect(p.producers().Batches())
+	for want := range source.producers().Batches() {
+		if !slices.Contains(got, want) {
+			t.Errorf("the follower has forgotten batch %+v", want)
+		}
+	}
+}
+
+// The lost batch is only in remote storage, where consumers would see a duplicate next to it.
+func TestProducerRepair_TieredPartition(t *testing.T) {
+	for _, damaged := range []event.NodeID{1, 2} {
+		c := newJournalOnlyCluster(t, 2)
+		for _, r := range c.nodes {
+			r.tier = tier.Config{Configured: true, Interval: event.Second, Memory: 1 << 20, BlockBytes: 4096}
+			r.limits.SegmentBytes, r.limits.Tier = 200, event.TierLimits{Enabled: true, LocalMs: -1}
+			c.boot(r)
+		}
+		r := c.node(damaged)
+		checkUploaded := func(end int64) {
+			t.Helper()
+			c.run(10 * event.Second)
+			if p := r.s.partitions[partitionOf(1)]; p.logStart() != 0 || p.log.Log().Start() != end {
+				t.Fatalf("node %d starts at %d, and locally at %d, want 0 and %d",
+					damaged, p.logStart(), p.log.Log().Start(), end)
+			}
+		}
+		c.lead(1, 1)
+		c.run(event.Second)
+		for id := range int64(deletedProducers) {
+			c.produceOn(1, batch(1, 100, id, 0), 1)
+		}
+		checkUploaded(deletedProducers)
+
+		c.restartWithoutLastBatch(r)
+		c.lead(1, 1)
+		c.run(10 * event.Second)
+		if !r.probes["store/deleted-damage-repaired"] {
+			t.Fatalf("node %d did not repair its state", damaged)
+		}
+		c.checkRepaired(t, deletedProducers)
+
+		c.lead(damaged, 1)
+		c.run(event.Second)
+		c.produceOn(damaged, batch(1, 100, deletedProducers-1, 0), 1) // This is a retry of the lost batch.
+		c.produceOn(damaged, batch(1, 100, deletedProducers-1, 1), 1)
+		checkUploaded(deletedProducers + 1)
+	}
+}
+
+// The disk fills at several points of the repair, and the leader deletes more records meanwhile.
+func TestProducerRepair_FullDisk(t *testing.T) {
+	waited := false
+	for steps := 0; steps < 600; steps += 1 + steps {
+		for _, crash := range []bool{false, true} {
+			c, taken := beginProducerRepair(t, event.Second), 0
+			c.stepUntil(t, func() bool {
+				taken++
+				return taken > steps
+			})
+			r := c.node(2)
+			r.disk.noSpaceForSegments, r.disk.noSpaceForCheckpoints = true, true
+			c.run(3 * event.Second)
+			c.deleteRecords(repairsEnd)
+			c.run(3 * event.Second)
+			waited = waited || r.s.store.Full() && r.s.partitions[partitionOf(1)].log.Repairing()
+			if err := c.checkRetries(2); err != nil {
+				t.Error(err)
+			}
+
+			r.disk.noSpaceForSegments, r.disk.noSpaceForCheckpoints = false, false
+			if crash {
+				c.boot(r)
+			}
+			c.run(5 * event.Second)
+			c.checkRepaired(t, repairsEnd)
+			if t.Failed() {
+				t.Fatalf("the disk filled after %d steps (crash: %t)", steps, crash)
+			}
+		}
+	}
+	if !waited {
+		t.Error("no repair had to wait for space")
 	}
 }
