@@ -330,7 +330,7 @@ func All() []Info {
 		{SlowFollowerNeverCounts, "slow-follower-never-counts", Simulator, "healing"},
 		{AnnouncementIsContact, "announcement-is-contact", Simulator, "mixed"},
 		{BrokenLinksIgnored, "broken-links-ignored", ProgressTests, "replicas"},
-		{TimeoutIgnoresJoining, "timeout-ignores-joining", Simulator, "mixed"},
+		{TimeoutIgnoresJoining, "timeout-ignores-joining", ShardTests, "mixed"},
 		{ControllerTimeoutIgnored, "controller-timeout-ignored", Simulator, "quorum"},
 		{RebalanceIgnoresLinks, "rebalance-ignores-links", ProgressTests, "replicas"},
 		{CutOffLeaderWaits, "cut-off-leader-waits", ProgressTests, "replicas"},

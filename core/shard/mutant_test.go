@@ -13,6 +13,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 	for m, check := range map[mutant.ID]func(*testing.T) error{
 		mutant.ResetReportedEarly:     checkFollowerReset,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
+		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 	} {
 		mutant.Enable(m)
 		if err := check(t); err == nil {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,13 @@ import (
 // A leader that is alone in the ISR waits for a follower from the moment that it proposes to add it. If it then hears
 // from neither the follower nor the controller, its requests must fail at their timeout, and not localWriteGrace later.
 func TestTimeouts_CoverProposedISRMember(t *testing.T) {
+	if err := checkTimeoutsDuringExpansion(t); err != nil {
+		t.Error(err)
+	}
+}
+
+func checkTimeoutsDuringExpansion(t *testing.T) error {
+	t.Helper()
 	for request, want := range map[string]string{
 		"produce 1/1 -1 1 1": "c1/1 produced 0:error 7",
 		"trim 1/1 10000 1@1": "c1/1 deleted 0:error 7",
@@ -30,7 +38,8 @@ func TestTimeouts_CoverProposedISRMember(t *testing.T) {
 		c.command(strings.Fields("1: " + request))
 		c.run(10 * event.Second)
 		if !slices.ContainsFunc(c.transcript, func(line string) bool { return strings.HasSuffix(line, want) }) {
-			t.Errorf("%q has not timed out, want %q in:\n%s", request, want, strings.Join(c.transcript, "\n"))
+			return fmt.Errorf("%q has not timed out, want %q in:\n%s", request, want, strings.Join(c.transcript, "\n"))
 		}
 	}
+	return nil
 }
