@@ -172,12 +172,14 @@ func (c *Copier) confirmLeaders() error {
 	if err != nil {
 		return err
 	}
+	// ListOffsets identifies a topic by its name, so the ends of a deleted topic may be those of its successor.
+	sameTopic := func(a, b event.MetadataTopicReply) bool { return a.ID == b.ID && a.Name == b.Name }
+	if !slices.EqualFunc(current.Topics, c.view.Topics, sameTopic) {
+		return retryf("topics were created or deleted during the cut")
+	}
 	sameLeader := func(a, b event.MetadataPartition) bool { return a.Leader == b.Leader }
 	for i := range current.Topics {
 		now := &current.Topics[i]
-		if i >= len(c.view.Topics) || now.ID != c.view.Topics[i].ID {
-			return retryf("topics were created or deleted during the cut")
-		}
 		if !slices.EqualFunc(now.Partitions, c.view.Topics[i].Partitions, sameLeader) {
 			return retryf("the leaders of topic %s changed during the cut", now.Name)
 		}

@@ -27,6 +27,7 @@ var races = map[string]func(reporter){
 	"slow marker":       waitsForTheMarkersOfASeed,
 	"compaction":        repeatsACutThatCompactionOvertakes,
 	"leader change":     repeatsACutAfterALeaderChange,
+	"deleted topic":     repeatsACutAfterADeletion,
 }
 
 func TestCopier_Races(t *testing.T) {
@@ -39,6 +40,7 @@ func TestCopier_Races(t *testing.T) {
 // simulator reaches these interleavings only rarely.
 type script struct {
 	t      reporter
+	topics []string
 	logs   map[string][]record.Batch // by topic, with one partition each
 	object []byte
 	now    event.Time
@@ -59,7 +61,7 @@ const (
 var scriptTopics = []string{metadata.OffsetsTopic, metadata.TransactionsTopic, input, output}
 
 func newScript(t reporter) *script {
-	return &script{t: t, logs: map[string][]record.Batch{}, after: map[string]func(){}}
+	return &script{t: t, topics: scriptTopics, logs: map[string][]record.Batch{}, after: map[string]func(){}}
 }
 
 func (s *script) end(topic string) int64 {
@@ -108,7 +110,7 @@ func (s *script) serve(request event.Body) event.Body {
 	switch req := request.(type) {
 	case *event.Metadata:
 		reply := &event.MetadataReply{ClusterID: "c", Brokers: []event.Broker{{}}}
-		for i, name := range scriptTopics {
+		for i, name := range s.topics {
 			reply.Topics = append(reply.Topics, event.MetadataTopicReply{
 				Name: name, ID: event.UUID{byte(i + 1)},
 				Partitions: []event.MetadataPartition{{Leader: event.Leader{Epoch: s.epoch}}},
@@ -268,6 +270,18 @@ func repeatsACutAfterALeaderChange(t reporter) {
 		s.write(input, -1, 10, nil, []byte("x"))
 	}
 	s.want(s.backUp(&Snapshot{}), "[0] [] -1")
+}
+
+// The ends of a topic that has lost its name may be those of another topic, which had that name for a moment.
+func repeatsACutAfterADeletion(t reporter) {
+	others := slices.Clip(scriptTopics[:len(scriptTopics)-1])
+	for _, remaining := range [][]string{others, append(others, "c-undeleted")} {
+		s := newScript(t)
+		s.after["4 "+output] = func() { s.topics = remaining }
+		if s.backUp(&Snapshot{}).Topic(output) != nil {
+			t.Errorf("the backup has topic %s, but the cluster has only %q", output, remaining)
+		}
+	}
 }
 
 func TestCopier_GivesUp(t *testing.T) {
