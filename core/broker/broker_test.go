@@ -81,6 +81,8 @@ func (w *world) step(ev event.Event) {
 		w.stepWorker(WorkerOf(ev.IO.Machine()), ev)
 	case event.KindMessage:
 		w.stepWorker(WorkerOf(ev.To), ev)
+	case event.KindResponse:
+		w.stepWorker(WorkerOf(ev.RequestID.Sender()), ev)
 	default:
 		w.stepWorker(int(ev.RequestID.Conn)%n, ev)
 	}

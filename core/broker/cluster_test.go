@@ -154,8 +154,9 @@ func (c *cluster) setClock(now event.Time) {
 	}
 }
 
-// peerConn returns the connection on which other brokers receive broker n's requests.
-func peerConn(n event.NodeID) event.ConnID { return 1000 + event.ConnID(n) }
+// peerConn returns the connection on which other brokers receive broker n's requests. Of two workers, the first
+// serves it.
+func peerConn(n event.NodeID) event.ConnID { return 1000 + 2*event.ConnID(n) }
 
 func (c *cluster) deliver(l packet) {
 	w := c.at(l.to)

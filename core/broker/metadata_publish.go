@@ -138,7 +138,7 @@ func (mm *metadataManager) releaseResponses(out *event.Buf) bool {
 
 // sendAssignments sends each shard its changed and removed partitions. A full assignment goes to every shard, even if
 // empty; a delta goes only to affected shards. A delta also includes partitions that were just reassigned away from
-// this broker, and removes those that moved from their former shard.
+// this broker. Both remove a replica that has moved from its former shard, and defer its assignment to the new one.
 func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.TP, out *event.Buf) {
 	previous := mm.publisher.image
 	mm.publisher.stage, mm.publisher.image = toShards, mm.image
@@ -164,7 +164,7 @@ func (mm *metadataManager) sendAssignments(full bool, changed, removed []event.T
 			}
 			a.Throttled = mm.image.Throttled(t, p, mm.node)
 			s := mm.shardIn(mm.image, tp)
-			if !full && hasReplica(previous, tp, mm.node) {
+			if previous != nil && hasReplica(previous, tp, mm.node) {
 				switch was := mm.shardIn(previous, tp); {
 				case !slices.Contains(a.Replicas, mm.node):
 					s = was
