@@ -44,7 +44,11 @@ var healingFaults = []string{HealLost, HealLostPair, HealLostTarget, HealFailove
 // drawHealingTopology gives self-healing to some replicated runs, and a spare broker to most of those.
 func (p *Profile) drawHealingTopology(seed uint64) {
 	s := NewRand(seed, StreamProfile, 86).Seq()
-	if p.Name != Healing && (!p.Replicated || p.Nodes < 3 || !s.OneIn(8)) {
+	oneIn := 8
+	if p.Name == Combined {
+		oneIn = 3
+	}
+	if p.Name != Healing && (!p.Replicated || p.Nodes < 3 || !s.OneIn(oneIn)) {
 		return
 	}
 	p.Healing, p.Cluster, p.Replicated = true, true, true

@@ -42,7 +42,7 @@ func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
 	p.drawTopology(s)
-	if name == Mirror || name == Unclean && !p.Replicated {
+	if name == Mirror || (name == Unclean || name == Combined) && (!p.Replicated || p.Nodes < 3) {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
 	// A single broker gets more appends and disk faults, and runs faster.
@@ -61,20 +61,33 @@ func drawMixed(seed uint64, name string) Profile {
 		p.LogDirs = s.OneIn(7)
 		p.Upgrade = s.OneIn(9)
 	}
+	if name == Combined {
+		p.addFeatures(s)
+	}
 	p.LargeJournal = p.Cluster && !s.OneIn(4)
 	// Only the files of stopped brokers show whether compaction has kept every latest value.
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
 	p.drawFamilies(s)
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
-	p.Retained = name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
-	p.Trash = name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
+	p.Retained = p.Retained || name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
+	p.Trash = p.Trash || name == Trash || NewRand(seed, StreamProfile, 80).Seq().OneIn(3)
 	return p
 }
 
-// drawsAllFeatures reports whether p is Mixed, or differs from it only in its topologies and faults.
+// addFeatures gives features a second chance, so that the rare ones meet in most runs.
+func (p *Profile) addFeatures(s *Seq) {
+	for _, enabled := range []*bool{
+		&p.Transactions, &p.Share, &p.Compacted, &p.Tiered, &p.Policies, &p.LogDirs, &p.Trash, &p.Retained,
+	} {
+		*enabled = *enabled || s.OneIn(2)
+	}
+	p.Upgrade = p.Upgrade || s.OneIn(5)
+}
+
+// drawsAllFeatures reports whether p is Mixed, or differs from it only in its chances.
 func (p *Profile) drawsAllFeatures() bool {
-	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == Combined
 }
 
 func (p *Profile) drawTopology(s *Seq) {
