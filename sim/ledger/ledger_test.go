@@ -118,3 +118,17 @@ func TestReplica_EmptyLogIgnoresStaleRemoteEpoch(t *testing.T) {
 		t.Errorf("got path %v, want %v", got, committed)
 	}
 }
+
+func TestReplica_EmptyLogInsideBatchStaysOnItsBranch(t *testing.T) {
+	l := New(3, nil, allowBranches(true))
+	p := l.Declare(event.TP{}, "t")
+	lead(l, p, 0, 0, grow(nil, 8))
+	before, wide := grow(nil, 5), &Batch{Base: 5, Next: 11}
+	before.extend(wide)
+	lead(l, p, 1, 1, wide.Path)
+	r := &p.Replicas[2]
+	r.Epoch, r.Start, r.End = 1, 6, 6
+	if path, _ := r.findPath(&Progress{}); len(path) != len(before) || !wide.Path.HasPrefix(path) {
+		t.Errorf("the follower's path ends at offset %d, want its leader's batches below offset 5", path.End())
+	}
+}

@@ -161,9 +161,10 @@ func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
 	if uploaded := p.Batch(r.Tier.LastEpoch, r.End); uploaded != nil && hasRemote && r.End == r.Tier.End {
 		return uploaded.Path, true
 	}
-	followed := p.BranchAt(r.Epoch).Committed.Below(r.End) // Its leader may have been deposed since.
-	if followed.End() == r.End {
-		return followed, true
+	committed := p.BranchAt(r.Epoch).Committed // Its leader may have been deposed since.
+	followed := committed.Below(r.End)
+	if r.End <= committed.End() {
+		return followed, true // The log may start inside a batch, where one of another branch ends.
 	}
 	for _, b := range slices.Backward(p.Branches) {
 		if path := b.Committed.Below(r.End); path.End() == r.End {
