@@ -38,14 +38,32 @@ func (n *node) replaceDisk() {
 }
 
 // waiveOnlyCopy waives a log that is damaged on the bad disk while no other replica is in sync, which a
-// min.insync.replicas of 1 allows. The internal topics have that.
+// min.insync.replicas of 1 allows. The internal topics start with that. Raising it copies nothing, so the log
+// remains the only copy until another replica is in sync.
 func (n *node) waiveOnlyCopy(held *shard.ReplicaView) {
+	if !n.w.plan.Header.HasBadDisk(n.id) {
+		return
+	}
 	a := held.Replica.Assignment()
-	alone := a.Limits.MinInsyncReplicas <= 1 && slices.Equal(a.ISR, []event.NodeID{event.NodeID(n.id)})
-	if len(held.Damage) > 0 && alone && n.badDiskDamaged() && !n.w.isDamaged(held.TP) {
+	only := n.damages.observeISR(held.TP, slices.Equal(a.ISR, []event.NodeID{event.NodeID(n.id)}), &a.Limits)
+	if len(held.Damage) > 0 && only && n.badDiskDamaged() && !n.w.isDamaged(held.TP) {
 		n.w.hit("world/only-copy-damaged")
 		n.w.waive(waiver.Damaged, n.scope(waiver.Damage).In(held.TP))
 	}
+}
+
+// observeISR records whether the node is alone in the ISR of tp, and reports whether it may have the only copy of a
+// committed record.
+func (d *fileDamage) observeISR(tp event.TP, alone bool, limits *event.TopicLimits) bool {
+	i := slices.Index(d.onlyCopies, tp)
+	only := alone && (i >= 0 || limits.MinInsyncReplicas <= 1)
+	switch {
+	case only && i < 0:
+		d.onlyCopies = append(d.onlyCopies, tp)
+	case !only && i >= 0:
+		d.onlyCopies = slices.Delete(d.onlyCopies, i, i+1)
+	}
+	return only
 }
 
 // awaitingScrub reports whether the bad disk may still hold undetected damage. The scrubber gets time for two full

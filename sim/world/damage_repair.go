@@ -18,6 +18,7 @@ type fileDamage struct {
 	waivers    []*waiver.Waiver
 	repairable []repairableDamage // the damage whose waivers may end sooner
 	haltsEver  bool               // some other damage may make the broker halt
+	onlyCopies []event.TP         // the logs on a bad disk that may have committed records which no other replica has
 }
 
 // repairableDamage is damage to records or journal frames, and the waivers that end with it.

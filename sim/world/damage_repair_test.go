@@ -80,3 +80,23 @@ func TestWriteError_WaiverEndsWithRecovery(t *testing.T) {
 		t.Errorf("got waiver states %v and %s, want %v and a passing run", waived, r.Line(), want)
 	}
 }
+
+func TestDamage_OnlyCopyLastsUntilAnotherReplicaIsInSync(t *testing.T) {
+	var d fileDamage
+	one, two := &event.TopicLimits{MinInsyncReplicas: 1}, &event.TopicLimits{MinInsyncReplicas: 2}
+	for _, step := range []struct {
+		name        string
+		limits      *event.TopicLimits
+		alone, want bool
+	}{
+		{"the leader cannot commit alone", two, true, false},
+		{"the leader can commit alone", one, true, true},
+		{"the minimum is raised", two, true, true},
+		{"a follower joins", two, false, false},
+		{"the follower leaves", two, true, false},
+	} {
+		if got := d.observeISR(event.TP{}, step.alone, step.limits); got != step.want {
+			t.Errorf("%s: the log is the only copy: %t, want %t", step.name, got, step.want)
+		}
+	}
+}
