@@ -169,7 +169,11 @@ func (r *Recorder) describeGroupRecord(kind int16, s stateRecord) Entry {
 	e := Entry{Key: groupPrefix + s.id}
 	switch kind {
 	case keyOffset:
-		e.about = []string{partitionName(readString(s.key), s.key.Int32())}
+		topic := readString(s.key)
+		if topic == "" {
+			return Entry{} // The coordinator only confirms that it still leads.
+		}
+		e.about = []string{partitionName(topic, s.key.Int32())}
 		offset := v.Int64()
 		subject, text = "the offset of "+e.about[0], fmt.Sprint(offset)
 		if !s.deleted {

@@ -48,6 +48,7 @@ func (f *focus) prioritize(entries []Entry) (essential int) {
 		}
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return distance[a] - distance[b] })
+	demoteRetries(entries, order, rank)
 	context, faults := contextEntries, nearestFaults
 	for _, i := range order {
 		if rank[i] == rankFault {
@@ -72,6 +73,28 @@ func (f *focus) prioritize(entries []Entry) (essential int) {
 		entries[i].Priority = priority
 	}
 	return essential
+}
+
+// nearestRetries is the number of identical requests or responses that keep their rank.
+const nearestRetries = 2
+
+// demoteRetries lowers the rank of identical requests and responses, except for the first ones in order. Clients
+// retry throughout an outage, which would otherwise displace its cause.
+func demoteRetries(entries []Entry, order, rank []int) {
+	type message struct {
+		broker          int
+		partition, text string
+	}
+	seen := map[message]int{} // never iterated
+	for _, i := range order {
+		if e := &entries[i]; e.Kind == KindClient && !e.Involved {
+			m := message{e.Broker, e.Partition, e.Text}
+			seen[m]++
+			if seen[m] > nearestRetries {
+				rank[i] = rankBackground
+			}
+		}
+	}
 }
 
 // anchors returns, in ascending order, the indexes of the entries at which the reader should look first.

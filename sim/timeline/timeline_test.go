@@ -100,6 +100,18 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	}
 }
 
+func TestFocus_RetriesDoNotDisplaceTheCause(t *testing.T) {
+	retry := Entry{Text: "retry", Kind: KindClient, Partition: "t-0", Key: groupPrefix + "g"}
+	r := Recorder{entries: []Entry{{Text: "cause", Kind: KindChange, Partition: "t-0"}}}
+	r.entries = append(r.entries, slices.Repeat([]Entry{retry}, 99)...)
+	result := &world.Result{Verdict: world.VerdictFail, Checker: property.ReplicaConvergence, Text: "t-0 has no leader"}
+	r.newFocus(result, []string{"t-0"}, "").prioritize(r.entries)
+	line := Timeline{Entries: r.entries}
+	if text := line.Text(10); !strings.Contains(text, "cause") || !strings.Contains(text, "retry") {
+		t.Errorf("want the cause and a retry in:\n%s", text)
+	}
+}
+
 // The summary for a verdict about a record has that record's history, and little else. The runs pass, so the test makes
 // up a verdict about the first record that matches.
 func TestSummary_FollowsTheNamedRecord(t *testing.T) {
