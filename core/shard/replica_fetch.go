@@ -18,10 +18,15 @@ func (s *Shard) serveFollowers(out *event.Buf) {
 	}
 	clear(s.updated)
 	s.updated = s.updated[:0]
-	s.throttles.release(s.now, s.followerSessions)
+
+	// The leader throttle decides once for all sessions of a turn, or the first would starve the others.
+	sendThrottled := s.throttles.maySend(s.now)
+	if sendThrottled {
+		requeueThrottled(s.followerSessions)
+	}
 	for _, f := range s.followerSessions {
 		if f.request != nil && (f.urgent || s.now >= f.deadline) {
-			s.serveSession(f, out)
+			s.serveSession(f, sendThrottled, out)
 		}
 	}
 }
@@ -49,7 +54,8 @@ type pendingReplicaFetch struct {
 
 // serveSession responds to the waiting request of f, up to its MaxBytes. Records are sent before they are durable on
 // the leader, so that both disks flush in parallel. Partitions that have waited longest go first, so none starves.
-func (s *Shard) serveSession(f *session, out *event.Buf) {
+// Partitions under the leader throttle keep waiting unless sendThrottled is set.
+func (s *Shard) serveSession(f *session, sendThrottled bool, out *event.Buf) {
 	expected := min(len(f.updated), 256) // a long queue may not fit in MaxBytes
 	x := &pendingReplicaFetch{
 		from: f.from, requestID: f.requestID, remaining: 1,
@@ -59,7 +65,7 @@ func (s *Shard) serveSession(f *session, out *event.Buf) {
 	left := int64(f.request.MaxBytes)
 	f.readyBytes = 0
 	x.follower = followerShard{f.node, f.shard}
-	n, allowance := 0, s.throttles.allowance(s.now, left)
+	n, allowance := 0, s.throttles.allowance(sendThrottled, left)
 	for ; n < len(f.updated) && left > 0; n++ {
 		switch p := f.updated[n]; {
 		case !s.throttles.limitsSending(p, f.node):

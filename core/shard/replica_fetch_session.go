@@ -85,7 +85,7 @@ func (s *Shard) resolveSession(m *event.ReplicaFetch, out *event.Buf) (f *sessio
 		return nil
 	}
 	if f != nil && f.request != nil {
-		s.serveSession(f, out)
+		s.serveSession(f, s.throttles.maySend(s.now), out)
 	}
 	if !begins {
 		return f

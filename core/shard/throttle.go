@@ -12,9 +12,6 @@ import (
 type throttles struct {
 	leader, follower pacer // for the replicas that their topics list
 	catchUp          pacer // for all catch-up fetchers; see Config.CatchUpRate
-	// releasedAt is the last turn that found the leader throttle open. All sessions may send in that turn, or the first
-	// would starve the others.
-	releasedAt event.Time
 	// fetchWindow applies under the follower throttle, and sendWindow under the leader throttle.
 	fetchWindow, sendWindow window
 	// lastSent has at most one entry for each shard of another broker. It outlives sessions, because the size of a
@@ -155,9 +152,12 @@ func (t *throttles) limitsSending(p *partition, follower event.NodeID) bool {
 	return p.throttled && t.leader.rate > 0 && !slices.Contains(p.replica.Assignment().ISR, follower)
 }
 
+// maySend reports whether the pause of the leader throttle has ended.
+func (t *throttles) maySend(now event.Time) bool { return now >= t.leader.until }
+
 // allowance returns how many of a response's size bytes may be throttled records.
-func (t *throttles) allowance(now event.Time, size int64) int64 {
-	if now < t.leader.until && now != t.releasedAt {
+func (t *throttles) allowance(maySend bool, size int64) int64 {
+	if !maySend {
 		return 0
 	}
 	return t.leader.portion(t.sendWindow.limit(size))
@@ -212,15 +212,6 @@ func (t *throttles) releaseAt(f *session) event.Time {
 		return event.Never
 	}
 	return t.leader.until
-}
-
-// release returns the throttled partitions to their sessions once the pause has ended.
-func (t *throttles) release(now event.Time, sessions []*session) {
-	if now < t.leader.until {
-		return
-	}
-	t.releasedAt = now
-	requeueThrottled(sessions)
 }
 
 // requeueThrottled makes the sessions consider their throttled partitions again, ahead of the others.

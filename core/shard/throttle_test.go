@@ -36,7 +36,7 @@ func TestThrottles_AllowanceFollowsTheFollower(t *testing.T) {
 	follower := followerShard{node: 2}
 	copyRounds := func(capacity int64) (sent, appended int64) { // each offset stands for one byte
 		for range 100 {
-			n := th.allowance(0, size)
+			n := th.allowance(true, size)
 			b := record.NewBuilder()
 			b.BaseOffset = appended + n - 1
 			b.Add(0, nil, nil)
@@ -51,7 +51,39 @@ func TestThrottles_AllowanceFollowsTheFollower(t *testing.T) {
 		t.Errorf("sent %d bytes for the follower to append %d", sent, appended)
 	}
 	copyRounds(size)
-	if got := th.allowance(0, size); got != size {
+	if got := th.allowance(true, size); got != size {
 		t.Errorf("the allowance is %d once the follower keeps up, want %d", got, size)
+	}
+}
+
+// Many turns can have the same time if the clock is coarse or stops. Each must respect the pause of those before it.
+func TestThrottles_LeaderPausesWhileTheClockStandsStill(t *testing.T) {
+	c := newIdleCluster(t, 1)
+	c.latency = 0
+	c.run(event.Millisecond)
+	leader := c.node(1)
+	state := c.topics[0]
+	state.isr = []event.NodeID{1}
+	state.partitionEpoch++
+	a := c.assignment(state)
+	a.Throttled = true
+	c.step(leader, event.Event{Kind: event.KindMessage, From: event.MetadataManager, Body: &event.ShardAssign{
+		BrokerEpoch: leader.broker, Cluster: "test", Assign: []event.Assignment{a},
+		Throttle: event.ThrottleRates{Leader: 1000},
+	}})
+	for seq := range uint64(5) {
+		leader.produce(1, seq, 1, batch(1, 950, -1, 0), 1)
+	}
+	leader.drainIO()
+	c.collect(leader)
+
+	follower, _ := c.node(2).s.Replica(partitionOf(1))
+	c.run(0)
+	if got := follower.Log.End(); got != 1 {
+		t.Fatalf("the follower has %d batches before the clock advances, want 1", got)
+	}
+	c.run(event.Second)
+	if got := follower.Log.End(); got != 2 {
+		t.Errorf("the follower has %d batches after one second, want 2", got)
 	}
 }
