@@ -52,7 +52,9 @@ func (*rig) Prepare(*event.Buf) bool     { return true }
 func (*rig) Trim(int64, *event.Buf) bool { return true }
 func (*rig) OnRemoteData()               {}
 
-func (r *rig) Local() Local { return Local{Log: r.log, Committed: r.log.End(), Stable: r.log.End()} }
+func (r *rig) Local() Local {
+	return Local{Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End()}
+}
 
 func (r *rig) Read(from, _, _ int64, then func([][]byte, producer.Aborted), _ *event.Buf) {
 	then([][]byte{r.batches[from]}, nil)
@@ -66,7 +68,9 @@ func (r *rig) produce() {
 
 func (r *rig) append(b record.Batch) {
 	b.Stamp(r.log.End(), r.a.LeaderEpoch)
-	r.batches = append(r.batches, b)
+	for range b.NextOffset() - b.BaseOffset() {
+		r.batches = append(r.batches, b)
+	}
 	r.log.Append(b)
 }
 

@@ -285,7 +285,9 @@ func (p *Partition) Find(l *Lookup) (batches [][]byte, availability Availability
 // raise narrows a search for the largest timestamp, given the largest one among the offsets [from, to). If all of them
 // lie between l.next and end, the result is at least that large, so blocks with smaller ones need not be loaded.
 func (l *Lookup) raise(from, to, end, timestamp int64) {
-	if l.Timestamp == event.TimestampMax && from >= l.next && to <= end {
+	// An upload begins at the log start offset but copies whole batches, so the timestamp of a range that begins there
+	// may belong to a deleted record.
+	if l.Timestamp == event.TimestampMax && from > l.start && from >= l.next && to <= end {
 		l.want = max(l.want, timestamp)
 	}
 }

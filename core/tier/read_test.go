@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,5 +68,39 @@ func TestRead_ReturnsTheEmptyBatchThatEndsTheLog(t *testing.T) {
 	r.produce()
 	if batches := readFiller(); len(batches) != 0 {
 		t.Errorf("got %d batches although a record follows the filler, expected none", len(batches))
+	}
+}
+
+// The first uploaded batch can hold deleted records. Their timestamps must not hide the largest one that remains.
+func TestFind_IgnoresTimestampsDeletedBeforeTheUpload(t *testing.T) {
+	r := newRig(t)
+	for _, timestamps := range [][]int64{{30, 10}, {20}} {
+		w := record.NewBuilder()
+		for _, timestamp := range timestamps {
+			w.Add(timestamp, nil, nil)
+		}
+		r.append(w.Build())
+	}
+	r.log.Flush(3)
+	r.a.Tier.State.Start = 1
+	r.a.Tier.State.End = 1
+	r.p.Assign(&r.a)
+	r.log.AdvanceStart(1)
+	r.run(3 * event.Second)
+	r.wantEnd(3)
+	r.log.AdvanceStart(3)
+
+	lookup := &Lookup{Timestamp: event.TimestampMax}
+	batches, availability := r.p.Find(lookup)
+	for i := 0; i < 10 && availability == Loading; i++ {
+		r.run(rigStep)
+		batches, availability = r.p.Find(lookup)
+	}
+	var got []int64
+	for b := range record.Batches(batches) {
+		got = append(got, b.BaseOffset())
+	}
+	if want := []int64{0, 2}; !slices.Equal(got, want) {
+		t.Errorf("found the batches at %d with availability %d, expected those at %d", got, availability, want)
 	}
 }
