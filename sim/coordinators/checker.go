@@ -45,7 +45,7 @@ type process struct {
 	txns     map[event.TP]*txnPartition
 	managers map[uint8]*shareManager // by worker
 	shadows  map[event.TP]*shadow
-	feeds    map[callKey]shadowFeed
+	feeds    map[callKey]*shadow // by the read that has no response yet
 }
 
 // callKey identifies a CoordinatorCall.
@@ -75,7 +75,7 @@ func (c *checker) onBoot(_ *world.World, node int) {
 	c.nodes[node] = &process{
 		ticked: map[uint8]event.Time{}, awaited: map[callKey]func(event.Body){},
 		groups: map[event.TP]*groupPartition{}, txns: map[event.TP]*txnPartition{},
-		managers: map[uint8]*shareManager{}, shadows: map[event.TP]*shadow{}, feeds: map[callKey]shadowFeed{},
+		managers: map[uint8]*shareManager{}, shadows: map[event.TP]*shadow{}, feeds: map[callKey]*shadow{},
 	}
 }
 
@@ -102,12 +102,14 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		c.feedShadows(groups, ev, effects)
 		for p := range groups.Loaded() {
 			c.groupsStepped(p, ev)
+			replayWrites(c, p, effects, c.groupLogs[p.TP()])
 		}
 	case event.RoleTransactions:
 		c.checkCallsHeld(ev.To, txns)
 		c.feedShadows(txns, ev, effects)
 		for p := range txns.Loaded() {
 			c.txnsStepped(p, ev)
+			replayWrites(c, p, effects, c.txnLogs[p.TP()])
 			c.checkMarkersSent(p, effects)
 		}
 	default:

@@ -182,7 +182,7 @@ func (s *groupStep) checkChanges() {
 	}
 	if changed || len(s.stored.before.Offsets) != len(s.stored.after.Offsets) { // The views omit displaced offsets.
 		s.groupLogs[s.partition.runtime.TP()].add(s.partition.runtime, s.id, *s.stored.after)
-		s.noteChange(s.partition.runtime, s.id)
+		s.noteChange(s.partition.runtime, s.id, s.partition.written)
 	}
 	s.checkOffsetOrder()
 	s.checkOverdue()

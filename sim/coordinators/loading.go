@@ -43,6 +43,18 @@ func (s *storedViews[V]) add(p *coordinator.Partition, key string, view V) {
 	s.versions[key] = append(list, version[V]{view, p.Progress().Written})
 }
 
+// addIntermediate records a state that a key had during a step whose result has been added. It remains possible until
+// all records of the step are committed.
+func (s *storedViews[V]) addIntermediate(p *coordinator.Partition, step change, view V) {
+	if p != s.writer {
+		s.add(p, step.key, view)
+		return
+	}
+	list := s.versions[step.key]
+	result := slices.IndexFunc(list, func(v version[V]) bool { return v.written == step.after })
+	s.versions[step.key] = slices.Insert(list, result, version[V]{view, step.after})
+}
+
 // advance notes how many records p has committed.
 func (s *storedViews[V]) advance(p *coordinator.Partition) {
 	if committed := p.Progress().Committed; p == s.writer && committed > s.committed {

@@ -7,33 +7,35 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 )
 
 // A failover seldom follows the step that fails to store a change. Each coordinator therefore has a shadow, which
-// replays the batches that it has loaded or committed. Whenever nothing is uncommitted, the two must agree.
+// replays the batches that it has loaded or sent. Whenever nothing is uncommitted, the two must agree.
 
 // shadow is the replayed state of one partition.
 type shadow struct {
 	*coordinator.Shadow
 	changed []string // the keys that have changed in the coordinator since the last comparison
+	sent    int64    // records of the coordinator that have been replayed
+	unsent  []change // the changes whose last record has not been replayed
 }
 
-// shadowFeed is a read or a write of a coordinator that has no response yet.
-type shadowFeed struct {
-	shadow  *shadow
-	written []event.ShardProduceItem
+// change is a step that has changed a key, with the coordinator's count of written records before and after it.
+type change struct {
+	key           string
+	before, after int64
 }
 
-// feedShadows passes the batches that the step has loaded, or learned to be committed, to their shadow.
+// feedShadows passes the batches that the step has loaded to their shadow.
 func (c *checker) feedShadows(runtime *coordinator.Runtime, ev *event.Event, effects []event.Effect) {
 	p := c.process
-	switch ev.Body.(type) {
-	case *event.ShardData, *event.ShardProduced:
+	if data, ok := ev.Body.(*event.ShardData); ok {
 		key := callKey{to: ev.To, id: ev.RequestID}
-		p.feeds[key].complete(ev.Body)
+		p.feeds[key].Replay(data.Results[0].Records...)
 		delete(p.feeds, key)
 	}
 	for i := range effects {
@@ -46,32 +48,53 @@ func (c *checker) feedShadows(runtime *coordinator.Runtime, ev *event.Event, eff
 			if item.Offset == 0 { // The coordinator may have started its load again.
 				p.shadows[item.TP] = &shadow{Shadow: runtime.NewShadow()}
 			}
-			p.feeds[key] = shadowFeed{shadow: p.shadows[item.TP]}
-		case *event.ShardProduce:
-			p.feeds[key] = shadowFeed{p.shadows[body.Items[0].TP], slices.Clone(body.Items)}
+			p.feeds[key] = p.shadows[item.TP]
 		}
 	}
 }
 
-func (f shadowFeed) complete(response event.Body) {
-	switch r := response.(type) {
-	case *event.ShardData:
-		f.shadow.Replay(r.Results[0].Records...)
-	case *event.ShardProduced:
-		failed := func(p event.ProducePartitionReply) bool { return p.Code != event.CodeNone }
-		if slices.ContainsFunc(r.Results, failed) {
-			return // The coordinator sends all of the batches again.
+// replayWrites passes the batches that p sends for the first time to its shadow. A batch can end among the records of
+// one step, as between two timers of a tick. A successor may then load a state that p had only during that step, so
+// replayWrites adds the shadow's state to stored.
+func replayWrites[V any](c *checker, p *coordinator.Partition, effects []event.Effect, stored *storedViews[V]) {
+	s := c.process.shadows[p.TP()]
+	for i := range effects {
+		write, ok := effects[i].Body.(*event.ShardProduce)
+		if !ok || write.Items[0].TP != p.TP() {
+			continue
 		}
-		for i := range f.written {
-			f.shadow.Replay(f.written[i].Batch)
+		end := p.Progress().Committed
+		for j := range write.Items {
+			batch := record.Batch(write.Items[j].Batch)
+			end += int64(batch.Count())
+			if end <= s.sent {
+				continue // The coordinator is repeating a write that failed.
+			}
+			s.Replay(batch)
+			s.sent = end
+			s.unsent = slices.DeleteFunc(s.unsent, func(step change) bool { return step.after <= end })
+			for _, step := range s.unsent {
+				if step.before < end {
+					stored.addIntermediate(p, step, s.State().(viewer[V]).View(step.key))
+				}
+			}
 		}
 	}
 }
 
-// noteChange marks a key of p for the next comparison.
-func (c *checker) noteChange(p *coordinator.Partition, key string) {
-	if s := c.process.shadows[p.TP()]; !slices.Contains(s.changed, key) {
+// viewer is a coordinator's state machine, whose keys have views of type V.
+type viewer[V any] interface {
+	View(key string) V
+}
+
+// noteChange marks a key of p for the next comparison. before is the number of records written before the step.
+func (c *checker) noteChange(p *coordinator.Partition, key string, before int64) {
+	s := c.process.shadows[p.TP()]
+	if !slices.Contains(s.changed, key) {
 		s.changed = append(s.changed, key)
+	}
+	if after := p.Progress().Written; after > before {
+		s.unsent = append(s.unsent, change{key, before, after})
 	}
 }
 

@@ -146,7 +146,7 @@ func (c *checker) checkTxn(
 	}
 	if changed {
 		t.view = after
-		c.noteChange(tp.runtime, id)
+		c.noteChange(tp.runtime, id, tp.written)
 		c.txnLogs[tp.runtime.TP()].add(tp.runtime, id, after)
 	}
 }
