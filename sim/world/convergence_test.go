@@ -119,6 +119,28 @@ func TestMayLose_CorruptionCountsOnlyAfterWipe(t *testing.T) {
 	}
 }
 
+// A topic that has had an unclean election gets no other in the trash, where only lost disks may take its leader.
+func TestPartitionLag_NoUncleanElectionInTrash(t *testing.T) {
+	live := &metadata.Topic{Name: "a", ID: event.UUID{1}}
+	deleted := &metadata.Topic{Name: metadata.TrashName(live.Name, live.ID), ID: live.ID, DeletedMs: 1}
+	p := &metadata.Partition{Replicas: []event.NodeID{0, 1, 2}, Leader: metadata.NoLeader}
+	w := &World{plan: &fault.Plan{Header: fault.Header{Topics: []fault.Topic{{Name: "a", Replicas: 3, MinInsync: 2}}}}}
+	w.uncleanElected = map[event.TP]bool{live.TP(0): true}
+	for _, tc := range []struct {
+		topic *metadata.Topic
+		wiped int
+		want  string
+	}{{live, 2, "has no leader after an unclean election"}, {deleted, 2, ""}, {deleted, 1, "has no leader"}} {
+		w.nodes = nil
+		for i := range p.Replicas {
+			w.nodes = append(w.nodes, &node{wiped: i < tc.wiped})
+		}
+		if got := w.describePartitionLag(tc.topic, p).String(); got != tc.want {
+			t.Errorf("%s with %d wiped disks: got %q, want %q", tc.topic.Name, tc.wiped, got, tc.want)
+		}
+	}
+}
+
 // A multi-partition response can acknowledge a batch whose topic was deleted while the response waited.
 func TestIsDurable_AfterTopicDeletion(t *testing.T) {
 	for do, want := range map[string]bool{"delete-topic": true, "produce": false} {

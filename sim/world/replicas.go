@@ -114,7 +114,8 @@ func (w *World) describeReplicaLag() lag {
 
 func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) lag {
 	tp := event.TP{Topic: t.ID, Partition: p.Number}
-	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] {
+	// Neither the controller nor the operator elects an unclean leader for a topic in the trash.
+	if p.Leader == metadata.NoLeader && w.uncleanElected[tp] && !t.IsDeleted() {
 		return lagf("has no leader after an unclean election")
 	}
 	if len(p.Replicas) == 1 {
@@ -186,7 +187,7 @@ func (w *World) mayLose(t *metadata.Topic, p *metadata.Partition) bool {
 		writeError := waiver.Of(waiver.Writes).On(event.NodeID(node))
 		return w.nodes[node].wiped || anyWiped && (w.wasCorrupted(node, tp) || w.waivers.Covers(writeError))
 	}
-	return w.plan.MayLose(t.Name, p.Replicas, gone) || w.isDamaged(tp)
+	return w.plan.MayLose(t.ClientName(), p.Replicas, gone) || w.isDamaged(tp)
 }
 
 // partitionLost reports whether tp has no leader because its replicas lost their data.
