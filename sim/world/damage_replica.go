@@ -20,6 +20,8 @@ type corruption struct {
 	affected offsetRange
 }
 
+func (d *corruption) block() damagedBlock { return damagedBlock{d.at, d.digest} }
+
 // offsetRange is the half-open range of offsets [from, to).
 type offsetRange struct{ from, to int64 }
 
@@ -146,6 +148,38 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})
 }
 
+// waiveMovedCopies waives the corrupt records whose last intact copy the operator has deleted between two images, by
+// moving its replica to another disk. The controller cannot know of corruption that no broker has detected.
+func (w *World) waiveMovedCopies(before, after *metadata.Image) {
+	for _, n := range w.nodes {
+		for _, d := range n.corruptions {
+			_, old := before.StoredPartition(d.tp)
+			_, p := after.StoredPartition(d.tp)
+			if old == nil || p == nil || !movesReplica(old, p) {
+				continue
+			}
+			intact := func(id event.NodeID) bool { return !w.nodes[id].hasCorruptionIn(d.tp, d.affected) }
+			inSync := slices.Contains(p.ISR, event.NodeID(n.id))
+			if !inSync || !n.stillHolds(d.block()) || slices.ContainsFunc(p.ISR, intact) {
+				continue
+			}
+			lost := w.waive(waiver.Damaged, n.scope(waiver.Damage).In(d.tp).Offsets(d.affected.from, waiver.Unbounded))
+			n.damages.repairable = append(n.damages.repairable, repairableDamage{
+				tp: d.tp, blocks: []damagedBlock{d.block()}, ofCluster: true, waivers: []*waiver.Waiver{lost},
+			})
+		}
+	}
+}
+
+// movesReplica reports whether p assigns a replica of old to another shard of the same broker.
+func movesReplica(old, p *metadata.Partition) bool {
+	return slices.ContainsFunc(old.Replicas, func(id event.NodeID) bool {
+		from, wasAssigned := old.AssignedShard(id)
+		to, assigned := p.AssignedShard(id)
+		return assigned && (!wasAssigned || from != to)
+	})
+}
+
 // scanSegment returns the total size of a segment's batches, and whether a batch ending after offset start is
 // corrupt.
 func (n *node) scanSegment(f event.File, start int64) (size int64, bad bool) {
@@ -169,6 +203,13 @@ func (n *node) stillCorrupt(d *corruption) bool {
 // hasCorruption reports whether n still has a corrupt block of tp.
 func (n *node) hasCorruption(tp event.TP) bool {
 	return slices.ContainsFunc(n.corruptions, func(d corruption) bool { return d.tp == tp && n.stillCorrupt(&d) })
+}
+
+// hasCorruptionIn reports whether n still has a corrupt block that affects some of the given offsets of tp.
+func (n *node) hasCorruptionIn(tp event.TP, offsets offsetRange) bool {
+	return slices.ContainsFunc(n.corruptions, func(d corruption) bool {
+		return d.tp == tp && d.affected.overlaps(offsets) && n.stillHolds(d.block())
+	})
 }
 
 // unrepairedSegment returns the path of a live segment whose corruption is repairable but not yet repaired, or "".

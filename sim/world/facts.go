@@ -47,7 +47,10 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		}
 	case event.RoleMetadata:
 		r.node.waiveLostMetadata()
-		if w.ledger.ObserveImage(r.node.broker.Image()) {
+		before := w.ledger.Image()
+		advanced := w.ledger.ObserveImage(r.node.broker.Image())
+		if advanced {
+			w.waiveMovedCopies(before, w.ledger.Image())
 			w.allowRequestedElections(w.ledger.Image())
 		}
 	}

@@ -1,0 +1,66 @@
+package world
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+// Broker 0 leaves the ISR while broker 1 has corruption at offsets [5, 10).
+func TestMove_WaivesOnlyLastIntactCopy(t *testing.T) {
+	tp, replicas := event.TP{Topic: event.UUID{2}}, []event.NodeID{0, 1, 2}
+	image := func(isr []event.NodeID, shard uint8) *metadata.Image {
+		return controller.Draft(metadata.New(event.UUID{1}), []metadata.Record{
+			&metadata.TopicRecord{Name: "t", ID: tp.Topic},
+			&metadata.PartitionRecord{
+				Topic: tp.Topic, Replicas: replicas, ISR: isr, Leader: metadata.NoLeader,
+				Directories: []event.UUID{metadata.ShardDirectory(shard), {}, {}},
+			},
+		})
+	}
+	chunk := event.File{Kind: event.FileChunk, Store: event.Machine{Role: event.RoleShard}}
+	corrupt := func(n *node, offsets offsetRange) {
+		for i, e := range []event.Effect{
+			{Op: event.OpCreateFile, File: chunk},
+			{Op: event.OpWriteFile, File: chunk, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
+		} {
+			e.IO = event.IOID(i + 1)
+			n.disk.Submit(&e)
+			n.disk.Complete(e.IO, &event.Event{})
+		}
+		n.disk.FlipBit(chunk, 0, 0)
+		n.corruptions = []corruption{{tp, blockRef{chunk, 0}, n.disk.BlockDigest(chunk, 0), offsets}}
+	}
+	for _, tc := range []struct {
+		name           string
+		shard          uint8       // of broker 0, which starts in shard 0
+		other          offsetRange // corrupt on broker 2
+		repaired, want bool
+	}{
+		{name: "last intact copy", shard: 1, other: offsetRange{5, 10}, want: true},
+		{name: "no move", other: offsetRange{5, 10}},
+		{name: "intact on broker 2", shard: 1, other: offsetRange{10, 15}},
+		{name: "repaired on broker 2", shard: 1, other: offsetRange{5, 10}, repaired: true},
+	} {
+		w := &World{plan: &fault.Plan{Header: fault.Header{Nodes: 3}}}
+		for id := range replicas {
+			w.nodes = append(w.nodes, newNode(w, id))
+		}
+		corrupt(w.nodes[1], offsetRange{5, 10})
+		corrupt(w.nodes[2], tc.other)
+		if tc.repaired {
+			w.nodes[2].disk.FlipBit(chunk, 0, 0)
+		}
+		w.waiveMovedCopies(image(replicas, 0), image(replicas[1:], tc.shard))
+		if got := w.isDamaged(tp); got != tc.want {
+			t.Errorf("%s: got waived=%t, want %t", tc.name, got, tc.want)
+		}
+		if w.waivers.Covers(waiver.Of(waiver.Damage).Offsets(0, 5)) || w.isDamaged(event.TP{Topic: event.UUID{3}}) {
+			t.Errorf("%s: earlier records or another partition are waived", tc.name)
+		}
+	}
+}
