@@ -74,6 +74,11 @@ func (lr *logReader) findTimestamp(tp event.TP, ts, to int64, cookie uint64, out
 
 func (l *timestampLookup) searchNext(out *event.Buf) {
 	if len(l.candidates) == 0 {
+		if l.found != nil && l.found.BaseOffset() < l.p.log.Start() {
+			// The best record may have been deleted during the search, and the search has kept no second best.
+			l.restart(out)
+			return
+		}
 		l.finish(event.CodeNone)
 		return
 	}
@@ -181,10 +186,14 @@ func (l *timestampLookup) scan(f *segmentFile, want, end int64, out *event.Buf) 
 // interrupt ends a lookup whose log has changed, or starts it again if the cause was compaction.
 func (l *timestampLookup) interrupt(out *event.Buf) {
 	if l.p.onlyReplacedSince(l.version) {
-		l.reader.findTimestamp(l.p.tp, l.ts, l.result.To, l.result.Cookie, out)
+		l.restart(out)
 		return
 	}
 	l.finish(event.CodeNotLeaderOrFollower)
+}
+
+func (l *timestampLookup) restart(out *event.Buf) {
+	l.reader.findTimestamp(l.p.tp, l.ts, l.result.To, l.result.Cookie, out)
 }
 
 func (l *timestampLookup) finish(code event.Code) {

@@ -40,3 +40,17 @@ func TestFindTimestamp_MaxSkipsBatchesWithoutTimestamp(t *testing.T) {
 		})
 	}
 }
+
+func TestFindTimestamp_MaxRestartsIfItsBestBatchIsDeleted(t *testing.T) {
+	w, tp := newFilledWorld(t, 0, 0), testTP(0)
+	first, second := w.appendOne(), w.appendOne()
+
+	// The lookup has chosen the first batch, and is reading the rest of the log when the trim takes effect.
+	l := &timestampLookup{reader: &w.store.reader, p: w.store.Get(tp), ts: event.TimestampMax, max: true, found: first}
+	l.result.Read = Read{TP: tp, From: -1, To: math.MaxInt64, Cookie: 1}
+	w.trimTo(second.BaseOffset())
+	l.searchNext(&w.out)
+	if got := w.awaitReads(1)[0]; got.Code != event.CodeNone || got.From != second.BaseOffset() {
+		t.Errorf("got %s and offset %d, want the remaining batch at offset %d", got.Code, got.From, second.BaseOffset())
+	}
+}
