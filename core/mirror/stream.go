@@ -16,6 +16,9 @@ const (
 	slowFetch = 2 * event.Second
 )
 
+// maxHalvings bounds stream.halvings, so that a fetch asks for at least 4 KiB.
+const maxHalvings = 8
+
 // Limits on a fetch's wait for records. The wait is short if another partition may soon be ready to join.
 const (
 	longWaitMs  = 500
@@ -34,6 +37,9 @@ type stream struct {
 	nextSize   int64 // bytes that the next fetch would ask for, without the limits
 	busy       bool  // a fetch, or the ListOffsets that follows it, is in flight
 	measuring  bool  // the request of measureIdle is in flight
+	// halvings reduces the fetch size after timeouts, because the network may be too slow to deliver minFetch bytes in
+	// time. Each response takes one back.
+	halvings int
 }
 
 // fetchItem is one partition of a request to the source, with its state when the request was sent.
@@ -103,6 +109,9 @@ func (s *stream) awaitsMemory() bool {
 // fetchSize returns how many bytes the next fetch asks for.
 func (s *stream) fetchSize() int64 {
 	size := max(min(s.nextSize, s.manager.sizeLimit(), s.manager.freeMemory()), minFetch)
+	if s.halvings > 0 {
+		size = minFetch >> s.halvings
+	}
 	if rate := s.link.rate; rate > 0 {
 		size = min(size, rate/4+1) // Small fetches spread the bytes evenly over each second.
 	}
@@ -159,6 +168,9 @@ func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure str
 	}
 	if failure != "" {
 		s.nextSize = minFetch
+		if s.manager.now-sent.at > longWaitMs*event.Millisecond { // A quick failure does not depend on the size.
+			s.halvings = min(s.halvings+2, maxHalvings)
+		}
 		for _, it := range sent.items {
 			s.retryLater(it.partition, failure)
 		}
@@ -177,6 +189,7 @@ func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure str
 
 // adaptSize chooses the size of the next fetch from the bytes that the last one received.
 func (s *stream) adaptSize(sent *sentFetch, received int64) {
+	s.halvings = max(s.halvings-1, 0)
 	fast := s.manager.now-sent.at < slowFetch
 	switch {
 	case received > sent.size/2 && fast:
