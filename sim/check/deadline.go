@@ -46,7 +46,7 @@ func attachDeadlines(r *run) world.Hooks {
 // wasIdle reports whether a node was neither paused nor waiting for its disk in the given time before ev. The factor
 // of two allows for the drift of its clock.
 func wasIdle(w *world.World, node int, ev *event.Event, elapsed event.Time) bool {
-	return ev.Kind != event.KindIODone && w.Disk(node).Pending() == 0 && w.Now()-2*elapsed > w.PausedUntil(node)
+	return ev.Kind != event.KindIODone && !w.WaitsForDisk(node) && w.Now()-2*elapsed > w.PausedUntil(node)
 }
 
 // advance adds to the counted time, and returns a violation if a request is then overdue.

@@ -86,7 +86,7 @@ func isLoaded(runtime *coordinator.Runtime, partition int32) bool {
 // worker's previous tick. It counts only if the broker's disk is idle and all its workers run, because timeouts limit
 // the waits for other brokers, and not those within the process.
 func (c *checker) checkResponses(o *openCalls, elapsed event.Time) {
-	if len(o.calls) == 0 || c.w.Disk(c.node).Pending() > 0 || c.w.Now() < c.w.PausedUntil(c.node) {
+	if len(o.calls) == 0 || c.w.WaitsForDisk(c.node) || c.w.Now() < c.w.PausedUntil(c.node) {
 		return
 	}
 	o.running += min(elapsed, maxTickGap)
