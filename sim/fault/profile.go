@@ -342,7 +342,7 @@ var profiles = []Profile{
 	{Name: Mirror, summary: "like mixed, always with a second cluster that mirrors the first", base: anyOfMix},
 	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
 	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
-	{Name: Combined, summary: "like mixed, always a replicated cluster, with more features in each run", base: anyOfMix},
+	{Name: Combined, summary: "like mixed, on three or more brokers, with more features in each run", base: anyOfMix},
 }
 
 // Profiles returns the profile names, the default first.
