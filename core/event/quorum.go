@@ -119,6 +119,7 @@ type FetchSnapshotReply struct {
 	Size         int64 // total snapshot size in bytes
 	Position     int64
 	Bytes        []byte
+	MaxBytes     int32 // of the request, for the leader's log, which fills in Bytes; not sent
 	Leader
 }
 

@@ -40,7 +40,7 @@ func (r *Raft) sendFetch() {
 		return // PieceStored continues the download
 	case l.id.End > 0:
 		packet.Message = event.FetchSnapshot{
-			CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.cfg.SnapshotPiece,
+			CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.pieceBytes(),
 		}
 	default:
 		packet.Message = event.QuorumFetch{

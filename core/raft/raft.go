@@ -77,6 +77,8 @@ type Raft struct {
 	fetchInFlight   bool
 	leaderHW        int64 // last reported by the leader; may exceed the local log end
 	download        download
+	// pieceHalvings reduces the size of snapshot pieces. It outlives a download, which one slow piece can cancel.
+	pieceHalvings int
 }
 
 // New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the

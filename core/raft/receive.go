@@ -167,6 +167,7 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 	case beginEpoch:
 		r.sendBeginQuorumEpoch()
 	case fetch:
+		r.shrinkOverduePiece()
 		r.sendFetch()
 	case resign:
 		r.resign()
