@@ -138,7 +138,7 @@ func (s *groupStep) mayExpire(o *group.OffsetView) bool {
 	}
 	rebalancing := func(v *group.View) bool { return v.State == statePreparing || v.State == stateCompleting }
 	switch {
-	case findOffset(s.before.Staged, o.Topic, o.Partition) != nil:
+	case s.awaitsTransaction(o):
 		return false
 	case !s.isCurrent(o):
 		return s.image.DeletedTopic(o.Topic) == nil
@@ -149,6 +149,15 @@ func (s *groupStep) mayExpire(o *group.OffsetView) bool {
 	}
 	s.w.Hit("lifetime/offset")
 	return s.wall-idleSince >= s.header.OffsetsRetention()
+}
+
+// awaitsTransaction reports whether a staged offset keeps o from expiring. One that can no longer take effect may have
+// been dropped earlier in the step, when the coordinator followed its topic to a new name.
+func (s *groupStep) awaitsTransaction(o *group.OffsetView) bool {
+	return slices.ContainsFunc(s.before.Staged, func(staged group.OffsetView) bool {
+		dropped := !slices.Contains(s.after.Staged, staged) && s.mayDropStaged(&staged)
+		return staged.Topic == o.Topic && staged.Partition == o.Partition && !dropped
+	})
 }
 
 // parseSubscription decodes the metadata of a classic member. If that is malformed, the result has no topics.
