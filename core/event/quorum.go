@@ -77,6 +77,7 @@ type QuorumFetch struct {
 	FetchOffset        int64 // the sender's log end offset
 	LastFetchedEpoch   int32 // epoch of the sender's last record; -1 for none
 	HighWatermark      int64 // as known to the sender; a newer one completes the fetch (KIP-1166)
+	MaxBytes           int32 // of the records, except for the first batch; the leader chooses if it is not positive
 }
 
 // QuorumFetchReply is the response to QuorumFetch. Records start at FetchOffset and may not be flushed on the leader

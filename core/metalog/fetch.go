@@ -27,6 +27,15 @@ type readDone = store.ReadDone
 // fetchBytes limits the record bytes in one response.
 const fetchBytes = 1 << 20
 
+// responseBytes returns the size of a response, given the limits of the request and of the leader. The former is
+// ignored unless it is positive.
+func responseBytes(requested, limit int32) int64 {
+	if requested <= 0 {
+		return int64(limit)
+	}
+	return int64(min(requested, limit))
+}
+
 // maxFetchReads limits the responses that wait for a disk read. Followers keep retrying while the disk hangs.
 const maxFetchReads = 1024
 
@@ -45,6 +54,7 @@ func (l *Log) serveFetch(p event.Packet, m event.QuorumFetchReply, out *event.Bu
 		f.parked = true
 		return
 	}
+	size := responseBytes(f.request.MaxBytes, fetchBytes)
 	l.fetches = slices.Delete(l.fetches, i, i+1)
 	if !valid || l.End() <= m.FetchOffset {
 		out.Reply(p.RequestID, &p)
@@ -59,7 +69,7 @@ func (l *Log) serveFetch(p event.Packet, m event.QuorumFetchReply, out *event.Bu
 	l.cookies++
 	r := fetchRead{cookie: l.cookies, response: p}
 	done, now := l.store.Read(store.Read{
-		TP: l.cfg.TP, From: m.FetchOffset, To: l.End(), Bytes: fetchBytes, Whole: true, Cookie: r.cookie,
+		TP: l.cfg.TP, From: m.FetchOffset, To: l.End(), Bytes: size, Whole: true, Cookie: r.cookie,
 	}, out)
 	if now {
 		r.reply(done, out)

@@ -399,7 +399,8 @@ func (l *Log) loadCache(out *event.Buf) {
 	for _, p := range s.waiting {
 		m := p.Message.(event.FetchSnapshotReply)
 		from := min(max(m.Position, 0), int64(len(s.bytes)))
-		m.Size, m.Bytes = int64(len(s.bytes)), s.bytes[from:min(from+l.pieceBytes(m.MaxBytes), int64(len(s.bytes)))]
+		to := min(from+responseBytes(m.MaxBytes, l.cfg.SnapshotPiece), int64(len(s.bytes)))
+		m.Size, m.Bytes = int64(len(s.bytes)), s.bytes[from:to]
 		p.Message = m
 		out.Reply(p.RequestID, &p)
 	}
@@ -444,14 +445,6 @@ func (l *Log) onCacheRead(done store.ReadDone, out *event.Buf) {
 		}
 	}
 	done.Drop(out)
-}
-
-// pieceBytes returns the size of a piece, given the limit of its request. A limit that is not positive is ignored.
-func (l *Log) pieceBytes(limit int32) int64 {
-	if limit <= 0 {
-		return int64(l.cfg.SnapshotPiece)
-	}
-	return int64(min(limit, l.cfg.SnapshotPiece))
 }
 
 // hasSnapshotWork reports whether advanceSnapshot may have something to do.

@@ -32,6 +32,9 @@ func (r *Raft) sendFetch() {
 	if to == self.Node {
 		return // the only voter lost its hard state and has no peer to fetch from
 	}
+	if !r.fetchInFlight {
+		r.fetchSize.requestedAt = r.now
+	}
 	r.fetchInFlight = true
 	r.timers.Set(retryTimer, r.now+r.cfg.Retry)
 	packet := event.Packet{Cluster: r.cfg.Cluster, From: self, To: event.VoterID{Node: to}}
@@ -45,7 +48,7 @@ func (r *Raft) sendFetch() {
 	default:
 		packet.Message = event.QuorumFetch{
 			CurrentLeaderEpoch: r.hard.Epoch, FetchOffset: r.log.End(), LastFetchedEpoch: r.lastEpoch(),
-			HighWatermark: r.hw,
+			HighWatermark: r.hw, MaxBytes: r.recordBytes(),
 		}
 	}
 	r.emit(Output{Kind: Send, Packet: packet})
@@ -105,8 +108,7 @@ func (r *Raft) confirmLeader(p *event.Packet) {
 		r.reject(p, event.CodeInvalidRequest, "the epoch has another leader")
 		return
 	}
-	storingPiece := r.download.next > r.download.stored
-	fetching := r.fetchInFlight && !storingPiece
+	fetching := r.awaitsResponse()
 	if mutant.Enabled(mutant.AnnouncementIsContact) {
 		fetching = false
 	}
@@ -164,6 +166,7 @@ func (r *Raft) handleFetchResponse(p *event.Packet) {
 		r.truncateDiverged(a)
 		return
 	}
+	r.fetchSize.onResponse(r.now, r.cfg.Retry)
 	r.leaderHW = max(r.leaderHW, a.HighWatermark)
 	r.updateFollowerHW()
 	r.emit(Output{Kind: Append, Epoch: r.hard.Epoch})

@@ -29,7 +29,8 @@ type Config struct {
 	Retry event.Time
 	// BootstrapLeader makes this node run for election immediately in a new cluster, while the others wait.
 	BootstrapLeader bool
-	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot.
+	// SnapshotPiece is the maximum number of bytes requested per FetchSnapshot. On a slow link, FetchSnapshot and
+	// Fetch request a fraction of it.
 	SnapshotPiece int32
 	Rand          *rand.Source
 }
@@ -77,8 +78,7 @@ type Raft struct {
 	fetchInFlight   bool
 	leaderHW        int64 // last reported by the leader; may exceed the local log end
 	download        download
-	// pieceHalvings reduces the size of snapshot pieces. It outlives a download, which one slow piece can cancel.
-	pieceHalvings int
+	fetchSize       fetchSize
 }
 
 // New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the

@@ -167,7 +167,9 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 	case beginEpoch:
 		r.sendBeginQuorumEpoch()
 	case fetch:
-		r.shrinkOverduePiece()
+		if r.awaitsResponse() {
+			r.fetchSize.onOverdue()
+		}
 		r.sendFetch()
 	case resign:
 		r.resign()

@@ -15,21 +15,6 @@ type download struct {
 	size   int64            // in bytes; 0 before the first piece
 	stored int64
 	next   int64 // above stored while a piece is being stored
-	// requestedAt is the time of the first request for the piece at stored.
-	requestedAt event.Time
-}
-
-// maxPieceHalvings bounds Raft.pieceHalvings, so that a piece of 1 MiB shrinks to no less than 16 KiB.
-const maxPieceHalvings = 6
-
-func (r *Raft) pieceBytes() int32 { return max(r.cfg.SnapshotPiece>>r.pieceHalvings, 1) }
-
-// shrinkOverduePiece runs before a retry. On a slow link, the duplicate responses to retries delay each piece more than
-// the last, until the fetch timeout cancels the download. A piece must therefore arrive within the retry interval.
-func (r *Raft) shrinkOverduePiece() {
-	if l := &r.download; l.id.End > 0 && l.next == l.stored {
-		r.pieceHalvings = min(r.pieceHalvings+1, maxPieceHalvings)
-	}
 }
 
 // needsSnapshot reports whether the follower's log ends, or may diverge, before the leader's log start offset.
@@ -59,7 +44,7 @@ func (r *Raft) startDownload(id event.SnapshotID) {
 			r.hw, r.leader, r.hard.Epoch, id.End, id.Epoch))
 		return
 	}
-	r.download = download{id: id, requestedAt: r.now}
+	r.download = download{id: id}
 	r.sendFetch()
 }
 
@@ -98,9 +83,7 @@ func (r *Raft) handleSnapshotResponse(p *event.Packet) {
 		return
 	}
 	r.resetFetchTimeout()
-	if r.now-l.requestedAt < r.cfg.Retry/2 {
-		r.pieceHalvings = max(r.pieceHalvings-1, 0)
-	}
+	r.fetchSize.onResponse(r.now, r.cfg.Retry)
 	l.size, l.next = a.Size, end
 	r.emit(Output{Kind: StorePiece, Snapshot: l.id, Offset: a.Position})
 }
@@ -121,7 +104,7 @@ func (r *Raft) PieceStored(now event.Time, id event.SnapshotID, end int64) []Out
 		r.emit(Output{Kind: Install, Snapshot: id})
 	default:
 		l.stored = end
-		l.requestedAt = now
+		r.fetchSize.requestedAt = now
 		r.sendFetch()
 	}
 	return r.finish()

@@ -60,7 +60,7 @@ func EncodeQuorumFetch(h Header, p *event.Packet, m *event.QuorumFetch) []byte {
 	e.int64(m.FetchOffset)
 	e.int32(m.LastFetchedEpoch)
 	e.int64(-1) // log start offset
-	e.int32(0)  // partition max bytes
+	e.int32(m.MaxBytes)
 	tags := e.beginTags()
 	if !p.From.Directory.IsZero() {
 		e.addTag(tags, tagReplicaDirectory, uuidSize)
@@ -185,7 +185,8 @@ func DecodeQuorumFetch(h Header, body []byte, p *event.Packet) error {
 		CurrentLeaderEpoch: w.int32(), FetchOffset: w.int64(), LastFetchedEpoch: w.int32(),
 		HighWatermark: math.MaxInt64,
 	}
-	w.span(8 + 4) // log start offset and partition max bytes
+	w.span(8) // log start offset
+	m.MaxBytes = w.int32()
 	w.tags(func(tag uint32, value []byte) {
 		r := reader{rest: value}
 		switch tag {

@@ -32,7 +32,7 @@ func kmsgQuorumFetch(p *event.Packet) *kmsg.FetchRequest {
 	req, topic, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	part.CurrentLeaderEpoch, part.FetchOffset = m.CurrentLeaderEpoch, m.FetchOffset
 	part.LastFetchedEpoch, part.HighWatermark = m.LastFetchedEpoch, m.HighWatermark
-	part.ReplicaDirectoryID = p.From.Directory
+	part.ReplicaDirectoryID, part.PartitionMaxBytes = p.From.Directory, m.MaxBytes
 	topic.TopicID, topic.Partitions = QuorumTopicID(), append(topic.Partitions, part)
 	req.Version, req.ReplicaState.ID, req.Topics = replicaHeader.Version, int32(p.From.Node), append(req.Topics, topic)
 	if !p.Cluster.IsZero() {
@@ -49,6 +49,7 @@ func TestQuorumFetch_MatchesKmsg(t *testing.T) {
 			CurrentLeaderEpoch: rapid.Int32().Draw(t, "epoch"), FetchOffset: rapid.Int64().Draw(t, "offset"),
 			LastFetchedEpoch: rapid.Int32().Draw(t, "last epoch"),
 			HighWatermark:    rapid.SampledFrom([]int64{-1, 7, math.MaxInt64}).Draw(t, "high watermark"),
+			MaxBytes:         rapid.Int32().Draw(t, "max bytes"),
 		}
 		p := event.Packet{Cluster: drawID(t, "cluster"), From: drawVoter(t, "from"), To: drawVoter(t, "to"), Message: m}
 		req := kmsgQuorumFetch(&p)

@@ -12,8 +12,8 @@ import (
 //	v17  directory of the replica (KIP-853)
 //	v18  the high watermark that the replica knows (KIP-1166)
 //
-// The leader chooses the maximum wait and the response size. Every broker always has such a fetch in flight, so it uses
-// a dedicated codec in net/kafka instead of kmsg.
+// The leader chooses the maximum wait. Every broker always has such a fetch in flight, so it uses a dedicated codec
+// in net/kafka instead of kmsg.
 func quorumFetchSender() sender {
 	return sender{accepts: isQuorum[event.QuorumFetch], encode: quorumFetchRequest, decode: parseQuorumFetchResponse}
 }
