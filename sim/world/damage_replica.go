@@ -171,12 +171,12 @@ func (w *World) waiveMovedCopies(before, after *metadata.Image) {
 	}
 }
 
-// movesReplica reports whether p assigns a replica of old to another shard of the same broker.
+// movesReplica reports whether a replica has left the ISR of old because p assigns it to another shard of its broker.
 func movesReplica(old, p *metadata.Partition) bool {
-	return slices.ContainsFunc(old.Replicas, func(id event.NodeID) bool {
+	return slices.ContainsFunc(old.ISR, func(id event.NodeID) bool {
 		from, wasAssigned := old.AssignedShard(id)
 		to, assigned := p.AssignedShard(id)
-		return assigned && (!wasAssigned || from != to)
+		return assigned && (!wasAssigned || from != to) && !slices.Contains(p.ISR, id)
 	})
 }
 
