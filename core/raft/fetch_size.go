@@ -11,14 +11,21 @@ const maxHalvings = 6
 type fetchSize struct {
 	halvings    int
 	requestedAt event.Time // of the first request for the awaited records or snapshot piece
+	slack       event.Time // by how much the responses of this size have preceded their retries, in total
 }
 
-func (s *fetchSize) onOverdue() { s.halvings = min(s.halvings+1, maxHalvings) }
+func (s *fetchSize) onOverdue() {
+	s.halvings = min(s.halvings+1, maxHalvings)
+	s.slack = 0
+}
 
 // onResponse doubles the size if a response of that size would still have arrived within the retry interval.
+// It also does so after several slower responses that needed no retry, since their delay may be the round trip time.
 func (s *fetchSize) onResponse(now, retry event.Time) {
-	if now-s.requestedAt < retry/2 {
+	s.slack += max(s.requestedAt+retry-now, 0)
+	if s.slack > retry/2 {
 		s.halvings = max(s.halvings-1, 0)
+		s.slack = 0
 	}
 }
 
