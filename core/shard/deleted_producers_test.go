@@ -332,3 +332,24 @@ func TestDeletedProducers_RetryIsRecognizedAfterTruncation(t *testing.T) {
 	}
 	c.checkRepaired(t, deletedProducers+1)
 }
+
+// The follower stays in the ISR, so it must have every producer at all times.
+func TestDeletedProducers_SurviveTruncationToLogStart(t *testing.T) {
+	c := newCluster(t, 2)
+	c.mute = true
+	r := c.node(1)
+	r.producers.PageBytes = 200
+	c.boot(r)
+	c.lead(1, 1)
+	c.run(10 * event.Millisecond)
+	c.produceAndDelete()
+	r.produce(4, 0, -1, batch(1, 100, -1, 0), 1)
+	c.collect(r)
+	c.lose(func(*packet) bool { return true })
+	c.lead(2, 1)
+	c.run(event.Second)
+	if r.probes["shard/producer-page-inherited"] {
+		t.Error("node 1 discarded producer state and fetched it again")
+	}
+	c.checkRepaired(t, deletedProducers)
+}

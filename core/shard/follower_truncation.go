@@ -6,12 +6,16 @@ import (
 )
 
 // truncateFollower performs follower truncation (KIP-101, KIP-279): it removes the records of p at and after offset
-// to, where package replica found that the log diverges from the leader's. If no record would remain, it resets the
-// log instead.
+// to, where package replica found that the log diverges from the leader's. If nothing would remain, it resets the log
+// instead.
 func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
+	l := p.log.Log()
+	start := l.Start()
+	// A reset keeps only one page of producer state, and this replica may be elected before it has fetched the rest.
+	// After an unclean election, the logs may diverge inside the batch that contains the log start offset.
+	keepsProducers := to == start && start > 0 && !p.replica.Assignment().Recovering
 	// Truncating compacted records would not restore those that they displaced.
-	if l := p.log.Log(); to <= l.Start() || to < min(l.Compaction().Rewritten, l.End()) {
-		start := l.Start()
+	if to <= start && !keepsProducers || to < min(l.Compaction().Rewritten, l.End()) {
 		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
 		return
 	}
