@@ -166,10 +166,11 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 			return
 		}
 	}
+	s.now, s.wall, s.out = ev.Now, ev.Wall, out
 	if s.terminated {
+		s.stepTerminated(ev, out)
 		return
 	}
-	s.now, s.wall, s.out = ev.Now, ev.Wall, out
 	s.tier.Begin(ev.Now, ev.Wall, out)
 	switch ev.Kind {
 	case event.KindStart:
@@ -209,6 +210,16 @@ func (s *Shard) Step(ev *event.Event, out *event.Buf) {
 		s.serveFollowers(out)
 		s.runFetchers(out)
 	}
+}
+
+// stepTerminated rejects new writes and times out the pending ones, because the broker keeps its connections until its
+// slowest store has stopped.
+func (s *Shard) stepTerminated(ev *event.Event, out *event.Buf) {
+	switch ev.Body.(type) {
+	case *event.ShardProduce, *event.ShardDeleteRecords:
+		s.onMessage(ev, out)
+	}
+	s.expireRequests(out)
 }
 
 // runTimers does the work that is due. A tick ends every turn, so it calls only the parts whose time has come.
@@ -286,7 +297,7 @@ func (s *Shard) onMessage(ev *event.Event, out *event.Buf) {
 // NextDeadline returns the time at which the shard next needs a tick.
 func (s *Shard) NextDeadline() event.Time {
 	if s.terminated {
-		return event.Never
+		return min(s.deadlines.Next(), s.produces.Next())
 	}
 	return min(s.store.NextDeadline(), s.deadlines.Next(), s.produces.Next(), s.retentionDeadline(),
 		s.fetcherDeadline(), s.replicaFetchDeadline(), s.isrCheckDeadline(), s.expiry.deadline(s.store),

@@ -43,3 +43,23 @@ func checkTimeoutsDuringExpansion(t *testing.T) error {
 	}
 	return nil
 }
+
+func TestStoppedShard_RespondsToWrites(t *testing.T) {
+	c := newIdleCluster(t, 1)
+	c.mute = false
+	for _, line := range []string{"stall 2", "1: produce 1/0 -1 1 1", "1: stop", "run 100"} {
+		c.command(strings.Fields(line))
+	}
+	if !c.node(1).s.terminated {
+		t.Fatal("the shard has not stopped")
+	}
+	for _, line := range []string{"1: produce 1/1 -1 1 1", "1: trim 1/2 10000 1@0", "run 10000"} {
+		c.command(strings.Fields(line))
+	}
+	got := strings.Join(c.transcript, "\n")
+	for _, want := range []string{"c1/0 produced 0:error 7", "c1/1 produced 0:error 6", "c1/2 deleted 0:error 6"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("want %q in:\n%s", want, got)
+		}
+	}
+}

@@ -10,12 +10,8 @@ import (
 // Broker returns a node's broker, or nil if it is down. The caller must not modify it.
 func (w *World) Broker(node int) *broker.Broker { return w.nodes[node].broker }
 
-// WaitsForDisk reports whether a node has a disk operation in flight, or is stopping after its disk has been full. In
-// the latter case one store may wait to retry a write, while the others have stopped and respond to nothing.
-func (w *World) WaitsForDisk(node int) bool {
-	n := w.nodes[node]
-	return n.disk.Pending() > 0 || n.stopping && n.noSpace
-}
+// WaitsForDisk reports whether a node has a disk operation in flight.
+func (w *World) WaitsForDisk(node int) bool { return w.nodes[node].disk.Pending() > 0 }
 
 // Examine validates the control files of one store on d.
 func Examine(d *disk.Disk, m event.Machine) store.Examination {
