@@ -6,8 +6,8 @@ type Retention struct {
 	Ms    int64 // delete a segment this many milliseconds after its largest timestamp
 }
 
-// maxExpiredSegments limits the segments, and so the file deletions, per RetentionStart call.
-const maxExpiredSegments = 32
+// MaxExpiredSegments limits the segments, and so the file deletions, per RetentionStart call.
+const MaxExpiredSegments = 32
 
 // RetentionStart returns the log start offset that r requires, at most bound (the high watermark). Whole segments
 // expire oldest first, including the active one. more reports that the per-call limit was reached.
@@ -16,7 +16,7 @@ const maxExpiredSegments = 32
 // future, it ages from when RetentionStart first saw it at its current size, so that bad timestamps cannot keep it
 // forever.
 func (l *Log) RetentionStart(r Retention, bound, wall int64) (start int64, more bool) {
-	return l.expire(r, bound, wall, maxExpiredSegments)
+	return l.expire(r, bound, wall, MaxExpiredSegments)
 }
 
 // FirstRetained is RetentionStart without a limit on the number of segments, for callers that delete nothing.

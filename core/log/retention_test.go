@@ -121,8 +121,8 @@ func TestRetentionStart_MatchesModel(t *testing.T) {
 		}
 		n := slices.Index(append(want, false), false)
 		start, more := l.RetentionStart(r, bound, wall)
-		if n < maxExpiredSegments && (start != int64(n) || more) ||
-			n >= maxExpiredSegments && (start != maxExpiredSegments || !more) {
+		if n < MaxExpiredSegments && (start != int64(n) || more) ||
+			n >= MaxExpiredSegments && (start != MaxExpiredSegments || !more) {
 			t.Fatalf("got start %d, more %v; want start %d", start, more, n)
 		}
 		l.Flush(l.End())

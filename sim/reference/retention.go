@@ -18,7 +18,8 @@ func (m *Model) Trimming(tp event.TP, start int64) {
 		return
 	}
 	s := r.current()
-	if start <= r.trimming { // a retention pass may be waiting for this trim, ahead of the other partitions
+	// A retention pass deletes a limited number of segments at a time, and waits for that trim before it continues.
+	if start <= r.trimming || s.Log.Find(start) >= log.MaxExpiredSegments {
 		for _, other := range m.workerOf(tp).replicas {
 			other.expired = expiry{}
 		}
