@@ -20,14 +20,7 @@ func TestDamage_WaiversEndWithIt(t *testing.T) {
 	n.ready = true
 	w.ledger.Declare(tp, "t")
 	chunk := event.File{Kind: event.FileChunk, Store: event.Machine{Role: event.RoleShard}}
-	for i, e := range []event.Effect{
-		{Op: event.OpCreateFile, File: chunk},
-		{Op: event.OpWriteFile, File: chunk, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
-	} {
-		e.IO = event.IOID(i + 1)
-		n.disk.Submit(&e)
-		n.disk.Complete(e.IO, &event.Event{})
-	}
+	createWithOneBlock(n, chunk)
 	expect := func(when string, loss waiver.Loss, in event.TP, want bool) {
 		t.Helper()
 		n.settleDamage()
@@ -98,5 +91,16 @@ func TestDamage_OnlyCopyLastsUntilAnotherReplicaIsInSync(t *testing.T) {
 		if got := d.observeISR(event.TP{}, step.alone, step.limits); got != step.want {
 			t.Errorf("%s: the log is the only copy: %t, want %t", step.name, got, step.want)
 		}
+	}
+}
+
+func createWithOneBlock(n *node, f event.File) {
+	for i, e := range []event.Effect{
+		{Op: event.OpCreateFile, File: f},
+		{Op: event.OpWriteFile, File: f, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
+	} {
+		e.IO = event.IOID(i + 1)
+		n.disk.Submit(&e)
+		n.disk.Complete(e.IO, &event.Event{})
 	}
 }

@@ -148,14 +148,15 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})
 }
 
-// waiveMovedCopies waives the corrupt records whose last intact copy the operator has deleted between two images, by
-// moving its replica to another disk. The controller cannot know of corruption that no broker has detected.
-func (w *World) waiveMovedCopies(before, after *metadata.Image) {
+// waiveDiscardedCopies waives the corrupt records whose last intact copy the operator has given up between two images,
+// by an unclean election or a move to another disk. The controller cannot know of corruption that no broker has
+// detected.
+func (w *World) waiveDiscardedCopies(before, after *metadata.Image) {
 	for _, n := range w.nodes {
 		for _, d := range n.corruptions {
 			_, old := before.StoredPartition(d.tp)
 			_, p := after.StoredPartition(d.tp)
-			if old == nil || p == nil || !movesReplica(old, p) {
+			if old == nil || p == nil || !movesReplica(old, p) && !electsUncleanly(old, p) {
 				continue
 			}
 			intact := func(id event.NodeID) bool { return !w.nodes[id].hasCorruptionIn(d.tp, d.affected) }
@@ -178,6 +179,12 @@ func movesReplica(old, p *metadata.Partition) bool {
 		to, assigned := p.AssignedShard(id)
 		return assigned && (!wasAssigned || from != to) && !slices.Contains(p.ISR, id)
 	})
+}
+
+// electsUncleanly reports whether the leader of p was in neither the ISR nor the ELR of old.
+func electsUncleanly(old, p *metadata.Partition) bool {
+	return p.Recovering && p.Leader != metadata.NoLeader &&
+		!slices.Contains(old.ISR, p.Leader) && !slices.Contains(old.ELR, p.Leader)
 }
 
 // scanSegment returns the total size of a segment's batches, and whether a batch ending after offset start is

@@ -11,7 +11,7 @@ import (
 )
 
 // Broker 0 leaves the ISR while broker 1 has corruption at offsets [5, 10).
-func TestMove_WaivesOnlyLastIntactCopy(t *testing.T) {
+func TestMoveOrUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
 	tp, replicas := event.TP{Topic: event.UUID{2}}, []event.NodeID{0, 1, 2}
 	image := func(isr []event.NodeID, shard uint8) *metadata.Image {
 		return controller.Draft(metadata.New(event.UUID{1}), []metadata.Record{
@@ -24,14 +24,7 @@ func TestMove_WaivesOnlyLastIntactCopy(t *testing.T) {
 	}
 	chunk := event.File{Kind: event.FileChunk, Store: event.Machine{Role: event.RoleShard}}
 	corrupt := func(n *node, offsets offsetRange) {
-		for i, e := range []event.Effect{
-			{Op: event.OpCreateFile, File: chunk},
-			{Op: event.OpWriteFile, File: chunk, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
-		} {
-			e.IO = event.IOID(i + 1)
-			n.disk.Submit(&e)
-			n.disk.Complete(e.IO, &event.Event{})
-		}
+		createWithOneBlock(n, chunk)
 		n.disk.FlipBit(chunk, 0, 0)
 		n.corruptions = []corruption{{tp, blockRef{chunk, 0}, n.disk.BlockDigest(chunk, 0), offsets}}
 	}
@@ -40,11 +33,14 @@ func TestMove_WaivesOnlyLastIntactCopy(t *testing.T) {
 		shard          uint8       // of broker 0, which starts in shard 0
 		other          offsetRange // corrupt on broker 2
 		repaired, want bool
+		elected        event.NodeID // uncleanly, if not 0
 	}{
 		{name: "last intact copy", shard: 1, other: offsetRange{5, 10}, want: true},
 		{name: "no move", other: offsetRange{5, 10}},
 		{name: "intact on broker 2", shard: 1, other: offsetRange{10, 15}},
 		{name: "repaired on broker 2", shard: 1, other: offsetRange{5, 10}, repaired: true},
+		{name: "corrupt replica elected", elected: 1, want: true},
+		{name: "intact replica elected", elected: 2, other: offsetRange{5, 10}, repaired: true},
 	} {
 		w := &World{plan: &fault.Plan{Header: fault.Header{Nodes: 3}}}
 		for id := range replicas {
@@ -55,7 +51,14 @@ func TestMove_WaivesOnlyLastIntactCopy(t *testing.T) {
 		if tc.repaired {
 			w.nodes[2].disk.FlipBit(chunk, 0, 0)
 		}
-		w.waiveMovedCopies(image(replicas, 0), image(replicas[1:], tc.shard))
+		before, after := image(replicas, 0), image(replicas[1:], tc.shard)
+		if tc.elected != 0 {
+			before = image(replicas[:1], 0)
+			after = controller.Draft(before, []metadata.Record{&metadata.PartitionChangeRecord{
+				Topic: tp.Topic, Leader: tc.elected, ISR: []event.NodeID{tc.elected}, Recovering: 1,
+			}})
+		}
+		w.waiveDiscardedCopies(before, after)
 		if got := w.isDamaged(tp); got != tc.want {
 			t.Errorf("%s: got waived=%t, want %t", tc.name, got, tc.want)
 		}

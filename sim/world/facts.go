@@ -50,7 +50,7 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		before := w.ledger.Image()
 		advanced := w.ledger.ObserveImage(r.node.broker.Image())
 		if advanced {
-			w.waiveMovedCopies(before, w.ledger.Image())
+			w.waiveDiscardedCopies(before, w.ledger.Image())
 			w.allowRequestedElections(w.ledger.Image())
 		}
 	}
