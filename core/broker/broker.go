@@ -57,6 +57,7 @@ func New(cfg Config) (*Broker, error) {
 		b.workers[i].shares = cfg.shareManager(i, settings, resolve)
 	}
 	b.workers[0].manager = b.manager
+	b.workers[0].managerTurn.machine = b.manager
 	b.workers[0].mirrors = mirror.New(mirror.Config{
 		Node: cfg.Node, Shards: len(cfg.Shards), Settings: settings, Memory: cfg.MirrorBytes,
 	})

@@ -39,15 +39,16 @@ type brokerSession struct {
 	duplicateSince event.Time // its first attempt
 }
 
-// maybeHeartbeat sends a heartbeat if one is due. The active controller sends none.
-func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
+// maybeHeartbeat sends a heartbeat if one is due. The active controller sends none. It reports whether a heartbeat
+// interval has begun, in which case the controller may have found a broker to be stuck.
+func (mm *metadataManager) maybeHeartbeat(out *event.Buf) bool {
 	p := &mm.heartbeats
 	if mm.standalone() {
 		p.next = event.Never
-		return
+		return false
 	}
 	if mm.now < p.next {
-		return
+		return false
 	}
 	p.next = mm.now + mm.times.heartbeat
 	mm.probeSuspects(out)
@@ -59,6 +60,7 @@ func (mm *metadataManager) maybeHeartbeat(out *event.Buf) {
 		heartbeat.Load = mm.load.takeReport()
 		mm.log.SendRequest(leader, heartbeat, out)
 	}
+	return true
 }
 
 // newHeartbeat builds a heartbeat. The broker must be registered.

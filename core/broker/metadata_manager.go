@@ -237,6 +237,11 @@ func (mm *metadataManager) NextDeadline() event.Time {
 		mm.nextShutdownDeadline())
 }
 
+// NeedsEndTurn reports whether there may be work for the end of the turn that NextDeadline does not show.
+func (mm *metadataManager) NeedsEndTurn() bool {
+	return mm.log != nil && mm.log.NeedsPoll() || mm.store.NeedsEndTurn()
+}
+
 // poll reacts to the state of the store and the log, then does all work that is ready.
 func (mm *metadataManager) poll(out *event.Buf) {
 	mm.moreWork = false
@@ -305,9 +310,9 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 	switch {
 	case mm.shutdownDeadline == 0:
 		mm.confirmImage()
-		mm.maybeHeartbeat(out)
+		intervalBegan := mm.maybeHeartbeat(out)
 		mm.checkMetadataSpace(out)
-		if mm.registerLayout(out) || mm.stopForRebuild(out) {
+		if mm.registerLayout(out) || mm.stopForRebuild(out) || intervalBegan {
 			return true
 		}
 	case mm.phase == serving && mm.advanceControlledShutdown(out):

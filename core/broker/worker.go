@@ -27,13 +27,14 @@ type Worker struct {
 	local   func(event.Machine) bool
 	queue   []event.Message // undelivered local messages
 	event   event.Event     // scratch event passed to the state machines
-	stepped [2]bool         // whether the shard and the metadata manager were stepped in this turn
 	halting bool
-	// A deadline changes only in a step of its state machine, and most turns step few of them.
-	shardDue, managerDue, othersDue cachedDeadline
+
+	shardTurn, managerTurn storeOwner
+	othersDue              cachedDeadline
 }
 
-// cachedDeadline is a result of NextDeadline. The zero value is invalid.
+// cachedDeadline is a result of NextDeadline, which changes only in a step of its state machine. The zero value is
+// invalid.
 type cachedDeadline struct {
 	at    event.Time
 	valid bool
@@ -48,7 +49,7 @@ func WorkerOf(m event.Machine) int {
 }
 
 func newWorker(i int, f *router.Router, s *shard.Shard) *Worker {
-	c := &Worker{index: i, router: f, shard: s}
+	c := &Worker{index: i, router: f, shard: s, shardTurn: storeOwner{machine: s}}
 	c.local = func(m event.Machine) bool { return WorkerOf(m) == i }
 	return c
 }
@@ -72,7 +73,13 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	}
 	now, wall := ev.Now, ev.Wall
 	switch ev.Kind {
-	case event.KindStart, event.KindTick:
+	case event.KindStart:
+		w.broadcast(ev, out)
+	case event.KindTick:
+		// An early tick lets the simulator find work that is missing from NextDeadline and NeedsEndTurn.
+		if ev.Now < w.NextDeadline() {
+			w.shardTurn.state, w.managerTurn.state = turnForced, turnForced
+		}
 		w.broadcast(ev, out)
 	case event.KindStop: // the metadata manager stops the shards when it is safe
 		if w.manager != nil {
@@ -137,10 +144,13 @@ func (w *Worker) onResponse(ev *event.Event, out *event.Buf) {
 	}
 }
 
-// broadcast passes ev to each of the worker's state machines.
+// broadcast passes a start or a tick to the state machines that need it.
 func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	w.dispatch(w.routerAddr(), ev, out)
-	w.dispatch(w.shardAddr(), ev, out)
+	starts := ev.Kind == event.KindStart
+	if starts || w.shardTurn.nextDeadline() <= ev.Now {
+		w.dispatch(w.shardAddr(), ev, out)
+	}
 	if w.groups.NextDeadline() <= ev.Now {
 		w.dispatch(w.addr(event.RoleGroups), ev, out)
 	}
@@ -153,7 +163,7 @@ func (w *Worker) broadcast(ev *event.Event, out *event.Buf) {
 	if w.mirrors != nil && w.mirrors.NextDeadline() <= ev.Now {
 		w.dispatch(event.MirrorManager(), ev, out)
 	}
-	if w.manager != nil {
+	if w.manager != nil && (starts || w.managerTurn.nextDeadline() <= ev.Now) {
 		w.dispatch(event.MetadataManager, ev, out)
 	}
 }
@@ -174,10 +184,10 @@ func (w *Worker) step(m event.Machine, out *event.Buf) {
 	w.deadlineOf(m.Role).valid = false
 	switch {
 	case m == event.MetadataManager && w.manager != nil:
-		w.stepped[1] = ev.More
+		w.managerTurn.onStep(ev)
 		w.manager.Step(ev, out)
 	case m == w.shardAddr():
-		w.stepped[0] = ev.More
+		w.shardTurn.onStep(ev)
 		w.shard.Step(ev, out)
 	case m == w.routerAddr():
 		if reply, ok := ev.Body.(*event.ReplicaFetched); ok {
@@ -243,21 +253,30 @@ func (w *Worker) deliver(now event.Time, wall int64, out *event.Buf) {
 	}
 }
 
-// endTurn signals the end of the turn to the shard and the metadata manager if they were stepped in it, so that they
+// endTurn signals the end of the turn to the shard and the metadata manager if they have work for it, so that they
 // submit their group commits (K-5). It reports whether it signalled either.
 func (w *Worker) endTurn(now event.Time, wall int64, out *event.Buf) bool {
 	if role, ok := w.unflushed(); ok { // first, so that its batches join the shard's group commit
 		w.signalEndOfTurn(w.addr(role), now, wall, out)
 		return true
 	}
-	signalled := w.stepped[0] || w.stepped[1]
-	if w.stepped[0] {
-		w.signalEndOfTurn(w.shardAddr(), now, wall, out)
+	toShard := w.shardTurn.state != turnEnded && w.endTurnOf(&w.shardTurn, w.shardAddr(), now, wall, out)
+	toManager := w.manager != nil && w.managerTurn.state != turnEnded &&
+		w.endTurnOf(&w.managerTurn, event.MetadataManager, now, wall, out)
+	return toShard || toManager
+}
+
+// endTurnOf ends the turn of o, whose address is m, and reports whether that took a step. Most turns need none.
+func (w *Worker) endTurnOf(o *storeOwner, m event.Machine, now event.Time, wall int64, out *event.Buf) bool {
+	if o.state == turnForced || o.machine.NeedsEndTurn() || o.nextDeadline() <= now {
+		w.signalEndOfTurn(m, now, wall, out)
+		return true
 	}
-	if w.stepped[1] {
-		w.signalEndOfTurn(event.MetadataManager, now, wall, out)
+	if invariant.Expensive && !w.halting {
+		o.checkIdle(&event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}, out)
 	}
-	return signalled
+	o.state = turnEnded
+	return false
 }
 
 func (w *Worker) signalEndOfTurn(m event.Machine, now event.Time, wall int64, out *event.Buf) {
@@ -284,20 +303,14 @@ func (w *Worker) NextDeadline() event.Time {
 	if w.halting {
 		return event.Never
 	}
-	if !w.shardDue.valid {
-		w.shardDue = cachedDeadline{w.shard.NextDeadline(), true}
-	}
 	if !w.othersDue.valid {
 		w.othersDue = cachedDeadline{w.othersDeadline(), true}
 	}
-	next := min(w.shardDue.at, w.othersDue.at)
+	next := min(w.shardTurn.nextDeadline(), w.othersDue.at)
 	if w.manager == nil {
 		return next
 	}
-	if !w.managerDue.valid {
-		w.managerDue = cachedDeadline{w.manager.NextDeadline(), true}
-	}
-	return min(next, w.managerDue.at)
+	return min(next, w.managerTurn.nextDeadline())
 }
 
 // othersDeadline returns the next deadline of the state machines other than the shard and the metadata manager.
@@ -312,9 +325,9 @@ func (w *Worker) othersDeadline() event.Time {
 func (w *Worker) deadlineOf(role event.Role) *cachedDeadline {
 	switch role {
 	case event.RoleShard:
-		return &w.shardDue
+		return &w.shardTurn.due
 	case event.RoleMetadata:
-		return &w.managerDue
+		return &w.managerTurn.due
 	}
 	return &w.othersDue
 }

@@ -9,6 +9,9 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
+// NeedsEndTurn reports whether there are entries to submit or buffers to release.
+func (j *Journal) NeedsEndTurn() bool { return j.staged() && j.CanSubmit() || len(j.retired) > 0 }
+
 // CanSubmit reports whether another frame may be submitted under the Config.InFlight and Config.Writing limits. A
 // frame that waits only for dependent writes does not count against Writing.
 func (j *Journal) CanSubmit() bool {

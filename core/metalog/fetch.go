@@ -92,16 +92,22 @@ func (r *fetchRead) reply(done store.ReadDone, out *event.Buf) {
 	out.Reply(p.RequestID, &p)
 }
 
+// isRetryDue reports whether fetch i is parked and has no reason to wait any longer.
+func (l *Log) isRetryDue(i int) bool {
+	f := &l.fetches[i]
+	_, leads := l.raft.Leads()
+	return f.parked && (!leads || l.now >= f.deadline || l.End() > f.request.FetchOffset ||
+		l.HighWatermark() > f.request.HighWatermark)
+}
+
 // retryParkedFetches passes parked fetches to Raft again if they expired or the log, high watermark or role changed.
 func (l *Log) retryParkedFetches(out *event.Buf) {
-	_, leads := l.raft.Leads()
 	for i := 0; i < len(l.fetches); {
-		f := &l.fetches[i]
-		if !f.parked || leads && l.now < f.deadline && l.End() <= f.request.FetchOffset &&
-			l.HighWatermark() <= f.request.HighWatermark {
+		if !l.isRetryDue(i) {
 			i++
 			continue
 		}
+		f := &l.fetches[i]
 		f.parked = false
 		n := len(l.fetches)
 		l.applyOutputs(l.raft.RetryFetch(l.now, f.packet), out)

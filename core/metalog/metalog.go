@@ -195,6 +195,16 @@ func (l *Log) DropConnection(c event.ConnID) {
 // Resign gives up leadership, before a clean shutdown or after a disk failure.
 func (l *Log) Resign(now event.Time, out *event.Buf) { l.applyOutputs(l.raft.Resign(now), out) }
 
+// NeedsPoll reports whether Poll may have work that neither NextDeadline nor the store shows.
+func (l *Log) NeedsPoll() bool {
+	for i := range l.fetches {
+		if l.isRetryDue(i) {
+			return true
+		}
+	}
+	return l.votersChanged || l.logChanged || l.hasSnapshotWork()
+}
+
 // NextDeadline returns the time by which Poll must be called.
 func (l *Log) NextDeadline() event.Time {
 	next := l.raft.NextDeadline()

@@ -305,6 +305,14 @@ func (s *Shard) NextDeadline() event.Time {
 		s.space.deadline(), s.assignmentDeadline())
 }
 
+// NeedsEndTurn reports whether the shard may have work for the end of the turn that NextDeadline does not show.
+func (s *Shard) NeedsEndTurn() bool {
+	waiting := len(s.updated) + len(s.blocked) + len(s.blockedTrims) + len(s.truncating) + len(s.changedWatches) +
+		len(s.verifier.ready)
+	return waiting > 0 || s.held != nil || s.cleaner.job != nil || s.store.NeedsEndTurn() ||
+		slices.ContainsFunc(s.followerSessions, func(f *session) bool { return f.request != nil && f.urgent })
+}
+
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
 // reports whether a blocked request made progress.
 func (s *Shard) pollStore(out *event.Buf) bool {

@@ -90,7 +90,7 @@ func (m *Model) workerOf(tp event.TP) *worker { return &m.node.workers[m.shardOf
 func (m *Model) storeOf(tp event.TP) *store.Store { return m.broker().Shard(m.shardOf(tp)).Store() }
 
 func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
-	if !ev.More {
+	if ev.Kind == event.KindTick {
 		m.checkExpiry(m.node.workers[m.worker].replicas, m.broker().Shard(m.worker).Store())
 	}
 	m.noteReplicaFetch(ev)
