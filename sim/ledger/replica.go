@@ -51,6 +51,7 @@ type Replica struct {
 
 	last          Path   // latest known path, in any incarnation
 	assignmentSeq uint64 // of the last view
+	segments      int    // in the last view; cheaper to compare than ActiveBase
 	touched       bool
 }
 
@@ -90,7 +91,7 @@ func countCurrent(list []*Replica, hosted []*shard.HostedReplica, stopping bool)
 		local, producers := stored.Log(), stored.Derived().(*producer.Table)
 		if r.Log != local || r.assignmentSeq != p.AssignmentSeq() ||
 			r.Start != local.Start() || r.Flushed != local.Flushed() || r.End != local.End() ||
-			r.Generation != local.Generation() || r.ActiveBase != local.Active().Base ||
+			r.Generation != local.Generation() || r.segments != len(local.Segments()) ||
 			r.Rewritten != local.Rewritten() ||
 			r.HW != p.Replica().HighWatermark() || r.Role != p.Replica().Role() ||
 			r.PageCursor != producers.Missing() || r.Producers != producers.Len() ||
@@ -105,6 +106,7 @@ func countCurrent(list []*Replica, hosted []*shard.HostedReplica, stopping bool)
 // observe records the state of r, and reports whether it has changed.
 func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (changed bool) {
 	r.assignmentSeq = view.AssignmentSeq
+	r.segments = len(view.Log.Segments())
 	a, local, producers := view.Replica.Assignment(), view.Log, view.Producers()
 	now := Progress{
 		Log: local, Start: local.Start(), HW: view.Replica.HighWatermark(), Flushed: local.Flushed(), End: local.End(),

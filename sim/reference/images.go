@@ -61,17 +61,14 @@ func (m *Model) observeImage() {
 
 // diffImages describes a difference between two images without using their codec, or returns "".
 func diffImages(a, b *metadata.Image) string {
-	sameConfigs := func(kind int8, name string) bool {
-		return slices.Equal(a.Configs(kind, name), b.Configs(kind, name))
-	}
 	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() || a.Level() != b.Level() ||
-		a.NextProducerID() != b.NextProducerID() || !sameConfigs(event.ResourceBroker, "") ||
+		a.NextProducerID() != b.NextProducerID() || !sameConfigs(a, b, event.ResourceBroker, "") ||
 		a.FeatureLevel(metadata.VersionFeature) != b.FeatureLevel(metadata.VersionFeature) {
 		return "topic count, broker count, next producer ID, default configs or feature level"
 	}
 	for x := range a.Brokers() {
 		if y := b.Broker(x.Node); !sameBroker(x, y) ||
-			!sameConfigs(event.ResourceBroker, strconv.Itoa(int(x.Node))) {
+			!sameConfigs(a, b, event.ResourceBroker, strconv.Itoa(int(x.Node))) {
 			return fmt.Sprintf("broker %+v or its configs, expected %+v", y, x)
 		}
 	}
@@ -83,7 +80,7 @@ func diffImages(a, b *metadata.Image) string {
 		if o == nil || *o.NameRecord(o.Name, o.DeletedMs) != *t.NameRecord(t.Name, t.DeletedMs) {
 			return "ID, first name or deletion time of topic " + t.Name
 		}
-		if o.Count() != t.Count() || !sameConfigs(event.ResourceTopic, t.Name) {
+		if o.Count() != t.Count() || !sameConfigs(a, b, event.ResourceTopic, t.Name) {
 			return "partition count or configs of topic " + t.Name
 		}
 		for p := range t.Partitions() {
@@ -93,6 +90,20 @@ func diffImages(a, b *metadata.Image) string {
 		}
 	}
 	return ""
+}
+
+func sameConfigs(a, b *metadata.Image, kind int8, name string) bool {
+	return slices.Equal(a.Configs(kind, name), b.Configs(kind, name))
+}
+
+// keepsBrokers reports whether im, which is derived from before, has the same brokers and broker configs.
+func keepsBrokers(before, im *metadata.Image) bool {
+	for b := range im.Brokers() {
+		if b != before.Broker(b.Node) || !sameConfigs(before, im, event.ResourceBroker, strconv.Itoa(int(b.Node))) {
+			return false
+		}
+	}
+	return before.BrokerCount() == im.BrokerCount() && sameConfigs(before, im, event.ResourceBroker, "")
 }
 
 func sameBroker(a, b *metadata.Broker) bool {
@@ -124,7 +135,12 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 	}
 	m.checkTrashChange(before, im)
 	m.checkChangedACLs(before, im)
+	brokersKept := keepsBrokers(before, im)
 	for t := range im.StoredTopics() {
+		oldTopic := before.StoredTopic(t.ID)
+		if brokersKept && t == oldTopic && sameConfigs(before, im, event.ResourceTopic, t.Name) {
+			continue // The same inputs have passed in the previous image.
+		}
 		if !m.creatable[t.ClientName()] && !metadata.InternalTopic(t.Name) {
 			m.failf(property.AdminResponse, "topic %s exists, but no request could create it", t.Name)
 		}
@@ -135,7 +151,6 @@ func (m *Model) checkImageChange(before, im *metadata.Image) {
 				m.failf(property.AdminResponse, "topic %s has config %s, but no request could set it", t.Name, c.Key)
 			}
 		}
-		oldTopic := before.StoredTopic(t.ID)
 		minISR := int(configsOf(im, m.node.id, t.Name).number("min.insync.replicas", 1))
 		for p := range t.Partitions() {
 			part := m.partition(event.TP{Topic: t.ID, Partition: p.Number}, t.FirstName())

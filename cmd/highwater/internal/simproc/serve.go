@@ -86,7 +86,9 @@ func Serve[Body, Response any](handle func(*Body, *Call) Response) error {
 
 // readRequests keeps reading during a call, in order to notice at once that the parent has gone.
 func readRequests[Body any](requests chan<- *request[Body]) {
-	for in := json.NewDecoder(os.Stdin); ; {
+	// A read that blocks in the kernel makes the runtime's monitor thread wake up dozens of times after each request.
+	_ = unix.SetNonblock(unix.Stdin, true) // A failure only costs time.
+	for in := json.NewDecoder(os.NewFile(uintptr(unix.Stdin), "requests")); ; {
 		r := &request[Body]{}
 		if err := in.Decode(r); errors.Is(err, io.EOF) {
 			os.Exit(0)
