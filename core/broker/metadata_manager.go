@@ -158,9 +158,12 @@ func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	}
 	mm.poll(out)
 	if !ev.More {
+		busy := mm.moreWork || mm.NeedsEndTurn()
 		mm.store.EndTurn(ev.Now, out)
-		mm.poll(out)
-		mm.store.EndTurn(ev.Now, out) // what poll appended would otherwise wait for an unrelated event
+		if busy || mm.NeedsEndTurn() {
+			mm.poll(out)
+			mm.store.EndTurn(ev.Now, out) // what poll appended would otherwise wait for an unrelated event
+		}
 	}
 }
 

@@ -125,10 +125,8 @@ func attachTopics(r *run) world.Hooks {
 	nodes := make([]topicChecker, r.plan.Header.NodeCount())
 	return world.Hooks{
 		OnBoot: func(w *world.World, node int) { nodes[node].onBoot(w.Ledger(), w.Shards(node)) },
-		OnEvent: func(w *world.World, node int, ev *event.Event) {
-			if ev.Kind == event.KindRequest {
-				nodes[node].onRequest(w.Event(), ev.RequestID, ev.Body)
-			}
+		OnRequest: func(w *world.World, node int, ev *event.Event) {
+			nodes[node].onRequest(w.Event(), ev.RequestID, ev.Body)
 		},
 		OnReply: func(w *world.World, node int, id event.RequestID, req, reply event.Body) {
 			report(w, nodes[node].onReply(w.Event(), id, req, reply), waiver.Of(waiver.Metadata))
@@ -139,12 +137,10 @@ func attachTopics(r *run) world.Hooks {
 func attachIdempotence(*run) world.Hooks {
 	c := &idempotenceChecker{}
 	return world.Hooks{
-		OnEvent: func(_ *world.World, _ int, ev *event.Event) {
+		OnRequest: func(_ *world.World, _ int, ev *event.Event) {
 			switch req := ev.Body.(type) {
 			case *event.Produce:
-				if ev.Kind == event.KindRequest {
-					c.onProduce(req)
-				}
+				c.onProduce(req)
 			case *event.DeleteTopics:
 				c.onDeleteTopics(req)
 			}

@@ -46,6 +46,8 @@ func (s *configChecker) recordBatches(batches []fingerprint) {
 // unambiguous: acknowledged before the request arrived, with no change requested since. Retries are skipped, because
 // the first attempt may have been appended under an earlier limit.
 func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, r *event.ProduceReply) violation {
+	sent := s.batches.sent[t]
+	delete(s.batches.sent, t)
 	for i := range min(len(req.Partitions), len(r.Partitions)) {
 		p := &req.Partitions[i]
 		name := p.Name
@@ -53,8 +55,7 @@ func (s *configChecker) checkMessageSize(t event.RequestID, req *event.Produce, 
 			name = s.batches.names[p.ID]
 		}
 		limit, at, ok := s.maxMessageBytes(name)
-		if !ok || len(p.Batch) < record.HeaderSize || at >= s.batches.sent[t] ||
-			s.batches.first[fingerprintOf(p.Batch)] != s.batches.sent[t] {
+		if !ok || len(p.Batch) < record.HeaderSize || at >= sent || s.batches.first[fingerprintOf(p.Batch)] != sent {
 			continue
 		}
 		switch size := len(p.Batch); {

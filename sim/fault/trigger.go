@@ -131,13 +131,18 @@ type faultState struct {
 	count     int
 	done      bool
 	afterNode int // where the fault On.After fired
+	onlyNode  int // the node that the trigger names, or -1 if it selects one in another way
 }
 
 // NewScheduler returns a Scheduler for faults. It retains the slice.
 func NewScheduler(faults []Fault) *Scheduler {
 	w := &Scheduler{fired: map[int]bool{}}
 	for i := range faults {
-		w.faults = append(w.faults, faultState{Fault: &faults[i]})
+		f := faultState{Fault: &faults[i], onlyNode: -1}
+		if t := &f.On; t.Probe == "" && !t.SameNode && t.Role == "" && !t.Leads {
+			f.onlyNode = t.Node
+		}
+		w.faults = append(w.faults, f)
 		w.NeedsLeader = w.NeedsLeader || faults[i].On.Leads
 		w.NeedsProbes = w.NeedsProbes || faults[i].On.Probe != ""
 	}
@@ -156,7 +161,7 @@ func (s *Scheduler) Observe(p *Occurrence) *Fault {
 	}
 	var due *faultState
 	for _, f := range cached.faults {
-		if p.Now < f.On.NotBefore {
+		if f.onlyNode >= 0 && f.onlyNode != p.Node || p.Now < f.On.NotBefore {
 			continue
 		}
 		overdue := f.overdue(p)

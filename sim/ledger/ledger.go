@@ -110,12 +110,16 @@ func (l *Ledger) ObserveImage(im *metadata.Image) bool {
 	if im == nil || l.image != nil && im.Offset() <= l.image.Offset() {
 		return false
 	}
+	before := l.image
 	l.image = im
 	for _, p := range l.ordered {
 		t := im.TopicNamed(p.Name)
 		p.Deleted = p.Deleted || t == nil || t.ID != p.TP.Topic
 	}
 	for t := range im.StoredTopics() {
+		if before != nil && before.StoredTopic(t.ID) == t {
+			continue
+		}
 		for meta := range t.Partitions() {
 			p := l.Declare(t.TP(meta.Number), t.FirstName())
 			changed := p.assigned != nil && !slices.Equal(p.assigned, meta.Replicas)

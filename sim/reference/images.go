@@ -51,7 +51,7 @@ func (m *Model) observeImage() {
 		m.images = slices.Insert(m.images, at, im) // a snapshot of what resharding committed unobserved
 	} else if !known {
 		m.failf(property.ElectionRules, "metadata image ends at offset %d, where no committed batch ends", im.Offset())
-	} else if d := diffImages(m.images[at], im); d != "" {
+	} else if d := m.node.diffImages(m.images[at], im); d != "" {
 		m.failf(property.ElectionRules, "metadata at offset %d differs from a replay of the log: %s", im.Offset(), d)
 	} else {
 		m.checkSameCredentials(im, m.images[at])
@@ -60,7 +60,7 @@ func (m *Model) observeImage() {
 }
 
 // diffImages describes a difference between two images without using their codec, or returns "".
-func diffImages(a, b *metadata.Image) string {
+func (n *node) diffImages(a, b *metadata.Image) string {
 	if a.TopicCount() != b.TopicCount() || a.BrokerCount() != b.BrokerCount() || a.Level() != b.Level() ||
 		a.NextProducerID() != b.NextProducerID() || !sameConfigs(a, b, event.ResourceBroker, "") ||
 		a.FeatureLevel(metadata.VersionFeature) != b.FeatureLevel(metadata.VersionFeature) {
@@ -75,8 +75,16 @@ func diffImages(a, b *metadata.Image) string {
 	if len(a.Trash()) != len(b.Trash()) {
 		return "number of deleted topics"
 	}
+	passed := n.equalTopics
+	n.equalTopics = passed[:0]
 	for t := range a.StoredTopics() {
 		o := cmp.Or(b.TopicNamed(t.Name), b.DeletedTopic(t.Name))
+		pair, i := [2]*metadata.Topic{t, o}, len(n.equalTopics)
+		unchanged := i < len(passed) && passed[i] == pair
+		n.equalTopics = append(n.equalTopics, pair)
+		if unchanged && sameConfigs(a, b, event.ResourceTopic, t.Name) {
+			continue
+		}
 		if o == nil || *o.NameRecord(o.Name, o.DeletedMs) != *t.NameRecord(t.Name, t.DeletedMs) {
 			return "ID, first name or deletion time of topic " + t.Name
 		}

@@ -54,6 +54,8 @@ type node struct {
 	stopped    bool // this incarnation has shut down cleanly
 	wasClean   bool // the previous one did
 	aclFloor   int  // index of the oldest image that may authorize a new request
+
+	equalTopics [][2]*metadata.Topic // of the model and of the node, in the last comparison of their images
 }
 
 // worker is what the model knows of one router and its shard.

@@ -13,6 +13,8 @@ type Hooks struct {
 	Observer event.Observer
 	// OnEvent is called before node applies ev.
 	OnEvent func(w *World, node int, ev *event.Event)
+	// OnRequest is called after OnEvent if ev is a request from a client or another broker.
+	OnRequest func(w *World, node int, ev *event.Event)
 	// OnEffect is called after node emits e and before e is executed.
 	OnEffect func(w *World, node int, e *event.Effect)
 	// OnChange is called inside a step, when the ledger has recorded a new state of a replica.
@@ -55,6 +57,7 @@ func Combine(all ...Hooks) (combined Hooks) {
 	for _, h := range all {
 		combined = Hooks{
 			Observer:    chainObservers(combined.Observer, h.Observer),
+			OnRequest:   chain3(combined.OnRequest, h.OnRequest),
 			OnChange:    chain2(combined.OnChange, h.OnChange),
 			OnAppend:    chain2(combined.OnAppend, h.OnAppend),
 			OnComplete:  chain3(combined.OnComplete, h.OnComplete),

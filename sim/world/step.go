@@ -24,6 +24,9 @@ func (c *worker) apply(ev *event.Event) bool {
 	if w.hooks.OnEvent != nil {
 		w.hooks.OnEvent(w, n.id, ev)
 	}
+	if ev.Kind == event.KindRequest && w.hooks.OnRequest != nil {
+		w.hooks.OnRequest(w, n.id, ev)
+	}
 	w.buf.Reset()
 	w.recorder.node = n
 	w.ledger.BeginStep(event.NodeID(n.id), w.event, w.now)

@@ -234,8 +234,10 @@ func (w *World) run() {
 				w.phase, w.describePending())
 			return
 		}
-		w.dispatchNext()
-		w.advancePhase()
+		handled := w.dispatchNext()
+		if handled != dueIO && handled != dueTick && handled != dueMessage { // These only fill a worker's inbox.
+			w.advancePhase()
+		}
 	}
 }
 
@@ -251,13 +253,14 @@ func (w *World) failOnPanic(recovered any) {
 	}
 }
 
-// dispatchNext advances the clock to the earliest scheduled item and handles it.
-func (w *World) dispatchNext() {
+// dispatchNext advances the clock to the earliest scheduled item, handles it and returns its kind.
+func (w *World) dispatchNext() kind {
 	var x item
 	w.queue.pop(&x)
 	w.now = max(w.now, x.at)
 	w.event++
 	w.dispatch(&x)
+	return x.kind
 }
 
 // schedule adds x to the event queue.
