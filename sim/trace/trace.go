@@ -26,7 +26,7 @@ type Checkpoint struct {
 // Trace records one run. The zero value is ready to use and prints nothing.
 type Trace struct {
 	Out io.Writer // receives the printed trace; may be nil
-	// SkipPayloads leaves the contents of writes and messages out of the digest, to save time.
+	// SkipPayloads leaves the contents of reads, writes and messages out of the digest, to save time.
 	SkipPayloads bool
 
 	digest  uint64
@@ -92,7 +92,7 @@ func (t *Trace) Step(id uint64, now event.Time, at Location, ev *event.Event) {
 	t.mix(ev.RequestID.Seq)
 	t.mix(uint64(ev.IO))
 	t.mix(uint64(ev.N))
-	t.mix(uint64(len(ev.Data))) // The contents were hashed when they were written or sent.
+	t.mixPayload(ev.Data)
 	for i := range ev.Files {
 		t.mixFile(&ev.Files[i].File)
 		t.mix(uint64(ev.Files[i].Size))
