@@ -13,20 +13,19 @@ import (
 
 // Edit builds a new Image from an existing one, using copy-on-write.
 type Edit struct {
-	im      Image
+	im      *Image
 	token   *token
 	touched []event.TP
 	removed []event.TP
 }
 
 // Edit starts an edit based on im, which is not modified.
-func (im *Image) Edit() *Edit { return &Edit{im: *im, token: new(token)} }
+func (im *Image) Edit() *Edit { return &Edit{im: new(*im), token: new(token)} }
 
 // Image returns the resulting image. No records may be applied afterwards.
 func (e *Edit) Image() *Image {
-	im := e.im
 	e.token = nil
-	return &im
+	return e.im
 }
 
 // Touched returns the existing partitions that were created, changed or reconfigured, sorted and without duplicates.

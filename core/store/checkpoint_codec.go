@@ -79,7 +79,7 @@ func (m *image) wrap(payload ...[]byte) []byte {
 
 func (m *imagePartition) appendTo(p []byte) []byte {
 	const fixedSize = 48
-	state := m.log.AppendTo(nil)
+	state := m.log.AppendTo(make([]byte, 0, 512)) // A log with few segments fits on the stack.
 	p = slices.Grow(p, fixedSize+len(state)+len(m.derived))
 	p = format.AppendUint32(format.AppendTP(p, m.tp), uint32(m.count))
 	p = format.AppendInt64(p, m.hw)

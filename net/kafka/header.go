@@ -80,8 +80,10 @@ func (h Header) appendHeader(dst []byte) []byte {
 // Encode encodes the response to request h, including the length prefix. resp must have its version set, and size is
 // a capacity hint in bytes. Encode returns nil if a string exceeds MaxString.
 func Encode(h Header, resp kmsg.Response, size int) []byte {
-	if r, ok := resp.(kmsg.SetThrottleResponse); ok && h.ThrottleMs > 0 {
-		r.SetThrottle(h.ThrottleMs)
+	if h.ThrottleMs > 0 {
+		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
+			r.SetThrottle(h.ThrottleMs)
+		}
 	}
 	dst := resp.AppendTo(h.appendHeader(make([]byte, 0, responseHeader+size)))
 	if dst == nil {

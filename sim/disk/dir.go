@@ -122,6 +122,7 @@ func (d *Disk) create(f event.File) event.Status {
 	d.seq++
 	dir.change(entryOp{at: d.seq, added: entry{name: path.Base(fullPath), file: f, ino: ino}})
 	d.index[f] = ino
+	clear(d.lookups[:])
 	return event.StatusOK
 }
 
@@ -169,6 +170,7 @@ func (d *Disk) remove(f event.File) {
 		return
 	}
 	delete(d.index, f)
+	clear(d.lookups[:])
 	d.used -= blocks(ino.size())
 }
 
@@ -214,6 +216,7 @@ func (d *Disk) list(f event.File) ([]event.FileInfo, event.Status) {
 func (d *Disk) reindex() {
 	d.index = make(map[event.File]*inode, len(d.index))
 	d.index[event.File{}] = d.root
+	clear(d.lookups[:])
 	d.used = 0
 	d.walk(event.File{}, d.root, true)
 }

@@ -11,6 +11,7 @@ import (
 type Disk struct {
 	root           *inode
 	index          map[event.File]*inode // files of the volatile image; never iterated
+	lookups        [32]lookup            // a cache of index, cleared whenever that changes
 	pending        []*op                 // in flight, in submission order
 	spare          []*op
 	latent         []badBlock
@@ -63,6 +64,21 @@ func (d *Disk) SetCapacity(limit int64) { d.limit = limit }
 // Used returns the space used by files, in bytes.
 func (d *Disk) Used() int64 { return d.used }
 
+// lookup is an entry of Disk.index.
+type lookup struct {
+	file event.File
+	ino  *inode
+}
+
+// lookUp returns the inode of f, or nil. Most operations use the same file as their store's last one of that kind.
+func (d *Disk) lookUp(f *event.File) *inode {
+	l := &d.lookups[(int(f.Kind)+8*int(f.Store.Index)+24*int(f.Store.Role))%len(d.lookups)]
+	if l.ino == nil || l.file != *f {
+		*l = lookup{*f, d.index[*f]}
+	}
+	return l.ino
+}
+
 // Submit queues a disk effect. The disk does not change until the operation completes.
 func (d *Disk) Submit(e *event.Effect) {
 	d.checkInvariants(e)
@@ -72,7 +88,7 @@ func (d *Disk) Submit(e *event.Effect) {
 	} else {
 		o = new(op)
 	}
-	*o = op{Effect: *e, at: d.seq, ino: d.index[e.File]}
+	*o = op{Effect: *e, at: d.seq, ino: d.lookUp(&e.File)}
 	if e.Op == event.OpWriteFile {
 		o.snapshot = d.copies.clone(e.Data)
 	}
@@ -163,7 +179,7 @@ func (d *Disk) execute(o *op, ev *event.Event) {
 	case event.OpListDir:
 		ev.Files, ev.Status = d.list(o.File)
 	case event.OpStatFile:
-		ino := d.index[o.File]
+		ino := d.lookUp(&o.File)
 		if ino == nil {
 			ev.Status = event.StatusNotFound
 		} else {
@@ -214,7 +230,7 @@ func (d *Disk) truncate(f event.File, length int64) event.Status {
 
 func (d *Disk) write(o *op) (int64, event.Status) {
 	n := int64(len(o.Data))
-	ino := d.index[o.File]
+	ino := d.lookUp(&o.File)
 	if ino == nil {
 		return 0, event.StatusNotFound
 	}
@@ -246,7 +262,7 @@ func (d *Disk) addRecent(w span) {
 }
 
 func (d *Disk) read(o *op, ev *event.Event) {
-	ino := d.index[o.File]
+	ino := d.lookUp(&o.File)
 	switch {
 	case ino == nil:
 		ev.Status = event.StatusNotFound
