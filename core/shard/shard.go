@@ -222,7 +222,7 @@ func (s *Shard) stepTerminated(ev *event.Event, out *event.Buf) {
 	s.expireRequests(out)
 }
 
-// runTimers does the work that is due. A tick ends every turn, so it calls only the parts whose time has come.
+// runTimers does the work that is due. A tick ends many turns, so it calls only the parts whose time has come.
 func (s *Shard) runTimers(out *event.Buf) {
 	if len(s.assignments) > 0 {
 		s.applyAssignments(out)

@@ -72,7 +72,7 @@ type lookup struct {
 
 // lookUp returns the inode of f, or nil. Most operations use the same file as their store's last one of that kind.
 func (d *Disk) lookUp(f *event.File) *inode {
-	l := &d.lookups[(int(f.Kind)+8*int(f.Store.Index)+24*int(f.Store.Role))%len(d.lookups)]
+	l := &d.lookups[(int(f.Kind)+8*(int(f.Store.Role)+int(f.Store.Index)))%len(d.lookups)]
 	if l.ino == nil || l.file != *f {
 		*l = lookup{*f, d.index[*f]}
 	}
