@@ -30,6 +30,7 @@ type keyedBatch struct {
 
 // keyedBranch is the result of replaying the committed batches of a branch. Its maps are never iterated.
 type keyedBranch struct {
+	of       *ledger.Branch
 	replayed int
 	latest   map[string]*keyedRecord
 	open     map[int64][]*keyedBatch // the transaction of each producer
@@ -39,8 +40,9 @@ type keyedBranch struct {
 // replay updates the facts about the records with the batches that were committed since the last call.
 func (h *keyedHistory) replay() {
 	for i, branch := range h.batches.Branches {
-		if i == len(h.branches) {
-			h.branches = append(h.branches, &keyedBranch{
+		if i == len(h.branches) || h.branches[i].of != branch {
+			h.branches = slices.Insert(h.branches, i, &keyedBranch{
+				of:     branch,
 				latest: map[string]*keyedRecord{}, open: map[int64][]*keyedBatch{}, windows: map[int64][]*keyedBatch{},
 			})
 		}

@@ -33,7 +33,7 @@ func lead(l *Ledger, p *Partition, node int, epoch int32, path Path) {
 	prev := r.Progress
 	r.Role, r.Epoch, r.Flushed, r.HW, r.Path, r.Known = replica.Leader, epoch, path.End(), path.End(), path, true
 	l.event++
-	l.observeLeader(r, &prev, false)
+	l.observeLeader(r, &prev, r.Recovering)
 	r.commit(&prev)
 }
 
@@ -66,6 +66,25 @@ func TestLedger_BranchesOnlyAfterUncleanElection(t *testing.T) {
 		if allowed && (b != p.BranchAt(1) || b.Offset != 2 || b.Opened != 2 || b.Settled != math.MaxUint64) {
 			t.Errorf("got branch %+v, want an unsettled one from offset 2 and event 2", b)
 		}
+	}
+}
+
+// Node 1 is elected uncleanly, but is paused until node 2 has replaced it.
+func TestLedger_LateLeaderGetsItsOwnBranch(t *testing.T) {
+	l := New(3, nil, allowBranches(true))
+	p, old := l.Declare(event.TP{}, "t"), grow(nil, 5)
+	paths := []Path{old, grow(old.Below(1), 2), grow(old.Below(2), 2)}
+	lead(l, p, 0, 0, paths[0])
+	lead(l, p, 2, 2, paths[2])
+	p.Replicas[1].Recovering = true
+	lead(l, p, 1, 1, paths[1])
+	for epoch, want := range paths {
+		if got := p.BranchAt(int32(epoch)).Committed; len(got) != len(want) || !got.HasPrefix(want) {
+			t.Errorf("epoch %d has committed %v, want %v", epoch, got, want)
+		}
+	}
+	if got := p.BranchAt(1).Opened; got != 2 {
+		t.Errorf("the first branch was the only one until event %d, want 2", got)
 	}
 }
 

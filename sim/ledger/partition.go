@@ -13,7 +13,7 @@ type Partition struct {
 	Name        string
 	CreatedAt   uint64     // event number at which the ledger first saw it
 	Replicas    []Replica  // by node
-	Branches    []*Branch  // oldest first; never empty
+	Branches    []*Branch  // by epoch; never empty
 	Elections   []Election // in the order in which the leaders took over
 	LeaderEpoch int32      // highest in Elections, or -1
 	Reassigned  bool       // its set of replicas or their shards have changed, or have been about to
@@ -46,8 +46,8 @@ type Branch struct {
 	Epoch     int32 // of its first leader
 	Offset    int64 // it shares the records below this offset with the previous branch
 	Committed Path
-	// Opened is the event number at which its first leader took over. From Settled on, every replica has left the
-	// earlier branches. Both are 0 for the first branch, and Settled is math.MaxUint64 until then.
+	// Opened is the event number at which a leader of this or a later branch first took over. From Settled on, every
+	// replica has left the earlier branches. Both are 0 for the first branch, and Settled is math.MaxUint64 until then.
 	Opened, Settled uint64
 }
 
@@ -64,6 +64,13 @@ func (p *Partition) BranchAt(epoch int32) *Branch {
 		i--
 	}
 	return p.Branches[i]
+}
+
+// continuesAfter reports whether the leader of a later epoch has taken over the branch of the given one.
+func (p *Partition) continuesAfter(epoch int32) bool {
+	return slices.ContainsFunc(p.Elections, func(e Election) bool {
+		return e.Epoch > epoch && p.BranchAt(e.Epoch) == p.BranchAt(epoch)
+	})
 }
 
 // BranchWith returns the newest branch on which all of path is committed, or nil.

@@ -176,7 +176,7 @@ func (r *Replica) findPath(prev *Progress) (_ Path, known bool) {
 	return followed, true
 }
 
-// observeLeader records an election, and opens a branch if the newest leader may not continue the committed path. A
+// observeLeader records an election, and opens a branch if the leader may not continue the committed path. A
 // leader that has all committed records needs one too after an unclean election, since its predecessor may commit more.
 func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 	p := r.Partition
@@ -188,7 +188,7 @@ func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 	if r.Start == r.Tier.End {
 		p.Trimmed = max(p.Trimmed, r.Start) // It may have restarted a log that diverged from remote storage.
 	}
-	if !r.Known || r.Epoch < p.LeaderEpoch {
+	if !r.Known || r.Epoch < p.LeaderEpoch && (!elected || !recovering || p.continuesAfter(r.Epoch)) {
 		return
 	}
 	old, held := p.BranchAt(r.Epoch), r.Path.Below(r.Flushed)
@@ -196,11 +196,15 @@ func (l *Ledger) observeLeader(r *Replica, prev *Progress, recovering bool) {
 		return
 	}
 	shared := held.common(old.Committed)
-	if l.listener.Branching(p, shared.End()) {
-		p.Branches = append(p.Branches, &Branch{
-			Epoch: r.Epoch, Offset: shared.End(), Committed: shared, Opened: l.event, Settled: math.MaxUint64,
-		})
+	if !l.listener.Branching(p, shared.End()) {
+		return
 	}
+	b := &Branch{Epoch: r.Epoch, Offset: shared.End(), Committed: shared, Opened: l.event, Settled: math.MaxUint64}
+	at := slices.Index(p.Branches, old) + 1
+	if at < len(p.Branches) { // The leader has learned of its election only after its successor took over.
+		b.Opened = p.Branches[at].Opened
+	}
+	p.Branches = slices.Insert(p.Branches, at, b)
 }
 
 // commit extends the committed path to a leader's high watermark, and reports whether that changed it.
