@@ -371,6 +371,14 @@ func (c *checkpointer) endRecovery(first uint64) {
 	c.releasedSeq, c.dirtySince = first, event.Never
 }
 
+// mayHaveWork reports whether a checkpoint may begin or leave the writing phase before nextDeadline.
+func (c *checkpointer) mayHaveWork() bool {
+	if c.phase == checkpointWriting {
+		return c.pendingFiles == 0 && !c.capture.active
+	}
+	return c.mayBegin() && (c.restart || c.generation < max(c.expedited, c.requested))
+}
+
 // mayBegin reports whether no checkpoint is in progress and the last one is out of date.
 func (c *checkpointer) mayBegin() bool {
 	return !c.final && c.phase == checkpointIdle && (c.dirtySince != event.Never || c.restart)

@@ -167,12 +167,10 @@ func (s *Store) MaxBatch() int64 {
 // NeedsEndTurn reports whether the store may have work or results that NextDeadline does not show. If it has none, the
 // caller may omit EndTurn.
 func (s *Store) NeedsEndTurn() bool {
-	queued := len(s.direct.runs.open) + len(s.segments.queue) + len(s.reader.queued)
+	queued := len(s.direct.runs.open) + len(s.segments.queue) + len(s.reader.queued) + s.disk.queuedRetries()
 	results := len(s.writer.flushed) + len(s.reader.completed) + len(s.patcher.completed)
-	appends := s.writer.inFlight
-	unstamped := len(appends) > 0 && appends[len(appends)-1].at == event.Never
-	return s.stopRequested || queued+results > 0 || s.journal.NeedsEndTurn() || unstamped ||
-		s.indexes.cache.exceedsLimit()
+	return s.stopRequested || s.writer.staged || queued+results > 0 || s.journal.NeedsEndTurn() ||
+		s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit()
 }
 
 // advance lets each component make progress after an event. The order of the calls determines the order of effects.
