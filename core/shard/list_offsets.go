@@ -16,6 +16,7 @@ type pendingLookup struct {
 	items     []event.ListOffsetsPartition
 	contexts  []readContext
 	ifAbsent  []event.Code // by item: the result of a search that finds nothing, as of when its end was fixed
+	ends      []int64      // by item: the offset at which its search ends
 	remaining int
 	response  event.ShardListedOffsets
 	ofReplica bool
@@ -46,6 +47,7 @@ func (s *Shard) onListOffsets(ev *event.Event, m *event.ShardListOffsets, out *e
 	w := &pendingLookup{
 		from: ev.From, requestID: ev.RequestID, tps: m.TP, items: m.Items, ofReplica: m.DebugReplica,
 		contexts: make([]readContext, n), ifAbsent: make([]event.Code, n), remaining: n + 1, stable: m.ReadCommitted,
+		ends:     make([]int64, n),
 		response: event.ShardListedOffsets{Index: m.Index, Results: make([]event.ListOffsetsPartitionReply, n)},
 	}
 	for i := range m.Items {
@@ -88,6 +90,7 @@ func (s *Shard) beginLookup(w *pendingLookup, i int, out *event.Buf) {
 			if ts := w.items[i].Timestamp; ts >= 0 || ts == event.TimestampMax {
 				w.contexts[i] = readContext{p: p, log: p.log, epoch: p.replica.Epoch()}
 				_, w.ifAbsent[i] = p.replica.LatestOffset()
+				w.ends[i] = end
 				s.findTimestamp(w.tps[i], ts, end, w, i, out)
 				return
 			}
@@ -168,8 +171,8 @@ func latestOffset(p *partition) (int64, event.Code) {
 // onRead receives the result of searching the local log for item i.
 func (w *pendingLookup) onRead(s *Shard, i int, done *store.ReadDone, out *event.Buf) {
 	if p := w.contexts[i].p; done.Code == event.CodeNone && p.isRemote(p.logStart()) {
-		w.findRemote(s, i, &tier.Lookup{Timestamp: w.items[i].Timestamp, Local: done.Batches}, s.now+remoteLookupWait,
-			out)
+		lookup := &tier.Lookup{Timestamp: w.items[i].Timestamp, End: w.ends[i], Local: done.Batches}
+		w.findRemote(s, i, lookup, s.now+remoteLookupWait, out)
 		return
 	}
 	w.complete(s, i, done, out)

@@ -220,6 +220,7 @@ func (p *Partition) prefetch(offset, inSequence int64) {
 // Lookup is a search by timestamp among the records that precede the local log.
 type Lookup struct {
 	Timestamp int64 // in milliseconds, or event.TimestampMax
+	End       int64 // the offset at which the search ends, even if the local log starts later by then
 	// Local is the result of the same search in the local log, as from store.FindTimestamp.
 	Local [][]byte
 
@@ -233,7 +234,7 @@ type Lookup struct {
 
 // restart begins the search again at the log start offset.
 func (l *Lookup) restart(start int64) {
-	*l = Lookup{Timestamp: l.Timestamp, Local: l.Local, started: true, start: start, next: start}
+	*l = Lookup{Timestamp: l.Timestamp, End: l.End, Local: l.Local, started: true, start: start, next: start}
 	l.want = max(l.Timestamp, 0)
 	if l.Timestamp == event.TimestampMax && len(l.Local) > 0 {
 		l.want = record.Batch(l.Local[len(l.Local)-1]).MaxTimestamp()
@@ -246,8 +247,8 @@ func (p *Partition) Find(l *Lookup) (batches [][]byte, availability Availability
 	if availability != Ready {
 		return nil, availability
 	}
-	end := p.replica.Local().Log.Start()
-	start := LogStart(&p.state, end)
+	localStart := p.replica.Local().Log.Start()
+	start, end := LogStart(&p.state, localStart), min(localStart, l.End)
 	if !l.started || l.start != start {
 		l.restart(start)
 	}

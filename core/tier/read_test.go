@@ -90,17 +90,20 @@ func TestFind_IgnoresTimestampsDeletedBeforeTheUpload(t *testing.T) {
 	r.wantEnd(3)
 	r.log.AdvanceStart(3)
 
-	lookup := &Lookup{Timestamp: event.TimestampMax}
-	batches, availability := r.p.Find(lookup)
-	for i := 0; i < 10 && availability == Loading; i++ {
-		r.run(rigStep)
-		batches, availability = r.p.Find(lookup)
-	}
-	var got []int64
-	for b := range record.Batches(batches) {
-		got = append(got, b.BaseOffset())
-	}
-	if want := []int64{0, 2}; !slices.Equal(got, want) {
-		t.Errorf("found the batches at %d with availability %d, expected those at %d", got, availability, want)
+	// The local log may start after the end of a search that began earlier.
+	for end, want := range map[int64][]int64{3: {0, 2}, 2: {0}} {
+		lookup := &Lookup{Timestamp: event.TimestampMax, End: end}
+		batches, availability := r.p.Find(lookup)
+		for i := 0; i < 10 && availability == Loading; i++ {
+			r.run(rigStep)
+			batches, availability = r.p.Find(lookup)
+		}
+		var got []int64
+		for b := range record.Batches(batches) {
+			got = append(got, b.BaseOffset())
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("found the batches at %d with availability %d, expected those at %d", got, availability, want)
+		}
 	}
 }
