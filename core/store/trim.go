@@ -80,9 +80,6 @@ func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && le
 // advanceTrims applies proven trims in journal order, and reports their partitions through TakeFlushed. Being durable
 // is not enough: a reported start offset must not regress even if one frame is later corrupted.
 func (lw *logWriter) advanceTrims(out *event.Buf) {
-	if len(lw.trims) > 0 && lw.capacity() <= 0 {
-		lw.hard.proveNow(lw.trims[0].seq, out) // a full journal may have no space for a proving frame
-	}
 	for len(lw.trims) > 0 && lw.hard.isProven(lw.trims[0].seq) && lw.trims[0].seq < lw.journal.Durable() {
 		x := lw.trims[0]
 		lw.trims = lw.trims[1:]
@@ -100,6 +97,9 @@ func (lw *logWriter) advanceTrims(out *event.Buf) {
 			x.p.flushQueued = true
 			lw.flushed = append(lw.flushed, x.p)
 		}
+	}
+	if len(lw.trims) > 0 && lw.capacity() <= 0 {
+		lw.hard.proveNow(lw.trims[0].seq, out) // a full journal may have no space for a proving frame
 	}
 }
 
