@@ -108,7 +108,8 @@ func (m *Model) checkReport(f *event.ReplicaFetch) {
 		}
 		// A request for a page counts as no progress, which keeps the follower out of the ISR. A follower whose disk
 		// is full cannot store a page, and needs the leader's log start offset to free space.
-		if got.ProducersCursor != s.PageCursor && !s.Damaged && !m.storeOf(r.TP).Full() {
+		reportsPosition := got.Offset >= 0 // Otherwise it asks for a reset, which begins again with the first page.
+		if reportsPosition && got.ProducersCursor != s.PageCursor && !s.Damaged && !m.storeOf(r.TP).Full() {
 			m.failf(property.InheritedState,
 				"%s: follower asks for producer state from cursor %d, but lacks it from cursor %d: %s",
 				r, got.ProducersCursor, s.PageCursor, s)
