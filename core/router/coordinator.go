@@ -114,10 +114,13 @@ func (w *coordinatorWait) park(rt *Router, out *event.Buf) {
 	rt.purgatory.Park(w.requestID, event.Never, w)
 }
 
+// callAll calls the coordinator of each partition that this broker leads.
 func (w *coordinatorWait) callAll(rt *Router, topic *metadata.Topic, req event.Rejectable, out *event.Buf) {
 	if topic != nil {
 		for p := range topic.Partitions() {
-			w.call(rt, topic, p, req, out)
+			if p.Leader == rt.cfg.Node {
+				w.call(rt, topic, p, req, out)
+			}
 		}
 	}
 }
@@ -154,12 +157,21 @@ func mergeGroupLists(results []event.Body) event.Body {
 	all := &event.ListGroupsReply{}
 	for _, result := range results {
 		r := result.(*event.ListGroupsReply)
-		if r.Code != event.CodeNone && r.Code != event.CodeNotCoordinator {
-			return r
+		if r.Code != event.CodeNone {
+			return &event.ListGroupsReply{Code: listErrorCode(r.Code)}
 		}
 		all.Groups = append(all.Groups, r.Groups...)
 	}
 	return all
+}
+
+// listErrorCode returns the error of a list for which one coordinator has failed with code. A coordinator that cannot
+// write responds with NOT_COORDINATOR although no other broker may list its keys, so the client must ask again.
+func listErrorCode(code event.Code) event.Code {
+	if code == event.CodeNotCoordinator {
+		return event.CodeCoordinatorLoadInProgress
+	}
+	return code
 }
 
 func (w *coordinatorWait) onResult(rt *Router, _ *event.Event, m *event.CoordinatorResult, out *event.Buf) {

@@ -36,8 +36,8 @@ func mergeTransactionLists(results []event.Body) event.Body {
 	all := &event.ListTransactionsReply{}
 	for _, result := range results {
 		r := result.(*event.ListTransactionsReply)
-		if r.Code != event.CodeNone && r.Code != event.CodeNotCoordinator {
-			return r
+		if r.Code != event.CodeNone {
+			return &event.ListTransactionsReply{Code: listErrorCode(r.Code)}
 		}
 		all.Transactions = append(all.Transactions, r.Transactions...)
 	}
