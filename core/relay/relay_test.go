@@ -65,19 +65,30 @@ func TestFullWindow_BatchesRequestsAndFailsThemTogether(t *testing.T) {
 	}
 }
 
+// fenceLeader gives r an image in which broker 2 is fenced.
+func fenceLeader(t *testing.T, r *Relay) []event.Effect {
+	change := &metadata.BrokerRegistrationChangeRecord{Broker: 2, Epoch: 1, Fenced: 1}
+	e := r.image.Edit()
+	if err := e.Apply(r.image.Offset()+1, 1, change); err != nil {
+		t.Fatal(err)
+	}
+	return step(r, event.KindMessage, event.RequestID{}, &event.ImageUpdate{Image: e.Image()})
+}
+
+func TestFencedLeader_GetsNoRequestFromTheSameTurn(t *testing.T) {
+	a := newRelay(t, 1)
+	a.Step(&event.Event{Kind: event.KindMessage, Body: marker, More: true}, new(event.Buf))
+	got := fenceLeader(t, a)
+	if len(got) != 1 || got[0].Op == event.OpSendRequest {
+		t.Fatalf("got %v, want one error", got)
+	}
+}
+
 func TestFencedLeader_FailsItsRequestsOnce(t *testing.T) {
 	a := newRelay(t, 1)
-	fence := func() []event.Effect {
-		change := &metadata.BrokerRegistrationChangeRecord{Broker: 2, Epoch: 1, Fenced: 1}
-		e := a.image.Edit()
-		if err := e.Apply(a.image.Offset()+1, 1, change); err != nil {
-			t.Fatal(err)
-		}
-		return step(a, event.KindMessage, event.RequestID{}, &event.ImageUpdate{Image: e.Image()})
-	}
 	first := send(a)[0]
 	send(a) // waits for the window
-	got := fence()
+	got := fenceLeader(t, a)
 	if len(got) != 2 || got[0].Body.(*event.TxnResult).Code != event.CodeNotLeaderOrFollower {
 		t.Fatalf("got %v, want two errors", got)
 	}

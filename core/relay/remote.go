@@ -152,10 +152,18 @@ func failAll(requests []request) {
 // abandonFenced fails the requests for fenced brokers, as a failed connection would. Their partitions have new leaders,
 // and a broker that is cut off or paused may take seconds to respond.
 func (r *Relay) abandonFenced(previous *metadata.Image) {
+	newlyFenced := func(l *link) bool {
+		before, now := previous.Broker(l.key.node), r.image.Broker(l.key.node)
+		return before != nil && !before.Fenced && now != nil && now.Fenced
+	}
+	for _, l := range r.ready { // These requests have arrived earlier in this turn.
+		if newlyFenced(l) {
+			failAll(l.queue)
+			l.queue = nil
+		}
+	}
 	for _, sent := range r.sent {
-		node := sent.link.key.node
-		before, now := previous.Broker(node), r.image.Broker(node)
-		if before == nil || before.Fenced || now == nil || !now.Fenced {
+		if !newlyFenced(sent.link) {
 			continue
 		}
 		failAll(sent.requests)
