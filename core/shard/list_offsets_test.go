@@ -18,7 +18,8 @@ func TestListOffsets_ASearchBelowAnEarlyHighWatermarkProvesNothing(t *testing.T)
 	c.run(20 * event.Millisecond)
 
 	w := &pendingLookup{
-		tps: []event.TP{partitionOf(1)}, items: []event.ListOffsetsPartition{{CurrentEpoch: -1}},
+		ends: make([]int64, 1),
+		tps:  []event.TP{partitionOf(1)}, items: []event.ListOffsetsPartition{{CurrentEpoch: -1}},
 		contexts: make([]readContext, 1), ifAbsent: make([]event.Code, 1), remaining: 3,
 		response: event.ShardListedOffsets{Results: make([]event.ListOffsetsPartitionReply, 1)},
 	}
