@@ -245,6 +245,9 @@ func (mm *metadataManager) NeedsEndTurn() bool {
 	return mm.log != nil && mm.log.NeedsPoll() || mm.store.NeedsEndTurn()
 }
 
+// SkipEndTurn ends a turn that has left no work.
+func (mm *metadataManager) SkipEndTurn(now event.Time) { mm.store.SkipEndTurn(now) }
+
 // poll reacts to the state of the store and the log, then does all work that is ready.
 func (mm *metadataManager) poll(out *event.Buf) {
 	mm.moreWork = false

@@ -11,6 +11,7 @@ type storeOwner struct {
 		Step(ev *event.Event, out *event.Buf)
 		NextDeadline() event.Time
 		NeedsEndTurn() bool
+		SkipEndTurn(now event.Time)
 	}
 	state turnState
 	due   cachedDeadline

@@ -275,6 +275,7 @@ func (w *Worker) endTurnOf(o *storeOwner, m event.Machine, now event.Time, wall 
 	if invariant.Expensive && !w.halting {
 		o.checkIdle(&event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}, out)
 	}
+	o.machine.SkipEndTurn(now)
 	o.state = turnEnded
 	return false
 }

@@ -50,7 +50,7 @@ func (r *Replica) NextFetch() (f FetchState, ok bool) {
 // election has replaced. Unless the log has already matched or been reset in this epoch, the follower must then request
 // a reset instead of reporting its position.
 func (r *Replica) MayHaveStaleState() bool {
-	return r.mayDiscardCommitted() && r.log.End() == r.log.Start() && r.log.End() > 0
+	return r.MayDiscardCommitted() && r.log.End() == r.log.Start() && r.log.End() > 0
 }
 
 // lastFetchedEpoch returns the epoch of the last record, or -1 if the log is empty.
@@ -88,7 +88,7 @@ func (r *Replica) OnFetchResponse(now event.Time, resp FetchResponse, batches []
 		r.UpdateHighWatermark(resp.HighWatermark)
 	}
 	switch {
-	case resp.Code == event.CodeOffsetOutOfRange && (resp.LogStart >= r.log.End() || r.mayDiscardCommitted()):
+	case resp.Code == event.CodeOffsetOutOfRange && (resp.LogStart >= r.log.End() || r.MayDiscardCommitted()):
 		return FetchDecision{Action: Reset, To: resp.LogStart}
 	case resp.Code != event.CodeNone:
 		return FetchDecision{Reason: "error response"}
@@ -137,7 +137,7 @@ func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 		return
 	}
 	leaderHW = min(leaderHW, r.log.End())
-	if r.mayDiscardCommitted() && leaderHW < r.hw {
+	if r.MayDiscardCommitted() && leaderHW < r.hw {
 		r.hw = max(leaderHW, r.log.Start()) // an unclean election can lower the high watermark
 	}
 	r.setHW(max(r.hw, leaderHW))

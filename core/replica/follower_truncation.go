@@ -10,7 +10,7 @@ import (
 // decideTruncation implements follower truncation when the leader reports a diverging epoch. A follower never
 // truncates below its high watermark: it goes offline instead or, after an unclean election, resets its log.
 func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDecision {
-	if resp.DivergingEpoch < 0 && r.hw < resp.LogStart && !r.mayDiscardCommitted() {
+	if resp.DivergingEpoch < 0 && r.hw < resp.LogStart && !r.MayDiscardCommitted() {
 		// No local record is in the leader's log. Truncating to the high watermark would end this log below offsets
 		// that were committed and then deleted, and this replica would use them again if it were elected next.
 		return FetchDecision{Action: Reset, To: resp.LogStart}
@@ -32,7 +32,7 @@ func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDeci
 		"reports that epoch %d ends at %d",
 		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch,
 		resp.DivergingEpoch, resp.DivergingEnd)
-	if r.mayDiscardCommitted() {
+	if r.MayDiscardCommitted() {
 		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
 	}
 	r.fatal = true
@@ -46,7 +46,7 @@ func (r *Replica) truncationOffset(resp FetchResponse) int64 {
 	epoch, end := r.log.EndOffsetFor(resp.DivergingEpoch)
 	noCommonEpoch := epoch < 0 || resp.DivergingEpoch < 0
 	switch {
-	case noCommonEpoch && r.mayDiscardCommitted():
+	case noCommonEpoch && r.MayDiscardCommitted():
 		return r.log.Start() // after an unclean election, even committed records may differ
 	case noCommonEpoch:
 		return min(r.hw, resp.DivergingEnd) // only records known to be committed can stay
@@ -57,6 +57,6 @@ func (r *Replica) truncationOffset(resp FetchResponse) int64 {
 	return end
 }
 
-// mayDiscardCommitted reports whether the partition is recovering from an unclean leader election and this replica is
+// MayDiscardCommitted reports whether the partition is recovering from an unclean leader election and this replica is
 // in neither the ISR nor the ELR. The leader's log then overrides even committed local records (REPL8).
-func (r *Replica) mayDiscardCommitted() bool { return r.assignment.Recovering && !r.inISROrELR() }
+func (r *Replica) MayDiscardCommitted() bool { return r.assignment.Recovering && !r.inISROrELR() }

@@ -292,7 +292,7 @@ func (w *world) onFetchResponse(n *node, p packet) string {
 			n.log.recs = append(n.log.recs, rec{b.LeaderEpoch(), p.values[i]})
 		}
 		n.r.UpdateHighWatermark(o.HighWatermark)
-		if n.r.mayDiscardCommitted() {
+		if n.r.MayDiscardCommitted() {
 			w.lastHW[n.id] = min(w.lastHW[n.id], n.r.HighWatermark())
 		}
 		return fmt.Sprintf("append %d", len(p.batches))

@@ -13,7 +13,7 @@ func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
 	start := l.Start()
 	// A reset keeps only one page of producer state, and this replica may be elected before it has fetched the rest.
 	// After an unclean election, the logs may diverge inside the batch that contains the log start offset.
-	keepsProducers := to == start && start > 0 && !p.replica.Assignment().Recovering
+	keepsProducers := to == start && start > 0 && !p.replica.MayDiscardCommitted()
 	// Truncating compacted records would not restore those that they displaced.
 	if to <= start && !keepsProducers || to < min(l.Compaction().Rewritten, l.End()) {
 		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)

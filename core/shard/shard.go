@@ -313,6 +313,12 @@ func (s *Shard) NeedsEndTurn() bool {
 		slices.ContainsFunc(s.followerSessions, func(f *session) bool { return f.request != nil && f.urgent })
 }
 
+// SkipEndTurn ends a turn that has left no work.
+func (s *Shard) SkipEndTurn(now event.Time) {
+	s.now = now
+	s.store.SkipEndTurn(now)
+}
+
 // pollStore acts on the store's progress: it releases acks, delivers completed reads and retries blocked requests. It
 // reports whether a blocked request made progress.
 func (s *Shard) pollStore(out *event.Buf) bool {

@@ -165,13 +165,16 @@ func (s *Store) MaxBatch() int64 {
 }
 
 // NeedsEndTurn reports whether the store may have work or results that NextDeadline does not show. If it has none, the
-// caller may omit EndTurn.
+// caller may call SkipEndTurn instead of EndTurn.
 func (s *Store) NeedsEndTurn() bool {
 	queued := len(s.direct.runs.open) + len(s.segments.queue) + len(s.reader.queued) + s.disk.queuedRetries()
 	results := len(s.writer.flushed) + len(s.reader.completed) + len(s.patcher.completed)
 	return s.stopRequested || s.writer.staged || queued+results > 0 || s.journal.NeedsEndTurn() ||
 		s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit()
 }
+
+// SkipEndTurn ends a turn that has left no work. It only advances the store's clock, which appends and reads use.
+func (s *Store) SkipEndTurn(now event.Time) { s.now = now }
 
 // advance lets each component make progress after an event. The order of the calls determines the order of effects.
 func (s *Store) advance(out *event.Buf) {

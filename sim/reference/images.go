@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
@@ -80,7 +81,8 @@ func (n *node) diffImages(a, b *metadata.Image) string {
 	for t := range a.StoredTopics() {
 		o := cmp.Or(b.TopicNamed(t.Name), b.DeletedTopic(t.Name))
 		pair, i := [2]*metadata.Topic{t, o}, len(n.equalTopics)
-		unchanged := i < len(passed) && passed[i] == pair
+		// Builds with expensive invariants also detect a topic that was modified in place.
+		unchanged := !invariant.Expensive && i < len(passed) && passed[i] == pair
 		n.equalTopics = append(n.equalTopics, pair)
 		if unchanged && sameConfigs(a, b, event.ResourceTopic, t.Name) {
 			continue

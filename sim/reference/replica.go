@@ -90,8 +90,8 @@ func (m *Model) workerOf(tp event.TP) *worker { return &m.node.workers[m.shardOf
 func (m *Model) storeOf(tp event.TP) *store.Store { return m.broker().Shard(m.shardOf(tp)).Store() }
 
 func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
-	if ev.Kind == event.KindTick {
-		m.checkExpiry(m.node.workers[m.worker].replicas, m.broker().Shard(m.worker).Store())
+	if sh := m.broker().Shard(m.worker); m.w.Plan().Header.RetentionCheckMs > 0 && world.MayEndTurn(sh, ev) {
+		m.checkExpiry(m.node.workers[m.worker].replicas, sh.Store())
 	}
 	m.noteReplicaFetch(ev)
 	for i := range effects {

@@ -118,9 +118,6 @@ const expirySlack = 25 * event.Millisecond
 // checkExpiry checks that no leader keeps a segment for more than a check interval after it must go.
 func (m *Model) checkExpiry(replicas []*replicaModel, st *store.Store) {
 	period := event.Time(m.w.Plan().Header.RetentionCheckMs) * event.Millisecond
-	if period == 0 {
-		return
-	}
 	paused := m.w.Now() <= m.w.PausedUntil(int(m.node.id))+expirySlack // a paused worker cannot run retention
 	for _, r := range replicas {
 		s, want := r.current(), int64(0)

@@ -31,7 +31,8 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 		if len(w.store.remembered) > 0 || ev.Kind == event.KindMessage {
 			w.store.waiveFailedReads(r.node, ev)
 		}
-		w.ledger.ObserveShard(int(ev.To.Index), r.node.broker.Shard(int(ev.To.Index)))
+		sh := r.node.broker.Shard(int(ev.To.Index))
+		w.ledger.ObserveShard(int(ev.To.Index), sh)
 		if len(w.elections) > 0 {
 			w.settleElections()
 		}
@@ -39,10 +40,10 @@ func (r *recorder) Stepped(ev *event.Event, _ []event.Effect) {
 			w.settleCopies()
 		}
 		// It reads the disk, which is too slow for every step.
-		if ev.Kind == event.KindTick && len(r.node.damages.repairable) > 0 {
+		if len(r.node.damages.repairable) > 0 && MayEndTurn(sh, ev) {
 			r.node.settleDamage()
 		}
-		if ev.Kind == event.KindTick && r.node.failedWrites != nil {
+		if r.node.failedWrites != nil && MayEndTurn(sh, ev) {
 			r.node.settleWrites()
 		}
 	case event.RoleMetadata:

@@ -3,6 +3,7 @@ package world
 import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/sim/disk"
 )
@@ -12,6 +13,11 @@ func (w *World) Broker(node int) *broker.Broker { return w.nodes[node].broker }
 
 // WaitsForDisk reports whether a node has a disk operation in flight.
 func (w *World) WaitsForDisk(node int) bool { return w.nodes[node].disk.Pending() > 0 }
+
+// MayEndTurn reports whether ev, which sh has just applied, is a tick or has left no work for one.
+func MayEndTurn(sh *shard.Shard, ev *event.Event) bool {
+	return ev.Kind == event.KindTick || !sh.NeedsEndTurn() && sh.NextDeadline() > ev.Now
+}
 
 // Examine validates the control files of one store on d.
 func Examine(d *disk.Disk, m event.Machine) store.Examination {
