@@ -169,8 +169,8 @@ func (s *Store) MaxBatch() int64 {
 func (s *Store) NeedsEndTurn() bool {
 	queued := len(s.direct.runs.open) + len(s.segments.queue) + len(s.reader.queued) + s.disk.queuedRetries()
 	results := len(s.writer.flushed) + len(s.reader.completed) + len(s.patcher.completed)
-	return s.stopRequested || s.writer.staged || queued+results > 0 || s.journal.NeedsEndTurn() ||
-		s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit()
+	return s.state == Opening || s.stopRequested || s.writer.staged || queued+results > 0 ||
+		s.journal.NeedsEndTurn() || s.ckpt.mayHaveWork() || s.indexes.cache.exceedsLimit()
 }
 
 // SkipEndTurn ends a turn that has left no work. It only advances the store's clock, which appends and reads use.
