@@ -128,10 +128,14 @@ func (s *Shard) appendFetched(p *partition, batches []record.Batch, out *event.B
 	return nil
 }
 
-// followLogStart advances the log start offset of p towards the leader's, but only over records that are committed
-// and flushed locally.
-func (s *Shard) followLogStart(p *partition, start int64, out *event.Buf) {
-	start = min(start, p.replica.HighWatermark(), p.log.Log().Flushed())
+// followableStart limits the leader's log start offset to the records that are committed and flushed in follower p.
+func (p *partition) followableStart(leaderStart int64) int64 {
+	return min(leaderStart, p.replica.HighWatermark(), p.log.Log().Flushed())
+}
+
+// followLogStart advances the log start offset of p towards the leader's.
+func (s *Shard) followLogStart(p *partition, leaderStart int64, out *event.Buf) {
+	start := p.followableStart(leaderStart)
 	switch {
 	case start <= p.log.Log().Start(), !p.mayTrim(out):
 	case s.store.CanTrim():

@@ -8,6 +8,7 @@ import (
 // A damaged log is repaired from another replica. First the damaged replica proposes an ISR without itself. If it was
 // the leader, another ISR member takes over. If it was a follower, the leader starts a new epoch and so forgets the
 // positions it reported. Once no commit can depend on the replica, it fetches the damaged range:
+//   - If the leader has deleted the range, so does the follower.
 //   - If the leader has the batches, they are written back in place (store.Patch).
 //   - If they cannot be patched, the follower requests the whole log. An undamaged leader returns its log start
 //     offset, and the follower discards its log and copies it again.
@@ -116,6 +117,11 @@ func fullCopyRequest(st *event.ReplicaState) event.ReplicaState {
 // applyRepairResponse handles the leader's response for a damaged partition.
 func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
 	switch {
+	case p.mayDeleteDamage(resp):
+		out.Hit("shard/damage-deleted-by-leader")
+		s.followLogStart(p, resp.LogStart, out)
+		p.retryAt = s.now + fetchBackoff
+		return
 	case isPatchRequest(&p.reported) && resp.Code == event.CodeNone && len(resp.Records) > 0:
 		s.store.PatchWith(p.log, s.parseBatches(resp.Records), out)
 		return
@@ -134,6 +140,13 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
+}
+
+// mayDeleteDamage reports whether follower p gets rid of its first damaged range by adopting the log start offset in
+// resp. Unlike a full copy, that keeps the other records, of which the leader may have no intact copy.
+func (p *partition) mayDeleteDamage(resp *event.ReplicaResponse) bool {
+	return resp.LeaderEpoch == p.replica.Epoch() && !p.hasInferiorState() &&
+		p.log.Damaged()[0].To <= p.followableStart(resp.LogStart)
 }
 
 // repairProducerState begins the repair of follower p if it has lost batches that are deleted.

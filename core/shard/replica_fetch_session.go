@@ -111,10 +111,14 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 		return
 	}
 	if code := checkRepairRequest(p, st); code != event.CodeNone {
-		f.queueResult(event.ReplicaResponse{
+		refusal := event.ReplicaResponse{
 			TP: st.TP, Code: code, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch,
 			HighWatermark: -1,
-		})
+		}
+		if p.replica.Role() == replica.Leader && p.replica.Epoch() == st.LeaderEpoch {
+			refusal.LogStart = p.log.Log().Start() // The follower need not repair deleted records.
+		}
+		f.queueResult(refusal)
 		return
 	}
 	if isPatchRequest(st) { // a repair request reports no progress

@@ -180,6 +180,7 @@ var Names = []string{
 	"shard/compaction-rolled",
 	"shard/copied-in-bulk",
 	"shard/cut-off-leader",
+	"shard/damage-deleted-by-leader",
 	"shard/damage-kept",
 	"shard/damaged-follower-resigns",
 	"shard/duplicate",
