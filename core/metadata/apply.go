@@ -45,6 +45,9 @@ func (e *Edit) Removed() []event.TP {
 
 // Advance moves the image's offset and epoch without applying a record, for example past a control batch.
 func (e *Edit) Advance(offset int64, epoch int32) {
+	if e.token == nil {
+		invariant.Violated("M-2: a record is applied to a frozen image")
+	}
 	if offset <= e.im.offset {
 		invariant.Violated("M-1: offset %d applied after offset %d", offset, e.im.offset)
 	}
@@ -57,9 +60,6 @@ func (e *Edit) Advance(offset int64, epoch int32) {
 // Apply applies the record at the given offset and metadata epoch. An error means that the record is inconsistent
 // with the image (M-3). The edit is then unusable, and the broker must stop.
 func (e *Edit) Apply(offset int64, epoch int32, r Record) error {
-	if e.token == nil {
-		invariant.Violated("M-2: a record is applied to a frozen image")
-	}
 	e.Advance(offset, epoch)
 	err := e.apply(r)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/invariant"
 	"pgregory.net/rapid"
 )
 
@@ -210,6 +211,17 @@ func TestImage_NeverChanges(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestEdit_CannotAdvanceFinishedImage(t *testing.T) {
+	e := New(event.UUID{1}).Edit()
+	im := e.Image()
+	defer func() {
+		if v, _ := recover().(invariant.Violation); !strings.HasPrefix(v.Text, "M-2") {
+			t.Errorf("got violation %q, want M-2", v.Text)
+		}
+	}()
+	e.Advance(im.Offset()+1, im.Epoch())
 }
 
 // drawValidRecord draws a record that can be applied to im.
