@@ -142,6 +142,8 @@ type ShardData struct {
 	Purged  int64 // highest Compaction.Purged among the logs that were read
 	// MemoryExhausted is set if other reads must wait until buffers are returned.
 	MemoryExhausted bool
+	// Loading is set if an item has no records because they did not arrive from remote storage in time.
+	Loading bool
 }
 
 // ReturnBuffers returns buffers to their owner after the response that used them was sent or discarded. A router or

@@ -18,6 +18,8 @@ type fetchWait struct {
 	shards     []watchState // by shard
 	unreported int          // shards that have not sent their first ShardState
 	reading    int          // shards that have not sent their ShardData; 0 while watching
+	deadline   event.Time   // the end of max_wait; event.Never without a long poll
+	loading    bool         // a shard has reported ShardData.Loading
 	waitDone   bool         // read as soon as every shard has reported
 	expired    bool         // max_wait has elapsed
 	order      []int        // items with a budget; used only by a mutant
@@ -71,7 +73,6 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 		w.reply.Named = wanted
 	}
 	w.authorize(rt, out)
-	parts := make([][]event.ShardFetchItem, rt.cfg.Shards)
 	for i := range wanted {
 		p := &wanted[i]
 		at := rt.locateForFetch(p, req.Rack)
@@ -89,27 +90,34 @@ func (rt *Router) fetch(now event.Time, t event.RequestID, req *event.Fetch, out
 			Offset: p.Offset, MaxBytes: max(p.MaxBytes, 0), AllowFollower: at.inRack, RackReplicas: at.rackReplicas,
 			ReadCommitted: req.ReadCommitted,
 		}
-		parts[at.shard] = append(parts[at.shard], w.items[i].want)
 	}
-	if w.waitDone {
-		w.min = 0
+	w.deadline = now + req.Descriptor().Timeout
+	if w.waitDone { // Without a long poll, the fetch waits only for the shards' first reports.
+		w.min, w.deadline = 0, event.Never
+	}
+	w.watch(rt, out)
+	if w.unreported == 0 {
+		out.Reply(t, w.buildReply(rt, out))
+		return
+	}
+	rt.purgatory.Park(t, w.deadline, w)
+}
+
+// watch asks the shards to report the state of the partitions.
+func (w *fetchWait) watch(rt *Router, out *event.Buf) {
+	parts := make([][]event.ShardFetchItem, rt.cfg.Shards)
+	for i := range w.items {
+		if item := &w.items[i]; item.at.code == event.CodeNone {
+			parts[item.at.shard] = append(parts[item.at.shard], item.want)
+		}
 	}
 	for s, items := range parts {
 		if len(items) > 0 {
 			w.shards[s] = watchSent
 			w.unreported++
-			out.SendMachine(rt.shard(s), t, &event.ShardWatch{Items: items, MinBytes: w.min})
+			out.SendMachine(rt.shard(s), w.requestID, &event.ShardWatch{Items: items, MinBytes: w.min})
 		}
 	}
-	if w.unreported == 0 {
-		out.Reply(t, w.buildReply(rt, out))
-		return
-	}
-	deadline := event.Never // without a long poll, wait only for the shards' first reports
-	if !w.waitDone {
-		deadline = now + req.Descriptor().Timeout
-	}
-	rt.purgatory.Park(t, deadline, w)
 }
 
 // mergeRepeated returns parts with each partition once, and whether any was repeated. As in Kafka, a partition has the

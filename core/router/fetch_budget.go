@@ -1,6 +1,8 @@
 package router
 
 import (
+	"slices"
+
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -87,12 +89,27 @@ func (w *fetchWait) onData(rt *Router, ev *event.Event, m *event.ShardData, out 
 		}
 		w.reply.Partitions[at] = m.Results[i]
 	}
+	w.loading = w.loading || m.Loading
 	w.reading--
 	if w.reading > 0 {
 		return
 	}
+	if w.loading && !w.waitDone && ev.Now < w.deadline && !slices.ContainsFunc(w.reply.Partitions, endsWait) {
+		// A shard limits a read's wait for remote data, so that the other partitions are served. They had nothing.
+		out.Hit("router/fetch-watches-again")
+		w.loading = false
+		w.watch(rt, out)
+		rt.purgatory.Take(w.requestID)
+		rt.purgatory.Park(w.requestID, w.deadline, w)
+		return
+	}
 	w.enforceBudget(out)
 	rt.finish(w.requestID, w.buildReply(rt, out), out)
+}
+
+// endsWait reports whether r has records, an error or a redirection, which the client must get before max_wait.
+func endsWait(r event.FetchPartitionReply) bool {
+	return len(r.Records) > 0 || r.Code != event.CodeNone || r.Diverging || r.HasPreferred
 }
 
 // enforceBudget drops records that exceed the response limit, in request order. A log may have grown since its

@@ -67,3 +67,28 @@ func TestListOffsets_RejectsRepeatedPartition(t *testing.T) {
 		}
 	}
 }
+
+// A shard ends a read whose remote data is late. The fetch must still wait for its max_wait.
+func TestFetch_WatchesAgainWhileRemoteDataLoads(t *testing.T) {
+	s := ready(t)
+	id, m := s.startFetch(2000, 1, 1000, 1000)
+	giveUpRead := func() {
+		s.state(m[0], id, 0, 0, 100)
+		s.state(m[1], id, 1, 0, 0)
+		s.sent = nil
+		s.advance(500 * event.Millisecond)
+		s.from(m[0], id, &event.ShardData{Index: []int{0}, Results: make([]event.FetchPartitionReply, 1), Loading: true})
+	}
+	s.watched(2)
+	for range 3 {
+		giveUpRead()
+		if s.reply[id] != nil {
+			t.Fatalf("got response %+v before max_wait", s.reply[id])
+		}
+		s.watched(2)
+	}
+	giveUpRead()
+	if s.reply[id] == nil {
+		t.Error("got no response after max_wait")
+	}
+}

@@ -201,6 +201,8 @@ func (s *Shard) readRemote(w *pendingRead, i int, p *partition, deadline event.T
 		out.Hit("shard/remote-read-waits")
 		p.tier.leader.Wait(func() { s.beginRead(w, i, deadline, s.out) })
 		return
+	case availability == tier.Loading:
+		w.data.Loading = true
 	case availability == tier.Failed:
 		result.Code = event.CodeKafkaStorageError
 	case emptiedByCompaction:

@@ -46,6 +46,7 @@ var Exempt = map[string]string{
 	"shard/read-overtaken":           needsTiering,
 	"shard/remote-lookup":            needsTiering,
 	"shard/remote-lookup-restarted":  needsTiering,
+	"router/fetch-watches-again":     needsTiering,
 	"shard/remote-read":              needsTiering,
 	"shard/remote-read-waits":        needsTiering,
 	"tier/cache-full":                needsTiering,

@@ -160,6 +160,7 @@ var Names = []string{
 	"router/auto-create-slow",
 	"router/cancelled",
 	"router/fetch-cut",
+	"router/fetch-watches-again",
 	"router/late-message",
 	"router/late-state",
 	"router/offset-not-available",
