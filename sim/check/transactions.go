@@ -199,32 +199,8 @@ func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections) {
 	// Of two reads that contradict each other, the later one is reported.
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	direct.Check(ops, direct.Options{OnTxnViolation: func(v direct.Violation) {
-		report(w, violation{v.Invariant, v.Detail()}, append(coordinatorLoss(w), txnLoss(w, &v)...)...)
+		report(w, violation{v.Invariant, v.Detail()}, txnLoss(w.Ledger().Partitions(), ops, &v)...)
 	}})
-}
-
-// txnLoss returns the scopes of the records whose replacement would explain v. A transaction that has lost its abort
-// marker in one partition looks committed there, and so incomplete in its others.
-func txnLoss(w *world.World, v *direct.Violation) (scopes []waiver.Scope) {
-	lost := waiver.Of(waiver.Records)
-	switch {
-	case v.Invariant == property.ExactlyOnce:
-		return []waiver.Scope{lost}
-	case v.Op.Kind == history.ReadCommitted:
-		return []waiver.Scope{lost.In(tpOf(v.Op)).Offsets(0, v.Op.HighWatermark).During(0, v.Op.Return)}
-	}
-	since := v.Op.Invoke
-	if v.Other != nil {
-		since = min(since, v.Other.Invoke) // The read may have been of an earlier branch.
-	}
-	for _, p := range w.Ledger().Partitions() {
-		if slices.ContainsFunc(v.Op.Writes, func(x history.TxnWrite) bool {
-			return x.Topic == p.Name && x.Partition == p.TP.Partition
-		}) {
-			scopes = append(scopes, lost.In(p.TP).During(since, w.Event()))
-		}
-	}
-	return scopes
 }
 
 // staleRejections lists the batches that a replaced leader has rejected as out of order. Such a leader lacks what its
