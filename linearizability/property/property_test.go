@@ -43,7 +43,7 @@ func TestTable_FewPropertiesArePredictions(t *testing.T) {
 			got = append(got, p.Name)
 		}
 	}
-	want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement, MirrorSchedule}
+	want := []Name{RecoveryDecision, BytesRead, FinalMetadataAgreement}
 	if !slices.Equal(got, want) {
 		t.Errorf("the predictions are %v, want %v", got, want)
 	}

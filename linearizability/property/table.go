@@ -565,7 +565,7 @@ var table = []Property{
 	{Name: MirrorSteps, Class: Invariant, KillsMutants: true,
 		Statement: "The leader of a copy fetches, appends and deletes exactly what the source's responses call for. " +
 			"It fetches nothing while the mirror is paused or the copy must stop."},
-	{Name: MirrorSchedule, Class: Prediction, KillsMutants: true,
+	{Name: MirrorSchedule, Class: Invariant, KillsMutants: true,
 		Statement: "A mirror sends each request as soon as it is due, in the usual order, and sends no others."},
 	{Name: MirrorRate, KillsMutants: true,
 		Statement: "A broker fetches no faster than its share of a mirror's rate limit allows."},

@@ -20,9 +20,6 @@ type checker struct {
 	patterns map[string]*regexp.Regexp
 	local    map[storedOffset]bool // the offsets that clients of this cluster have committed
 	drafts   []*metadata.Image     // that the controller has had after each request about ACLs or configs
-	// diverged is set once a mirror has departed from the predicted schedule. That is only a warning without
-	// --strict, but the model no longer knows the mirror's state.
-	diverged bool
 
 	// The step in progress.
 	node int
@@ -72,9 +69,6 @@ func (c *checker) onBoot(w *world.World, node int) {
 }
 
 func (c *checker) failf(name property.Name, format string, args ...any) {
-	if name == property.MirrorSchedule {
-		c.diverged = true
-	}
 	c.w.Failf(name, "broker %d: %s", c.node, pretty.Sprintf(format, args...))
 }
 
@@ -90,9 +84,7 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		b.offsets.stepped(ev, effects)
 	case event.RoleMirror:
 		c.now, c.wall = ev.Now, ev.Wall
-		if !c.diverged {
-			b.managerStepped(ev, effects)
-		}
+		b.managerStepped(ev, effects)
 	}
 }
 
