@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -22,42 +23,68 @@ func newSimMerge() *cobra.Command {
 		Short: "Combine the results of a sharded sweep",
 		Long: `Combine the JSON results of all shards of one sweep, and group their failures. The command fails if
 a seed failed (exit code 11), if a shard is missing or was interrupted (1), or if a file is damaged,
-repeated or from a different sweep (2).`,
+repeated or from a different sweep (2). If a shard is missing, the output has the results of the
+others and is marked as incomplete. An empty file, which a killed sweep leaves, is a missing shard.`,
 		Example: `  highwater sim merge results/*.json --junit sweep.xml --report sweep.md`,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			shards, err := readShards(names)
-			if err != nil {
-				return err
-			}
-			total := newSweepReport(shards[0].Commit, shards[0].Profile, shards[0].SeedList, sweep.Shard{})
-			total.Command = shards[0].Command
-			if score != "" {
-				total.Mutation, err = readScore(score, total.Commit)
-				if err != nil {
-					return err
-				}
-			}
-			var incomplete error
-			for _, s := range shards {
-				total.addTotals(s)
-				total.Stopped = cmp.Or(total.Stopped, s.Stopped)
-				incomplete = errors.Join(incomplete, s.incomplete())
-				for _, f := range s.Failures {
-					total.addFailure(f)
-				}
-			}
-			if incomplete != nil {
-				total.Stopped = stoppedBySignal
-			}
-			if total.Failed > 0 {
-				err = total.verdict()
-			}
-			return errors.Join(err, incomplete, flags.emit(cmd, total, shards...))
-		},
+		RunE:    func(cmd *cobra.Command, names []string) error { return mergeResults(cmd, &flags, names, score) },
 	}
 	flags.addFlags(cmd)
 	cmd.Flags().StringVar(&score, "mutation", "", "include the mutation score in this `FILE`, from make mutation-score")
 	return cmd
+}
+
+// mergeResults combines the named result files and the mutation score in the file score, which may be "".
+func mergeResults(cmd *cobra.Command, flags *resultFlags, names []string, score string) error {
+	notInputs := flags.files.without(func(output os.FileInfo) bool {
+		return slices.ContainsFunc(append([]string{score}, names...), func(name string) bool {
+			input, err := os.Stat(name)
+			return err == nil && os.SameFile(input, output)
+		})
+	})
+	if err := notInputs.clear(); err != nil {
+		return err
+	}
+	shards, err := readShards(names)
+	if err != nil {
+		return err
+	}
+	total, incomplete := sumShards(shards)
+	if score != "" {
+		total.Mutation, err = readScore(score, total.Commit)
+		if err != nil {
+			return err
+		}
+	}
+	files := flags.files
+	if incomplete != nil && files != notInputs {
+		// The user needs the inputs again to repeat the merge.
+		files = notInputs
+		cli.Linef(cmd.ErrOrStderr(), "warning: the result is incomplete, so it does not replace an input file")
+	}
+	if total.Failed > 0 {
+		err = total.verdict()
+	}
+	return errors.Join(err, incomplete, flags.print(cmd, total), files.write(total, shards...))
+}
+
+// sumShards returns the total of the shards, and an error that names each incomplete one.
+func sumShards(shards []*sweepReport) (total *sweepReport, incomplete error) {
+	total = newSweepReport(shards[0].Commit, shards[0].Profile, shards[0].SeedList, sweep.Shard{})
+	total.Command = shards[0].Command
+	for _, s := range shards {
+		total.addTotals(s)
+		total.Stopped = cmp.Or(total.Stopped, s.Stopped)
+		incomplete = errors.Join(incomplete, s.incomplete())
+		for _, f := range s.Failures {
+			total.addFailure(f)
+		}
+	}
+	if slices.ContainsFunc(shards, func(s *sweepReport) bool { return s.Stopped == stoppedMissing }) {
+		total.Stopped = stoppedMissing
+	} else if incomplete != nil {
+		total.Stopped = stoppedBySignal
+	}
+	return total, incomplete
 }
 
 // readScore reads a mutation score, which must be of the given commit.
@@ -73,10 +100,24 @@ func readScore(name, commit string) (*mutation.Score, error) {
 	return score, nil
 }
 
-// readShards reads one result for each shard of a sweep, and returns them in shard order.
+// readShards reads one result for each shard of a sweep, and returns them in shard order. A shard without a file
+// gets a result with no seeds that is marked stoppedMissing.
 func readShards(names []string) ([]*sweepReport, error) {
 	if len(names) == 0 {
 		return nil, cli.Usagef("sim merge needs the files that `sim sweep --results` wrote")
+	}
+	// A sweep that is killed before its last seed leaves an empty file.
+	var empty []string
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		info, err := os.Stat(name)
+		if err != nil || !info.Mode().IsRegular() || info.Size() > 0 {
+			return false
+		}
+		empty = append(empty, name)
+		return true
+	})
+	if len(names) == 0 {
+		return nil, fmt.Errorf("every results file is empty (%s): run the shards again", strings.Join(empty, ", "))
 	}
 	var first *sweepReport
 	var shards []*sweepReport
@@ -102,15 +143,17 @@ func readShards(names []string) ([]*sweepReport, error) {
 		}
 		shards[r.Shard.Index-1] = r
 	}
-	var missing []string
-	for i, r := range shards {
-		if r == nil {
-			missing = append(missing, fmt.Sprintf("%d/%d", i+1, len(shards)))
-		}
+	if missing := len(shards) - len(names); len(empty) > missing {
+		return nil, cli.Usagef("%d shards are missing, but %d files are empty (%s): pass one file per shard",
+			missing, len(empty), strings.Join(empty, ", "))
 	}
-	if missing != nil {
-		return nil, fmt.Errorf("missing results of shard %s: run each one and pass its file",
-			strings.Join(missing, ", "))
+	for i := range shards {
+		if shards[i] == nil {
+			shards[i] = &sweepReport{
+				Commit: first.Commit, Command: first.Command, Profile: first.Profile, SeedList: first.SeedList,
+				Shard: sweep.Shard{Index: uint16(i + 1), Count: first.Shard.Count}, Stopped: stoppedMissing,
+			}
+		}
 	}
 	return shards, nil
 }

@@ -29,6 +29,7 @@ const (
 	stoppedByTime     = "time-limit"
 	stoppedByFailures = "failure-limit"
 	stoppedBySignal   = "interrupted"
+	stoppedMissing    = "missing-results" // sim merge was given no results of a shard
 )
 
 // sweepReport is the JSON output of `sim sweep` and `sim merge`.
@@ -197,6 +198,8 @@ func addCounts(sum, more map[string]int) {
 // incomplete returns an error if the sweep must not count as a pass, even without failures.
 func (r *sweepReport) incomplete() error {
 	switch planned := r.SeedList.Len(r.Shard); {
+	case r.Stopped == stoppedMissing:
+		return fmt.Errorf("missing results of shard %s: run it and pass its file", r.Shard)
 	case r.Stopped == stoppedBySignal:
 		return fmt.Errorf("shard %s was interrupted after %d of %d seeds, so the result is incomplete",
 			r.Shard, r.Seeds, planned)
@@ -260,36 +263,50 @@ func (r *sweepReport) printText(w io.Writer, probes bool) {
 // resultFlags holds the output flags of `sim sweep` and `sim merge`.
 type resultFlags struct {
 	cli.Output
-	results, junit, report string
-	probes                 bool
+	files  resultFiles
+	probes bool
 }
 
 func (o *resultFlags) addFlags(cmd *cobra.Command) {
 	o.AddOutputFlag(cmd)
-	cmd.Flags().StringVar(&o.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
-	cmd.Flags().StringVar(&o.junit, "junit", "", "write a JUnit XML report to this `FILE`")
-	cmd.Flags().StringVar(&o.report, "report", "", "write a Markdown report to this `FILE`")
+	cmd.Flags().StringVar(&o.files.results, "results", "", "also write the JSON output to this `FILE`, for sim merge")
+	cmd.Flags().StringVar(&o.files.junit, "junit", "", "write a JUnit XML report to this `FILE`")
+	cmd.Flags().StringVar(&o.files.report, "report", "", "write a Markdown report to this `FILE`")
 	cmd.Flags().BoolVar(&o.probes, "probes", false, "print how many runs reached each probe (a marked rare branch)")
 }
 
-// clearFiles empties the output files, so that a bad path fails at once and a killed sweep leaves no older result.
-func (o *resultFlags) clearFiles() error {
-	for _, name := range []string{o.results, o.junit, o.report} {
-		if name == "" {
-			continue
-		}
-		if err := writeFile(name, func(*os.File) error { return nil }); err != nil {
-			return err
-		}
-	}
-	return nil
+// print writes total to standard output.
+func (o *resultFlags) print(cmd *cobra.Command, total *sweepReport) error {
+	return o.Print(cmd.OutOrStdout(), total, func(w io.Writer) { total.printText(w, o.probes) })
 }
 
-// emit prints total, which is the sum of shards, and writes the requested files.
-func (o *resultFlags) emit(cmd *cobra.Command, total *sweepReport, shards ...*sweepReport) error {
-	err := o.Print(cmd.OutOrStdout(), total, func(w io.Writer) { total.printText(w, o.probes) })
+// resultFiles holds the paths of the output files. The path of a file that is not wanted is "".
+type resultFiles struct{ results, junit, report string }
+
+// without returns o without the existing files for which skip returns true.
+func (o resultFiles) without(skip func(os.FileInfo) bool) resultFiles {
+	for _, name := range []*string{&o.results, &o.junit, &o.report} {
+		if info, err := os.Stat(*name); err == nil && skip(info) {
+			*name = ""
+		}
+	}
+	return o
+}
+
+// clear empties the files, so that a bad path fails at once and a command that ends early leaves no older result.
+func (o resultFiles) clear() (err error) {
+	for _, name := range []string{o.results, o.junit, o.report} {
+		if name != "" {
+			err = errors.Join(err, writeFile(name, func(*os.File) error { return nil }))
+		}
+	}
+	return err
+}
+
+// write fills the files with total, which is the sum of shards.
+func (o resultFiles) write(total *sweepReport, shards ...*sweepReport) (err error) {
 	if o.results != "" {
-		err = errors.Join(err, writeJSON(o.results, total))
+		err = writeJSON(o.results, total)
 	}
 	if o.junit != "" {
 		err = errors.Join(err, writeFile(o.junit, func(f *os.File) error { return writeJUnit(f, shards) }))

@@ -26,7 +26,9 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 		total.Simulated, total.Events, total.Faults, total.CPU)
 	cli.Linef(w, "\nTo repeat it, build that commit and run:\n\n```sh\n%s\n```", total.Command)
 	for _, s := range shards {
-		if s.Stopped != "" {
+		if s.Stopped == stoppedMissing {
+			cli.Linef(w, "\nThe results of shard %s are missing, so this report is incomplete.", s.Shard)
+		} else if s.Stopped != "" {
 			cli.Linef(w, "\nShard %s stopped early (%s), after its first %d of %d seeds.",
 				s.Shard, s.Stopped, s.Seeds, s.SeedList.Len(s.Shard))
 		}

@@ -89,7 +89,7 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
 		return cli.Usagef("--jobs and --max-failures must be positive, and --for and --shrink-for not negative")
 	}
-	if err := s.clearFiles(); err != nil {
+	if err := s.files.clear(); err != nil {
 		return err
 	}
 	report, err := s.sweep(cmd)
@@ -98,7 +98,8 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	}
 	// A bundle that cannot be written must not cost the results.
 	bundleErr := s.writeBundles(cmd, report)
-	if err := errors.Join(s.emit(cmd, report, report), report.verdict(), bundleErr); err != nil {
+	err = errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), bundleErr)
+	if err != nil {
 		return err
 	}
 	if s.noCold && len(report.Cold) > 0 {

@@ -39,6 +39,16 @@ func readText(t *testing.T, name string) string {
 	return string(data)
 }
 
+// checkFiles checks that each named file contains the given text.
+func checkFiles(t *testing.T, wants map[string]string) {
+	t.Helper()
+	for name, want := range wants {
+		if text := readText(t, name); !strings.Contains(text, want) {
+			t.Errorf("%s lacks %q:\n%s", name, want, text)
+		}
+	}
+}
+
 // editFile copies a file, replacing the first occurrence of old.
 func editFile(t *testing.T, from, to, old, replacement string) {
 	t.Helper()
@@ -96,6 +106,49 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 		editFile(t, "1", "edited", c.old, c.replacement)
 		runSim(t, "merge edited 2", c.code, c.want)
 	}
+}
+
+func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(bugVariable, "prediction")
+	const sweepShard, merge = "sweep --profile calm --seeds 1-2 --strict --keep= ", "merge --junit j --report m "
+	runSim(t, sweepShard+"--shard 1/2 --results passed", 0, "failed=0")
+	runSim(t, sweepShard+"--shard 2/2 --results failed", cli.ExitIncorrect, "failed=1")
+
+	runSim(t, merge+"passed --results r", cli.ExitError, "missing results of shard 2/2")
+	checkFiles(t, map[string]string{
+		"m": "sweep is incomplete", "j": `<error message="missing results of shard 2/2`, "r": stoppedMissing,
+	})
+
+	for _, c := range []struct{ inputs, want string }{
+		{"passed passed", "repeats shard"},
+		{"passed absent", "absent"},
+		{"passed failed --mutation absent", "absent"},
+		{"", "needs the files"},
+	} {
+		runSim(t, merge+"passed failed --results r", cli.ExitIncorrect, "1 of 2 seeds failed")
+		runSim(t, merge+c.inputs+" --results r", cli.ExitUsage, c.want)
+		if text := readText(t, "j") + readText(t, "m") + readText(t, "r"); text != "" {
+			t.Errorf("after a merge of %q, the outputs still hold:\n%s", c.inputs, text)
+		}
+	}
+
+	if err := os.WriteFile("empty", nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, inputs := range []string{"failed", "empty failed"} {
+		runSim(t, merge+inputs, cli.ExitIncorrect, "FAIL bytes-read, seeds [2]")
+		checkFiles(t, map[string]string{"m": "seeds [2]", "j": "<failure"})
+		checkFiles(t, map[string]string{"m": "shard 1/2 are missing", "j": "missing results of shard 1/2"})
+	}
+	runSim(t, "merge empty", cli.ExitError, "every results file is empty")
+	runSim(t, "merge passed failed empty", cli.ExitUsage, "1 files are empty")
+
+	// Only a complete result replaces an input.
+	runSim(t, "merge passed passed --results ./passed", cli.ExitUsage, "repeats shard")
+	runSim(t, "merge passed --results ./passed", cli.ExitError, "does not replace an input")
+	runSim(t, "merge passed failed --results ./passed", cli.ExitIncorrect, "1 of 2 seeds failed")
+	checkFiles(t, map[string]string{"passed": `"failed": 1`})
 }
 
 func TestMirror_RepeatsFromItsPlan(t *testing.T) {
