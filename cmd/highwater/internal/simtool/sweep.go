@@ -96,6 +96,12 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	if s.keep != "" && report.Failed > 0 {
+		// Shrinking takes minutes, in which a CI timeout may kill the sweep. A pipe cannot be rewritten, so it gets
+		// only the final results.
+		regular := s.files.without(func(info os.FileInfo) bool { return !info.Mode().IsRegular() })
+		_ = regular.write(report, report) // The final write reports an error that persists.
+	}
 	// A bundle that cannot be written must not cost the results.
 	bundleErr := s.writeBundles(cmd, report)
 	err = errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), bundleErr)

@@ -2,6 +2,7 @@ package simtool
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -149,6 +150,34 @@ func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
 	runSim(t, "merge passed --results ./passed", cli.ExitError, "does not replace an input")
 	runSim(t, "merge passed failed --results ./passed", cli.ExitIncorrect, "1 of 2 seeds failed")
 	checkFiles(t, map[string]string{"passed": `"failed": 1`})
+}
+
+// writerFunc is an io.Writer that passes each write to a function.
+type writerFunc func(text string)
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f(string(p))
+	return len(p), nil
+}
+
+func TestSweep_WritesResultsBeforeShrinking(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(bugVariable, "prediction")
+	cmd := NewCommand()
+	cmd.SetArgs(strings.Fields(
+		"sweep --profile calm --seeds 2 --strict --shrink-for 0 --results r --junit j --report m"))
+	cmd.SetOut(io.Discard)
+	shrunk := false
+	cmd.SetErr(writerFunc(func(text string) {
+		if strings.HasPrefix(text, "shrinking seed") {
+			shrunk = true
+			checkFiles(t, map[string]string{"r": `"failed": 1`, "j": "<failure", "m": "sweep failed"})
+		}
+	}))
+	if err := cmd.ExecuteContext(t.Context()); err == nil || !shrunk {
+		t.Fatalf("got error %v and shrunk=%t, want a failed seed that is shrunk", err, shrunk)
+	}
+	checkFiles(t, map[string]string{"r": `"bundle": `, "j": timelineText})
 }
 
 func TestMirror_RepeatsFromItsPlan(t *testing.T) {
