@@ -43,7 +43,8 @@ type focus struct {
 }
 
 var (
-	partitionPattern  = regexp.MustCompile(`[\w.-]+[-/]\d+`)
+	wordPattern       = regexp.MustCompile(`[\w.-]+`)
+	partitionPattern  = regexp.MustCompile(`^([\w.-]+)[-/](\d+)`)
 	spelledOutPattern = regexp.MustCompile(`partition (\d+) of topic "?([\w.-]+)`)
 	topicPattern      = regexp.MustCompile(`topic "?([\w.-]*\w)`)
 	numberPattern     = regexp.MustCompile(`(?i)partition[ :](\d+)`)
@@ -116,15 +117,24 @@ func namesOp(verdict string, op *history.Op) bool {
 	return strings.Contains(verdict, op.String())
 }
 
+// namedPartitions returns the known partitions that the verdict names, also as a part of a file's path.
 func namedPartitions(verdict string, known []string) (names []string) {
 	verdict = spelledOutPattern.ReplaceAllString(verdict, "$2-$1")
-	for _, name := range partitionPattern.FindAllString(verdict, -1) {
-		name = strings.Replace(name, "/", "-", 1)
-		if slices.Contains(known, name) {
-			names = appendNew(names, name)
-		}
+	for _, word := range wordPattern.FindAllStringIndex(verdict, -1) {
+		names = appendNew(names, leadingPartition(verdict[word[0]:], known))
 	}
 	return names
+}
+
+// leadingPartition returns the longest known partition with which text begins, as "t-0" or "t/0", or "". The longest
+// match of the pattern may be too long: "t-0/29.log" does not name partition 29 of topic "t-0".
+func leadingPartition(text string, known []string) string {
+	for m := partitionPattern.FindStringSubmatch(text); m != nil; m = partitionPattern.FindStringSubmatch(m[1]) {
+		if name := m[1] + "-" + m[2]; slices.Contains(known, name) {
+			return name
+		}
+	}
+	return ""
 }
 
 func appendNew(list []string, name string) []string {

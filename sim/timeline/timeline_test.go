@@ -100,6 +100,24 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	}
 }
 
+func TestNamedPartitions(t *testing.T) {
+	known := []string{"alpha-1", "gamma-0", "gamma-0-2", "a.b-3"}
+	for verdict, want := range map[string]string{
+		"shard-0/topics/gamma-0/00000000000000000029.log is still corrupt on node 0": "gamma-0",
+
+		"shard-0/topics/gamma-0-2/00000000000000000029.log": "gamma-0-2",
+		"shard-0/topics/gamma-0.old-7/checkpoint":           "gamma-0",
+		"disk/0/alpha-1/0.log differs from a.b/3.":          "alpha-1 a.b-3",
+		"gamma-0/2, then gamma/0, then gamma-0":             "gamma-0-2 gamma-0",
+		`partition 1 of topic "alpha"`:                      "alpha-1",
+		"alpha-10, not-alpha-1 and shard-0":                 "",
+	} {
+		if got := strings.Join(namedPartitions(verdict, known), " "); got != want {
+			t.Errorf("%q names %q, want %q", verdict, got, want)
+		}
+	}
+}
+
 func TestFocus_RetriesDoNotDisplaceTheCause(t *testing.T) {
 	retry := Entry{Text: "retry", Kind: KindClient, Partition: "t-0", Key: groupPrefix + "g"}
 	r := Recorder{entries: []Entry{{Text: "cause", Kind: KindChange, Partition: "t-0"}}}
