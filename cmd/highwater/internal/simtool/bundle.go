@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/linearizability/history"
@@ -38,6 +39,10 @@ type manifest struct {
 	Shrink      shrink.Stats      `json:"shrink"`
 	ShrinkError string            `json:"shrink_error,omitempty"` // if set, the shrunk plan is the original
 	Files       map[string]string `json:"sha256"`
+
+	// The limits under which the shrunk plan failed. A limit of 0 stands for the default.
+	CPULimit    time.Duration `json:"cpu_limit_ns"`
+	MemoryLimit uint64        `json:"memory_limit_bytes"`
 }
 
 // writeBundle shrinks p, which gave failure f, and writes everything needed to debug it to dir.
@@ -49,10 +54,12 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	if err := writePlan(in(originalPlan), p); err != nil {
 		return err
 	}
-	arguments := via.arguments()
 	via = via.forShrinking(p)
 	small, stats, err := via.shrink(ctx, p, budget)
-	m := manifest{failure: *f, Commit: p.Header.Commit, Shrink: stats, Files: map[string]string{}}
+	m := manifest{
+		failure: *f, Commit: p.Header.Commit, Shrink: stats, Files: map[string]string{},
+		CPULimit: via.limits.CPU, MemoryLimit: via.limits.Memory,
+	}
 	if err != nil {
 		small, m.ShrinkError = p, err.Error()
 	}
@@ -71,7 +78,7 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	}
 	world.SortHistory(r.History)
 	replay := fmt.Sprintf("# The original run, with a build of %s:\n%s\n# The shrunk run:\nhighwater sim replay %s%s\n",
-		m.Commit, f.Replay, shrunkPlan, arguments)
+		m.Commit, f.Replay, shrunkPlan, via.arguments())
 	err = errors.Join(
 		os.WriteFile(in(replayFile), []byte(replay), 0o644),
 		writePlan(in(shrunkPlan), small),
@@ -91,19 +98,29 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	return writeJSON(in(manifestFile), m)
 }
 
-// verifyBundle returns a usage error if a file of the bundle is missing or has changed.
-func verifyBundle(dir string) error {
-	var m manifest
-	if err := readJSON(filepath.Join(dir, manifestFile), &m); err != nil {
-		return cli.Usagef("%s is not a complete bundle: %w", dir, err)
+// verifyBundle returns the manifest of a bundle, or a usage error if a file is missing or has changed.
+func verifyBundle(dir string) (*manifest, error) {
+	m := &manifest{}
+	if err := readJSON(filepath.Join(dir, manifestFile), m); err != nil {
+		return nil, cli.Usagef("%s is not a complete bundle: %w", dir, err)
+	}
+	if err := m.verify(dir); err != nil {
+		return nil, cli.Usagef("bundle %s is damaged: %w; download it again, or pass one of its plan files", dir, err)
+	}
+	return m, nil
+}
+
+func (m *manifest) verify(dir string) error {
+	if m.CPULimit < 0 {
+		return fmt.Errorf("%s has the negative CPU limit %s", manifestFile, m.CPULimit)
 	}
 	for _, name := range bundleFiles {
 		sum, err := checksum(filepath.Join(dir, name))
-		if err == nil && sum != m.Files[name] {
-			err = fmt.Errorf("%s has SHA-256 %.12s, but %s lists %.12q", name, sum, manifestFile, m.Files[name])
-		}
 		if err != nil {
-			return cli.Usagef("bundle %s is damaged: %w; download it again, or pass one of its plan files", dir, err)
+			return err
+		}
+		if sum != m.Files[name] {
+			return fmt.Errorf("%s has SHA-256 %.12s, but %s lists %.12q", name, sum, manifestFile, m.Files[name])
 		}
 	}
 	return nil

@@ -1,8 +1,10 @@
 package simtool
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/timeline"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -70,6 +73,25 @@ func (r *runner) arguments() (text string) {
 	return text
 }
 
+// loadPlan reads a plan file, or the shrunk plan of a bundle. For a bundle, r adopts each recorded limit that no flag
+// of cmd sets. Its errors are usage errors.
+func (r *runner) loadPlan(cmd *cobra.Command, name string) (*fault.Plan, error) {
+	if !isDirectory(name) {
+		return readPlan(name)
+	}
+	m, err := verifyBundle(name)
+	if err != nil {
+		return nil, err
+	}
+	if !cmd.Flags().Changed("cpu-limit") {
+		r.limits.CPU = cmp.Or(m.CPULimit, r.limits.CPU)
+	}
+	if !cmd.Flags().Changed("memory-limit") {
+		r.limits.Memory = cmp.Or(m.MemoryLimit, r.limits.Memory)
+	}
+	return readPlan(filepath.Join(name, shrunkPlan))
+}
+
 // following returns a runner that can repeat the failure recorded in p: it is strict if that is of a prediction.
 func (r *runner) following(p *fault.Plan) *runner {
 	q := *r
@@ -111,10 +133,13 @@ func (r *runner) run(j job) (*outcome, error) {
 		}
 	}
 	if out.Result == nil || out.Verdict == world.VerdictOK {
-		out = &outcome{TimelineError: j.Stop.Text, Result: &world.Result{
+		out = &outcome{Result: &world.Result{
 			Seed: j.Plan.Header.Seed, Label: j.Plan.Header.Label, Verdict: world.VerdictFail,
 			Checker: j.Stop.Checker, Text: j.Stop.Text,
 		}}
+		if j.Timeline {
+			out.Timeline = timeline.Empty(j.Plan, out.Result)
+		}
 	}
 	out.stacks = death.Stderr
 	return out, nil

@@ -147,11 +147,12 @@ func newSimReplay() *cobra.Command {
 		Short: "Run a plan file",
 		Long: `Run the operations and faults recorded in a plan file. Faults that no longer fire are reported as
 stale, because the plan may then have stopped testing its scenario. With --match-digest, the run's
-digest must match the plan's. A plan that records a violated prediction is run with --strict.`,
+digest must match the plan's. A plan that records a violated prediction is run with --strict.
+A bundle is run with the limits that it records, unless --cpu-limit or --memory-limit is given.`,
 		Example: `  highwater sim replay failing.plan --trace - | less`,
 		Args:    cli.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := readPlan(args[0])
+			p, err := via.loadPlan(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -180,7 +181,7 @@ digest must match the plan's. A plan that records a violated prediction is run w
 func warnIfDifferent(cmd *cobra.Command, p *fault.Plan, r *world.Result) {
 	if p.Verdict != nil && p.Verdict.Digest != formatDigest(r) {
 		cli.Linef(cmd.ErrOrStderr(), "warning: this run differs from the recorded one (verdict %s): "+
-			"the plan was edited, or this is a different build or mutant", p.Verdict.Verdict)
+			"the plan was edited, or the build, the mutant or a limit is different", p.Verdict.Verdict)
 	}
 }
 
@@ -270,14 +271,8 @@ func simulatedSeconds(r *world.Result) float64 { return float64(r.Simulated) / 1
 // formatDigest formats a run's digest as in plan files.
 func formatDigest(r *world.Result) string { return fmt.Sprintf("%016x", r.Digest) }
 
-// readPlan reads and validates a plan file, or the shrunk plan of a bundle. Its errors are usage errors.
+// readPlan reads and validates a plan file. Its errors are usage errors.
 func readPlan(name string) (*fault.Plan, error) {
-	if isDirectory(name) {
-		if err := verifyBundle(name); err != nil {
-			return nil, err
-		}
-		name = filepath.Join(name, shrunkPlan)
-	}
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, cli.Usagef("%w", err)

@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// leaked keeps the memory of the bug "leak" live.
+var leaked []byte
+
 func triggerBug(w *world.World, node int, ev *event.Event) {
 	if _, ok := ev.Body.(*event.Produce); !ok || w.Plan().Header.Seed != buggySeed {
 		return
@@ -33,6 +36,9 @@ func triggerBug(w *world.World, node int, ev *event.Event) {
 	switch os.Getenv(bugVariable) {
 	case "recursion":
 		triggerBug(w, node, ev)
+	case "leak":
+		leaked = make([]byte, 64<<20)
+		fallthrough // The run must last until the watchdog looks.
 	case "loop":
 		for {
 			w.Hit("endless")
@@ -81,9 +87,30 @@ func TestSweep_FatalBugIsOneFailedSeed(t *testing.T) {
 					t.Errorf("%s lacks %q, or shrinking failed:\n%s", name, want, text)
 				}
 			}
-			runSim(t, "replay --match-digest "+f.Bundle+c.flags, cli.ExitIncorrect, "digest="+f.Digest)
+			runSim(t, "replay --match-digest "+f.Bundle, cli.ExitIncorrect, "digest="+f.Digest)
 		})
 	}
+}
+
+func TestBundle_KeepsTheLimitsOfItsSweep(t *testing.T) {
+	testsize.Require(t, testsize.CI, "ends several child processes")
+	t.Chdir(t.TempDir())
+	t.Setenv(bugVariable, "leak")
+	const bundle, exceeded = "sim-failures/calm-2", "more than 32 MiB"
+	const manifest, cpuLimit = bundle + "/" + manifestFile, `"cpu_limit_ns": 20000000000`
+	runSim(t, "sweep --profile calm --seeds 2 --shrink-for 0 --memory-limit 32MiB --cpu-limit 20s",
+		cli.ExitIncorrect, exceeded)
+	checkFiles(t, map[string]string{manifest: cpuLimit})
+	runSim(t, "replay "+bundle, cli.ExitIncorrect, exceeded)
+	runSim(t, "report "+bundle, 0, exceeded)
+	runSim(t, "shrink --for 0 "+bundle, 0, exceeded)
+	runSim(t, "replay --memory-limit 48MiB "+bundle, cli.ExitIncorrect, "more than 48 MiB")
+
+	editFile(t, manifest, manifest, cpuLimit, `"cpu_limit_ns": 1000000`)
+	runSim(t, "replay --memory-limit 1GiB "+bundle, cli.ExitIncorrect, "more than 1ms")
+	runSim(t, "replay --memory-limit 1GiB --cpu-limit 2ms "+bundle, cli.ExitIncorrect, "more than 2ms")
+	editFile(t, manifest, manifest, `"cpu_limit_ns": `, `"cpu_limit_ns": -`)
+	runSim(t, "replay "+bundle, cli.ExitUsage, "negative CPU limit")
 }
 
 func TestSweep_PredictionFailsOnlyIfStrict(t *testing.T) {
