@@ -67,6 +67,8 @@ type sweepReport struct {
 	Pairs        map[string]int `json:"feature_pairs"` // runs on a replicated cluster with both features
 	UnmetPairs   []string       `json:"unmet_pairs"`
 	Costs        map[string]int `json:"step_costs"` // maximum step cost by event kind
+
+	noCold bool // set by sim sweep --no-cold; a merge does not apply it
 }
 
 // failure is one failing seed.
@@ -214,7 +216,16 @@ func (r *sweepReport) verdict() error {
 	if r.Failed > 0 {
 		return cli.WithCode(cli.ExitIncorrect, "%d of %d seeds failed", r.Failed, r.Seeds)
 	}
-	return r.incomplete()
+	return cmp.Or(r.incomplete(), r.coldProbes())
+}
+
+// coldProbes returns an error if the sweep had to reach every probe, and did not.
+func (r *sweepReport) coldProbes() error {
+	if !r.noCold || len(r.Cold) == 0 {
+		return nil
+	}
+	return cli.WithCode(cli.ExitFinding, "%d of %d probes were not reached (--no-cold): %s",
+		len(r.Cold), len(probe.Names), strings.Join(r.Cold, " "))
 }
 
 func (r *sweepReport) describeUnmetPairs() string {

@@ -31,8 +31,8 @@ func NewCommand() *cobra.Command {
 chosen by a seed, and checks what the clients observed. The same seed and build always produce an
 identical run.
 
-Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 11 invariant violated,
-12 liveness failure, 13 two runs of one seed differ.`
+Exit codes: 0 passed, 1 incomplete, 2 invalid arguments, plan or bundle, 10 probe not reached
+(--no-cold), 11 invariant violated, 12 liveness failure, 13 two runs of one seed differ.`
 	return cmd
 }
 

@@ -18,6 +18,8 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 		verdict = "failed"
 	} else if total.incomplete() != nil {
 		verdict = "is incomplete"
+	} else if total.coldProbes() != nil {
+		verdict = "failed"
 	}
 	cli.Linef(w, "# The simulation sweep %s\n", verdict)
 	cli.Linef(w, "- Commit: `%s`\n- Profile: `%s`", total.Commit, total.Profile)
@@ -39,6 +41,9 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 		f := total.failureOf(g.Seeds[0])
 		items = append(items, fmt.Sprintf("`%s`, seeds %v: %s\n  Replay: `%s`",
 			g.Checker, g.Seeds, quote(f.Text), f.Replay))
+	}
+	if total.coldProbes() != nil {
+		items = append(items, fmt.Sprintf("`--no-cold`: %d probes were not reached.", len(total.Cold)))
 	}
 	writeList(w, "Failures", items)
 	items = nil

@@ -22,7 +22,6 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/simproc"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/sim/fault"
-	"github.com/highwater-log/highwater/sim/probe"
 	"github.com/highwater-log/highwater/sim/sweep"
 	"github.com/highwater-log/highwater/sim/world"
 )
@@ -104,19 +103,12 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	}
 	// A bundle that cannot be written must not cost the results.
 	bundleErr := s.writeBundles(cmd, report)
-	err = errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), bundleErr)
-	if err != nil {
-		return err
-	}
-	if s.noCold && len(report.Cold) > 0 {
-		return cli.WithCode(cli.ExitFinding, "%d of %d probes were not reached: %s",
-			len(report.Cold), len(probe.Names), strings.Join(report.Cold, " "))
-	}
-	return nil
+	return errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), bundleErr)
 }
 
 func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	report := newSweepReport(buildID(), s.Profile, s.Seeds, s.Shard)
+	report.noCold = s.noCold
 	arguments := s.via.arguments()
 	report.Command = fmt.Sprintf("highwater sim sweep --seeds %s --profile %s%s", s.Seeds, s.Profile, arguments)
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())

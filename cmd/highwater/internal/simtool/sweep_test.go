@@ -180,6 +180,12 @@ func TestSweep_WritesResultsBeforeShrinking(t *testing.T) {
 	checkFiles(t, map[string]string{"r": `"bundle": `, "j": timelineText})
 }
 
+func TestSweep_ColdProbesFailEveryOutput(t *testing.T) {
+	t.Chdir(t.TempDir())
+	runSim(t, "sweep --profile calm --seeds 1 --no-cold --junit j --report m", cli.ExitFinding, "were not reached")
+	checkFiles(t, map[string]string{"j": `type="cold-probes"`, "m": "sweep failed"})
+}
+
 func TestMirror_RepeatsFromItsPlan(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates two clusters several times")
 	t.Chdir(t.TempDir())
