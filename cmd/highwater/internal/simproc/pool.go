@@ -29,7 +29,7 @@ const (
 	Crashed Cause = iota
 	CPULimit
 	MemoryLimit
-	killed // by another process; callers see Crashed
+	Killed // by a signal from outside, in both attempts of a call
 )
 
 // DeathError is the error of a call during which the child died.
@@ -87,12 +87,8 @@ func (p *Pool) Call(limits Limits, body, response any, output io.Writer) error {
 		if !c.started {
 			return fmt.Errorf("a child process ended before its first call: %s: %s", death.Reason, death.Stderr)
 		}
-		if death.Cause != killed {
-			return death
-		}
 		// An operator or the kernel's OOM killer may have chosen the child for reasons unrelated to this call.
-		if retried {
-			death.Cause = Crashed
+		if death.Cause != Killed || retried {
 			return death
 		}
 	}
@@ -234,7 +230,7 @@ func (c *child) stop(limits Limits) *DeathError {
 	case fatalLine.MatchString(death.Stderr):
 		death.Reason = fatalLine.FindString(death.Stderr)
 	case code < 0:
-		death.Cause = killed
+		death.Cause = Killed
 	}
 	return death
 }

@@ -73,7 +73,7 @@ func TestCall_SurvivesTheDeathOfAChild(t *testing.T) {
 	}{
 		{"recurse", generous, Crashed, "fatal error: stack overflow", "simproc.recurse"},
 		{"panic", generous, Crashed, "panic: on purpose", "simproc.misbehave"},
-		{"kill", generous, Crashed, "signal: killed", ""},
+		{"kill", generous, Killed, "signal: killed", ""},
 		{"loop", Limits{50 * time.Millisecond, 1 << 30}, CPULimit, "50ms of CPU time", "simproc.misbehave"},
 		{"leak", Limits{time.Minute, 8 << 20}, MemoryLimit, "8 MiB of memory", "simproc.misbehave"},
 	} {

@@ -152,6 +152,10 @@ func stopFor(death *simproc.DeathError) *stop {
 		s.Checker, s.Text = property.CPULimit, "the run "+death.Reason+" (--cpu-limit)"
 	case simproc.MemoryLimit:
 		s.Checker, s.Text = property.MemoryLimit, "the run "+death.Reason+" (--memory-limit)"
+	case simproc.Killed:
+		// The seed still fails, because it may have exhausted the machine's memory before it reached its own limit.
+		s.Text = "the run's process was killed from outside in both attempts (" + death.Reason + "), possibly " +
+			"because the machine ran out of memory; run the seed alone, and if it passes, lower --jobs or add memory"
 	}
 	return s
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -36,6 +37,8 @@ func triggerBug(w *world.World, node int, ev *event.Event) {
 	switch os.Getenv(bugVariable) {
 	case "recursion":
 		triggerBug(w, node, ev)
+	case "kill":
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // The process ends.
 	case "leak":
 		leaked = make([]byte, 64<<20)
 		fallthrough // The run must last until the watchdog looks.
@@ -111,6 +114,14 @@ func TestBundle_KeepsTheLimitsOfItsSweep(t *testing.T) {
 	runSim(t, "replay --memory-limit 1GiB --cpu-limit 2ms "+bundle, cli.ExitIncorrect, "more than 2ms")
 	editFile(t, manifest, manifest, `"cpu_limit_ns": `, `"cpu_limit_ns": -`)
 	runSim(t, "replay "+bundle, cli.ExitUsage, "negative CPU limit")
+}
+
+func TestSweep_ExplainsAKillFromOutside(t *testing.T) {
+	t.Setenv(bugVariable, "kill")
+	text := runSim(t, "sweep --profile calm --seeds 2 --keep=", cli.ExitIncorrect, "FAIL crash")
+	if !strings.Contains(text, "killed from outside") || !strings.Contains(text, "lower --jobs") {
+		t.Errorf("want the cause and the remedy in:\n%s", text)
+	}
 }
 
 func TestSweep_PredictionFailsOnlyIfStrict(t *testing.T) {
