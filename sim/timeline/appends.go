@@ -235,6 +235,9 @@ func (r *Recorder) readPartitions(v *wire.Reader) (names []string) {
 }
 
 func (r *Recorder) describeTransactionRecord(s stateRecord) Entry {
+	if s.id == "" {
+		return Entry{} // The coordinator only confirms that it still leads.
+	}
 	e := Entry{Key: transactionPrefix + s.id}
 	if s.deleted {
 		e.Text = e.Key + " is deleted"

@@ -100,6 +100,15 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	}
 }
 
+func TestRecorder_OmitsTheConfirmationOfALeader(t *testing.T) {
+	var r Recorder
+	for id, want := range map[string]string{"": "", "a": "transactional ID a is deleted"} {
+		if e := r.describeTransactionRecord(stateRecord{id: id, deleted: true}); e.Text != want {
+			t.Errorf("the tombstone of ID %q is described as %q, want %q", id, e.Text, want)
+		}
+	}
+}
+
 func TestNamedPartitions(t *testing.T) {
 	known := []string{"alpha-1", "gamma-0", "gamma-0-2", "a.b-3"}
 	for verdict, want := range map[string]string{
