@@ -44,7 +44,7 @@ func (r *runner) attach(cmd *cobra.Command) {
 	memory := f.String("memory-limit", "2GiB", "live memory above which one run fails")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		r.limits.Memory, err = cli.ParseSize("--memory-limit", *memory, 1<<20, 1<<50)
+		r.limits.Memory, err = cli.ParseSize("memory-limit", *memory, 1<<20, 1<<50)
 		if err != nil {
 			return err
 		}

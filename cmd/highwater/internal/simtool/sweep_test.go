@@ -205,6 +205,7 @@ func TestBadInput_Exits2(t *testing.T) {
 	editFile(t, "p", "torn", `"op",`, "\n")
 	for line, want := range map[string]string{
 		"sweep --shard 0/4":                "1 <= I <= N",
+		"sweep --memory-limit much":        ": --memory-limit must be",
 		"sweep --shard 5/4":                "1 <= I <= N",
 		"sweep --seeds 3,,4":               "neither a seed",
 		"sweep --seeds random --shard 1/2": "random:1000@KEY",
