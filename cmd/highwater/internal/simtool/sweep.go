@@ -88,6 +88,9 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if s.Jobs < 1 || s.maxFailures < 1 || s.budget < 0 || s.shrinkFor < 0 {
 		return cli.Usagef("--jobs and --max-failures must be positive, and --for and --shrink-for not negative")
 	}
+	if _, err := world.Generate(1, s.Profile); err != nil {
+		return cli.Usagef("--profile: %w", err)
+	}
 	if err := s.files.clear(); err != nil {
 		return err
 	}
@@ -144,7 +147,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	stats, err := sweep.Seeds(s.Config)
 	progress.Clear()
 	if err != nil {
-		return nil, cli.Usagef("sim sweep: %w", err)
+		return nil, err
 	}
 	s.via.pool.Close() // the CPU time of a child counts once it has ended
 	if err := s.via.err(); err != nil {

@@ -186,6 +186,17 @@ func TestSweep_ColdProbesFailEveryOutput(t *testing.T) {
 	checkFiles(t, map[string]string{"j": `type="cold-probes"`, "m": "sweep failed"})
 }
 
+func TestSweep_BadFlagLeavesTheOutputsAlone(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("r", []byte("earlier"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, flag := range []string{"--profile clam", "--seeds x", "--jobs 0", "--cpu-limit 0"} {
+		runSim(t, "sweep --results r "+flag, cli.ExitUsage, strings.Fields(flag)[0])
+		checkFiles(t, map[string]string{"r": "earlier"})
+	}
+}
+
 func TestMirror_RepeatsFromItsPlan(t *testing.T) {
 	testsize.Require(t, testsize.CI, "simulates two clusters several times")
 	t.Chdir(t.TempDir())
