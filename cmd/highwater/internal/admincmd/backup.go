@@ -65,7 +65,7 @@ func (o *backupOptions) open(cmd *cobra.Command) (*backup.Repository, error) {
 func (o *backupOptions) withCluster(
 	cmd *cobra.Command, run func(*backup.Repository, backup.Cluster, int64) error,
 ) error {
-	rate, err := cli.ParseSize("--rate", o.rate, 0, 1<<40)
+	rate, err := cli.ParseSize("rate", o.rate, 0, 1<<40)
 	if err != nil {
 		return err
 	}
