@@ -286,7 +286,7 @@ keep the newest backup. Data that a remaining backup needs is never removed.`,
 			case hasLast && prune.KeepLast < 1:
 				return cli.Usagef("--keep-last must be at least 1, not %d", prune.KeepLast)
 			case since != "":
-				prune.KeepSince, err = cli.ParseTime("--keep-since", since, time.Now())
+				prune.KeepSince, err = cli.ParseTime("keep-since", since, time.Now())
 			}
 			if err != nil {
 				return err

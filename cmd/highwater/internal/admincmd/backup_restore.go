@@ -97,7 +97,7 @@ func (o *backupRestoreOptions) parse(topics []string) (err error) {
 		r.Configs[key] = value
 	}
 	if o.until != "" {
-		r.Until, err = cli.ParseTime("--until", o.until, time.Now())
+		r.Until, err = cli.ParseTime("until", o.until, time.Now())
 	}
 	return err
 }
