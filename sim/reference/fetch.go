@@ -82,7 +82,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 		if !slices.Contains(q.parts, named[i]) {
 			m.failf(property.FetchResponse, "Fetch response covers %+v, expected only %+v", named[i], q.parts)
 		}
-		m.checkHint(targetOf(&named[i]), got.Code, got.Leader, reply.Leaders)
+		m.checkHint(q, targetOf(&named[i]), got.Code, got.Leader, reply.Leaders)
 		m.checkFetched(&f, &named[i], got)
 		s.reported[targetOf(&named[i])] = event.FetchPartitionReply{
 			HighWatermark: got.HighWatermark, LastStable: got.LastStable, LogStart: got.LogStart,

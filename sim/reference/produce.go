@@ -150,7 +150,7 @@ func (m *Model) checkProduce(q *request, req *event.Produce, reply *event.Produc
 		if p.Rejected != event.CodeNone || req.Acks < -1 || req.Acks > 1 {
 			continue // the client knows what it did wrong, and checks the error
 		}
-		m.checkHint(at, got.Code, got.Leader, reply.Leaders)
+		m.checkHint(q, at, got.Code, got.Leader, reply.Leaders)
 		states, ok := m.explain(q, at, got.Code, func(r *replicaModel, w window) bool {
 			if got.Code == event.CodeNone {
 				return w.spans(got.LogStart, logStart) && isAcknowledged(w, req.Acks, p.Batch, got)

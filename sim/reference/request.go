@@ -272,7 +272,7 @@ func (s *state) leaderCode(current int32) event.Code {
 }
 
 // checkHint checks that a leader hint names the leader of its epoch and comes with an endpoint (KIP-951).
-func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoints []event.Broker) {
+func (m *Model) checkHint(q *request, at target, code event.Code, hint event.Leader, endpoints []event.Broker) {
 	if !code.WrongLeader() || hint.Node < 0 {
 		return
 	}
@@ -280,16 +280,31 @@ func (m *Model) checkHint(at target, code event.Code, hint event.Leader, endpoin
 	if !listed && m.routerImage().Broker(hint.Node) != nil {
 		m.failf(property.AdminResponse, "leader hint %+v for %+v has no endpoint in %v", hint, at, endpoints)
 	}
-	for _, im := range slices.Backward(m.images) {
-		for t := range im.StoredTopics() { // the topic may have been deleted while the request waited
-			named := t.ID == at.id || at.id.IsZero() && t.ClientName() == at.name
-			p := t.Partition(at.partition)
-			if named && p != nil && p.Leader == hint.Node && p.LeaderEpoch == hint.Epoch {
-				return
+	if !isCommittedHint(hint, at, m.node.workers[m.worker].images[q.image:], m.images) {
+		m.failf(property.AdminResponse, "leader hint %+v for %+v matches no committed metadata", hint, at)
+	}
+}
+
+// isCommittedHint reports whether one of the committed images has hint as the leader of the partition that at denotes
+// in one of the router's images. The topic may have been deleted, and undeleted under another name, while the request
+// waited.
+func isCommittedHint(hint event.Leader, at target, routers, committed []*metadata.Image) bool {
+	for _, routed := range routers {
+		if routed == nil {
+			continue
+		}
+		t, _ := findTopic(routed, at.name, at.id)
+		if t == nil {
+			continue
+		}
+		for _, im := range slices.Backward(committed) {
+			if _, p := im.StoredPartition(t.TP(at.partition)); p != nil && p.Leader == hint.Node &&
+				p.LeaderEpoch == hint.Epoch {
+				return true
 			}
 		}
 	}
-	m.failf(property.AdminResponse, "leader hint %+v for %+v matches no committed metadata", hint, at)
+	return false
 }
 
 // timedOut reports whether q has waited for the given number of milliseconds.
