@@ -48,10 +48,13 @@ func (w *World) clientsDone() bool {
 	return true
 }
 
+// eventsPerMoment is how many event numbers nextMoment takes.
+const eventsPerMoment = 2
+
 // nextMoment returns the current time with a new event number. It also reserves the following number, for operations
 // that the client starts in response.
 func (w *World) nextMoment() workload.Moment {
-	w.event += 2
+	w.event += eventsPerMoment
 	return workload.Moment{Now: w.now, Event: w.event - 1}
 }
 
@@ -157,6 +160,7 @@ func (c *client) usesLink(l *link) bool { return c.ends[l.node.id].link == l && 
 func (c *client) receive(l *link, p []byte, end netsim.End) {
 	if len(p) > 0 {
 		m := c.w.nextMoment()
+		c.w.arrivals += eventsPerMoment
 		c.arrivals = append(c.arrivals, arrival{m.Event, l.node.id})
 		c.Received(m, l.node.id, p)
 	}

@@ -72,7 +72,7 @@ type World struct {
 	phaseAt       event.Time
 	phaseWork     uint64     // the result of work when the limits of the phase last began
 	phaseProgress int        // likewise, of clientProgress
-	arrivals      uint64     // events that have delivered bytes
+	arrivals      uint64     // event numbers that deliveries of bytes have taken
 	healedAt      event.Time // end of the chaos phase; 0 until then
 	healthySince  event.Time // when all nodes became healthy in this phase; 0 if not yet
 	leaderSeen    bool       // the quorum has had a leader since then
