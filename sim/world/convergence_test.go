@@ -84,6 +84,19 @@ func TestHeal_EventLimitCountsFromProgress(t *testing.T) {
 	}
 }
 
+func TestHeal_EventLimitIgnoresHowMessagesAreSplit(t *testing.T) {
+	work := func(split int) uint64 {
+		p := plan(t, 1, "calm")
+		p.Header.Net.Split, p.Header.Net.Buffer = split, 512
+		w := newWorld(p, Options{})
+		w.run()
+		return w.work()
+	}
+	if whole, split := work(0), work(2); split > whole*3/2 {
+		t.Errorf("got %d events with split messages and %d without, want about as many", split, whole)
+	}
+}
+
 func TestHeal_ExpeditesSlowDiskOperations(t *testing.T) {
 	w := newWorld(plan(t, 1, "calm"), Options{})
 	w.schedule(item{at: 2 * settleTime, kind: dueIO, node: w.nodes[0]})
