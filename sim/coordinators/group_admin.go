@@ -230,7 +230,6 @@ func (s *groupStep) checkShareOp(op *event.ShareOp) event.Code {
 	switch state := shareState(s.before, op.TP); {
 	case s.before.Type != shareType, state == nil && op.Kind == event.ShareSave:
 	case state == nil && shareState(s.after, op.TP) == nil:
-		s.before = s.after // looking for a member with the partition may have renewed the assignment
 	case op.Kind == event.ShareLoad && state != nil && op.State.LeaderEpoch < state.LeaderEpoch:
 		s.w.Hit("fencing/share-leader-epoch")
 	case op.Kind == event.ShareSave && op.State.Token != state.Token:
@@ -239,6 +238,23 @@ func (s *groupStep) checkShareOp(op *event.ShareOp) event.Code {
 		return event.CodeNone
 	}
 	return event.CodeFencedStateEpoch
+}
+
+// onlyReassigns reports whether the step is a load of a share partition that has changed nothing but the assignment.
+// The coordinator brings that up to date before it looks for a member with the partition, even if it finds none.
+func (s *groupStep) onlyReassigns() bool {
+	op, ok := s.request.(*event.ShareOp)
+	if !ok || op.Kind != event.ShareLoad || len(s.before.Members) != len(s.after.Members) {
+		return false
+	}
+	want := *s.before
+	want.Epoch = s.after.Epoch
+	want.Members = slices.Clone(want.Members)
+	for i := range want.Members {
+		want.Members[i].Epoch = s.after.Epoch
+		want.Members[i].Assigned = s.after.Members[i].Assigned
+	}
+	return sameGroup(&want, s.after)
 }
 
 func (s *groupStep) checkShareResult(op *event.ShareOp, result *event.ShareResult) {

@@ -168,7 +168,7 @@ func (c *checker) checkGroups(gp *groupPartition, state *group.Coordinator, ev *
 func (s *groupStep) checkChanges() {
 	changed := !sameGroup(s.before, s.after)
 	if changed {
-		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") {
+		if s.rejection != event.CodeNone && (!isUnused(s.before) || s.after.Type != "") && !s.onlyReassigns() {
 			s.failf(property.GroupFencing, "%v must fail with %s, but changes the group", s.request, s.rejection)
 		}
 		s.checkDepartures()
