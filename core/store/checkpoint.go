@@ -83,13 +83,9 @@ func (c *checkpointer) maybeBegin(out *event.Buf) {
 		covered = int64(c.journal.Retainable(c.writer.lastStaged()).Len())*c.cfg.ChunkSize + c.direct.referencedBytes()
 	}
 	full := covered*100 >= capacity*int64(c.cfg.CheckpointAt) || capacity-used <= c.cfg.Reserve+2*int64(c.cfg.MaxFrame)
-	urgent := c.generation < c.expedited || c.generation < c.requested && (c.state == Stopping || c.disk.isFull())
-	if !full && !urgent && c.state == Stopping {
-		return // the final checkpoint will cover everything
-	}
-	old := urgent || c.restart || c.now >= c.dirtySince+c.cfg.CheckpointAge
+	old := c.now >= c.dueAt()
 	if mutant.Enabled(mutant.VariantCheckpointOften) {
-		old = true
+		old = old || c.state != Stopping
 	}
 	if !full && !old || c.parts.blocksCheckpoint() {
 		return
@@ -332,12 +328,25 @@ func (c *checkpointer) isHalfDue() bool {
 	return c.now >= c.dirtySince+c.cfg.CheckpointAge/2 || used*200 >= capacity*int64(c.cfg.CheckpointAt)
 }
 
-// nextDeadline returns when the next checkpoint is due by age. A stopping store takes no such checkpoints.
+// dueAt returns when the next checkpoint must begin, however little the journal holds. mayBegin must be true.
+func (c *checkpointer) dueAt() event.Time {
+	switch {
+	case c.generation < c.expedited, c.generation < c.requested && (c.state == Stopping || c.disk.isFull()):
+		return c.now
+	case c.state == Stopping:
+		return event.Never // The final checkpoint will cover everything.
+	case c.restart:
+		return c.now
+	}
+	return c.dirtySince + c.cfg.CheckpointAge
+}
+
+// nextDeadline returns when maybeBegin must be called.
 func (c *checkpointer) nextDeadline() event.Time {
-	if c.phase != checkpointIdle || c.dirtySince == event.Never || c.state == Stopping {
+	if !c.mayBegin() {
 		return event.Never
 	}
-	due := c.dirtySince + c.cfg.CheckpointAge
+	due := c.dueAt()
 	if due <= c.now && c.parts.blocksCheckpoint() {
 		return event.Never // an I/O completion will unblock it
 	}
@@ -371,12 +380,9 @@ func (c *checkpointer) endRecovery(first uint64) {
 	c.releasedSeq, c.dirtySince = first, event.Never
 }
 
-// mayHaveWork reports whether a checkpoint may begin or leave the writing phase before nextDeadline.
+// mayHaveWork reports whether the checkpoint may leave the writing phase.
 func (c *checkpointer) mayHaveWork() bool {
-	if c.phase == checkpointWriting {
-		return c.pendingFiles == 0 && !c.capture.active
-	}
-	return c.mayBegin() && (c.restart || c.generation < max(c.expedited, c.requested))
+	return c.phase == checkpointWriting && c.pendingFiles == 0 && !c.capture.active
 }
 
 // mayBegin reports whether no checkpoint is in progress and the last one is out of date.

@@ -147,3 +147,22 @@ func TestImage_DeletionRestartsCapture(t *testing.T) {
 	w.recoverWithCrashes()
 	w.verify()
 }
+
+// The shard can ask for a checkpoint after the store's turn has ended, as when it begins a repair.
+func TestCheckpoint_DeadlineCoversEveryCause(t *testing.T) {
+	for name, cause := range map[string]func(*checkpointer){
+		"repair":  (*checkpointer).saveRepair,
+		"restart": func(c *checkpointer) { c.restart = true },
+	} {
+		w := newMultiPartitionWorld(t, 1)
+		s := w.store
+		cause(&s.ckpt)
+		if due := s.NextDeadline(); due > s.now {
+			t.Errorf("%s: got a deadline in %d ns, want an immediate one", name, due-s.now)
+		}
+		s.OnTick(s.now, &w.out)
+		if s.ckpt.phase == checkpointIdle {
+			t.Errorf("%s: the tick has begun no checkpoint", name)
+		}
+	}
+}
