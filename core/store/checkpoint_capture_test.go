@@ -156,6 +156,9 @@ func TestCheckpoint_DeadlineCoversEveryCause(t *testing.T) {
 	} {
 		w := newMultiPartitionWorld(t, 1)
 		s := w.store
+		for s.NextDeadline() <= s.now {
+			w.step()
+		}
 		cause(&s.ckpt)
 		if due := s.NextDeadline(); due > s.now {
 			t.Errorf("%s: got a deadline in %d ns, want an immediate one", name, due-s.now)
