@@ -77,7 +77,9 @@ func TestFetch_WatchesAgainWhileRemoteDataLoads(t *testing.T) {
 		s.state(m[1], id, 1, 0, 0)
 		s.sent = nil
 		s.advance(500 * event.Millisecond)
-		s.from(m[0], id, &event.ShardData{Index: []int{0}, Results: make([]event.FetchPartitionReply, 1), Loading: true})
+		s.from(m[0], id, &event.ShardData{
+			Index: []int{0}, Results: make([]event.FetchPartitionReply, 1), Loading: true,
+		})
 	}
 	s.watched(2)
 	for range 3 {
