@@ -81,15 +81,9 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 	if a.isPromoted() && limit == math.MaxInt64 {
 		got = withoutPromotionAborts(got, branches)
 	}
-	copied := *got
-	copied.end = min(got.end, limit)
-	// A copy begins or skips with a filler, and trims its log a moment later. gapChecker has checked the filler.
-	copied.start = max(got.start, min(copied.end, a.filled[event.TP{Topic: t.ID, Partition: at.partition}]))
-	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
-		return e.offset < copied.start || e.offset >= copied.end
-	})
+	copied := a.copiedPart(got, t.TP(at.partition), limit)
 	for i := range branches {
-		violated, how := compare(&copied, branches[i:], l.compacted, limit < got.end)
+		violated, how := compare(copied, branches[i:], l.compacted, limit < got.end)
 		if i == 0 || violated == "" {
 			checker, text = violated, how
 		}
@@ -101,6 +95,19 @@ func (a *actor) readAndCompare(at place, limit int64) (got *contents, checker pr
 		a.source.Hit("mirroring/records-compared")
 	}
 	return got, checker, text
+}
+
+// copiedPart returns the part of got, the target's log of tp, that follows its last skip and precedes offset limit.
+// gapChecker has checked the markers and the filler of a skip. The copy deletes them once the source reports a log
+// start offset beyond them, which may never happen if an unclean election undoes the source's deletion.
+func (r *run) copiedPart(got *contents, tp event.TP, limit int64) *contents {
+	copied := *got
+	copied.end = min(got.end, limit)
+	copied.start = max(got.start, min(copied.end, r.filled[tp]))
+	copied.records = slices.DeleteFunc(slices.Clone(got.records), func(e entry) bool {
+		return e.offset < copied.start || e.offset >= copied.end
+	})
+	return &copied
 }
 
 // targetHasRetention reports whether the target itself may delete records of a topic. It applies retention only to its

@@ -54,3 +54,21 @@ func TestPromotion_MayAbortOnlyReplacedTransactions(t *testing.T) {
 		}
 	}
 }
+
+// The copy has skipped offsets 1 and 2 with an abort marker and a filler, and has not deleted them.
+func TestCopiedPart_OmitsOnlyTheSkip(t *testing.T) {
+	source := []entry{
+		{producer: 1}, {offset: 1, producer: 1, marker: true, commit: true}, {offset: 2, producer: -1},
+		{offset: 3, producer: -1},
+	}
+	r := &run{filled: map[event.TP]int64{{}: 3}}
+	for key, want := range map[string]property.Name{"": "", "lost": property.MirrorPrefix} {
+		got := &contents{end: 4, stable: 4, records: []entry{
+			source[0], {offset: 1, producer: 1, marker: true}, {offset: 3, key: key, producer: -1},
+		}}
+		copied := r.copiedPart(got, event.TP{}, got.end)
+		if checker, text := compare(copied, [][]entry{source}, false, false); checker != want {
+			t.Errorf("with key %q after the skip: got %q (%s), want %q", key, checker, text, want)
+		}
+	}
+}

@@ -142,7 +142,8 @@ func (o *operator) checkRecords(settled bool) {
 				at, got.start, o.deleted[at])
 		}
 		if settled && l.forked() {
-			if checker, text := compare(got, l.branches(), l.compacted, false); checker == property.MirrorPrefix {
+			copied := o.copiedPart(got, o.target.topic(at.topic).TP(at.partition), math.MaxInt64)
+			if checker, text := compare(copied, l.branches(), l.compacted, false); checker == property.MirrorPrefix {
 				o.fail(property.PromotionComplete, "%s follows a branch that the source has lost: it %s", at, text)
 			}
 		}
