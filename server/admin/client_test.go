@@ -69,7 +69,9 @@ func TestNewClient_RefreshesAfterCoordinatorFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := cl.SeedBrokers()[0].Request(t.Context(), key.Request()); !errors.Is(err, io.EOF) {
+		// The refresh can find the connection closed before the request returns, which then gets franz-go's own error.
+		_, err = cl.SeedBrokers()[0].Request(t.Context(), key.Request())
+		if !errors.Is(err, io.EOF) && !kgo.IsRetryableBrokerErr(err) {
 			t.Fatalf("%s: got %v, want a closed connection", key.Name(), err)
 		}
 		<-ctx.Done()
