@@ -12,8 +12,9 @@
 //
 // A fetch has two phases. First the router watches the partitions, and their shards report the readable bytes. When
 // min_bytes is reached, a partition fails or max_wait expires, the router divides the byte budget in request order,
-// the shards read, and the router assembles the response. Messages about requests that were cancelled or have timed
-// out are dropped.
+// the shards read, and the router assembles the response. If the reads return nothing because remote storage is slow,
+// the router watches again until max_wait expires. Messages about requests that were cancelled or have timed out are
+// dropped.
 //
 // Invariants:
 //
