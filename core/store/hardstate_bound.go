@@ -1,6 +1,9 @@
 package store
 
-import "github.com/highwater-log/highwater/core/event"
+import (
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+)
 
 // initialFrames is the number of empty frames that start each journal incarnation.
 //
@@ -27,10 +30,26 @@ func (hs *hardStateWriter) durableBound() uint64 {
 // extra save is only needed when the journal asks for it.
 func (hs *hardStateWriter) maybeSaveChunkCount(out *event.Buf) {
 	hs.journal.RegisterChunks(hs.durable.Super.Chunks) // in a ring with gaps, the count can be saved first
-	if chunks := hs.journal.Chunks(); hs.journal.NeedsRegistration() && chunks > hs.wanted.Super.Chunks {
+	if hs.needsChunkCount() {
 		out.Hit("store/chunk-counted")
-		hs.save(func(h *HardState) { h.Super.Chunks = chunks }, nil, out)
+		hs.save(func(h *HardState) { h.Super.Chunks = hs.journal.Chunks() }, nil, out)
 	}
+}
+
+// needsChunkCount reports whether the journal will soon need a chunk that no save includes.
+func (hs *hardStateWriter) needsChunkCount() bool {
+	return hs.journal.Chunks() > hs.wanted.Super.Chunks && hs.journal.NeedsRegistration()
+}
+
+// nextDeadline returns when maybeSaveBound or maybeSaveChunkCount must be called.
+func (hs *hardStateWriter) nextDeadline() event.Time {
+	if hs.needsChunkCount() { // The components that advance later in a step can make the journal need a chunk.
+		return hs.now
+	}
+	if mutant.Enabled(mutant.BoundTimerForgotten) {
+		return event.Never
+	}
+	return hs.boundAt
 }
 
 // maxBoundLag is how long the saved bound may lag the journal.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
@@ -291,5 +292,33 @@ func TestRetain_AllMembersAreUsableAfterRestart(t *testing.T) {
 	}
 	if w.store.journal.NeedsRegistration() || w.store.AppendCapacity() < w.store.MaxBatch() {
 		t.Errorf("an idle store accepts %d bytes, want %d", w.store.AppendCapacity(), w.store.MaxBatch())
+	}
+}
+
+// A checkpoint can submit a frame after the hard state has advanced in that step. The journal may then need a chunk
+// that it has prepared earlier.
+func TestRetain_DeadlineCoversTheChunkCount(t *testing.T) {
+	w := newWorld(t, 5)
+	w.cfg.CheckpointAge, w.cfg.CheckpointAt, w.cfg.MaxChunks = 1000*event.Second, 100, 16
+	w.recoverWithCrashes()
+	s := w.store
+	s.journal.ExpectRetention(true)
+	for frames := 0; !s.journal.NeedsRegistration(); frames++ {
+		if frames == 100 {
+			t.Fatal("the journal never needs a prepared chunk")
+		}
+		for w.turn(); len(w.disk.inFlight) > 0; {
+			w.step()
+		}
+		s.journal.Stage(journal.Entry{Kind: journal.EntrySeal})
+		s.journal.EndTurn(w.now, &w.out)
+	}
+
+	if due := s.NextDeadline(); due > s.now {
+		t.Errorf("got a deadline in %d ns, want an immediate one", due-s.now)
+	}
+	s.OnTick(s.now, &w.out)
+	if got, want := s.hard.wanted.Super.Chunks, s.journal.Chunks(); got != want {
+		t.Errorf("the tick saves a count of %d chunks, want %d", got, want)
 	}
 }

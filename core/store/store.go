@@ -4,7 +4,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/journal"
-	"github.com/highwater-log/highwater/core/mutant"
 )
 
 // Store manages the data directory of one shard or of the metadata log. It is a single-threaded state machine that
@@ -130,10 +129,7 @@ func (s *Store) nextWriteDeadline() event.Time {
 	if s.ckpt.isCapturing() || s.writer.staged && s.journal.CanSubmit() {
 		return s.now
 	}
-	if mutant.Enabled(mutant.BoundTimerForgotten) {
-		return min(s.journal.NextDeadline(), s.ckpt.nextDeadline())
-	}
-	return min(s.journal.NextDeadline(), s.hard.boundAt, s.ckpt.nextDeadline())
+	return min(s.journal.NextDeadline(), s.hard.nextDeadline(), s.ckpt.nextDeadline())
 }
 
 // appendOverhead is the journal space kept for entries that may accompany a batch: a block prefix and a roll.
