@@ -23,6 +23,7 @@ const (
 type readers struct {
 	waiters []func()
 	streams [4]stream // most recently used first
+	emptied emptiedRanges
 
 	// failure is why the offsets [from, to) could not be read. It is reported until they are read or deleted, or
 	// until it expires.

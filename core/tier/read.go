@@ -48,8 +48,9 @@ func (p *Partition) locate(offset int64) (*Segment, []Block, Availability) {
 }
 
 // Probe reports whether the record at offset can be read now, and otherwise starts to load it. If it is Ready, bytes
-// is the size of its segment.
+// is the size of its segment. Probe looks past the offsets in which an unfinished Read has found no record.
 func (p *Partition) Probe(offset int64) (bytes int64, availability Availability) {
+	offset = p.readers.emptied.skip(offset)
 	s, blocks, availability := p.locate(offset)
 	if availability != Ready {
 		return 0, availability
@@ -83,12 +84,13 @@ func (p *Partition) Read(from, to, limit int64, whole bool) (Records, Availabili
 	}
 
 	// The read continues in the next segment only if compaction has left nothing to return from this one.
-	read := remoteRead{to: to, limit: limit, whole: whole, records: Records{Next: from}}
+	read := remoteRead{to: to, limit: limit, whole: whole, records: Records{Next: p.readers.emptied.skip(from)}}
 	read.reachesEnd = to == p.replica.Local().Log.End()
 	records := &read.records
 	for read.bytes == 0 && !read.full && records.Next < min(to, p.state.End) {
 		availability = p.readSegment(&read)
 		if availability != Ready {
+			p.readers.emptied.add(from, records.Next)
 			return *records, availability
 		}
 	}

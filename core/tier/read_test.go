@@ -107,3 +107,36 @@ func TestFind_IgnoresTimestampsDeletedBeforeTheUpload(t *testing.T) {
 		}
 	}
 }
+
+// Compaction can empty more blocks than the cache holds. A read that loaded them again at each attempt would never
+// reach the record after them.
+func TestRead_PassesEmptiedBlocksThatExceedTheCache(t *testing.T) {
+	const emptied = 5
+	r := newRig(t)
+	for offset := range int64(emptied) {
+		r.append(record.Filler(offset, offset+1, r.a.LeaderEpoch))
+	}
+	r.produce()
+	r.run(5 * event.Second)
+	r.wantEnd(emptied + 1)
+	r.m.cache.limit = 1
+
+	for range 1000 {
+		r.run(rigStep)
+		if _, got := r.p.Probe(0); got != Ready {
+			continue
+		}
+		records, got := r.p.Read(0, emptied+1, 1<<20, true)
+		if got != Ready {
+			if _, probed := r.p.Probe(0); probed != got {
+				t.Fatalf("Probe has availability %d after Read had %d, expected the same", probed, got)
+			}
+			continue
+		}
+		if len(records.Batches) != 1 || record.Batch(records.Batches[0]).BaseOffset() != emptied {
+			t.Fatalf("got %+v, expected the record at offset %d", records, emptied)
+		}
+		return
+	}
+	t.Fatal("the read never reached the record")
+}
