@@ -220,6 +220,8 @@ const (
 	// A follower reports a log reset before it is durable. A test in core/shard detects it; a simulated run would
 	// need a power loss at that moment followed by an election that relies on the report.
 	ResetReportedEarly
+	// A damaged follower takes its records below the leader's log start offset as committed, although they differ.
+	RepairIgnoresEpoch
 
 	// Raft mutants, detected by the randomized tests in core/raft, and some also by the "quorum" profile.
 	RaftVoteEarly       // a vote response is sent before the vote is durable

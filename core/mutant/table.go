@@ -231,6 +231,7 @@ func All() []Info {
 		{CheckpointCapturedLate, "image-of-later", StoreTests, ""},
 		{PatchUnproven, "patch-unproven", StoreTests, ""},
 		{ResetReportedEarly, "copy-unmade", ShardTests, ""},
+		{RepairIgnoresEpoch, "repair-ignores-epoch", ShardTests, ""},
 		{ReadIgnoresMemory, "read-ignores-memory", ShardTests, ""},
 		{RaftVoteEarly, "raft-vote-early", RaftTests, "quorum"},
 		{RaftEpochInMemory, "raft-epoch-in-memory", RaftTests, "quorum"},

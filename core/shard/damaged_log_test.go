@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -62,36 +63,103 @@ func TestDamagedLog_HasNoChecksumToCompare(t *testing.T) {
 	}
 }
 
-// The first segment is corrupt on both replicas, and the second on the leader. Once the first is deleted, only the
-// follower has every record. It must neither wait for a repair nor copy the leader's log.
-func TestDamagedLog_FollowerDeletesDamageThatLeaderHasDeleted(t *testing.T) {
+// newScrubbedCluster returns two nodes that soon detect corruption. Node 1 leads, and a segment holds two batches of
+// produceTens.
+func newScrubbedCluster(t *testing.T) *cluster {
 	c := newCluster(t, 2, func(cfg *store.Config) {
 		cfg.ScrubPeriod, cfg.ScrubRate, cfg.CheckpointAge = 10*event.Millisecond, 1<<30, 20*event.Millisecond
 	})
 	c.mute = true
-	c.node(1).limits.SegmentBytes = 20 << 10 // two batches
+	c.node(1).limits.SegmentBytes = 20 << 10
 	c.lead(1, 1)
-	for range 4 {
-		c.produceOn(1, batch(10, 900, -1, 0), 1)
+	c.run(100 * event.Millisecond)
+	return c
+}
+
+// produceTens produces batches of ten records on node n.
+func (c *cluster) produceTens(n event.NodeID, batches int) {
+	for range batches {
+		c.produceOn(n, batch(10, 900, -1, 0), 1)
 	}
 	c.run(100 * event.Millisecond)
-	c.corrupt(1, 1, 100)
-	second := event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: partitionOf(1).Topic, Base: 20}
-	c.node(1).disk.files[second][100] ^= 1
+}
+
+// The first segment is corrupt on the follower, and the second on the leader. Once the first is deleted, only the
+// follower has every record. It must neither wait for a repair nor copy the leader's log.
+func TestDamagedLog_FollowerDeletesDamageThatLeaderHasDeleted(t *testing.T) {
+	for name, test := range map[string]struct{ knowsCommit, leaderKnowsDamage bool }{
+		"current high watermark":                     {true, true},
+		"outdated high watermark":                    {false, true},
+		"outdated high watermark, undetected damage": {false, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newScrubbedCluster(t)
+			c.node(1).stalled = !test.knowsCommit
+			c.produceTens(1, 4)
+			c.corrupt(2, 1, 100)
+			c.metadataBlocked = 2 // This delays the follower's repair.
+			c.run(event.Second)
+			c.node(1).stalled = false
+			c.run(event.Second)
+			if hw := c.node(2).s.partitions[partitionOf(1)].replica.HighWatermark(); (hw >= 20) != test.knowsCommit {
+				t.Fatalf("the follower has high watermark %d", hw)
+			}
+			c.deleteRecords(20)
+			c.run(event.Second)
+			if !test.leaderKnowsDamage {
+				c.node(1).stalled = true
+			}
+			second := event.File{Kind: event.FileSegment, Store: event.Shard0, Topic: partitionOf(1).Topic, Base: 20}
+			c.node(1).disk.files[second][100] ^= 1
+			c.run(200 * event.Millisecond)
+			c.metadataBlocked = 0
+			c.publish(1)
+			c.run(event.Second)
+			c.node(1).stalled = false
+			c.run(5 * event.Second)
+
+			if isr := c.topics[0].isr; len(isr) != 2 {
+				t.Errorf("got ISR %d, want both nodes", isr)
+			}
+			for _, r := range c.nodes {
+				if p := r.s.partitions[partitionOf(1)].log; p.Log().End() != 40 || len(p.Damaged()) > 0 {
+					t.Errorf("node %d ends at %d with damage %v, want 40 and none", r.node, p.Log().End(), p.Damaged())
+				}
+			}
+		})
+	}
+}
+
+func TestDamagedLog_DivergedFollowerCopiesTheLog(t *testing.T) {
+	if err := checkDivergedRepair(t); err != nil {
+		t.Error(err)
+	}
+}
+
+// checkDivergedRepair damages uncommitted records of a former leader, at offsets that its successor has used again and
+// deleted. If it only deleted them too, it would keep their producer state.
+func checkDivergedRepair(t *testing.T) error {
+	const lostProducer = 7
+	c := newScrubbedCluster(t)
+	c.metadataBlocked = 1
+	c.lead(2, 1)
+	c.metadataBlocked = 2
+	c.topics[0].isr = []event.NodeID{1}
+	c.lead(1, 1)
+	c.produceOn(2, batch(10, 900, lostProducer, 0), 1)
+	c.produceTens(2, 3)
+	c.produceTens(1, 4)
+	c.deleteRecords(20)
 	c.corrupt(2, 1, 100)
 	c.run(event.Second)
-	if x := c.topics[0]; x.leader != 1 || len(x.isr) != 1 {
-		t.Fatalf("got leader %d and ISR %d, want node 1 alone", x.leader, x.isr)
-	}
-
-	c.deleteRecords(20)
+	c.metadataBlocked = 0
+	c.publish(1)
 	c.run(5 * event.Second)
-	if isr := c.topics[0].isr; len(isr) != 2 {
-		t.Errorf("got ISR %d, want both nodes", isr)
+
+	p := c.node(2).s.partitions[partitionOf(1)]
+	if len(c.topics[0].isr) != 2 || p.producers().Len() > 0 {
+		return fmt.Errorf("got ISR %d and %d producers on node 2, want both nodes and none", c.topics[0].isr,
+			p.producers().Len())
 	}
-	for _, r := range c.nodes {
-		if p := r.s.partitions[partitionOf(1)].log; p.Log().End() != 40 || len(p.Damaged()) > 0 {
-			t.Errorf("node %d ends at %d with damage %v, want 40 and none", r.node, p.Log().End(), p.Damaged())
-		}
-	}
+	return nil
 }

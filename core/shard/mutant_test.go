@@ -12,6 +12,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 	defer mutant.Enable(mutant.None)
 	for m, check := range map[mutant.ID]func(*testing.T) error{
 		mutant.ResetReportedEarly:     checkFollowerReset,
+		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
 		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 	} {

@@ -2,7 +2,10 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // A damaged log is repaired from another replica. First the damaged replica proposes an ISR without itself. If it was
@@ -116,6 +119,11 @@ func fullCopyRequest(st *event.ReplicaState) event.ReplicaState {
 
 // applyRepairResponse handles the leader's response for a damaged partition.
 func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
+	if resp.LogStart > p.replica.HighWatermark() && p.matchesAtLogStart(resp) {
+		// The leader deletes only committed records. A damaged follower has no other way to learn of commits.
+		p.replica.UpdateHighWatermark(resp.LogStart)
+		s.notifyProgress(p, out)
+	}
 	switch {
 	case p.mayDeleteDamage(resp):
 		out.Hit("shard/damage-deleted-by-leader")
@@ -140,6 +148,33 @@ func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, o
 		DamagedRange: DamagedRange{Name: p.name, TP: p.tp, Damage: p.log.Damaged()[0]}, FullCopy: true,
 	})
 	s.resetLog(p, resp.LogStart, resp.Producers, out)
+}
+
+// describeLogStart tells a damaged follower where the log of p starts, because it need not repair deleted records. It
+// does nothing unless p leads in the epoch of resp.
+func (p *partition) describeLogStart(resp *event.ReplicaResponse) {
+	if p.replica.Role() != replica.Leader || p.replica.Epoch() != resp.LeaderEpoch {
+		return
+	}
+	resp.LogStart = p.log.Log().Start()
+	resp.StartEpoch, resp.HasStartEpoch = p.localEpochAt(resp.LogStart)
+}
+
+// localEpochAt returns the leader epoch of the record at offset. ok is false if the local log has no such record.
+func (p *partition) localEpochAt(offset int64) (epoch int32, ok bool) {
+	log := p.log.Log()
+	epoch = tier.EpochAt(log.Epochs(), offset)
+	return epoch, epoch >= 0 && log.Start() <= offset && offset < log.End()
+}
+
+// matchesAtLogStart reports whether follower p has the first record of its leader's log. Logs that have the same epoch
+// at one offset also have the same records before it (KIP-101).
+func (p *partition) matchesAtLogStart(resp *event.ReplicaResponse) bool {
+	epoch, ok := p.localEpochAt(resp.LogStart)
+	if mutant.Enabled(mutant.RepairIgnoresEpoch) {
+		epoch = resp.StartEpoch
+	}
+	return ok && resp.HasStartEpoch && resp.StartEpoch == epoch && resp.LeaderEpoch == p.replica.Epoch()
 }
 
 // mayDeleteDamage reports whether follower p gets rid of its first damaged range by adopting the log start offset in

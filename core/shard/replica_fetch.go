@@ -100,7 +100,9 @@ func (s *Shard) servePartition(x *pendingReplicaFetch, f *session, p *partition,
 		TP: p.tp, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch, LogStart: log.Start(),
 		HighWatermark: p.replica.HighWatermark(),
 	}
-	if st.Offset < log.Start() && !isPatchRequest(st) {
+	if isPatchRequest(st) {
+		p.describeLogStart(&a)
+	} else if st.Offset < log.Start() {
 		a.Code, a.Producers = event.CodeOffsetOutOfRange, s.producerSnapshot(p, log.Start(), s.store.MaxBatch())
 	}
 	i := len(x.contexts)
@@ -147,7 +149,7 @@ func (x *pendingReplicaFetch) onRead(s *Shard, i int, done *store.ReadDone, out 
 	if p := x.contexts[i].p; done.Code == event.CodeOffsetOutOfRange && p.log.Log().Start() > a.LogStart {
 		// A deletion has overtaken the read. The follower may reset its log, and then needs the producer state.
 		out.Hit("shard/follower-read-overtaken")
-		a.LogStart = p.log.Log().Start()
+		a.LogStart, a.HasStartEpoch = p.log.Log().Start(), false
 		a.Producers = s.producerSnapshot(p, a.LogStart, s.store.MaxBatch())
 	}
 	x.reply.Held = append(x.reply.Held, done.Held...)

@@ -115,9 +115,7 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 			TP: st.TP, Code: code, LeaderEpoch: st.LeaderEpoch, Offset: st.Offset, LastEpoch: st.LastEpoch,
 			HighWatermark: -1,
 		}
-		if p.replica.Role() == replica.Leader && p.replica.Epoch() == st.LeaderEpoch {
-			refusal.LogStart = p.log.Log().Start() // The follower need not repair deleted records.
-		}
+		p.describeLogStart(&refusal)
 		f.queueResult(refusal)
 		return
 	}
@@ -139,6 +137,9 @@ func (s *Shard) applyFollowerPosition(f *session, st *event.ReplicaState, out *e
 	}
 	if a.Code != event.CodeNone || a.Diverging {
 		p.clearPositions(f)
+		if st.Offset < 0 {
+			p.describeLogStart(&a.ReplicaResponse)
+		}
 		mayReset := a.DivergingEpoch < 0 || p.replica.Assignment().Recovering
 		if a.Code == event.CodeOffsetOutOfRange || a.Diverging && mayReset {
 			if f.readyBytes < fetchMaxBytes {

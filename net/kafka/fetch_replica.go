@@ -20,6 +20,7 @@ const (
 	tagRanges        = 10_013 // optional, per range: topic, partition, start, end, running checksum
 	tagCompaction    = 10_035 // per partition, optional, three int64: the purged, clean and rewritten offsets
 	tagProducersPage = 10_040 // per partition, optional, int64: cursor of the requested page of producer state
+	tagStartEpoch    = 10_064 // per partition, optional, int32: leader epoch of the record at the log start offset
 )
 
 // Standard Kafka tagged fields that followers set.

@@ -26,7 +26,7 @@ const (
 
 // replicaResponseCost is the memory charged per decoded partition in bytes, including its Records slice and allowing
 // for slice growth.
-const replicaResponseCost = 3 * (152 + 24)
+const replicaResponseCost = 3 * (160 + 24)
 
 // Errors for invalid replica fetch responses.
 var (
@@ -104,6 +104,11 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 		e.int64(c.Rewritten)
 		e.buf[tags]++
 	}
+	if a.HasStartEpoch {
+		e.tag(tagStartEpoch, 4)
+		e.int32(a.StartEpoch)
+		e.buf[tags]++
+	}
 }
 
 // DecodeReplicaFetchResponse decodes a leader's response. Records and Producers alias body and are not validated.
@@ -175,6 +180,8 @@ func (w *scanner) replicaResponse(topic event.UUID) event.ReplicaResponse {
 			a.Offset, a.LastEpoch, hasPosition = r.int64(), r.int32(), true
 		case tagProducers:
 			a.Producers = value
+		case tagStartEpoch:
+			a.StartEpoch, a.HasStartEpoch = r.int32(), true
 		case tagCompaction:
 			a.Compaction = event.Compaction{Purged: r.int64(), Clean: r.int64(), Rewritten: r.int64()}
 			if c := a.Compaction; min(c.Purged, c.Clean, c.Rewritten) < 0 || c.Purged > record.MaxOffset {

@@ -238,6 +238,10 @@ func drawReplicaFetchResponse(t *rapid.T) *event.ReplicaFetched {
 		if rapid.Bool().Draw(t, "known") {
 			a.Producers = rapid.SliceOfN(rapid.Byte(), 1, 300).Draw(t, "producers")
 		}
+		a.HasStartEpoch = rapid.Bool().Draw(t, "has start epoch")
+		if a.HasStartEpoch {
+			a.StartEpoch = rapid.Int32Range(0, 3).Draw(t, "start epoch")
+		}
 		r.Partitions = append(r.Partitions, a)
 	}
 	return r
@@ -264,6 +268,11 @@ func responseOfKmsg(r *event.ReplicaFetched) *kmsg.FetchResponse {
 		part.UnknownTags.Set(tagFetchPosition, e.buf)
 		if a.Producers != nil {
 			part.UnknownTags.Set(tagProducers, a.Producers)
+		}
+		if a.HasStartEpoch {
+			epoch := encoder{}
+			epoch.int32(a.StartEpoch)
+			part.UnknownTags.Set(tagStartEpoch, epoch.buf)
 		}
 		n := len(resp.Topics)
 		if n == 0 || resp.Topics[n-1].TopicID != a.TP.Topic {
