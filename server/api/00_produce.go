@@ -98,7 +98,7 @@ func validateRestore(req *event.Produce) {
 		case err != nil || len(rest) > 0 || record.Verify(b) != nil || !b.IsCoherent():
 			item.Rejected, item.Reason = event.CodeCorruptMessage, "the data is not one intact batch"
 		case b.ProducerID() >= 0 && b.ProducerID()&event.MirroredProducers == 0, b.BaseSequence() >= 0,
-			b.Count() == 0 && (!b.IsFiller() || b.Attributes() != 0):
+			b.Count() == 0 && (!b.IsFiller() || b.Attributes() != 0 || b.MaxTimestamp() != -1):
 			item.Rejected, item.Reason = event.CodeInvalidRecord, "the batch has not been converted for a restore"
 		}
 	}

@@ -23,6 +23,7 @@ func TestValidateRestore(t *testing.T) {
 		"filler":               {record.Filler(0, 9, -1), event.CodeNone},
 		"local producer":       {marker(7), event.CodeInvalidRecord},
 		"empty, with producer": {record.Batch(marker(restored)).Emptied(), event.CodeInvalidRecord},
+		"empty, with a time":   {record.Filler(0, 1, -1).WithRecords(nil, 0, 5), event.CodeInvalidRecord},
 		"no producer":          {marker(-1), event.CodeCorruptMessage},
 		"corrupt":              {corrupt, event.CodeCorruptMessage},
 		"two batches":          {slices.Repeat(marker(restored), 2), event.CodeCorruptMessage},
