@@ -50,7 +50,9 @@ func (p *Partition) locate(offset int64) (*Segment, []Block, Availability) {
 // Probe reports whether the record at offset can be read now, and otherwise starts to load it. If it is Ready, bytes
 // is the size of its segment. Probe looks past the offsets in which an unfinished Read has found no record.
 func (p *Partition) Probe(offset int64) (bytes int64, availability Availability) {
-	offset = p.readers.emptied.skip(offset)
+	if next := p.readers.emptied.skip(offset); next < p.state.End { // Uploads start over if tiering is enabled again.
+		offset = next
+	}
 	s, blocks, availability := p.locate(offset)
 	if availability != Ready {
 		return 0, availability

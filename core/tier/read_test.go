@@ -140,3 +140,21 @@ func TestRead_PassesEmptiedBlocksThatExceedTheCache(t *testing.T) {
 	}
 	t.Fatal("the read never reached the record")
 }
+
+// A range from before tiering was disabled and enabled again can end after the new uploads.
+func TestProbe_StaysWithinTheUploadedOffsets(t *testing.T) {
+	r := newRig(t)
+	r.append(record.Filler(0, 3, r.a.LeaderEpoch))
+	r.run(3 * event.Second)
+	r.wantEnd(3)
+	r.p.readers.emptied.add(0, 5)
+
+	got := Loading
+	for i := 0; i < 10 && got == Loading; i++ {
+		r.run(rigStep)
+		_, got = r.p.Probe(0)
+	}
+	if got != Ready {
+		t.Errorf("got availability %d, expected Ready", got)
+	}
+}
