@@ -78,8 +78,8 @@ type ReplicaResponse struct {
 	Producers      []byte     // a page of producer state, for a follower that resets its log; or nil
 	Records        [][]byte   // whole batches from Offset on, possibly not yet durable on the leader
 	Compaction     Compaction // state of the leader's log; zero unless it is rewritten at Offset
-	// StartEpoch is the leader epoch of the record at LogStart. It is valid only if HasStartEpoch is set, which a leader
-	// with a nonempty log does when it responds to a repair request.
+	// StartEpoch is the leader epoch of the record at LogStart. It is valid only if HasStartEpoch is set. Only the
+	// response to a repair request may have it.
 	StartEpoch    int32
 	HasStartEpoch bool
 }

@@ -120,7 +120,7 @@ func fullCopyRequest(st *event.ReplicaState) event.ReplicaState {
 // applyRepairResponse handles the leader's response for a damaged partition.
 func (s *Shard) applyRepairResponse(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
 	if resp.LogStart > p.replica.HighWatermark() && p.matchesAtLogStart(resp) {
-		// The leader deletes only committed records. A damaged follower has no other way to learn of commits.
+		// The leader deletes only committed records. Its high watermark may lie beyond where the two logs diverge.
 		p.replica.UpdateHighWatermark(resp.LogStart)
 		s.notifyProgress(p, out)
 	}
