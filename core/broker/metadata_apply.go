@@ -74,11 +74,9 @@ func (mm *metadataManager) checkRegistered(out *event.Buf) {
 func (mm *metadataManager) forEachBatch(done *store.ReadDone, apply func(record.Batch) error, out *event.Buf) bool {
 	defer done.Drop(out)
 	if done.Code != event.CodeNone || len(done.Batches) == 0 {
-		mm.fault = MetadataDamaged
-		mm.halt(event.HaltLost,
-			fmt.Sprintf(
-				"cannot read the metadata log at offset %d (%s). Restore the data directory from a backup",
-				done.From, done.Code), out)
+		text := fmt.Sprintf("cannot read the metadata log at offset %d (%s). Restore the data directory from a backup",
+			done.From, done.Code)
+		mm.haltOnUnreadableLog(store.Refusal{Code: event.HaltLost, Text: text}, out)
 		return false
 	}
 	for _, piece := range done.Batches {

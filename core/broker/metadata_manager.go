@@ -53,6 +53,8 @@ type metadataManager struct {
 	rebuild rebuildState
 	fault   MetadataFault
 	level   levelGate
+	// unreadable is nil unless the broker is about to halt because it cannot read its metadata log.
+	unreadable *suspectedDamage
 	// recoveryEpoch is Config.RecoveryEpoch until the controller has acted on it.
 	recoveryEpoch int32
 
@@ -135,6 +137,10 @@ func (mm *metadataManager) self() event.Voter {
 // Step applies one event.
 func (mm *metadataManager) Step(ev *event.Event, out *event.Buf) {
 	mm.now, mm.wall = ev.Now, ev.Wall
+	if mm.unreadable != nil {
+		mm.stepUnreadable(ev, out)
+		return
+	}
 	switch ev.Kind {
 	case event.KindStart:
 		mm.store.Open(ev.Now, out)
@@ -209,6 +215,9 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 
 // NextDeadline returns when the next KindTick is due.
 func (mm *metadataManager) NextDeadline() event.Time {
+	if mm.unreadable != nil {
+		return mm.unreadable.deadline
+	}
 	if mm.moreWork {
 		return mm.now
 	}
@@ -250,6 +259,9 @@ func (mm *metadataManager) SkipEndTurn(now event.Time) { mm.store.SkipEndTurn(no
 
 // poll reacts to the state of the store and the log, then does all work that is ready.
 func (mm *metadataManager) poll(out *event.Buf) {
+	if mm.unreadable != nil {
+		return
+	}
 	mm.moreWork = false
 	switch mm.store.State() {
 	case store.ReadOnly:

@@ -54,7 +54,7 @@ func (mm *metadataManager) runReadOnly(refusal store.Refusal, reason string, out
 func (mm *metadataManager) failMetadataLog(refusal store.Refusal, out *event.Buf) {
 	if !mm.standalone() {
 		out.Hit("broker/metadata-log-failed")
-		mm.haltOnMetadata(refusal, out)
+		mm.haltOnUnreadableLog(refusal, out)
 		return
 	}
 	mm.runReadOnly(refusal, "the metadata log is damaged; see the broker's log for recovery steps", out)

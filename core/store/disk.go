@@ -153,6 +153,10 @@ func (d *diskIO) syncFs(then func(*event.Buf), out *event.Buf) {
 	out.SyncFs(d.register(d.requireSuccess("sync the file system of", d.dir(event.DirStore), nil, then)))
 }
 
+// SyncFileSystem syncs the file system of a Ready store, and then calls then from OnIO. If that sync fails, or an
+// earlier one by any store has (IO-7), the store becomes ReadOnly instead.
+func (s *Store) SyncFileSystem(then func(*event.Buf), out *event.Buf) { s.disk.syncFs(then, out) }
+
 // list lists dir. A missing directory is treated as empty.
 func (d *diskIO) list(dir event.File, then func([]event.FileInfo, *event.Buf), out *event.Buf) {
 	id := d.register(func(ev *event.Event, out *event.Buf) {
