@@ -65,6 +65,7 @@ type worker struct {
 	nextISRCheck event.Time
 	throttles    throttleModel
 	memory       responseMemory
+	deletions    openDeletions
 	proposing    bool // an AlterPartition request is in flight
 	// undecidedSince is when the shard first proposed an ISR change that the controller has not decided, or 0.
 	undecidedSince event.Time

@@ -94,6 +94,7 @@ func (m *Model) shardStepped(ev *event.Event, effects []event.Effect) {
 		m.checkExpiry(m.node.workers[m.worker].replicas, sh.Store())
 	}
 	m.noteReplicaFetch(ev)
+	m.node.workers[m.worker].deletions.onStep(ev, effects, m.localReplica)
 	for i := range effects {
 		switch body := effects[i].Body.(type) {
 		case *event.ReplicaFetch:

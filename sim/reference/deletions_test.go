@@ -1,0 +1,29 @@
+package reference
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+func TestOpenDeletions_StandForTheHighWatermarksDuringTheRequest(t *testing.T) {
+	s := &state{}
+	s.Tier.Active, s.Flushed = true, 100
+	r := &replicaModel{partition: &partition{}, states: []*state{s}}
+	var open openDeletions
+	step := func(hw int64, body event.Body, effects ...event.Effect) {
+		s.HW = hw
+		open.onStep(&event.Event{Body: body}, effects, func(event.TP) *replicaModel { return r })
+	}
+
+	step(8, nil)
+	step(16, &event.ShardDeleteRecords{
+		TP: []event.TP{{}}, Items: []event.DeleteRecordsPartition{{Offset: event.HighWatermark}},
+	})
+	step(20, nil, event.Effect{Body: &event.ShardDeletedRecords{}})
+	step(32, nil)
+	if want := []int64{16, 20}; !slices.Equal(r.deletions, want) {
+		t.Errorf("the leader may delete up to %v, want %v", r.deletions, want)
+	}
+}
