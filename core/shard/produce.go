@@ -199,9 +199,12 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	keepsTimestamp := item.Mirrored || batch.Control() && p.replica.Assignment().Level >= event.Level3
 	appendTime := limits.LogAppendTime && !keepsTimestamp
 	if appendTime {
-		maxTimestamp = s.wall
+		maxTimestamp = w.wall // While the batch waits, the clock must not cause a roll that no deadline reports.
 	}
 	admission := s.store.PrepareAppend(s.now, p.log, len(batch), maxTimestamp, out)
+	if admission == store.Admitted && appendTime && s.wall != w.wall {
+		admission = s.store.PrepareAppend(s.now, p.log, len(batch), s.wall, out)
+	}
 	if admission == store.NoSpace {
 		out.Hit("shard/produce-refused-full")
 		s.completeProduceItem(w, i, errorReply(event.CodeKafkaStorageError,
