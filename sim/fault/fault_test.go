@@ -3,6 +3,7 @@ package fault
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -272,5 +273,24 @@ func TestProfileOf_AcceptsFormerNames(t *testing.T) {
 		if want, _ := ProfileOf(7, name); !ok || got.Name != want.Name {
 			t.Errorf("%s: got profile %q, want %q", former, got.Name, want.Name)
 		}
+	}
+}
+
+func TestScheduler_WaitsForAcknowledgements(t *testing.T) {
+	s := NewScheduler([]Fault{
+		{ID: 1, Do: DoKill, On: Trigger{Point: AtEvent, Nth: 2, AfterAcks: 1}},
+		{ID: 2, Do: DoKill, On: Trigger{Point: AtBoot, Nth: 1, Event: 5, AfterAcks: 2}},
+	})
+	var firedAt []uint64
+	for number := uint64(1); number < 40; number++ {
+		if s.Observe(&Occurrence{Point: AtEvent, Event: number}) != nil {
+			firedAt = append(firedAt, number)
+		}
+		if number%10 == 0 {
+			s.CountAck(number)
+		}
+	}
+	if want := []uint64{12, 25}; !slices.Equal(firedAt, want) {
+		t.Errorf("the faults fired at events %v, want %v", firedAt, want)
 	}
 }

@@ -45,7 +45,7 @@ var healingFaults = []string{HealLost, HealLostPair, HealLostTarget, HealFailove
 func (p *Profile) drawHealingTopology(seed uint64) {
 	s := NewRand(seed, StreamProfile, 86).Seq()
 	oneIn := 8
-	if p.Name == Combined {
+	if p.combinesFeatures() {
 		oneIn = 3
 	}
 	if p.Name != Healing && (!p.Replicated || p.Nodes < 3 || !s.OneIn(oneIn)) {

@@ -42,7 +42,7 @@ func drawMixed(seed uint64, name string) Profile {
 	s := NewRand(seed, StreamProfile, 26).Seq()
 	p := Profile{Name: name}
 	p.drawTopology(s)
-	if name == Mirror || (name == Unclean || name == Combined) && (!p.Replicated || p.Nodes < 3) {
+	if name == Mirror || (name == Unclean || p.combinesFeatures()) && (!p.Replicated || p.Nodes < 3) {
 		p.Nodes, p.Cluster, p.Replicated = 3, true, true
 	}
 	// A single broker gets more appends and disk faults, and runs faster.
@@ -61,13 +61,17 @@ func drawMixed(seed uint64, name string) Profile {
 		p.LogDirs = s.OneIn(7)
 		p.Upgrade = s.OneIn(9)
 	}
-	if name == Combined {
+	if p.combinesFeatures() {
 		p.addFeatures(s)
 	}
 	p.LargeJournal = p.Cluster && !s.OneIn(4)
 	// Only the files of stopped brokers show whether compaction has kept every latest value.
 	p.NoFinalRestart = p.Cluster && !p.Compacted && s.OneIn(2)
-	p.drawFamilies(s)
+	if name == Dense {
+		p.drawDenseFamilies(s)
+	} else {
+		p.drawFamilies(s)
+	}
 	p.Erratic = s.OneIn(2)
 	p.Streams = NewRand(seed, StreamProfile, 1071).Below(0, 5) == 0
 	p.Retained = p.Retained || name == Retained || NewRand(seed, StreamProfile, 85).Seq().OneIn(4)
@@ -87,8 +91,11 @@ func (p *Profile) addFeatures(s *Seq) {
 
 // drawsAllFeatures reports whether p is Mixed, or differs from it only in its chances.
 func (p *Profile) drawsAllFeatures() bool {
-	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.Name == Combined
+	return p.Name == Mixed || p.Name == Damage || p.Name == Unclean || p.combinesFeatures()
 }
+
+// combinesFeatures reports whether p raises the chances of the rare features.
+func (p *Profile) combinesFeatures() bool { return p.Name == Combined || p.Name == Dense }
 
 func (p *Profile) drawTopology(s *Seq) {
 	at := s.Below(100)
@@ -122,25 +129,56 @@ func (p *Profile) drawFamilies(s *Seq) {
 	}
 	switch {
 	case p.Name == Unclean:
-		p.addLostCopies(1)
+		p.addLostCopies(lostCopies, 1)
 	case p.Name == Damage, !p.Cluster && s.OneIn(5), p.Replicated && s.OneIn(30):
-		p.Families = append(p.Families, anyDamage...)
-		if p.Cluster {
-			p.Families = append(p.Families, Chance{StaleRestore, 1, 4})
-		}
+		p.addAnyDamage()
 	case p.Replicated && p.Nodes >= 3 && s.OneIn(10):
-		p.BadDisk = true
-		p.Families = append(p.Families, oneBadDisk...)
+		p.addBadDisk()
 	case p.Replicated:
-		p.addLostCopies(staleLeaderOneIn)
+		p.addLostCopies(lostCopies, staleLeaderOneIn)
 	case p.Cluster:
 		p.Families = append(p.Families, Chance{Wipe, 1, 4}, Chance{Swap, 1, 8})
 	}
 }
 
+// drawDenseFamilies gives all families of a cluster the same chance. Two families that meet in one of a hundred runs
+// of Mixed then meet in one of six.
+func (p *Profile) drawDenseFamilies(s *Seq) {
+	for _, f := range mixedFamilies {
+		switch {
+		case p.Upgrade && f.family == Rolling:
+			p.Families = append(p.Families, Chance{f.family, 1, 1})
+		case f.cluster > 0:
+			p.Families = append(p.Families, Chance{f.family, 2, 5})
+		}
+	}
+	switch s.Below(4) {
+	case 0:
+		p.addAnyDamage()
+	case 1:
+		p.addBadDisk()
+	default:
+		p.addLostCopies([]Chance{{Wipe, 2, 5}, {Swap, 2, 5}, {ReplicaDamage, 2, 5}}, 2)
+	}
+}
+
+// addAnyDamage adds the families that may destroy the last copy of a record.
+func (p *Profile) addAnyDamage() {
+	p.Families = append(p.Families, anyDamage...)
+	if p.Cluster {
+		p.Families = append(p.Families, Chance{StaleRestore, 1, 4})
+	}
+}
+
+// addBadDisk adds the families that damage the disk of one broker.
+func (p *Profile) addBadDisk() {
+	p.BadDisk = true
+	p.Families = append(p.Families, oneBadDisk...)
+}
+
 // addLostCopies adds the families that destroy some of the copies in a replicated cluster.
-func (p *Profile) addLostCopies(staleLeaderOneIn uint64) {
-	p.Families = append(p.Families, lostCopies...)
+func (p *Profile) addLostCopies(chances []Chance, staleLeaderOneIn uint64) {
+	p.Families = append(p.Families, chances...)
 	p.Families = append(p.Families, Chance{StaleLeader, 1, staleLeaderOneIn})
 	if p.LogDirs {
 		p.Families = append(p.Families, Chance{DiskLoss, 7, 8}, Chance{DiskChange, 2, 3})

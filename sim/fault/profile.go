@@ -95,6 +95,7 @@ const (
 	Damage              = "damage"
 	Unclean             = "unclean"
 	Combined            = "combined"
+	Dense               = "dense"
 )
 
 // profiles lists all profiles, the default first. Most include crashes, because other faults matter most when volatile
@@ -343,6 +344,7 @@ var profiles = []Profile{
 	{Name: Damage, summary: "like mixed, often one broker, with corruption that may hit the last copy", base: anyOfMix},
 	{Name: Unclean, summary: "like mixed, always with faults that lead to unclean elections", base: anyOfMix},
 	{Name: Combined, summary: "like mixed, on three or more brokers, with more features in each run", base: anyOfMix},
+	{Name: Dense, summary: "like combined, with more rare faults, which wait for acknowledged records", base: anyOfMix},
 }
 
 // Profiles returns the profile names, the default first.

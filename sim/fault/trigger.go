@@ -86,6 +86,9 @@ type Trigger struct {
 	Event    uint64 `json:"event,omitempty"` // fallback; 0 for none
 	// NotBefore is the simulated time until which the trigger is inactive.
 	NotBefore event.Time `json:"not_before_ns,omitempty"`
+	// AfterAcks is the number of batches that the brokers must acknowledge before the trigger is active. Event then
+	// counts from the last of these acknowledgements.
+	AfterAcks int `json:"after_acks,omitempty"`
 }
 
 // Occurrence describes a node passing an injection point.
@@ -116,6 +119,7 @@ type Scheduler struct {
 	fired        map[int]bool      // by fault ID; never iterated
 	armed        [pointCount]armed // cache by Point.index, filled on first use
 	nextFallback uint64            // next fallback event number, at which the cache expires
+	acks         int               // batches acknowledged so far
 }
 
 // armed caches the faults that can match one point, in plan order. A run passes points hundreds of thousands of
@@ -130,15 +134,16 @@ type faultState struct {
 	*Fault
 	count     int
 	done      bool
-	afterNode int // where the fault On.After fired
-	onlyNode  int // the node that the trigger names, or -1 if it selects one in another way
+	afterNode int    // where the fault On.After fired
+	onlyNode  int    // the node that the trigger names, or -1 if it selects one in another way
+	fallback  uint64 // the event number that On.Event stands for; 0 for none
 }
 
 // NewScheduler returns a Scheduler for faults. It retains the slice.
 func NewScheduler(faults []Fault) *Scheduler {
 	w := &Scheduler{fired: map[int]bool{}}
 	for i := range faults {
-		f := faultState{Fault: &faults[i], onlyNode: -1}
+		f := faultState{Fault: &faults[i], onlyNode: -1, fallback: faults[i].On.Event}
 		if t := &f.On; t.Probe == "" && !t.SameNode && t.Role == "" && !t.Leads {
 			f.onlyNode = t.Node
 		}
@@ -187,7 +192,23 @@ func (s *Scheduler) Observe(p *Occurrence) *Fault {
 	return due.Fault
 }
 
-// fillArmed stores the faults that can match p in cached. The set changes only when a fault fires or becomes overdue.
+// CountAck records that a broker has acknowledged a batch in the event with the given number.
+func (s *Scheduler) CountAck(number uint64) {
+	s.acks++
+	for i := range s.faults {
+		f := &s.faults[i]
+		if f.On.AfterAcks != s.acks {
+			continue
+		}
+		if f.fallback != 0 {
+			f.fallback += number
+		}
+		clear(s.armed[:])
+	}
+}
+
+// fillArmed stores the faults that can match p in cached. The set changes only when a fault becomes active, fires or
+// becomes overdue.
 func (s *Scheduler) fillArmed(cached *armed, p *Occurrence) {
 	if p.Event >= s.nextFallback {
 		clear(s.armed[:])
@@ -196,22 +217,22 @@ func (s *Scheduler) fillArmed(cached *armed, p *Occurrence) {
 	*cached = armed{filled: true, from: event.Never}
 	for i := range s.faults {
 		f := &s.faults[i]
-		if f.done || f.On.After != 0 && !s.fired[f.On.After] {
+		if f.done || s.acks < f.On.AfterAcks || f.On.After != 0 && !s.fired[f.On.After] {
 			continue
 		}
 		if f.On.Point == p.Point || f.overdue(p) {
 			cached.faults = append(cached.faults, f)
 			cached.from = min(cached.from, f.On.NotBefore)
 		}
-		if f.On.Event > p.Event {
-			s.nextFallback = min(s.nextFallback, f.On.Event)
+		if f.fallback > p.Event {
+			s.nextFallback = min(s.nextFallback, f.fallback)
 		}
 	}
 }
 
 // overdue reports whether f has reached its fallback event number and can fire at p.
 func (f *faultState) overdue(p *Occurrence) bool {
-	return f.On.Event != 0 && p.Event >= f.On.Event && isFallbackPoint(f.Do, p.Point)
+	return f.fallback != 0 && p.Event >= f.fallback && isFallbackPoint(f.Do, p.Point)
 }
 
 // isFallbackPoint reports whether an overdue fault with the given action can fire at p.

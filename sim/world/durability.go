@@ -34,6 +34,7 @@ func (w *World) checkReply(n *node, t event.RequestID, request, reply event.Body
 		if resp.Partitions[i].Code != event.CodeNone || i >= len(req.Partitions) {
 			continue
 		}
+		w.faults.CountAck(w.event)
 		p, a := &req.Partitions[i], &resp.Partitions[i]
 		if a.BaseOffset+int64(record.Batch(p.Batch).Count()) <= a.LogStart || w.wasCompacted(n, p, a.BaseOffset) {
 			continue

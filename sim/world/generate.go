@@ -73,6 +73,9 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	plan.Header.Disk.HealedTail = healedDiskTail
 	fault.DrawOutage(&plan.Header)
 	fault.DrawBudgets(&plan.Header)
+	if p.Name == fault.Dense {
+		plan.DelayFaults()
+	}
 	plan.Header.Label = fault.Label(&plan.Header, plan.Faults)
 	if p.Mirrored {
 		plan.AddMirror()

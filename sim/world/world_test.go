@@ -13,6 +13,7 @@ import (
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 func plan(t testing.TB, seed uint64, profile string) *fault.Plan {
@@ -164,4 +165,21 @@ func BenchmarkSeed(b *testing.B) {
 	b.ReportMetric(float64(crashes)/float64(b.N), "crashes/seed")
 	b.ReportMetric(float64(events)/float64(b.N), "events/seed")
 	b.ReportMetric(float64(events)/b.Elapsed().Seconds(), "events/s")
+}
+
+func TestDense_FaultsWaitForRecords(t *testing.T) {
+	appended, fired := false, 0
+	p := plan(t, 1, fault.Dense)
+	r := Run(p, Options{Hooks: Hooks{
+		OnAppend: func(*World, ledger.Append) { appended = true },
+		OnFault: func(_ *World, _ int, f *fault.Fault) {
+			fired++
+			if !appended {
+				t.Errorf("fault %d fired before the first append", f.ID)
+			}
+		},
+	}})
+	if r.Verdict != VerdictOK || fired < 5 {
+		t.Errorf("got verdict %s %q after %d faults, want a pass after at least 5", r.Verdict, r.Text, fired)
+	}
 }
