@@ -53,7 +53,7 @@
 //	     applied them, and every router has adopted the image. Routers never get an image before the shards.
 //	K-4  A halted worker does nothing further.
 //	K-5  Batches received in one turn share a group commit: every store owner stepped in a turn is notified of its
-//	     end, unless it has no work left. Its deadline reports any work that remains after the turn.
+//	     end, unless it has no work left.
 //	K-6  A broker refuses to start unless its ID and its stores, apart from added ones, match its registration, or
 //	     none of its stores is registered.
 //	K-7  No partition log has a leader epoch that is missing from the metadata log, because shards learn only of

@@ -40,19 +40,16 @@ func (o *storeOwner) nextDeadline() event.Time {
 	return o.due.at
 }
 
-// checkIdle checks that a turn has left o, whose address is m, no work that its deadline does not report.
-func (o *storeOwner) checkIdle(m event.Machine, now event.Time, wall int64, out *event.Buf) {
-	due := o.nextDeadline()
-	if due <= now {
-		return
-	}
+// checkIdle checks that the end of the turn, which the worker has decided to omit, would do nothing.
+func (o *storeOwner) checkIdle(endOfTurn *event.Event, out *event.Buf) {
 	from := out.Len()
-	o.machine.Step(&event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}, out)
+	o.machine.Step(endOfTurn, out)
 	if out.Len() > from {
-		invariant.Violated("K-5: %s reported no work after a turn, but a tick emitted %s", m, &out.Effects()[from])
+		invariant.Violated("K-5: %s reported no work for the end of the turn, but emitted %s", endOfTurn.To,
+			&out.Effects()[from])
 	}
-	if at := o.machine.NextDeadline(); at < due {
-		invariant.Violated("K-5: %s reported no work after a turn, but a tick moved its deadline from %d to %d",
-			m, due, at)
+	if at := o.machine.NextDeadline(); at < o.due.at {
+		invariant.Violated("K-5: %s reported no work for the end of the turn, but moved its deadline from %d to %d",
+			endOfTurn.To, o.due.at, at)
 	}
 }

@@ -30,6 +30,6 @@ func TestStoreOwner_DetectsUnreportedWork(t *testing.T) {
 			t.Errorf("got panic %q for the staged batch, want a violation of K-5", got)
 		}
 	}()
-	o := storeOwner{machine: s, due: cachedDeadline{at: event.Never, valid: true}}
-	o.checkIdle(event.Shard0, w.now, 0, new(event.Buf))
+	o := storeOwner{machine: s}
+	o.checkIdle(&event.Event{Kind: event.KindTick, Now: w.now}, new(event.Buf))
 }

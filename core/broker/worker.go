@@ -105,12 +105,6 @@ func (w *Worker) Step(ev *event.Event, out *event.Buf) {
 	for !ev.More && !w.halting && w.endTurn(now, wall, out) {
 		w.deliver(now, wall, out)
 	}
-	if invariant.Expensive && !ev.More && !w.halting {
-		w.shardTurn.checkIdle(w.shardAddr(), now, wall, out)
-		if w.manager != nil {
-			w.managerTurn.checkIdle(event.MetadataManager, now, wall, out)
-		}
-	}
 }
 
 // onRequest passes a request to its state machine. The I/O layer accepts inter-broker requests only on their own
@@ -277,6 +271,9 @@ func (w *Worker) endTurnOf(o *storeOwner, m event.Machine, now event.Time, wall 
 	if o.state == turnForced || o.machine.NeedsEndTurn() || o.nextDeadline() <= now {
 		w.signalEndOfTurn(m, now, wall, out)
 		return true
+	}
+	if invariant.Expensive && !w.halting {
+		o.checkIdle(&event.Event{Kind: event.KindTick, To: m, Now: now, Wall: wall}, out)
 	}
 	o.machine.SkipEndTurn(now)
 	o.state = turnEnded
