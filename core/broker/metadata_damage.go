@@ -16,6 +16,9 @@ type suspectedDamage struct {
 	deadline event.Time // when the broker halts without the result of the sync
 }
 
+// damageSyncTimeout limits the wait for that sync, which may be queued behind one that a failing disk is retrying.
+const damageSyncTimeout = 30 * event.Second
+
 // haltOnUnreadableLog stops the metadata manager. The broker halts with refusal, unless its disk has failed.
 func (mm *metadataManager) haltOnUnreadableLog(refusal store.Refusal, out *event.Buf) {
 	switch {
@@ -25,7 +28,7 @@ func (mm *metadataManager) haltOnUnreadableLog(refusal store.Refusal, out *event
 		mm.haltOnMetadata(refusal, out)
 	default:
 		mm.phase = stopping
-		mm.unreadable = &suspectedDamage{refusal: refusal, deadline: mm.now + mm.times.session}
+		mm.unreadable = &suspectedDamage{refusal: refusal, deadline: mm.now + damageSyncTimeout}
 		mm.store.SyncFileSystem(func(*event.Buf) { mm.unreadable.synced = true }, out)
 	}
 }

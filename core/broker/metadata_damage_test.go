@@ -56,7 +56,7 @@ func TestUnreadableMetadata_IsDamageUnlessASyncFails(t *testing.T) {
 			}
 			w.completions[len(w.completions)-1].Status = test.sync
 			w.hold = test.hangs
-			deadline := w.now + w.broker.manager.times.session
+			deadline := w.now + damageSyncTimeout
 			w.run(func() bool { return w.halted != nil })
 
 			if got := w.broker.MetadataFault(); got != test.fault || w.halted.Halt != test.halt {

@@ -154,7 +154,7 @@ func (d *diskIO) syncFs(then func(*event.Buf), out *event.Buf) {
 }
 
 // SyncFileSystem syncs the file system of a Ready store, and then calls then from OnIO. If that sync fails, or an
-// earlier one by any store has (IO-7), the store becomes ReadOnly instead.
+// earlier one in the same data directory has (IO-7), the store becomes ReadOnly instead.
 func (s *Store) SyncFileSystem(then func(*event.Buf), out *event.Buf) { s.disk.syncFs(then, out) }
 
 // list lists dir. A missing directory is treated as empty.
