@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
 )
 
 // openDeletions lists the requests to delete up to the high watermark that one shard has not completed. Such a request
@@ -30,7 +31,8 @@ func (o *openDeletions) onStep(ev *event.Event, effects []event.Effect, find fun
 	}
 	for _, d := range *o {
 		s := d.replica.current()
-		if end := min(s.HW, s.Flushed); s.Tier.Active && !slices.Contains(d.replica.deletions, end) {
+		end := min(s.HW, s.Flushed)
+		if s.Role == replica.Leader && s.Tier.Active && !slices.Contains(d.replica.deletions, end) {
 			d.replica.deletions = append(d.replica.deletions, end)
 		}
 	}

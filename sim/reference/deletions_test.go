@@ -5,11 +5,12 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
 )
 
 func TestOpenDeletions_StandForTheHighWatermarksDuringTheRequest(t *testing.T) {
 	s := &state{}
-	s.Tier.Active, s.Flushed = true, 100
+	s.Role, s.Tier.Active, s.Flushed = replica.Leader, true, 100
 	r := &replicaModel{partition: &partition{}, states: []*state{s}}
 	var open openDeletions
 	step := func(hw int64, body event.Body, effects ...event.Effect) {
