@@ -12,5 +12,8 @@ func (p *Plan) DelayFaults() {
 	for i := range p.Faults {
 		f := &p.Faults[i]
 		f.On.AfterAcks = acks[r.Below(rand.Label(string(f.Family)), len(acks))]
+		if f.On.Point == AtBoot && f.On.After == 0 {
+			f.On.Nth = max(1, f.On.Nth-1) // The first boot no longer counts.
+		}
 	}
 }

@@ -276,6 +276,7 @@ func (f *Fault) validateForTarget(h *Header) error {
 	return cmp.Or(
 		oneOf("action on the target", f.Do, []string{DoKill, DoPowerLoss, DoPause, DoPartition, DoOutage}),
 		within("trigger node", 0, h.Mirror.Nodes-1, f.On.Node),
+		within("after_acks", 0, 0, f.On.AfterAcks),
 		checkNumbers("", reflect.ValueOf(f)),
 	)
 }
