@@ -109,27 +109,11 @@ func (f *outageFeature) pending(w *World) string {
 // isPossible reports whether the canaries' topics fit, and the cluster can spare a broker.
 func (f *outageFeature) isPossible(w *World) bool {
 	fits := f.stage != outageNotStarted || f.room.fits(w, 3, len(w.nodes)+4)
-	return fits && !w.hasDamagedDisk() && !w.hasLostCoordinator() && len(f.chooseBroken(w, 0)) > 0
+	return fits && !w.hasDamagedDisk() && len(f.chooseBroken(w, 0)) > 0
 }
 
 // hasDamagedDisk reports whether a fault has not stopped: a broker may halt whenever it finds the damage.
 func (w *World) hasDamagedDisk() bool { return !w.allNodes(func(n *node) bool { return !n.damaged }) }
-
-// hasLostCoordinator reports whether damage beyond repair has left a partition of a coordinator without a leader. That
-// outlasts the replacement of the damaged disk, because the simulated operator forces no leader for such a partition.
-func (w *World) hasLostCoordinator() bool {
-	for t := range w.Image(0).Topics() {
-		if t.Name != metadata.OffsetsTopic && t.Name != metadata.TransactionsTopic {
-			continue
-		}
-		for p := range t.Partitions() {
-			if p.Leader == metadata.NoLeader && w.isDamaged(t.TP(p.Number)) {
-				return true
-			}
-		}
-	}
-	return false
-}
 
 // topicRoom is how many topics and partitions the brokers allow.
 type topicRoom struct{ topics, partitions int }

@@ -23,7 +23,9 @@ func (w *World) startUncleanElections() bool {
 	for t := range w.Image(0).Topics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			if p.Leader == metadata.NoLeader && !w.isDamaged(tp) {
+			// The waiver for damage outlasts the replacement of the disk, after which every replica can lead.
+			mayBeDamaged := w.isDamaged(tp) && w.hasDamagedDisk()
+			if p.Leader == metadata.NoLeader && !mayBeDamaged {
 				w.allowUncleanElection(tp)
 				elections = append(elections, workload.UncleanElection{
 					Topic: t.Name, Partition: p.Number, Leader: int32(w.pickUncleanLeader(p, tp)),
