@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 
@@ -14,7 +13,7 @@ import (
 
 // Settings is an immutable view of a broker's static configs and, if returned by At, its dynamic configs.
 type Settings struct {
-	table         []ConfigDef             // the broker configs that the core defines, in name order
+	table         []ConfigDef             // brokerTable, or a copy with other defaults
 	server        []event.Config          // the others; see ServerConfigs
 	unimplemented func(key string) string // see ServerConfigs; may be nil
 	set           []event.ConfigEntry
@@ -118,6 +117,17 @@ func (s *Settings) LargestBatch() int64 { return cmp.Or(s.maxBatch, maxInt32) }
 // brokerTable holds all broker configs, sorted by name: the static ones and the dynamic topic defaults.
 var brokerTable = buildBrokerTable() //pure:ok a constant table; Go has no constant structs
 
+// brokerIndex maps the name of each broker config to its position in brokerTable.
+var brokerIndex = indexByName(brokerTable) //pure:ok a constant table that is never iterated
+
+func indexByName(table []ConfigDef) map[string]int {
+	index := make(map[string]int, len(table))
+	for i := range table {
+		index[table[i].Name] = i
+	}
+	return index
+}
+
 func buildBrokerTable() []ConfigDef {
 	table := slices.Concat(brokerConfigs, tierConfigs(), CoordinatorConfigs())
 	dynamic := []string{
@@ -213,8 +223,8 @@ func (s *Settings) setValue(name string) (value string, source int8) {
 
 // def returns the definition of a broker config. The name must come from the code, not from a client.
 func (s *Settings) def(name string) *ConfigDef {
-	i := sort.Search(len(s.table), func(i int) bool { return s.table[i].Name >= name })
-	if i == len(s.table) || s.table[i].Name != name {
+	i, defined := brokerIndex[name]
+	if !defined {
 		invariant.Violated("M-6: broker config %q is read, but the core does not define it", name)
 	}
 	return &s.table[i]

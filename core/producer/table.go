@@ -72,7 +72,7 @@ func (t *Table) Keep(below int64) {
 }
 
 // Len returns the number of producers.
-func (t *Table) Len() int { return len(t.index) }
+func (t *Table) Len() int { return len(t.entries) - len(t.free) }
 
 // Has reports whether the table has state for a producer ID.
 func (t *Table) Has(id int64) bool {

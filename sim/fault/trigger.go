@@ -94,7 +94,6 @@ type Trigger struct {
 // Occurrence describes a node passing an injection point.
 type Occurrence struct {
 	Node    int
-	Leads   bool // the node leads the metadata quorum
 	Point   Point
 	Op      event.Op // the effect being executed or completed
 	Probes  []string // hit by the step, at AtDelivered
@@ -108,10 +107,10 @@ type Occurrence struct {
 
 // Scheduler evaluates a plan's triggers and decides when each fault fires.
 type Scheduler struct {
-	// NeedsLeader is true if some trigger depends on Occurrence.Leads.
-	NeedsLeader bool
 	// NeedsProbes is true if some trigger depends on Occurrence.Probes.
 	NeedsProbes bool
+	// Leads reports whether a node leads the metadata quorum. It must be set if any trigger has Leads.
+	Leads func(node int) bool
 	// HasRole reports whether a node has t.Role. It must be set if any trigger has a role.
 	HasRole func(node int, t *Trigger) bool
 
@@ -148,7 +147,6 @@ func NewScheduler(faults []Fault) *Scheduler {
 			f.onlyNode = t.Node
 		}
 		w.faults = append(w.faults, f)
-		w.NeedsLeader = w.NeedsLeader || faults[i].On.Leads
 		w.NeedsProbes = w.NeedsProbes || faults[i].On.Probe != ""
 	}
 	return w
@@ -256,7 +254,7 @@ func (s *Scheduler) matchesNode(f *faultState, p *Occurrence) bool {
 	case t.Role != "":
 		return s.HasRole(p.Node, t)
 	case t.Leads:
-		return p.Leads
+		return s.Leads(p.Node)
 	}
 	return t.Node == p.Node
 }

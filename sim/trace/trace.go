@@ -28,6 +28,8 @@ type Trace struct {
 	Out io.Writer // receives the printed trace; may be nil
 	// SkipPayloads leaves the contents of reads, writes and messages out of the digest, to save time.
 	SkipPayloads bool
+	// Disabled makes Step, Effect and Bytes record nothing, so the digest is meaningless.
+	Disabled bool
 
 	digest  uint64
 	entries uint64
@@ -80,6 +82,9 @@ func (p Location) String() string {
 
 // Step records that a worker is about to apply ev.
 func (t *Trace) Step(id uint64, now event.Time, at Location, ev *event.Event) {
+	if t.Disabled {
+		return
+	}
 	t.begin(id, now, entryStep, uint64(at.Node)<<32|uint64(at.Worker)<<24|uint64(at.Incarnation))
 	more := uint64(0)
 	if ev.More {
@@ -108,6 +113,9 @@ func (t *Trace) Step(id uint64, now event.Time, at Location, ev *event.Event) {
 
 // Effect records one effect of the step.
 func (t *Trace) Effect(e *event.Effect) {
+	if t.Disabled {
+		return
+	}
 	durable := uint64(0)
 	if e.Durable {
 		durable = 1
@@ -157,6 +165,9 @@ func (t *Trace) Note(id uint64, now event.Time, node, incarnation int, label str
 
 // Bytes records that p arrived on connection conn: at the node, or at the client.
 func (t *Trace) Bytes(id uint64, now event.Time, client int, conn event.ConnID, atNode bool, p []byte) {
+	if t.Disabled {
+		return
+	}
 	mark := byte('<')
 	direction := uint64(0)
 	if atNode {

@@ -20,9 +20,6 @@ func (n *node) faultPointIO(p *fault.Occurrence, io event.IOID) bool {
 		return false
 	}
 	p.Node, p.Event, p.Now = n.id, n.w.event, n.w.now
-	if n.w.faults.NeedsLeader {
-		_, p.Leads = n.w.Leads(n.id)
-	}
 	f := n.w.faults.Observe(p)
 	if n.w.pinner != nil {
 		n.w.pinner.Observe(*p, f)

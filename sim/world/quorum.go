@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"iter"
+	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -50,7 +51,7 @@ func (n *node) peerAddress() string {
 	if h := &n.w.plan.Header; n.id >= h.VoterCount() && !h.VoterChanges && h.Healing == nil {
 		return fmt.Sprintf("node-%d.%d:9093", n.id, n.incarnation)
 	}
-	return fmt.Sprintf("node-%d:9093", n.id)
+	return "node-" + strconv.Itoa(n.id) + ":9093"
 }
 
 // Image returns the metadata image that a node has applied, or nil if it has none.

@@ -29,7 +29,7 @@ const (
 	settleEvents = 400_000            // as World.work counts them
 )
 
-// Options controls how a run is observed. It does not affect the digest.
+// Options controls how a run is observed. It does not affect what happens in the run.
 type Options struct {
 	Hooks  Hooks
 	Trace  io.Writer // receives one line per step; may be nil
@@ -42,6 +42,9 @@ type Options struct {
 	// Lenient turns the violations of properties of class property.Prediction into Result.Warnings. A run without
 	// such a violation is the same either way.
 	Lenient bool
+	// NoDigest saves the time to hash the run, unless Trace is set. Result.Digest and Result.Points are then
+	// meaningless. No checker depends on them.
+	NoDigest bool
 	// Arena, which may be nil, holds the run's disks and buffers. The Result does not refer to it.
 	Arena *disk.Arena
 }
@@ -142,8 +145,13 @@ func newWorld(plan *fault.Plan, opt Options) *World {
 		ties: fault.NewRand(h.Seed, fault.StreamTieBreak, 0),
 	}
 	w.faults.HasRole = w.hasRole
+	w.faults.Leads = func(node int) bool {
+		_, leads := w.Leads(node)
+		return leads
+	}
 	w.reserve = diskReserveOf(plan)
 	w.trace.Out = opt.Trace
+	w.trace.Disabled = opt.NoDigest && opt.Trace == nil
 	w.lenient = opt.Lenient
 	w.arena = opt.Arena
 	w.buf.Probing = opt.Probes || w.faults.NeedsProbes

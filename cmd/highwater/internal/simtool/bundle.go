@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"os"
 	"path/filepath"
@@ -90,7 +91,7 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 		return err
 	}
 	for _, name := range bundleFiles {
-		m.Files[name], err = checksum(in(name))
+		m.Files[name], err = checksum(in(name), sha256.New())
 		if err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func (m *manifest) verify(dir string) error {
 		return fmt.Errorf("%s has the negative CPU limit %s", manifestFile, m.CPULimit)
 	}
 	for _, name := range bundleFiles {
-		sum, err := checksum(filepath.Join(dir, name))
+		sum, err := checksum(filepath.Join(dir, name), sha256.New())
 		if err != nil {
 			return err
 		}
@@ -126,12 +127,11 @@ func (m *manifest) verify(dir string) error {
 	return nil
 }
 
-func checksum(name string) (string, error) {
+func checksum(name string, h hash.Hash) (string, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return "", err
 	}
-	hash := sha256.New()
-	_, err = io.Copy(hash, f)
-	return fmt.Sprintf("%x", hash.Sum(nil)), errors.Join(err, f.Close())
+	_, err = io.Copy(h, f)
+	return fmt.Sprintf("%x", h.Sum(nil)), errors.Join(err, f.Close())
 }

@@ -116,6 +116,9 @@ func (r *runner) run(j job) (*outcome, error) {
 	j.Mutant, j.Lenient, j.Trace = enabledMutant(), !r.strict, j.trace != nil
 	out := &outcome{}
 	err := r.pool.Call(r.limits, j.message(), out, j.trace)
+	if err == nil && j.NoDigest && out.Verdict != world.VerdictOK {
+		return out, r.addDigest(j, out.Result)
+	}
 	var death *simproc.DeathError
 	if !errors.As(err, &death) {
 		return out, err
@@ -124,6 +127,7 @@ func (r *runner) run(j job) (*outcome, error) {
 	// A second run that stops short of the fatal step yields the digest, the history and the timeline. It does less
 	// than the first one, but an endless loop may have left that one little time to spare.
 	j.Stop, j.Trace = stopFor(death), false
+	j.NoDigest = false
 	limits := r.limits
 	limits.CPU = max(limits.CPU, defaultLimits.CPU)
 	if j.Stop.Step > 0 {
@@ -143,6 +147,17 @@ func (r *runner) run(j job) (*outcome, error) {
 	}
 	out.stacks = death.Stderr
 	return out, nil
+}
+
+// addDigest runs j again to compute the digest of its failed run. The first verdict stands even if the second differs.
+func (r *runner) addDigest(j job, failed *world.Result) error {
+	j.NoDigest = false
+	again, err := r.run(j)
+	if err != nil {
+		return err
+	}
+	failed.Digest = again.Digest
+	return nil
 }
 
 func stopFor(death *simproc.DeathError) *stop {

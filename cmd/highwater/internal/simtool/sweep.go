@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/klauspost/crc32"
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -119,7 +120,7 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	progress := cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
 	var enoughFailures atomic.Bool
 	s.Run = func(p *fault.Plan) *world.Result {
-		return s.via.result(job{Plan: p, Origin: &origin{p.Header.Seed, s.Profile}})
+		return s.via.result(job{Plan: p, Origin: &origin{p.Header.Seed, s.Profile}, NoDigest: !s.digests})
 	}
 	s.Continue = func() bool {
 		inTime := s.budget == 0 || time.Since(began) < s.budget
@@ -235,8 +236,9 @@ func buildID() string {
 		return id
 	}
 	if name, err := os.Executable(); err == nil {
-		if sum, err := checksum(name); err == nil {
-			id += "+sha256." + sum[:12]
+		// A cryptographic hash would delay every sweep by a third of a second on some processors.
+		if sum, err := checksum(name, crc32.NewIEEE()); err == nil {
+			id += "+crc32." + sum
 		}
 	}
 	return id

@@ -86,7 +86,7 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 1/2 --results 1", 0, "seeds=2 failed=0")
 	runSim(t, "sweep --profile calm --seeds random:3@k --shard 2/2 --results 2", 0, "seeds=1 failed=0")
 	runSim(t, "merge 2 1 --junit all.xml", 0, "seeds=3 failed=0")
-	runSim(t, "merge 1 2", 0, "+sha256.") // a test binary has no commit
+	runSim(t, "merge 1 2", 0, "+crc32.") // a test binary has no commit
 	if report := readText(t, "all.xml"); strings.Count(report, "<testcase") != 3 {
 		t.Errorf("want three cases:\n%s", report)
 	}

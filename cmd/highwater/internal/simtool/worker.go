@@ -27,6 +27,7 @@ type job struct {
 	Origin    *origin // set if Plan is exactly what a seed generates
 	Mutant    string
 	Lenient   bool
+	NoDigest  bool   // the caller needs Result.Digest only if the run fails
 	Pin       bool   // return Result.Pinned
 	History   bool   // return Result.History
 	Timeline  bool   // return the timeline of Partition
@@ -98,7 +99,7 @@ func (j *job) run(call *simproc.Call, hooks world.Hooks, arena *disk.Arena) (out
 		}
 	}
 	enableMutant(j.Mutant)
-	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient, Arena: arena}
+	opt := world.Options{Probes: true, Pin: j.Pin, Lenient: j.Lenient, NoDigest: j.NoDigest, Arena: arena}
 	if j.Trace {
 		opt.Trace = call
 	}
