@@ -36,9 +36,17 @@ func (o *openDeletions) onStep(ev *event.Event, effects []event.Effect, find fun
 			d.replica.deletions = append(d.replica.deletions, end)
 		}
 	}
+	// A cancelled request may get no response. The shard drops the items whose offsets it has not chosen yet.
+	if _, ok := ev.Body.(*event.CancelRequest); ok {
+		o.remove(ev.RequestID)
+	}
 	for i := range effects {
 		if _, ok := effects[i].Body.(*event.ShardDeletedRecords); ok {
-			*o = slices.DeleteFunc(*o, func(d openDeletion) bool { return d.id == effects[i].RequestID })
+			o.remove(effects[i].RequestID)
 		}
 	}
+}
+
+func (o *openDeletions) remove(id event.RequestID) {
+	*o = slices.DeleteFunc(*o, func(d openDeletion) bool { return d.id == id })
 }

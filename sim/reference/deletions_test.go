@@ -18,13 +18,18 @@ func TestOpenDeletions_StandForTheHighWatermarksDuringTheRequest(t *testing.T) {
 		open.onStep(&event.Event{Body: body}, effects, func(event.TP) *replicaModel { return r })
 	}
 
-	step(8, nil)
-	step(16, &event.ShardDeleteRecords{
+	request := &event.ShardDeleteRecords{
 		TP: []event.TP{{}}, Items: []event.DeleteRecordsPartition{{Offset: event.HighWatermark}},
-	})
+	}
+
+	step(8, nil)
+	step(16, request)
 	step(20, nil, event.Effect{Body: &event.ShardDeletedRecords{}})
 	step(32, nil)
-	if want := []int64{16, 20}; !slices.Equal(r.deletions, want) {
+	step(40, request)
+	step(40, &event.CancelRequest{})
+	step(48, nil)
+	if want := []int64{16, 20, 40}; !slices.Equal(r.deletions, want) {
 		t.Errorf("the leader may delete up to %v, want %v", r.deletions, want)
 	}
 }
