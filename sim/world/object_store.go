@@ -19,7 +19,7 @@ type objectStore struct {
 	requests map[uint64]*objectCall // by number, until both steps have happened; never iterated
 	count    uint64
 	writes   int                   // puts and deletes that have yet to take effect
-	listed   map[string]event.Time // when each prefix was last listed; never iterated
+	listed   map[string]event.Time // when each prefix was last listed without an error; never iterated
 
 	failed     map[*event.ObjectResult]bool // of reads, until a shard has got them; never iterated
 	remembered []failedRead
@@ -201,7 +201,10 @@ func (s *objectStore) apply(w *World, c *objectCall) {
 			s.objects[c.Key] = object{c.Data, w.now}
 		}
 	case event.ObjectList:
-		s.listed[c.Key] = w.now
+		// A listing that has timed out tells its sender nothing, and can take effect long after the last purge.
+		if c.result.Error == "" {
+			s.listed[c.Key] = w.now
+		}
 		i, _ := slices.BinarySearch(s.keys, max(c.Key, c.After+"\x00"))
 		for ; i < len(s.keys) && strings.HasPrefix(s.keys[i], c.Key) && len(c.result.Objects) < c.Limit; i++ {
 			c.result.Objects = append(c.result.Objects,
