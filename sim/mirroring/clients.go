@@ -206,3 +206,26 @@ func (a *actor) deleteRecords(c *cluster, at place, offset int64) event.Code {
 	}
 	return event.Code(resp.Topics[0].Partitions[0].ErrorCode)
 }
+
+// hasNoOpenTransaction reports whether every transaction has ended in the partition from which got was read. It returns
+// false if a request fails.
+func (a *actor) hasNoOpenTransaction(c *cluster, at place, got *contents) bool {
+	if got.start < got.end || got.end == 0 {
+		return got.stable >= got.end
+	}
+	// The last stable offset is never below the log start offset. If all records have been deleted, it therefore shows
+	// an open transaction only after the next append.
+	resp := request[*kmsg.DescribeProducersResponse](a, c, c.leader(at.topic, at.partition),
+		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{
+			{Topic: at.topic, Partitions: []int32{at.partition}},
+		}})
+	if resp == nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		return false
+	}
+	for _, p := range resp.Topics[0].Partitions[0].ActiveProducers {
+		if p.CurrentTxnStartOffset >= 0 {
+			return false
+		}
+	}
+	return true
+}

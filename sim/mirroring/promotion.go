@@ -79,7 +79,7 @@ func (o *operator) awaitSourceUsable() bool {
 	for _, at := range o.places(o.source) {
 		if !await(func() bool {
 			got := o.read(o.source, at)
-			return got != nil && got.stable >= got.end || o.source.topic(at.topic) == nil
+			return got != nil && o.hasNoOpenTransaction(o.source, at, got) || o.source.topic(at.topic) == nil
 		}) {
 			return false
 		}
