@@ -2,6 +2,7 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -60,14 +61,16 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 // purgeIntervals is the number of intervals after which the objects of a deleted topic are removed again.
 const purgeIntervals = 20
 
-// checkPurged checks that a broker has waited for the late uploads of a deleted topic (tier-convergence).
+// checkPurged checks that a broker has waited for the late uploads of a deleted topic, and that no object was left
+// after that wait (tier-convergence).
 func (c *tierChecker) checkPurged(topic event.UUID) {
 	since, known := c.purging[topic]
-	waited := c.w.Now() - since
+	waited := max(0, c.w.FoundEmptyAt(tier.TopicPrefix(topic))-since)
 	waited += waited*event.Time(c.w.MaxDrift())/1_000_000 + event.Millisecond
 	if interval := event.Time(c.w.Plan().Header.Tier.IntervalMs) * event.Millisecond; known &&
 		waited < purgeIntervals*interval {
-		c.w.Failf(property.TierConvergence, "broker %d ends the purge of topic %s after %d ms, expected %d intervals",
+		c.w.Failf(property.TierConvergence, "broker %d ends the purge of topic %s, but no listing found it empty "+
+			"more than %d ms after its deletion, expected %d intervals",
 			c.node, topic, waited/event.Millisecond, purgeIntervals)
 	}
 }

@@ -88,7 +88,7 @@ func (w *World) describeTierLag() string {
 				remoteBytes += m.Segments[i].Size
 			}
 			allLed = allLed && (!excused || !p.Tier.Active)
-			maps.DeleteFunc(unclaimed, func(key string, _ object) bool {
+			maps.DeleteFunc(unclaimed, func(key string, _ []byte) bool {
 				if !strings.HasPrefix(key, tier.PartitionPrefix(tp)) {
 					return false
 				}
@@ -98,10 +98,11 @@ func (w *World) describeTierLag() string {
 		}
 	}
 	for _, key := range s.keys {
-		// Nothing can find what a broker writes to a deleted topic after its last purge.
+		// Nothing can find what a broker writes to a deleted topic after the empty listing that ends its purge.
+		// The tier checker verifies that this listing was late enough.
 		topic, _, _ := strings.Cut(key, "/")
-		at, purged := s.listed[topic+"/"]
-		if o, found := unclaimed[key]; found && key != tier.OwnerKey && (!purged || o.written < at) && !damaged {
+		purged := w.FoundEmptyAt(topic+"/") > 0
+		if _, found := unclaimed[key]; found && key != tier.OwnerKey && !purged && !damaged {
 			return "object " + key + " is an orphan"
 		}
 	}

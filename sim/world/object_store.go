@@ -14,12 +14,12 @@ import (
 // objectStore simulates the object store that all brokers share. A request takes effect and is answered at different
 // times, in either order, and takes effect even if its sender has crashed.
 type objectStore struct {
-	objects  map[string]object
+	objects  map[string][]byte
 	keys     []string               // sorted
 	requests map[uint64]*objectCall // by number, until both steps have happened; never iterated
 	count    uint64
 	writes   int                   // puts and deletes that have yet to take effect
-	listed   map[string]event.Time // when each prefix was last listed without an error; never iterated
+	emptyAt  map[string]event.Time // by prefix; see FoundEmptyAt; never iterated
 
 	failed     map[*event.ObjectResult]bool // of reads, until a shard has got them; never iterated
 	remembered []failedRead
@@ -59,11 +59,6 @@ func (s *objectStore) failuresForgotten(w *World) bool {
 	return !w.plan.Header.NoFinalRestart || s.lastFailed == 0 || w.now >= s.lastFailed+2*tier.FailureMemory
 }
 
-type object struct {
-	data    []byte
-	written event.Time
-}
-
 // objectCall is a request in flight.
 type objectCall struct {
 	event.ObjectRequest // for a put, with a copy of the data
@@ -75,14 +70,17 @@ type objectCall struct {
 }
 
 // Object returns the content of an object, or nil. The caller must not modify it.
-func (w *World) Object(key string) []byte { return w.store.objects[key].data }
+func (w *World) Object(key string) []byte { return w.store.objects[key] }
+
+// FoundEmptyAt returns when a successful listing last found no object with the given prefix, or 0 if none has.
+func (w *World) FoundEmptyAt(prefix string) event.Time { return w.store.emptyAt[prefix] }
 
 // requestObject schedules the effect and the result of a request.
 func (n *node) requestObject(r *event.ObjectRequest) {
 	w, s, t := n.w, &n.w.store, n.w.plan.Header.Tier
 	s.count++
 	if s.requests == nil {
-		s.objects, s.requests, s.listed = map[string]object{}, map[uint64]*objectCall{}, map[string]event.Time{}
+		s.objects, s.requests, s.emptyAt = map[string][]byte{}, map[uint64]*objectCall{}, map[string]event.Time{}
 		s.failed = map[*event.ObjectResult]bool{}
 	}
 	c := &objectCall{
@@ -186,8 +184,8 @@ func (n *node) dispatchObject(x *item) {
 func (s *objectStore) apply(w *World, c *objectCall) {
 	switch c.Op {
 	case event.ObjectGet:
-		if o, found := s.objects[c.Key]; found {
-			c.read = o.data[min(int(c.Offset), len(o.data)):]
+		if data, found := s.objects[c.Key]; found {
+			c.read = data[min(int(c.Offset), len(data)):]
 		} else if c.result.Error == "" {
 			c.result.Error, c.result.NotFound = "no such object", true
 		}
@@ -198,17 +196,16 @@ func (s *objectStore) apply(w *World, c *objectCall) {
 			s.keys = slices.Insert(s.keys, i, c.Key)
 		}
 		if !found || !c.IfAbsent {
-			s.objects[c.Key] = object{c.Data, w.now}
+			s.objects[c.Key] = c.Data
 		}
 	case event.ObjectList:
-		// A listing that has timed out tells its sender nothing, and can take effect long after the last purge.
-		if c.result.Error == "" {
-			s.listed[c.Key] = w.now
-		}
 		i, _ := slices.BinarySearch(s.keys, max(c.Key, c.After+"\x00"))
 		for ; i < len(s.keys) && strings.HasPrefix(s.keys[i], c.Key) && len(c.result.Objects) < c.Limit; i++ {
 			c.result.Objects = append(c.result.Objects,
-				event.ObjectInfo{Key: s.keys[i], Size: int64(len(s.objects[s.keys[i]].data))})
+				event.ObjectInfo{Key: s.keys[i], Size: int64(len(s.objects[s.keys[i]]))})
+		}
+		if c.result.Error == "" && c.After == "" && len(c.result.Objects) == 0 {
+			s.emptyAt[c.Key] = w.now
 		}
 	case event.ObjectDelete:
 		s.writes--

@@ -1,0 +1,26 @@
+package world
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+func TestFoundEmptyAt_CountsOnlyListingsThatProveIt(t *testing.T) {
+	w := &World{store: objectStore{objects: map[string][]byte{}, emptyAt: map[string]event.Time{}}}
+	apply := func(r event.ObjectRequest, problem string) {
+		w.now++
+		w.store.apply(w, &objectCall{ObjectRequest: r, result: event.ObjectResult{Error: problem}})
+		if got := w.FoundEmptyAt("topic/"); got != 1 {
+			t.Fatalf("after request %d, the prefix was found empty at %d, want 1", w.now, got)
+		}
+	}
+	list := event.ObjectRequest{Op: event.ObjectList, Key: "topic/", Limit: 1}
+
+	apply(list, "")
+	apply(list, "timeout")
+	apply(event.ObjectRequest{Op: event.ObjectPut, Key: "topic/late"}, "timeout")
+	apply(list, "")
+	list.After = "topic/late"
+	apply(list, "")
+}
