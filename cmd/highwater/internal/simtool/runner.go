@@ -152,7 +152,9 @@ func (r *runner) run(j job) (*outcome, error) {
 // addDigest runs j again to compute the digest of its failed run. The first verdict stands even if the second differs.
 func (r *runner) addDigest(j job, failed *world.Result) error {
 	j.NoDigest = false
-	again, err := r.run(j)
+	slower := *r
+	slower.limits.CPU *= 2 // Hashing must not push the run over the limit.
+	again, err := slower.run(j)
 	if err != nil {
 		return err
 	}

@@ -127,9 +127,10 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		return inTime && cmd.Context().Err() == nil && !enoughFailures.Load() && s.via.err() == nil
 	}
 	s.OnResult = func(_ *fault.Plan, r *world.Result) {
-		if s.digests && s.JSON() {
+		if s.digests {
 			report.Digests[r.Seed] = formatDigest(r)
-		} else if s.digests {
+		}
+		if s.digests && !s.JSON() {
 			cli.Linef(cmd.OutOrStdout(), "seed=%d digest=%016x", r.Seed, r.Digest)
 		}
 		replay := replayCommand(r.Seed, s.Profile, arguments)
