@@ -34,7 +34,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 		s.chooseFetcher(p, batches, out)
 		s.trackUnflushed(p)
 	case replica.Truncate:
-		s.truncateFollower(p, decision.To, out)
+		s.truncateFollower(p, decision.To, resp, out)
 	case replica.Reset:
 		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
 			out.Hit("shard/unclean-truncation")

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // checkFollowerReset tells an empty follower that its leader's log starts at 50, and checks the positions it reports
@@ -104,4 +106,57 @@ func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
 	respond(-1, true)
 	respond(-1, false)
 	respond(50, true)
+}
+
+// A follower has deleted all its committed records, and an unclean election replaces them. Its log seems to diverge
+// only in an uncommitted record, but its producer state is that of the replaced ones.
+func TestFollower_DiscardsProducersOfReplacedRecords(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch = 2, "two:1", 7
+	a.Replicas, a.ISR = []event.NodeID{1, 2}, []event.NodeID{2}
+	batch := func(producerID, offset int64) record.Batch {
+		w := &record.Builder{ProducerID: producerID, BaseOffset: offset, LeaderEpoch: a.LeaderEpoch}
+		w.Add(1, nil, nil)
+		return w.Build()
+	}
+	snapshot := func(producerID int64) []byte {
+		table := producer.New(1)
+		table.Apply(batch(producerID, 0))
+		return table.Page(1, 0, 4096)
+	}
+	assign := func() {
+		r.step(event.Event{
+			Kind: event.KindMessage, From: event.MetadataManager,
+			Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
+		})
+	}
+	respond := func(resp event.ReplicaResponse) {
+		r.drainIO()
+		r.wait(fetchMaxWait)
+		seq, states := r.takeLastFetch()
+		resp.TP, resp.LeaderEpoch = a.TP, a.LeaderEpoch
+		resp.Offset, resp.LastEpoch = states[0].Offset, states[0].LastEpoch
+		r.step(event.Event{
+			Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq},
+			Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{resp}},
+		})
+	}
+
+	const replaced, current = 1, 2
+	assign()
+	respond(event.ReplicaResponse{Code: event.CodeOffsetOutOfRange, LogStart: 50, Producers: snapshot(replaced)})
+	respond(event.ReplicaResponse{LogStart: 50, HighWatermark: 50, Records: [][]byte{batch(-1, 50)}})
+	a.LeaderEpoch, a.PartitionEpoch, a.Recovering = a.LeaderEpoch+1, a.PartitionEpoch+1, true
+	assign()
+	respond(event.ReplicaResponse{
+		Diverging: true, DivergingEpoch: -1, DivergingEnd: 8, LogStart: 8, Producers: snapshot(current),
+	})
+
+	p := r.s.partitions[a.TP]
+	if table := p.producers(); p.log.Log().End() != 8 || table.Has(replaced) || !table.Has(current) {
+		t.Errorf("the log ends at %d and has producer %d: %t, and %d: %t; want offset 8 and only the latter",
+			p.log.Log().End(), replaced, table.Has(replaced), current, table.Has(current))
+	}
 }

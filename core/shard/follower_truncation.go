@@ -7,21 +7,26 @@ import (
 
 // truncateFollower performs follower truncation (KIP-101, KIP-279): it removes the records of p at and after offset
 // to, where package replica found that the log diverges from the leader's. If nothing would remain, it resets the log
-// instead.
-func (s *Shard) truncateFollower(p *partition, to int64, out *event.Buf) {
+// instead. resp is the response that reported the divergence.
+func (s *Shard) truncateFollower(p *partition, to int64, resp *event.ReplicaResponse, out *event.Buf) {
 	l := p.log.Log()
 	start := l.Start()
+	// After an unclean election, the logs may diverge in records that this replica has deleted.
+	mayBeStale := start > 0 && p.replica.MayDiscardCommitted()
 	// A reset keeps only one page of producer state, and this replica may be elected before it has fetched the rest.
-	// After an unclean election, the logs may diverge inside the batch that contains the log start offset.
-	keepsProducers := to == start && start > 0 && !p.replica.MayDiscardCommitted()
+	keepsProducers := to == start && start > 0 && !mayBeStale
 	// Truncating compacted records would not restore those that they displaced.
-	if to <= start && !keepsProducers || to < min(l.Compaction().Rewritten, l.End()) {
+	resets := to <= start && !keepsProducers || to < min(l.Compaction().Rewritten, l.End())
+	switch {
+	case resets && mayBeStale:
+		s.resetLog(p, resp.LogStart, resp.Producers, out)
+	case resets:
 		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
-		return
+	default:
+		out.Hit("shard/replica-truncated")
+		s.store.Truncate(p.log, to, p.replica.Epoch(), out)
+		s.trackUnflushed(p)
 	}
-	out.Hit("shard/replica-truncated")
-	s.store.Truncate(p.log, to, p.replica.Epoch(), out)
-	s.trackUnflushed(p)
 }
 
 // canResetLog reports whether the journal has space for a log reset with the given producer snapshot. If the file
