@@ -22,13 +22,13 @@ type activeController struct {
 	guard          *acl.Guard // nil if ACLs are not enforced
 	queue          []request
 	round          round
-	epoch          int32           // quorum epoch that this state belongs to; -1 if not the leader
-	sessions       []brokerSession // sorted by node ID
-	nextExpiry     event.Time      // earliest session expiry; 0 before the first check
-	graceEnds      event.Time      // when a link report that was ignored begins to count; set with nextExpiry
-	checkVoters    bool            // a heartbeat came from a broker whose directory is not a voter
-	previous       event.NodeID    // the previous active controller, if known
-	shutdowns      []event.NodeID  // brokers whose controlled shutdown starts in the next round
+	epoch          int32             // quorum epoch that this state belongs to; -1 if not the leader
+	sessions       []brokerSession   // sorted by node ID
+	nextExpiry     event.Time        // earliest session expiry; 0 before the first check
+	graceEnds      event.Time        // when a link report that was ignored begins to count; set with nextExpiry
+	checkVoters    bool              // a heartbeat came from a broker whose directory is not a voter
+	previous       event.NodeID      // the previous active controller, if known
+	shutdowns      []shutdownRequest // brokers whose controlled shutdown starts in the next round
 	rebalancer     rebalancer
 	links          linkState
 	trash          trashExpiry
@@ -127,8 +127,11 @@ func (mm *metadataManager) runController(out *event.Buf) bool {
 		}
 		stage(transition.Records())
 	}
-	for _, n := range d.shutdowns {
-		stage(d.controller.BeginControlledShutdown(draft, n))
+	for _, q := range d.shutdowns {
+		// The previous round may have registered the broker's next process, which is not shutting down.
+		if b := draft.Broker(q.node); b != nil && b.Epoch == q.epoch {
+			stage(d.controller.BeginControlledShutdown(draft, q.node))
+		}
 	}
 	d.shutdowns = nil
 	for _, h := range mm.takeDiskFailures() {

@@ -38,7 +38,7 @@ func (mm *metadataManager) advanceControlledShutdown(out *event.Buf) bool {
 	_, leads := mm.log.Leads()
 	switch leader := mm.log.Leader().Node; {
 	case leads && !isInactive(mm.image.Broker(mm.node)):
-		mm.active.queueShutdown(mm.node)
+		mm.active.queueShutdown(mm.image.Broker(mm.node))
 		return true
 	case !leads && leader != event.NoNode:
 		b := mm.newHeartbeat()
@@ -124,16 +124,22 @@ func (mm *metadataManager) onHeartbeat(from event.ConnID, b *event.BrokerHeartbe
 	heartbeat := *b
 	heartbeat.WantShutdown = isInactive(known)
 	if !heartbeat.WantShutdown {
-		mm.active.queueShutdown(b.Broker)
+		mm.active.queueShutdown(known)
 	}
 	reply := mm.renewSession(from, &heartbeat)
 	reply.ShouldShutdown = isInactive(known)
 	return reply
 }
 
-// queueShutdown schedules broker n's controlled shutdown for the next round.
-func (ac *activeController) queueShutdown(n event.NodeID) {
-	if !slices.Contains(ac.shutdowns, n) {
-		ac.shutdowns = append(ac.shutdowns, n)
+// shutdownRequest names the registration that has asked for a controlled shutdown.
+type shutdownRequest struct {
+	node  event.NodeID
+	epoch int64
+}
+
+// queueShutdown schedules the controlled shutdown of b for the next round.
+func (ac *activeController) queueShutdown(b *metadata.Broker) {
+	if q := (shutdownRequest{b.Node, b.Epoch}); !slices.Contains(ac.shutdowns, q) {
+		ac.shutdowns = append(ac.shutdowns, q)
 	}
 }

@@ -104,3 +104,27 @@ func TestControlledShutdown_FinishesWithoutPeers(t *testing.T) {
 		}
 	}
 }
+
+// A delayed request of a broker's previous process must not apply to the next one, which would never exit, and so never
+// become active again.
+func TestControlledShutdown_DoesNotOutlastItsRegistration(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start()
+	n, _ := c.others()
+	w, controller := c.at(n), c.controller().broker.manager
+	delayed := w.broker.manager.newHeartbeat()
+	delayed.WantShutdown = true
+
+	c.kill(w, false)
+	w.boot()
+	c.run(func() bool { return len(controller.active.round.responses) > 0 })
+	if b := controller.image.Broker(n); b.Epoch != delayed.Epoch || isInactive(b) {
+		t.Fatalf("got %+v while the new registration is uncommitted, want the old one to be active", b)
+	}
+	controller.onHeartbeat(peerConn(n), delayed)
+	c.wait(5 * event.Second)
+
+	if b := controller.image.Broker(n); b.Epoch == delayed.Epoch || isInactive(b) {
+		t.Errorf("got %+v, want a new and active registration", b)
+	}
+}
