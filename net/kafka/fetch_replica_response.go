@@ -92,7 +92,7 @@ func (e *fetchEncoder) replicaResponse(a *event.ReplicaResponse) {
 	e.int64(a.Offset)
 	e.int32(a.LastEpoch)
 	e.buf[tags]++
-	if len(a.Producers) > 0 {
+	if a.Producers != nil { // An empty page tells the follower to ask for the state later.
 		e.tag(tagProducers, len(a.Producers))
 		e.buf = append(e.buf, a.Producers...)
 		e.buf[tags]++

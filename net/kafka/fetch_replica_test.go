@@ -416,3 +416,23 @@ func TestReplicaFetchResponse_RejectsInvalid(t *testing.T) {
 func abort(p *kmsg.FetchResponseTopicPartition) {
 	p.AbortedTransactions = make([]kmsg.FetchResponseTopicPartitionAbortedTransaction, 1)
 }
+
+// An empty page tells the follower to ask for the producer state later, and no page that there is none.
+func TestReplicaFetchResponse_DistinguishesEmptyPageFromNone(t *testing.T) {
+	for _, page := range [][]byte{nil, {}} {
+		frame := bytes.Join(EncodeReplicaFetchResponse(replicaHeader, &event.ReplicaFetched{
+			Partitions: []event.ReplicaResponse{{Code: event.CodeOffsetOutOfRange, LogStart: 8, Producers: page}},
+		}), nil)
+		body, err := ReadResponse(replicaHeader, frame[4:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := DecodeReplicaFetchResponse(replicaHeader, body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Partitions[0].Producers; (got == nil) != (page == nil) {
+			t.Errorf("got the page %#v, want %#v", got, page)
+		}
+	}
+}
