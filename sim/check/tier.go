@@ -117,6 +117,7 @@ func (c *tierChecker) Stepped(ev *event.Event, effects []event.Effect) {
 		}
 	}
 	if im := c.w.Ledger().Image(); im != c.image {
+		c.checkEndedPurges(im)
 		c.image = im
 		for topic := range im.Purges() {
 			c.purging[topic] = cmp.Or(c.purging[topic], c.w.Now())

@@ -2,6 +2,7 @@ package check
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/ledger"
@@ -61,6 +62,18 @@ func (c *tierChecker) checkUploadDue(r *ledger.Replica, end int64) {
 // purgeIntervals is the number of intervals after which the objects of a deleted topic are removed again.
 const purgeIntervals = 20
 
+// checkEndedPurges applies checkPurged to the deleted topics that the next image no longer lists.
+func (c *tierChecker) checkEndedPurges(next *metadata.Image) {
+	if c.image == nil {
+		return
+	}
+	for topic := range c.image.Purges() {
+		if !next.IsPurging(topic) && next.StoredTopic(topic) == nil {
+			c.checkPurged(topic)
+		}
+	}
+}
+
 // checkPurged checks that a broker has waited for the late uploads of a deleted topic, and that no object was left
 // after that wait (tier-convergence).
 func (c *tierChecker) checkPurged(topic event.UUID) {
@@ -69,8 +82,8 @@ func (c *tierChecker) checkPurged(topic event.UUID) {
 	waited += waited*event.Time(c.w.MaxDrift())/1_000_000 + event.Millisecond
 	if interval := event.Time(c.w.Plan().Header.Tier.IntervalMs) * event.Millisecond; known &&
 		waited < purgeIntervals*interval {
-		c.w.Failf(property.TierConvergence, "broker %d ends the purge of topic %s, but no listing found it empty "+
+		c.w.Failf(property.TierConvergence, "the purge of topic %s ends, but no listing found it empty "+
 			"more than %d ms after its deletion, expected %d intervals",
-			c.node, topic, waited/event.Millisecond, purgeIntervals)
+			topic, waited/event.Millisecond, purgeIntervals)
 	}
 }
