@@ -317,7 +317,10 @@ func haltsDiffer(prev, got string) bool {
 func (l *logContent) label() string { return fmt.Sprintf("%s/%d", l.name, l.tp.Partition) }
 
 func (l *logContent) diff(old *logContent) string {
-	if l.code != old.code || l.start != old.start || l.end != old.end {
+	// A broker reports no end once it has found the damage. Its own reads, such as a coordinator's, can do that
+	// before or after the trial asks.
+	endUnknown := l.damaged() && min(l.end, old.end) < 0
+	if l.code != old.code || l.start != old.start || l.end != old.end && !endUnknown {
 		return fmt.Sprintf("%s has offsets [%d, %d) and error %s, expected [%d, %d) and code %s", l.label(),
 			l.start, l.end, l.code, old.start, old.end, old.code)
 	}

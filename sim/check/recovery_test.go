@@ -190,3 +190,21 @@ func TestDiffContentAndBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestLogContentDiff_IgnoresOnlyWhenDamageWasFound(t *testing.T) {
+	const damaged = event.CodeKafkaStorageError
+	foundLate := &logContent{end: 46, code: damaged}
+	for name, tt := range map[string]struct {
+		other logContent
+		equal bool
+	}{
+		"found early":   {logContent{end: -1, code: damaged}, true},
+		"other batches": {logContent{end: -1, code: damaged, batches: []batchID{{}}}, false},
+		"other end":     {logContent{end: 45, code: damaged}, false},
+		"intact":        {logContent{end: 46}, false},
+	} {
+		if d := foundLate.diff(&tt.other); (d == "") != tt.equal {
+			t.Errorf("%s: got the difference %q, want none: %t", name, d, tt.equal)
+		}
+	}
+}
