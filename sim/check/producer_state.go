@@ -124,9 +124,9 @@ func diffProducers(
 		got, want := state[id], windows[id]
 		got = slices.DeleteFunc(got, func(b producer.Batch) bool { return b.End <= abandoned[id] })
 		want = slices.DeleteFunc(want, func(b appendedBatch) bool { return b.End <= abandoned[id] })
-		for len(got) > 0 && len(want) > 0 && got[0].End <= rewritten && want[0].at < expirable &&
-			got[0].Base < want[max(len(want)-len(got), 0)].Base {
-			got = got[1:] // compaction removes the last batches of an expired producer, but may keep earlier ones
+		for len(got) > 0 && len(want) > 0 && got[0].Base < want[max(len(want)-len(got), 0)].Base &&
+			mayLackSuccessor(got[0], batches.Below(rewritten), expirable) {
+			got = got[1:]
 		}
 		for len(want) > len(got) && want[0].at < expirable {
 			want = want[1:]
@@ -136,4 +136,13 @@ func diffProducers(
 		}
 	}
 	return ""
+}
+
+// mayLackSuccessor reports whether compaction may have removed a later batch of the producer of b, which would have
+// displaced b from its window. Compaction removes the last batches of an expired producer, but may keep earlier ones.
+// The producer can then return with the sequence that follows those.
+func mayLackSuccessor(b producer.Batch, compacted ledger.Path, expirable event.Time) bool {
+	return slices.ContainsFunc(compacted.From(b.End), func(later *ledger.Batch) bool {
+		return later.Header.ProducerID() == b.Producer && later.AppendedAt < expirable
+	})
 }
