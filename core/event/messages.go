@@ -238,6 +238,7 @@ type Assignment struct {
 	Replicas       []NodeID
 	ISR            []NodeID
 	ELR            []NodeID // eligible leader replicas (KIP-966)
+	Adding         []NodeID // replicas that the current reassignment adds (KIP-455)
 	Slow           []NodeID // replicas on slow disks, which the leader keeps out of the ISR while it can spare them
 	// Recovering is set from an unclean leader election until all replicas have followed the new leader (REPL8,
 	// KIP-704).

@@ -82,6 +82,7 @@ func (x *Assigner) Assignment(tp event.TP) (a event.Assignment, ok bool) {
 		Replicas:          p.Replicas,
 		ISR:               p.ISR,
 		ELR:               p.ELR,
+		Adding:            p.Adding,
 		Slow:              im.slowReplicas(p),
 		Recovering:        p.Recovering,
 		Tier:              tier,

@@ -137,7 +137,7 @@ func (r *Replica) UpdateHighWatermark(leaderHW int64) {
 		return
 	}
 	leaderHW = min(leaderHW, r.log.End())
-	if r.MayDiscardCommitted() && leaderHW < r.hw {
+	if r.assignment.Recovering && r.MayDiscardCommitted() && leaderHW < r.hw {
 		r.hw = max(leaderHW, r.log.Start()) // an unclean election can lower the high watermark
 	}
 	r.setHW(max(r.hw, leaderHW))

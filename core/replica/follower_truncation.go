@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -33,6 +34,9 @@ func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDeci
 		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch,
 		resp.DivergingEpoch, resp.DivergingEnd)
 	if r.MayDiscardCommitted() {
+		if !r.assignment.Recovering && r.hw <= resp.LogStart {
+			logs = "" // A new replica that falls behind retention has no loss to report.
+		}
 		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
 	}
 	r.fatal = true
@@ -57,6 +61,11 @@ func (r *Replica) truncationOffset(resp FetchResponse) int64 {
 	return end
 }
 
-// MayDiscardCommitted reports whether the partition is recovering from an unclean leader election and this replica is
-// in neither the ISR nor the ELR. The leader's log then overrides even committed local records (REPL8).
-func (r *Replica) MayDiscardCommitted() bool { return r.assignment.Recovering && !r.inISROrELR() }
+// MayDiscardCommitted reports whether the leader's log overrides even committed local records (REPL8). That applies to
+// a replica in neither the ISR nor the ELR, while the partition is recovering from an unclean leader election or the
+// replica is being added. An added replica may have a log from before such an election, if it was removed and added
+// again before it had deleted that log.
+func (r *Replica) MayDiscardCommitted() bool {
+	a := &r.assignment
+	return (a.Recovering || slices.Contains(a.Adding, r.cfg.Self)) && !r.inISROrELR()
+}

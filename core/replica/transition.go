@@ -112,6 +112,7 @@ func cloneAssignment(a event.Assignment) event.Assignment {
 	a.Replicas = slices.Clone(a.Replicas)
 	a.ISR = slices.Clone(a.ISR)
 	a.ELR = slices.Clone(a.ELR)
+	a.Adding = slices.Clone(a.Adding)
 	a.Slow = slices.Clone(a.Slow)
 	return a
 }

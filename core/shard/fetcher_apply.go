@@ -36,7 +36,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 	case replica.Truncate:
 		s.truncateFollower(p, decision.To, resp, out)
 	case replica.Reset:
-		if s.resetLog(p, decision.To, resp.Producers, out) && decision.Reason != "" {
+		if s.resetLog(p, decision.To, inheritedProducers(resp), out) && decision.Reason != "" {
 			out.Hit("shard/unclean-truncation")
 			s.uncleanTruncations.add(Diverged{
 				Name: p.name, TP: p.tp, Reason: decision.Reason,

@@ -73,12 +73,6 @@ func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
 	a := r.assignment(1)
 	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch = 2, "two:1", 7
 	a.Replicas, a.ISR = []event.NodeID{1, 2}, []event.NodeID{2}
-	assign := func() {
-		r.step(event.Event{
-			Kind: event.KindMessage, From: event.MetadataManager,
-			Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
-		})
-	}
 	// respond checks the offset of the next fetch, and then either loses the response or tells the follower to reset.
 	respond := func(wantOffset int64, lost bool) {
 		t.Helper()
@@ -98,11 +92,11 @@ func TestFollower_RepeatsItsRequestForAReset(t *testing.T) {
 		}
 		r.step(ev)
 	}
-	assign()
+	r.assignOnly(a)
 	respond(0, false)
 	respond(50, true)
 	a.LeaderEpoch, a.PartitionEpoch, a.Recovering = a.LeaderEpoch+1, a.PartitionEpoch+1, true
-	assign()
+	r.assignOnly(a)
 	respond(-1, true)
 	respond(-1, false)
 	respond(50, true)
@@ -126,31 +120,16 @@ func TestFollower_DiscardsProducersOfReplacedRecords(t *testing.T) {
 		table.Apply(batch(producerID, 0))
 		return table.Page(1, 0, 4096)
 	}
-	assign := func() {
-		r.step(event.Event{
-			Kind: event.KindMessage, From: event.MetadataManager,
-			Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
-		})
-	}
-	respond := func(resp event.ReplicaResponse) {
-		r.drainIO()
-		r.wait(fetchMaxWait)
-		seq, states := r.takeLastFetch()
-		resp.TP, resp.LeaderEpoch = a.TP, a.LeaderEpoch
-		resp.Offset, resp.LastEpoch = states[0].Offset, states[0].LastEpoch
-		r.step(event.Event{
-			Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq},
-			Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{resp}},
-		})
-	}
 
 	const replaced, current = 1, 2
-	assign()
-	respond(event.ReplicaResponse{Code: event.CodeOffsetOutOfRange, LogStart: 50, Producers: snapshot(replaced)})
-	respond(event.ReplicaResponse{LogStart: 50, HighWatermark: 50, Records: [][]byte{batch(-1, 50)}})
+	r.assignOnly(a)
+	r.respondToFetch(event.ReplicaResponse{
+		Code: event.CodeOffsetOutOfRange, LogStart: 50, Producers: snapshot(replaced),
+	})
+	r.respondToFetch(event.ReplicaResponse{LogStart: 50, HighWatermark: 50, Records: [][]byte{batch(-1, 50)}})
 	a.LeaderEpoch, a.PartitionEpoch, a.Recovering = a.LeaderEpoch+1, a.PartitionEpoch+1, true
-	assign()
-	respond(event.ReplicaResponse{
+	r.assignOnly(a)
+	r.respondToFetch(event.ReplicaResponse{
 		Diverging: true, DivergingEpoch: -1, DivergingEnd: 8, LogStart: 8, Producers: snapshot(current),
 	})
 
@@ -159,4 +138,48 @@ func TestFollower_DiscardsProducersOfReplacedRecords(t *testing.T) {
 		t.Errorf("the log ends at %d and has producer %d: %t, and %d: %t; want offset 8 and only the latter",
 			p.log.Log().End(), replaced, table.Has(replaced), current, table.Has(current))
 	}
+}
+
+// Unless the partition is recovering, a leader sends no producer state with a diverging epoch. A replica that is being
+// added and discards its log must ask for that state.
+func TestFollower_AddedReplicaAsksForProducersAfterReset(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch = 2, "two:1", 7
+	a.Replicas, a.ISR, a.Adding = []event.NodeID{1, 2}, []event.NodeID{2}, []event.NodeID{1}
+	r.assignOnly(a)
+	w := &record.Builder{ProducerID: -1, BaseOffset: 50, LeaderEpoch: a.LeaderEpoch}
+	w.Add(1, nil, nil)
+	r.respondToFetch(event.ReplicaResponse{Code: event.CodeOffsetOutOfRange, LogStart: 50})
+	r.respondToFetch(event.ReplicaResponse{LogStart: 50, HighWatermark: 51, Records: [][]byte{w.Build()}})
+	r.respondToFetch(event.ReplicaResponse{
+		Diverging: true, DivergingEpoch: a.LeaderEpoch, DivergingEnd: 20, LogStart: 8,
+	})
+
+	p := r.s.partitions[a.TP]
+	if end, cursor := p.log.Log().End(), p.producers().Missing(); end != 8 || cursor == 0 {
+		t.Errorf("the log ends at %d with the page cursor %d, want offset 8 and pages to fetch", end, cursor)
+	}
+}
+
+// assignOnly makes a the shard's only assignment.
+func (r *harness) assignOnly(a event.Assignment) {
+	r.step(event.Event{
+		Kind: event.KindMessage, From: event.MetadataManager,
+		Body: &event.ShardAssign{Full: true, BrokerEpoch: r.broker, Assign: []event.Assignment{a}},
+	})
+}
+
+// respondToFetch waits for the follower's next fetch, and responds for its position with resp.
+func (r *harness) respondToFetch(resp event.ReplicaResponse) {
+	r.drainIO()
+	r.wait(fetchMaxWait)
+	seq, states := r.takeLastFetch()
+	resp.TP, resp.LeaderEpoch = states[0].TP, states[0].LeaderEpoch
+	resp.Offset, resp.LastEpoch = states[0].Offset, states[0].LastEpoch
+	r.step(event.Event{
+		Kind: event.KindResponse, RequestID: event.RequestID{Seq: seq},
+		Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{resp}},
+	})
 }

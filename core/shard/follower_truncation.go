@@ -19,7 +19,7 @@ func (s *Shard) truncateFollower(p *partition, to int64, resp *event.ReplicaResp
 	resets := to <= start && !keepsProducers || to < min(l.Compaction().Rewritten, l.End())
 	switch {
 	case resets && mayBeStale:
-		s.resetLog(p, resp.LogStart, resp.Producers, out)
+		s.resetLog(p, resp.LogStart, inheritedProducers(resp), out)
 	case resets:
 		s.resetLog(p, start, s.producerSnapshot(p, start, s.store.MaxBatch()), out)
 	default:
@@ -27,6 +27,15 @@ func (s *Shard) truncateFollower(p *partition, to int64, resp *event.ReplicaResp
 		s.store.Truncate(p.log, to, p.replica.Epoch(), out)
 		s.trackUnflushed(p)
 	}
+}
+
+// inheritedProducers returns the producer snapshot for a log that restarts at resp.LogStart. A leader that reports a
+// diverging epoch may expect a truncation and send none. The result is then empty, so that the follower asks for it.
+func inheritedProducers(resp *event.ReplicaResponse) []byte {
+	if resp.Producers == nil && resp.Diverging && resp.DivergingEpoch >= 0 && resp.LogStart > 0 {
+		return []byte{}
+	}
+	return resp.Producers
 }
 
 // canResetLog reports whether the journal has space for a log reset with the given producer snapshot. If the file
