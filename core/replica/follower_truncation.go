@@ -34,8 +34,13 @@ func (r *Replica) decideTruncation(now event.Time, resp FetchResponse) FetchDeci
 		r.hw, r.log.Start(), r.log.End(), r.log.LastEpoch(), r.assignment.Leader, r.assignment.LeaderEpoch,
 		resp.DivergingEpoch, resp.DivergingEnd)
 	if r.MayDiscardCommitted() {
-		if !r.assignment.Recovering && r.hw <= resp.LogStart {
+		switch {
+		case r.assignment.Recovering:
+		case r.hw <= resp.LogStart:
 			logs = "" // A new replica that falls behind retention has no loss to report.
+		default:
+			logs += "; this replica is being added: unless its log predates an unclean election, the leader has " +
+				"lost records"
 		}
 		return FetchDecision{Action: Reset, To: resp.LogStart, Reason: logs}
 	}

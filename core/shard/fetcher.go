@@ -108,7 +108,8 @@ func (s *Shard) removeFromFetcher(p *partition) {
 	if p.unflushed {
 		f.unflushed--
 	}
-	p.followerState = followerState{}
+	// A log that has matched must not be reset again in that epoch, because the leader may add it to the ISR.
+	p.followerState = followerState{matchedIn: p.matchedIn}
 	f.size--
 	if f.size == 0 {
 		s.fetchers = slices.DeleteFunc(s.fetchers, func(x *fetcher) bool { return x == f })

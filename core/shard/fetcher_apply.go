@@ -77,11 +77,16 @@ func (p *partition) needsReset() bool {
 
 // applyRequestedReset handles the leader's response for a partition that needs a reset.
 func (s *Shard) applyRequestedReset(p *partition, resp *event.ReplicaResponse, out *event.Buf) {
-	if resp.Offset >= 0 || resp.Code != event.CodeOffsetOutOfRange || resp.LeaderEpoch != p.replica.Epoch() {
+	current := resp.Offset < 0 && resp.LeaderEpoch == p.replica.Epoch()
+	switch {
+	case current && resp.Code == event.CodeOffsetOutOfRange:
+		s.resetLog(p, resp.LogStart, resp.Producers, out)
+	case current && resp.Code == event.CodeKafkaStorageError:
+		// A damaged leader refuses this request, but still serves its intact records to a new replica.
+		s.resetLog(p, 0, nil, out)
+	default:
 		p.retryAt = s.now + fetchBackoff
-		return
 	}
-	s.resetLog(p, resp.LogStart, resp.Producers, out)
 }
 
 // parseBatches splits response data into batches, which the protocol layer has already validated. The result is valid

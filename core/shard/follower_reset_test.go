@@ -183,3 +183,45 @@ func (r *harness) respondToFetch(resp event.ReplicaResponse) {
 		Body: &event.ReplicaFetched{BrokerEpoch: 7, Partitions: []event.ReplicaResponse{resp}},
 	})
 }
+
+// The leader may have added an empty follower to the ISR by the time that it changes fetchers. A second reset would
+// leave it there with only one page of producer state.
+func TestFollower_ResetsOncePerEpoch(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch, a.LeaderEpoch = 2, "two:1", 7, 3
+	a.Replicas, a.ISR, a.Adding = []event.NodeID{1, 2}, []event.NodeID{2}, []event.NodeID{1}
+	r.assignOnly(a)
+	r.respondToFetch(event.ReplicaResponse{Code: event.CodeOffsetOutOfRange, LogStart: 50})
+	a.LeaderAddress = "two:2"
+	a.PartitionEpoch++
+	r.assignOnly(a)
+
+	r.drainIO()
+	r.wait(fetchMaxWait)
+	if _, states := r.takeLastFetch(); len(states) != 1 || states[0].Offset != 50 {
+		t.Errorf("the follower reported %+v, want offset 50", states)
+	}
+}
+
+// A damaged leader refuses the request for a reset. The empty follower then starts over like a new replica.
+func TestFollower_StartsOverIfLeaderRefusesReset(t *testing.T) {
+	r := newHarness(t)
+	r.boot()
+	a := r.assignment(1)
+	a.Leader, a.LeaderAddress, a.LeaderBrokerEpoch = 2, "two:1", 7
+	a.Replicas, a.ISR, a.Adding = []event.NodeID{1, 2}, []event.NodeID{2}, []event.NodeID{1}
+	r.assignOnly(a)
+	r.respondToFetch(event.ReplicaResponse{Code: event.CodeOffsetOutOfRange, LogStart: 50})
+	a.LeaderEpoch++
+	a.PartitionEpoch++
+	r.assignOnly(a)
+	r.respondToFetch(event.ReplicaResponse{Code: event.CodeKafkaStorageError, LogStart: 50})
+
+	r.drainIO()
+	r.wait(fetchMaxWait)
+	if _, states := r.takeLastFetch(); len(states) != 1 || states[0].Offset != 0 {
+		t.Errorf("the follower reported %+v, want offset 0", states)
+	}
+}
