@@ -166,6 +166,8 @@ func readShard(name string) (*sweepReport, error) {
 	switch planned := r.SeedList.Len(r.Shard); {
 	case r.Shard.Count == 0 || r.SeedList == nil:
 		return nil, cli.Usagef("%s is not the result of a sweep: it has no shard or seed_list", name)
+	case r.Stopped == stoppedMissing:
+		return nil, cli.Usagef("%s is the result of a merge with missing shards: pass the files of the shards", name)
 	case !slices.Contains([]string{"", stoppedByTime, stoppedByFailures, stoppedBySignal}, r.Stopped),
 		r.Stopped == stoppedByFailures && r.Failed == 0:
 		return nil, cli.Usagef("%s is damaged: a sweep with %d failures cannot have stopped=%q",

@@ -306,10 +306,20 @@ func (o resultFiles) without(skip func(os.FileInfo) bool) resultFiles {
 
 // clear empties the files, so that a bad path fails at once and a command that ends early leaves no older result.
 func (o resultFiles) clear() (err error) {
+	var cleared []os.FileInfo
 	for _, name := range []string{o.results, o.junit, o.report} {
-		if name != "" {
-			err = errors.Join(err, writeFile(name, func(*os.File) error { return nil }))
+		if name == "" {
+			continue
 		}
+		err = errors.Join(err, writeFile(name, func(*os.File) error { return nil }))
+		info, statErr := os.Stat(name)
+		if statErr != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if slices.ContainsFunc(cleared, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+			err = errors.Join(err, cli.Usagef("two of --results, --junit and --report name %s: use one file each", name))
+		}
+		cleared = append(cleared, info)
 	}
 	return err
 }

@@ -190,7 +190,9 @@ func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
 		if err != nil {
 			return err
 		}
-		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
+		if budget > 0 {
+			cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
+		}
 		p.Header.Commit = report.Commit
 		if err := writeBundle(cmd.Context(), s.via, dir, f, p, shrinkBudget{budget, s.Jobs}); err != nil {
 			return fmt.Errorf("bundle of seed %d: %w", f.Seed, err)

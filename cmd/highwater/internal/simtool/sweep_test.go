@@ -109,6 +109,16 @@ func TestMerge_NeedsEveryShardOnce(t *testing.T) {
 	}
 }
 
+func TestSweep_AddsDigestsToResults(t *testing.T) {
+	t.Chdir(t.TempDir())
+	runSim(t, "sweep --profile calm --seeds 1 --digests --results r", 0, "failed=0")
+	r, err := readShard("r")
+	if err != nil {
+		t.Fatal(err)
+	}
+	runSim(t, "run --profile calm --seed 1", 0, "digest="+r.Digests[1]+" ")
+}
+
 func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv(bugVariable, "prediction")
@@ -120,6 +130,8 @@ func TestMerge_KeepsNoEarlierVerdict(t *testing.T) {
 	checkFiles(t, map[string]string{
 		"m": "sweep is incomplete", "j": `<error message="missing results of shard 2/2`, "r": stoppedMissing,
 	})
+	runSim(t, "merge r failed", cli.ExitUsage, "a merge with missing shards")
+	runSim(t, "merge passed failed --results r --junit ./r", cli.ExitUsage, "use one file each")
 
 	for _, c := range []struct{ inputs, want string }{
 		{"passed passed", "repeats shard"},
