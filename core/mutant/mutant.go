@@ -353,6 +353,8 @@ const (
 	SlowUploadKept           // the connection that waits for receive memory is closed, not the slow one that holds it
 	SlowReaderKept           // a client that does not read keeps the response memory that others wait for
 	LongPollKept             // a long poll keeps the request budget that others wait for
+	RetryOvertaken           // a batch overtakes an earlier one whose schema validation timed out
+	RetryAwaitedForever      // later batches are rejected even after the retry has arrived
 
 	// Variants are correct alternative behaviors. A checker that fails under one has a false positive.
 	VariantInline          // no direct writes

@@ -341,6 +341,8 @@ func All() []Info {
 		{SlowUploadKept, "slow-upload-kept", Simulator, "mixed"},
 		{SlowReaderKept, "slow-reader-kept", Simulator, "mixed"},
 		{LongPollKept, "long-poll-kept", Simulator, "mixed"},
+		{RetryOvertaken, "retry-overtaken", Simulator, "mixed"},
+		{RetryAwaitedForever, "retry-awaited-forever", Simulator, "mixed"},
 		{VariantInline, "inline-only", NoDetector, ""},
 		{VariantSmallGroups, "small-groups", NoDetector, ""},
 		{VariantCheckpointOften, "checkpoint-often", NoDetector, ""},

@@ -180,6 +180,7 @@ const (
 	Liveness        Name = "liveness"
 	BoundedStall    Name = "bounded-stall"
 	ClientIsolation Name = "client-isolation"
+	RetryOrder      Name = "retry-order"
 	ClientBudgets   Name = "client-budgets"
 	UnexpectedHalt  Name = "unexpected-halt"
 	Protocol        Name = "protocol"
@@ -596,6 +597,9 @@ var table = []Property{
 	{Name: ClientBudgets, KillsMutants: true,
 		Statement: "Partial requests and requests in progress stay within their budgets, apart from one oversized " +
 			"request each, and a producer stays within its quota."},
+	{Name: RetryOrder, KillsMutants: true,
+		Statement: "After the schema validation of an idempotent batch has timed out, a connection rejects the " +
+			"producer's later batches for that leader, and no others, until the producer retries."},
 	{Name: UnexpectedHalt, Was: "halt", KillsMutants: true,
 		Statement: "A broker exits only on request or for a reason that a fault explains."},
 	{Name: Protocol, KillsMutants: true,

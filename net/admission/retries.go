@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/net/kafka"
 )
@@ -27,7 +28,7 @@ type retryKey struct {
 func (r *Retries) KeepOrder(
 	tp event.TP, leaderEpoch int32, b record.Batch, check kafka.RecordCheck,
 ) kafka.RecordCheck {
-	if len(b) < record.HeaderSize || b.ProducerID() < 0 {
+	if len(b) < record.HeaderSize || b.ProducerID() < 0 || mutant.Enabled(mutant.RetryOvertaken) {
 		return check
 	}
 	key := retryKey{tp, leaderEpoch, b.ProducerID(), b.ProducerEpoch()}
@@ -36,7 +37,9 @@ func (r *Retries) KeepOrder(
 			return event.CodeRequestTimedOut, "schema validation of an earlier batch timed out: retry that one first"
 		}
 	}
-	delete(*r, key)
+	if !mutant.Enabled(mutant.RetryAwaitedForever) {
+		delete(*r, key)
+	}
 	return func(c *kafka.Contents) (event.Code, string) {
 		code, reason := check(c)
 		if code == event.CodeRequestTimedOut {

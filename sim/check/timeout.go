@@ -36,7 +36,7 @@ func (p *timeoutChecker) onReply(t event.RequestID, request, reply event.Body) v
 	case *event.Fetch:
 		wait, over = req.MaxWaitMs, isEmptyFetch(req, reply)
 	case *event.Produce:
-		wait, over = req.TimeoutMs, timedOut(reply)
+		wait, over = req.TimeoutMs, timedOut(req, reply)
 	}
 	if waited := p.now - arrivedAt; over && waited < event.Time(wait)*event.Millisecond {
 		return violated(property.RequestTimeout,
@@ -61,11 +61,12 @@ func isEmptyFetch(req *event.Fetch, reply event.Body) bool {
 	return true
 }
 
-// timedOut reports whether any partition of a produce response has REQUEST_TIMED_OUT.
-func timedOut(reply event.Body) bool {
+// timedOut reports whether any partition of a produce response has REQUEST_TIMED_OUT, although its batch had passed
+// validation, which has a deadline of its own.
+func timedOut(req *event.Produce, reply event.Body) bool {
 	resp, ok := reply.(*event.ProduceReply)
 	for i := 0; ok && i < len(resp.Partitions); i++ {
-		if resp.Partitions[i].Code == event.CodeRequestTimedOut {
+		if resp.Partitions[i].Code == event.CodeRequestTimedOut && req.Partitions[i].Rejected == event.CodeNone {
 			return true
 		}
 	}

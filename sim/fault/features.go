@@ -28,6 +28,8 @@ var features = []struct {
 	{"pools", func(h *Header) bool { return h.Pools }},
 	{"healing", func(h *Header) bool { return h.Healing != nil }},
 	{"upgrade", func(h *Header) bool { return h.Upgrade }},
+	{"budgets", func(h *Header) bool { return h.Budgets != nil }},
+	{"validation-timeouts", func(h *Header) bool { return h.ValidationTimeouts > 0 }},
 }
 
 func anyTopic(has func(Topic) bool) func(*Header) bool {

@@ -109,6 +109,8 @@ type Header struct {
 	// LeaderRate and FollowerRate are the brokers' replication throttles in bytes per second; 0 for none.
 	LeaderRate   int64 `json:"leader_rate,omitempty"`
 	FollowerRate int64 `json:"follower_rate,omitempty"`
+	// ValidationTimeouts is the percentage of batches whose schema validation times out, until the faults end.
+	ValidationTimeouts int `json:"validation_timeouts,omitempty"`
 	// Budgets is set if the brokers limit the memory and the rate of their clients.
 	Budgets *Budgets `json:"budgets,omitempty"`
 	// Outage is set if the run has a liveness phase.

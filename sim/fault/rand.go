@@ -68,6 +68,7 @@ const (
 	StreamStaleLeader
 	StreamBrokenLink
 	StreamDiskChange
+	StreamValidation
 )
 
 // Rand is a counter-based random source: the n-th number is a hash of seed, stream, entity and n. It is stateless, so

@@ -75,6 +75,7 @@ func (h *Header) validate(clientRoles []string) error {
 		h.Outage.validate(h),
 		h.Healing.validate(h),
 		h.Budgets.validate(),
+		within("validation_timeouts", 0, 100, h.ValidationTimeouts),
 		within("nodes", 0, maxNodes, h.Nodes),
 		within("racks", 0, maxNodes, h.Racks),
 		within("shards", 0, maxShards, h.Shards),

@@ -384,6 +384,7 @@ var Names = []string{
 	"world/all-replicas-corrupted",
 	"world/bad-disk-replaced",
 	"world/bad-disk-replaced-late",
+	"world/batch-awaits-retry",
 	"world/copies-restored",
 	"world/crash-in-pause",
 	"world/crash-in-recovery",

@@ -147,8 +147,7 @@ func (g *gate) charge(bytes int64) bool {
 
 // quotaImage returns the metadata of the connection's worker, or nil if it has no quotas.
 func (g *gate) quotaImage() *metadata.Image {
-	workers := g.link.node.broker.Workers()
-	if im := workers[int(g.link.id)%len(workers)].Image(); im != nil && im.QuotaCount() > 0 {
+	if im := g.link.image(); im != nil && im.QuotaCount() > 0 {
 		return im
 	}
 	return nil

@@ -73,6 +73,7 @@ func Generate(seed uint64, profile string) (*fault.Plan, error) {
 	plan.Header.Disk.HealedTail = healedDiskTail
 	fault.DrawOutage(&plan.Header)
 	fault.DrawBudgets(&plan.Header)
+	fault.DrawValidation(&plan.Header, &p)
 	if p.Name == fault.Dense {
 		plan.DelayFaults()
 	}

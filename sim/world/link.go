@@ -4,6 +4,7 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/conn"
 	"github.com/highwater-log/highwater/server/api"
@@ -32,9 +33,10 @@ type link struct {
 	identity *event.Identity // nil between brokers
 	wire     *netsim.Conn
 	server   *conn.Conn
-	gate     *gate     // nil unless the connection has budgets
-	waiting  []request // in arrival order
-	open     bool      // the node has not closed its end
+	gate     *gate           // nil unless the connection has budgets
+	screen   api.BatchScreen // nil unless its batches are validated
+	waiting  []request       // in arrival order
+	open     bool            // the node has not closed its end
 	due      [2]event.Time
 }
 
@@ -56,6 +58,7 @@ func (n *node) accept(c caller, number uint64) *link {
 	}
 	l.server = conn.New(l.id, conn.Limits{})
 	l.gate = n.budgets.newGate(l)
+	l.screen = newValidator(l, number)
 	n.links = append(n.links, l)
 	return l
 }
@@ -70,6 +73,12 @@ func (n *node) acceptBroker(pc *peerConn) *link {
 	l.api, l.wire = n.peerAPI, netsim.NewConn(&n.w.peerNet,
 		1<<62|uint64(pc.n.id)<<48|uint64(pc.index)<<40|uint64(pc.n.incarnation)<<24|pc.attempt)
 	return l
+}
+
+// image returns the metadata of the connection's worker, or nil if it has none yet.
+func (l *link) image() *metadata.Image {
+	workers := l.node.broker.Workers()
+	return workers[int(l.id)%len(workers)].Image()
 }
 
 // wantsRead reports whether the node reads from l.
@@ -177,6 +186,7 @@ func (n *node) decodeRequests(l *link) {
 // dispatchRequest decodes a request and queues it for its worker. A fault may close l meanwhile.
 func (n *node) dispatchRequest(l *link, seq uint64, frame []byte) {
 	t := event.RequestID{Conn: l.id, Seq: seq}
+	l.api.Screen = l.screen // The connections of a node share one API.
 	out := l.api.Decode(t, frame)
 	l.interceptRequest(&out)
 	l.gate.onDecoded(&out)
