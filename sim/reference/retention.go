@@ -94,7 +94,7 @@ func (m *Model) isExpired(s *state, g *log.Segment) bool {
 // mayBeExpired also lets a segment with missing or future timestamps age from its last append.
 func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 	held := s.Path.Below(g.End)
-	if _, newest := held.From(g.Base).Measure(); newest >= 0 && g.MaxTimestamp <= m.wall {
+	if newest := s.newestIn(g); newest >= 0 && g.MaxTimestamp <= m.wall {
 		return m.wall-newest > s.Limits.RetentionMs
 	}
 	return len(held) > 0 && int64((m.w.Now()-held[len(held)-1].AppendedAt)/event.Millisecond) >= s.Limits.RetentionMs
@@ -102,8 +102,18 @@ func (m *Model) mayBeExpired(s *state, g *log.Segment) bool {
 
 // mayBeExpiredByWrongClock lets such a segment expire at any time.
 func (m *Model) mayBeExpiredByWrongClock(s *state, g *log.Segment) bool {
+	return s.newestIn(g) < 0 || g.MaxTimestamp > m.wall || m.mayBeExpired(s, g)
+}
+
+// newestIn returns the timestamp from which segment g ages, or -1. A replica that has copied a compacted range never
+// had the records that compaction removed, so those do not count. Package check verifies that compaction keeps the
+// timestamps of batches and segments.
+func (s *state) newestIn(g *log.Segment) int64 {
 	_, newest := s.Path.Below(g.End).From(g.Base).Measure()
-	return newest < 0 || g.MaxTimestamp > m.wall || m.mayBeExpired(s, g)
+	if g.Base < s.Rewritten {
+		return min(newest, g.MaxTimestamp)
+	}
+	return newest
 }
 
 // expiry records since when retention has had to delete the records below start.
