@@ -303,10 +303,5 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 func (c *shareChecker) deleted(topic string, at shareOffset) bool {
 	t := c.w.Image(0).TopicNamed(topic)
 	tp := event.TP{Topic: t.ID, Partition: at.partition}
-	for _, node := range t.Partition(at.partition).Replicas {
-		if held, ok := c.w.Replica(node, tp); ok && at.offset < held.LogStart() {
-			return true
-		}
-	}
-	return at.offset < c.w.Rewritten(tp)
+	return at.offset < max(c.w.Ledger().Partition(tp).Visible, c.w.Rewritten(tp))
 }

@@ -20,6 +20,7 @@ type Partition struct {
 	Deleted     bool       // some image since CreatedAt has lacked its topic
 	Rewritten   int64      // some replica has compacted the records below this offset
 	Trimmed     int64      // highest local log start offset that a leader has chosen
+	Visible     int64      // highest Progress.Visible so far; a later leader may serve lower offsets again
 	Expired     int64      // highest log start offset that a leader has chosen for the retention of a tiered log
 
 	batches     map[position]*Batch // never iterated

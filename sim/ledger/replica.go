@@ -122,6 +122,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 	p, prev := r.Partition, r.Progress
 	r.Progress, r.Tier, r.Limits = now, *view.Tier, a.Limits
 	p.Rewritten = max(p.Rewritten, r.Rewritten)
+	p.Visible = max(p.Visible, r.Visible)
 	r.Path, r.Known = r.findPath(&prev)
 	if r.Known {
 		if !r.Path.HasPrefix(r.last) {
