@@ -28,7 +28,10 @@ type retryKey struct {
 func (r *Retries) KeepOrder(
 	tp event.TP, leaderEpoch int32, b record.Batch, check kafka.RecordCheck,
 ) kafka.RecordCheck {
-	if len(b) < record.HeaderSize || b.ProducerID() < 0 || mutant.Enabled(mutant.RetryOvertaken) {
+	if len(b) < record.HeaderSize || b.ProducerID() < 0 {
+		return check
+	}
+	if mutant.Enabled(mutant.RetryOvertaken) {
 		return check
 	}
 	key := retryKey{tp, leaderEpoch, b.ProducerID(), b.ProducerEpoch()}
@@ -37,9 +40,12 @@ func (r *Retries) KeepOrder(
 			return event.CodeRequestTimedOut, "schema validation of an earlier batch timed out: retry that one first"
 		}
 	}
-	if !mutant.Enabled(mutant.RetryAwaitedForever) {
-		delete(*r, key)
+	if mutant.Enabled(mutant.RetryAwaitedForever) {
+		if _, ok := (*r)[key]; ok {
+			return check
+		}
 	}
+	delete(*r, key)
 	return func(c *kafka.Contents) (event.Code, string) {
 		code, reason := check(c)
 		if code == event.CodeRequestTimedOut {

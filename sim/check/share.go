@@ -303,5 +303,6 @@ func (c *shareChecker) onEnd(w *world.World, result *world.Result) {
 func (c *shareChecker) deleted(topic string, at shareOffset) bool {
 	t := c.w.Image(0).TopicNamed(topic)
 	tp := event.TP{Topic: t.ID, Partition: at.partition}
-	return at.offset < max(c.w.Ledger().Partition(tp).Visible, c.w.Rewritten(tp))
+	p := c.w.Ledger().Partition(tp)
+	return p != nil && at.offset < max(p.Visible, p.Rewritten)
 }

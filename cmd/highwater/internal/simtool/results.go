@@ -317,7 +317,8 @@ func (o resultFiles) clear() (err error) {
 			continue
 		}
 		if slices.ContainsFunc(cleared, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
-			err = errors.Join(err, cli.Usagef("two of --results, --junit and --report name %s: use one file each", name))
+			err = errors.Join(err,
+				cli.Usagef("two of --results, --junit and --report name %s: use one file each", name))
 		}
 		cleared = append(cleared, info)
 	}

@@ -190,9 +190,7 @@ func (s *sweepRun) writeBundles(cmd *cobra.Command, report *sweepReport) error {
 		if err != nil {
 			return err
 		}
-		if budget > 0 {
-			cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
-		}
+		cli.Linef(cmd.ErrOrStderr(), "shrinking seed %d for up to %s into %s", f.Seed, budget, dir)
 		p.Header.Commit = report.Commit
 		if err := writeBundle(cmd.Context(), s.via, dir, f, p, shrinkBudget{budget, s.Jobs}); err != nil {
 			return fmt.Errorf("bundle of seed %d: %w", f.Seed, err)
