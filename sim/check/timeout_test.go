@@ -9,7 +9,10 @@ import (
 
 func TestTimeoutChecker(t *testing.T) {
 	fetch := &event.Fetch{MaxWaitMs: 50, MinBytes: 1, MaxBytes: 1000}
-	produce := &event.Produce{TimeoutMs: 50}
+	produce := &event.Produce{TimeoutMs: 50, Partitions: []event.ProducePartition{{}}}
+	rejected := &event.Produce{
+		TimeoutMs: 50, Partitions: []event.ProducePartition{{Rejected: event.CodeRequestTimedOut}},
+	}
 	got := func(code event.Code, records ...[]byte) *event.FetchReply {
 		return &event.FetchReply{Partitions: []event.FetchPartitionReply{{}, {Code: code, Records: records}}}
 	}
@@ -30,6 +33,7 @@ func TestTimeoutChecker(t *testing.T) {
 		{"timed out, too early", produce, reported(event.CodeRequestTimedOut), 49 * event.Millisecond,
 			property.RequestTimeout},
 		{"timed out", produce, reported(event.CodeRequestTimedOut), 51 * event.Millisecond, ""},
+		{"validation timed out", rejected, reported(event.CodeRequestTimedOut), 1, ""},
 		{"acknowledged", produce, reported(event.CodeNone), 1, ""},
 	} {
 		p, requestID := &timeoutChecker{}, event.RequestID{Conn: 1, Seq: 7}
