@@ -3,7 +3,7 @@ package shard
 import "github.com/highwater-log/highwater/core/event"
 
 // localWriteGrace is how long a request may wait for the leader's own disk after its timeout. As in Kafka, the
-// timeout bounds only the wait for other replicas, but a stalled disk must not hold requests forever.
+// timeout bounds only the wait for other brokers, but a stalled disk must not hold requests forever.
 const localWriteGrace = 30 * event.Second
 
 // stalledFlush is how long an append may wait for the disk before health checks report the shard as unwritable, and
@@ -25,10 +25,12 @@ func (s *Shard) expireRequests(out *event.Buf) {
 // needsFollowers reports whether p, which may be nil, cannot commit without another replica.
 func needsFollowers(p *partition) bool { return p != nil && p.replica.NeedsFollowers() }
 
-// expireTrim fails the items that wait for followers, and the others after localWriteGrace.
+// expireTrim fails the items that wait for followers or for the controller, and the others after localWriteGrace.
 func (s *Shard) expireTrim(w *pendingTrim, out *event.Buf) {
 	for i, tp := range w.tps {
-		if w.overdue || needsFollowers(s.partitions[tp]) {
+		p := s.partitions[tp]
+		needsController := p != nil && p.isTiered() // The log start offset of a tiered log is in the metadata log.
+		if w.overdue || needsFollowers(p) || needsController {
 			s.completeTrimItem(w, i, event.CodeRequestTimedOut, -1, out)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/tier"
 )
 
 // A leader that is alone in the ISR waits for a follower from the moment that it proposes to add it. If it then hears
@@ -42,6 +43,26 @@ func checkTimeoutsDuringExpansion(t *testing.T) error {
 		}
 	}
 	return nil
+}
+
+// The leader of a tiered log waits for the controller to commit a new log start offset, even if it has no followers.
+func TestTimeouts_CoverDeleteRecordsOfTieredLog(t *testing.T) {
+	c := newCluster(t, 1)
+	r := c.node(1)
+	r.tier = tier.Config{Configured: true, Interval: event.Second, Memory: 1 << 20, BlockBytes: 4096}
+	r.limits.Tier = event.TierLimits{Enabled: true, LocalMs: -1}
+	c.boot(r)
+	c.lead(1, 1)
+	c.run(event.Second)
+	for _, line := range []string{
+		"1: produce 1/0 -1 1 1", "run 5000", "block-metadata 1", "1: trim 1/1 1000 1@1", "run 1100",
+	} {
+		c.command(strings.Fields(line))
+	}
+	const want = "c1/1 deleted 0:error 7"
+	if got := strings.Join(c.transcript, "\n"); !strings.Contains(got, want) {
+		t.Errorf("want %q in:\n%s", want, got)
+	}
 }
 
 func TestStoppedShard_RespondsToWrites(t *testing.T) {
