@@ -12,6 +12,8 @@ var Exempt = map[string]string{
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
 	"check/fetch-starved":                    "needs clients that hold all response memory of a shard for a second",
 	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
+	"check/leader-lacks-producer-page":       "rare; the witness of a plan in sim/regress",
+	"world/retained-corruption-awaited":      "rare; the witness of a plan in sim/regress",
 	"shard/follower-read-overtaken":          "rare; the witness of a plan in sim/regress",
 	"check/leader-starts-inside-a-batch":     "rare; the witness of a plan in sim/regress",
 	"world/only-copy-damaged":                "needs a bad disk under an internal topic whose followers lag",

@@ -44,7 +44,7 @@ type damagedBlock struct {
 func (n *node) recordRepairable(f *fault.Fault, at blockRef) {
 	switch f.Where {
 	case fault.InRecord:
-		n.recordCorruption(f, at)
+		n.recordCorruption(f)
 	case fault.InCheckpoint, fault.InHardState, fault.InSidecar:
 		if f.Copies <= 1 {
 			n.unrepaired = append(n.unrepaired, damagedBlock{at, n.disk.BlockDigest(at.file, at.off)})

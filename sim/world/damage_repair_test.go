@@ -94,10 +94,12 @@ func TestDamage_OnlyCopyLastsUntilAnotherReplicaIsInSync(t *testing.T) {
 	}
 }
 
-func createWithOneBlock(n *node, f event.File) {
+func createWithOneBlock(n *node, f event.File, content ...byte) {
+	block := make([]byte, event.BlockSize)
+	copy(block, content)
 	for i, e := range []event.Effect{
 		{Op: event.OpCreateFile, File: f},
-		{Op: event.OpWriteFile, File: f, Data: make([]byte, event.BlockSize), Length: event.BlockSize},
+		{Op: event.OpWriteFile, File: f, Data: block, Length: event.BlockSize},
 	} {
 		e.IO = event.IOID(i + 1)
 		n.disk.Submit(&e)

@@ -1,12 +1,14 @@
 package world
 
 import (
+	"bytes"
 	"math"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -18,9 +20,45 @@ type corruption struct {
 	at       blockRef
 	digest   uint64 // of the block just after it was corrupted
 	affected offsetRange
+	intact   []byte // the block just before it was corrupted
+}
+
+// newCorruption describes the corruption of a block that is still intact. The caller passes it to addCorruption.
+func (n *node) newCorruption(tp event.TP, at blockRef, affected offsetRange) corruption {
+	intact := clip(n.disk.View(at.file), at.off, event.BlockSize)
+	return corruption{tp: tp, at: at, affected: affected, intact: slices.Clone(intact)}
+}
+
+// addCorruption records that the block of d has just been corrupted.
+func (n *node) addCorruption(d corruption) {
+	d.digest = n.disk.BlockDigest(d.at.file, d.at.off)
+	n.corruptions = append(n.corruptions, d)
 }
 
 func (d *corruption) block() damagedBlock { return damagedBlock{d.at, d.digest} }
+
+// alters reports whether d has changed a batch of a segment that ends after offset start. It compares bytes, because
+// the checksum of a batch covers neither its base offset, its length nor its leader epoch.
+func (d *corruption) alters(on *disk.Disk, segment event.File, start int64) bool {
+	intact := segmentImage(on, segment, func(f event.File) []byte {
+		data := on.View(f)
+		if f == d.at.file {
+			data = slices.Clone(data)
+			copy(clip(data, d.at.off, event.BlockSize), d.intact)
+		}
+		return data
+	})
+	for stored := SegmentImage(on, segment); ; {
+		b, rest, err := record.Parse(intact)
+		if err != nil {
+			return false
+		}
+		if b.NextOffset() > start && !bytes.HasPrefix(stored, b) {
+			return true
+		}
+		intact, stored = rest, stored[len(b):]
+	}
+}
 
 // offsetRange is the half-open range of offsets [from, to).
 type offsetRange struct{ from, to int64 }
@@ -42,7 +80,7 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 		if !found {
 			continue
 		}
-		if size, _ := n.scanSegment(at.file, 0); at.file.Kind == event.FileSegment && size < at.off+event.BlockSize {
+		if at.file.Kind == event.FileSegment && n.segmentSize(at.file) < at.off+event.BlockSize {
 			continue // a segment's last block stays in memory until it is full
 		}
 		h := &damage{}
@@ -50,8 +88,8 @@ func (n *node) pickReplicatedBlock(f *fault.Fault) (blockRef, bool) {
 		if !h.onlyRecords() || len(h.logs) > 1 || h.logs[0].tp != tp {
 			continue
 		}
-		n.corrupting = n.affectedOffsets(tp, at)
-		if n.w.staysRepairable(tp, inSync, n, n.corrupting) {
+		n.corrupting = n.newCorruption(tp, at, n.affectedOffsets(tp, at))
+		if n.w.staysRepairable(tp, inSync, n, n.corrupting.affected) {
 			return at, true
 		}
 	}
@@ -129,7 +167,7 @@ func (w *World) staysRepairable(tp event.TP, inSync []event.NodeID, n *node, mor
 }
 
 // recordCorruption remembers the block that f has just corrupted.
-func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
+func (n *node) recordCorruption(f *fault.Fault) {
 	tp, _, _ := n.w.targetPartition(&f.On)
 	n.w.hit("world/replica-corrupted")
 	n.waiveCopies(waiver.Corrupted, waiver.Copy|waiver.Files, tp)
@@ -145,7 +183,7 @@ func (n *node) recordCorruption(f *fault.Fault, at blockRef) {
 	if _, inSync, _ := n.w.targetPartition(&f.On); others > 0 && others+1 >= len(inSync) {
 		n.w.hit("world/all-replicas-corrupted")
 	}
-	n.corruptions = append(n.corruptions, corruption{tp, at, n.disk.BlockDigest(at.file, at.off), n.corrupting})
+	n.addCorruption(n.corrupting)
 }
 
 // waiveDiscardedCopies waives the corrupt records whose last intact copy the operator has given up between two images,
@@ -187,19 +225,17 @@ func electsUncleanly(old, p *metadata.Partition) bool {
 		!slices.Contains(old.ISR, p.Leader) && !slices.Contains(old.ELR, p.Leader)
 }
 
-// scanSegment returns the total size of a segment's batches, and whether a batch ending after offset start is
-// corrupt.
-func (n *node) scanSegment(f event.File, start int64) (size int64, bad bool) {
+// segmentSize returns the total size of a segment's batches.
+func (n *node) segmentSize(f event.File) (size int64) {
 	rest := SegmentImage(n.disk, f)
 	for len(rest) > 0 {
 		b, next, err := record.Parse(rest)
 		if err != nil {
 			break
 		}
-		bad = bad || b.NextOffset() > start && record.Verify(b) != nil
 		size, rest = size+int64(len(b)), next
 	}
-	return size, bad
+	return size
 }
 
 // stillCorrupt reports whether the block is unchanged since it was corrupted.
@@ -224,7 +260,7 @@ func (n *node) unrepairedSegment() string {
 	for i := range n.corruptions {
 		d := &n.corruptions[i]
 		held, ok := n.w.Replica(event.NodeID(n.id), d.tp)
-		if !ok || d.at.file.Kind != event.FileSegment || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
+		if !ok || !n.stillCorrupt(d) || n.w.partitionLost(d.tp) {
 			continue
 		}
 		// A later fault may have destroyed the copy from which the node would repair its own.
@@ -232,10 +268,17 @@ func (n *node) unrepairedSegment() string {
 			During(n.w.event, n.w.event)) {
 			continue
 		}
+		retained := n.isRetainedChunk(d.at.file) // Such a chunk can hold the only copy of bytes of any segment.
 		for _, s := range held.Log.Segments() {
-			if _, bad := n.scanSegment(d.at.file, held.Log.Start()); bad && s.Base == d.at.file.Base &&
-				s.Revision == d.at.file.Revision {
-				return d.at.file.Path()
+			f := event.File{
+				Kind: event.FileSegment, Store: d.at.file.Store, Topic: d.tp.Topic, Partition: d.tp.Partition,
+				Base: s.Base, Revision: s.Revision,
+			}
+			if (f == d.at.file || retained) && d.alters(n.disk, f, held.Log.Start()) {
+				if retained {
+					n.w.hit("world/retained-corruption-awaited")
+				}
+				return f.Path()
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -26,7 +27,7 @@ func TestMoveOrUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
 	corrupt := func(n *node, offsets offsetRange) {
 		createWithOneBlock(n, chunk)
 		n.disk.FlipBit(chunk, 0, 0)
-		n.corruptions = []corruption{{tp, blockRef{chunk, 0}, n.disk.BlockDigest(chunk, 0), offsets}}
+		n.addCorruption(n.newCorruption(tp, blockRef{chunk, 0}, offsets))
 	}
 	for _, tc := range []struct {
 		name           string
@@ -64,6 +65,26 @@ func TestMoveOrUncleanElection_WaivesOnlyLastIntactCopy(t *testing.T) {
 		}
 		if w.waivers.Covers(waiver.Of(waiver.Damage).Offsets(0, 5)) || w.isDamaged(event.TP{Topic: event.UUID{3}}) {
 			t.Errorf("%s: earlier records or another partition are waived", tc.name)
+		}
+	}
+}
+
+// A run must not end before the repair of any byte of a batch, whether or not its checksum covers that byte.
+func TestCorruption_AltersOnlyLiveBatches(t *testing.T) {
+	var builder record.Builder
+	builder.Add(0, nil, []byte("value"))
+	batch := builder.Build()
+	segment := event.File{Kind: event.FileSegment, Store: event.Machine{Role: event.RoleShard}, Topic: event.UUID{2}}
+	for pos := range len(batch) + 1 {
+		n := newNode(&World{plan: &fault.Plan{}}, 0)
+		createWithOneBlock(n, segment, batch...)
+		d := n.newCorruption(segment.TP(), blockRef{segment, 0}, offsetRange{0, 1})
+		n.disk.FlipBit(segment, int64(pos), 0)
+		if got, want := d.alters(n.disk, segment, 0), pos < len(batch); got != want {
+			t.Errorf("byte %d, in a batch of %d bytes: got %t, want %t", pos, len(batch), got, want)
+		}
+		if d.alters(n.disk, segment, 1) {
+			t.Errorf("byte %d alters a log that starts after the batch", pos)
 		}
 	}
 }

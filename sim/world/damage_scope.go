@@ -118,7 +118,7 @@ func (n *node) addBlockDamage(h *damage, at blockRef) {
 		h.metadataLog = h.metadataLog || f.Kind == event.FileSegment
 	case f.Kind == event.FileSegment:
 		h.add(f.TP(), f.Base)
-		if size, _ := n.scanSegment(f, 0); size < at.off+event.BlockSize {
+		if n.segmentSize(f) < at.off+event.BlockSize {
 			// An append rewrites the last block with the bytes that recovery found there.
 			h.segments = append(h.segments, f)
 		}

@@ -109,9 +109,10 @@ func (x *External) Corrupt(node int, seed uint64, match func(topic string, parti
 		pos := positions[rand.Mix2(seed, 1)%uint64(len(positions))]
 		at := blockRef{f, pos &^ (event.BlockSize - 1)}
 		if lost := n.affectedOffsets(held.TP, at); x.staysRepairable(held.TP, a.ISR, n, lost) {
+			d := n.newCorruption(held.TP, at, lost)
 			n.disk.FlipBit(f, pos, uint8(seed))
 			x.waive(waiver.Corrupted, n.scope(waiver.Files).In(held.TP)) // the repair may replace the whole replica
-			n.corruptions = append(n.corruptions, corruption{held.TP, at, n.disk.BlockDigest(f, at.off), lost})
+			n.addCorruption(d)
 			return nil
 		}
 	}

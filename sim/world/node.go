@@ -63,7 +63,7 @@ type node struct {
 	restore      *staleRestore  // nil unless stale files are in place
 	unrepaired   []damagedBlock
 	corruptions  []corruption
-	corrupting   offsetRange // offsets affected by the corruption being injected
+	corrupting   corruption // the one being injected
 	damages      fileDamage
 	damaged      bool // the disk has unrepairable damage
 	deadUntil    event.Time

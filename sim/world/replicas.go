@@ -91,9 +91,6 @@ func (w *World) describeReplicaLag() lag {
 		if n.awaitingScrub() {
 			return lagf("node %d has not finished scrubbing its bad disk", n.id)
 		}
-		if file := n.unrepairedSegment(); file != "" {
-			return lagf("%s is still corrupt on node %d", file, n.id)
-		}
 	}
 	// This runs after every event, and the partition that lagged before usually still does.
 	if t, p := im.StoredPartition(w.lagging); p != nil {
@@ -107,6 +104,12 @@ func (w *World) describeReplicaLag() lag {
 				w.lagging = t.TP(p.Number)
 				return reason.in(t, p)
 			}
+		}
+	}
+	// This comes last because it reads files.
+	for _, n := range w.nodes {
+		if file := n.unrepairedSegment(); file != "" {
+			return lagf("%s is still corrupt on node %d", file, n.id)
 		}
 	}
 	return nil

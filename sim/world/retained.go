@@ -23,14 +23,17 @@ func retainConfig(l *fault.RetainLimits) store.RetainConfig {
 
 // SegmentImage returns a segment's bytes: those of its file, and those that the checkpoint on d says are in retained
 // journal chunks. They end early if a chunk or its index is lost. The caller must not modify them.
-func SegmentImage(d *disk.Disk, f event.File) []byte {
-	data := d.View(f)
+func SegmentImage(d *disk.Disk, f event.File) []byte { return segmentImage(d, f, d.View) }
+
+// segmentImage is SegmentImage with the contents of the segment and of the chunks taken from view.
+func segmentImage(d *disk.Disk, f event.File, view func(event.File) []byte) []byte {
+	data := view(f)
 	if !hasRetainedChunks(d, f.Store) {
 		return data
 	}
 	x := Examine(d, f.Store)
 	data = slices.Clone(data)
-	n, _ := x.Retained(f).Fill(data, 0, readerOf(d)) // n reports the failure
+	n, _ := x.Retained(f).Fill(data, 0, readerOf(view)) // n reports the failure
 	return data[:n]
 }
 
@@ -40,11 +43,22 @@ func hasRetainedChunks(d *disk.Disk, m event.Machine) bool {
 	})
 }
 
-func readerOf(d *disk.Disk) store.ReadFunc {
-	return func(f event.File, at, n int64) ([]byte, error) {
-		data := d.View(f)
-		return data[min(at, int64(len(data))):min(at+n, int64(len(data)))], nil
+// isRetainedChunk reports whether f is a journal chunk that the checkpoint has taken out of the ring.
+func (n *node) isRetainedChunk(f event.File) bool {
+	if f.Kind != event.FileChunk || !hasRetainedChunks(n.disk, f.Store) {
+		return false
 	}
+	x := Examine(n.disk, f.Store)
+	return !x.Ring.Contains(f.Base)
+}
+
+func readerOf(view func(event.File) []byte) store.ReadFunc {
+	return func(f event.File, at, n int64) ([]byte, error) { return clip(view(f), at, n), nil }
+}
+
+// clip returns the n bytes of data from position at on, or as many as there are.
+func clip(data []byte, at, n int64) []byte {
+	return data[min(at, int64(len(data))):min(at+n, int64(len(data)))]
 }
 
 // storedAt returns a block that holds the first bytes of a segment's block: that block, or one of a retained chunk.
@@ -53,7 +67,7 @@ func (n *node) storedAt(at blockRef) blockRef {
 		return at
 	}
 	x := Examine(n.disk, at.file.Store)
-	pieces, err := x.Retained(at.file).Pieces(at.off, at.off+event.BlockSize, readerOf(n.disk))
+	pieces, err := x.Retained(at.file).Pieces(at.off, at.off+event.BlockSize, readerOf(n.disk.View))
 	if err != nil || len(pieces) == 0 {
 		return at
 	}
