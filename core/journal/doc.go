@@ -45,6 +45,7 @@
 //	direct write absent from segment     found by the store, which calls MarkDamaged below D, else DiscardTorn
 //	unreadable block                     always corruption, never a torn tail
 //	truncated chunk file                 the same (short_chunk.go)
+//	torn tail, then an unreadable block  Lost: a frame in that block could have raised D
 //	frame of a later incarnation         Lost: the superblock is stale
 //
 // Invariants:

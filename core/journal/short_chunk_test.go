@@ -96,3 +96,33 @@ func TestValidate_TruncatedChunks(t *testing.T) {
 		}
 	}
 }
+
+// Only the third frame proves the second durable. Without it, corruption of the second must not pass as a torn tail.
+func TestValidate_CorruptFrameBeforeLostProofIsNotTorn(t *testing.T) {
+	b := newFixture(t, smallConfig())
+	b.finishAll()
+	for range 3 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, event.BlockSize))
+		b.endTurn()
+		b.finishAll()
+	}
+	const thirdFrame = 4 * event.BlockSize
+	data, super := b.disk.files[0].data, testSuper
+	super.ChunkSize = smallConfig().ChunkSize
+	data[thirdFrame-1] ^= 1
+	clear(data[thirdFrame:])
+	for _, tt := range []struct {
+		name  string
+		chunk ChunkImage
+		lost  bool
+	}{
+		{"never written", ChunkImage{Data: data}, false},
+		{"truncated", ChunkImage{Data: data[:thirdFrame]}, true},
+		{"unreadable", ChunkImage{Data: data, Unreadable: []Span{{thirdFrame, thirdFrame + event.BlockSize}}}, true},
+		{"truncated after an unwritten block", ChunkImage{Data: data[:thirdFrame+event.BlockSize]}, false},
+	} {
+		if r := Validate(super, 0, []ChunkImage{tt.chunk}); (r.Lost != "") != tt.lost || len(r.Frames) != 1 {
+			t.Errorf("%s: got %d frames and loss %q, want 1 and loss=%t", tt.name, len(r.Frames), r.Lost, tt.lost)
+		}
+	}
+}

@@ -60,6 +60,7 @@ func (l Layout) Validate(super Superblock, from uint64, chunks []ChunkImage) *Re
 	v.checkStaleJournal()
 	for v.step() {
 	}
+	v.checkTornTail()
 	if shortReason != "" && v.out.Lost != "" {
 		v.out.Lost, v.out.LossUncertain = shortReason+": "+v.out.Lost, false
 	}
@@ -142,6 +143,19 @@ func (v *validator) isTornTail(unread bool) bool {
 		return true
 	}
 	return v.seq >= v.out.Durable && !unread
+}
+
+// checkTornTail reports a loss if a frame after the torn tail may be unreadable. That frame could have proven the tail
+// durable, which would make it corrupt rather than torn.
+func (v *validator) checkTornTail() {
+	if len(v.frames) == 0 || v.out.Lost != "" {
+		return
+	}
+	v.prev = &v.frames[len(v.frames)-1]
+	if v.mayBeUnreadable() {
+		v.out.LossUncertain = true
+		v.reportLostFrames(v.prev.Seq+1, v.prev.Seq+2)
+	}
 }
 
 // advancePast consumes f, the first remaining frame.

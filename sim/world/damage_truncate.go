@@ -22,7 +22,7 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 		}
 	}
 	file, size, ok := find(f)
-	if !ok {
+	if !ok || file.Kind == event.FileChunk && n.hidesDamagedHeader(file, size) {
 		return false
 	}
 	destroyed := &damage{}
@@ -70,6 +70,24 @@ func (n *node) pickChunkTruncation(f *fault.Fault) (event.File, int64, bool) {
 		return event.File{}, 0, false
 	}
 	return chunks[rand.Mix2(f.Seed, 10)%uint64(len(chunks))], size, true
+}
+
+// hidesDamagedHeader reports whether truncating a chunk would make a frame with a damaged header its last one. The
+// journal would then appear to end before that frame, and the truncation to have removed only unused blocks. Like
+// damage to the newest frames (see pickFrameBlock), that is indistinguishable from a torn tail.
+func (n *node) hidesDamagedHeader(chunk event.File, size int64) bool {
+	x := Examine(n.disk, chunk.Store)
+	super, keptEnd := x.Hard.Super, int64(0)
+	for _, f := range journal.Scan(super.Secret, []journal.ChunkImage{{Number: chunk.Base, Data: n.disk.View(chunk)}}) {
+		switch {
+		case f.Incarnation != super.Incarnation || f.Seq+1 < x.ReplayFrom:
+		case f.Offset+int64(f.HeaderLen) <= size:
+			keptEnd = f.Offset + int64(f.Size())
+		default:
+			return f.Seq > x.ReplayFrom && keptEnd < f.Offset && keptEnd+event.BlockSize <= size
+		}
+	}
+	return false
 }
 
 // chunkFiles returns the journal files of store m.
