@@ -853,3 +853,27 @@ func TestDamage_TruncationToStartOfLostSegment(t *testing.T) {
 		t.Errorf("the active segment begins at %d, want %d", got, first.BaseOffset())
 	}
 }
+
+// The damage begins at the last index entry before an unreadable block, wherever the read that finds it began.
+func TestDamage_BatchesBeforeUnreadableBlockAreServed(t *testing.T) {
+	const badBlock = 2 * event.BlockSize
+	for from := range 20 {
+		w := newFilledWorld(t, 100, 200)
+		w.checkpoint()
+		w.crash(false)
+		w.reopen()
+		p, batches := w.store.Get(testTP(0)), w.model()[testTP(0)].batches
+		want := p.Log().End()
+		w.readNow(Read{TP: p.tp, To: want, Bytes: 1 << 20}) // This loads the index.
+		for _, e := range p.Log().Segments()[0].Index.Entries {
+			if e.Pos <= badBlock {
+				want = e.Offset
+			}
+		}
+		w.disk.unreadable = map[blockAddr]bool{{segmentOf(0), badBlock}: true}
+		w.readNow(Read{TP: p.tp, From: batches[from].BaseOffset(), To: p.Log().End(), Bytes: 1 << 20})
+		if got := p.intactEnd(); got != want || got == p.Log().End() {
+			t.Fatalf("a read from batch %d finds damage %+v, want it from offset %d", from, p.Damaged(), want)
+		}
+	}
+}

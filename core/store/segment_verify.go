@@ -71,7 +71,8 @@ func (c *cursor) awaitIndex(f *segmentFile, out *event.Buf) bool {
 }
 
 // planRead returns the end of the next read: the first mark that covers the wanted bytes, or the previous mark if
-// that would exceed Config.MaxReadBytes or cross evicted index entries.
+// that would exceed Config.MaxReadBytes or cross evicted index entries. A narrow read also ends at the previous mark:
+// the next one may be in the unreadable block, and a failure marks everything that the read covers as damaged.
 func (c *cursor) planRead(f *segmentFile) int64 {
 	limit := c.diskEnd
 	if limit == 0 {
@@ -83,7 +84,7 @@ func (c *cursor) planRead(f *segmentFile) int64 {
 		g := c.p.segment(f)
 		at, sum := g.NextMark(end - 1)
 		far := at-c.pos > c.reader.cfg.MaxReadBytes || g.Unmarked(end-1, c.reader.cfg.IndexInterval)
-		if low := g.LastMark(end); far && low > c.pos {
+		if low := g.LastMark(end); (far || c.narrow) && low > c.pos {
 			at, sum = low, g.ChecksumAt(low)
 		}
 		if sum != 0 {
