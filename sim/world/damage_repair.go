@@ -140,18 +140,18 @@ func (w *World) isWhole(p *ledger.Partition) bool {
 // mayBeBroken reports whether the segment with the partition and base offset of f could lack or misstate a batch after
 // a power loss. A segment that has left both the log and the disk cannot.
 func (n *node) mayBeBroken(f event.File) bool {
-	d, size := n.ownDisk(), int64(-1)
+	d, size, sum := n.ownDisk(), int64(-1), uint64(0)
 	if held, ok := n.w.Replica(event.NodeID(n.id), f.TP()); ok {
 		for _, s := range held.Log.Segments() {
 			if s.Base == f.Base {
-				size = s.Size
+				size, sum = s.Size, s.Sum
 			}
 		}
 	}
 	found := false
 	for _, info := range d.Files() {
 		if g := info.File; g.Kind == event.FileSegment && g.TP() == f.TP() && g.Base == f.Base {
-			if size < 0 || !d.IsDurable(g, 0, size) || !holdsBatches(d.View(g), size) {
+			if size < 0 || !d.IsDurable(g, 0, size) || !holdsBatches(d.View(g), size, sum) {
 				return true
 			}
 			found = true
@@ -160,19 +160,21 @@ func (n *node) mayBeBroken(f event.File) bool {
 	return size >= 0 && !found
 }
 
-// holdsBatches reports whether the first size bytes of data are whole, valid batches.
-func holdsBatches(data []byte, size int64) bool {
+// holdsBatches reports whether the first size bytes of data are whole, valid batches whose headers have the running
+// checksum want. That is 0 if it is unknown.
+func holdsBatches(data []byte, size int64, want uint64) bool {
 	if int64(len(data)) < size {
 		return false
 	}
+	sum := uint64(record.InitialChecksum)
 	for data = data[:size]; len(data) > 0; {
 		b, rest, err := record.Parse(data)
 		if err != nil || record.Verify(b) != nil {
 			return false
 		}
-		data = rest
+		sum, data = b.RunningChecksum(sum), rest
 	}
-	return true
+	return want == 0 || sum == want
 }
 
 // stillHolds reports whether the node's disk has b as the fault left it. Resharding moves a segment to another store.

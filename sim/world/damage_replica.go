@@ -20,12 +20,17 @@ type corruption struct {
 	at       blockRef
 	digest   uint64 // of the block just after it was corrupted
 	affected offsetRange
-	intact   []byte // the block just before it was corrupted
+	intact   []byte // the block before any corruption
 }
 
-// newCorruption describes the corruption of a block that is still intact. The caller passes it to addCorruption.
+// newCorruption describes the corruption of a block before it happens. The caller passes it to addCorruption.
 func (n *node) newCorruption(tp event.TP, at blockRef, affected offsetRange) corruption {
 	intact := clip(n.disk.View(at.file), at.off, event.BlockSize)
+	for _, earlier := range n.corruptions {
+		if earlier.at == at && n.stillCorrupt(&earlier) {
+			intact = earlier.intact
+		}
+	}
 	return corruption{tp: tp, at: at, affected: affected, intact: slices.Clone(intact)}
 }
 
