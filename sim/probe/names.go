@@ -443,5 +443,6 @@ var Names = []string{
 	"world/two-replicas-corrupted",
 	"world/unclean-election",
 	"world/unproven-direct-spared",
+	"world/volatile-proof-ignored",
 	"world/write-errors-recovered",
 }

@@ -56,7 +56,14 @@ func (n *node) directEntries(m event.Machine) (proven, unproven []journal.Entry)
 	})
 	durable := uint64(0)
 	for i := range frames {
-		durable = max(durable, frames[i].Durable)
+		// A frame that was being written when the process was killed can still vanish in a power loss.
+		f := &frames[i]
+		chunk := event.File{Kind: event.FileChunk, Store: m, Base: f.Chunk}
+		if n.disk.IsDurable(chunk, f.Offset, int64(f.HeaderLen)) {
+			durable = max(durable, f.Durable)
+		} else if f.Durable > durable {
+			n.w.hit("world/volatile-proof-ignored")
+		}
 	}
 	for i := range frames {
 		for _, e := range frames[i].Entries {
