@@ -25,9 +25,15 @@ func (t *storeTrial) checkTruncation() string {
 	}
 	what := fmt.Sprintf("partition %v, truncated from offset %d to %d: ", p.TP(), p.Log().End(), b.BaseOffset())
 	s.Truncate(p, b.BaseOffset(), p.Log().LastEpoch(), &s.out)
-	admitted := func() bool { return s.PrepareAppend(s.now, p, len(b), b.MaxTimestamp(), &s.out) == store.Admitted }
-	if !s.runUntil(admitted) {
+	// The rebuild of the producer state reads older segments, and takes the partition offline if one is corrupt.
+	admittedOrOffline := func() bool {
+		return len(p.Damaged()) > 0 || s.PrepareAppend(s.now, p, len(b), b.MaxTimestamp(), &s.out) == store.Admitted
+	}
+	if !s.runUntil(admittedOrOffline) {
 		return what + "the store accepts no more appends"
+	}
+	if _, reason := p.Offline(); reason != "" {
+		return what + reason
 	}
 	if b.LeaderEpoch() > p.Log().LastEpoch() {
 		s.EpochStart(p, b.LeaderEpoch(), b.BaseOffset(), &s.out)
@@ -58,13 +64,15 @@ func (t *storeTrial) pickBatch(p *store.Partition) record.Batch {
 	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
 	data := world.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
 	var batches []record.Batch
-	for b, rest, err := record.Parse(data[:min(len(data), int(g.Size))]); err ==
-		nil; b, rest, err = record.Parse(rest) {
+	data, sum := data[:min(len(data), int(g.Size))], uint64(record.InitialChecksum)
+	for b, rest, err := record.Parse(data); err == nil && record.Verify(b) == nil; b, rest, err = record.Parse(rest) {
+		sum = b.RunningChecksum(sum)
 		if b.BaseOffset() > max(l.Start(), l.Compaction().Rewritten) {
 			batches = append(batches, b)
 		}
 	}
-	if len(batches) == 0 {
+	corrupt := g.Sum != 0 && sum != g.Sum // A follower would get an intact batch from its leader.
+	if len(batches) == 0 || corrupt {
 		return nil
 	}
 	return slices.Clone(batches[t.Below(len(batches))])
