@@ -877,3 +877,16 @@ func TestDamage_BatchesBeforeUnreadableBlockAreServed(t *testing.T) {
 		}
 	}
 }
+
+// Recovery marks only the last offset of a damaged last block. That can be inside a batch that is readable later.
+func TestDamage_InsideBatchFailsItsRead(t *testing.T) {
+	w := newFilledWorld(t, 10, 200)
+	p, batches := w.store.Get(testTP(0)), w.model()[testTP(0)].batches
+	b := batches[1+slices.IndexFunc(batches[1:], func(b record.Batch) bool { return b.Count() > 1 })]
+	p.markDamaged(Damage{From: b.NextOffset() - 1, To: b.NextOffset(), Kept: true})
+	for from, want := range map[int64]event.Code{0: event.CodeNone, b.BaseOffset(): event.CodeKafkaStorageError} {
+		if got := w.readNow(Read{TP: p.tp, From: from, To: p.Log().End(), Bytes: 1 << 20}); got.Code != want {
+			t.Errorf("read from offset %d: got %s, want %s", from, got.Code, want)
+		}
+	}
+}

@@ -100,6 +100,7 @@ type readOp struct {
 	version  logVersion
 	skipped  int64 // bytes of empty batches
 	allEmpty bool  // the requested range has only empty batches
+	overruns bool  // the first batch ends after the requested range
 	result   ReadDone
 	bytes    int64
 	finished bool
@@ -171,7 +172,10 @@ func (x *readOp) visit(b record.Batch, memory *event.Buffer) (more bool) {
 		x.skipped += int64(len(b))
 		x.allEmpty = x.bytes == 0 && b.NextOffset() >= r.To
 		return b.NextOffset() < r.To
-	case b.NextOffset() > r.To || x.remaining(int64(len(b))) == 0:
+	case b.NextOffset() > r.To:
+		x.overruns = x.bytes == 0
+		return false
+	case x.remaining(int64(len(b))) == 0:
 		return false
 	}
 	x.bytes += int64(len(b))
@@ -228,6 +232,9 @@ func (x *readOp) finish(s *logReader, p *Partition, reason string, out *event.Bu
 	x.result.Read = x.request
 	switch {
 	case x.allEmpty && len(p.damage) > 0: // a consumer cannot cross the gap, so it would never learn of the damage
+		x.result.Code = event.CodeKafkaStorageError
+	case x.overruns && slices.ContainsFunc(p.damage, func(d Damage) bool { return d.From == x.request.To }):
+		// The damage begins inside the batch. After an empty result, the caller would repeat the read forever.
 		x.result.Code = event.CodeKafkaStorageError
 	case x.allEmpty: // the next record is committed, but this replica's high watermark has not reached it
 		x.result.Code = event.CodeOffsetNotAvailable
