@@ -48,6 +48,18 @@ type checkpointCopy struct {
 // isUnmirrored reports whether only one half holds the image.
 func (c *checkpointCopy) isUnmirrored() bool { return c.halfErrs[0] != nil || c.halfErrs[1] != nil }
 
+// supersedes reports whether recovery prefers the image of c to that of other. Two can have the same generation: if
+// the only half of an interrupted checkpoint is unreadable, recovery writes its generation again, to the other file.
+func (c *checkpointCopy) supersedes(other *checkpointCopy) bool {
+	switch {
+	case c.image.generation != other.image.generation:
+		return c.image.generation > other.image.generation
+	case c.isUnmirrored() != other.isUnmirrored():
+		return other.isUnmirrored()
+	}
+	return c.image.seq > other.image.seq
+}
+
 // selectDirectory chooses the half with the given directory ID.
 func (c *checkpointCopy) selectDirectory(directory event.UUID) {
 	if c.other != nil && c.other.directory == directory {

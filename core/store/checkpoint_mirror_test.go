@@ -226,3 +226,21 @@ func (w *world) corruptSlot() {
 	slot := w.rng.Intn(2) * slotSize
 	w.modifyFile(f, corrupt(slot, slot+64))
 }
+
+// Half of an interrupted checkpoint becomes readable after recovery has published another with its generation.
+func TestValidateDir_IgnoresAbandonedImageOfSameGeneration(t *testing.T) {
+	for published := range 2 {
+		for _, secondHalf := range []error{nil, format.ErrEmpty} {
+			e := &dirContents{}
+			for i := range 2 {
+				e.hard[i].value.Generation, e.sidecar[i].value.generation = 7, 7
+				e.images[i] = checkpointCopy{image: &image{generation: 7, seq: 19}}
+				e.images[i].halfErrs[1] = format.ErrEmpty
+			}
+			e.images[published].image.seq, e.images[published].halfErrs[1] = 20, secondHalf
+			if v := validateDir(e); v.refusal != nil || v.copy != published {
+				t.Errorf("second half %v: got file %d, refusal %v, want %d", secondHalf, v.copy, v.refusal, published)
+			}
+		}
+	}
+}

@@ -92,7 +92,7 @@ func validateDir(e *dirContents) validation {
 			continue
 		}
 		published := c.image.generation <= max(hard.value.Generation, side.value.generation)
-		if (published || !c.isUnmirrored()) && (v.image == nil || c.image.generation > v.image.generation) {
+		if (published || !c.isUnmirrored()) && (v.image == nil || c.supersedes(&e.images[v.copy])) {
 			v.image, v.copy = c.image, i
 		}
 	}
