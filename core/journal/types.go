@@ -86,7 +86,8 @@ type Recovery struct {
 	// with the copy of its directory. Any partition in the store may then have lost its tail.
 	Lost string
 	// LossUncertain means that Lost concerns at most one frame, after the last one found, in an unreadable block.
-	// That frame may have been acknowledged, been a seal, or never existed.
+	// That frame may have been acknowledged, been a seal, or never existed. If Torn is set, the torn tail may have been
+	// acknowledged too.
 	LossUncertain bool
 	// Unreadable lists the blocks that could not be read. The caller must overwrite them before the next incarnation
 	// starts, or a later recovery could mistake them for a lost frame.

@@ -154,7 +154,8 @@ func (v *validator) checkTornTail() {
 	v.prev = &v.frames[len(v.frames)-1]
 	if v.mayBeUnreadable() {
 		v.out.LossUncertain = true
-		v.reportLostFrames(v.prev.Seq+1, v.prev.Seq+2)
+		v.reportLoss("frame %d is torn or corrupt, and frame %d, which could show that it was durable, cannot be read",
+			v.seq, v.prev.Seq+1)
 	}
 }
 

@@ -109,7 +109,7 @@ func Inspect(f *Files) *Inspection {
 	written := in.listCheckpointed(s)
 	rec := ring.Validate(v.hard.Super, in.From, f.Chunks)
 	f.validateDirect(s, rec)
-	in.Frames, in.Torn = len(rec.Frames), rec.Torn
+	in.Frames, in.Torn = len(rec.Frames), rec.Torn && rec.Lost == ""
 	if rec.Lost != "" {
 		in.addFinding(s.dir(event.DirJournal), 0, s.describeJournalLoss(rec))
 	}

@@ -62,10 +62,14 @@ func (e *env) describeJournalLoss(rec *journal.Recovery) string {
 	}
 	hole := rec.Unreadable[0]
 	file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: hole.Chunk}.Path()
-	return fmt.Sprintf("%s cannot be read at byte %d, after the last journal frame. It may hold records "+
+	atRisk := "It"
+	if rec.Torn {
+		atRisk = "An earlier frame is torn or corrupt. That frame, all later ones and the block"
+	}
+	return fmt.Sprintf("%s cannot be read at byte %d, after the last journal frame. %s may hold records "+
 		"acknowledged just before the broker stopped. Restore the directory, or discard any such records by running "+
 		"this in the data directory: dd if=/dev/zero of=%s bs=%d seek=%d count=%d conv=notrunc",
-		file, hole.From, file, event.BlockSize, hole.From/event.BlockSize, (hole.To-hole.From)/event.BlockSize)
+		file, hole.From, atRisk, file, event.BlockSize, hole.From/event.BlockSize, (hole.To-hole.From)/event.BlockSize)
 }
 
 // replayJournal validates the direct entries and replays the journal.

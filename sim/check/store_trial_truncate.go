@@ -19,9 +19,9 @@ func (t *storeTrial) checkTruncation() string {
 		return ""
 	}
 	p := s.Partitions()[t.Below(len(s.Partitions()))]
-	b := t.pickBatch(p)
+	b, corruption := t.pickBatch(p)
 	if b == nil {
-		return ""
+		return corruption
 	}
 	what := fmt.Sprintf("partition %v, truncated from offset %d to %d: ", p.TP(), p.Log().End(), b.BaseOffset())
 	s.Truncate(p, b.BaseOffset(), p.Log().LastEpoch(), &s.out)
@@ -58,8 +58,9 @@ func (t *storeTrial) checkTruncation() string {
 	return ""
 }
 
-// pickBatch returns a batch in the last three segments of p to which a follower could truncate, or nil.
-func (t *storeTrial) pickBatch(p *store.Partition) record.Batch {
+// pickBatch returns a batch in the last three segments of p to which a follower could truncate, or nil. If the chosen
+// segment is corrupt, it describes that instead.
+func (t *storeTrial) pickBatch(p *store.Partition) (picked record.Batch, corruption string) {
 	l := p.Log()
 	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
 	data := world.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
@@ -71,9 +72,12 @@ func (t *storeTrial) pickBatch(p *store.Partition) record.Batch {
 			batches = append(batches, b)
 		}
 	}
-	corrupt := g.Sum != 0 && sum != g.Sum // A follower would get an intact batch from its leader.
-	if len(batches) == 0 || corrupt {
-		return nil
+	if len(batches) == 0 || g.Revision > 0 {
+		return nil, ""
 	}
-	return slices.Clone(batches[t.Below(len(batches))])
+	if g.Sum != 0 && sum != g.Sum {
+		return nil, fmt.Sprintf("partition %v: the valid batches of segment %d have running checksum %x, expected %x",
+			p.TP(), g.Base, sum, g.Sum)
+	}
+	return slices.Clone(batches[t.Below(len(batches))]), ""
 }
