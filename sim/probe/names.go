@@ -383,6 +383,7 @@ var Names = []string{
 	"trash/undeleted-as",
 	"world/all-ended-at-once",
 	"world/all-replicas-corrupted",
+	"world/append-awaits-free-space",
 	"world/bad-disk-replaced",
 	"world/bad-disk-replaced-late",
 	"world/batch-awaits-retry",

@@ -11,8 +11,20 @@ import (
 // Broker returns a node's broker, or nil if it is down. The caller must not modify it.
 func (w *World) Broker(node int) *broker.Broker { return w.nodes[node].broker }
 
-// WaitsForDisk reports whether a node has a disk operation in flight.
-func (w *World) WaitsForDisk(node int) bool { return w.nodes[node].disk.Pending() > 0 }
+// WaitsForDisk reports whether a node has a disk operation in flight, or a shard has appends that wait for free space.
+func (w *World) WaitsForDisk(node int) bool {
+	n := w.nodes[node]
+	if n.disk.Pending() > 0 {
+		return true
+	}
+	for i := 0; n.ready && i < len(n.workers); i++ {
+		if s := n.broker.Shard(i).Store(); s.State() == store.Ready && s.Full() && s.StalledSince() != event.Never {
+			w.hit("world/append-awaits-free-space")
+			return true
+		}
+	}
+	return false
+}
 
 // MayEndTurn reports whether ev, which sh has just applied, is a tick or has left no work for one.
 func MayEndTurn(sh *shard.Shard, ev *event.Event) bool {
