@@ -14,15 +14,16 @@ import (
 //	[ 0: frames ][ 1: frames ][ 2: free ][ 3: being prepared, any size ]
 //	 \__________ registered ___________/
 //
-// Bytes missing from any other chunk are treated as unreadable.
+// Bytes missing from any other chunk are treated as unreadable, and are a loss even if the journal appears to end
+// before them: it also appears to end at a corrupt frame header if the later frames are gone.
 
-// padShortChunks extends truncated chunks to full size. reason describes the first such chunk, or is empty if there
+// padShortChunks extends truncated chunks to full size. missing is what the first such chunk lacks, or nil if there
 // is none.
-func padShortChunks(super *Superblock, chunks []ChunkImage) (padded []ChunkImage, reason string) {
+func padShortChunks(super *Superblock, chunks []ChunkImage) (padded []ChunkImage, missing *Hole) {
 	size := min(super.ChunkSize, maxChunkSize)
 	short := func(c ChunkImage) bool { return int64(len(c.Data)) < size }
 	if !slices.ContainsFunc(chunks, short) {
-		return chunks, ""
+		return chunks, nil
 	}
 	padded = slices.Clone(chunks)
 	for i := range padded {
@@ -36,17 +37,28 @@ func padShortChunks(super *Superblock, chunks []ChunkImage) (padded []ChunkImage
 			prepared = max(prepared, f.Chunk+1)
 		}
 	}
-	first := prepared
 	for i, c := range chunks {
 		switch {
 		case !short(c):
 		case c.Number >= prepared:
 			padded[i] = c
-		case c.Number < first:
-			first, reason = c.Number, fmt.Sprintf("journal chunk %d has %d of %d bytes", c.Number, len(c.Data), size)
+		case missing == nil || c.Number < missing.Chunk:
+			missing = &Hole{c.Number, Span{int64(len(c.Data)), size}}
 		}
 	}
-	return padded, reason
+	return padded, missing
+}
+
+// reportTruncation reports a truncated chunk, as the cause of any loss that the validator has already found.
+func (v *validator) reportTruncation(missing *Hole) {
+	text := fmt.Sprintf("journal chunk %d has %d of %d bytes", missing.Chunk, missing.From, missing.To)
+	if v.out.Lost == "" {
+		v.out.Truncated = missing
+	} else {
+		text += ": " + v.out.Lost
+	}
+	v.out.Lost = text
+	v.out.LossUncertain = false
 }
 
 // pad extends c to size bytes, and marks everything after its last whole block as unreadable.

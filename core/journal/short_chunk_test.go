@@ -80,7 +80,7 @@ func TestValidate_TruncatedChunks(t *testing.T) {
 		torn      bool
 	}{
 		{"whole", 8, size, 0, "", false},
-		{"after an unwritten block", 3, size, 0, "", false},
+		{"after an unwritten block", 3, size, 0, "journal chunk 0 has 12288 of 32768 bytes", false},
 		{"right after the frame", 2, size, 0, "journal chunk 0 has 8192 of 32768 bytes: frame 2 is missing", false},
 		{"inside the frame", 1, size, 1, "journal chunk 0 has 4096 of 32768 bytes: frame 2 is missing", false},
 		{"empty file, possibly never prepared", 0, size, 0, "", false},
@@ -119,10 +119,30 @@ func TestValidate_CorruptFrameBeforeLostProofIsNotTorn(t *testing.T) {
 		{"never written", ChunkImage{Data: data}, false},
 		{"truncated", ChunkImage{Data: data[:thirdFrame]}, true},
 		{"unreadable", ChunkImage{Data: data, Unreadable: []Span{{thirdFrame, thirdFrame + event.BlockSize}}}, true},
-		{"truncated after an unwritten block", ChunkImage{Data: data[:thirdFrame+event.BlockSize]}, false},
+		{"truncated after an unwritten block", ChunkImage{Data: data[:thirdFrame+event.BlockSize]}, true},
 	} {
 		if r := Validate(super, 0, []ChunkImage{tt.chunk}); (r.Lost != "") != tt.lost || len(r.Frames) != 1 {
 			t.Errorf("%s: got %d frames and loss %q, want 1 and loss=%t", tt.name, len(r.Frames), r.Lost, tt.lost)
 		}
+	}
+}
+
+// A frame without its header looks like the end of the journal once a truncation has removed the next frame.
+func TestValidate_CorruptHeaderBeforeTruncationIsLost(t *testing.T) {
+	b := newFixture(t, smallConfig())
+	b.finishAll()
+	for range 3 {
+		b.j.Stage(Entry{Kind: EntryAppend}, make([]byte, event.BlockSize))
+		b.endTurn()
+		b.finishAll()
+	}
+	const secondFrame, thirdFrame = 2 * event.BlockSize, 4 * event.BlockSize
+	data, super := b.disk.files[0].data[:thirdFrame], testSuper
+	super.ChunkSize = smallConfig().ChunkSize
+	clear(data[secondFrame:])
+	r := Validate(super, 0, []ChunkImage{{Data: data}})
+	want := Hole{0, Span{thirdFrame, super.ChunkSize}}
+	if r.Lost == "" || r.Truncated == nil || *r.Truncated != want {
+		t.Errorf("got loss %q and truncation %v, want a loss and %v", r.Lost, r.Truncated, want)
 	}
 }

@@ -89,6 +89,9 @@ type Recovery struct {
 	// That frame may have been acknowledged, been a seal, or never existed. If Torn is set, the torn tail may have been
 	// acknowledged too.
 	LossUncertain bool
+	// Truncated, if not nil, is the missing end of a chunk file, and the only reason for Lost. No remaining frame shows
+	// that it held a later one.
+	Truncated *Hole
 	// Unreadable lists the blocks that could not be read. The caller must overwrite them before the next incarnation
 	// starts, or a later recovery could mistake them for a lost frame.
 	Unreadable     []Hole

@@ -53,16 +53,16 @@ func (l Layout) Validate(super Superblock, from uint64, chunks []ChunkImage) *Re
 		}
 	}
 	slices.SortStableFunc(v.out.Unreadable, func(a, b Hole) int { return cmp.Compare(a.Chunk, b.Chunk) })
-	shortReason := ""
-	v.chunks, shortReason = padShortChunks(&super, chunks)
+	var missing *Hole
+	v.chunks, missing = padShortChunks(&super, chunks)
 	v.checkMissingChunks(l, from)
 	v.selectFrames(Scan(super.Secret, v.chunks))
 	v.checkStaleJournal()
 	for v.step() {
 	}
 	v.checkTornTail()
-	if shortReason != "" && v.out.Lost != "" {
-		v.out.Lost, v.out.LossUncertain = shortReason+": "+v.out.Lost, false
+	if missing != nil {
+		v.reportTruncation(missing)
 	}
 	return &v.out
 }

@@ -619,6 +619,30 @@ func TestDamage_RemedyForUnreadableJournalEndWorks(t *testing.T) {
 	}
 }
 
+// The store cannot tell whether a truncation removed frames, because the journal also appears to end at a corrupt
+// frame header. It refuses to open and prints a command, which loses nothing if only unused blocks were removed.
+func TestDamage_RemedyForTruncatedJournalWorks(t *testing.T) {
+	w := newFilledWorld(t, 1, 200)
+	want := w.store.Get(testTP(0)).Log().End()
+	w.crash(false)
+	file := event.File{Kind: event.FileChunk, Store: event.Shard0}
+	w.modifyFile(file, func(p []byte) []byte { return p[:len(p)-event.BlockSize] })
+	if w.reopen() == Ready {
+		t.Fatal("the store opened with a truncated journal chunk")
+	}
+	command := fmt.Sprintf("truncate -s %d %s.", smallConfig().ChunkSize, file.Path())
+	if text := w.store.Refusal().Text; !strings.Contains(text, command) {
+		t.Fatalf("got refusal %q, want the command %q", text, command)
+	}
+	w.modifyFile(file, func(p []byte) []byte { return append(p, make([]byte, event.BlockSize)...) })
+	if state := w.reopen(); state != Ready {
+		t.Fatalf("store is %v after the remedy: %s", state, w.store.Refusal().Text)
+	}
+	if got := w.store.Get(testTP(0)).Log().End(); got != want {
+		t.Errorf("got log end offset %d, want %d", got, want)
+	}
+}
+
 // Appends rewrite the partial last block. If it fails the checkpoint's CRC and the journal has no copy, the partition
 // must not accept appends.
 func TestDamage_CorruptPartialBlockTakesPartitionOffline(t *testing.T) {

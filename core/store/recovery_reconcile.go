@@ -53,9 +53,15 @@ func isOverwritten(rec *journal.Recovery, seq uint64) bool {
 	return len(rec.Damage) > 0 && rec.Damage[0].Seq == seq && rec.Damage[0].Reason == journal.ReasonHeader
 }
 
-// describeJournalLoss describes data lost from the journal, and the remedy. An unreadable block after the last frame
-// may or may not have held an acknowledged frame, for any partition. Only the operator can decide to give it up.
+// describeJournalLoss describes data lost from the journal, and the remedy. An unreadable or missing block after the
+// last frame may or may not have held an acknowledged frame, for any partition. Only the operator can give it up.
 func (e *env) describeJournalLoss(rec *journal.Recovery) string {
+	if missing := rec.Truncated; missing != nil {
+		file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: missing.Chunk}.Path()
+		return fmt.Sprintf("%s has %d of %d bytes, and the rest may have held acknowledged records. Restore the "+
+			"directory, give the broker an empty one, or discard any such records by running this in the data "+
+			"directory: truncate -s %d %s", file, missing.From, missing.To, missing.To, file)
+	}
 	if !rec.LossUncertain || len(rec.Unreadable) != 1 {
 		return "acknowledged data is missing from its journal: " + rec.Lost +
 			". Restore the directory, or give the broker an empty one"

@@ -1,8 +1,6 @@
 package world
 
 import (
-	"slices"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
@@ -24,7 +22,7 @@ func (n *node) truncateFile(f *fault.Fault) (applied bool) {
 		}
 	}
 	file, size, ok := find(f)
-	if !ok || file.Kind == event.FileChunk && n.hidesDamagedHeader(file, size) {
+	if !ok {
 		return false
 	}
 	destroyed := &damage{}
@@ -72,33 +70,6 @@ func (n *node) pickChunkTruncation(f *fault.Fault) (event.File, int64, bool) {
 		return event.File{}, 0, false
 	}
 	return chunks[rand.Mix2(f.Seed, 10)%uint64(len(chunks))], size, true
-}
-
-// hidesDamagedHeader reports whether truncating a chunk would remove all proof that a frame with a damaged header was
-// durable. The journal would then appear to end before that frame, and the truncation to have removed only unused
-// blocks. Like damage to the newest frames (see pickFrameBlock), that is indistinguishable from a torn tail.
-func (n *node) hidesDamagedHeader(chunk event.File, size int64) bool {
-	x := Examine(n.disk, chunk.Store)
-	super := x.Hard.Super
-	proven, stillProven := super.Durable, super.Durable
-	next, keptEnd := max(super.First, x.ReplayFrom), int64(0) // after the last frame that keeps its header
-	var removed []uint64
-	for _, f := range journal.Scan(super.Secret, n.journalChunks(chunk.Store)) {
-		if f.Incarnation != super.Incarnation || f.Seq+1 < x.ReplayFrom {
-			continue
-		}
-		proven = max(proven, f.Durable)
-		if f.Chunk == chunk.Base && f.Offset+int64(f.HeaderLen) > size {
-			removed = append(removed, f.Seq)
-			continue
-		}
-		next, stillProven = max(next, f.Seq+1), max(stillProven, f.Durable)
-		if f.Chunk == chunk.Base {
-			keptEnd = f.Offset + int64(f.Size())
-		}
-	}
-	damaged := next < proven && !slices.Contains(removed, next)
-	return damaged && stillProven <= next && keptEnd+event.BlockSize <= size
 }
 
 // chunkFiles returns the journal files of store m.
