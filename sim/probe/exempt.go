@@ -12,7 +12,7 @@ var Exempt = map[string]string{
 	"check/divergence-awaits-manifest":       "rare; the witness of a plan in sim/regress",
 	"check/fetch-starved":                    "needs clients that hold all response memory of a shard for a second",
 	"check/producer-page-awaited":            "rare; the witness of a plan in sim/regress",
-	"check/leader-lacks-producer-page":       "rare; the witness of a plan in sim/regress",
+	"world/leader-lacks-producer-page":       "rare; the witness of a plan in sim/regress",
 	"world/retained-corruption-awaited":      "rare; the witness of a plan in sim/regress",
 	"world/volatile-proof-ignored":           "rare; the witness of a plan in sim/regress",
 	"world/append-awaits-free-space":         "rare; the witness of a plan in sim/regress",

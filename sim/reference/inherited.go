@@ -7,7 +7,6 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/metalog"
 	"github.com/highwater-log/highwater/core/producer"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
@@ -72,16 +71,13 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		awaited := s.PageCursor > 0 && id >= s.PageCursor-1
 		switch {
 		case v.Kind == producer.Duplicate && v.Base == b.Base:
-		case awaited && s.Role == replica.Leader:
-			// A leader fetches no more pages, so the followers that it resets cannot learn of this batch either.
-			m.w.Hit("check/leader-lacks-producer-page")
-			delete(r.newest, id)
 		case awaited:
 			m.w.Hit("check/producer-page-awaited")
 		default:
 			// A tiered log restarts without producer state if an unclean election has replaced uploaded records.
 			restarted := waiver.Of(waiver.Records).In(r.TP).Offsets(0, min(s.Start, s.Tier.End)+1)
-			m.unless(waiver.Of(waiver.Damage).In(r.TP), restarted).failf(property.InheritedState,
+			lost := waiver.Of(waiver.Producers).In(r.TP).Offsets(b.Base, b.Next)
+			m.unless(waiver.Of(waiver.Damage).In(r.TP), restarted, lost).failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
 				r, v, b.Base, b.Next, s)
 		}

@@ -9,10 +9,11 @@ import (
 // Loss is a set of the things that a fault can take away.
 type Loss uint16
 
-// The losses. The first four concern the whole cluster, and the others one node.
+// The losses. The first five concern the whole cluster, and the others one node.
 const (
 	Election    Loss = 1 << iota // a replica outside the ISR and the ELR may become the leader
 	Records                      // an unclean election has replaced committed records
+	Producers                    // an unclean election has lost the producer state of deleted records
 	Damage                       // a log is damaged beyond repair, and may be unreadable or have no leader
 	Metadata                     // a controller has taken over without some committed metadata
 	Copy                         // a replica lacks records that it had flushed

@@ -96,6 +96,7 @@ func (r *recorder) Expiring(tp event.TP, start int64) {
 func (r *recorder) Changed(c ledger.Change) {
 	if c.View != nil {
 		r.node.waiveOnlyCopy(c.View)
+		r.w.waiveProducers(c.Replica)
 	}
 	if r.w.hooks.OnChange != nil {
 		r.w.hooks.OnChange(r.w, c)

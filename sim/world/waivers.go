@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
@@ -137,6 +138,19 @@ func (w *World) waiveRecords(tp event.TP, offset int64) bool {
 		w.elections[i].waivers = append(w.elections[i].waivers, lost)
 	}
 	return true
+}
+
+// waiveProducers waives the producer state below the log of r, if an unclean election has made r the leader before it
+// inherited all of that state. The loss is permanent, because the followers that r resets inherit only what it has.
+func (w *World) waiveProducers(r *ledger.Replica) {
+	if r.Role != replica.Leader || r.PageCursor == 0 || r.Start == 0 || w.electionOf(r.Partition.TP) < 0 {
+		return
+	}
+	lost := waiver.Of(waiver.Producers).In(r.Partition.TP)
+	if !w.waivers.Covers(lost.Offsets(r.Start-1, r.Start)) {
+		w.hit("world/leader-lacks-producer-page")
+		w.waive(waiver.UncleanElection, lost.Offsets(0, r.Start))
+	}
 }
 
 // settleElections closes the waivers of the partitions whose replicas all follow the new leader.
