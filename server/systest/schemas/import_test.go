@@ -46,7 +46,6 @@ func TestImportedSchemasWorkEverywhere(t *testing.T) {
 	}
 	b.Nodes[0].Kill(t)
 	b.Nodes[0].Start(t)
-	b.awaitHTTP()
 	for i, c := range cases {
 		body := func(text string) string { return fmt.Sprintf(`{"schemaType":%q,"schema":"%s"`, c.kind, text) }
 		b.script(fmt.Sprintf(`
@@ -87,7 +86,6 @@ func TestSettingsAndErrorPaths(t *testing.T) {
 		PUT /config/s {"validateNewSchemas":"no"} => 422 validateNewSchemas`)
 	b.Nodes[0].Kill(t)
 	b.Nodes[0].Start(t)
-	b.awaitHTTP()
 	b.script(`
 		GET /config => 200 "validateNewSchemas":false
 		POST /subjects/s/versions ` + invalid + ` => 422 42201

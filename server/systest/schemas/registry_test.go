@@ -40,19 +40,7 @@ func start(t *testing.T, properties ...string) *broker {
 	t.Parallel()
 	address := process.FreeAddress(t)
 	c := target.Highwater(t, highwater, 1, append(properties, "http.listener="+address, "num.shards=1")...)
-	b := &broker{t, c, "http://" + address, c.Client(t), registryClient(address)}
-	b.awaitHTTP()
-	return b
-}
-
-// awaitHTTP waits for the banner. A broker can answer a Kafka request just before its HTTP API stops returning 503.
-func (b *broker) awaitHTTP() {
-	b.Helper()
-	for _, p := range b.Brokers {
-		if p.AwaitOutput(time.Minute, ": listening on ") == "" {
-			b.Fatalf("the broker at %s has not become ready", p.Address)
-		}
-	}
+	return &broker{t, c, "http://" + address, c.Client(t), registryClient(address)}
 }
 
 func registryClient(address string) *sr.Client {
@@ -129,7 +117,6 @@ func TestREST(t *testing.T) {
 		DELETE /subjects/b%2Fc?permanent=true => 200`)
 	b.Nodes[0].Kill(t)
 	b.Nodes[0].Start(t)
-	b.awaitHTTP()
 	b.script(`
 		GET /schemas/ids/1 => 200 int
 		GET /schemas/ids/4 => 404 40403

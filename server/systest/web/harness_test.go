@@ -35,7 +35,6 @@ func start(t *testing.T, n int, properties string, args ...string) (c *target.Cl
 		Args:       append([]string{"--http", "127.0.0.1:0", "--shards", "1"}, args...),
 	})
 	for _, b := range c.Brokers {
-		b.AwaitOutput(time.Minute, ": listening on ")
 		port := regexp.MustCompile(` http=\S*(:\d+)`).FindStringSubmatch(b.Output())[1]
 		callers = append(callers, caller{t, "http://127.0.0.1" + port, http.Header{}, &http.Client{}})
 	}

@@ -176,13 +176,12 @@ func (b *Broker) AwaitReadyOrExit(timeout time.Duration) (up bool, err error) {
 	return false, fmt.Errorf("broker neither responded nor exited within %s", timeout)
 }
 
-// ready waits for a response. If the arguments place {address} in a listener of their own, which may need credentials,
-// it looks for the banner instead.
+// ready reports whether the broker has printed its banner and responds. A response alone can come just before the HTTP
+// API stops returning 503. If the arguments place {address} in a listener of their own, which may need credentials, the
+// banner is enough.
 func (b *Broker) ready() bool {
-	if strings.Contains(strings.Join(b.args, " "), "{address}") {
-		return strings.Contains(b.Output(), ": listening on ")
-	}
-	return ping(b.Address) == nil
+	responds := strings.Contains(strings.Join(b.args, " "), "{address}") || ping(b.Address) == nil
+	return responds && strings.Contains(b.Output(), ": listening on ")
 }
 
 // Exited reports whether the process has exited, without reaping it.
