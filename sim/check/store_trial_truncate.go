@@ -64,14 +64,10 @@ func (t *storeTrial) pickBatch(p *store.Partition) (picked record.Batch, corrupt
 	l := p.Log()
 	g := &l.Segments()[max(0, len(l.Segments())-t.Between(1, 3))]
 	data := world.SegmentImage(t.intact.disk, t.segmentFile(p.TP(), g.Base))
-	var batches []record.Batch
-	data, sum := data[:min(len(data), int(g.Size))], uint64(record.InitialChecksum)
-	for b, rest, err := record.Parse(data); err == nil && record.Verify(b) == nil; b, rest, err = record.Parse(rest) {
-		sum = b.RunningChecksum(sum)
-		if b.BaseOffset() > max(l.Start(), l.Compaction().Rewritten) {
-			batches = append(batches, b)
-		}
-	}
+	batches, sum, _ := world.ValidBatches(data[:min(len(data), int(g.Size))])
+	batches = slices.DeleteFunc(batches, func(b record.Batch) bool {
+		return b.BaseOffset() <= max(l.Start(), l.Compaction().Rewritten)
+	})
 	if len(batches) == 0 || g.Revision > 0 {
 		return nil, ""
 	}

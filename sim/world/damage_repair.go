@@ -166,15 +166,23 @@ func holdsBatches(data []byte, size int64, want uint64) bool {
 	if int64(len(data)) < size {
 		return false
 	}
-	sum := uint64(record.InitialChecksum)
-	for data = data[:size]; len(data) > 0; {
-		b, rest, err := record.Parse(data)
+	_, sum, rest := ValidBatches(data[:size])
+	return len(rest) == 0 && (want == 0 || sum == want)
+}
+
+// ValidBatches returns the whole, valid batches at the start of a segment's data, the running checksum of their
+// headers, and the bytes that follow them. The results alias data.
+func ValidBatches(data []byte) (batches []record.Batch, sum uint64, rest []byte) {
+	sum = record.InitialChecksum
+	for {
+		b, next, err := record.Parse(data)
 		if err != nil || record.Verify(b) != nil {
-			return false
+			return batches, sum, data
 		}
-		sum, data = b.RunningChecksum(sum), rest
+		batches = append(batches, b)
+		sum = b.RunningChecksum(sum)
+		data = next
 	}
-	return want == 0 || sum == want
 }
 
 // stillHolds reports whether the node's disk has b as the fault left it. Resharding moves a segment to another store.
