@@ -96,7 +96,7 @@ func (r *recorder) Expiring(tp event.TP, start int64) {
 func (r *recorder) Changed(c ledger.Change) {
 	if c.View != nil {
 		r.node.waiveOnlyCopy(c.View)
-		r.w.waiveProducers(c.Replica)
+		r.w.waiveProducers(c.Replica, c.View.Producers())
 	}
 	if r.w.hooks.OnChange != nil {
 		r.w.hooks.OnChange(r.w, c)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
@@ -140,16 +141,21 @@ func (w *World) waiveRecords(tp event.TP, offset int64) bool {
 	return true
 }
 
-// waiveProducers waives the producer state below the log of r, if an unclean election has made r the leader before it
-// inherited all of that state. The loss is permanent, because the followers that r resets inherit only what it has.
-func (w *World) waiveProducers(r *ledger.Replica) {
-	if r.Role != replica.Leader || r.PageCursor == 0 || r.Start == 0 || w.electionOf(r.Partition.TP) < 0 {
+// waiveProducers waives the deleted batches whose producers r has yet to inherit, if it leads during an unclean
+// election. The loss is permanent, because the followers that r resets inherit only what it has.
+func (w *World) waiveProducers(r *ledger.Replica, producers *producer.Table) {
+	if r.Role != replica.Leader || r.PageCursor == 0 || w.electionOf(r.Partition.TP) < 0 {
 		return
 	}
-	lost := waiver.Of(waiver.Producers).In(r.Partition.TP)
-	if !w.waivers.Covers(lost.Offsets(r.Start-1, r.Start)) {
-		w.hit("world/leader-lacks-producer-page")
-		w.waive(waiver.UncleanElection, lost.Offsets(0, r.Start))
+	for _, b := range r.Path.Below(r.Start) {
+		if b.Header.ProducerID() < r.PageCursor-1 || b.Header.Control() {
+			continue
+		}
+		lost := waiver.Of(waiver.Producers).In(r.Partition.TP).Offsets(b.Base, b.Next)
+		if producers.Check(b.Header).Kind != producer.Duplicate && !w.waivers.Covers(lost) {
+			w.hit("world/leader-lacks-producer-page")
+			w.waive(waiver.UncleanElection, lost)
+		}
 	}
 }
 
