@@ -630,7 +630,7 @@ func TestDamage_RemedyForTruncatedJournalWorks(t *testing.T) {
 	if w.reopen() == Ready {
 		t.Fatal("the store opened with a truncated journal chunk")
 	}
-	command := fmt.Sprintf("truncate -s %d %s.", smallConfig().ChunkSize, file.Path())
+	command := fmt.Sprintf("'truncate -c -s %d %s'", smallConfig().ChunkSize, file.Path())
 	if text := w.store.Refusal().Text; !strings.Contains(text, command) {
 		t.Fatalf("got refusal %q, want the command %q", text, command)
 	}

@@ -59,8 +59,8 @@ func (e *env) describeJournalLoss(rec *journal.Recovery) string {
 	if missing := rec.Truncated; missing != nil {
 		file := event.File{Kind: event.FileChunk, Store: e.cfg.Machine, Base: missing.Chunk}.Path()
 		return fmt.Sprintf("%s has %d of %d bytes, and the rest may have held acknowledged records. Restore the "+
-			"directory, give the broker an empty one, or discard any such records by running this in the data "+
-			"directory: truncate -s %d %s", file, missing.From, missing.To, missing.To, file)
+			"directory, give the broker an empty one, or discard any such records by running 'truncate -c -s %d %s' "+
+			"in the data directory that has the file", file, missing.From, missing.To, missing.To, file)
 	}
 	if !rec.LossUncertain || len(rec.Unreadable) != 1 {
 		return "acknowledged data is missing from its journal: " + rec.Lost +

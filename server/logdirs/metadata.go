@@ -100,7 +100,9 @@ func (s *Set) discardMetadata(d *dir, reason string) error {
 	if err := errors.Join(os.RemoveAll(to), os.Rename(from, to), files.SyncPath(d.Path)); err != nil {
 		return fmt.Errorf("set the metadata store aside: %w. Empty %s, then start the broker", err, from)
 	}
-	reason = strings.TrimSuffix(reason, ". The directory was not modified") // true only until the rename
+	// The remedy of a refusal and its last sentence apply only until the rename.
+	reason, _, _ = strings.Cut(reason, ". Restore ")
+	reason = strings.TrimSuffix(reason, ". The directory was not modified")
 	s.cfg.Log.Warn("set a copy of the metadata log aside. No action is needed while the quorum has a majority",
 		"path", to, "reason", reason)
 	return nil

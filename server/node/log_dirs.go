@@ -92,6 +92,9 @@ func (s *Server) prepareRestart(h *Halted) (restart bool, err error) {
 	case fault == broker.MetadataDamaged:
 		err = s.dirs.DiscardMetadata(h.Text)
 		restart = err == nil
+		if restart {
+			h.Text = "the damaged metadata store was set aside"
+		}
 	case fault == broker.MetadataUnwritable:
 		restart = s.dirs.Several()
 	}
