@@ -60,7 +60,7 @@ func (p *partition) rangeChecksum(from, to int64) uint64 {
 	if damagedAt(p, to-1) || from < p.log.Log().Compaction().Rewritten {
 		return 0
 	}
-	return p.log.Log().RangeChecksum(from, to)
+	return p.log.RangeChecksum(from, to)
 }
 
 // compareRanges checks a follower's checksums against this leader's and records any mismatch.

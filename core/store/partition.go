@@ -116,6 +116,15 @@ func (p *Partition) Offline() (event.Code, string) {
 // Derived lacks batches which were already deleted. See Store.ForgetDeletedDamage.
 func (p *Partition) Damaged() []Damage { return p.damage }
 
+// RangeChecksum is log.Log.RangeChecksum, but returns 0 until the byte position of a truncation is known. Until then
+// the segment's checksum ends at an earlier index entry.
+func (p *Partition) RangeChecksum(from, to int64) uint64 {
+	if p.hasUnresolvedTruncation() {
+		return 0
+	}
+	return p.log.RangeChecksum(from, to)
+}
+
 // intactEnd returns the first damaged offset, or the log end offset.
 func (p *Partition) intactEnd() int64 {
 	if len(p.damage) == 0 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/record"
 )
 
 // A scan for the truncation point that meets corruption must report it, and leave a state that can be recovered.
@@ -142,5 +143,31 @@ func TestTruncate_ReplayedInsideLostRangeKeepsUnresolvedSegment(t *testing.T) {
 		}
 		w.checkpoint()
 		w.crash(false)
+	}
+}
+
+// Replicas compare range checksums, so one that covers too few batches would be reported as different records.
+func TestTruncate_RangeChecksumIsUnknownUntilResolved(t *testing.T) {
+	w := newFilledWorld(t, 40, 200)
+	w.stop()
+	w.reopen()
+	tp := testTP(0)
+	batches := w.model()[tp].batches
+	to, want := batches[3].BaseOffset(), uint64(record.InitialChecksum)
+	for _, b := range batches[:3] {
+		want = b.RunningChecksum(want)
+	}
+	w.do(op{kind: "truncate", tp: tp, to: to})
+	p := w.store.Get(tp)
+	if p.Log().RangeChecksum(0, to) == 0 {
+		t.Fatal("the log has no checksum that could be mistaken for that of the range")
+	}
+	if got := p.RangeChecksum(0, to); got != 0 {
+		t.Errorf("got checksum %x before the scan, want 0", got)
+	}
+	w.turn()
+	w.runFor(event.Second)
+	if got := p.RangeChecksum(0, to); got != want {
+		t.Errorf("got checksum %x after the scan, want %x", got, want)
 	}
 }
