@@ -226,8 +226,11 @@ func (s *configChecker) onRemoteReply(by request, r *event.AlterConfigsReply) {
 	}
 }
 
-// undecided reports whether a change may still take effect.
-func undecided(r event.ConfigAlterationReply) bool { return r.Code == event.CodeRequestTimedOut }
+// undecided reports whether a change may still take effect. After a disk error, its record may be on the disk or on
+// other voters, and the next controller then commits it.
+func undecided(r event.ConfigAlterationReply) bool {
+	return r.Code == event.CodeRequestTimedOut || r.Code == event.CodeKafkaStorageError
+}
 
 func valueOf(op event.ConfigOp) event.ConfigEntry {
 	if op.Op == event.ConfigDelete {
@@ -285,8 +288,8 @@ func (s *configChecker) onPartitionsCreated(req *event.CreatePartitions, r *even
 func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterConfigs, r *event.AlterConfigsReply) {
 	s.endChanges(func(c *change) bool { return c.requestedAt == requestedAt })
 	for i := range r.Resources {
-		if r.Resources[i].Code == event.CodeRequestTimedOut {
-			continue // it may still take effect
+		if undecided(r.Resources[i]) {
+			continue
 		}
 		if req.Resources[i].Name == workload.ScratchTopic {
 			continue // only package reference models replacements, lists and validation

@@ -86,9 +86,12 @@ func TestConfigChecker_Configs(t *testing.T) {
 	late := s.alter("5")
 	s.respond(late, "5", event.CodeRequestTimedOut)
 	s.expect(t, "change timed out", map[string]property.Name{"3": "", "5": "", "4": property.ConfigValue})
+	s.respond(s.alter("7"), "7", event.CodeKafkaStorageError)
+	s.expect(t, "disk failed", map[string]property.Name{"3": "", "7": "", "4": property.ConfigValue})
 	s.respond(s.alter(""), "", event.CodeNone)
-	s.expect(t, "config deleted",
-		map[string]property.Name{"": "", "3": property.ConfigValue, "5": property.ConfigValue})
+	s.expect(t, "config deleted", map[string]property.Name{
+		"": "", "3": property.ConfigValue, "5": property.ConfigValue, "7": property.ConfigValue,
+	})
 }
 
 func TestConfigChecker_ForwardedChange(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -62,10 +63,15 @@ func (m *Model) checkControllerMoves(
 			want, final := moveResult(im, m.node.id, r)
 			return final && got == want
 		}
-		if !slices.ContainsFunc(m.images[q.latest:], holds) {
-			m.failf(property.ShardPlacement, "moving %+v got %s, which matches no metadata from offset %d on",
-				r, got, m.images[q.latest].Offset())
+		if slices.ContainsFunc(m.images[q.latest:], holds) {
+			continue
 		}
+		var readOnly []waiver.Scope
+		if got == event.CodeKafkaStorageError { // This broker or the controller may be unable to write metadata.
+			readOnly = append(readOnly, waiver.Of(waiver.Writes|waiver.MetadataLog))
+		}
+		m.unless(readOnly...).failf(property.ShardPlacement,
+			"moving %+v got %s, which matches no metadata from offset %d on", r, got, m.images[q.latest].Offset())
 	}
 }
 
