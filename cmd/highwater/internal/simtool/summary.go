@@ -26,7 +26,11 @@ func writeMarkdown(w io.Writer, total *sweepReport, shards []*sweepReport) {
 	cli.Linef(w, "- Seeds: %d run and %d failed, of `%s`", total.Seeds, total.Failed, total.SeedList)
 	cli.Linef(w, "- Work: %.0f simulated seconds, %d events and %d faults, in %.0f CPU seconds",
 		total.Simulated, total.Events, total.Faults, total.CPU)
-	cli.Linef(w, "\nTo repeat it, build that commit and run:\n\n```sh\n%s\n```", total.Command)
+	command := total.Command
+	if total.noCold {
+		command += " --no-cold"
+	}
+	cli.Linef(w, "\nTo repeat it, build that commit and run:\n\n```sh\n%s\n```", command)
 	for _, s := range shards {
 		if s.Stopped == stoppedMissing {
 			cli.Linef(w, "\nThe results of shard %s are missing, so this report is incomplete.", s.Shard)

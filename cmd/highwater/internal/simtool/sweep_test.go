@@ -196,6 +196,7 @@ func TestSweep_ColdProbesFailEveryOutput(t *testing.T) {
 	t.Chdir(t.TempDir())
 	runSim(t, "sweep --profile calm --seeds 1 --no-cold --junit j --report m", cli.ExitFinding, "were not reached")
 	checkFiles(t, map[string]string{"j": `type="cold-probes"`, "m": "sweep failed"})
+	checkFiles(t, map[string]string{"m": " --no-cold\n"})
 }
 
 func TestSweep_BadFlagLeavesTheOutputsAlone(t *testing.T) {
