@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/sim/ledger"
 )
 
 func TestOpenDeletions_StandForTheHighWatermarksDuringTheRequest(t *testing.T) {
@@ -31,5 +33,36 @@ func TestOpenDeletions_StandForTheHighWatermarksDuringTheRequest(t *testing.T) {
 	step(48, nil)
 	if want := []int64{16, 20, 40}; !slices.Equal(r.deletions, want) {
 		t.Errorf("the leader may delete up to %v, want %v", r.deletions, want)
+	}
+}
+
+// Broker 1 has replaced broker 0 as the leader, with a log that starts at offset 0.
+func TestKeeping_JudgesTheEarlierLogAfterAnUncleanElection(t *testing.T) {
+	topic, replicas := event.UUID{2}, []event.NodeID{0, 1}
+	for _, tt := range []struct {
+		name       string
+		recovering int8
+		epoch      int32 // of the leader that responds
+		trimmed    int64
+		behind     int
+	}{
+		{"unclean election", 1, 0, 5, 0},
+		{"never deleted", 1, 0, 4, 1},
+		{"clean election", 0, 0, 5, 1},
+		{"response after the election", 1, 1, 5, 1},
+	} {
+		m := &Model{images: appendImage(t, []*metadata.Image{metadata.New(event.UUID{1})},
+			&metadata.TopicRecord{Name: "a", ID: topic},
+			&metadata.PartitionRecord{Topic: topic, Replicas: replicas, ISR: replicas},
+			&metadata.PartitionChangeRecord{Topic: topic, Leader: 1, ISR: replicas[1:], Recovering: tt.recovering})}
+		p := &partition{
+			Partition: &ledger.Partition{TP: event.TP{Topic: topic}},
+			replicas:  []replicaModel{{}, {last: &state{}, removed: true, trimmed: tt.trimmed}},
+		}
+		leader := &state{isr: replicas}
+		leader.Epoch = tt.epoch
+		if got := m.keeping(p, leader, 5); len(got) != tt.behind {
+			t.Errorf("%s: replicas %v keep the records, want %d of them", tt.name, got, tt.behind)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -205,9 +206,10 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 					if o.Visible < got.LowWatermark {
 						return false
 					}
-					isr := m.withoutMoved(r.partition, o.isr)
-					behind := r.keeping(isr, got.LowWatermark, waiver.Of(waiver.Copy).During(q.event, m.w.Event()))
-					lost = append(lost, behind...)
+					behind := m.keeping(r.partition, o, got.LowWatermark)
+					for _, id := range behind {
+						lost = append(lost, waiver.Of(waiver.Copy).On(id).In(r.TP).During(q.event, m.w.Event()))
+					}
 					return len(behind) == 0
 				})
 			})
@@ -217,20 +219,27 @@ func (m *Model) checkDeleteRecords(q *request, req *event.DeleteRecords, reply *
 	}
 }
 
-// withoutMoved returns isr without the replicas that have since started empty in another shard, and cannot lead.
-func (m *Model) withoutMoved(p *partition, isr []event.NodeID) []event.NodeID {
+// keeping returns the replicas in the ISR of leader that have not deleted the records below offset. A deposed leader
+// cannot know that a replica has begun another log, after a move to another shard or an unclean election. Such a
+// replica must have deleted the records from its earlier log.
+func (m *Model) keeping(p *partition, leader *state, offset int64) (behind []event.NodeID) {
 	_, latest := m.latestImage().StoredPartition(p.TP)
-	return slices.DeleteFunc(slices.Clone(isr), func(id event.NodeID) bool {
-		return p.replicas[id].removed && latest != nil && !isElectable(latest, id)
+	forked := slices.ContainsFunc(m.images, func(im *metadata.Image) bool {
+		_, then := im.StoredPartition(p.TP)
+		return then != nil && then.Recovering && then.LeaderEpoch > leader.Epoch
 	})
-}
-
-// keeping returns lost for each of the given replicas that has not deleted the records below offset.
-func (p *partition) keeping(replicas []event.NodeID, offset int64, lost waiver.Scope) (scopes []waiver.Scope) {
-	for _, id := range replicas {
-		if s := p.replicas[id].last; s != nil && s.Start < offset {
-			scopes = append(scopes, lost.On(id).In(p.TP))
+	for _, id := range leader.isr {
+		r := &p.replicas[id]
+		if r.last == nil {
+			continue
+		}
+		start := r.last.Start
+		if forked || r.removed && latest != nil && !isElectable(latest, id) {
+			start = r.trimmed
+		}
+		if start < offset {
+			behind = append(behind, id)
 		}
 	}
-	return scopes
+	return behind
 }

@@ -46,6 +46,7 @@ type replicaModel struct {
 	removed  bool            // a reassignment has removed this replica at some point
 	savedHW  int64           // high watermark when the last shutdown began
 	trimming int64           // highest log start offset requested in this incarnation
+	trimmed  int64           // highest log start offset of any copy on this node
 	expired  expiry
 	received map[int32]int64 // the part of reported that reached the leader
 
@@ -144,6 +145,7 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 		m.checkState(r, prev, s, c.Commits)
 	}
 	r.last, r.lastBoot = s, m.node.boots
+	r.trimmed = max(r.trimmed, s.Start)
 	if !s.Stopping {
 		r.savedHW = min(s.HW, s.Flushed)
 	}

@@ -7,18 +7,22 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
+// appendImage appends the image that results from applying records to the last one.
+func appendImage(t *testing.T, images []*metadata.Image, records ...metadata.Record) []*metadata.Image {
+	t.Helper()
+	last := images[len(images)-1]
+	e := last.Edit()
+	for i, r := range records {
+		if err := e.Apply(last.Offset()+1+int64(i), 1, r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return append(images, e.Image())
+}
+
 func TestLeaderHint_FollowsTheRoutedTopic(t *testing.T) {
 	images := []*metadata.Image{metadata.New(event.UUID{1})}
-	commit := func(records ...metadata.Record) {
-		last := images[len(images)-1]
-		e := last.Edit()
-		for i, r := range records {
-			if err := e.Apply(last.Offset()+1+int64(i), 1, r); err != nil {
-				t.Fatal(err)
-			}
-		}
-		images = append(images, e.Image())
-	}
+	commit := func(records ...metadata.Record) { images = appendImage(t, images, records...) }
 	create := func(id event.UUID) {
 		replicas := []event.NodeID{0, 1}
 		commit(&metadata.TopicRecord{Name: "a", ID: id},
