@@ -13,12 +13,15 @@ import (
 // A checker may read the configuration in a plan's header, but nothing that says which faults a run has. It reports a
 // violation with its scope, and only the world issues and matches waivers.
 func TestCheckers_DoNotKnowTheFaults(t *testing.T) {
-	files, _ := filepath.Glob("*.go")
-	model, _ := filepath.Glob("../reference/*.go")
-	if len(files) == 0 || len(model) == 0 {
-		t.Fatal("found no source files")
+	var files []string
+	for _, dir := range []string{".", "../reference", "../coordinators", "../mirroring/model"} {
+		found, _ := filepath.Glob(filepath.Join(dir, "*.go"))
+		if len(found) == 0 {
+			t.Fatalf("found no source files in %s", dir)
+		}
+		files = append(files, found...)
 	}
-	for _, name := range slices.Concat(files, model) {
+	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
@@ -89,7 +88,10 @@ func (at shareOffset) violated(name property.Name, text string) violation {
 
 func (c *shareChecker) losses(at shareOffset, since uint64) []waiver.Scope {
 	const loss = waiver.Records | waiver.Damage
-	scopes := lossIn(c.w, loss, since, metadata.OffsetsTopic, workload.DeadLetterTopic)
+	scopes := lossIn(c.w, loss, since, workload.DeadLetterTopic)
+	if tp, p := world.GroupPartition(c.w.Ledger().Image(), workload.ShareGroup); p != nil {
+		scopes = append(scopes, waiver.Of(loss).In(tp).During(since, c.w.Event()))
+	}
 	if t := c.w.Ledger().Image().TopicNamed(c.w.Plan().Header.Topics[0].Name); t != nil {
 		scopes = append(scopes, waiver.Of(loss).In(t.TP(at.partition)).Offsets(at.offset, at.offset+1))
 	}

@@ -3,10 +3,12 @@ package check
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -52,6 +54,37 @@ func txnLoss(partitions []*ledger.Partition, ops []*history.Op, v *direct.Violat
 			// A transaction that has lost its abort marker in one partition looks committed there, and so incomplete
 			// in its others.
 			scopes = append(scopes, replaced.In(p.TP).During(since, waiver.Unbounded))
+		}
+	}
+	return scopes
+}
+
+// progressLoss returns the scopes of the records whose loss would explain the error of op that checkProgress reports.
+func progressLoss(partitions []*ledger.Partition, h *fault.Header, op *history.Op) (scopes []waiver.Scope) {
+	lost, code := waiver.Of(waiver.Records|waiver.Damage), event.Code(op.Code)
+	if op.Kind == history.ReadCommitted {
+		scopes = append(scopes, lost.In(tpOf(op)))
+		if code != event.CodeUnstableOffsetCommit {
+			return scopes
+		}
+	}
+	for _, p := range partitions {
+		holdsPartition := func(t fault.Topic) bool { return t.Name == p.Name }
+		switch {
+		case p.Name == metadata.TransactionsTopic:
+			// The coordinator may have forgotten a transaction, or granted an epoch twice.
+			scopes = append(scopes, lost.In(p.TP))
+		case op.Kind == history.ReadCommitted:
+		case code == event.CodeOutOfOrderSequence:
+			if writesTo(op, p) {
+				scopes = append(scopes, lost.In(p.TP))
+			}
+		case p.Name == metadata.OffsetsTopic:
+			// Offsets that have lost their marker stay pending.
+			scopes = append(scopes, lost.In(p.TP))
+		case slices.ContainsFunc(h.Topics[:h.TxnTopics()], holdsPartition):
+			// A coordinator ends a transaction only once all of its partitions have taken the marker.
+			scopes = append(scopes, waiver.Of(waiver.Damage).In(p.TP).During(op.Invoke, waiver.Unbounded))
 		}
 	}
 	return scopes

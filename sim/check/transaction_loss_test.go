@@ -8,6 +8,7 @@ import (
 	direct "github.com/highwater-log/highwater/linearizability/check"
 	"github.com/highwater-log/highwater/linearizability/history"
 	"github.com/highwater-log/highwater/linearizability/property"
+	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -59,6 +60,51 @@ func TestTxnLoss_CoversOnlyRelatedRecords(t *testing.T) {
 		scopes := txnLoss(partitions, []*history.Op{read, first, second}, &tt.v)
 		if got := waivers.Match(scopes...); got != tt.waived {
 			t.Errorf("%s: got waived %t, want %t", tt.name, got, tt.waived)
+		}
+	}
+}
+
+func TestProgressLoss_CoversOnlyWhatCanCauseTheError(t *testing.T) {
+	var partitions []*ledger.Partition
+	tps := map[string]event.TP{}
+	for i, name := range []string{"output", "other", "plain", metadata.TransactionsTopic, metadata.OffsetsTopic} {
+		tps[name] = event.TP{Topic: event.UUID{byte(i + 1)}}
+		partitions = append(partitions, &ledger.Partition{TP: tps[name], Name: name})
+	}
+	h := &fault.Header{
+		Topics:       []fault.Topic{{Name: "output"}, {Name: "other"}, {Name: "plain"}},
+		Transactions: &fault.TxnLimits{PlainTopics: 1},
+	}
+	failed := func(kind history.Kind, code event.Code) *history.Op {
+		return &history.Op{Kind: kind, Code: int16(code), TopicID: "01", Writes: []history.TxnWrite{{Topic: "output"}}}
+	}
+	stuck := failed(history.Transaction, event.CodeConcurrentTransactions)
+	rejected := failed(history.Transaction, event.CodeOutOfOrderSequence)
+	hanging := failed(history.ReadCommitted, event.CodeUnstableOffsetCommit)
+	unreadable := failed(history.ReadCommitted, event.CodeKafkaStorageError)
+
+	for _, tt := range []struct {
+		op     *history.Op
+		loss   waiver.Loss
+		topic  string
+		waived bool
+	}{
+		{stuck, waiver.Damage, "output", true},
+		{stuck, waiver.Records, "output", false},
+		{stuck, waiver.Damage, "plain", false},
+		{stuck, waiver.Records, metadata.OffsetsTopic, true},
+		{rejected, waiver.Records, "output", true},
+		{rejected, waiver.Damage, "other", false},
+		{hanging, waiver.Records, metadata.TransactionsTopic, true},
+		{hanging, waiver.Records, metadata.OffsetsTopic, false},
+		{unreadable, waiver.Damage, "output", true},
+		{unreadable, waiver.Damage, metadata.TransactionsTopic, false},
+	} {
+		var waivers waiver.Set
+		waivers.Issue(waiver.Damaged, waiver.Of(tt.loss).In(tps[tt.topic]), 1)
+		if got := waivers.Match(progressLoss(partitions, h, tt.op)...); got != tt.waived {
+			t.Errorf("%s after loss %d in %s: got waived %t, want %t", event.Code(tt.op.Code), tt.loss, tt.topic, got,
+				tt.waived)
 		}
 	}
 }

@@ -175,13 +175,10 @@ func checkTxnHistory(w *world.World, r *world.Result, stale staleRejections) {
 			continue
 		}
 		if f := checkProgress(op, stale); f != (violation{}) {
-			// A coordinator ends a transaction only once all of its partitions have taken the marker.
-			lost := waiver.Of(waiver.Records | waiver.Damage)
 			if op.Kind != history.Transaction {
-				lost = lost.In(tpOf(op))
 				stopped[partitionKey{op.Topic, op.Partition}] = true
 			}
-			if !report(w, f, append(coordinatorLoss(w), lost)...) {
+			if !report(w, f, progressLoss(w.Ledger().Partitions(), &w.Plan().Header, op)...) {
 				return
 			}
 		}

@@ -98,7 +98,7 @@ func (m *Model) checkFetch(q *request, req *event.Fetch, reply *event.FetchReply
 	case f.empty && q.starved:
 		m.w.Hit("check/fetch-starved")
 	case f.empty && f.hadData:
-		m.unless(waiver.Of(waiver.Damage)).failf(property.FetchResponse,
+		m.unless(f.causes...).failf(property.FetchResponse,
 			"Fetch of %+v returned nothing, although committed records were available throughout", q.parts)
 	case !m.timedOut(q, req.MaxWaitMs) && f.available < int64(min(req.MinBytes, req.MaxBytes)):
 		m.failf(property.FetchResponse,
@@ -115,6 +115,8 @@ type fetchCheck struct {
 	hadData     bool  // some partition had records to return all the time
 	exceptional bool  // an error, redirect or divergence ended the wait, or a partition is not modelled
 	available   int64 // upper bound on the bytes that count toward min_bytes
+
+	causes []waiver.Scope // the losses that would explain an empty response
 }
 
 func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.FetchPartitionReply) {
@@ -148,6 +150,7 @@ func (m *Model) checkFetched(f *fetchCheck, p *event.FetchPartition, got *event.
 		remote := w.any(func(s *state) bool { return s.Tier.Active && p.Offset < s.Start })
 		ordinary = ordinary && !remote
 		f.hadData = f.hadData || p.Offset < visibleEnd(w.first()) && !awaitsLeader
+		f.causes = append(f.causes, r.scopes()...)
 		f.available += w.last().readable(p)
 		compacted := w.any(func(s *state) bool { return p.Offset < s.Rewritten })
 		return got.LastStable == got.HighWatermark && w.spans(got.HighWatermark, visibleEnd) &&

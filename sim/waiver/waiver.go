@@ -120,24 +120,38 @@ func (s *Set) Issue(kind Kind, scope Scope, now uint64) *Waiver {
 }
 
 // Covers reports whether a waiver overlaps scope, and counts nothing. It is for the injector and the simulated
-// operator, which must not wait for what a fault has made impossible.
+// operator, whose next action depends on what has been lost.
 func (s *Set) Covers(scope Scope) bool { return s.find(scope) != nil }
 
 // Match reports whether a violation with the given scopes is waived, and counts it if so.
 func (s *Set) Match(scopes ...Scope) bool {
 	for _, scope := range scopes {
 		if w := s.find(scope); w != nil {
-			if s.counts == nil {
-				s.counts = map[string]int{}
-			}
-			s.counts[string(w.kind)]++
+			s.setCount(string(w.kind), s.counts[string(w.kind)]+1)
 			return true
 		}
 	}
 	return false
 }
 
-// Counts returns the number of waived violations by Kind, or nil if there were none.
+// Skips reports whether a waiver overlaps scope, in which case the run must not wait for the named goal. That check of
+// progress is then counted as "skipped-GOAL", once however often the caller asks.
+func (s *Set) Skips(goal string, scope Scope) bool {
+	if !s.Covers(scope) {
+		return false
+	}
+	s.setCount("skipped-"+goal, 1)
+	return true
+}
+
+func (s *Set) setCount(key string, n int) {
+	if s.counts == nil {
+		s.counts = map[string]int{}
+	}
+	s.counts[key] = n
+}
+
+// Counts returns the number of waived violations by Kind, and the skipped goals. It returns nil if there were none.
 func (s *Set) Counts() map[string]int { return s.counts }
 
 func (s *Set) find(scope Scope) *Waiver {

@@ -40,3 +40,16 @@ func TestSet_MatchesOnlyOverlappingScopes(t *testing.T) {
 		t.Errorf("got counts %v, want %d for %s", set.Counts(), waived, Damaged)
 	}
 }
+
+func TestSet_CountsASkippedGoalOnce(t *testing.T) {
+	var set Set
+	set.Issue(Damaged, Of(Damage), 1)
+	for range 2 {
+		if !set.Skips("backup", Of(Damage)) || set.Skips("expiry", Of(Clock)) {
+			t.Fatal("want only the goal that the damage prevents to be skipped")
+		}
+	}
+	if got := set.Counts(); len(got) != 1 || got["skipped-backup"] != 1 {
+		t.Errorf("got counts %v, want skipped-backup=1", got)
+	}
+}

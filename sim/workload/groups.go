@@ -137,22 +137,16 @@ func memberSpec(h *fault.Header, group string) fault.Client {
 }
 
 // NewFinalMember returns a client that reads the offsets of a group. It first waits until it owns every partition, or
-// in StandaloneGroup until all brief commits have expired. If the group may be damaged, it only tries a few reads.
-func NewFinalMember(id int, p *fault.Plan, group string, damaged bool) *Client {
-	h := &p.Header
+// with awaitsExpiry until all brief commits of StandaloneGroup have expired. If the group may be damaged, it only tries
+// a few reads.
+func NewFinalMember(id int, h *fault.Header, group string, awaitsExpiry, damaged bool) *Client {
 	c := newClient(id, h, memberSpec(h, group))
 	g := newMember(c)
 	g.heartbeating, g.mustRead = false, !damaged
-	g.awaitsExpiry = h.GroupExpiry && wallClocksAgree(p)
+	g.awaitsExpiry = awaitsExpiry
 	c.role = g
 	if damaged {
 		c.ops = slices.Repeat([]fault.Op{{Do: DoFetchOffsets}}, 5)
 	}
 	return c
-}
-
-// wallClocksAgree reports whether all wall clocks stay close enough to the true time for an offset to expire soon.
-func wallClocksAgree(p *fault.Plan) bool {
-	return !slices.ContainsFunc(p.Header.Skews, func(ms int64) bool { return max(ms, -ms) > 1000 }) &&
-		!slices.ContainsFunc(p.Faults, func(f fault.Fault) bool { return f.Family == fault.Clock })
 }

@@ -35,7 +35,8 @@ func (f *backupFeature) pending(w *World) string {
 	switch {
 	case busy:
 		return "a backup is in progress"
-	case w.ledger.Image().Level() < event.Level3 || w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Metadata)):
+	case w.ledger.Image().Level() < event.Level3:
+	case w.waivers.Skips("last-backup", waiver.Of(waiver.Damage|waiver.Metadata)): // A backup reads every partition.
 	case !f.requested && w.now < w.pausesEnd:
 		return "a pause must end before the last backup"
 	case !f.requested && w.startPurge():

@@ -81,7 +81,8 @@ func (w *World) describeCompactionLag() string {
 		}
 		for held := range w.Replicas(id) {
 			a := held.Replica.Assignment()
-			if !a.Limits.Compacted || w.plan.Header.TopicNamed(a.Name).Compacted == nil || w.isDamaged(held.TP) {
+			if !a.Limits.Compacted || w.plan.Header.TopicNamed(a.Name).Compacted == nil ||
+				w.waivers.Skips("compaction", w.currentDamage(held.TP)) {
 				continue
 			}
 			// A leader keeps expired tombstones for a while after a follower has copied from the clean part.

@@ -7,6 +7,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
+	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
@@ -60,7 +61,7 @@ func (f *groupFeature) damaged(w *World, group string) bool {
 			f.partitions[group] = tp
 		}
 	}
-	return w.isDamaged(f.partitions[group])
+	return w.waivers.Skips("group-convergence", w.currentDamage(f.partitions[group]))
 }
 
 // pending waits until the members of every group have divided its partitions among themselves, and then stops them.
@@ -105,8 +106,11 @@ func converged(members []workload.MemberState, since event.Time) bool {
 
 // startFinalClients adds a client to each group, which reads its offsets.
 func (f *groupFeature) startFinalClients(w *World) {
+	h := &w.plan.Header
+	skewed := slices.ContainsFunc(h.Skews, func(ms int64) bool { return max(ms, -ms) > 1000 })
+	awaitsExpiry := h.GroupExpiry && !skewed && !w.waivers.Skips("offset-expiry", waiver.Of(waiver.Clock))
 	for _, group := range workload.Groups() {
-		w.startClient(workload.NewFinalMember(len(w.clients), w.plan, group, f.damaged(w, group)))
+		w.startClient(workload.NewFinalMember(len(w.clients), h, group, awaitsExpiry, f.damaged(w, group)))
 	}
 }
 

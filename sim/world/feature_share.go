@@ -30,11 +30,18 @@ func (c *brokerSetup) configureShareGroups() {
 
 // startFinalClients adds a consumer that drains the group and reads its dead letters.
 func (f *shareFeature) startFinalClients(w *World) {
+	source := w.plan.Header.Topics[0].Name
+	state, _ := GroupPartition(w.ledger.Image(), workload.ShareGroup)
+	mayHang := w.hasOpenTransaction(source)
 	for _, p := range w.ledger.Partitions() {
-		needed := p.Name == w.plan.Header.Topics[0].Name || p.Name == metadata.OffsetsTopic ||
-			p.Name == workload.DeadLetterTopic ||
-			p.Name == metadata.TransactionsTopic && w.hasOpenTransaction(w.plan.Header.Topics[0].Name)
-		if needed && w.waivers.Covers(waiver.Of(waiver.Damage|waiver.Records).In(p.TP)) {
+		var loss waiver.Loss
+		switch {
+		case mayHang && (p.Name == source || p.Name == metadata.TransactionsTopic):
+			loss = waiver.Damage | waiver.Records
+		case p.Name == source || p.TP == state || p.Name == workload.DeadLetterTopic:
+			loss = waiver.Damage
+		}
+		if w.waivers.Skips("share-drain", waiver.Of(loss).In(p.TP)) {
 			return // The group's lag may never reach 0.
 		}
 	}

@@ -28,12 +28,12 @@ func (*streamsFeature) configure(c *brokerSetup) {
 
 // startFinalClients adds three members in two processes.
 func (f *streamsFeature) startFinalClients(w *World) {
-	for _, p := range w.ledger.Partitions() {
-		if p.Name == metadata.OffsetsTopic && w.isDamaged(p.TP) {
-			return // The group may have no coordinator.
-		}
+	const goal = "streams-convergence"
+	tp, p := GroupPartition(w.ledger.Image(), workload.StreamsGroup)
+	if p != nil && w.waivers.Skips(goal, w.currentDamage(tp)) {
+		return // The group may have no coordinator.
 	}
-	if w.waivers.Covers(waiver.Of(waiver.Metadata)) || sourcePartitions(w) == 0 {
+	if w.waivers.Skips(goal, waiver.Of(waiver.Metadata)) || sourcePartitions(w) == 0 {
 		return // The group's source topic may not exist.
 	}
 	f.since = w.now

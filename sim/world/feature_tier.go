@@ -63,18 +63,15 @@ func (w *World) describeTierLag() string {
 	} else if s.writes > 0 {
 		return "requests to the object store are in flight"
 	}
-	damaged := w.waivers.Covers(waiver.Of(waiver.Damage))
 	for id := range im.Purges() {
-		if !damaged {
-			return fmt.Sprintf("deleted topic %s is not purged", id)
-		}
+		return fmt.Sprintf("deleted topic %s is not purged", id)
 	}
 	unclaimed := maps.Clone(s.objects)
-	remoteBytes, allLed := int64(0), !damaged
+	remoteBytes, allLed := int64(0), true
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			tp := event.TP{Topic: t.ID, Partition: p.Number}
-			excused := p.Leader == metadata.NoLeader || w.isDamaged(tp)
+			excused := p.Leader == metadata.NoLeader || w.waivers.Skips("tier-convergence", w.currentDamage(tp))
 			if text := w.describeUploadLag(tp, p); text != "" && !excused {
 				return fmt.Sprintf("%s-%d %s", t.Name, p.Number, text)
 			}
@@ -102,7 +99,8 @@ func (w *World) describeTierLag() string {
 		// The tier checker verifies that this listing was late enough.
 		topic, _, _ := strings.Cut(key, "/")
 		purged := w.FoundEmptyAt(topic+"/") > 0
-		if _, found := unclaimed[key]; found && key != tier.OwnerKey && !purged && !damaged {
+		if _, found := unclaimed[key]; found && key != tier.OwnerKey && !purged &&
+			!w.waivers.Skips("tier-convergence", waiver.Of(waiver.Metadata)) {
 			return "object " + key + " is an orphan"
 		}
 	}

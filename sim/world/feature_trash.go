@@ -31,9 +31,9 @@ func (*trashFeature) pending(w *World) string {
 	}
 	// One controller records the time of a deletion, and another may compare it with its own clock.
 	const longestWaitMs = 20_000
-	expires := limits.RetentionMs+w.plan.Header.ClockSpreadMs() < longestWaitMs &&
-		!w.waivers.Covers(waiver.Of(waiver.Clock))
-	if len(trash) > 0 && expires || len(trash) > 1 && partitions > limits.MaxPartitions {
+	expires := len(trash) > 0 && limits.RetentionMs+w.plan.Header.ClockSpreadMs() < longestWaitMs &&
+		!w.waivers.Skips("trash-expiry", waiver.Of(waiver.Clock))
+	if expires || len(trash) > 1 && partitions > limits.MaxPartitions {
 		return fmt.Sprintf("deleted topic %s is not purged", trash[0].Name)
 	}
 	return ""

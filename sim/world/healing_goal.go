@@ -24,7 +24,7 @@ func (f *healingFeature) describeUnhealed(w *World, im *metadata.Image) string {
 	}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
-			if p.Leader == metadata.NoLeader || w.isDamaged(t.TP(p.Number)) {
+			if p.Leader == metadata.NoLeader || w.waivers.Skips("healing", w.currentDamage(t.TP(p.Number))) {
 				continue
 			}
 			problem := f.describeLostReplica(w, im, t, p, paused)

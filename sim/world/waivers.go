@@ -81,8 +81,10 @@ func (n *node) settleWrites() {
 }
 
 // isDamaged reports whether the log of tp may be damaged beyond repair.
-func (w *World) isDamaged(tp event.TP) bool {
-	return w.waivers.Covers(waiver.Of(waiver.Damage).In(tp).During(w.event, w.event))
+func (w *World) isDamaged(tp event.TP) bool { return w.waivers.Covers(w.currentDamage(tp)) }
+
+func (w *World) currentDamage(tp event.TP) waiver.Scope {
+	return waiver.Of(waiver.Damage).In(tp).During(w.event, w.event)
 }
 
 // uncleanElection is a partition that may have an unclean election, or is recovering from one.
