@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/world"
 )
 
@@ -39,6 +40,7 @@ type focus struct {
 	ops        []*history.Op
 	labels     []string // the keys of the records at offsets
 	subject    subject
+	stalled    bool  // clients made no progress during an outage
 	horizon    int64 // the event number after which nothing can have caused the violation
 }
 
@@ -63,7 +65,11 @@ func (r *Recorder) newFocus(result *world.Result, known []string, partition stri
 	if result.Verdict != world.VerdictOK {
 		f.verdict = result.Text
 	}
-	f.subject = subjectOf(result.Checker.Describe().Statement + " " + f.verdict)
+	// The cause of a stall lies in leadership and replication, whichever operation it delays.
+	f.stalled = result.Checker == property.BoundedStall
+	if !f.stalled {
+		f.subject = subjectOf(result.Checker.Describe().Statement + " " + f.verdict)
+	}
 	claim, _, _ := strings.Cut(f.verdict, "; it ") // the rest lists all that a step has changed
 	for _, m := range offsetPattern.FindAllStringSubmatch(f.verdict, -1) {
 		f.offsets = append(f.offsets, parseNumber(m[1]))

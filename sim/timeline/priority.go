@@ -126,7 +126,7 @@ func (f *focus) rank(e *Entry) int {
 	during := slices.ContainsFunc(f.events, func(s span) bool { return s.has(int64(e.Event)) })
 	plainRequest := e.Kind == KindClient && e.Key == ""
 	switch {
-	case e.Involved:
+	case e.Involved, f.stalled && e.Text == controllerElected:
 		return rankNamed
 	case e.Kind == KindFault:
 		return rankFault

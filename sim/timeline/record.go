@@ -32,6 +32,9 @@ const (
 	KindAudit    Kind = "audit"    // a denied request or an administrative change
 )
 
+// controllerElected is the Text of an entry about a new leader of the metadata quorum.
+const controllerElected = "becomes the active controller"
+
 // allBrokers is the Broker of an entry about the whole cluster.
 const allBrokers = -1
 
@@ -251,7 +254,7 @@ func (r *Recorder) sampleQuorum(node int) {
 	if active {
 		s.Role = "leader"
 		if !r.nodes[node].active && len(r.nodes) > 1 {
-			r.add(node, "", KindCluster, "becomes the active controller")
+			r.add(node, "", KindCluster, controllerElected)
 		}
 	}
 	r.nodes[node].active = active

@@ -100,6 +100,19 @@ func TestFocus_KeepsWhatTheVerdictNames(t *testing.T) {
 	}
 }
 
+func TestFocus_StallShowsTheController(t *testing.T) {
+	step := Entry{Text: "is Ongoing", Kind: KindRecord, Partition: "t-0"}
+	line := Timeline{Entries: []Entry{{Text: controllerElected, Kind: KindCluster}}}
+	line.Entries = append(line.Entries, slices.Repeat([]Entry{step}, 99)...)
+	f := new(Recorder).newFocus(&world.Result{
+		Verdict: world.VerdictFail, Checker: property.BoundedStall, Text: "the transaction needs t-0",
+	}, []string{"t-0"}, "")
+	f.prioritize(line.Entries)
+	if text := line.Text(5); !strings.Contains(text, controllerElected) {
+		t.Errorf("the controller is missing from:\n%s", text)
+	}
+}
+
 func TestRecorder_OmitsTheConfirmationOfALeader(t *testing.T) {
 	var r Recorder
 	for id, want := range map[string]string{"": "", "a": "transactional ID a is deleted"} {
