@@ -71,6 +71,10 @@ func (f *healingFeature) afterEvent(w *World) {
 	if f.stage == healingActive && !f.followedUp {
 		f.followUp(w)
 	}
+	if f.stage == healingOver && hasSlowBroker(w.Image(0)) {
+		// The last reports have demoted a broker, and the controller needs further ones to restore it.
+		f.stage = healingEnding
+	}
 	if w.now < f.nextReport || f.stage == healingOver {
 		return
 	}
@@ -90,6 +94,19 @@ func (f *healingFeature) afterEvent(w *World) {
 	if f.stage == healingActive {
 		f.checkProgress(w)
 	}
+}
+
+// hasSlowBroker reports whether im, which may be nil, has a demoted broker.
+func hasSlowBroker(im *metadata.Image) bool {
+	if im == nil {
+		return false
+	}
+	for b := range im.Brokers() {
+		if b.Slow {
+			return true
+		}
+	}
+	return false
 }
 
 // used returns the bytes in use on a node's disk.
@@ -126,7 +143,7 @@ func (f *healingFeature) pending(w *World) string {
 	case f.stage == healingOver:
 	case !w.allNodes((*node).healthy) || w.now < w.pausesEnd:
 		return "a pause or a clock drift must end before the fault that must be healed"
-	case slices.ContainsFunc(slices.Collect(w.Image(0).Brokers()), func(b *metadata.Broker) bool { return b.Slow }):
+	case hasSlowBroker(w.Image(0)):
 		return "a broker is still marked as slow"
 	case f.stage == healingEnding || !f.isPossible(w):
 		f.stage, f.nextReport = healingOver, w.now+2*reportInterval+4*w.peerRoundTrip()
