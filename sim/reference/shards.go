@@ -67,11 +67,20 @@ func (m *Model) checkControllerMoves(
 			continue
 		}
 		var readOnly []waiver.Scope
-		if got == event.CodeKafkaStorageError { // This broker or the controller may be unable to write metadata.
-			readOnly = append(readOnly, waiver.Of(waiver.Writes|waiver.MetadataLog))
+		if got == event.CodeKafkaStorageError {
+			readOnly = readOnlyMetadata(m.node.id, q.event, m.w.Event())
 		}
 		m.unless(readOnly...).failf(property.ShardPlacement,
 			"moving %+v got %s, which matches no metadata from offset %d on", r, got, m.images[q.latest].Offset())
+	}
+}
+
+// readOnlyMetadata returns the losses that can make broker id refuse a metadata change between two event numbers. A
+// write error may be that of any broker, because the request can have reached a former controller. A corrupt metadata
+// log must be its own, because only a standalone broker keeps serving with one.
+func readOnlyMetadata(id event.NodeID, first, last uint64) []waiver.Scope {
+	return []waiver.Scope{
+		waiver.Of(waiver.Writes).During(first, last), waiver.Of(waiver.MetadataLog).On(id).During(first, last),
 	}
 }
 
