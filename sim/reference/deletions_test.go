@@ -57,12 +57,37 @@ func TestKeeping_JudgesTheEarlierLogAfterAnUncleanElection(t *testing.T) {
 			&metadata.PartitionChangeRecord{Topic: topic, Leader: 1, ISR: replicas[1:], Recovering: tt.recovering})}
 		p := &partition{
 			Partition: &ledger.Partition{TP: event.TP{Topic: topic}},
-			replicas:  []replicaModel{{}, {last: &state{}, removed: true, trimmed: tt.trimmed}},
+			replicas:  []replicaModel{{}, {last: &state{}, removed: true}},
 		}
+		p.replicas[1].noteLogStart(0, tt.trimmed)
 		leader := &state{isr: replicas}
 		leader.Epoch = tt.epoch
 		if got := m.keeping(p, leader, 5); len(got) != tt.behind {
 			t.Errorf("%s: replicas %v keep the records, want %d of them", tt.name, got, tt.behind)
 		}
+	}
+}
+
+// Broker 1 has left the ISR to move to another shard. An unclean election had reset its log before.
+func TestKeeping_JudgesAMovedReplicaByTheEpochOfTheLeader(t *testing.T) {
+	topic, replicas := event.UUID{2}, []event.NodeID{0, 1}
+	m := &Model{images: appendImage(t, []*metadata.Image{metadata.New(event.UUID{1})},
+		&metadata.TopicRecord{Name: "a", ID: topic},
+		&metadata.PartitionRecord{Topic: topic, Replicas: replicas, ISR: replicas[:1]})}
+	p := &partition{
+		Partition: &ledger.Partition{TP: event.TP{Topic: topic}},
+		replicas:  []replicaModel{{}, {last: &state{}, removed: true}},
+	}
+	p.replicas[1].noteLogStart(0, 100)
+	p.replicas[1].noteLogStart(2, 5)
+	p.replicas[1].noteLogStart(2, 0)
+	leader := &state{isr: replicas}
+	leader.Epoch = 2
+
+	if got := m.keeping(p, leader, 5); len(got) != 0 {
+		t.Errorf("replicas %v keep the records below 5, want none", got)
+	}
+	if got := m.keeping(p, leader, 50); !slices.Equal(got, replicas[1:]) {
+		t.Errorf("replicas %v keep the records below 50, want [1]", got)
 	}
 }

@@ -235,7 +235,7 @@ func (m *Model) keeping(p *partition, leader *state, offset int64) (behind []eve
 		}
 		start := r.last.Start
 		if forked || r.removed && latest != nil && !isElectable(latest, id) {
-			start = r.trimmed
+			start = max(start, r.logStartIn(leader.Epoch))
 		}
 		if start < offset {
 			behind = append(behind, id)

@@ -46,7 +46,7 @@ type replicaModel struct {
 	removed  bool            // a reassignment has removed this replica at some point
 	savedHW  int64           // high watermark when the last shutdown began
 	trimming int64           // highest log start offset requested in this incarnation
-	trimmed  int64           // highest log start offset of any copy on this node
+	trimmed  []epochLogStart // of all copies on this node, by ascending epoch
 	expired  expiry
 	received map[int32]int64 // the part of reported that reached the leader
 
@@ -56,6 +56,31 @@ type replicaModel struct {
 func (r *replicaModel) current() *state { return r.states[len(r.states)-1] }
 
 func (r *replicaModel) restart() { r.states, r.trimming, r.expired = []*state{{}}, 0, expiry{} }
+
+// epochLogStart is the highest log start offset that a replica had in a leader epoch.
+type epochLogStart struct {
+	epoch  int32
+	offset int64
+}
+
+func (r *replicaModel) noteLogStart(epoch int32, offset int64) {
+	if n := len(r.trimmed); n == 0 || r.trimmed[n-1].epoch < epoch {
+		r.trimmed = append(r.trimmed, epochLogStart{epoch: epoch})
+	}
+	last := &r.trimmed[len(r.trimmed)-1]
+	last.offset = max(last.offset, offset)
+}
+
+// logStartIn returns the highest log start offset in the given leader epoch. If the replica has missed that epoch, it
+// uses the one before.
+func (r *replicaModel) logStartIn(epoch int32) int64 {
+	for _, t := range slices.Backward(r.trimmed) {
+		if t.epoch <= epoch {
+			return t.offset
+		}
+	}
+	return 0
+}
 
 // statesSince returns the state at the given clock and all later ones.
 func (r *replicaModel) statesSince(clock uint64) []*state {
@@ -145,7 +170,7 @@ func (m *Model) onChange(_ *world.World, c ledger.Change) {
 		m.checkState(r, prev, s, c.Commits)
 	}
 	r.last, r.lastBoot = s, m.node.boots
-	r.trimmed = max(r.trimmed, s.Start)
+	r.noteLogStart(s.Epoch, s.Start)
 	if !s.Stopping {
 		r.savedHW = min(s.HW, s.Flushed)
 	}
