@@ -140,9 +140,12 @@ func (s *Set) Skips(goal string, scope Scope) bool {
 	if !s.Covers(scope) {
 		return false
 	}
-	s.setCount("skipped-"+goal, 1)
+	s.CountSkipped(goal)
 	return true
 }
+
+// CountSkipped counts a goal as Skips does. It is for a loss that no single scope describes.
+func (s *Set) CountSkipped(goal string) { s.setCount("skipped-"+goal, 1) }
 
 func (s *Set) setCount(key string, n int) {
 	if s.counts == nil {

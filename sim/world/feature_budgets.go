@@ -54,7 +54,8 @@ func (f *budgetFeature) pending(w *World) string {
 		return "clients still hold memory of a broker"
 	case f.stage == abuseOver:
 		return ""
-	case h.Budgets.Abuse == "" || w.hasDamagedDisk() || f.stage == abuseNotStarted && !f.room.fits(w, 1, len(w.nodes)):
+	case h.Budgets.Abuse == "" || w.skipsForDamage("client-isolation") ||
+		f.stage == abuseNotStarted && !f.room.fits(w, 1, len(w.nodes)):
 		f.stage = abuseOver
 		return ""
 	case f.stage == abuseNotStarted:

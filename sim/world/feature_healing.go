@@ -71,8 +71,9 @@ func (f *healingFeature) afterEvent(w *World) {
 	if f.stage == healingActive && !f.followedUp {
 		f.followUp(w)
 	}
-	if f.stage == healingOver && hasSlowBroker(w.Image(0)) {
-		// The last reports have demoted a broker, and the controller needs further ones to restore it.
+	if f.stage == healingOver && w.phase == phaseHeal && hasSlowBroker(w.Image(0)) {
+		// The last reports have demoted a broker, and the controller needs further ones to restore it. In a later
+		// phase, no report can explain a demotion.
 		f.stage = healingEnding
 	}
 	if w.now < f.nextReport || f.stage == healingOver {
@@ -162,7 +163,7 @@ func (f *healingFeature) pending(w *World) string {
 // isPossible reports whether the topic of the canaries fits, and the cluster is able to heal the fault.
 func (f *healingFeature) isPossible(w *World) bool {
 	fits := f.stage != healingNotStarted || f.room.fits(w, 1, len(w.nodes))
-	return fits && !w.hasDamagedDisk() && w.Image(0).Level() >= event.Level3 && f.nextVictim(w) >= 0
+	return fits && !w.skipsForDamage("healing") && w.Image(0).Level() >= event.Level3 && f.nextVictim(w) >= 0
 }
 
 // nextVictim returns a further node that the fault can hit, or -1.

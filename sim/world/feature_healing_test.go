@@ -13,6 +13,14 @@ func TestHealing_ReportsResumeForADemotedBroker(t *testing.T) {
 		if f := featureOf[*healingFeature](w); !ended && f.stage == healingEnding && hasSlowBroker(w.Image(0)) {
 			f.stage = healingOver
 			ended = true
+
+			current := w.phase
+			w.phase = phaseRejoin
+			f.afterEvent(w)
+			w.phase = current
+			if f.stage != healingOver {
+				t.Error("the reports resume after the final restart")
+			}
 		}
 	}
 	for seed := uint64(1); seed <= 2000 && !ended; seed++ {

@@ -109,11 +109,20 @@ func (f *outageFeature) pending(w *World) string {
 // isPossible reports whether the canaries' topics fit, and the cluster can spare a broker.
 func (f *outageFeature) isPossible(w *World) bool {
 	fits := f.stage != outageNotStarted || f.room.fits(w, 3, len(w.nodes)+4)
-	return fits && !w.hasDamagedDisk() && len(f.chooseBroken(w, 0)) > 0
+	return fits && !w.skipsForDamage("liveness-phase") && len(f.chooseBroken(w, 0)) > 0
 }
 
 // hasDamagedDisk reports whether a fault has not stopped: a broker may halt whenever it finds the damage.
 func (w *World) hasDamagedDisk() bool { return !w.allNodes(func(n *node) bool { return !n.damaged }) }
+
+// skipsForDamage reports whether a damaged disk prevents the named goal, and counts the goal as skipped if so.
+func (w *World) skipsForDamage(goal string) bool {
+	if !w.hasDamagedDisk() {
+		return false
+	}
+	w.waivers.CountSkipped(goal)
+	return true
+}
 
 // topicRoom is how many topics and partitions the brokers allow.
 type topicRoom struct{ topics, partitions int }

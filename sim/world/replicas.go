@@ -124,12 +124,13 @@ func (w *World) describePartitionLag(t *metadata.Topic, p *metadata.Partition) l
 	if len(p.Replicas) == 1 {
 		return nil
 	}
-	if w.isDamaged(tp) { // the damage may be unrepairable
+	if w.waivers.Skips("replica-convergence", w.currentDamage(tp)) {
 		return w.describeDamagedLag(tp, p)
 	}
 	if p.Leader == metadata.NoLeader {
 		if w.mayLose(t, p) {
 			w.hit("world/replicas-lost")
+			w.waivers.CountSkipped("replica-convergence")
 			return nil
 		}
 		return lagf("has no leader")

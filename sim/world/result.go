@@ -39,7 +39,7 @@ type Result struct {
 	Faults     int            // number of faults that fired
 	Stale      []int          // IDs of the faults that never fired: not triggered, or not applicable then
 	Injected   map[string]int // faults that fired, by action
-	Excused    map[string]int // waived violations by waiver.Kind, and tolerated halts by Excuse constant
+	Excused    map[string]int // waived violations by waiver.Kind, tolerated halts by Excuse constant, skipped goals
 	HaltReason string         // set if the run ended early with a halt that the plan's label allows
 
 	Costs  []int    // highest step cost, by event kind; see event.Buf.Cost
