@@ -186,6 +186,7 @@ func All() []Info {
 		{LastBatchUninherited, "last-batch-uninherited", Simulator, "clusters"},
 		{FullFollowerSkipsPages, "full-follower-skips-pages", ShardTests, ""},
 		{DeletedDamageForgotten, "deleted-damage-forgotten", Simulator, "mixed"},
+		{TruncationExposesTrim, "truncation-exposes-trim", ShardTests, ""},
 		{CodecIgnored, "codec-ignored", Simulator, "policies"},
 		{OversizedUnprepared, "oversized-unprepared", Simulator, "policies"},
 		{LeaderUnthrottled, "leader-unthrottled", Simulator, "policies-clusters"},

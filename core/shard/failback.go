@@ -38,7 +38,7 @@ func (s *Shard) applyTruncation(p *partition, a *event.Assignment, out *event.Bu
 	leaderless := *a
 	leaderless.Leader, leaderless.LeaderAddress = event.NoNode, ""
 	p.replica.Assign(s.now, leaderless, s.brokerEpoch)
-	if due && s.canTruncate() {
+	if due && s.canTruncate(p) {
 		s.discardRecords(p, a.Truncation, out)
 		due = false
 	}
@@ -56,7 +56,9 @@ func (s *Shard) applyTruncation(p *partition, a *event.Assignment, out *event.Bu
 	return a
 }
 
-func (s *Shard) canTruncate() bool { return !s.readOnly && s.canResetLog(nil) }
+func (s *Shard) canTruncate(p *partition) bool {
+	return !s.readOnly && s.canResetLog(nil) && !p.awaitsTrim()
+}
 
 // hasDiscardedRecords reports whether l has records that t discards, or lacks some that those have displaced.
 func hasDiscardedRecords(l *log.Log, t event.Truncation) bool {
@@ -68,7 +70,7 @@ func hasDiscardedRecords(l *log.Log, t event.Truncation) bool {
 // failback has examined. A follower then copies the leader's log, and a leader the source's.
 func (s *Shard) discardRecords(p *partition, t event.Truncation, out *event.Buf) {
 	l := p.log.Log()
-	keepsPrefix := p.log.StagedStart() < t.Offset && l.Compaction().Rewritten <= t.Offset &&
+	keepsPrefix := l.Start() < t.Offset && l.Compaction().Rewritten <= t.Offset &&
 		tier.EpochAt(l.Epochs(), t.Offset-1) == t.LastEpoch
 	if keepsPrefix {
 		out.Hit("shard/failback-truncated")
@@ -91,7 +93,7 @@ func (s *Shard) resumeTruncations(out *event.Buf) (resumed bool) {
 	out.Touch(len(s.truncating))
 	isOver := func(p *partition) bool { return s.partitions[p.tp] != p || p.failback.deferred == nil }
 	for _, p := range s.truncating {
-		ready := s.canTruncate()
+		ready := s.canTruncate(p)
 		if p.failback.resetting {
 			ready = s.store.IsCreateDurable(p.log)
 		}

@@ -2,13 +2,21 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 )
 
 // truncateFollower performs follower truncation (KIP-101, KIP-279): it removes the records of p at and after offset
 // to, where package replica found that the log diverges from the leader's. If nothing would remain, it resets the log
 // instead. resp is the response that reported the divergence.
+//
+// While a trim is pending, truncateFollower does nothing, and the next fetch response triggers it again.
 func (s *Shard) truncateFollower(p *partition, to int64, resp *event.ReplicaResponse, out *event.Buf) {
+	if p.awaitsTrim() {
+		p.retryAt = s.now + fetchBackoff
+		return
+	}
+
 	l := p.log.Log()
 	start := l.Start()
 	// After an unclean election, the logs may diverge in records that this replica has deleted.
@@ -27,6 +35,15 @@ func (s *Shard) truncateFollower(p *partition, to int64, resp *event.ReplicaResp
 		s.store.Truncate(p.log, to, p.replica.Epoch(), out)
 		s.trackUnflushed(p)
 	}
+}
+
+// awaitsTrim reports whether a truncation of p must wait, because it would expose a log start offset that is not
+// durable (H-7).
+func (p *partition) awaitsTrim() bool {
+	if mutant.Enabled(mutant.TruncationExposesTrim) {
+		return false
+	}
+	return p.log.HasPendingTrim()
 }
 
 // inheritedProducers returns the producer snapshot for a log that restarts at resp.LogStart. A leader that reports a

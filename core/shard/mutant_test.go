@@ -15,6 +15,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.RepairIgnoresEpoch:     checkDivergedRepair,
 		mutant.FullFollowerSkipsPages: checkFullFollower,
 		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
+		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 	} {
 		mutant.Enable(m)
 		if err := check(t); err == nil {

@@ -74,6 +74,9 @@ func (p *Partition) StagedStart() int64 {
 	return p.log.Start()
 }
 
+// HasPendingTrim reports whether a trim of p is staged but not yet durable.
+func (p *Partition) HasPendingTrim() bool { return len(p.trims) > 0 }
+
 // Settled reports whether all appends and trims of p are durable.
 func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && len(p.trims) == 0 }
 

@@ -22,6 +22,9 @@ const unknownSize = -1
 // Truncate truncates p to offset to, as instructed by the leader of epoch. The offset must be a batch boundary at or
 // above the log start offset. Leader epochs that start at or after it are removed, even if no records are. Reads in
 // flight fail, and derived state is rebuilt.
+//
+// Pending trims take effect at once, although they are not durable. A caller that reports the log start offset to
+// others must therefore wait until HasPendingTrim returns false.
 func (s *Store) Truncate(p *Partition, to int64, epoch int32, out *event.Buf) {
 	if to < p.StagedStart() {
 		invariant.Violated("S-10: truncation of %s-%d to offset %d, below the log start offset %d",
