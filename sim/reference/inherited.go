@@ -74,10 +74,8 @@ func (m *Model) checkDeletedProducers(r *replicaModel, s *state) {
 		case awaited:
 			m.w.Hit("check/producer-page-awaited")
 		default:
-			// A tiered log restarts without producer state if an unclean election has replaced uploaded records.
-			restarted := waiver.Of(waiver.Records).In(r.TP).Offsets(0, min(s.Start, s.Tier.End)+1)
 			lost := waiver.Of(waiver.Producers).In(r.TP).Offsets(b.Base, b.Next)
-			m.unless(waiver.Of(waiver.Damage).In(r.TP), restarted, lost).failf(property.InheritedState,
+			m.unless(waiver.Of(waiver.Damage).In(r.TP), lost).failf(property.InheritedState,
 				"%s: producer state gives %+v for a retry of deleted batch [%d, %d), expected a duplicate: %s",
 				r, v, b.Base, b.Next, s)
 		}

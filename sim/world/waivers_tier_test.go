@@ -1,0 +1,42 @@
+package world
+
+import (
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/replica"
+	"github.com/highwater-log/highwater/sim/ledger"
+	"github.com/highwater-log/highwater/sim/waiver"
+)
+
+func TestWaiveUploadedProducers_CoversOnlyARestartedLeader(t *testing.T) {
+	const uploaded = 36
+	tp := event.TP{Topic: event.UUID{2}}
+	for _, tt := range []struct {
+		name         string
+		role         replica.Role
+		end          int64
+		replacedFrom int64
+		want         bool
+	}{
+		{"restarted leader", replica.Leader, uploaded, uploaded, true},
+		{"follower", replica.Follower, uploaded, uploaded, false},
+		{"leader with records", replica.Leader, uploaded + 1, uploaded, false},
+		{"only later records replaced", replica.Leader, uploaded, uploaded + 1, false},
+	} {
+		w := &World{}
+		w.waive(waiver.UncleanElection, waiver.Of(waiver.Records).In(tp).Offsets(tt.replacedFrom, waiver.Unbounded))
+		r := &ledger.Replica{Partition: &ledger.Partition{TP: tp}}
+		r.Progress = ledger.Progress{Role: tt.role, Start: uploaded, End: tt.end}
+		r.Tier.End = uploaded
+		w.waiveUploadedProducers(r)
+
+		lost := waiver.Of(waiver.Producers).In(tp)
+		if got := w.waivers.Covers(lost.Offsets(0, uploaded)); got != tt.want {
+			t.Errorf("%s: waived is %t for the uploaded batches, want %t", tt.name, got, tt.want)
+		}
+		if w.waivers.Covers(lost.Offsets(uploaded, waiver.Unbounded)) {
+			t.Errorf("%s: batches after the uploaded ones are waived", tt.name)
+		}
+	}
+}
