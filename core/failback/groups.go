@@ -54,9 +54,20 @@ func (x *examination) findRewinds() error {
 }
 
 // listGroups returns the local groups, except for those of mirrors.
+//
+// A broker lists only the groups that it coordinates at that moment, so no broker may list a group whose coordinator
+// moves. The list is complete if every coordinator leads in the same epoch before and after it is made.
 func (x *examination) listGroups() (groups []string, isShare map[string]bool, _ error) {
+	cluster, err := x.findCoordinators()
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot find the group coordinators: %w", err)
+	}
+	if err := x.confirmCoordinators(&cluster.Topics[0]); err != nil {
+		return nil, nil, err
+	}
+
 	isShare = map[string]bool{}
-	for _, broker := range x.local.Brokers {
+	for _, broker := range cluster.Brokers {
 		reply, err := call[*event.ListGroupsReply](x.request.Local, broker.Node, &event.ListGroups{})
 		if err == nil {
 			err = errorOf(reply.Code, "")
@@ -71,8 +82,44 @@ func (x *examination) listGroups() (groups []string, isShare map[string]bool, _ 
 			}
 		}
 	}
+
+	if err := x.confirmCoordinators(&cluster.Topics[0]); err != nil {
+		return nil, nil, err
+	}
 	slices.Sort(groups)
 	return slices.Compact(groups), isShare, nil
+}
+
+// findCoordinators returns the local brokers and one topic, that of the groups. The topic has no partitions if no
+// group has ever existed.
+func (x *examination) findCoordinators() (*event.MetadataReply, error) {
+	cluster, err := call[*event.MetadataReply](x.request.Local, event.NoNode,
+		&event.Metadata{Topics: []event.MetadataTopic{{Name: metadata.OffsetsTopic}}})
+	if err != nil {
+		return nil, err
+	}
+	if len(cluster.Topics) != 1 {
+		return nil, fmt.Errorf("the broker has described %d topics instead of one", len(cluster.Topics))
+	}
+	switch code := cluster.Topics[0].Code; code {
+	case event.CodeNone, event.CodeUnknownTopicOrPartition:
+		return cluster, nil
+	case event.CodeTopicAuthorizationFailed:
+		return nil, errorOf(code, "the user may not describe topic "+metadata.OffsetsTopic+": add an ACL for that")
+	default:
+		return nil, errorOf(code, "")
+	}
+}
+
+// confirmCoordinators asks the leader of each partition of offsets whether it leads in the epoch that offsets shows.
+func (x *examination) confirmCoordinators(offsets *event.MetadataTopicReply) error {
+	for i := range offsets.Partitions {
+		log := remoteLog{cluster: x.request.Local, topic: offsets, partition: int32(i)}
+		if _, err := log.listOffset(event.TimestampEarliest); err != nil {
+			return fmt.Errorf("a group coordinator has moved or is unavailable, so repeat the command: %w", err)
+		}
+	}
+	return nil
 }
 
 // partition returns a partition of the plan, or nil.

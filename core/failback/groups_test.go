@@ -1,0 +1,69 @@
+package failback
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+)
+
+// coordinatorCluster has one broker. It coordinates the group "g" from request number first to last, inclusive,
+// although its metadata always says so.
+type coordinatorCluster struct {
+	topicCode             event.Code
+	first, last, requests int
+}
+
+func (c *coordinatorCluster) Call(_ event.NodeID, req event.Body) event.MirrorResult {
+	c.requests++
+	leads := c.first <= c.requests && c.requests <= c.last
+	switch req.(type) {
+	case *event.Metadata:
+		topic := event.MetadataTopicReply{Code: c.topicCode}
+		if c.topicCode == event.CodeNone {
+			topic.Partitions = make([]event.MetadataPartition, 1)
+		}
+		return event.MirrorResult{
+			Reply: &event.MetadataReply{Brokers: make([]event.Broker, 1), Topics: []event.MetadataTopicReply{topic}},
+		}
+	case *event.ListOffsets:
+		if !leads {
+			return event.MirrorResult{Reply: event.NewListOffsetsReply(1, event.CodeNotLeaderOrFollower)}
+		}
+		return event.MirrorResult{Reply: event.NewListOffsetsReply(1, event.CodeNone)}
+	}
+	reply := &event.ListGroupsReply{}
+	if leads {
+		reply.Groups = []event.ListedGroup{{ID: "g"}}
+	}
+	return event.MirrorResult{Reply: reply}
+}
+
+func (c *coordinatorCluster) listGroups() ([]string, error) {
+	x := &examination{request: &Request{Local: c}}
+	groups, _, err := x.listGroups()
+	return groups, err
+}
+
+func TestListGroups_FailsUnlessComplete(t *testing.T) {
+	const requests = 10
+	for first := range requests {
+		for last := first; last <= requests; last++ {
+			groups, err := (&coordinatorCluster{first: first, last: last}).listGroups()
+			stable := first == 0 && last == requests
+			if err == nil && len(groups) != 1 || err != nil && stable {
+				t.Errorf("with a coordinator from request %d to %d, got %q and the error %v", first, last, groups, err)
+			}
+		}
+	}
+}
+
+func TestListGroups_DistinguishesAMissingTopicFromAHiddenOne(t *testing.T) {
+	if _, err := (&coordinatorCluster{topicCode: event.CodeUnknownTopicOrPartition}).listGroups(); err != nil {
+		t.Errorf("got %v in a cluster without groups, want no error", err)
+	}
+	_, err := (&coordinatorCluster{topicCode: event.CodeTopicAuthorizationFailed}).listGroups()
+	if refusal, ok := errors.AsType[*CodeError](err); !ok || refusal.Code != event.CodeTopicAuthorizationFailed {
+		t.Errorf("got %v without the permission, want TOPIC_AUTHORIZATION_FAILED", err)
+	}
+}
