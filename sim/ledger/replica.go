@@ -60,6 +60,7 @@ type Change struct {
 	Replica *Replica
 	View    *shard.ReplicaView // nil if the replica was removed
 	Commits bool               // it has extended the committed path of its branch
+	NewLog  bool               // its log has just been created, recovered or reset
 }
 
 // Abandoned yields the batches that were committed on a branch before that of r, and that r does not have, each with
@@ -142,7 +143,7 @@ func (l *Ledger) observe(r *Replica, view *shard.ReplicaView, stopping bool) (ch
 		l.touched = append(l.touched, r)
 	}
 	l.view = *view
-	l.listener.Changed(Change{Replica: r, View: &l.view, Commits: r.commit(&prev)})
+	l.listener.Changed(Change{Replica: r, View: &l.view, Commits: r.commit(&prev), NewLog: prev.Log != r.Log})
 	return true
 }
 

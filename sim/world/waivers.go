@@ -161,11 +161,11 @@ func (w *World) waiveProducers(r *ledger.Replica, producers *producer.Table) {
 	}
 }
 
-// waiveUploadedProducers waives the producers of the uploaded batches, if an unclean election has made leader r restart
+// waiveUploadedProducers waives the producers of the uploaded batches, if an unclean election has made a leader restart
 // its log at the end of remote storage, which holds no producer state. The loss remains if tiering is disabled later.
-func (w *World) waiveUploadedProducers(r *ledger.Replica) {
-	end := r.Tier.End
-	if r.Role != replica.Leader || end == 0 || r.Start != end || r.End != end || r.Producers > 0 {
+func (w *World) waiveUploadedProducers(c ledger.Change) {
+	r, end := c.Replica, c.Replica.Tier.End
+	if !c.NewLog || r.Role != replica.Leader || end == 0 || r.Start != end || r.End != end || r.Producers > 0 {
 		return
 	}
 	if w.waivers.Covers(waiver.Of(waiver.Records).In(r.Partition.TP).Offsets(0, end+1)) {

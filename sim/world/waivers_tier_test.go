@@ -29,9 +29,14 @@ func TestWaiveUploadedProducers_CoversOnlyARestartedLeader(t *testing.T) {
 		r := &ledger.Replica{Partition: &ledger.Partition{TP: tp}}
 		r.Progress = ledger.Progress{Role: tt.role, Start: uploaded, End: tt.end}
 		r.Tier.End = uploaded
-		w.waiveUploadedProducers(r)
-
 		lost := waiver.Of(waiver.Producers).In(tp)
+
+		w.waiveUploadedProducers(ledger.Change{Replica: r})
+		if w.waivers.Covers(lost) {
+			t.Errorf("%s: producers are waived although the log was only trimmed", tt.name)
+		}
+
+		w.waiveUploadedProducers(ledger.Change{Replica: r, NewLog: true})
 		if got := w.waivers.Covers(lost.Offsets(0, uploaded)); got != tt.want {
 			t.Errorf("%s: waived is %t for the uploaded batches, want %t", tt.name, got, tt.want)
 		}
