@@ -86,11 +86,41 @@ func (r *round) syncGroups() {
 
 	slices.Sort(r.groups)
 	r.groups = slices.Compact(r.groups) // Two brokers list a group while its coordinator moves.
+	if l.promoting() && l.def.Groups != "" {
+		r.checkGroupsListed()
+	}
+	rs.withOffsets = nil
 	for _, id := range r.groups {
 		req := &event.OffsetFetch{GroupID: id, All: true, RequireStable: l.promoting()}
 		addCall(r, l.toSource(event.NoNode, req), func(reply *event.OffsetFetchReply, failure string) {
 			step.onOffsets(id, reply, failure)
 		})
+	}
+}
+
+// checkGroupsListed delays the promotion if the list of groups may be incomplete. No broker lists a group that has no
+// coordinator, and none reports an error for it.
+func (r *round) checkGroupsListed() {
+	if mutant.Enabled(mutant.MirrorTrustsGroupList) {
+		return
+	}
+	for i := range r.source.Topics {
+		topic := &r.source.Topics[i]
+		if topic.Name != metadata.OffsetsTopic {
+			continue
+		}
+		for _, p := range topic.Partitions {
+			if p.Leader.Node < 0 {
+				r.delayPromotion("%s-%d has no leader at the source", topic.Name, p.Partition)
+			}
+		}
+	}
+
+	// The metadata may be out of date, or hide that topic from the mirror's user.
+	for _, id := range r.rounds.withOffsets {
+		if _, listed := slices.BinarySearch(r.groups, id); !listed {
+			r.delayPromotion("group %.255s has just been deleted at the source, or its coordinator is moving", id)
+		}
 	}
 }
 
@@ -111,6 +141,7 @@ func (s *groupSync) onOffsets(id event.GroupID, reply *event.OffsetFetchReply, f
 	if len(commit.Topics) == 0 {
 		return
 	}
+	r.rounds.withOffsets = append(r.rounds.withOffsets, id)
 	moved := sum != s.copiedBefore[id]
 	if moved {
 		r.movedGroup = id

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata"
 )
 
 func TestDigest_SumsOfOtherOffsetsDiffer(t *testing.T) {
@@ -15,6 +16,41 @@ func TestDigest_SumsOfOtherOffsetsDiffer(t *testing.T) {
 				t.Fatalf("the offsets %v and [%d %d] of two partitions have the same sum", other, first, second)
 			}
 			seen[sum] = [2]int{first, second}
+		}
+	}
+}
+
+func TestSyncGroups_DelaysAPromotionIfAGroupMayBeMissing(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		leader  event.NodeID
+		listed  []event.GroupID
+		delayed bool
+	}{
+		{"same groups", 0, []event.GroupID{"copied", "unrelated"}, false},
+		{"unrelated group missing", 0, []event.GroupID{"copied"}, false},
+		{"copied group missing", 0, []event.GroupID{"unrelated"}, true},
+		{"no coordinator", event.NoNode, []event.GroupID{"copied", "unrelated"}, true},
+	} {
+		l := &link{manager: &Manager{}}
+		l.def.State, l.def.Groups = metadata.MirrorPromoting, ".*"
+		sync := func(leader event.NodeID, listed ...event.GroupID) (waiting string) {
+			r := newRound(l)
+			r.groups = listed
+			r.source = &event.MetadataReply{Topics: []event.MetadataTopicReply{{
+				Name:       metadata.OffsetsTopic,
+				Partitions: []event.MetadataPartition{{Leader: event.Leader{Node: leader}}},
+			}}}
+			r.syncGroups()
+			return r.waiting
+		}
+		l.rounds.withOffsets = []event.GroupID{"copied"}
+
+		if waiting := sync(tt.leader, tt.listed...); (waiting != "") != tt.delayed {
+			t.Errorf("%s: the promotion waits for %q, want a delay: %t", tt.name, waiting, tt.delayed)
+		}
+		if waiting := sync(0, tt.listed...); waiting != "" {
+			t.Errorf("%s: the next round still waits for %q", tt.name, waiting)
 		}
 	}
 }

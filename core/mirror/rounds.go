@@ -24,6 +24,7 @@ type rounds struct {
 	unsettled int      // consecutive rounds that were unsettled
 
 	// Group offsets (round_groups.go). The maps are never iterated.
+	withOffsets []event.GroupID          // groups that had offsets to copy in the last round
 	copied      map[event.GroupID]uint64 // digest of each group's last copied offsets
 	active      map[event.GroupID]bool   // groups whose members here have prevented the last commit
 	allCopiedAt event.Time               // when even unchanged offsets were last committed
@@ -79,6 +80,7 @@ func (rs *rounds) tick() {
 		rs.current = nil
 		rs.problems = nil
 		rs.copied = nil
+		rs.withOffsets = nil
 		rs.quiet = quiet{}
 		l.copier.forget()
 		return

@@ -286,6 +286,7 @@ const (
 	MirrorPromotesEarly     // a promotion does not wait for the records
 	MirrorLeavesOpen        // a forced promotion leaves transactions open
 	MirrorIgnoresCommits    // a promotion does not wait for the source's groups to stop committing
+	MirrorTrustsGroupList   // a promotion ignores that the source may not have listed a group
 	MirrorSkipsMarkers      // a mirror that skips deleted records leaves their transactions open
 	MirrorUnthrottled       // a mirror ignores its rate limit
 	MirrorKeepsConfigs      // a copy keeps its configs when the source's change

@@ -288,6 +288,7 @@ func All() []Info {
 		{MirrorPromotesEarly, "mirror-promotes-early", Simulator, "mirror"},
 		{MirrorLeavesOpen, "mirror-leaves-open", Simulator, "mirror"},
 		{MirrorIgnoresCommits, "mirror-ignores-commits", Simulator, "mirror"},
+		{MirrorTrustsGroupList, "mirror-trusts-group-list", Simulator, "mirror"},
 		{MirrorSkipsMarkers, "mirror-skips-markers", Simulator, "mirror"},
 		{MirrorUnthrottled, "mirror-unthrottled", Simulator, "mirror"},
 		{MirrorKeepsConfigs, "mirror-keeps-configs", Simulator, "mirror"},

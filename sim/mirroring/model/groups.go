@@ -158,10 +158,24 @@ func (r *round) endGroups() {
 	if r.groups.copies != nil {
 		return
 	}
+	r.groups.before = r.coordinator.seen
 	r.coordinator.seen = nil
 	if r.def.groups() != "" && !r.groups.incomplete {
 		r.notes.add("no consumer group")
 	}
+}
+
+// mayLackGroup reports whether the source lacks a group coordinator, or a group that had offsets in the last round.
+func (r *round) mayLackGroup() bool {
+	for _, id := range slices.Sorted(maps.Keys(r.groups.before)) {
+		if _, seen := r.coordinator.seen[id]; !seen && r.groups.before[id] != "" {
+			return true
+		}
+	}
+	leaderless := func(p event.MetadataPartition) bool { return p.Leader.Node < 0 }
+	return r.def.groups() != "" && slices.ContainsFunc(r.source.Topics, func(t event.MetadataTopicReply) bool {
+		return t.Name == metadata.OffsetsTopic && slices.ContainsFunc(t.Partitions, leaderless)
+	})
 }
 
 // endCheck is the part of a round that compares the ends of the logs for a promotion.
@@ -201,6 +215,9 @@ func (r *round) onReadEnds(broker event.NodeID, req *event.ListOffsets) func(eve
 func (r *round) completeEnds() (ends map[event.TP]int64, obstacle string) {
 	if len(r.problems) > 0 || r.def.copiesAccess() && !r.hasCopiedAccess() {
 		return nil, "a problem, or an unfinished copy of users, ACLs, quotas or schemas"
+	}
+	if r.mayLackGroup() {
+		return nil, "the source may not have listed every group"
 	}
 	ends = map[event.TP]int64{}
 	for _, t := range r.selected {
