@@ -37,7 +37,13 @@ func (m *Model) storedSize(l *event.TopicLimits, b record.Batch) int {
 type throttleModel struct {
 	followers map[event.RequestID]event.NodeID // senders of the replica fetches in progress
 	copies    map[copyKey]copyState
-	received  map[event.TP]event.Time // when records last arrived; a large batch may be appended much later
+	received  map[event.TP]arrival // of the latest records; a large batch may be appended much later
+}
+
+// arrival is the receipt of records by a follower.
+type arrival struct {
+	at     event.Time
+	inSync bool // the follower was in the ISR, so no throttle applied to the transfer
 }
 
 // copyKey identifies the copying of a partition to a follower while the ISR stays the same.
@@ -58,7 +64,7 @@ const throttleSlack = 101 * event.Millisecond
 func (m *Model) noteReplicaFetch(ev *event.Event) {
 	t := &m.node.workers[m.worker].throttles
 	if h := &m.w.Plan().Header; t.copies == nil && h.LeaderRate+h.FollowerRate > 0 {
-		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}, map[event.TP]event.Time{}}
+		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}, map[event.TP]arrival{}}
 	}
 	if f, ok := ev.Body.(*event.ReplicaFetch); ok && t.followers != nil {
 		t.followers[ev.RequestID] = f.Node
@@ -109,7 +115,8 @@ func (m *Model) noteReceived(ev *event.Event, f *event.ReplicaFetched) {
 	t := &m.node.workers[broker.WorkerOf(ev.RequestID.Sender())].throttles
 	for i := 0; t.received != nil && i < len(f.Partitions); i++ {
 		if got := &f.Partitions[i]; len(got.Records) > 0 {
-			t.received[got.TP] = ev.Now
+			r := m.localReplica(got.TP)
+			t.received[got.TP] = arrival{at: ev.Now, inSync: r != nil && slices.Contains(r.current().isr, m.node.id)}
 		}
 	}
 }
@@ -119,8 +126,15 @@ func (m *Model) noteCopied(tp event.TP, b record.Batch) {
 	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
 		if key, ok := m.throttledCopy(tp, m.node.id); ok {
 			m.worker = m.shardOf(tp) // Stepped sets it only after the step
-			m.chargeCopy(key, m.node.workers[m.worker].throttles.received[tp], b.BaseOffset(), len(b), rate)
+			m.chargeReceived(key, b.BaseOffset(), len(b), rate)
 		}
+	}
+}
+
+// chargeReceived charges a batch of the latest response, if that arrived while the follower was outside the ISR.
+func (m *Model) chargeReceived(key copyKey, offset int64, bytes int, rate int64) {
+	if received := m.node.workers[m.worker].throttles.received[key.tp]; !received.inSync {
+		m.chargeCopy(key, received.at, offset, bytes, rate)
 	}
 }
 
