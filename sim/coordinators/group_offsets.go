@@ -246,10 +246,12 @@ func (s *groupStep) checkOffsetsDeleted(req *event.OffsetDelete, reply *event.Gr
 	}
 }
 
+// checkFetched compares a response with the offsets after the step, because the coordinator follows renamed topics
+// before it reads. checkOffsets checks what that has changed.
 func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetchReply) {
 	missing := 0 // offsets that a request for all of them must still return
-	for i := range s.before.Offsets {
-		if req.All && s.isCurrent(&s.before.Offsets[i]) {
+	for i := range s.after.Offsets {
+		if req.All && s.isCurrent(&s.after.Offsets[i]) {
 			missing++
 		}
 	}
@@ -261,7 +263,7 @@ func (s *groupStep) checkFetched(req *event.OffsetFetch, reply *event.OffsetFetc
 				want.Code = got.Code
 			} else if req.RequireStable && s.isUnstable(t, got.Partition) {
 				want.Code = event.CodeUnstableOffsetCommit
-			} else if o := findOffset(s.before.Offsets, t.Name, got.Partition); o != nil && s.isCurrent(o) {
+			} else if o := findOffset(s.after.Offsets, t.Name, got.Partition); o != nil && s.isCurrent(o) {
 				want = o.PartitionOffset
 			}
 			missing--
