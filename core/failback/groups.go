@@ -55,8 +55,9 @@ func (x *examination) findRewinds() error {
 
 // listGroups returns the local groups, except for those of mirrors.
 //
-// A broker lists only the groups that it coordinates at that moment, so no broker may list a group whose coordinator
-// moves. The list is complete if every coordinator leads in the same epoch before and after it is made.
+// A broker lists only the groups that it coordinates at that moment, so a group whose coordinator moves can be missing
+// from every list. Each coordinator must therefore report the same leader epoch before and after the listing. That does
+// not detect a deposed leader that has yet to learn of its successor.
 func (x *examination) listGroups() (groups []string, isShare map[string]bool, _ error) {
 	cluster, err := x.findCoordinators()
 	if err != nil {

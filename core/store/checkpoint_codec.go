@@ -197,7 +197,7 @@ func (p *Partition) image(seq uint64, scratch *[event.BlockSize]byte) imageParti
 		m.headCRC = record.Checksum(head)
 	}
 	damage := append(p.derived.captureRepair(), p.damage...)
-	if len(p.trims) > 0 {
+	if p.HasPendingTrim() {
 		damage = damageFrom(damage, p.StagedStart())
 	}
 	for _, d := range damage {

@@ -78,7 +78,7 @@ func (p *Partition) StagedStart() int64 {
 func (p *Partition) HasPendingTrim() bool { return len(p.trims) > 0 }
 
 // Settled reports whether all appends and trims of p are durable.
-func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && len(p.trims) == 0 }
+func (p *Partition) Settled() bool { return p.log.Flushed() == p.log.End() && !p.HasPendingTrim() }
 
 // advanceTrims applies proven trims in journal order, and reports their partitions through TakeFlushed. Being durable
 // is not enough: a reported start offset must not regress even if one frame is later corrupted.
