@@ -157,6 +157,7 @@ const (
 	FullFollowerSkipsPages // a follower with a full disk joins the ISR without the producers of deleted batches
 	DeletedDamageForgotten // a replica that lost deleted batches is not repaired, although it lacks their producers
 	TruncationExposesTrim  // a truncation applies a log start offset that is not durable
+	TxnStaysStable         // a transaction stays stable although the high watermark falls back to its marker
 
 	CodecIgnored        // a batch keeps the producer's codec although the topic sets another
 	OversizedUnprepared // a batch larger than a frame is written before its segment's name is durable

@@ -187,6 +187,7 @@ func All() []Info {
 		{FullFollowerSkipsPages, "full-follower-skips-pages", ShardTests, ""},
 		{DeletedDamageForgotten, "deleted-damage-forgotten", Simulator, "mixed"},
 		{TruncationExposesTrim, "truncation-exposes-trim", ShardTests, ""},
+		{TxnStaysStable, "txn-stays-stable", ShardTests, ""},
 		{CodecIgnored, "codec-ignored", Simulator, "policies"},
 		{OversizedUnprepared, "oversized-unprepared", Simulator, "policies"},
 		{LeaderUnthrottled, "leader-unthrottled", Simulator, "policies-clusters"},

@@ -28,7 +28,7 @@ func (s *Shard) applyFetchResponse(p *partition, leaderBrokerEpoch int64, resp *
 		if next := s.appendFetched(p, batches, out); int64(len(next)) > s.store.MaxBatch() && s.held == nil {
 			s.held = holdBatch(p, leaderBrokerEpoch, resp, next)
 		}
-		p.replica.UpdateHighWatermark(decision.HighWatermark)
+		s.followHighWatermark(p, decision.HighWatermark, out)
 		s.followLogStart(p, resp.LogStart, out)
 		s.notifyProgress(p, out)
 		s.chooseFetcher(p, batches, out)

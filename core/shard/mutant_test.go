@@ -16,6 +16,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.FullFollowerSkipsPages: checkFullFollower,
 		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
+		mutant.TxnStaysStable:         checkLoweredHighWatermark,
 	} {
 		mutant.Enable(m)
 		if err := check(t); err == nil {

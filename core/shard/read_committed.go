@@ -29,6 +29,20 @@ func (p *partition) lastStable(highWatermark int64) int64 {
 	return max(p.producers().LastStable(highWatermark), start)
 }
 
+// followHighWatermark makes follower p adopt the leader's high watermark. After an unclean election, that can be at or
+// below markers that were committed. Their transactions hold back the last stable offset again, but the producer state
+// has released them, so the store replays the markers.
+func (s *Shard) followHighWatermark(p *partition, leaderHW int64, out *event.Buf) {
+	previous := p.replica.HighWatermark()
+	p.replica.UpdateHighWatermark(leaderHW)
+	if mutant.Enabled(mutant.TxnStaysStable) {
+		return
+	}
+	if hw := p.replica.HighWatermark(); hw < previous && p.producers().Transactional() {
+		s.store.ReplayDerived(p.log, hw, out)
+	}
+}
+
 // readableEnd returns the offset at which a consumer's fetch ends.
 func readableEnd(item *event.ShardFetchItem, st *event.ShardFetchState) int64 {
 	if item.ReadCommitted {

@@ -186,6 +186,17 @@ type derivedRebuild struct {
 	from   int64
 }
 
+// ReplayDerived rebuilds the derived state of p, and applies at least the batches at and after offset again. It restores
+// what the caller has released from that state because those batches were committed. Partition.Rebuilding returns true
+// until the replay has ended.
+func (s *Store) ReplayDerived(p *Partition, offset int64, out *event.Buf) {
+	s.ckpt.captureBeforeChange(p)
+	p.derived.stale = true
+	p.derived.rebuild = nil
+	p.derived.dropSnapshotsAbove(offset)
+	s.reader.rebuildDerived(p, out)
+}
+
 // rebuildDerived starts a rebuild if the derived state of p is stale. It begins at the newest snapshot, or at the log
 // start offset if that is higher or if compaction may have removed markers that follow the snapshot.
 func (lr *logReader) rebuildDerived(p *Partition, out *event.Buf) {
@@ -229,6 +240,9 @@ func (r *derivedRebuild) replay(base, pos int64, reason string, out *event.Buf) 
 	c := r.reader.newCursor(r.p, base, pos)
 	c.yields = true // a checkpoint may be waiting for the truncated file
 	c.visit = func(b record.Batch, _, _ int64) bool {
+		if r.p.derived.rebuild != r {
+			return false // A superseded rebuild must add no snapshots.
+		}
 		if b.NextOffset() > r.from {
 			r.state.Apply(b)
 			r.p.derived.maybeSnapshot(r.state, b, r.p.committedEnd(), r.reader.cfg.MaxReadBytes)
@@ -242,7 +256,7 @@ func (r *derivedRebuild) replay(base, pos int64, reason string, out *event.Buf) 
 func (r *derivedRebuild) finish(reason string, out *event.Buf) {
 	d := &r.p.derived
 	if d.rebuild != r {
-		return // superseded by a later truncation
+		return // superseded by a later truncation or replay
 	}
 	d.rebuild = nil
 	switch {
