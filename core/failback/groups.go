@@ -132,9 +132,11 @@ func (x *examination) partition(topic string, number int32) *Partition {
 	return &t.Partitions[number]
 }
 
-func fetchOffsets(c Cluster, group string) ([]event.TopicOffsets, error) {
+// fetchOffsets returns all offsets of a group. With stable, a deposed coordinator does not respond, and an offset that
+// an open transaction may change has an error code (KIP-447).
+func fetchOffsets(c Cluster, group string, stable bool) ([]event.TopicOffsets, error) {
 	reply, err := call[*event.OffsetFetchReply](c, event.NoNode,
-		&event.OffsetFetch{GroupID: event.GroupID(group), All: true})
+		&event.OffsetFetch{GroupID: event.GroupID(group), All: true, RequireStable: stable})
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +149,7 @@ func (x *examination) sourceOffsets(group string) (map[*Partition]int64, error) 
 	if !x.request.SelectsGroup(group) {
 		return found, nil
 	}
-	topics, err := fetchOffsets(x.request.Source, group)
+	topics, err := fetchOffsets(x.request.Source, group, false)
 	if refusal, ok := errors.AsType[*CodeError](err); ok {
 		if refusal.Code == event.CodeGroupIDNotFound || refusal.Code == event.CodeGroupAuthorizationFailed {
 			return found, nil // The mirror does not see the group either.
@@ -167,7 +169,8 @@ func (x *examination) examineGroup(id string) error {
 	if mutant.Enabled(mutant.FailbackKeepsOffsets) {
 		return nil
 	}
-	topics, err := fetchOffsets(x.request.Local, id)
+	// An outdated offset could be below the point of divergence although the current one is beyond it.
+	topics, err := fetchOffsets(x.request.Local, id, true)
 	if err != nil || !slices.ContainsFunc(topics, func(t event.TopicOffsets) bool { return x.topics[t.Name] != nil }) {
 		return err
 	}
@@ -180,6 +183,10 @@ func (x *examination) examineGroup(id string) error {
 			p := x.partition(t.Name, o.Partition)
 			if p == nil {
 				continue
+			}
+			if err := errorOf(o.Code, ""); err != nil {
+				return fmt.Errorf("the offset of %s-%d is unavailable, so stop the group's application and let its "+
+					"transactions end: %w", t.Name, o.Partition, err)
 			}
 			to := p.Divergence
 			if offset, found := atSource[p]; found {

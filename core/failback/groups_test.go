@@ -67,3 +67,32 @@ func TestListGroups_DistinguishesAMissingTopicFromAHiddenOne(t *testing.T) {
 		t.Errorf("got %v without the permission, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
 }
+
+// committingCluster has a group at offset 1 of partition t-0, and an open transaction that changes this offset.
+type committingCluster struct{}
+
+func (committingCluster) Call(_ event.NodeID, req event.Body) event.MirrorResult {
+	offset := event.PartitionOffset{Offset: 1}
+	if req.(*event.OffsetFetch).RequireStable {
+		offset = event.PartitionOffset{Offset: -1, Code: event.CodeUnstableOffsetCommit}
+	}
+	return event.MirrorResult{Reply: &event.OffsetFetchReply{Topics: []event.TopicOffsets{{
+		MetadataTopic: event.MetadataTopic{Name: "t"}, Partitions: []event.PartitionOffset{offset},
+	}}}}
+}
+
+func TestExamineGroup_FailsWhileAnOffsetIsUnstable(t *testing.T) {
+	x := &examination{
+		request: &Request{Local: committingCluster{}, SelectsGroup: func(string) bool { return false }},
+		topics:  map[string]*Topic{"t": {Partitions: []Partition{{Divergence: 5}}}},
+	}
+	err := x.examineGroup("g")
+	if refusal, ok := errors.AsType[*CodeError](err); !ok || refusal.Code != event.CodeUnstableOffsetCommit {
+		t.Errorf("got %v, want UNSTABLE_OFFSET_COMMIT", err)
+	}
+
+	x.topics = map[string]*Topic{"other": {}}
+	if err := x.examineGroup("g"); err != nil {
+		t.Errorf("got %v for a topic that does not fail back, want no error", err)
+	}
+}

@@ -186,9 +186,9 @@ type derivedRebuild struct {
 	from   int64
 }
 
-// ReplayDerived rebuilds the derived state of p, and applies at least the batches at and after offset again. It restores
-// what the caller has released from that state because those batches were committed. Partition.Rebuilding returns true
-// until the replay has ended.
+// ReplayDerived rebuilds the derived state of p, and applies at least the batches at and after offset again. That
+// restores what the caller has released from the state because those batches were committed. Without a snapshot at or
+// below offset, it reads the whole log. Partition.Rebuilding returns true until the replay has ended.
 func (s *Store) ReplayDerived(p *Partition, offset int64, out *event.Buf) {
 	s.ckpt.captureBeforeChange(p)
 	p.derived.stale = true
