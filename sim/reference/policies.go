@@ -35,9 +35,10 @@ func (m *Model) storedSize(l *event.TopicLimits, b record.Batch) int {
 
 // throttleModel follows the throttled copies of one shard. Its maps are never iterated.
 type throttleModel struct {
-	followers map[event.RequestID]event.NodeID // senders of the replica fetches in progress
-	copies    map[copyKey]copyState
-	received  map[event.TP]arrival // of the latest records; a large batch may be appended much later
+	fetches   map[event.RequestID]pendingCopy // the replica fetches in progress
+	copies    map[copyKey][]transfer          // oldest first
+	transfers int                             // number of transfers in copies
+	received  map[event.TP]arrival            // of the latest records; a large batch may be appended much later
 }
 
 // arrival is the receipt of records by a follower.
@@ -53,9 +54,37 @@ type copyKey struct {
 	epoch    int32 // partition epoch
 }
 
-type copyState struct {
-	offset int64      // of the last transfer
-	until  event.Time // when the transfers so far would end at the configured rate
+// pendingCopy is a replica fetch that a leader has received.
+type pendingCopy struct {
+	follower event.NodeID
+	after    int // number of transfers that preceded its arrival
+}
+
+type transfer struct {
+	index int        // among the transfers of the shard
+	until event.Time // when it would end at the configured rate, after the earlier ones of its key
+}
+
+// endOf returns when the transfers of key among the shard's first n would end at the configured rate.
+func (t *throttleModel) endOf(key copyKey, n int) event.Time {
+	for _, x := range slices.Backward(t.copies[key]) {
+		if x.index < n {
+			return x.until
+		}
+	}
+	return 0
+}
+
+func (t *throttleModel) charge(key copyKey, at event.Time, bytes int, rate int64) {
+	until := max(t.endOf(key, t.transfers), at) + event.Time(bytes)*event.Second/event.Time(rate)
+	t.copies[key] = append(t.copies[key], transfer{index: t.transfers, until: until})
+	t.transfers++
+}
+
+func newThrottleModel() throttleModel {
+	return throttleModel{
+		fetches: map[event.RequestID]pendingCopy{}, copies: map[copyKey][]transfer{}, received: map[event.TP]arrival{},
+	}
 }
 
 // throttleSlack is the burst that a throttle allows, and a millisecond for rounding.
@@ -64,10 +93,10 @@ const throttleSlack = 101 * event.Millisecond
 func (m *Model) noteReplicaFetch(ev *event.Event) {
 	t := &m.node.workers[m.worker].throttles
 	if h := &m.w.Plan().Header; t.copies == nil && h.LeaderRate+h.FollowerRate > 0 {
-		*t = throttleModel{map[event.RequestID]event.NodeID{}, map[copyKey]copyState{}, map[event.TP]arrival{}}
+		*t = newThrottleModel()
 	}
-	if f, ok := ev.Body.(*event.ReplicaFetch); ok && t.followers != nil {
-		t.followers[ev.RequestID] = f.Node
+	if f, ok := ev.Body.(*event.ReplicaFetch); ok && t.fetches != nil {
+		t.fetches[ev.RequestID] = pendingCopy{follower: f.Node, after: t.transfers}
 	}
 }
 
@@ -82,32 +111,28 @@ func (m *Model) throttledCopy(tp event.TP, follower event.NodeID) (key copyKey, 
 		m.w.Plan().Header.TopicNamed(r.Name).Throttled
 }
 
-func (m *Model) chargeCopy(key copyKey, at event.Time, offset int64, bytes int, rate int64) {
-	copies := m.node.workers[m.worker].throttles.copies
-	copies[key] = copyState{offset, max(copies[key].until, at) + event.Time(bytes)*event.Second/event.Time(rate)}
-}
-
-func (m *Model) checkCopy(key copyKey, rate int64) {
-	if early := m.node.workers[m.worker].throttles.copies[key].until - m.now; early > throttleSlack {
+// checkCopy checks that the transfers of key among the shard's first n have had their time.
+func (m *Model) checkCopy(key copyKey, n int, rate int64) {
+	if early := m.node.workers[m.worker].throttles.endOf(key, n) - m.now; early > throttleSlack {
 		m.failf(property.ReplicationThrottle,
 			"%s: copying to broker %d continues %d ms earlier than %d bytes per second allow", m.localReplica(key.tp),
 			key.follower, early/event.Millisecond, rate)
 	}
 }
 
-// checkLeaderThrottle checks the records that a leader sends. Repeated offsets do not count, because their reads may
-// have been concurrent.
+// checkLeaderThrottle checks the records that a leader sends. Every response counts, and delays the requests that
+// arrive after it. Requests of a follower's other fetchers that were already waiting may be read concurrently.
 func (m *Model) checkLeaderThrottle(id event.RequestID, f *event.ReplicaFetched) {
 	t, rate := &m.node.workers[m.worker].throttles, m.w.Plan().Header.LeaderRate
+	fetch := t.fetches[id]
 	for i := 0; rate > 0 && i < len(f.Partitions); i++ {
 		got := &f.Partitions[i]
-		key, ok := m.throttledCopy(got.TP, t.followers[id])
-		if last, known := t.copies[key]; ok && len(got.Records) > 0 && (!known || got.Offset > last.offset) {
-			m.checkCopy(key, rate)
-			m.chargeCopy(key, m.now, got.Offset, len(slices.Concat(got.Records...)), rate)
+		if key, ok := m.throttledCopy(got.TP, fetch.follower); ok && len(got.Records) > 0 {
+			m.checkCopy(key, fetch.after, rate)
+			t.charge(key, m.now, len(slices.Concat(got.Records...)), rate)
 		}
 	}
-	delete(t.followers, id)
+	delete(t.fetches, id)
 }
 
 // noteReceived records the arrival of a leader's response at a follower, before the follower handles it.
@@ -126,15 +151,15 @@ func (m *Model) noteCopied(tp event.TP, b record.Batch) {
 	if rate := m.w.Plan().Header.FollowerRate; rate > 0 {
 		if key, ok := m.throttledCopy(tp, m.node.id); ok {
 			m.worker = m.shardOf(tp) // Stepped sets it only after the step
-			m.chargeReceived(key, b.BaseOffset(), len(b), rate)
+			m.node.workers[m.worker].throttles.chargeReceived(key, len(b), rate)
 		}
 	}
 }
 
 // chargeReceived charges a batch of the latest response, if that arrived while the follower was outside the ISR.
-func (m *Model) chargeReceived(key copyKey, offset int64, bytes int, rate int64) {
-	if received := m.node.workers[m.worker].throttles.received[key.tp]; !received.inSync {
-		m.chargeCopy(key, received.at, offset, bytes, rate)
+func (t *throttleModel) chargeReceived(key copyKey, bytes int, rate int64) {
+	if received := t.received[key.tp]; !received.inSync {
+		t.charge(key, received.at, bytes, rate)
 	}
 }
 
@@ -142,7 +167,7 @@ func (m *Model) chargeReceived(key copyKey, offset int64, bytes int, rate int64)
 func (m *Model) checkFollowerThrottle(f *event.ReplicaFetch) {
 	for i, rate := 0, m.w.Plan().Header.FollowerRate; rate > 0 && i < len(f.Partitions); i++ {
 		if key, ok := m.throttledCopy(f.Partitions[i].TP, m.node.id); ok {
-			m.checkCopy(key, rate)
+			m.checkCopy(key, m.node.workers[m.worker].throttles.transfers, rate)
 		}
 	}
 }
