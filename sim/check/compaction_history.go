@@ -136,6 +136,7 @@ type logScan struct {
 	// unused holds the offset of each producer's last marker, if no record of its transaction remains.
 	unused map[int64]int64
 
+	deleted    int64      // offset after the deleted records of the first batch; see undeletedFrom
 	purged     int64      // offset after the last missing tombstone or marker that was not obsolete
 	undecided  int64      // offset after the last record that is not stable
 	leftovers  []leftover // remaining records that a pass must remove once it covers enough of the log
@@ -202,6 +203,7 @@ func (s *logScan) add(b record.Batch, last *ledger.Batch) violation {
 		if f := s.checkHeader(b, original, appended); f.text != "" {
 			return f
 		}
+		s.deleted = max(s.deleted, min(s.undeletedFrom(appended), b.NextOffset()))
 		remaining, err := s.remainingOffsets(b, appended)
 		if err != nil {
 			return violation{property.CompactionSubsequence, err.Error()}
@@ -352,7 +354,7 @@ func (s *logScan) checkBounds() violation {
 			"lacks the tombstone or marker at offset %d, but has purged only below %d", s.purged-1, state.Purged)
 	}
 	for _, x := range s.leftovers {
-		if x.offset >= s.replica.Start && x.cause < min(state.Clean, s.next) {
+		if x.offset >= max(s.replica.Start, s.deleted) && x.cause < min(state.Clean, s.next) {
 			return violated(property.CompactionBounds, "has %s at offset %d, but is clean below %d", x.kind, x.offset,
 				state.Clean)
 		}
