@@ -38,25 +38,36 @@ func TestReplica_FencedFollowerDoesNotKeepAnotherOutOfTheISR(t *testing.T) {
 	}
 }
 
-// The leader's log starts at 5, inside the batch that begins at 3. A new follower first restarts its log at 5, and then
+// The leader's log starts at 5, inside the batch that begins at 3. A follower first restarts its log at 5, and then
 // at 3 to copy that batch. As the leader, it would return the deleted records until it has advanced its start again.
 func TestReplica_FollowerJoinsOnlyAfterTrimmingTheFirstBatch(t *testing.T) {
-	a := assignment(1, 1, 1)
-	a.ISR = []event.NodeID{1}
-	l := log.New(log.Settings{}, 5)
-	r := New(Config{Self: 1, Lag: event.Second}, filledLog{l, 15}, 15)
-	r.Assign(0, a, 7)
-	fetch := func(start, end int64) (joins bool) {
-		f := fetchAt(2, 1, -1, end)
-		f.LogStart = start
-		r.recordProgress(r.peer(2), f)
-		_, joins = r.ProposeISRChange(0)
-		return joins
-	}
-	if fetch(5, 5) || fetch(3, 15) {
-		t.Fatal("the follower joined with log start offset 3")
-	}
-	if !fetch(5, 15) {
-		t.Fatal("the follower did not join with log start offset 5")
+	type report struct{ start, end int64 }
+	for name, reports := range map[string][]report{
+		"new follower":      {{5, 5}, {3, 15}},
+		"missed tombstones": {{5, 8}, {5, 5}, {3, 15}},
+		"reordered fetches": {{3, 15}, {5, 8}, {5, 5}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := assignment(1, 1, 1)
+			a.ISR = []event.NodeID{1}
+			l := log.New(log.Settings{}, 5)
+			r := New(Config{Self: 1, Lag: event.Second}, filledLog{l, 15}, 15)
+			r.Assign(0, a, 7)
+			fetch := func(x report) (joins bool) {
+				f := fetchAt(2, 1, -1, x.end)
+				f.LogStart = x.start
+				r.recordProgress(r.peer(2), f)
+				_, joins = r.ProposeISRChange(0)
+				return joins
+			}
+			for _, x := range reports {
+				if fetch(x) {
+					t.Fatalf("the follower joined after the report %+v", x)
+				}
+			}
+			if !fetch(report{5, 15}) {
+				t.Fatal("the follower did not join with log start offset 5")
+			}
+		})
 	}
 }

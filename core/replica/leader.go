@@ -109,9 +109,13 @@ func (r *Replica) recordProgress(p *peer, f FetchState) {
 		f.Flushed = f.Offset
 	}
 	p.matched, p.silent = true, false
-	p.flushed = max(p.flushed, f.Flushed) // fetches may be reordered
-	// An empty log that is behind may start inside a batch. Its start then moves back when it copies that batch.
-	if f.Offset > f.LogStart || f.Offset >= max(r.hw, r.epochStart) {
+	// Fetches may be reordered, so the one with the highest flushed offset counts. Its log start offset may be lower
+	// than an earlier one, because a follower that restarts its log inside a batch copies that batch whole.
+	switch {
+	case f.Flushed > p.flushed:
+		p.flushed = f.Flushed
+		p.logStart = f.LogStart
+	case f.Flushed == p.flushed:
 		p.logStart = max(p.logStart, f.LogStart)
 	}
 	r.advanceHW()
