@@ -180,6 +180,9 @@ func (l *Log) Truncate(to, size int64, sum uint64) (removed []int64) {
 	s := &l.segments[n]
 	s.End, s.Size, s.Sum = min(to, s.End), size, sum
 	s.Index.truncate(size, sum)
+	if s.idleAt > s.End { // Other records may end at that offset later, and must not inherit the age.
+		s.Idle, s.idleAt = -1, -1
+	}
 	if s.End == s.Base {
 		s.MaxTimestamp, s.First, s.Sum = -1, -1, record.InitialChecksum
 	}

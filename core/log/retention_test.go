@@ -153,3 +153,20 @@ func TestDecode_ReadsOlderVersions(t *testing.T) {
 		t.Error("accepted a future version")
 	}
 }
+
+// Records that replace truncated ones must not inherit their age, even if they end at the same offset.
+func TestRetentionStart_IgnoresTheAgeOfTruncatedRecords(t *testing.T) {
+	const noTimestamp = -1
+	r := Retention{Bytes: -1, Ms: 100}
+	l := logWithTimestamps(10, noTimestamp)
+	l.RetentionStart(r, 0, 1_000)
+	l.Truncate(0, 0, 0)
+	l.Append(header(0, 1, 10, 1, noTimestamp))
+
+	if start, _ := l.RetentionStart(r, l.End(), 2_000); start != 0 {
+		t.Error("the new record expired on the first check")
+	}
+	if start, _ := l.RetentionStart(r, l.End(), 2_101); start != 1 {
+		t.Error("the new record did not expire after the retention time")
+	}
+}
