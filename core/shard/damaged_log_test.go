@@ -163,3 +163,25 @@ func checkDivergedRepair(t *testing.T) error {
 	}
 	return nil
 }
+
+// The leader may add a follower to the ISR because of a position that another fetcher has reported.
+func TestDamagedLog_RepairNeedsANewEpochAfterAChangeOfFetcher(t *testing.T) {
+	c := newScrubbedCluster(t)
+	c.produceTens(1, 4)
+	c.topics[0].isr = []event.NodeID{1}
+	c.lead(1, 1)
+	s := c.node(2).s
+	p := s.partitions[partitionOf(1)]
+	for steps := 0; !p.replica.IsNonElectableFollower() || !p.hasReportedData(); steps++ {
+		if steps == 10_000 {
+			t.Fatal("the follower never reported records while it was outside the ISR")
+		}
+		c.run(10 * event.Microsecond)
+	}
+
+	p.bulk = !p.bulk
+	s.addToFetcher(p)
+	if s.safeToRepair(p) {
+		t.Error("the follower may discard records that it has reported in this epoch")
+	}
+}

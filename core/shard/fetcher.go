@@ -50,6 +50,7 @@ type followerState struct {
 	unflushed        bool               // counted in fetcher.unflushed
 	retryAt          event.Time         // left out of requests until this time
 	matchedIn        int32              // last leader epoch in which the log matched the leader's or was reset
+	dataEpoch        int32              // leader epoch of the last position that reported records plus one, or 0
 }
 
 // Fetcher limits.
@@ -108,8 +109,9 @@ func (s *Shard) removeFromFetcher(p *partition) {
 	if p.unflushed {
 		f.unflushed--
 	}
-	// A log that has matched must not be reset again in that epoch, because the leader may add it to the ISR.
-	p.followerState = followerState{matchedIn: p.matchedIn}
+	// A log that has matched or reported records must not be discarded in that epoch, because the leader may add it to
+	// the ISR.
+	p.followerState = followerState{matchedIn: p.matchedIn, dataEpoch: p.dataEpoch}
 	f.size--
 	if f.size == 0 {
 		s.fetchers = slices.DeleteFunc(s.fetchers, func(x *fetcher) bool { return x == f })
@@ -262,6 +264,7 @@ func (s *Shard) buildFetchPositions(f *fetcher, out *event.Buf) []event.ReplicaS
 		default:
 			p.reported, p.awaitingResponse, p.changed = next.ReplicaState, true, false
 			positions = append(positions, p.reported)
+			p.noteReportedData()
 		}
 	}
 	clear(f.changed[len(waiting):])

@@ -84,9 +84,13 @@ func (s *Shard) startRepairs(out *event.Buf) (proposals []event.ISRProposal) {
 
 // hasReportedData reports whether this follower may have told the leader, in the current epoch, that it holds
 // records.
-func (p *partition) hasReportedData() bool {
-	return !isPatchRequest(&p.reported) && p.reported.Offset > p.reported.LogStart &&
-		p.reported.LeaderEpoch == p.replica.Epoch()
+func (p *partition) hasReportedData() bool { return p.dataEpoch == p.replica.Epoch()+1 }
+
+// noteReportedData remembers whether the position that was just sent tells the leader of any records.
+func (p *partition) noteReportedData() {
+	if !isPatchRequest(&p.reported) && p.reported.Offset > p.reported.LogStart {
+		p.dataEpoch = p.reported.LeaderEpoch + 1
+	}
 }
 
 // safeToRepair reports whether no commit depends on this replica's data, or can come to depend on it.
