@@ -190,7 +190,9 @@ func (c *tierChecker) age(r *ledger.Replica, b *ledger.Batch) int64 {
 		}
 	}
 	for _, s := range r.Log.Segments() {
-		visit(s.Base, s.End, s.MaxTimestamp, cmp.Or(s.Idle, c.wall))
+		if s.Idle >= 0 {
+			visit(s.Base, s.End, s.MaxTimestamp, s.Idle)
+		}
 	}
 	for _, s := range c.log(r.Partition.TP).remote {
 		visit(s.Base, s.End, s.MaxTimestamp, s.Uploaded)
