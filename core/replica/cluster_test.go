@@ -139,6 +139,7 @@ func (c *cluster) electUnclean(id event.NodeID) bool {
 		same++
 	}
 	c.committed, c.uncleanEpoch = slices.Clone(has[:same]), c.a.LeaderEpoch
+	c.uncleanWinner = id
 	return true
 }
 

@@ -26,6 +26,27 @@ func TestCluster_RandomWalk(t *testing.T) {
 	})
 }
 
+// Node 3 wins a second unclean election. Before it learns that, it discards a record that the first one has lost.
+func TestCluster_UncleanWinnerStillFollowsThePreviousOne(t *testing.T) {
+	const steps = "append 1, round 2, round 3, power 2, flush 1, fetch 3, order 1, order 1, flush 3, fence 3, " +
+		"wipe 2, unfence 3, power 1, wipe 1, elect-unclean 2, all 2, all 3, fence 2, elect-unclean 3, round 3"
+	c := newCluster(1)
+	c.commit(metadata.LevelRecord(event.MaxLevel))
+	for step := range strings.SplitSeq(steps, ", ") {
+		words := strings.Fields(step)
+		c.runStep(func(string, int) int { return 0 }, words[0], event.NodeID(number(words, 1)))
+		if err := c.checkInvariants(); err != nil {
+			t.Fatalf("after %s: %v", step, err)
+		}
+	}
+	if end := c.node(3).log.End(); c.a.Leader != 3 || end != 0 {
+		t.Fatalf("node %d leads and the log of node 3 ends at %d, want 3 and 0", c.a.Leader, end)
+	}
+	if err := c.checkLiveness(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // draw returns a value in [0, n). what labels the choice in failure reports.
 type draw func(what string, n int) int
 

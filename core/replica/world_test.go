@@ -109,6 +109,7 @@ type world struct {
 	committed       []rec
 	lastHW          map[event.NodeID]int64
 	uncleanEpoch    int32 // leader epoch of the last unclean election
+	uncleanWinner   event.NodeID
 }
 
 func newWorld(nodes, minISR int) *world {
@@ -305,6 +306,11 @@ func (w *world) onFetchResponse(n *node, p packet) string {
 		n.r = New(n.r.cfg, n.log, o.To)
 		n.r.Assign(w.now, a, n.brokerEpoch)
 		w.lastHW[n.id] = 0
+		if n.id == w.uncleanWinner && n.r.Epoch() < w.uncleanEpoch && a.Recovering {
+			// An unclean election keeps what the winner has when it learns of it. Until then, it follows the winner
+			// of the previous one.
+			w.committed = nil
+		}
 		return fmt.Sprintf("reset to %d", o.To)
 	case Stop:
 		n.stopped = true
