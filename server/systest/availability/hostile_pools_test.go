@@ -300,7 +300,7 @@ func registerSchema(ctx context.Context, address, user string, number, size int)
 			user, number, strings.Repeat("d", size)))
 }
 
-// schemasLoad registers schemas of 30 kB.
+// schemasLoad registers schemas of 120 kB. Few must fill the pool, because each can take seconds on a busy machine.
 func schemasLoad(ctx context.Context, t testing.TB, address, user string) {
-	repeatLoad(ctx, t, func(i int) error { return registerSchema(ctx, address, user, i, 30_000) })
+	repeatLoad(ctx, t, func(i int) error { return registerSchema(ctx, address, user, i, 120_000) })
 }
