@@ -35,8 +35,8 @@ type Config struct {
 	NeedsMarker func(producerID, offset int64) bool
 }
 
-// Pass is one compaction of a log. The caller passes the batches of [Dirty, End) to Scan, and then all batches from
-// the log start offset to Filter. A Pass is unusable after an error.
+// Pass is one compaction of a log. Of the batches that end after the log start offset, the caller passes those of
+// [Dirty, End) to Scan, and then all to Filter. A Pass is unusable after an error.
 type Pass struct {
 	Range
 	Work    int64 // bytes processed so far, after decompression

@@ -20,7 +20,12 @@ func Plan(l *log.Log, policy event.CompactionPolicy, committed, wall int64, mayP
 	if c.Rewritten > committed {
 		return r, false // still copying a compacted log
 	}
-	r.Dirty = max(c.Clean, l.Start())
+	// The log may start inside a batch. A new follower copies that batch whole, along with the clean offset, so the
+	// keys of its deleted records count too. Otherwise a value among them could outlive its tombstone.
+	r.Dirty = max(c.Clean, segments[l.Find(l.Start())].Base)
+	if mutant.Enabled(mutant.CompactSkipsDeleted) {
+		r.Dirty = max(c.Clean, l.Start())
+	}
 	var dirty, total int64
 	for i := range segments[:len(segments)-1] {
 		s := &segments[i]

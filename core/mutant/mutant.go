@@ -136,6 +136,7 @@ const (
 
 	// Compaction.
 	CompactSkipsDirty       // the first dirty segment is not scanned for keys, so values outlive their tombstones
+	CompactSkipsDeleted     // the deleted records of the first batch are not scanned for keys
 	CompactDropsLast        // an expired tombstone is removed even if it is the last record
 	CompactRemovesEarly     // replaced segments are removed before a checkpoint lists their replacement
 	CompactMissesTombstones // a follower keeps its log although the leader has removed tombstones that it lacks

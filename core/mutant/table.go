@@ -170,6 +170,7 @@ func All() []Info {
 		{ACLDenyIgnored, "acl-deny-ignored", Simulator, ""},
 		{QuotaNotInSnapshot, "quota-not-in-snapshot", Simulator, ""},
 		{CompactSkipsDirty, "compact-skips-dirty", Simulator, "compaction"},
+		{CompactSkipsDeleted, "compact-skips-deleted", Simulator, "compaction"},
 		{CompactDropsLast, "compact-drops-last", Simulator, "compaction"},
 		{CompactRemovesEarly, "compact-removes-early", Simulator, "compaction"},
 		{CompactMissesTombstones, "compact-misses-tombstones", Simulator, "compaction-clusters"},

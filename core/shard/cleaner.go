@@ -207,7 +207,7 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
 		NeedsMarker: func(id, offset int64) bool { return p.producers().NeedsMarker(id, offset) },
 	}, r)
-	c.job = &cleaning{p: p, log: p.log, generation: l.Generation(), pass: pass, next: r.Dirty}
+	c.job = &cleaning{p: p, log: p.log, generation: l.Generation(), pass: pass, next: max(r.Dirty, l.Start())}
 	return true
 }
 
@@ -255,7 +255,7 @@ func (c *cleaner) startRead(out *event.Buf) {
 	if !job.scanned && job.next >= job.pass.End {
 		job.scanned = true
 		job.next = l.Start()
-		if job.next >= job.pass.End {
+		if l.Segments()[l.Find(job.next)].Base >= job.pass.End {
 			c.endPass(out)
 			return
 		}
@@ -305,6 +305,11 @@ func (c *cleaner) onRead(s *Shard, _ int, done *store.ReadDone, out *event.Buf) 
 func (c *cleaner) process(wall int64, out *event.Buf) {
 	job := c.job
 	in := &job.input
+	if job.scanned && job.end == 0 && firstBatch(in.Batches).BaseOffset() >= job.pass.End {
+		c.endPass(out) // A trim has deleted every batch of the range.
+		return
+	}
+
 	for limit := job.pass.Work + cleanerStepBytes; len(in.Batches) > 0 && job.pass.Work < limit; {
 		b := firstBatch(in.Batches)
 		in.Batches[0] = in.Batches[0][len(b):]

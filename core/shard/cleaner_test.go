@@ -160,3 +160,46 @@ type readCode event.Code
 func (c *readCode) onRead(_ *Shard, _ int, done *store.ReadDone, _ *event.Buf) {
 	*c = readCode(done.Code)
 }
+
+// checkCompactionOfDeletedRecords compacts a log that starts inside its first batch, with a key map for that many keys.
+// The deleted part of the batch has a value and its tombstone.
+func checkCompactionOfDeletedRecords(t *testing.T, keys int64) error {
+	c := newCluster(t, 1)
+	r := c.node(1)
+	r.cleaner = CleanerConfig{Backoff: event.Second, MapBytes: keys * compact.KeyBytes}
+	r.limits.Compacted = true
+	c.boot(r)
+	c.lead(1, 1)
+	c.run(10 * event.Millisecond)
+
+	w := record.NewBuilder()
+	w.Add(1000, []byte("a"), []byte("old value"))
+	w.Add(1000, []byte("b"), []byte("other"))
+	w.Add(1000, []byte("a"), nil)
+	w.Add(1000, []byte("c"), []byte("last value"))
+	r.produce(1, 1, -1, w.Build(), 1)
+	c.collect(r)
+	c.run(10 * event.Millisecond)
+	p := r.s.partitions[partitionOf(1)]
+	r.s.advanceLogStart(p, 3, new(event.Buf))
+	c.run(10 * event.Second)
+
+	l := p.log.Log()
+	if state := l.Compaction(); l.Start() != 3 || state.Clean != 4 || state.Purged != 3 {
+		t.Fatalf("the log starts at %d in the state %+v, want 3, clean below 4 and purged below 3", l.Start(), state)
+	}
+	data := bytes.Join(r.segmentFiles(), nil)
+	if bytes.Contains(data, []byte("old value")) || !bytes.Contains(data, []byte("last value")) {
+		return fmt.Errorf("the segments hold %q, want the last value and not the old one", data)
+	}
+	return nil
+}
+
+// A new follower copies the first batch whole, and serves all of it if it is elected before it has trimmed its log.
+func TestCleaner_DeletedValueDoesNotOutliveItsTombstone(t *testing.T) {
+	for _, keys := range []int64{1, 100} {
+		if err := checkCompactionOfDeletedRecords(t, keys); err != nil {
+			t.Errorf("key map for %d keys: %v", keys, err)
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
@@ -136,7 +135,6 @@ type logScan struct {
 	// unused holds the offset of each producer's last marker, if no record of its transaction remains.
 	unused map[int64]int64
 
-	deleted    int64      // offset after the deleted records of the first batch; see undeletedFrom
 	purged     int64      // offset after the last missing tombstone or marker that was not obsolete
 	undecided  int64      // offset after the last record that is not stable
 	leftovers  []leftover // remaining records that a pass must remove once it covers enough of the log
@@ -203,7 +201,6 @@ func (s *logScan) add(b record.Batch, last *ledger.Batch) violation {
 		if f := s.checkHeader(b, original, appended); f.text != "" {
 			return f
 		}
-		s.deleted = max(s.deleted, min(s.undeletedFrom(appended), b.NextOffset()))
 		remaining, err := s.remainingOffsets(b, appended)
 		if err != nil {
 			return violation{property.CompactionSubsequence, err.Error()}
@@ -326,7 +323,7 @@ func (s *logScan) addMissing(r *keyedRecord, b *keyedBatch) violation {
 	case !r.tombstone:
 		return violated(property.LatestValue, "lacks offset %d, the latest value of key %q", r.offset, r.key)
 	default:
-		if value := s.latest[r.key]; value != nil && !value.tombstone && value.offset >= s.undeletedFrom(b) {
+		if value := s.latest[r.key]; value != nil && !value.tombstone && value.offset >= start {
 			return violated(property.LatestValue,
 				"has key %q at offset %d, but not the tombstone at %d that deleted it", r.key, value.offset, r.offset)
 		}
@@ -335,18 +332,9 @@ func (s *logScan) addMissing(r *keyedRecord, b *keyedBatch) violation {
 	return violation{}
 }
 
-// undeletedFrom returns the first offset that is not deleted, for a replica that has the batch b. If the leader's log
-// starts inside b, a new follower copies b whole, and advances its own log start offset once it has flushed it.
-func (s *logScan) undeletedFrom(b *keyedBatch) int64 {
-	start, trimmed := s.replica.Start, s.replica.Partition.Trimmed
-	if start == b.header.BaseOffset() && start < trimmed && s.replica.Role != replica.Leader {
-		return trimmed
-	}
-	return start
-}
-
 // checkBounds checks that the compaction state of the replica describes the scanned batches, since followers and
-// mirrors decide by it whether they have missed something.
+// mirrors decide by it whether they have missed something. That includes the deleted records of the first batch, which
+// a new follower copies whole.
 func (s *logScan) checkBounds() violation {
 	state := s.replica.Log.Compaction()
 	if s.purged > state.Purged {
@@ -354,7 +342,7 @@ func (s *logScan) checkBounds() violation {
 			"lacks the tombstone or marker at offset %d, but has purged only below %d", s.purged-1, state.Purged)
 	}
 	for _, x := range s.leftovers {
-		if x.offset >= max(s.replica.Start, s.deleted) && x.cause < min(state.Clean, s.next) {
+		if x.cause < min(state.Clean, s.next) {
 			return violated(property.CompactionBounds, "has %s at offset %d, but is clean below %d", x.kind, x.offset,
 				state.Clean)
 		}

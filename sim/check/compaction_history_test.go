@@ -6,15 +6,13 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 
-// A replica has copied a batch with the keys a, b, b and c, and has inherited a clean offset beyond it. That offset
-// says nothing about the records that the leader had deleted.
-func TestLogScan_CleanOffsetDescribesUndeletedRecords(t *testing.T) {
+// A replica has a batch with the keys a, b, b and c. Its clean offset describes the deleted records too.
+func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 	builder := record.NewBuilder()
 	for _, key := range []byte("abbc") {
 		builder.Add(0, []byte{key}, []byte{})
@@ -24,23 +22,23 @@ func TestLogScan_CleanOffsetDescribesUndeletedRecords(t *testing.T) {
 	original.Path = ledger.Path{original}
 
 	for _, tt := range []struct {
-		role    replica.Role
-		trimmed int64
-		want    property.Name
+		start, clean int64
+		want         property.Name
 	}{
-		{replica.Follower, 2, ""},
-		{replica.Follower, 1, property.CompactionBounds},
-		{replica.Leader, 2, property.CompactionBounds},
+		{0, 2, ""},
+		{0, 3, property.CompactionBounds},
+		{3, 2, ""},
+		{3, 4, property.CompactionBounds},
 	} {
 		c := newCompactionChecker(&fault.Plan{})
 		records, err := c.decode(b)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &ledger.Replica{Partition: &ledger.Partition{Trimmed: tt.trimmed}}
-		r.Role = tt.role
+		r := &ledger.Replica{Partition: &ledger.Partition{}}
+		r.Start = tt.start
 		r.Log = log.New(log.Settings{}, 0)
-		r.Log.Inherit(event.Compaction{Clean: b.NextOffset(), Rewritten: b.NextOffset()})
+		r.Log.Inherit(event.Compaction{Clean: tt.clean, Rewritten: b.NextOffset()})
 		c.partitions[r.Partition.TP] = &keyedHistory{
 			batches: r.Partition, appended: map[*ledger.Batch]*keyedBatch{original: {header: b, records: records}},
 		}
@@ -50,7 +48,7 @@ func TestLogScan_CleanOffsetDescribesUndeletedRecords(t *testing.T) {
 			t.Fatal(f.text)
 		}
 		if got := scan.checkBounds(); got.invariant != tt.want {
-			t.Errorf("%s with the records below %d deleted: got %v, want %q", tt.role, tt.trimmed, got, tt.want)
+			t.Errorf("log start offset %d, clean offset %d: got %v, want %q", tt.start, tt.clean, got, tt.want)
 		}
 	}
 }
