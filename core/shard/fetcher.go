@@ -109,8 +109,8 @@ func (s *Shard) removeFromFetcher(p *partition) {
 	if p.unflushed {
 		f.unflushed--
 	}
-	// A log that has matched or reported records must not be discarded in that epoch, because the leader may add it to
-	// the ISR.
+	// The leader may add this follower to the ISR. So within one epoch, a log that has matched is not reset again, and
+	// one that has reported records is not discarded for a repair.
 	p.followerState = followerState{matchedIn: p.matchedIn, dataEpoch: p.dataEpoch}
 	f.size--
 	if f.size == 0 {

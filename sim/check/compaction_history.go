@@ -341,8 +341,12 @@ func (s *logScan) checkBounds() violation {
 		return violated(property.CompactionBounds,
 			"lacks the tombstone or marker at offset %d, but has purged only below %d", s.purged-1, state.Purged)
 	}
+	first := s.replica.Start // A trim may have removed batches since they were scanned.
+	if held := s.replica.Path.From(first); len(held) > 0 {
+		first = min(first, held[0].Base)
+	}
 	for _, x := range s.leftovers {
-		if x.cause < min(state.Clean, s.next) {
+		if x.offset >= first && x.cause < min(state.Clean, s.next) {
 			return violated(property.CompactionBounds, "has %s at offset %d, but is clean below %d", x.kind, x.offset,
 				state.Clean)
 		}

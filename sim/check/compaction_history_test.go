@@ -29,6 +29,7 @@ func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 		{0, 3, property.CompactionBounds},
 		{3, 2, ""},
 		{3, 4, property.CompactionBounds},
+		{4, 4, ""},
 	} {
 		c := newCompactionChecker(&fault.Plan{})
 		records, err := c.decode(b)
@@ -36,7 +37,7 @@ func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &ledger.Replica{Partition: &ledger.Partition{}}
-		r.Start = tt.start
+		r.Path = original.Path
 		r.Log = log.New(log.Settings{}, 0)
 		r.Log.Inherit(event.Compaction{Clean: tt.clean, Rewritten: b.NextOffset()})
 		c.partitions[r.Partition.TP] = &keyedHistory{
@@ -47,6 +48,7 @@ func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 		if f := scan.add(b, original); f.text != "" {
 			t.Fatal(f.text)
 		}
+		r.Start = tt.start
 		if got := scan.checkBounds(); got.invariant != tt.want {
 			t.Errorf("log start offset %d, clean offset %d: got %v, want %q", tt.start, tt.clean, got, tt.want)
 		}
