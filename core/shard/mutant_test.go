@@ -17,6 +17,7 @@ func TestMutants_AreFoundByTests(t *testing.T) {
 		mutant.TimeoutIgnoresJoining:  checkTimeoutsDuringExpansion,
 		mutant.TruncationExposesTrim:  checkDivergenceDuringTrim,
 		mutant.TxnStaysStable:         checkLoweredHighWatermark,
+		mutant.CompactSkipsDeleted:    func(t *testing.T) error { return checkCompactionOfDeletedRecords(t, 100) },
 	} {
 		mutant.Enable(m)
 		if err := check(t); err == nil {
