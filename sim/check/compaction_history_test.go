@@ -38,6 +38,7 @@ func TestLogScan_CleanOffsetDescribesTheWholeFirstBatch(t *testing.T) {
 		}
 		r := &ledger.Replica{Partition: &ledger.Partition{}}
 		r.Path = original.Path
+		r.Start = min(tt.start, b.NextOffset()-1) // The whole batch is deleted only after the scan.
 		r.Log = log.New(log.Settings{}, 0)
 		r.Log.Inherit(event.Compaction{Clean: tt.clean, Rewritten: b.NextOffset()})
 		c.partitions[r.Partition.TP] = &keyedHistory{
