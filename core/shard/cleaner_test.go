@@ -203,3 +203,33 @@ func TestCleaner_DeletedValueDoesNotOutliveItsTombstone(t *testing.T) {
 		}
 	}
 }
+
+// The trim comes after the scan has read its range, and deletes all of it.
+func TestCleaner_TrimOfTheWholeRangeEndsThePass(t *testing.T) {
+	for name, keys := range map[string]int64{"part of a segment": 4, "whole segment": 100} {
+		t.Run(name, func(t *testing.T) {
+			c := newCompactedCluster(t, 1, 10_000)
+			s := c.node(1).s
+			cl := s.cleaner
+			cl.cfg.MapBytes = keys * compact.KeyBytes
+			for steps := 0; cl.job == nil || cl.job.next < cl.job.pass.End; steps++ {
+				if steps == 1000 {
+					t.Fatal("the scan did not end")
+				}
+				c.run(10 * event.Millisecond)
+			}
+
+			job := cl.job
+			s.advanceLogStart(job.p, job.pass.End, new(event.Buf))
+			for steps := 0; cl.job == job; steps++ {
+				if steps == 1000 {
+					t.Fatal("the pass did not end")
+				}
+				c.run(10 * event.Millisecond)
+			}
+			if !job.scanned || job.end != 0 || cl.stats.Failures != 0 || cl.stats.Passes != 0 {
+				t.Errorf("got %+v and %+v, want a pass that ends after its scan and rewrites nothing", *job, cl.stats)
+			}
+		})
+	}
+}
