@@ -74,12 +74,16 @@ func (f *focus) describeSaved(saved *event.ShareState) string {
 const (
 	firstFacts, lastFacts = 4, 14 // a longer history of the object loses its middle
 	lastSteps             = 6     // entries of the subject before the violation
+	lastMemberships       = 2     // states of the member whose request the verdict shows
 )
+
+var senderPattern = regexp.MustCompile(`MemberID:"([^"]+)"`)
 
 // essentials marks the entries from which the cause of a violation should be evident:
 //
 //   - the facts: what happened to the record, key, offset or member that the verdict names;
 //   - the steps of the transactions that wrote them, and the last steps of the subject if there are few facts;
+//   - the last states of the member whose request the verdict shows, and the last generation of its group;
 //   - between any two of those, the last fault and the last election, restart or load.
 //
 // It marks none for a verdict about replication or storage, where any step of any replica may matter.
@@ -114,6 +118,10 @@ func (f *focus) essentials(entries []Entry) []bool {
 		}
 	}
 	markLast(f.stepsToShow(len(facts)), 0, end, f.isStep)
+	if m := senderPattern.FindStringSubmatch(f.verdict); m != nil {
+		markLast(lastMemberships, 0, end, f.saysOfKeys("member "+shortID(m[1])+" "))
+		markLast(1, 0, end, f.saysOfKeys(" is generation "))
+	}
 
 	previous := slices.Index(marked, true)
 	for i := previous + 1; previous >= 0 && i <= end; i++ {
@@ -124,6 +132,11 @@ func (f *focus) essentials(entries []Entry) []bool {
 		}
 	}
 	return marked
+}
+
+// saysOfKeys returns a function that reports whether an entry is about one of f.keys and contains text.
+func (f *focus) saysOfKeys(text string) func(*Entry) bool {
+	return func(e *Entry) bool { return slices.Contains(f.keys, e.Key) && strings.Contains(e.Text, text) }
 }
 
 // stepsToShow returns how many of the subject's last steps are essential, given the number of facts.

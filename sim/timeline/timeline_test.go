@@ -186,3 +186,19 @@ func TestSummary_FollowsTheNamedRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestFocus_KeepsTheMembershipOfASender(t *testing.T) {
+	const home, key = "__consumer_offsets-0", groupPrefix + "g"
+	r := Recorder{coordinators: coordinatorState{homes: map[string]string{key: home}}}
+	texts := append([]string{"member m1 is deleted", "member m10 is deleted"}, slices.Repeat([]string{"commit"}, 20)...)
+	for _, text := range texts {
+		r.entries = append(r.entries, Entry{Text: text, Kind: KindRecord, Partition: home, Key: key})
+	}
+	f := r.newFocus(&world.Result{
+		Verdict: world.VerdictFail, Checker: property.GroupFencing,
+		Text: `group "g": Heartbeat{MemberID:"m1"} must fail`,
+	}, []string{home}, "")
+	if got := f.essentials(r.entries)[:2]; !slices.Equal(got, []bool{true, false}) {
+		t.Errorf("the entries %q are essential: %v, want only the first", texts[:2], got)
+	}
+}

@@ -160,6 +160,14 @@ func (k *Canary) send(broker int, req kmsg.Request, handle func(kmsg.Response) i
 	})
 }
 
+// AwaitedPartition returns the partition of CanaryTopic whose leader must serve the current request, if there is one.
+func (k *Canary) AwaitedPartition() (partition int32, ok bool) {
+	if k.pending == nil || k.pending.to.key != "" || k.pending.to == anyBroker {
+		return 0, false
+	}
+	return k.pending.to.partition, true
+}
+
 func (k *Canary) backOff(problem string) {
 	delete(k.brokers, k.pending.to)
 	k.Problem, k.notBefore, k.dialedAt = problem, k.c.retryTime(k.now), 0

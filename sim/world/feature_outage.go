@@ -400,10 +400,21 @@ func (f *outageFeature) checkProgress(w *World) {
 	overdue := w.now - f.bound(w)
 	for _, k := range f.canaries {
 		if max(k.Since, f.begins) < overdue {
-			f.fail(w, fmt.Sprintf("the %s of client %d, which needs %s-%d, has not finished: %s", k.Op, k.client,
-				k.topic, k.partition, k.Problem))
+			f.fail(w, fmt.Sprintf("the %s of client %d, which needs %s, has not finished: %s", k.Op, k.client,
+				k.describeNeeds(), k.Problem))
 		}
 	}
+}
+
+// describeNeeds names the partitions that may be delaying k. That of its current request comes first, because a
+// timeline is mainly about the first partition in a verdict.
+func (k canary) describeNeeds() string {
+	own := fmt.Sprintf("%s-%d", k.topic, k.partition)
+	partition, ok := k.AwaitedPartition()
+	if awaited := fmt.Sprintf("%s-%d", workload.CanaryTopic, partition); ok && awaited != own {
+		return awaited + " and " + own
+	}
+	return own
 }
 
 // findAffected lists the partitions of all topics whose leadership must move, even though no client uses them: their
