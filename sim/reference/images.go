@@ -254,7 +254,7 @@ func (m *Model) brokenTransition(
 		case was && !isElectable(p, id) && len(p.ISR) < minISR &&
 			(p.LeaderEpoch == old.LeaderEpoch || isFenced(im, id)) && im.Broker(id) != nil:
 			return "a replica with all committed records is missing from the ELR",
-				[]waiver.Scope{unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk).On(id)}
+				[]waiver.Scope{unclean, m.lostCopy(id, part), waiver.Of(waiver.Disk | waiver.Writes).On(id)}
 		}
 	}
 	return "", nil

@@ -41,6 +41,7 @@ type Model struct {
 // node is what the model knows of one host.
 type node struct {
 	boots      int
+	bootedAt   uint64 // event number
 	id         event.NodeID
 	workers    []worker
 	requests   map[event.RequestID]*request // iterated only where the order does not matter
@@ -105,7 +106,7 @@ func (m *Model) onBoot(w *world.World, id int) {
 	*n = node{
 		id: n.id, workers: make([]worker, w.Shards(id)), requests: map[event.RequestID]*request{},
 		sessions: map[event.ConnID]*session{}, stores: make([]storeWrites, 1+w.Shards(id)), wasClean: n.stopped,
-		aclFloor: max(0, len(m.images)-1), boots: n.boots + 1,
+		aclFloor: max(0, len(m.images)-1), boots: n.boots + 1, bootedAt: w.Event(),
 	}
 	for i := range n.workers {
 		n.workers[i].images = []*metadata.Image{nil}

@@ -80,7 +80,7 @@ func (m *Model) checkRecovered(r *replicaModel, old, s *state) {
 	// A process can stop cleanly before it has been assigned the replica, and then saves what it has recovered.
 	stoppedCleanly := m.node.wasClean && r.lastBoot == m.node.boots-1
 	if stoppedCleanly && len(old.isr) > 1 && old.Stopping && s.HW < r.savedHW {
-		m.unless(lost, m.local(waiver.Disk)).failf(property.ReplicationRules,
+		m.unless(lost, m.local(waiver.Disk|waiver.Writes)).failf(property.ReplicationRules,
 			"%s: recovered high watermark %d after a clean shutdown, expected %d", r, s.HW, r.savedHW)
 	}
 }

@@ -64,7 +64,7 @@ func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 	displaced := partitions > limits.MaxPartitions && t != trash[len(trash)-1]
 	// Any broker may have been the controller that decided, at any earlier time.
 	if age := m.highestWall - t.DeletedMs; !displaced && age < limits.RetentionMs {
-		m.unless(waiver.Of(waiver.Disk)).failf(property.TrashLifetime,
+		m.unless(waiver.Of(waiver.Space)).failf(property.TrashLifetime,
 			"deleted topic %s is purged after %d ms, within the limits %+v", t.Name, age, *limits)
 	}
 }

@@ -73,10 +73,15 @@ func (m *Model) checkSlotWrite(s *storeWrites, e *event.Effect) {
 	}
 	d := m.w.Disk(int(m.node.id))
 	if size, _ := d.Size(s.checkpoint); !d.IsDurable(s.checkpoint, 0, size) {
-		m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
+		m.unless(m.diskFaultSinceBoot()).failf(property.WriteOrder,
 			"publishes %s before it is durable", s.checkpoint.Path())
 	}
 	s.published, s.checkpoint, s.synced = s.checkpoint, event.File{}, false
+}
+
+// diskFaultSinceBoot returns the scope of a fault that may have undone a write of the current process.
+func (m *Model) diskFaultSinceBoot() waiver.Scope {
+	return m.local(waiver.Disk).During(m.node.bootedAt, m.w.Event())
 }
 
 // Saved implements event.Observer.
@@ -101,7 +106,7 @@ func (m *Model) Saved(owner event.Machine, state any) {
 		checked = data
 		got, err := store.DecodeHardState(data)
 		if err != nil || !sameHardState(&got, &want) {
-			m.unless(m.local(waiver.Disk)).failf(property.WriteOrder,
+			m.unless(m.diskFaultSinceBoot()).failf(property.WriteOrder,
 				"hard state slot %d of %s would be recovered as %+v (error: %v), expected %+v",
 				slot, owner, got, err, want)
 		}

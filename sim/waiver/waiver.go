@@ -7,7 +7,7 @@ import (
 )
 
 // Loss is a set of the things that a fault can take away.
-type Loss uint16
+type Loss uint32
 
 // The losses. The first five concern the whole cluster, and the others one node.
 const (
@@ -27,6 +27,7 @@ const (
 	Remote                       // the broker has failed to read an object, or remembers that it has
 	Writes                       // a disk has failed a write or a sync, so its replicas resign from the ISR and ELR
 	Unsynced                     // a failed sync has dropped data that the running process still expects in its files
+	Space                        // a disk has been full
 )
 
 // Scope is a loss, and where and when it applies. Of returns the widest one, and its methods narrow it.

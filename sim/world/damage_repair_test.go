@@ -56,6 +56,25 @@ func TestDamage_WaiversEndWithIt(t *testing.T) {
 	}
 }
 
+func TestDiskFault_WaivesOnlyItsOwnTimeAndDisk(t *testing.T) {
+	for _, action := range []string{fault.DoReadError, fault.DoSyncError, fault.DoFull} {
+		w := &World{plan: &fault.Plan{Header: fault.Header{Nodes: 3}}, event: 10}
+		n := newNode(w, 0)
+		n.waiveFault(&fault.Fault{Do: action})
+		faulty := n.scope(waiver.Disk)
+		if !w.waivers.Covers(faulty.During(10, 20)) || w.waivers.Covers(faulty.During(11, 20)) {
+			t.Errorf("%s: want a waiver for event 10 and none for later ones", action)
+		}
+		if got := w.waivers.Covers(n.scope(waiver.Space)); got != (action == fault.DoFull) {
+			t.Errorf("%s: a lack of space is waived: %t", action, got)
+		}
+		n.forgetDamage()
+		if w.waivers.Covers(faulty) {
+			t.Errorf("%s: the fault of the previous disk is still waived", action)
+		}
+	}
+}
+
 // A write error explains a partition without a leader only until the broker is back in the ISR.
 func TestWriteError_WaiverEndsWithRecovery(t *testing.T) {
 	plan := fault.Cluster(3)

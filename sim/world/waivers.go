@@ -38,12 +38,23 @@ func (n *node) waiveFault(f *fault.Fault) {
 		// The waiver covers only the change. Checkers ask whether one lies between the two readings that they compare.
 		n.w.waive(waiver.ClockFault, n.scope(waiver.Clock)).Close(n.w.event)
 	case fault.DoWriteError, fault.DoSyncError, fault.DoDeadDisk, fault.DoFailDisk:
-		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+		n.waiveDisk()
 		n.waiveWrites()
-	case fault.DoFull, fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError,
-		fault.DoTruncate, fault.DoDeleteFile, fault.DoRestore:
-		n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+	case fault.DoFull:
+		n.waiveDisk()
+		n.w.waive(waiver.DiskFault, n.scope(waiver.Space))
+	case fault.DoBitFlip, fault.DoZero, fault.DoStale, fault.DoMisdirect, fault.DoReadError, fault.DoTruncate,
+		fault.DoDeleteFile, fault.DoRestore:
+		n.waiveDisk()
 	}
+}
+
+// waiveDisk issues a waiver for the moment of a disk fault. Checkers ask whether one lies in the time that matters to
+// them. It is revoked when the disk is replaced.
+func (n *node) waiveDisk() {
+	issued := n.w.waive(waiver.DiskFault, n.scope(waiver.Disk))
+	issued.Close(n.w.event)
+	n.damages.waivers = append(n.damages.waivers, issued)
 }
 
 // failedWrites is the waiver for the latest write error of a node. It is nil if the node has recovered from all.
