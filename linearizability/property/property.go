@@ -84,3 +84,7 @@ func (n Name) ID() string {
 	}
 	return string(n)
 }
+
+// IsLimit reports whether n is a limit on the CPU time or memory of a run. Those are sampled, so two runs of one plan
+// may exceed them at different steps.
+func (n Name) IsLimit() bool { return n == CPULimit || n == MemoryLimit }

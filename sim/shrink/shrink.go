@@ -31,10 +31,12 @@ type Stats struct {
 	FaultsAfter  int `json:"faults_after"`
 }
 
-// Shrink returns ErrPasses if the plan does not fail, and ErrUnstable if two runs of it differ.
+// Shrink returns ErrPasses if the plan does not fail, and ErrUnstable if two runs of it differ. It returns ErrLimit
+// instead if a limit on CPU time or memory explains the difference.
 var (
 	ErrPasses   = errors.New("the plan passes: there is nothing to shrink")
 	ErrUnstable = errors.New("two runs of the plan gave different results: fix the nondeterminism before shrinking")
+	ErrLimit    = errors.New("the plan exceeds a limit but is not stuck in one step: replay it with a higher limit")
 )
 
 // maxIdleRounds is the number of consecutive rounds without a deletion after which a plan counts as minimal.
@@ -48,6 +50,9 @@ func Shrink(p *fault.Plan, c Config) (*fault.Plan, Stats, error) {
 	case s.verdict.Checker == "":
 		return nil, s.stats, ErrPasses
 	case second.Text != s.verdict.Text || second.Event != s.verdict.Event || second.Digest != s.verdict.Digest:
+		if s.verdict.Checker.IsLimit() || second.Checker.IsLimit() {
+			return nil, s.stats, ErrLimit
+		}
 		return nil, s.stats, ErrUnstable
 	}
 	for idle := 0; idle < maxIdleRounds && s.more(); idle++ {

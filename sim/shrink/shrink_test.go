@@ -72,13 +72,17 @@ func TestShrink_RejectsPassingOrUnstablePlan(t *testing.T) {
 	}}); !errors.Is(err, ErrPasses) {
 		t.Errorf("got %v, want ErrPasses", err)
 	}
-	n := 0
-	unstable := func(*fault.Plan) fault.Verdict {
-		n++
-		return fault.Verdict{Verdict: "FAIL", Checker: property.LostRecord, Digest: fmt.Sprint(n)}
-	}
-	if _, _, err := Shrink(plan(3, 1), Config{Run: unstable}); !errors.Is(err, ErrUnstable) {
-		t.Errorf("got %v, want ErrUnstable", err)
+	for checker, want := range map[property.Name]error{
+		property.LostRecord: ErrUnstable, property.CPULimit: ErrLimit, property.MemoryLimit: ErrLimit,
+	} {
+		n := 0
+		unstable := func(*fault.Plan) fault.Verdict {
+			n++
+			return fault.Verdict{Verdict: "FAIL", Checker: checker, Digest: fmt.Sprint(n)}
+		}
+		if _, _, err := Shrink(plan(3, 1), Config{Run: unstable}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", checker, err, want)
+		}
 	}
 }
 

@@ -18,7 +18,8 @@ type Config struct {
 	Shard   Shard // the share of Seeds to run; the zero value means all
 	Jobs    int   // concurrent runs
 	Profile string
-	Run     Run
+	// Run returns nil if it cannot run a plan. The sweep then stops, and reports only the earlier seeds.
+	Run Run
 	// Skip, if not nil, reports whether to skip a plan.
 	Skip func(*fault.Plan) bool
 	// Continue, if not nil, is called before each seed. Returning false stops the sweep.
@@ -72,10 +73,11 @@ func Seeds(c Config) (Stats, error) {
 			}
 		})
 		workers sync.WaitGroup
+		aborted atomic.Bool
 	)
 	for range max(1, c.Jobs) {
 		workers.Go(func() {
-			for c.Continue == nil || c.Continue() {
+			for !aborted.Load() && (c.Continue == nil || c.Continue()) {
 				index := next.Add(1) - 1
 				seed, ok := c.Seeds.At(c.Shard, index)
 				if !ok {
@@ -87,9 +89,14 @@ func Seeds(c Config) (Stats, error) {
 				}
 				if c.Skip != nil && c.Skip(plan) {
 					order.put(index, finishedRun{})
-				} else {
-					order.put(index, finishedRun{plan, c.Run(plan)})
+					continue
 				}
+				result := c.Run(plan)
+				if result == nil {
+					aborted.Store(true)
+					return
+				}
+				order.put(index, finishedRun{plan, result})
 			}
 		})
 	}

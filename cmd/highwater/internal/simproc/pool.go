@@ -84,13 +84,14 @@ func (p *Pool) Call(limits Limits, body, response any, output io.Writer) error {
 		if !errors.Is(err, errChildGone) {
 			return err
 		}
+		// An operator or the kernel's OOM killer may have chosen the child for reasons unrelated to this call.
+		if death.Cause == Killed && !retried {
+			continue
+		}
 		if !c.started {
 			return fmt.Errorf("a child process ended before its first call: %s: %s", death.Reason, death.Stderr)
 		}
-		// An operator or the kernel's OOM killer may have chosen the child for reasons unrelated to this call.
-		if death.Cause != Killed || retried {
-			return death
-		}
+		return death
 	}
 }
 

@@ -19,6 +19,11 @@ func TestMain(m *testing.M) {
 		panic(Serve(misbehave))
 	case "parent":
 		panic((&Pool{Args: []string{"child"}}).Call(generous, "loop", new(int), os.Stdout))
+	case "killed-once":
+		if err := os.Mkdir("killed", 0o755); err == nil {
+			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // The process ends.
+		}
+		panic(Serve(misbehave))
 	case "broken":
 		os.Exit(1)
 	}
@@ -150,5 +155,14 @@ func TestChild_EndsWithItsParent(t *testing.T) {
 	_ = parent.Wait() // it was killed
 	if _, err := io.ReadAll(r); err != nil {
 		t.Errorf("the child still runs its endless loop: %v", err)
+	}
+}
+
+func TestCall_RepeatsAfterAKillDuringTheStart(t *testing.T) {
+	t.Chdir(t.TempDir())
+	p := Pool{Args: []string{"killed-once"}}
+	defer p.Close()
+	if err := p.Call(generous, "", new(int), io.Discard); err != nil {
+		t.Error(err)
 	}
 }

@@ -52,11 +52,18 @@ func writeBundle(ctx context.Context, via *runner, dir string, f *failure, p *fa
 	p.Verdict = &fault.Verdict{
 		Verdict: world.VerdictFail, Checker: f.Checker, Text: f.Text, Event: f.Event, Digest: f.Digest,
 	}
+	// The directory may hold an earlier bundle of this seed.
+	if err := errors.Join(os.RemoveAll(in(manifestFile)), os.RemoveAll(in(stacksFile))); err != nil {
+		return err
+	}
 	if err := writePlan(in(originalPlan), p); err != nil {
 		return err
 	}
-	via = via.forShrinking(p)
-	small, stats, err := via.shrink(ctx, p, budget)
+	shrinker := via.forShrinking(p)
+	small, stats, err := shrinker.shrink(ctx, p, budget)
+	if err == nil { // Otherwise the bundle keeps the original plan, and so its limits.
+		via = shrinker
+	}
 	m := manifest{
 		failure: *f, Commit: p.Header.Commit, Shrink: stats, Files: map[string]string{},
 		CPULimit: via.limits.CPU, MemoryLimit: via.limits.Memory,

@@ -35,6 +35,9 @@ others and is marked as incomplete. An empty file, which a killed sweep leaves, 
 
 // mergeResults combines the named result files and the mutation score in the file score, which may be "".
 func mergeResults(cmd *cobra.Command, flags *resultFlags, names []string, score string) error {
+	if err := flags.files.check(); err != nil {
+		return err
+	}
 	notInputs := flags.files.without(func(output os.FileInfo) bool {
 		return slices.ContainsFunc(append([]string{score}, names...), func(name string) bool {
 			input, err := os.Stat(name)
@@ -82,8 +85,9 @@ func sumShards(shards []*sweepReport) (total *sweepReport, incomplete error) {
 	if slices.ContainsFunc(shards, func(s *sweepReport) bool { return s.Stopped == stoppedMissing }) {
 		total.Stopped = stoppedMissing
 	} else if incomplete != nil {
-		total.Stopped = stoppedBySignal
+		total.Stopped = stoppedByInterrupt
 	}
+	total.Gaps = len(shards) > 1 && total.Stopped != ""
 	return total, incomplete
 }
 
@@ -168,7 +172,9 @@ func readShard(name string) (*sweepReport, error) {
 		return nil, cli.Usagef("%s is not the result of a sweep: it has no shard or seed_list", name)
 	case r.Stopped == stoppedMissing:
 		return nil, cli.Usagef("%s is the result of a merge with missing shards: pass the files of the shards", name)
-	case !slices.Contains([]string{"", stoppedByTime, stoppedByFailures, stoppedBySignal}, r.Stopped),
+	case r.Gaps:
+		return nil, cli.Usagef("%s is the result of a merge of shards that stopped early: pass their files", name)
+	case !slices.Contains([]string{"", stoppedByTime, stoppedByFailures, stoppedByInterrupt}, r.Stopped),
 		r.Stopped == stoppedByFailures && r.Failed == 0:
 		return nil, cli.Usagef("%s is damaged: a sweep with %d failures cannot have stopped=%q",
 			name, r.Failed, r.Stopped)

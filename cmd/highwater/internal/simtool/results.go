@@ -26,10 +26,10 @@ import (
 
 // Values of sweepReport.Stopped.
 const (
-	stoppedByTime     = "time-limit"
-	stoppedByFailures = "failure-limit"
-	stoppedBySignal   = "interrupted"
-	stoppedMissing    = "missing-results" // sim merge was given no results of a shard
+	stoppedByTime      = "time-limit"
+	stoppedByFailures  = "failure-limit"
+	stoppedByInterrupt = "interrupted"
+	stoppedMissing     = "missing-results" // sim merge was given no results of a shard
 )
 
 // sweepReport is the JSON output of `sim sweep` and `sim merge`.
@@ -40,6 +40,7 @@ type sweepReport struct {
 	SeedList sweep.List        `json:"seed_list"` // of all shards together
 	Shard    sweep.Shard       `json:"shard"`
 	Stopped  string            `json:"stopped,omitempty"` // why some seeds of the shard were not run
+	Gaps     bool              `json:"gaps,omitempty"`    // the seeds that were run may not be the first ones
 	Failures []failure         `json:"failures"`
 	Groups   []failureGroup    `json:"groups"`
 	Digests  map[uint64]string `json:"digests,omitempty"`
@@ -202,7 +203,7 @@ func (r *sweepReport) incomplete() error {
 	switch planned := r.SeedList.Len(r.Shard); {
 	case r.Stopped == stoppedMissing:
 		return fmt.Errorf("missing results of shard %s: run it and pass its file", r.Shard)
-	case r.Stopped == stoppedBySignal:
+	case r.Stopped == stoppedByInterrupt:
 		return fmt.Errorf("shard %s was interrupted after %d of %d seeds, so the result is incomplete",
 			r.Shard, r.Seeds, planned)
 	case r.Seeds == 0 && planned > 0:
@@ -305,24 +306,44 @@ func (o resultFiles) without(skip func(os.FileInfo) bool) resultFiles {
 }
 
 // clear empties the files, so that a bad path fails at once and a command that ends early leaves no older result.
+// It empties none if check fails.
 func (o resultFiles) clear() (err error) {
-	var cleared []os.FileInfo
-	for _, name := range []string{o.results, o.junit, o.report} {
-		if name == "" {
-			continue
-		}
-		err = errors.Join(err, writeFile(name, func(*os.File) error { return nil }))
-		info, statErr := os.Stat(name)
-		if statErr != nil || !info.Mode().IsRegular() {
-			continue
-		}
-		if slices.ContainsFunc(cleared, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
-			err = errors.Join(err,
-				cli.Usagef("two of --results, --junit and --report name %s: use one file each", name))
-		}
-		cleared = append(cleared, info)
+	if err := o.check(); err != nil {
+		return err
 	}
-	return err
+	// The reader of a pipe would see the end of its input.
+	o = o.without(func(info os.FileInfo) bool { return info.Mode()&os.ModeNamedPipe != 0 })
+	for _, name := range []string{o.results, o.junit, o.report} {
+		if name != "" {
+			err = errors.Join(err, writeFile(name, func(*os.File) error { return nil }))
+		}
+	}
+	return errors.Join(err, o.check()) // New files can be compared only now.
+}
+
+// check returns a usage error if two paths lead to one existing file, or if a report would replace JSON results.
+func (o resultFiles) check() error {
+	var seen []os.FileInfo
+	for _, name := range []string{o.results, o.junit, o.report} {
+		info, err := os.Stat(name)
+		if err != nil || !info.Mode().IsRegular() {
+			continue
+		}
+		if slices.ContainsFunc(seen, func(other os.FileInfo) bool { return os.SameFile(info, other) }) {
+			return cli.Usagef("two of --results, --junit and --report name %s: use one file each", name)
+		}
+		if name != o.results && holdsResults(name) {
+			return cli.Usagef("%s holds the results of a sweep: use another file for --junit or --report", name)
+		}
+		seen = append(seen, info)
+	}
+	return nil
+}
+
+func holdsResults(name string) bool {
+	var r sweepReport
+	err := readJSON(name, &r)
+	return err == nil && r.SeedList != nil
 }
 
 // write fills the files with total, which is the sum of shards.

@@ -111,7 +111,8 @@ func (r *runner) forShrinking(p *fault.Plan) *runner {
 	return q
 }
 
-// run runs a job. The death of the child is a failed run, not an error.
+// run runs a job. The death of the child is a failed run, not an error. If a failed run cannot be repeated for its
+// details, run returns both its outcome and an error.
 func (r *runner) run(j job) (*outcome, error) {
 	j.Mutant, j.Lenient, j.Trace = enabledMutant(), !r.strict, j.trace != nil
 	out := &outcome{}
@@ -119,21 +120,26 @@ func (r *runner) run(j job) (*outcome, error) {
 	if err == nil && j.NoDigest && out.Verdict != world.VerdictOK {
 		return out, r.addDigest(j, out.Result)
 	}
+	if err == nil {
+		return out, nil
+	}
 	var death *simproc.DeathError
 	if !errors.As(err, &death) {
-		return out, err
+		return nil, err
 	}
 
 	// A second run that stops short of the fatal step yields the digest, the history and the timeline. It does less
-	// than the first one, but an endless loop may have left that one little time to spare.
+	// than the first one, but that one may have had little time or memory to spare.
 	j.Stop, j.Trace = stopFor(death), false
 	j.NoDigest = false
 	limits := r.limits
 	limits.CPU = max(limits.CPU, defaultLimits.CPU)
+	limits.Memory = max(limits.Memory, defaultLimits.Memory)
+	var repeatErr error
 	if j.Stop.Step > 0 {
 		err := r.pool.Call(limits, j.message(), out, nil)
-		if err != nil && !errors.As(err, new(*simproc.DeathError)) {
-			return nil, err
+		if !errors.As(err, new(*simproc.DeathError)) {
+			repeatErr = err
 		}
 	}
 	if out.Result == nil || out.Verdict == world.VerdictOK {
@@ -146,7 +152,7 @@ func (r *runner) run(j job) (*outcome, error) {
 		}
 	}
 	out.stacks = death.Stderr
-	return out, nil
+	return out, repeatErr
 }
 
 // addDigest runs j again to compute the digest of its failed run. The first verdict stands even if the second differs.
@@ -177,13 +183,20 @@ func stopFor(death *simproc.DeathError) *stop {
 	return s
 }
 
-// result is run for callers that cannot handle an error. After one, it returns a run that passed, and the caller must
-// check err before using any result.
+// result is run for callers that cannot handle an error. After one, it may return a run that passed, and the caller
+// must check err before using any result.
 func (r *runner) result(j job) *world.Result {
+	return cmp.Or(r.resultOrNil(j), &world.Result{Seed: j.Plan.Header.Seed, Verdict: world.VerdictOK, Pinned: j.Plan})
+}
+
+// resultOrNil is like result, but returns nil if an error has left the run without a verdict.
+func (r *runner) resultOrNil(j job) *world.Result {
 	out, err := r.run(j)
 	if err != nil {
 		r.broken.CompareAndSwap(nil, &err)
-		return &world.Result{Seed: j.Plan.Header.Seed, Verdict: world.VerdictOK, Pinned: j.Plan}
+	}
+	if out == nil {
+		return nil
 	}
 	return out.Result
 }

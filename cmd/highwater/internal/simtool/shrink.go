@@ -50,6 +50,8 @@ fails with the same message. A nondeterministic plan is rejected with exit code 
 			switch {
 			case errors.Is(err, shrink.ErrUnstable):
 				return cli.WithCode(cli.ExitNondeterminism, "%s: %w", args[0], err)
+			case errors.Is(err, shrink.ErrPasses), errors.Is(err, shrink.ErrLimit):
+				return cli.Usagef("%s: %w", args[0], err)
 			case err != nil:
 				return fmt.Errorf("%s: %w", args[0], err)
 			case small.Verdict.Checker == property.InvalidPlan:

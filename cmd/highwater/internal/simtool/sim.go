@@ -163,7 +163,7 @@ A bundle is run with the limits that it records, unless --cpu-limit or --memory-
 			for _, id := range r.Stale {
 				cli.Linef(cmd.ErrOrStderr(), "stale: fault %d did not fire", id)
 			}
-			if got := formatDigest(r); match && (p.Verdict == nil || p.Verdict.Digest != got) {
+			if got := formatDigest(r); match && !r.Checker.IsLimit() && (p.Verdict == nil || p.Verdict.Digest != got) {
 				return cli.WithCode(cli.ExitNondeterminism, "%s: digest %s does not match the plan", args[0], got)
 			}
 			warnIfDifferent(cmd, p, r)
@@ -302,7 +302,8 @@ func writeFile(name string, write func(*os.File) error) error {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
-	f, err := os.Create(name)
+	// Unlike os.Create, this waits for the reader of a pipe, which would otherwise lose the data.
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
 	if err != nil {
 		return err
 	}

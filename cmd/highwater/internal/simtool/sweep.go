@@ -99,15 +99,14 @@ func (s *sweepRun) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.keep != "" && report.Failed > 0 {
-		// Shrinking takes minutes, in which a CI timeout may kill the sweep. A pipe cannot be rewritten, so it gets
-		// only the final results.
-		regular := s.files.without(func(info os.FileInfo) bool { return !info.Mode().IsRegular() })
-		_ = regular.write(report, report) // The final write reports an error that persists.
-	}
+	// A CI timeout may kill the sweep while it shrinks, and so does a write to a closed standard output. A pipe cannot
+	// be rewritten, so it gets only the final results.
+	regular := s.files.without(func(info os.FileInfo) bool { return !info.Mode().IsRegular() })
+	_ = regular.write(report, report) // The final write reports an error that persists.
+
 	// A bundle that cannot be written must not cost the results.
 	bundleErr := s.writeBundles(cmd, report)
-	return errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), bundleErr)
+	return errors.Join(s.print(cmd, report), s.files.write(report, report), report.verdict(), s.via.err(), bundleErr)
 }
 
 func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
@@ -118,13 +117,17 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 	cli.Linef(cmd.ErrOrStderr(), "sweep: %s", report.describe())
 	began, cpu := time.Now(), simproc.CPUTime()
 	progress := cli.NewProgress(cmd.ErrOrStderr(), s.Seeds.Len(s.Shard))
-	var enoughFailures atomic.Bool
+	var failures atomic.Int64
 	s.Run = func(p *fault.Plan) *world.Result {
-		return s.via.result(job{Plan: p, Origin: &origin{p.Header.Seed, s.Profile}, NoDigest: !s.digests})
+		r := s.via.resultOrNil(job{Plan: p, Origin: &origin{p.Header.Seed, s.Profile}, NoDigest: !s.digests})
+		if r != nil && r.Verdict != world.VerdictOK {
+			failures.Add(1) // OnResult may have to wait for an earlier seed that is slow.
+		}
+		return r
 	}
 	s.Continue = func() bool {
 		inTime := s.budget == 0 || time.Since(began) < s.budget
-		return inTime && cmd.Context().Err() == nil && !enoughFailures.Load() && s.via.err() == nil
+		return inTime && cmd.Context().Err() == nil && failures.Load() < int64(s.maxFailures) && s.via.err() == nil
 	}
 	s.OnResult = func(_ *fault.Plan, r *world.Result) {
 		if s.digests {
@@ -140,7 +143,6 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		if r.Verdict != world.VerdictOK {
 			f := newFailure(r, replay)
 			report.addFailure(f)
-			enoughFailures.Store(len(report.Failures) >= s.maxFailures)
 			progress.Clear()
 			cli.Linef(cmd.ErrOrStderr(), "%s\n  %s\n  %s", r.Line(), r.Text, f.Replay)
 		}
@@ -152,14 +154,11 @@ func (s *sweepRun) sweep(cmd *cobra.Command) (*sweepReport, error) {
 		return nil, err
 	}
 	s.via.pool.Close() // the CPU time of a child counts once it has ended
-	if err := s.via.err(); err != nil {
-		return nil, err
-	}
 	switch {
 	case uint64(stats.Seeds) == s.Seeds.Len(s.Shard):
-	case cmd.Context().Err() != nil:
-		report.Stopped = stoppedBySignal
-	case enoughFailures.Load():
+	case cmd.Context().Err() != nil, s.via.err() != nil:
+		report.Stopped = stoppedByInterrupt
+	case len(report.Failures) >= s.maxFailures:
 		report.Stopped = stoppedByFailures
 	default:
 		report.Stopped = stoppedByTime

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
@@ -243,5 +244,42 @@ func TestBadInput_Exits2(t *testing.T) {
 		"report p --partition alpha-99":    "use one of",
 	} {
 		runSim(t, line, cli.ExitUsage, want)
+	}
+}
+
+func TestResults_SurviveAMistypedCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const sweepShard = "sweep --profile calm --seeds 1-2 --shard "
+	runSim(t, sweepShard+"1/2 --results 1", 0, "failed=0")
+	runSim(t, sweepShard+"2/2 --results 2", 0, "failed=0")
+	runSim(t, sweepShard+"1/2 --results 1 --junit 1", cli.ExitUsage, "use one file each")
+	runSim(t, sweepShard+"1/2 --results new --junit ./new", cli.ExitUsage, "use one file each")
+	runSim(t, "merge --junit 1 1 2", cli.ExitUsage, "holds the results of a sweep")
+	runSim(t, "merge --junit 1 2", cli.ExitUsage, "holds the results of a sweep")
+	runSim(t, "merge 1 2", 0, "seeds=2 failed=0")
+}
+
+// A merged result does not say which seeds each shard has left out.
+func TestMerge_RejectsAMergeWithGaps(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(bugVariable, "prediction")
+	const sweepShard = "sweep --profile calm --seeds 2-5 --strict --fail-fast --jobs 1 --keep= --shard "
+	runSim(t, sweepShard+"1/2 --results 1", cli.ExitIncorrect, "seeds=1 failed=1")
+	runSim(t, sweepShard+"2/2 --results 2", 0, "seeds=2 failed=0")
+	runSim(t, "merge 1 2 --results all", cli.ExitIncorrect, "seeds=3 failed=1")
+	runSim(t, "merge all", cli.ExitUsage, "stopped early")
+}
+
+func TestSweep_WritesResultsToAPipe(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := syscall.Mkfifo("pipe", 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var r sweepReport
+	read := make(chan error, 1)
+	go func() { read <- readJSON("pipe", &r) }()
+	runSim(t, "sweep --profile calm --seeds 1 --results pipe", 0, "failed=0")
+	if err := <-read; err != nil || r.Seeds != 1 {
+		t.Errorf("the reader got %d seeds and error %v, want 1 seed", r.Seeds, err)
 	}
 }

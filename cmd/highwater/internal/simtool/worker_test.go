@@ -18,10 +18,17 @@ import (
 const (
 	bugVariable = "TEST_SIM_BUG"
 	buggySeed   = 2
+	// onceVariable names a directory that each child process must create, so that only the first one starts.
+	onceVariable = "HIGHWATER_TEST_ONCE"
 )
 
 func TestMain(m *testing.M) {
 	if slices.Equal(os.Args[1:], newRunner().pool.Args) {
+		if dir := os.Getenv(onceVariable); dir != "" {
+			if err := os.Mkdir(dir, 0o755); err != nil {
+				panic(err)
+			}
+		}
 		panic(serveJobs(world.Hooks{OnEvent: triggerBug}))
 	}
 	os.Exit(m.Run())
@@ -37,6 +44,8 @@ func triggerBug(w *world.World, node int, ev *event.Event) {
 	switch os.Getenv(bugVariable) {
 	case "recursion":
 		triggerBug(w, node, ev)
+	case "exit":
+		os.Exit(1)
 	case "kill":
 		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // The process ends.
 	case "leak":
@@ -111,7 +120,7 @@ func TestBundle_KeepsTheLimitsOfItsSweep(t *testing.T) {
 
 	editFile(t, manifest, manifest, cpuLimit, `"cpu_limit_ns": 1000000`)
 	runSim(t, "replay --memory-limit 1GiB "+bundle, cli.ExitIncorrect, "more than 1ms")
-	runSim(t, "replay --memory-limit 1GiB --cpu-limit 2ms "+bundle, cli.ExitIncorrect, "more than 2ms")
+	runSim(t, "replay --match-digest --memory-limit 1GiB --cpu-limit 2ms "+bundle, cli.ExitIncorrect, "more than 2ms")
 	editFile(t, manifest, manifest, `"cpu_limit_ns": `, `"cpu_limit_ns": -`)
 	runSim(t, "replay "+bundle, cli.ExitUsage, "negative CPU limit")
 }
@@ -155,5 +164,23 @@ func TestRunner_AgreesWithThisProcess(t *testing.T) {
 		if want := runChecked(p, world.Options{}); got.Line() != want.Line() {
 			t.Errorf("got %s, want %s", got.Line(), want.Line())
 		}
+	}
+}
+
+func TestSweep_KeepsItsResultsIfNoChildCanStart(t *testing.T) {
+	for bug, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"kill": {cli.ExitError, "interrupted after 1 of 3 seeds"},
+		"exit": {cli.ExitIncorrect, "1 of 2 seeds failed"},
+	} {
+		t.Run(bug, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			t.Setenv(bugVariable, bug)
+			t.Setenv(onceVariable, "started")
+			runSim(t, "sweep --profile calm --seeds 1-3 --jobs 1 --results r", want.code, "before its first call")
+			runSim(t, "merge r", want.code, want.text)
+		})
 	}
 }
