@@ -131,6 +131,9 @@ func (m *Manager) onMessage(ev *event.Event) {
 
 func (m *Manager) onImage(image *metadata.Image) {
 	m.image = image
+	if len(m.groups) == 0 {
+		return // Sorting allocates even without groups.
+	}
 	for _, name := range slices.Sorted(maps.Keys(m.groups)) {
 		m.groups[name].onImage()
 	}

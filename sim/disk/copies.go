@@ -20,6 +20,7 @@ type copies struct {
 
 // assembly is the concatenation of pages.
 type assembly struct {
+	first *page // repeats pages[0], so that a search loads few of the lists
 	pages []*page
 	data  []byte
 }
@@ -74,8 +75,8 @@ func (c *copies) read(ino *inode, off, n int64) []byte {
 	if len(c.pages) == 1 && c.pages[0] != nil {
 		return c.pages[0][:n:n]
 	}
-	for i := range c.assembled {
-		if a := &c.assembled[i]; slices.Equal(a.pages, c.pages) {
+	for i := len(c.assembled) - 1; i >= 0; i-- {
+		if a := &c.assembled[i]; a.first == c.pages[0] && slices.Equal(a.pages, c.pages) {
 			return a.data[:n:n]
 		}
 	}
@@ -90,6 +91,6 @@ func (c *copies) read(ino *inode, off, n int64) []byte {
 	if len(c.assembled) == maxAssemblies {
 		c.assembled = slices.Delete(c.assembled, 0, maxAssemblies/2)
 	}
-	c.assembled = append(c.assembled, assembly{slices.Clone(c.pages), data})
+	c.assembled = append(c.assembled, assembly{c.pages[0], slices.Clone(c.pages), data})
 	return data[:n:n]
 }

@@ -29,8 +29,10 @@ type Disk struct {
 	hasCrossDirRename bool // since the last power loss
 	keepHistory       bool
 	history           [][]byte // all durable writes and removed segments, for EverHeld; aliased by pages
-	scratch           []byte   // buffer for HoldsDurably
-	copies            *copies
+	// formerSegments join history when it is next searched. That is rare, and until then no page is copied.
+	formerSegments []*inode
+	scratch        []byte // buffer for HoldsDurably
+	copies         *copies
 }
 
 // span records a write to a file range.

@@ -139,7 +139,8 @@ func (d *Disk) recordSegments(kind event.FileKind, ino *inode) {
 		return
 	}
 	if kind == event.FileSegment {
-		d.history = append(d.history, ino.durableImage(nil))
+		d.formerSegments = append(d.formerSegments,
+			&inode{sizes: slices.Clone(ino.sizes[:1]), content: slices.Clone(ino.content)})
 	}
 	for _, e := range ino.entries {
 		d.recordSegments(e.file.Kind, e.ino)
@@ -149,6 +150,11 @@ func (d *Disk) recordSegments(kind event.FileKind, ino *inode) {
 // EverHeld reports whether, since KeepHistory, needle occurred in durable writes or in segments that were removed or
 // truncated. It may be split into up to three pieces, as by a direct write.
 func (d *Disk) EverHeld(needle []byte) bool {
+	for _, ino := range d.formerSegments {
+		d.history = append(d.history, ino.durableImage(nil))
+	}
+	d.formerSegments = nil
+
 	held := func(p []byte) bool {
 		return slices.ContainsFunc(d.history, func(write []byte) bool { return contains(write, p) })
 	}

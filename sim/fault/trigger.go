@@ -125,8 +125,23 @@ type Scheduler struct {
 // times, usually with no fault waiting.
 type armed struct {
 	filled bool
-	faults []*faultState
+	faults []armedFault
 	from   event.Time // the earliest NotBefore among them
+}
+
+// armedFault repeats the fields that rule out most occurrences, so that Observe need not load each fault.
+type armedFault struct {
+	state     *faultState
+	onlyNode  int // the node that the trigger names, or -1 if it selects one in another way
+	notBefore event.Time
+}
+
+func (f *faultState) arm() armedFault {
+	a := armedFault{state: f, onlyNode: -1, notBefore: f.On.NotBefore}
+	if t := &f.On; t.Probe == "" && !t.SameNode && t.Role == "" && !t.Leads {
+		a.onlyNode = t.Node
+	}
+	return a
 }
 
 type faultState struct {
@@ -134,7 +149,6 @@ type faultState struct {
 	count     int
 	done      bool
 	afterNode int    // where the fault On.After fired
-	onlyNode  int    // the node that the trigger names, or -1 if it selects one in another way
 	fallback  uint64 // the event number that On.Event stands for; 0 for none
 }
 
@@ -142,11 +156,7 @@ type faultState struct {
 func NewScheduler(faults []Fault) *Scheduler {
 	w := &Scheduler{fired: map[int]bool{}}
 	for i := range faults {
-		f := faultState{Fault: &faults[i], onlyNode: -1, fallback: faults[i].On.Event}
-		if t := &f.On; t.Probe == "" && !t.SameNode && t.Role == "" && !t.Leads {
-			f.onlyNode = t.Node
-		}
-		w.faults = append(w.faults, f)
+		w.faults = append(w.faults, faultState{Fault: &faults[i], fallback: faults[i].On.Event})
 		w.NeedsProbes = w.NeedsProbes || faults[i].On.Probe != ""
 	}
 	return w
@@ -163,10 +173,11 @@ func (s *Scheduler) Observe(p *Occurrence) *Fault {
 		return nil
 	}
 	var due *faultState
-	for _, f := range cached.faults {
-		if f.onlyNode >= 0 && f.onlyNode != p.Node || p.Now < f.On.NotBefore {
+	for _, a := range cached.faults {
+		if a.onlyNode >= 0 && a.onlyNode != p.Node || p.Now < a.notBefore {
 			continue
 		}
+		f := a.state
 		overdue := f.overdue(p)
 		if !overdue && !f.On.matches(p) || !s.matchesNode(f, p) {
 			continue
@@ -219,7 +230,7 @@ func (s *Scheduler) fillArmed(cached *armed, p *Occurrence) {
 			continue
 		}
 		if f.On.Point == p.Point || f.overdue(p) {
-			cached.faults = append(cached.faults, f)
+			cached.faults = append(cached.faults, f.arm())
 			cached.from = min(cached.from, f.On.NotBefore)
 		}
 		if f.fallback > p.Event {

@@ -27,13 +27,20 @@ const (
 	Reset      // reset by the network or the peer; bytes may be missing
 )
 
-// Config describes a simulated network.
+// Config describes a simulated network. The connections that share one must not be used concurrently.
 type Config struct {
 	Seed   uint64
 	Delay  Delay
 	Window int // maximum bytes in transit per direction; at least 1
 	Split  int // one in Split reads is short; 0 for never
+
+	// spare holds the buffers of drained streams. Most streams are idle at any time, so a few buffers serve them all
+	// and stay in the processor's cache.
+	spare [][]byte
 }
+
+// maxSpare bounds Config.spare.
+const maxSpare = 32
 
 // Conn is a simulated TCP connection.
 type Conn struct {
@@ -82,6 +89,10 @@ func (c *Conn) Send(d Direction, now event.Time, p []byte) {
 	q := &c.pipes[d]
 	if q.ended || q.closing || len(p) == 0 {
 		return
+	}
+	if last := len(c.cfg.spare) - 1; q.bytes == nil && last >= 0 {
+		q.bytes = c.cfg.spare[last]
+		c.cfg.spare = c.cfg.spare[:last]
 	}
 	q.bytes = append(q.bytes, p...)
 	c.load(q, now)
@@ -168,6 +179,10 @@ func (c *Conn) Receive(d Direction, now event.Time, dst []byte) ([]byte, End) {
 	dst = append(dst, q.bytes[q.start:q.start+n]...)
 	q.start += n
 	q.compact()
+	if n > 0 && len(q.bytes) == 0 && len(c.cfg.spare) < maxSpare {
+		c.cfg.spare = append(c.cfg.spare, q.bytes)
+		q.bytes = nil
+	}
 	c.load(q, now)
 	return dst, end
 }

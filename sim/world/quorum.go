@@ -30,9 +30,10 @@ func (w *World) createNodes() {
 			VoterID: event.VoterID{Node: event.NodeID(id)}, Address: n.peerAddress(),
 		})
 	}
-	w.peerNet = w.net
-	w.peerNet.Delay = netsim.Delay{Min: h.PeerNet.Min, Tail: h.PeerNet.Tail}
-	w.peerNet.Window, w.peerNet.Split = h.PeerNet.Buffer, h.PeerNet.Split
+	w.peerNet = netsim.Config{
+		Seed: w.net.Seed, Delay: netsim.Delay{Min: h.PeerNet.Min, Tail: h.PeerNet.Tail},
+		Window: h.PeerNet.Buffer, Split: h.PeerNet.Split,
+	}
 }
 
 // nodeAt returns the node with the given inter-broker address, or nil.
