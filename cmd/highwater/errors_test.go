@@ -81,7 +81,7 @@ var clientArguments = map[string][]string{
 	"user set":                  {"bob --generate"},
 }
 
-const benchArguments = "--topic bench --keep --duration 50ms --warmup 0 --limits-for 0 --rate 1MB"
+const benchArguments = "--data DIR --topic bench --keep --duration 50ms --warmup 0 --limits-for 0 --rate 1MB"
 
 // clientLine is a command line without the flags that select a cluster.
 type clientLine struct {

@@ -315,7 +315,7 @@ func TestLog_ReadsRetainedChunksOfOnePartition(t *testing.T) {
 	// rate must stay high, because batches have to make up most of the journal's bytes.
 	runBrokerWith(t, data, 1, 24*time.Hour, func(yield func([]string) bool) {
 		load := strings.Fields("bench produce --batch-size 16KiB --partitions 20 --rate 80MB --duration 2s " +
-			"--warmup 0s --limits-for 0 --keep")
+			"--warmup 0s --limits-for 0 --keep --data " + t.TempDir())
 		for range 100 {
 			if retains() || !yield(load) {
 				return

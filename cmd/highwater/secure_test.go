@@ -56,7 +56,7 @@ func TestDevSecure_ServesOnlyItsUsers(t *testing.T) {
 	run(cli.ExitError, "--command-config", "topic list")
 	run(cli.ExitOK, "admin", "user list --command-config "+filepath.Join(data, "security", "librdkafka.properties"))
 	t.Setenv(cli.ConfigEnv, filepath.Join(data, "security", "client.properties"))
-	run(cli.ExitOK, "", "bench produce --duration 100ms --warmup 0 --limits-for 0 --rate 1MB")
+	run(cli.ExitOK, "", "bench produce --duration 100ms --warmup 0 --limits-for 0 --rate 1MB --data "+t.TempDir())
 	password := run(cli.ExitOK, "", "user set alice --generate")
 	run(cli.ExitOK, `"name": "alice"`, "user list --output json")
 	login := func(user, password string) {
