@@ -84,7 +84,7 @@ mutants: ## check that every mutant is killed and every correct variant passes (
 	$(BIN)-mutants sim mutants --plans "$(PLANS)" $(if $(VARIANTS),--variant-seeds $(VARIANTS))
 
 # Each commit gets its own sample, so that the checkers cannot become fitted to one.
-mutation-score: ## sweep a sample of generated mutants, into out/mutation.json (ARGS='-files ^core/txn/ -sample 20')
+mutation-score: ## sweep a sample of generated mutants, into out/mutation.json (ARGS='-files ^core/coordinator/txn/ -sample 20')
 	$(GO) run ./cmd/mutate -key "$$(git rev-parse --short HEAD)" -for 3h $(ARGS)
 
 regress-refresh: ## rewrite the regression plans that no longer reach their bug or kill their mutant (ONLY=name)

@@ -1,28 +1,44 @@
 // Package core has no code of its own. Its subpackages hold Highwater's logic as pure, deterministic state machines,
-// which the server and the simulator both run. From the lowest layer to the highest:
+// which the server and the simulator both run.
 //
-//	event  invariant  mutant      events and effects, invariant checks, mutation testing
-//	rand  wire                    deterministic random numbers, Kafka's primitive encodings
-//	record  quorum  timer         record batches, majority arithmetic, deadlines and backoff
-//	dirlayout                     the encoding of a broker's directories and shards
-//	fair                          the share of a pool that one principal may hold
-//	log  journal                  per-partition log state, the write-ahead log
-//	producer  wait                idempotent producer state, requests in progress
-//	compact  tier                 log compaction decisions, tiered storage
-//	store                         journal, segments, checkpoints and hard state on disk
-//	replica  raft  metadata       partition replication, the metadata quorum, the metadata image
-//	acl                           authorization of client requests
-//	shard  metalog                the partitions of one worker, the stored metadata log
-//	controller  lifecycle         cluster decisions, broker registration
-//	coordinator  group            state machines on internal topics, consumer groups
-//	streams                       topologies and task assignment of Kafka Streams applications
-//	txn  relay                    the transaction coordinator and the routing of its messages
-//	share  mirror                 record locks of share groups, copies of topics from other clusters
-//	heal  planner                 self-healing, and the choice of brokers for replicas
-//	failback                      where a former source is truncated to become a copy of its standby
-//	backup                        the consistent cut of a backup, which a client runs
-//	router                        fans client requests out to shards
-//	broker                        composes all of the above
+// The basics:
+//
+//	event  invariant  mutant   events and effects, invariant checks, mutation testing
+//	record  wire               record batches, the encodings of other data
+//	rand  timer  wait          deterministic random numbers, deadlines and backoff, requests in progress
+//	fair  quorum               the share of a pool that one principal may hold, majority arithmetic
+//
+// The log and its replication:
+//
+//	log                        per-partition log state
+//	  producer  compact  tier    idempotent producers, compaction, tiered storage
+//	store                      segments, checkpoints and hard state on disk
+//	  journal                    the write-ahead log
+//	replica                    partition replication
+//	shard                      the partitions of one worker
+//
+// The metadata:
+//
+//	metadata                   records and the image that they build
+//	  raft  metalog  dirlayout   the quorum, the stored log, the encoding of directories and shards
+//	controller                 cluster decisions
+//	  heal  planner              self-healing, the choice of brokers for replicas
+//	acl                        authorization of client requests
+//
+// Coordinators and copies:
+//
+//	coordinator                state machines on internal topics
+//	  group  streams  share      groups, the tasks of Kafka Streams applications, record locks
+//	  txn  relay                 transactions and the routing of their messages
+//	mirror                     copies of topics from other clusters
+//	  failback                   where a former source is truncated to become a copy of its standby
+//	backup                     the consistent cut of a backup, which a client runs
+//
+// The broker:
+//
+//	router                     fans client requests out to shards
+//	broker                     composes all of the above
+//	  lifecycle                  registration and fencing
 //
 // Only tests use coretest (fuzzing checks, golden files, test sizes and an in-memory disk) and replica/model (a
 // model of the replication protocol).

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
+	"github.com/highwater-log/highwater/server/load"
 )
 
 // runBench runs a bench command in a temporary directory and checks that it leaves no files.

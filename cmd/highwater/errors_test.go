@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/server/certs"
+	"github.com/highwater-log/highwater/server/load"
 )
 
 // clientArguments has the arguments of each command that contacts a cluster and needs any. A command runs once for

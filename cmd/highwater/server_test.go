@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/server/load"
 )
 
 // asMain is the environment variable that makes the test binary act as highwater, so that commands which re-execute

@@ -141,7 +141,7 @@ func listEdits(ctx context.Context, pattern string) (edits []mutation.Edit, err 
 		edits = append(edits, more...)
 	}
 	if len(edits) == 0 {
-		return nil, fmt.Errorf("-files %q matches nothing to mutate: use a path such as ^core/txn/", pattern)
+		return nil, fmt.Errorf("-files %q matches nothing to mutate: use a path such as ^core/shard/", pattern)
 	}
 	return edits, nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"

@@ -5,8 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/heal"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/acl"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/router"

@@ -7,16 +7,16 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/controller"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Config configures a broker. Start from Production and set at least Node and Endpoints.

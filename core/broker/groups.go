@@ -2,8 +2,8 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 )

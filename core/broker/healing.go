@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/controller"
+	"github.com/highwater-log/highwater/core/controller/heal"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/heal"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 

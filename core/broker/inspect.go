@@ -4,11 +4,11 @@ import (
 	"iter"
 
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/core/shard"
-	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/core/store"
 )
 

@@ -3,9 +3,9 @@ package broker
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )

@@ -3,8 +3,8 @@ package broker
 import (
 	"fmt"
 
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 

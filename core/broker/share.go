@@ -1,9 +1,9 @@
 package broker
 
 import (
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
-	"github.com/highwater-log/highwater/core/share"
 )
 
 // shareManager returns the share manager of worker i.

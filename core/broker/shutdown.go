@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/lifecycle"
 )
 
 // beginShutdown starts a clean shutdown. A cluster member does a controlled shutdown first; a second call cuts that

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store"
 )

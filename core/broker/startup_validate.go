@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/lifecycle"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/store"
 )

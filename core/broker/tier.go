@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // tierConfig returns one shard's share of the limits of tiered storage.

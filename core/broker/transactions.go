@@ -2,10 +2,10 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/relay"
+	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/relay"
-	"github.com/highwater-log/highwater/core/txn"
 )
 
 // txnWriteTimeout is how long a marker or a write to __transaction_state may take before it is retried. It is below the

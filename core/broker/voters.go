@@ -6,8 +6,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/metalog"
-	"github.com/highwater-log/highwater/core/raft"
+	"github.com/highwater-log/highwater/core/metadata/metalog"
+	"github.com/highwater-log/highwater/core/metadata/raft"
 )
 
 // The voter set changes by one voter per round (KIP-853), on an operator's request or automatically when a broker

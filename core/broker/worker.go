@@ -2,13 +2,13 @@ package broker
 
 import (
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/relay"
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mirror"
-	"github.com/highwater-log/highwater/core/relay"
 	"github.com/highwater-log/highwater/core/router"
 	"github.com/highwater-log/highwater/core/shard"
-	"github.com/highwater-log/highwater/core/share"
 )
 
 // Worker holds the state machines that run on one thread: a router, a shard, the coordinators, a relay and, in worker

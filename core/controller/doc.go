@@ -45,7 +45,7 @@
 // is fenced (fence.go) or stops (controlled_shutdown.go), and takes over leaderless partitions when it returns
 // (register.go). partition_change.go derives the leader, ISR and ELR in all these cases. reassign.go and
 // elect_leaders.go handle reassignments and preferred and unclean elections. links.go moves
-// leaderships away from brokers that others cannot reach. heal.go builds the records for core/heal.
+// leaderships away from brokers that others cannot reach. heal.go builds the records for core/controller/heal.
 //
 // The package does no I/O, has no clock, and does not balance by load.
 //

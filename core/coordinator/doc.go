@@ -1,5 +1,6 @@
-// Package coordinator runs state machines whose state is stored as keyed records in an internal topic. core/group
-// supplies the State for __consumer_offsets, and core/txn that for __transaction_state.
+// Package coordinator runs state machines whose state is stored as keyed records in an internal topic.
+// core/coordinator/group supplies the State for __consumer_offsets, and core/coordinator/txn that for
+// __transaction_state.
 //
 // Each worker has a Runtime, which keeps one State for each partition that the worker's shard leads. It uses the
 // shard's ordinary messages:

@@ -36,7 +36,7 @@ type ShareState struct {
 	Finished    int64  // number of finished offsets above Start
 	DeadLetters int64  // number of offsets whose dead letters are not committed yet
 	Blocked     string // why those cannot be written, or ""
-	Spans       []byte // the states of the offsets from Start, as encoded by core/share; immutable
+	Spans       []byte // the states of the offsets from Start, as encoded by core/coordinator/share; immutable
 }
 
 // ErrorReply implements Rejectable.

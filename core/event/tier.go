@@ -2,7 +2,7 @@ package event
 
 import "encoding/binary"
 
-// This file defines the messages of tiered storage (KIP-405; see core/tier).
+// This file defines the messages of tiered storage (KIP-405; see core/log/tier).
 //
 //	leader shard --OpObject{ObjectRequest}--> I/O layer --> object store
 //	             <----------ObjectResult-----

@@ -1,8 +1,8 @@
 package metadata
 
 import (
-	"github.com/highwater-log/highwater/core/dirlayout"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/metadata/dirlayout"
 	"github.com/highwater-log/highwater/core/wire"
 )
 

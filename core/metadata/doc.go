@@ -10,8 +10,9 @@
 //	                                    +----------------------------+
 //
 // core/controller produces the records. Append encodes them with KRaft's framing and schemas, so Kafka's tools can
-// read the log. Once core/metalog has committed a record, Decode and Edit.Apply apply it, and Edit.Image returns a
-// new image that all state machines share by pointer. Image.Records turns an image back into records for a snapshot.
+// read the log. Once core/metadata/metalog has committed a record, Decode and Edit.Apply apply it, and Edit.Image
+// returns a new image that all state machines share by pointer. Image.Records turns an image back into records for a
+// snapshot.
 //
 // Invariants:
 //

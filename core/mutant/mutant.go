@@ -226,7 +226,7 @@ const (
 	// A damaged follower takes its records below the leader's log start offset as committed, although they differ.
 	RepairIgnoresEpoch
 
-	// Raft mutants, detected by the randomized tests in core/raft, and some also by the "quorum" profile.
+	// Raft mutants, detected by the randomized tests in core/metadata/raft, and some also by the "quorum" profile.
 	RaftVoteEarly       // a vote response is sent before the vote is durable
 	RaftEpochInMemory   // a candidate does not persist its epoch or its own vote
 	RaftLongerLogWins   // voters compare log length before last epoch

@@ -8,7 +8,7 @@ const (
 	Simulator     Detector = iota // `highwater sim mutants` and sim/regress
 	StoreTests                    // core/store
 	ShardTests                    // core/shard
-	RaftTests                     // core/raft
+	RaftTests                     // core/metadata/raft
 	ReplicaTests                  // core/replica
 	ProgressTests                 // sim/world
 	BackupTests                   // core/backup

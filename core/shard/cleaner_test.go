@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
 )

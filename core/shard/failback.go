@@ -6,9 +6,9 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // A failback truncates committed records (ADR 0082). The truncation stays in the partition's metadata, and every

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 )
 
 // produceAs sends one record from a producer to topic 1, and checks the result.

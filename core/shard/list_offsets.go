@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // pendingLookup is a ShardListOffsets request in progress.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/store"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 )
 
 // producerLimits decides whether a leader accepts a new producer ID (ADR 0068). It never evicts another producer to

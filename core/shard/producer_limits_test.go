@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 )
 
 // addProducers writes to a topic with new producer IDs until one is refused, and checks how many were accepted.

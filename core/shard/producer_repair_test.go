@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // appendInternal appends a batch to topic 1 on node 1, without the verification of its transaction.

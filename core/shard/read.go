@@ -3,8 +3,8 @@ package shard
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"

@@ -2,10 +2,10 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // A damaged log is repaired from another replica. First the damaged replica proposes an ISR without itself. If it was

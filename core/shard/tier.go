@@ -2,11 +2,11 @@ package shard
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // The store and replication know only the local log. For a tiered partition, clients see a log that starts earlier

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/log/tier"
 )
 
 // A leader that is alone in the ISR waits for a follower from the moment that it proposes to add it. If it then hears

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/mutant"
-	"github.com/highwater-log/highwater/core/producer"
 	"github.com/highwater-log/highwater/core/record"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // checkpointPhase is the progress of the current checkpoint. The phases are strictly sequential:

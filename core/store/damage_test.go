@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // newFilledWorld returns a Ready store with one partition of n flushed batches of the given size.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // pendingDeletion is a deleted partition whose files are being removed (DISK10). Once the delete entry is proven, the

@@ -5,8 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Small batches that arrive quickly are coalesced into one direct write. While journal frames are in flight, a busy

@@ -12,10 +12,10 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 const block = event.BlockSize

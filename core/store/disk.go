@@ -6,10 +6,10 @@ import (
 	"sort"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/internal/format"
 	"github.com/highwater-log/highwater/core/store/internal/retained"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // diskIO emits file operations and runs a callback when each completes. It retries failed reads, and writes that

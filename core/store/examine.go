@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store/internal/retained"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Examination is the result of validating a store's control files without opening it.

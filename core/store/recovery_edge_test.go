@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Recovery reuses the generation of a checkpoint that a power loss destroyed, so two images can share one.

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // replayLine is the number of input bytes per journal entry: kind, partition, epoch, base, end, position, flags and

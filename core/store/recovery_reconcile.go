@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // validateJournal checks that the recovered journal continues the checkpoint. No existing data has been modified yet.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // replay applies the recovered frames to the state loaded from the checkpoint. It does no I/O. It returns why the

@@ -2,8 +2,8 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store/internal/format"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // readStaged reads the staged images, which are the only source of truth after the commit point.

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/store/internal/retained"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Under sustained load, batches that went through the journal are not copied to their segments (ADR 0085). Write-behind

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/log"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Rewriter replaces sealed segments with a compacted one, one replacement at a time. It never overwrites a file: the

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // The last block of a segment may end in garbage: truncated batches, or a write interrupted by a crash. Truncating

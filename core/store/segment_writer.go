@@ -5,8 +5,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // segmentWriter brings segment files in line with the in-memory log state. It copies batches to them once they are

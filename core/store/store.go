@@ -3,7 +3,7 @@ package store
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Store manages the data directory of one shard or of the metadata log. It is a single-threaded state machine that

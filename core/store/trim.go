@@ -3,8 +3,8 @@ package store
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // A trim advances the log start offset in three steps: stage a journal entry, update the log state once the entry is

@@ -3,7 +3,7 @@ package store
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // A truncation is journaled before any file changes (WAL5). Bytes that are only in memory are dropped. If it reaches

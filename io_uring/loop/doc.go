@@ -1,5 +1,6 @@
 // Package loop is the io_uring disk loop. It executes the core's reads, writes and file syncs through a ring and
-// passes all other effects to a portable loop. It has the same contract as server/posix, including IO-1 to IO-5.
+// passes all other effects to a portable loop. It has the same contract as server/diskloop/posix, including IO-1 to
+// IO-5.
 //
 //	                    file open, memory aligned
 //	Effect --Submit--> operation --> slot --> [ring] --Flush--> submitter -----> kernel
@@ -18,7 +19,7 @@
 // operations on it, unaligned memory and empty ranges go to the portable loop, which leaves the file cached. That loop
 // also repeats every read that has failed, and writes a small journal frame while the ring is idle.
 //
-// Invariants, in addition to those of server/posix:
+// Invariants, in addition to those of server/diskloop/posix:
 //
 //	UL-1  A slot holds one operation with at most one SQE in flight, so neither ring can overflow. Some slots
 //	      are reserved for durable writes, so that a flush does not wait for reads or write-behind.

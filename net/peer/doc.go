@@ -28,7 +28,7 @@
 //	NP-6  When Tick reports a response timeout on a lane that DetectsFailure, the driver also closes the peer's
 //	      other clients. TCP cannot detect a hung process, whose kernel still acknowledges data.
 //
-// The driver (server/peers or the simulator) keeps one Client per peer and Lane. After every call it performs
+// The driver (server/node/peers or the simulator) keeps one Client per peer and Lane. After every call it performs
 // TakeActions and delivers TakeCompleted, and it calls Tick at NextDeadline. After a Disconnect action it must report
 // nothing more from the old connection. server/api builds the requests and has a complete example; this package does
 // not interpret them.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/controller/planner"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/planner"
 )
 
 // PlanDrain computes the reassignments that move every replica off node; pass them to Reassign to start them. It

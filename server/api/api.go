@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/kafka"
-	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 // Config configures an API. The zero value is valid.

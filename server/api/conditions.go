@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/wire"
-	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 // A DescribeCluster request with an empty tagConditions asks for the responder's conditions. The response has the

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 func TestDescribeCluster_ConditionsNeedRequestAndPermission(t *testing.T) {

@@ -24,7 +24,7 @@ const (
 	// 10_008 to 10_010 belong to replica fetches, and 10_081 to 10_083 to backups. They are defined in net/kafka.
 	// 10_086 to 10_088 are in healing.go.
 	tagOffline       = 10_040 // uuids without a count: the directories that are offline
-	tagLayout        = 10_041 // BrokerRegistration: see core/dirlayout
+	tagLayout        = 10_041 // BrokerRegistration: see core/metadata/dirlayout
 	tagByShard       = 10_042 // empty: DescribeLogDirs describes each shard as a directory
 	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election

@@ -17,7 +17,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 

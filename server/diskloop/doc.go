@@ -3,7 +3,7 @@
 //	disk.loop=auto ----> probe: one durable write and one read through io_uring in the data directory
 //	                        |  success                        |  failure
 //	                        v                                 v
-//	          io_uring/loop, backed by server/posix     server/posix, and the reason is reported
+//	          io_uring/loop, backed by server/diskloop/posix     server/diskloop/posix, and the reason is reported
 //
 // Open probes the data directory itself, because support varies by file system and containers may block io_uring.
 // With disk.loop=io_uring a failed probe is an error; disk.loop=posix skips the probe. The choice is made once. A

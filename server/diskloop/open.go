@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/io_uring/loop"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diskloop/posix"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/posix"
 )
 
 // Loop executes disk effects as core/event describes them.

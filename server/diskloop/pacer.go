@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/posix"
+	"github.com/highwater-log/highwater/server/diskloop/posix"
 )
 
 // Pacing limits (ADR 0047).

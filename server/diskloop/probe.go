@@ -6,8 +6,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/io_uring/loop"
+	"github.com/highwater-log/highwater/server/diskloop/posix"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/posix"
 )
 
 // errSubmitRejected means that io_uring_setup succeeded but io_uring_enter failed.

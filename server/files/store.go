@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
 	"golang.org/x/sys/unix"
 )
 

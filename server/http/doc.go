@@ -1,9 +1,9 @@
 // Package http runs the HTTP listener, separately from the Kafka listeners.
 //
 //	http.listener --> /metrics   Prometheus metrics (server/metrics)
-//	                  /livez     liveness (server/health)
-//	                  /readyz    readiness (server/health)
-//	                  /syncz     readiness and in-sync replicas (server/health)
+//	                  /livez     liveness (server/http/health)
+//	                  /readyz    readiness (server/http/health)
+//	                  /syncz     readiness and in-sync replicas (server/http/health)
 //	                  others     data, if http.api.enable allows it (server/http/gateway)
 //
 // Call Listen and Serve before starting the broker, so that an address in use is reported immediately. Call Close

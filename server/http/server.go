@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 )
 
 // Resource limits for HTTP clients (HT-1).

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 )
 
 const maxConnections = 64

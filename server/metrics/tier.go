@@ -4,7 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/log/tier"
 )
 
 // Metrics of tiered storage.

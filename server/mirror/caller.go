@@ -23,7 +23,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/mirror/standby"
 )
 

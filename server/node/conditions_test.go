@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/condition"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 func TestServer_ConditionsBecomeFindings(t *testing.T) {

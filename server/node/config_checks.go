@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/broker"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/logdirs"
+	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/sasl"
 )
 

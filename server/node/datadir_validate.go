@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/logdirs"
+	"github.com/highwater-log/highwater/server/files/logdirs"
 )
 
 // dirState describes the stores of a data directory before any of them is opened.

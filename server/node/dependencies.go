@@ -7,8 +7,8 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/blocking"
 	"github.com/highwater-log/highwater/server/certs"
-	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 )
 
 // The conditions of the things outside the cluster that a broker waits for.

@@ -19,7 +19,7 @@ import (
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/diagnostics"
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 )
 
 // newDiagnostics returns the service for `cluster clients`, `debug bundle` and canaries. writeMetrics may be nil.

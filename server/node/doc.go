@@ -24,7 +24,7 @@
 //
 // Other brokers connect to a separate listener that serves the inter-broker APIs. A connection for replica fetches
 // belongs to its shard's worker, and any other to worker 0, which runs the metadata manager. They are exempt from the
-// clients' memory budgets and connection limits. Outgoing requests go through server/peers.
+// clients' memory budgets and connection limits. Outgoing requests go through server/node/peers.
 //
 // Invariants:
 //

@@ -8,7 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 )
 
 // stallThreshold is how long a loop may go without a turn before it counts as stalled. Turns never block.

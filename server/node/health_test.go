@@ -7,7 +7,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 

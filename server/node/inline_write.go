@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/net/admission"
-	"github.com/highwater-log/highwater/server/socket"
+	"github.com/highwater-log/highwater/server/node/socket"
 )
 
 // Limits on a write that bypasses the writer goroutine, because copying into the socket delays the caller. A replica

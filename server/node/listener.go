@@ -11,8 +11,8 @@ import (
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
+	"github.com/highwater-log/highwater/server/node/socket"
 	"github.com/highwater-log/highwater/server/sasl"
-	"github.com/highwater-log/highwater/server/socket"
 )
 
 // acceptBackoff is the delay after Accept fails, for example when file descriptors run out.

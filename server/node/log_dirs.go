@@ -14,11 +14,11 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/store"
 	"github.com/highwater-log/highwater/server/blocking"
-	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/diskloop"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/logdirs"
+	"github.com/highwater-log/highwater/server/files/logdirs"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/memory"
+	"github.com/highwater-log/highwater/server/node/memory"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	coremirror "github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/mirror"
 	"github.com/highwater-log/highwater/server/mirror/standby"
-	"github.com/highwater-log/highwater/server/peers"
+	"github.com/highwater-log/highwater/server/node/peers"
 )
 
 // outbound sends a worker's requests to other brokers and, for mirrors, to other clusters.

@@ -8,8 +8,8 @@ import (
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/fair"
-	"github.com/highwater-log/highwater/server/condition"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/condition"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 

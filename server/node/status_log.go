@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/shard"
-	"github.com/highwater-log/highwater/server/health"
+	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/net/admission"
 	"github.com/highwater-log/highwater/server/api"
-	"github.com/highwater-log/highwater/server/socket"
+	"github.com/highwater-log/highwater/server/node/socket"
 )
 
 // writeLoop encodes and sends replies until the connection closes.

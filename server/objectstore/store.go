@@ -2,8 +2,8 @@
 //
 //	OpObject effect --> Executor --> Store --> S3 or file system; the result returns as an event
 //
-// It makes no decisions: core/tier chooses the keys, verifies the content and repeats what failed. Every error names
-// the operation, the object and, where it is known, the remedy.
+// It makes no decisions: core/log/tier chooses the keys, verifies the content and repeats what failed. Every error
+// names the operation, the object and, where it is known, the remedy.
 package objectstore
 
 import (

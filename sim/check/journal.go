@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/world"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/sim/ledger"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/sim/ledger"
 )

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/disk"
 	"github.com/highwater-log/highwater/sim/fault"

@@ -6,7 +6,7 @@
 //
 //	workload --> sim/disk --------------------- power loss --+
 //	  |                                                      +--> surviving state --> checker
-//	  +--------> server/posix on ext4 or XFS -- power loss --+                           ^
+//	  +--------> server/diskloop/posix on ext4 or XFS -- power loss --+                           ^
 //	  +---------------------- submitted and completed operations ------------------------+
 //
 // The checker is independent of both. Real file systems must stay within the states that it allows. The simulated

@@ -13,8 +13,8 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/server/diskloop/posix"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/posix"
 	"github.com/highwater-log/highwater/server/systest/harness/device"
 	"github.com/highwater-log/highwater/sim/disk"
 )

@@ -5,9 +5,9 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/group"
+	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
-	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/pretty"

@@ -3,8 +3,8 @@ package coordinators
 import (
 	"testing"
 
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 )
 
 // The subscribed topic has been deleted, so the load starts a new epoch, and is then rejected.

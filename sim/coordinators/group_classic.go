@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/highwater-log/highwater/core/group"
-	"github.com/highwater-log/highwater/core/txn"
+	"github.com/highwater-log/highwater/core/coordinator/group"
+	"github.com/highwater-log/highwater/core/coordinator/txn"
 )
 
 // sameGroup reports whether two views are equal. It runs for every group request, where reflect.DeepEqual is too slow.

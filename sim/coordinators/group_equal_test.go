@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 )
 
 // setNonzero gives v a value that differs from the zero value in more than being allocated.

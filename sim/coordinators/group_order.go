@@ -3,8 +3,8 @@ package coordinators
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 

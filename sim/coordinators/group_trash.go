@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/highwater-log/highwater/core/group"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/group"
+	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
-	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 )

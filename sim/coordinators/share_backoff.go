@@ -3,9 +3,9 @@ package coordinators
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 )

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/workload"
 )

@@ -3,8 +3,8 @@ package coordinators
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/share"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 )

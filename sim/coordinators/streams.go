@@ -3,9 +3,9 @@ package coordinators
 import (
 	"slices"
 
+	"github.com/highwater-log/highwater/core/coordinator/group"
+	"github.com/highwater-log/highwater/core/coordinator/streams"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
-	"github.com/highwater-log/highwater/core/streams"
 	"github.com/highwater-log/highwater/linearizability/property"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/txn"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/txn"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/pretty"
 	"github.com/highwater-log/highwater/sim/waiver"

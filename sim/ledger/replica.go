@@ -7,10 +7,10 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/producer"
+	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/replica"
 	"github.com/highwater-log/highwater/core/shard"
-	"github.com/highwater-log/highwater/core/tier"
 )
 
 // State is the state of a replica. The zero value means that the node has no replica.

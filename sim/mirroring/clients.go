@@ -10,7 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/property"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/api/protocol"
 )
 
 // noResponse stands for the code of a request that got no response.

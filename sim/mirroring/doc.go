@@ -6,7 +6,7 @@
 //	                          +--> history of committed records --+--> checkers
 //
 // The source has every feature and checker of an ordinary run. The target has the checkers that the caller passes. Its
-// requests pass through server/mirror/protocol and real protocol bytes. The operator's operations and the target's
+// requests pass through server/api/protocol and real protocol bytes. The operator's operations and the target's
 // faults are lines of the plan (see fault.MirrorSetup).
 //
 // Every run ends with a promotion. Unless the plan has one earlier, the operator waits until the source has settled,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/sim/workload"
 )
 

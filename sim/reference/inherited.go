@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/metalog"
-	"github.com/highwater-log/highwater/core/producer"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 )

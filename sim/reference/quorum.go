@@ -6,10 +6,10 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/metalog"
+	"github.com/highwater-log/highwater/core/metadata/metalog"
 	"github.com/highwater-log/highwater/core/store"
-	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/highwater-log/highwater/core/coordinator/share"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/share"
 )
 
 // subject is a set of the features that a verdict is about.

@@ -13,7 +13,7 @@ import (
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/event"
 	coremetadata "github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 

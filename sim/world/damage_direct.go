@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/store"
+	"github.com/highwater-log/highwater/core/store/journal"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/broker"
-	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/linearizability/property"

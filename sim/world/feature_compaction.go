@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/highwater-log/highwater/core/compact"
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/compact"
 	"github.com/highwater-log/highwater/core/shard"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/net/kafka"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/broker"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/sim/fault"
 	"github.com/highwater-log/highwater/sim/waiver"
 )

@@ -11,7 +11,7 @@ import (
 )
 
 // peerConn is an outgoing connection to another broker on one lane. It drives the net/peer state machine over a
-// simulated link, as server/peers does over a socket.
+// simulated link, as server/node/peers does over a socket.
 type peerConn struct {
 	n        *node
 	index    int // in node.peerConns
@@ -26,8 +26,8 @@ type peerConn struct {
 	dialRand fault.Rand
 }
 
-// tcpTimeout is how long the kernel keeps a connection without TCP acknowledgements, as configured by server/peers.
-// The simulator adds up to a second.
+// tcpTimeout is how long the kernel keeps a connection without TCP acknowledgements, as configured by
+// server/node/peers. The simulator adds up to a second.
 const tcpTimeout = 2 * event.Second
 
 // sendRequest sends a request to another broker.

@@ -1,5 +1,5 @@
-// Package failback makes a former source a mirror of its promoted standby, as a Kafka client of both. core/failback
-// decides where each partition is truncated (ADR 0082).
+// Package failback makes a former source a mirror of its promoted standby, as a Kafka client of both.
+// core/mirror/failback decides where each partition is truncated (ADR 0082).
 package failback
 
 import (
@@ -19,12 +19,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/highwater-log/highwater/core/event"
-	core "github.com/highwater-log/highwater/core/failback"
 	"github.com/highwater-log/highwater/core/metadata"
+	core "github.com/highwater-log/highwater/core/mirror/failback"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/mirror"
-	"github.com/highwater-log/highwater/server/mirror/protocol"
 	"github.com/highwater-log/highwater/server/mirror/standby"
 )
 

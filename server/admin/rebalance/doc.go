@@ -2,7 +2,8 @@
 //
 //	Read --> Cluster --> NewPlan --> Plan --> Executor.Run --> throttled reassignments, a few at a time
 //
-// NewPlan is a pure function on top of core/planner. Its plans satisfy these properties, which plan_test.go checks:
+// NewPlan is a pure function on top of core/controller/planner. Its plans satisfy these properties, which plan_test.go
+// checks:
 //
 //  1. Every partition keeps its replication factor, and has no replica on an excluded broker.
 //  2. Every partition is spread over the racks as evenly as the brokers allow, even if that prevents a balance.

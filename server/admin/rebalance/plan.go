@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/highwater-log/highwater/core/controller/planner"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/planner"
 	"github.com/highwater-log/highwater/server/admin"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/objectstore"
 )

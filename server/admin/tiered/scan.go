@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/core/metadata"
-	"github.com/highwater-log/highwater/core/tier"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 

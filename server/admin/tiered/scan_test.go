@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/server/objectstore"
 )
 

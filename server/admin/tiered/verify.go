@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/tier"
+	"github.com/highwater-log/highwater/core/log/tier"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/objectstore"
 )

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/highwater-log/highwater/core/broker/lifecycle"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/lifecycle"
-	"github.com/highwater-log/highwater/server/peers"
+	"github.com/highwater-log/highwater/server/node/peers"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
 

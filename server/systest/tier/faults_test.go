@@ -208,7 +208,7 @@ func (c *cluster) checkRecoveryAfterRead() {
 	c.await("t", offloaded)
 }
 
-// TestStores checks that all stores behave as core/tier expects.
+// TestStores checks that all stores behave as core/log/tier expects.
 func TestStores(t *testing.T) {
 	t.Parallel()
 	configs := map[string]objectstore.Config{"directory": directory(t)}

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	coordinators "github.com/highwater-log/highwater/core/coordinator"
+	"github.com/highwater-log/highwater/core/coordinator/group"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/group"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/linearizability/property"
 )

@@ -18,7 +18,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/files"
-	"github.com/highwater-log/highwater/server/memory"
+	"github.com/highwater-log/highwater/server/node/memory"
 )
 
 // diskReport holds the hardware limits against which broker results are compared. JSON keys include the unit.

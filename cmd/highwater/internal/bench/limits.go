@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/server/files"
+	"github.com/highwater-log/highwater/server/load"
 	"github.com/highwater-log/highwater/server/platform"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/server/load"
 )
 
 // newReport returns a report with the benchmark parameters filled in.

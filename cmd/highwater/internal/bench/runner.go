@@ -22,9 +22,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/cmd/highwater/load"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/load"
 	"github.com/highwater-log/highwater/server/platform"
 )
 

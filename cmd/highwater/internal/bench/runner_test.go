@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/server/load"
 )
 
 func TestClose_KeepsTopicAfterFailure(t *testing.T) {

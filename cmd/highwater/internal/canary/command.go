@@ -13,8 +13,8 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/diagnostics"
-	"github.com/highwater-log/highwater/server/health"
 	"github.com/highwater-log/highwater/server/http"
+	"github.com/highwater-log/highwater/server/http/health"
 	"github.com/highwater-log/highwater/server/metrics"
 )
 

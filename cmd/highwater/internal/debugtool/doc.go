@@ -1,3 +1,3 @@
 // Package debugtool implements `highwater debug` and `highwater doctor`. Their logic is in server/admin/bundle and
-// server/doctor.
+// server/diagnostics/doctor.
 package debugtool

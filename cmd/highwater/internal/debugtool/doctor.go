@@ -9,7 +9,7 @@ import (
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/server/config"
-	"github.com/highwater-log/highwater/server/doctor"
+	"github.com/highwater-log/highwater/server/diagnostics/doctor"
 	"github.com/highwater-log/highwater/server/platform"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
-	"github.com/highwater-log/highwater/server/logdirs"
+	"github.com/highwater-log/highwater/server/files/logdirs"
 )
 
 // NewCommand returns the storage command.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
 	"github.com/highwater-log/highwater/core/record"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 // Descriptor starts the payload of a direct journal entry. It describes one or more batches whose whole blocks were

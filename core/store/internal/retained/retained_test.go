@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/journal"
+	"github.com/highwater-log/highwater/core/store/journal"
 )
 
 const block = event.BlockSize

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/highwater-log/highwater/cmd/highwater/load"
+	"github.com/highwater-log/highwater/server/load"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )

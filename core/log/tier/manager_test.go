@@ -1,0 +1,263 @@
+package tier
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/log"
+	"github.com/highwater-log/highwater/core/log/producer"
+	"github.com/highwater-log/highwater/core/record"
+)
+
+// rig leads one partition, with an object store and a controller that respond within each step. It implements Replica,
+// and never removes a local record.
+type rig struct {
+	t       *testing.T
+	m       *Manager
+	p       *Partition
+	a       event.Assignment
+	now     event.Time
+	out     event.Buf
+	log     *log.Log
+	batches []record.Batch // by offset
+	objects map[string][]byte
+	fails   func(*event.ObjectRequest) bool // nil if no request fails
+	hangs   bool
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{t: t, objects: map[string][]byte{}}
+	r.log = log.New(log.Settings{SegmentBytes: 1 << 20, IndexInterval: 1}, 0)
+	r.m = New(Config{
+		Configured: true, Interval: event.Second, Memory: 1 << 20, BlockBytes: 4096,
+		Alloc: func(size int) *event.Buffer { return event.NewBuffer(make([]byte, size), event.Machine{}) },
+	})
+	r.a = event.Assignment{
+		TP: event.TP{Topic: event.UUID{1}}, Name: "t", LeaderEpoch: 1, Tier: event.TierAssignment{Partitions: 1},
+		Limits: event.TopicLimits{
+			Deleted: true, RetentionBytes: -1, RetentionMs: -1, Tier: event.TierLimits{Enabled: true, LocalMs: -1},
+		},
+	}
+	r.m.Begin(0, 0, &r.out)
+	r.m.SetCluster("a", nil)
+	r.p = r.m.Lead(&r.a, r, nil)
+	r.run(event.Second)
+	return r
+}
+
+func (*rig) Prepare(*event.Buf) bool     { return true }
+func (*rig) Trim(int64, *event.Buf) bool { return true }
+func (*rig) OnRemoteData()               {}
+
+func (r *rig) Local() Local {
+	return Local{Log: r.log, Start: r.log.Start(), Committed: r.log.End(), Stable: r.log.End()}
+}
+
+func (r *rig) Read(from, _, _ int64, then func([][]byte, producer.Aborted), _ *event.Buf) {
+	then([][]byte{r.batches[from]}, nil)
+}
+
+func (r *rig) produce() {
+	w := record.NewBuilder()
+	w.Add(0, nil, []byte("value"))
+	r.append(w.Build())
+}
+
+func (r *rig) append(b record.Batch) {
+	b.Stamp(r.log.End(), r.a.LeaderEpoch)
+	for range b.NextOffset() - b.BaseOffset() {
+		r.batches = append(r.batches, b)
+	}
+	r.log.Append(b)
+}
+
+const rigStep = 10 * event.Millisecond
+
+func (r *rig) run(d event.Time) {
+	for end := r.now + d; r.now < end; r.now += rigStep {
+		r.m.Begin(r.now, 0, &r.out)
+		r.m.Run(true)
+		effects := slices.Clone(r.out.Effects())
+		r.out.Reset()
+		for _, e := range effects {
+			if q, ok := e.Body.(*event.ObjectRequest); ok && !r.hangs {
+				r.m.OnResult(r.execute(q))
+			} else if q, ok := e.Body.(*event.CommitTier); ok {
+				r.a.Tier.State = q.Commits[0].State
+				r.m.OnCommitReply()
+				r.p.Assign(&r.a)
+			}
+		}
+	}
+}
+
+func (r *rig) execute(q *event.ObjectRequest) *event.ObjectResult {
+	result := &event.ObjectResult{ID: q.ID}
+	switch data, found := r.objects[q.Key]; {
+	case r.fails != nil && r.fails(q):
+		result.Error = "denied"
+	case q.Op == event.ObjectGet && !found:
+		result.Error, result.NotFound = "not found", true
+	case q.Op == event.ObjectGet:
+		result.N = copy(q.Data, data[q.Offset:])
+	case q.Op == event.ObjectPut:
+		r.objects[q.Key] = slices.Clone(q.Data)
+	case q.Op == event.ObjectList:
+		for _, key := range slices.Sorted(maps.Keys(r.objects)) {
+			if strings.HasPrefix(key, q.Key) && key > q.After {
+				result.Objects = append(result.Objects, event.ObjectInfo{Key: key, Size: int64(len(r.objects[key]))})
+			}
+		}
+	default:
+		maps.DeleteFunc(r.objects, func(key string, _ []byte) bool { return slices.Contains(q.Keys, key) })
+	}
+	return result
+}
+
+// wantProblem checks that the status reports text, or nothing if text is "".
+func (r *rig) wantProblem(text string) {
+	r.t.Helper()
+	if got := r.p.Status().Problem; !strings.Contains(got, text) || text == "" && got != "" {
+		r.t.Fatalf("at %d ms the problem is %q, expected %q", r.now/event.Millisecond, got, text)
+	}
+}
+
+func (r *rig) wantEnd(end int64) {
+	r.t.Helper()
+	if got := r.a.Tier.State.End; got != end {
+		r.t.Fatalf("uploads end at offset %d, expected %d", got, end)
+	}
+}
+
+func TestManifest_RecordsInheritedRetention(t *testing.T) {
+	r := newRig(t)
+	r.a.Tier.Configs, r.a.Limits.RetentionBytes = []event.ConfigEntry{{Key: "retention.bytes", Value: "9999"}}, 9999
+	for ms, text := range map[int64]string{-1: "-1", 5000: "5000"} {
+		r.a.Limits.RetentionMs = ms
+		r.p.Assign(&r.a)
+		r.run(event.Second)
+		m, err := DecodeManifest(r.objects[ManifestKey(r.a.TP, r.a.Tier.State.Manifest.ID)])
+		want := []event.ConfigEntry{r.a.Tier.Configs[0], {Key: "retention.ms", Value: text}}
+		if err != nil || !slices.Equal(m.Configs, want) {
+			t.Errorf("manifest %+v, %v; expected the configs %v", m, err, want)
+		}
+	}
+}
+
+func TestUpload_TakesTheActiveSegmentOncePerInterval(t *testing.T) {
+	r := newRig(t)
+	for range 100 {
+		r.produce()
+		r.run(3 * rigStep)
+	}
+	r.run(3 * event.Second)
+	r.wantEnd(100)
+	if len(r.p.manifest.Segments) > 5 {
+		t.Errorf("three intervals of writes made %d segments", len(r.p.manifest.Segments))
+	}
+}
+
+func TestOwner_EmptiedStoreIsNotClaimedAgain(t *testing.T) {
+	r := newRig(t)
+	mounted := r.objects
+	r.objects = map[string][]byte{}
+	r.run(2 * event.Second)
+	r.produce()
+	r.run(3 * event.Second)
+	r.wantProblem("has disappeared")
+	if len(r.objects) > 0 {
+		t.Fatalf("%d objects were written to the empty store", len(r.objects))
+	}
+	r.objects = mounted
+	r.run(2 * event.Second)
+	r.wantProblem("")
+	r.wantEnd(1)
+}
+
+func TestProblem_HungStoreIsReported(t *testing.T) {
+	r := newRig(t)
+	r.hangs = true
+	r.run(hungCheck + 3*event.Second)
+	r.wantProblem("no response")
+}
+
+func TestProblem_LastsWhileOneOperationFails(t *testing.T) {
+	for _, op := range []event.ObjectOp{event.ObjectPut, event.ObjectDelete} {
+		r := newRig(t)
+		r.fails = func(q *event.ObjectRequest) bool { return q.Op == op }
+		for i := range 200 {
+			r.produce()
+			r.run(3 * rigStep)
+			if i > 100 {
+				r.wantProblem("denied")
+			}
+		}
+		r.fails = nil
+		r.run(10 * event.Second)
+		r.wantProblem("")
+		r.wantEnd(200)
+	}
+}
+
+func TestProblem_OfAReadEnds(t *testing.T) {
+	r := newRig(t)
+	r.produce()
+	r.produce()
+	r.run(2 * event.Second)
+	probe := func() {
+		r.p.Probe(1)
+		r.run(event.Second)
+	}
+	r.fails = func(q *event.ObjectRequest) bool { return strings.HasSuffix(q.Key, ".index") }
+	probe()
+	r.wantProblem("denied")
+	r.fails = nil
+	r.run(requestErrorMemory)
+	r.wantProblem("")
+
+	key := IndexKey(r.a.TP, r.p.manifest.Segments[0].Index.ID)
+	index := r.objects[key]
+	delete(r.objects, key)
+	probe()
+	r.run(requestErrorMemory)
+	r.wantProblem("is missing")
+	r.objects[key] = index
+	probe()
+	r.wantProblem("")
+}
+
+func TestOwner_EmptyStoreIsNotClaimedAfterARestart(t *testing.T) {
+	r := newRig(t)
+	r.objects, r.m = map[string][]byte{}, New(r.m.cfg)
+	r.m.Begin(r.now, 0, &r.out)
+	r.m.SetCluster("a", nil)
+	r.m.ExpectOwner()
+	r.p = r.m.Lead(&r.a, r, nil)
+	r.run(2 * event.Second)
+	r.wantProblem("has disappeared")
+	if len(r.objects) > 0 {
+		t.Fatalf("%d objects were written to the empty store", len(r.objects))
+	}
+}
+
+func TestUpload_PaceFollowsTheBacklog(t *testing.T) {
+	m := New(Config{Interval: 10 * event.Second})
+	for _, step := range []struct {
+		at      event.Time
+		pending int64
+		want    event.Time // for 16 MiB
+	}{
+		{0, 1 << 20, event.Second},
+		{event.Second, 1600 << 20, event.Second / 10},
+		{10 * event.Second, 320 << 20, event.Second / 10},
+		{11 * event.Second, 320 << 20, event.Second / 2},
+	} {
+		m.now, m.stats.PendingBytes = step.at, step.pending
+		if got := m.uploads.duration(m, 16<<20); got != step.want {
+			t.Errorf("step %+v: got %d", step, got)
+		}
+	}
+}
