@@ -28,7 +28,8 @@ type row struct {
 // policy is the allowed import graph. Changing it is an architectural decision and needs an ADR.
 var policy = []row{
 	{"core", "", "", "package core holds only documentation"},
-	{"core/event core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
+	{"core/invariant core/mutant core/rand core/wire", "", "", "base packages have no dependencies"},
+	{"core/event", "core/wire", "", "messages depend only on their codec"},
 	{"core/coretest/fuzz core/coretest/golden core/coretest/testsize", "", "",
 		"generic test helpers have no dependencies"},
 	{"core/coretest/memdisk", "core/event", "", "the test disk needs only events and effects"},
@@ -116,7 +117,7 @@ var policy = []row{
 
 	{"net/admission", "core/event core/fair core/mutant core/record net/kafka", "",
 		"admission is pure, because the simulator runs it too"},
-	{"net/*", "core/event core/record core/invariant net/*",
+	{"net/*", "core/event core/record core/invariant core/wire net/*",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
 	{"server/api",
@@ -274,6 +275,7 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/coretest/fuzz":     {"runtime runtime/metrics", "test helper that measures allocations"},
 	"core/coretest/golden":   {"flag os path/filepath testing", "test helper that reads testdata"},
 	"core/coretest/testsize": {"math/rand/v2 os", "test helper that reads the environment"},
+	"core/wire":              {"unsafe", "the sizes of values, to limit a decoder's memory"},
 	"core/record":            {"unsafe", "zero-copy views of batches"},
 	"core/coordinator":       {"regexp regexp/syntax", "subscriptions and transaction filters are RE2 expressions"},
 	"core/log/compact":       {"crypto/sha256", "key digests must not collide"},

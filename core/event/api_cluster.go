@@ -129,10 +129,15 @@ func (*UnregisterBroker) ErrorReply(f Failure) Body {
 }
 
 // AdminReply is the response to AddVoter, RemoveVoter, UpdateFeatures and UnregisterBroker.
+//
+//wire:message
 type AdminReply struct {
-	Code   Code
-	Reason string
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
 }
+
+// Outcome implements OperationReply.
+func (r *AdminReply) Outcome() Failure { return Failure(*r) }
 
 // CountCodes implements Response.
 func (r *AdminReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
@@ -158,4 +163,3 @@ func (*AddVoter) body()            {}
 func (*RemoveVoter) body()         {}
 func (*UpdateFeatures) body()      {}
 func (*UnregisterBroker) body()    {}
-func (*AdminReply) body()          {}

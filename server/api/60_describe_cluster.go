@@ -13,7 +13,7 @@ import (
 //	v1   endpoint type: 1 brokers, 2 controllers (KIP-919)
 //	v2   fenced brokers, on request (KIP-1073)
 //
-// Only the broker endpoint type is supported.
+// Only the broker endpoint type is supported. The API also carries Highwater's own operations (ADR 0095).
 func describeCluster() handler {
 	return handler{
 		key:     kafka.KeyDescribeCluster,
@@ -32,7 +32,11 @@ const (
 func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
-	switch {
+	switch op, f := kafka.ReadOperation(req); {
+	case op != nil:
+		return op, nil
+	case f.Code != event.CodeNone:
+		resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
 	case req.Version < 1 || req.EndpointType == endpointBrokers:
 		return &event.DescribeCluster{IncludeFenced: req.IncludeFencedBrokers}, nil
 	case req.EndpointType == endpointControllers:
@@ -47,8 +51,12 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 
 func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
-	r := as[*event.DescribeClusterReply](p, reply)
 	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
+	if kafka.HasOperation(req) {
+		kafka.SetOperationReply(resp, as[event.OperationReply](p, reply))
+		return p.reply(resp, 0)
+	}
+	r := as[*event.DescribeClusterReply](p, reply)
 	resp.ClusterID, resp.ControllerID, resp.EndpointType = r.ClusterID, int32(r.Controller), endpointBrokers
 	resp.ClusterAuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations,
 		clusterOperations, r.Denied)
