@@ -4,7 +4,7 @@
 //
 // A struct gets a codec if it has a field with a tag such as `wire:"1"`, or a directive. Each of its fields then needs
 // a number, or `wire:"-"` if it stays within the process. The directives wire:message and wire:operation, in the doc
-// comment, make the struct an event.Message or an event.Operation.
+// comment, make the struct an event.WireMessage or an event.Operation.
 package main
 
 import (
@@ -111,7 +111,7 @@ func load(dir string) (*types.Scope, map[string]string, error) {
 		}
 	}
 	config := types.Config{IgnoreFuncBodies: true, Error: func(error) {}}
-	pkg, _ := config.Check("event", set, files, nil) // Imports and generated names are missing, but no field needs them.
+	pkg, _ := config.Check("event", set, files, nil) // No field needs the imports that are missing.
 	return pkg.Scope(), directives, nil
 }
 
@@ -134,7 +134,7 @@ func fieldCalls(s *types.Struct) (string, error) {
 		}
 		number, err := strconv.Atoi(tag)
 		if err != nil || number < 1 || calls[number] != "" {
-			return "", fmt.Errorf(`%s has the wire tag %q: give it an unused positive number, or "-"`, field.Name(), tag)
+			return "", fmt.Errorf(`%s has the wire tag %q: use a new positive number, or "-"`, field.Name(), tag)
 		}
 		shape, content := "Field", contentFunc(field.Type())
 		switch t := field.Type().Underlying().(type) {

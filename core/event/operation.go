@@ -4,9 +4,9 @@ import "github.com/highwater-log/highwater/core/wire"
 
 //go:generate go run ../../cmd/wiregen
 
-// Message is a Body that can leave the process in Highwater's own encoding (ADR 0095). The directive wire:message
-// makes a struct a Message. The name of the type is then part of the protocol.
-type Message interface {
+// WireMessage is a Body that can leave the process in Highwater's own encoding (ADR 0095). The directive wire:message
+// makes a struct a WireMessage. The name of the type is then part of the protocol.
+type WireMessage interface {
 	Body
 	wire.Named
 }
@@ -14,29 +14,29 @@ type Message interface {
 // Operation is a client's request that Kafka's protocol lacks. The directive wire:operation makes a struct an
 // Operation. Its ErrorReply method returns an OperationReply, and the audit log uses the name of its type.
 type Operation interface {
-	Message
+	WireMessage
 	Rejectable
 	operation()
 }
 
 // OperationReply is the response to an Operation: an AdminReply, or a struct that embeds one.
 type OperationReply interface {
-	Message
+	WireMessage
 	Response
 	// Outcome returns the error of the whole operation, or the zero Failure.
 	Outcome() Failure
 }
 
-// envelope holds a Message of any type.
+// envelope holds a WireMessage of any type.
 type envelope struct {
 	Message Body `wire:"1"`
 }
 
 // Marshal appends the type and the fields of m to dst.
-func Marshal(dst []byte, m Message) []byte { return wire.Marshal(dst, &envelope{m}) }
+func Marshal(dst []byte, m WireMessage) []byte { return wire.Marshal(dst, &envelope{m}) }
 
 // Unmarshal reverses Marshal. The result does not point into p. The errors are those of wire.Unmarshal.
-func Unmarshal(p []byte) (Message, error) {
+func Unmarshal(p []byte) (WireMessage, error) {
 	var e envelope
 	if err := wire.Unmarshal(p, &e); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func Unmarshal(p []byte) (Message, error) {
 	if e.Message == nil {
 		return nil, wire.ErrNull
 	}
-	return e.Message.(Message), nil
+	return e.Message.(WireMessage), nil
 }
 
 // anyMessage handles a field of an interface type.
