@@ -60,6 +60,7 @@ type MirrorCopy struct {
 	Users, ACLs, Quotas bool
 	Local               string // a regular expression for the principals to leave alone
 	Owned               string // MirrorCopied.Owned of the last copy
+	Cluster             string // the ID of the source; nothing is copied from another cluster
 }
 
 // MirrorCopied is the response to MirrorCopy.

@@ -52,7 +52,8 @@ const (
 	MirrorNotes        = MirrorStatusPrefix + "notes"
 	MirrorWaiting      = MirrorStatusPrefix + "waiting"
 	MirrorCopied       = MirrorStatusPrefix + "copied"
-	mirrorOwnedPrefix  = MirrorStatusPrefix + "owned." // see MirrorOwnedConfigs
+	MirrorCluster      = MirrorStatusPrefix + "cluster" // see Mirror.SourceCluster
+	mirrorOwnedPrefix  = MirrorStatusPrefix + "owned."  // see MirrorOwnedConfigs
 
 	// MirrorTopicPrefix and a topic name form a key that DescribeConfigs adds for each topic of the mirror. The value
 	// is the topic's ID, a space and its partition count. Deleting the key promotes that topic alone, by force.
@@ -134,7 +135,7 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
 		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
 		{Name: MirrorCopy, Type: text}, {Name: MirrorLocal, Type: text}, {Name: MirrorCopied, Type: text},
-		{Name: MirrorRegistry, Type: text}, {Name: MirrorRegistryUser, Type: secret},
+		{Name: MirrorRegistry, Type: text}, {Name: MirrorRegistryUser, Type: secret}, {Name: MirrorCluster, Type: text},
 	}
 	for _, part := range MirrorOwnedConfigs("") {
 		defs = append(defs, ConfigDef{Name: part.Key, Type: text})
@@ -185,6 +186,10 @@ type Mirror struct {
 	// QuietPeriod is how long the source must stay unchanged before a promotion. A mirror cannot stop the source's
 	// clients, so this is its evidence that the operator has.
 	QuietPeriod event.Time
+
+	// SourceCluster is the ID of the only cluster that the mirror copies from, or "" until its coordinator has reached
+	// the source. Setting it does not change the revision.
+	SourceCluster string
 }
 
 // Copies reports whether m copies users, ACLs, quotas or the schemas of a registry.
@@ -194,7 +199,7 @@ func (m *Mirror) Copies() bool { return len(m.Copy) > 0 || m.Source.Registry != 
 func (m *Mirror) CopyRequest() *event.MirrorCopy {
 	return &event.MirrorCopy{
 		Users: slices.Contains(m.Copy, CopyUsers), ACLs: slices.Contains(m.Copy, CopyACLs),
-		Quotas: slices.Contains(m.Copy, CopyQuotas), Local: m.Local,
+		Quotas: slices.Contains(m.Copy, CopyQuotas), Local: m.Local, Cluster: m.SourceCluster,
 	}
 }
 
@@ -227,7 +232,7 @@ func NewMirror(name string, set []event.ConfigEntry) Mirror {
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
 		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
-		SkipCompacted: text(MirrorSkipCompacted), Local: text(MirrorLocal),
+		SkipCompacted: text(MirrorSkipCompacted), Local: text(MirrorLocal), SourceCluster: text(MirrorCluster),
 		Copy:        strings.FieldsFunc(text(MirrorCopy), func(r rune) bool { return r == ',' }),
 		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
 		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),

@@ -16,10 +16,11 @@ type copier struct {
 	revision int64               // of the mirror, when the last copy began
 }
 
-// tick starts a copy if one is due.
+// tick starts a copy if one is due. The first waits until the source's cluster ID is stored, so that every later
+// coordinator knows which cluster the entries came from.
 func (c *copier) tick() {
 	l, m := c.link, c.link.manager
-	if !l.def.Copies() || c.busy || c.isCurrent() && m.now < c.nextAt {
+	if !l.def.Copies() || l.def.SourceCluster == "" || c.busy || c.isCurrent() && m.now < c.nextAt {
 		return
 	}
 	req := l.def.CopyRequest()
@@ -69,14 +70,17 @@ func (c *copier) report(r *round) {
 	}
 }
 
-// configs returns the configs that store the result of the last copy.
-func (c *copier) configs() []event.ConfigEntry {
+// configs returns the configs with which a round stores the result of the last copy.
+func (c *copier) configs(r *round) []event.ConfigEntry {
 	if !c.link.def.Copies() {
 		return nil
 	}
 	summary := event.ConfigEntry{Key: metadata.MirrorCopied}
 	if c.isCurrent() {
 		summary.Value = c.last.Summary
+	} else if c.link.def.SourceCluster == "" && r.cluster == "" {
+		// No copy can begin, so clients must not wait for one.
+		summary.Value = "unknown"
 	}
 	if c.last == nil {
 		return []event.ConfigEntry{summary}

@@ -32,6 +32,7 @@ type round struct {
 	finished bool
 
 	// The outcome.
+	cluster      string   // the source's cluster ID, if the round has accepted it
 	problems     []string // things that are not mirrored, which prevent a promotion
 	notes        []string // things that are deliberately not mirrored
 	waiting      string   // why the promotion cannot complete yet
@@ -195,7 +196,10 @@ func (r *round) storeOutcome(promote bool) {
 		{Key: metadata.MirrorNotes, Value: strings.Join(shorten(r.notes), "\n")},
 		{Key: metadata.MirrorWaiting, Value: r.waiting},
 	}
-	outcome = append(outcome, r.link.copier.configs()...)
+	outcome = append(outcome, r.link.copier.configs(r)...)
+	if def.SourceCluster == "" && r.cluster != "" {
+		outcome = append(outcome, event.ConfigEntry{Key: metadata.MirrorCluster, Value: r.cluster})
+	}
 	if promote {
 		outcome = append(outcome, event.ConfigEntry{Key: metadata.MirrorState, Value: metadata.MirrorPromoted})
 	}

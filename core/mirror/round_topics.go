@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -27,10 +28,20 @@ func (r *round) readSource() {
 func (r *round) onSourceRead(reply *event.MetadataReply) {
 	m, def := r.manager, &r.link.def
 	r.source = reply
-	if reply.ClusterID == m.image.ClusterID() {
+	switch known := r.knownCluster(); {
+	case reply.ClusterID == m.image.ClusterID():
 		r.abort("mirror loop: the source is this cluster")
 		return
+	case reply.ClusterID == "" && def.Copies():
+		r.abort("the source has no cluster ID: it must be Apache Kafka 3.1 or later")
+		return
+	case known != "" && reply.ClusterID != known:
+		r.abort(fmt.Sprintf("nothing is copied, because the source is now cluster %.100s, not %.100s: if that cluster "+
+			"has moved, use highwater mirror alter --source; if it is lost, use highwater mirror promote --force",
+			reply.ClusterID, known))
+		return
 	}
+	r.cluster = reply.ClusterID
 
 	m.out.Touch(len(reply.Topics))
 	listed := map[string]bool{}
@@ -50,6 +61,21 @@ func (r *round) onSourceRead(reply *event.MetadataReply) {
 	if len(r.topics) == 0 && len(r.problems) == 0 && len(r.notes) == 0 {
 		r.addNote("no topic that the mirror's user may describe matches %s", def.Topics)
 	}
+}
+
+// knownCluster returns the ID of the cluster that the mirror copies from, or "" if it has not reached one yet.
+func (r *round) knownCluster() string {
+	image, def := r.manager.image, &r.link.def
+	if def.SourceCluster != "" {
+		return def.SourceCluster
+	}
+	// A round may have created topics without storing its outcome.
+	topics := image.TopicsOf(def)
+	if len(topics) == 0 {
+		return ""
+	}
+	origin, _ := image.Origin(topics[0].Name)
+	return origin.Clusters[len(origin.Clusters)-1]
 }
 
 // selectTopic adds a topic of the source to r.topics if it should be mirrored, and can be. A topic that is already

@@ -78,6 +78,7 @@ func Open(ctx context.Context, local mirrors.Client, name string, configs mirror
 			name, s.Source, s.State)
 	default:
 		f.exists = true
+		f.def.SourceCluster = s.SourceCluster
 	}
 
 	opts, err := mirror.SourceOptions(&f.def.Source)
@@ -143,7 +144,27 @@ func selector(flag, include, excludeFlag, exclude string) (func(string) bool, er
 	return func(name string) bool { return included.MatchString(name) && !excluded.MatchString(name) }, nil
 }
 
+// identifySource ties the mirror to the cluster that is examined first, unless an earlier run has tied it to one.
+func (f *Failback) identifySource(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
+	defer cancel()
+	id, err := standby.ClusterID(ctx, f.source)
+	if err != nil {
+		return fmt.Errorf("cannot reach the source: %s", admin.ErrorText(err))
+	}
+	if known := f.def.SourceCluster; known != "" && id != known {
+		return &core.CodeError{Code: event.CodeInvalidConfig, Reason: fmt.Sprintf("the source of mirror %q is now "+
+			"cluster %s, not %s: check --source, or choose another name", f.def.Name, id, known)}
+	}
+	f.def.SourceCluster = id
+	f.configs[metadata.MirrorCluster] = &id
+	return nil
+}
+
 func (f *Failback) examine(ctx context.Context) (*core.Plan, error) {
+	if err := f.identifySource(ctx); err != nil {
+		return nil, err
+	}
 	topics, err := selector("--topics", f.def.Topics, "--exclude", f.def.Exclude)
 	if err != nil {
 		return nil, err

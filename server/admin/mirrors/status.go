@@ -60,6 +60,8 @@ type Status struct {
 	// Unhealthy counts the partitions that are failing, stopped or unreported.
 	Unhealthy  int         `json:"unhealthy_partitions"`
 	Partitions []Partition `json:"partitions"`
+	// SourceCluster is the ID of the only cluster that the mirror copies from, once it has reached that.
+	SourceCluster string `json:"source_cluster,omitempty"`
 
 	revision int64
 }
@@ -219,6 +221,7 @@ func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*S
 	s.ExcludeGroups, s.SkipDeleted = values[metadata.MirrorExcludeGroups], values[metadata.MirrorSkipDeleted]
 	s.SkipCompacted = values[metadata.MirrorSkipCompacted]
 	s.Checked = number(metadata.MirrorChecked) == s.revision
+	s.SourceCluster = values[metadata.MirrorCluster]
 	s.Copy = strings.FieldsFunc(values[metadata.MirrorCopy], func(r rune) bool { return r == ',' })
 	s.Local, s.Registry = values[metadata.MirrorLocal], values[metadata.MirrorRegistry]
 	if len(s.Copy) > 0 || s.Registry != "" {

@@ -149,6 +149,9 @@ func (p *pass) copyACLs(ctx context.Context, a *authority) error {
 		return fmt.Errorf("they could lock this cluster's administrators out: set %s on its brokers",
 			metadata.SuperUsers)
 	}
+	if err := p.checkSource(ctx); err != nil {
+		return err
+	}
 
 	// What the target grants to everyone may be how its administrators get their permission.
 	target := slices.DeleteFunc(slices.Clone(a.acls), func(acl admin.ACL) bool {
@@ -203,6 +206,9 @@ func (p *pass) copyQuotas(ctx context.Context, _ *authority) error {
 	if err != nil {
 		return atSource(err, "DescribeConfigs")
 	}
+	if err := p.checkSource(ctx); err != nil {
+		return err
+	}
 	target, err := access.ReadQuotas(ctx, p.Target)
 	if err != nil {
 		return err
@@ -243,6 +249,9 @@ func (p *pass) copyUsers(ctx context.Context, _ *authority) error {
 	source, err := access.ReadUsers(ctx, p.Source)
 	if err != nil {
 		return atSource(err, "Alter")
+	}
+	if err := p.checkSource(ctx); err != nil {
+		return err
 	}
 	target, err := access.ReadUsers(ctx, p.Target)
 	if err != nil {

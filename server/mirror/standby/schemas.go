@@ -26,6 +26,9 @@ func describeVersion(v schema.Version) entry {
 
 func (p *pass) copySchemas(ctx context.Context) {
 	source, err := p.SourceSchemas.Catalog(ctx)
+	if err == nil {
+		err = p.checkSource(ctx)
+	}
 	var target *schema.Catalog
 	switch {
 	case err != nil:
@@ -34,13 +37,15 @@ func (p *pass) copySchemas(ctx context.Context) {
 	default:
 		target, err = p.TargetSchemas.Catalog(ctx)
 	}
+	if err == nil {
+		p.omitContexts(source)
+		err = p.copyVersions(ctx, source.Versions, target.Versions)
+	}
 	if err != nil {
 		p.skip(versions, err.Error())
 		p.keep(levels)
 		return
 	}
-	p.omitContexts(source)
-	p.copyVersions(ctx, source.Versions, target.Versions)
 	p.copyLevels(ctx, source.Levels, target.Levels)
 }
 
@@ -55,7 +60,7 @@ func (p *pass) omitContexts(c *schema.Catalog) {
 	}
 }
 
-func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version) {
+func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version) error {
 	// A schema usually has a higher ID than those that it references. Otherwise a later pass gets further.
 	byID := func(a, b schema.Version) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
@@ -69,6 +74,9 @@ func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version
 	source = slices.DeleteFunc(source, func(v schema.Version) bool {
 		return !p.matchesText(ctx, v, present[describeVersion(v).name])
 	})
+	if err := p.checkLoss(source, target); err != nil {
+		return err
+	}
 
 	d := compare(p, versions, source, target, describeVersion)
 	for _, v := range slices.Backward(d.remove) {
@@ -89,6 +97,32 @@ func (p *pass) copyVersions(ctx context.Context, source, target []schema.Version
 			p.disown(versions, describeVersion(v))
 		}
 	}
+	return nil
+}
+
+// checkLoss returns an error if the source seems to have lost its schemas, because a registry has no ID to compare. A
+// client must delete a version softly before it deletes it permanently, so few live versions vanish between two passes.
+func (p *pass) checkLoss(source, target []schema.Version) error {
+	ids := make(map[string]int32, len(source))
+	for _, v := range source {
+		ids[describeVersion(v).name] = v.ID
+	}
+	live, lost := 0, 0
+	for _, v := range target {
+		e := describeVersion(v)
+		if v.Deleted || !p.owns(versions, e) {
+			continue
+		}
+		live++
+		if id, found := ids[e.name]; !found || id != v.ID {
+			lost++
+		}
+	}
+	if 2*lost > live {
+		return fmt.Errorf("the source's registry no longer has %d of the %d live versions that were copied: restore "+
+			"it, promote the mirror with --force, or delete those versions here too", lost, live)
+	}
+	return nil
 }
 
 func (p *pass) reportImport(v schema.Version, err error) {

@@ -8,8 +8,8 @@
 // It changes and deletes only what it owns, and reports any other difference. It never touches a local principal:
 // a super user, an administrator that the target has of its own, or one that the operator names.
 //
-// A copy keeps no state but the list of owned entries, which core/mirror stores. If a cluster cannot be read, nothing
-// of that kind changes. Start with Copy, then reconcile.go.
+// A copy keeps no state but the list of owned entries, which core/mirror stores. If a cluster cannot be read, or the
+// source has another cluster ID, nothing of that kind changes. Start with Copy, then reconcile.go.
 package standby
 
 import (
@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 )
@@ -71,6 +72,29 @@ func (p *pass) run(ctx context.Context) {
 	}
 	p.result.Owned = p.owned.String()
 	p.result.Summary = strings.Join(p.counts, ", ")
+}
+
+// ClusterID asks a cluster for its ID, without the client's cache.
+func ClusterID(ctx context.Context, client *kgo.Client) (string, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil || resp.ClusterID == nil {
+		return "", err
+	}
+	return *resp.ClusterID, nil
+}
+
+// checkSource returns an error unless the source is the requested cluster. It must follow each read of the source,
+// because another cluster can take over the address at any time.
+func (p *pass) checkSource(ctx context.Context) error {
+	switch id, err := ClusterID(ctx, p.Source); {
+	case err != nil:
+		return fmt.Errorf("read the source's cluster ID: %s", p.Explain(err))
+	case id != p.request.Cluster:
+		return fmt.Errorf("the source is now cluster %.100s, not %.100s", id, p.request.Cluster)
+	}
+	return nil
 }
 
 func (p *pass) addProblem(format string, args ...any) {

@@ -295,3 +295,37 @@ func TestCopy_FollowsTheSourceAndKeepsWhatIsLocal(t *testing.T) {
 	}
 	wantText(t, west.do("quota list"), "alice")
 }
+
+func TestCopy_StopsWhileTheSourceIsAnotherCluster(t *testing.T) {
+	east, other, west := startSite(t, 1, "east"), startSite(t, 1, "east"), startSite(t, 1, "west")
+	east.setPassword("alice", "first")
+	east.do("acl add --user alice --operation read --topic orders")
+	east.do("quota set --user alice producer_byte_rate=1MB")
+	east.register("item", "Item")
+	other.CreateTopic(t, "foreign", 1)
+	west.mirror(0, "m", east.cluster, "foreign", "--source-config", east.login, "--copy", "users,acls,quotas",
+		"--schema-registry", east.url)
+	connect := func(source *site) {
+		// The exit code reflects the status, which is checked below.
+		west.Command(t, append([]string{
+			"mirror", "alter", "m", "--source", source.Bootstrap(), "--source-config", source.login,
+			"--schema-registry", other.url,
+		}, west.flags...)...)
+	}
+
+	connect(other)
+	west.awaitProblem("m", "if it is lost, use highwater mirror promote --force")
+	west.awaitProblem("m", "cannot copy users: the source is now cluster")
+	west.awaitLogin("alice", "first", true)
+	west.awaitSameAccess(east, "alice")
+	if topics := west.do("topic list"); strings.Contains(topics, "foreign") {
+		t.Errorf("a topic of another cluster was copied:\n%s", topics)
+	}
+
+	// The cluster returns, but its registry stays empty.
+	connect(east)
+	east.do("user delete alice")
+	west.awaitLogin("alice", "first", false)
+	west.awaitProblem("m", "no longer has 1 of the 1 live versions")
+	west.awaitSameSchemas(east, 1)
+}
