@@ -165,11 +165,6 @@ const (
 	PromotionComplete    Name = "promotion-complete"
 	PromotionQuiet       Name = "promotion-quiet"
 	PromotionWritable    Name = "promotion-writable"
-	MirrorSteps          Name = "mirror-steps"
-	MirrorSchedule       Name = "mirror-schedule"
-	MirrorRate           Name = "mirror-rate"
-	MirrorStatus         Name = "mirror-status"
-	MirrorRounds         Name = "mirror-rounds"
 	MirrorAdministration Name = "mirror-administration"
 	MirrorPermissions    Name = "mirror-permissions"
 	MirrorProgress       Name = "mirror-progress"
@@ -563,19 +558,6 @@ var table = []Property{
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
-	{Name: MirrorSteps, Class: Invariant, KillsMutants: true,
-		Statement: "The leader of a copy fetches, appends and deletes exactly what the source's responses call for. " +
-			"It fetches nothing while the mirror is paused or the copy must stop."},
-	{Name: MirrorSchedule, Class: Invariant, KillsMutants: true,
-		Statement: "A mirror sends each request as soon as it is due, in the usual order, and sends no others."},
-	{Name: MirrorRate, KillsMutants: true,
-		Statement: "A broker fetches no faster than its share of a mirror's rate limit allows."},
-	{Name: MirrorStatus, KillsMutants: true,
-		Statement: "The state, end, lag, problems, notes and metrics that a mirror reports follow from the responses " +
-			"that its brokers have received."},
-	{Name: MirrorRounds, Class: Invariant, KillsMutants: true,
-		Statement: "In each refresh interval, a mirror copies the topics, partitions, configs and group offsets that " +
-			"it selects, and no others. It promotes itself exactly when it has been complete for the quiet period."},
 	{Name: MirrorAdministration, KillsMutants: true,
 		Statement: "The controller accepts exactly the valid changes of a mirror, and each raises its revision. A " +
 			"description has the mirror's configs and topics, and none of its secrets."},

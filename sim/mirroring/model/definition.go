@@ -2,7 +2,6 @@ package model
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -63,16 +62,9 @@ func definitionOf(im *metadata.Image, name string) definition {
 	}
 }
 
-func (d *definition) exists() bool    { return len(d.configs) > 0 }
-func (d *definition) paused() bool    { return d.state == metadata.MirrorPaused }
-func (d *definition) promoting() bool { return d.state == metadata.MirrorPromoting }
-func (d *definition) promoted() bool  { return d.state == metadata.MirrorPromoted }
-
-func (d *definition) refresh() event.Time {
-	return event.Time(d.number(metadata.MirrorRefresh, 5000)) * event.Millisecond
-}
-
-func (d *definition) groups() string { return d.text(metadata.MirrorGroups, ".*") }
+func (d *definition) exists() bool   { return len(d.configs) > 0 }
+func (d *definition) paused() bool   { return d.state == metadata.MirrorPaused }
+func (d *definition) promoted() bool { return d.state == metadata.MirrorPromoted }
 
 // copiesAccess reports whether the mirror copies users, ACLs, quotas or schemas.
 func (d *definition) copiesAccess() bool {
@@ -116,11 +108,3 @@ func isActive(im *metadata.Image, origin metadata.Origin) bool {
 }
 
 func isMirrored(im *metadata.Image, topic string) bool { return isActive(im, originOf(im, topic)) }
-
-// matches reports whether a valid pattern matches a whole name. The empty pattern matches nothing.
-func (c *checker) matches(pattern, name string) bool {
-	if c.patterns[pattern] == nil {
-		c.patterns[pattern] = regexp.MustCompile("^(?:" + pattern + ")$")
-	}
-	return pattern != "" && c.patterns[pattern].MatchString(name)
-}

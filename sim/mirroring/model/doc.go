@@ -1,16 +1,12 @@
-// Package model compares each step of a cluster's mirrors with what docs/operating/mirroring.md promises.
+// Package model checks the rules of docs/operating/mirroring.md that depend on what one broker knows.
 //
 // It decides from what a state machine has been told, and never from the timing of a client, so it needs no waivers and
-// works with any source. It checks both directions: a request must be justified, and one that is due must be sent.
-// It follows core/mirror closely, so a deliberate change there needs one here. The time and order of requests are an
-// invariant (mirror-schedule) instead of a prediction, because the model needs them to check the promises.
+// works with any source.
 //
-//	link.go, copy.go, fetch.go, report.go   a leader's fetches, appends, trims, rate and reported progress
-//	round.go, topics.go, groups.go          the coordinator's topics, configs, group offsets, status and promotion
-//	controller.go                           the controller's decisions about mirrors
-//	offsets.go                              what a group coordinator does with a copied offset
-//	requests.go                             what clients may see and change
+//	controller.go   the controller's decisions about mirrors
+//	offsets.go      what a group coordinator does with a copied offset
+//	requests.go     what clients may see and change
 //
-// The model parses a mirror's configs itself (definition.go). It shares the encodings of checkpoints and origins, and
-// the table of topic configs, with the broker. It has no memory limit, because no run reaches the broker's.
+// The model parses a mirror's configs itself (definition.go). It does not predict the requests of core/mirror. Package
+// mirroring checks their outcome.
 package model
