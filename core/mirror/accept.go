@@ -175,7 +175,7 @@ func (p *partition) onTruncated(reason string) {
 		return
 	}
 	p.setFailure(reason)
-	p.retryAt = p.manager.now + retryDelay
+	p.retryAt = p.manager.now + retryDelay()
 	p.link.refreshBy(p.manager.now)
 }
 

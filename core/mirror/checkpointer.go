@@ -144,7 +144,7 @@ func (cp *checkpointer) load() {
 func (cp *checkpointer) onLoaded(asked []*partition, found map[event.TP]Checkpoint, failure string) {
 	cp.loading = false
 	if failure != "" {
-		cp.loadAt = cp.link.manager.now + retryDelay
+		cp.loadAt = cp.link.manager.now + retryDelay()
 		for _, p := range asked {
 			p.setFailure(failure)
 		}

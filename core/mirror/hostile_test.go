@@ -75,8 +75,8 @@ func (w *hostileWorld) step() {
 		return
 	}
 
-	m.now += retryDelay
-	m.wall += int64(retryDelay / event.Millisecond)
+	m.now += retryDelay()
+	m.wall += int64(retryDelay() / event.Millisecond)
 	l.checkpointer.load()
 	l.refresh()
 	l.partitions[0].advance()

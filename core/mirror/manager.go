@@ -8,6 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/wait"
 )
 
@@ -25,11 +26,17 @@ const (
 	defaultMemory = 64 << 20
 	// tickInterval is the resolution of all timers. A Manager without mirrors needs no ticks.
 	tickInterval = 100 * event.Millisecond
-	// retryDelay is the pause before a failed request is repeated.
-	retryDelay = 300 * event.Millisecond
 	// statsInterval is how often Stats is sampled.
 	statsInterval = event.Second
 )
+
+// retryDelay returns the pause before a failed request is repeated.
+func retryDelay() event.Time {
+	if mutant.Enabled(mutant.VariantMirrorRetriesLater) {
+		return 700 * event.Millisecond
+	}
+	return 300 * event.Millisecond
+}
 
 // Manager is the state machine that runs a broker's part of every mirror.
 type Manager struct {

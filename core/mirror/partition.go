@@ -18,7 +18,7 @@ const (
 	maxAppends    = 4 // in flight
 	appendTimeout = 30 * event.Second
 	// maxAppendBackoff limits the backoff after failed appends, each of which wastes what was fetched for it.
-	maxAppendBackoff = 32 * retryDelay
+	maxAppendBackoff = 9600 * event.Millisecond
 )
 
 // partition copies one partition, during one leader epoch of this broker.
@@ -91,7 +91,7 @@ func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin 
 		origin:        origin,
 		sourceLeader:  event.UnknownLeader(),
 		newestLeader:  event.UnknownLeader(),
-		appendBackoff: timer.Backoff{Min: retryDelay, Max: maxAppendBackoff},
+		appendBackoff: timer.Backoff{Min: retryDelay(), Max: maxAppendBackoff},
 		progress:      Checkpoint{Topic: tp.Topic, Epoch: -1, SourceEnd: -1, SafeMs: origin.CreatedMs},
 	}
 }
@@ -343,7 +343,7 @@ func (p *partition) trim() {
 		if reply.Results[0].Code == event.CodeNone {
 			p.logStart = max(p.logStart, start)
 		} else {
-			p.retryAt = m.now + retryDelay
+			p.retryAt = m.now + retryDelay()
 		}
 	})
 }

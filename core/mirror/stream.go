@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -115,6 +116,12 @@ func (s *stream) fetchSize() int64 {
 	if rate := s.link.rate; rate > 0 {
 		size = min(size, rate/4+1) // Small fetches spread the bytes evenly over each second.
 	}
+	if mutant.Enabled(mutant.VariantMirrorSmallFetches) {
+		size = min(size, 3<<10)
+	}
+	if mutant.Enabled(mutant.VariantMirrorLargeFetches) {
+		size = min(s.manager.sizeLimit(), cmp.Or(s.link.rate, maxFetch))
+	}
 	return size
 }
 
@@ -217,8 +224,8 @@ func (l *link) throttle(sent *sentFetch, received int64) {
 // retryLater makes p fetch again after a delay, from the leader that the source then names.
 func (s *stream) retryLater(p *partition, failure string) {
 	p.setFailure(fmt.Sprintf("cannot fetch offset %d from source broker %d: %s", p.position, s.broker, failure))
-	p.retryAt = s.manager.now + retryDelay
-	s.link.refreshBy(s.link.refreshedAt + retryDelay)
+	p.retryAt = s.manager.now + retryDelay()
+	s.link.refreshBy(s.link.refreshedAt + retryDelay())
 }
 
 // applyResults applies the results of a fetch, which are in the order of its items.

@@ -369,4 +369,8 @@ const (
 	VariantSmallResponses  // replica fetch responses carry one batch per partition
 	VariantJoinsLate       // a follower joins the ISR only when fully caught up
 	VariantRestartUnseen   // followers skip the redundant check for a leader restart
+
+	VariantMirrorRetriesLater // a mirror waits longer before it repeats a failed request
+	VariantMirrorSmallFetches // a mirror fetches a few KiB at a time
+	VariantMirrorLargeFetches // a mirror fetches as much as its memory and one second of its rate allow
 )

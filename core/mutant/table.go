@@ -355,5 +355,8 @@ func All() []Info {
 		{VariantSmallResponses, "small-answers", NoDetector, "replicas"},
 		{VariantJoinsLate, "joins-late", NoDetector, "replicas"},
 		{VariantRestartUnseen, "restart-unseen", NoDetector, "replicas"},
+		{VariantMirrorRetriesLater, "mirror-retries-later", NoDetector, "mirror"},
+		{VariantMirrorSmallFetches, "mirror-small-fetches", NoDetector, "mirror"},
+		{VariantMirrorLargeFetches, "mirror-large-fetches", NoDetector, "mirror"},
 	}
 }
