@@ -74,7 +74,8 @@ var policy = []row{
 	{"core/coordinator/share",
 		"core/event core/fair core/invariant core/record core/timer core/wait core/wire core/metadata core/acl", "",
 		"a share manager reaches logs and coordinators only by messages"},
-	{"core/mirror", "core/event core/invariant core/record core/timer core/wait core/metadata core/coordinator", "",
+	{"core/mirror",
+		"core/event core/invariant core/record core/timer core/wait core/wire core/metadata core/coordinator", "",
 		"a mirror manager reaches logs and clusters only by messages"},
 	{"core/mirror/failback", "core/event core/invariant core/record core/metadata core/mirror", "",
 		"a failback reaches both clusters through an interface"},
@@ -281,7 +282,8 @@ var moreStd = map[string]struct{ packages, reason string }{
 	"core/log/compact":       {"crypto/sha256", "key digests must not collide"},
 	"core/metadata": {"encoding/base64 hash crypto/hmac crypto/sha256 crypto/sha512 net/netip",
 		"topic IDs, SCRAM keys, hosts in ACLs and quotas"},
-	"core/acl": {"net/netip", "ACLs name addresses and ranges"},
+	"core/mirror": {"encoding/base64", "checkpoints are stored as text"},
+	"core/acl":    {"net/netip", "ACLs name addresses and ranges"},
 }
 
 // testModules may be imported by every test.

@@ -126,16 +126,34 @@ func describeRecord(im *metadata.Image, r metadata.Record) string {
 		return describePartition(im, r.Topic, r.Partition)
 	case *metadata.PartitionChangeRecord:
 		return describePartition(im, r.Topic, r.Partition)
-	case *metadata.ConfigRecord:
-		shown := *r
-		if r.Type == event.ResourceMirror && metadata.IsMirrorSecret(r.Key) {
-			shown.Value = "[hidden]"
+	case *metadata.MirrorRecord:
+		return describeMirror(r)
+	case *metadata.OriginRecord:
+		if t := im.StoredTopic(r.Topic); t != nil {
+			return "topic " + t.Name + " of mirror " + r.Origin.Mirror
 		}
-		return fmt.Sprintf("%+v", shown)
-	case *metadata.FeatureLevelRecord, *metadata.UnregisterBrokerRecord:
+		return "mirror " + r.Origin.Mirror
+	case *metadata.ConfigRecord, *metadata.BackupRecord, *metadata.FeatureLevelRecord, *metadata.UnregisterBrokerRecord:
 		return strings.TrimPrefix(fmt.Sprintf("%+v", r), "&")
 	}
 	return typeName(r)
+}
+
+// describeMirror returns "" for a change of the status alone.
+func describeMirror(r *metadata.MirrorRecord) string {
+	if r.Remove {
+		return "mirror " + r.Name
+	}
+	if r.Definition == nil {
+		return ""
+	}
+	configs := list(r.Definition.Configs, func(c event.ConfigEntry) string {
+		if metadata.IsMirrorSecret(c.Key) {
+			return c.Key + "=[hidden]"
+		}
+		return c.Key + "=" + c.Value
+	})
+	return fmt.Sprintf("mirror %s is %s: %s", r.Name, r.Definition.State, configs)
 }
 
 // describePartition returns "" for the partitions of a new topic.

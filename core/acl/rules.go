@@ -81,7 +81,7 @@ func (a access) screenCluster(req event.Request) Decision {
 		}
 		return whole(req, a.cluster(event.ACLAlter))
 	}
-	return Decision{}
+	return a.screenOperation(req)
 }
 
 func (a access) deniedOnCluster() event.ACLOperations {

@@ -1,24 +1,73 @@
 package acl
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// needsAlter reports whether a change of a mirror needs Alter on the cluster, besides AlterConfigs. A client that sets
-// the source of a mirror that copies users or ACLs can grant any permission, and a failback discards records.
-func (a access) needsAlter(change *event.ConfigAlteration) bool {
-	if mutant.Enabled(mutant.MirrorNeedsNoAlter) {
-		return false
+// screenOperation applies the rules for mirrors, backups and the trash.
+func (a access) screenOperation(req event.Request) Decision {
+	switch req := req.(type) {
+	case *event.CreateMirror:
+		return whole(req, a.changeMirror(req.Mirror, req.Owned != "" || enablesCopy(req.Configs)))
+	case *event.AlterMirror:
+		return whole(req, a.changeMirror(req.Mirror, enablesCopy(req.Configs)))
+	case *event.PromoteMirror:
+		return whole(req, a.changeMirror(req.Mirror, false))
+	case *event.PromoteTopic:
+		return whole(req, a.changeMirror(req.Mirror, false))
+	case *event.DeleteMirror:
+		return whole(req, a.changeMirror(req.Mirror, false))
+	case *event.FailBack: // It discards records.
+		return whole(req, a.changeMirror(req.Origin.Mirror, true))
+	case *event.CreateMirrorTopic:
+		return whole(req, cmp.Or(a.cluster(event.ACLAlterConfigs), a.create(req.Name)))
+	case *event.DescribeMirrors:
+		return whole(req, a.cluster(event.ACLDescribeConfigs))
+	case *event.DescribeOrigins:
+		return whole(req, a.describeOrigins(req))
+	case *event.ReportBackup:
+		return whole(req, cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
+			a.describesAll(event.ACLTransactionalID)))
+	case *event.ListDeletedTopics:
+		return then(serve(req), a.filterTrash)
+	case *event.UndeleteTopic:
+		return whole(req, a.undelete(req))
+	case *event.PurgeTopic:
+		return whole(req, a.purge(req.Name))
 	}
-	m, _ := a.image.Mirror(change.Name)
-	return m.Copies() || slices.ContainsFunc(change.Ops, func(op event.ConfigOp) bool {
-		privileged := op.Key == metadata.MirrorCopy || op.Key == metadata.MirrorRegistry ||
-			strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix)
-		return privileged && op.Op != event.ConfigDelete
+	return Decision{}
+}
+
+// changeMirror requires AlterConfigs on the cluster. It also requires Alter for a privileged change, and for a mirror
+// that copies users, ACLs, quotas or schemas, because a client that sets its source can grant any permission.
+func (a access) changeMirror(name string, privileged bool) event.Failure {
+	m, _ := a.image.Mirror(name)
+	needsAlter := privileged || m.Copies()
+	if mutant.Enabled(mutant.MirrorNeedsNoAlter) {
+		needsAlter = false
+	}
+	if needsAlter && !a.mayOnCluster(event.ACLAlter) {
+		return a.cluster(event.ACLAlter)
+	}
+	return a.cluster(event.ACLAlterConfigs)
+}
+
+func enablesCopy(configs []event.ConfigEntry) bool {
+	return slices.ContainsFunc(configs, func(c event.ConfigEntry) bool {
+		return !c.Null && (c.Key == metadata.MirrorCopy || c.Key == metadata.MirrorRegistry)
 	})
+}
+
+func (a access) describeOrigins(req *event.DescribeOrigins) event.Failure {
+	for _, id := range req.Topics {
+		if f := a.topicOrID(event.ACLDescribeConfigs, "", id); f.Code != event.CodeNone {
+			return f
+		}
+	}
+	return event.Failure{}
 }

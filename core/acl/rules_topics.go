@@ -226,9 +226,6 @@ func (a access) config(op event.ACLOperation, kind int8, name string) event.Fail
 		return a.topic(op, name)
 	case event.ResourceGroup:
 		return a.group(op, name)
-	case event.ResourceBackup:
-		return cmp.Or(a.cluster(event.ACLAlter), a.describesAll(event.ACLTopic),
-			a.describesAll(event.ACLTransactionalID))
 	}
 	return a.cluster(op)
 }
@@ -250,19 +247,15 @@ func (a access) describesAll(kind event.ACLResource) event.Failure {
 }
 
 func (a access) describeConfigs(req *event.DescribeConfigs) Decision {
-	d := PerItem(req,
+	return PerItem(req,
 		func(q *event.DescribeConfigs) *[]event.ConfigResource { return &q.Resources },
 		func(p *event.DescribeConfigsReply) *[]event.ConfigResourceReply { return &p.Resources },
 		func(item *event.ConfigResource) event.Failure {
-			if item.Type == event.ResourceDeletedTopic { // filterTrash removes what the client may not see
-				return event.Failure{}
-			}
 			return a.config(event.ACLDescribeConfigs, item.Type, item.Name)
 		},
 		func(item *event.ConfigResource, f event.Failure) event.ConfigResourceReply {
 			return event.ConfigResourceReply{Code: f.Code, Reason: f.Reason, Type: item.Type, Name: item.Name}
 		})
-	return then(d, a.filterTrash)
 }
 
 func (a access) alterConfigs(req *event.AlterConfigs) Decision {
@@ -270,12 +263,6 @@ func (a access) alterConfigs(req *event.AlterConfigs) Decision {
 		func(q *event.AlterConfigs) *[]event.ConfigAlteration { return &q.Resources },
 		func(p *event.AlterConfigsReply) *[]event.ConfigAlterationReply { return &p.Resources },
 		func(item *event.ConfigAlteration) event.Failure {
-			if item.Type == event.ResourceMirror && a.needsAlter(item) && !a.mayOnCluster(event.ACLAlter) {
-				return a.cluster(event.ACLAlter)
-			}
-			if item.Type == event.ResourceDeletedTopic {
-				return a.alterDeletedTopic(item)
-			}
 			return a.config(event.ACLAlterConfigs, item.Type, item.Name)
 		},
 		func(item *event.ConfigAlteration, f event.Failure) event.ConfigAlterationReply {

@@ -5,42 +5,31 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // A deleted topic is governed by the ACLs of the name that it had.
 
 // filterTrash removes the deleted topics that the client may not describe.
-func (a access) filterTrash(reply *event.DescribeConfigsReply) {
-	for i := range reply.Resources {
-		if r := &reply.Resources[i]; r.Type == event.ResourceDeletedTopic {
-			r.Configs = slices.DeleteFunc(r.Configs, func(c event.Config) bool {
-				name, _ := metadata.SplitTrashName(c.Key)
-				return !a.seesTopic(name)
-			})
-		}
-	}
+func (a access) filterTrash(reply *event.ListDeletedTopicsReply) {
+	reply.Topics = slices.DeleteFunc(reply.Topics, func(t event.DeletedTopic) bool { return !a.seesTopic(t.Name) })
 }
 
-// alterDeletedTopic requires DELETE for a purge. To undelete, the client must also be allowed to create the topic. If
-// it chooses another name, and so other ACLs, it must be allowed to read the records.
-func (a access) alterDeletedTopic(r *event.ConfigAlteration) event.Failure {
-	name, _ := metadata.SplitTrashName(r.Name)
-	var f event.Failure
-	if !a.mayOnCluster(event.ACLDelete) {
-		f = a.topic(event.ACLDelete, name)
+func (a access) purge(name string) event.Failure {
+	if a.mayOnCluster(event.ACLDelete) {
+		return event.Failure{}
 	}
-	if len(r.Ops) == 0 || r.Ops[0].Key != metadata.UndeleteKey {
-		return f
-	}
+	return a.topic(event.ACLDelete, name)
+}
 
-	newName := r.Ops[0].Value
-	f = cmp.Or(f, a.create(newName))
-	if newName != name {
-		f = cmp.Or(f, a.topic(event.ACLRead, name))
+// undelete requires the permissions to purge the topic and to create it. A client that chooses another name, and so
+// other ACLs, must also be allowed to read the records.
+func (a access) undelete(req *event.UndeleteTopic) event.Failure {
+	f := cmp.Or(a.purge(req.Name), a.create(req.NewName))
+	if req.NewName != req.Name {
+		f = cmp.Or(f, a.topic(event.ACLRead, req.Name))
 	}
-	if len(r.Ops) > 1 {
-		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, newName))
+	if len(req.Configs) > 0 {
+		f = cmp.Or(f, a.topic(event.ACLAlterConfigs, req.NewName))
 	}
 	return f
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -133,14 +132,6 @@ func (c *Copier) updateTopic(from *event.MetadataTopicReply) *Topic {
 	return t
 }
 
-// Note returns the request that sets a config of metadata.BackupResource to a time in Unix milliseconds.
-func Note(key string, ms int64) *event.AlterConfigs {
-	return &event.AlterConfigs{Resources: []event.ConfigAlteration{{
-		Type: event.ResourceBackup, Name: metadata.BackupResource,
-		Ops: []event.ConfigOp{{Op: event.ConfigSet, Key: key, Value: strconv.FormatInt(max(ms, 0), 10)}},
-	}}}
-}
-
 // readCurrentMetadata returns metadata with every change that was committed before the call. A broker responds to a
 // write only when it has applied it, and so all earlier changes.
 func (c *Copier) readCurrentMetadata() (*event.MetadataReply, error) {
@@ -155,12 +146,12 @@ func (c *Copier) readCurrentMetadata() (*event.MetadataReply, error) {
 		c.view = view
 		c.contact = view.Brokers[0].Node
 	}
-	reply, err := ask[*event.AlterConfigsReply](c, "reach the controller", Note(metadata.BackupAttempt, c.env.WallMs()))
+	reply, err := ask[*event.AdminReply](c, "reach the controller", &event.ReportBackup{TimeMs: max(c.env.WallMs(), 0)})
 	if err != nil {
 		return nil, err
 	}
-	if r := reply.Resources[0]; r.Code != event.CodeNone {
-		return nil, failure(r.Code, "the cluster does not accept a backup (%s)", r.Reason)
+	if reply.Code != event.CodeNone {
+		return nil, failure(reply.Code, "the cluster does not accept a backup (%s)", reply.Reason)
 	}
 	return ask[*event.MetadataReply](c, "read metadata", &event.Metadata{All: true})
 }

@@ -91,14 +91,11 @@ func (mm *metadataManager) evictTrash(shard int, out *event.Buf) {
 		count = min(max(2*e.count, 1), maxEvicted)
 	}
 
-	req, names := &event.AlterConfigs{}, []string(nil)
+	req, names := &event.EvictTopics{}, []string(nil)
 	for _, t := range mm.image.Trash() {
 		if len(names) < count && mm.sharesDirectory(t, shard) {
 			names = append(names, t.Name)
-			req.Resources = append(req.Resources, event.ConfigAlteration{
-				Type: event.ResourceDeletedTopic, Name: t.Name,
-				Ops: []event.ConfigOp{{Key: metadata.PurgeKey, Value: metadata.PurgeDeleted}},
-			})
+			req.Topics = append(req.Topics, t.ID)
 		}
 	}
 	if len(names) == 0 {

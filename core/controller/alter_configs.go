@@ -106,21 +106,14 @@ func (c *Controller) alterResource(
 	if r.Type == event.ResourceBrokerLogger && !replace {
 		return c.alterLogger(im, r)
 	}
-	if r.Type == event.ResourceMirror && !replace {
-		return alterMirror(im, r)
-	}
-	if r.Type == event.ResourceDeletedTopic && !replace {
-		return c.alterDeletedTopic(im, r)
-	}
-	if r.Type == event.ResourceBackup && !replace {
-		return alterBackup(im, r)
+	if f := metadata.CheckFormerResource(r.Type); f.Code != event.CodeNone {
+		return nil, &rejection{f.Code, f.Reason}
 	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej
 	}
 	a := &configChange{
-		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name,
-		set: slices.DeleteFunc(slices.Clone(im.Configs(r.Type, r.Name)), isOrigin), // which no request may remove
+		settings: c.cfg.Settings.At(im, c.cfg.Node), kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name),
 	}
 	if b := brokerNamed(im, r.Name); b != nil && r.Type == event.ResourceBroker {
 		a.cordoned = im.Cordoned(b)

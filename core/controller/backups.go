@@ -1,45 +1,20 @@
 package controller
 
 import (
-	"strconv"
-
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// alterBackup stores what a backup reports (ADR 0081). It writes a record even for an unchanged value, because the
-// backup relies on the commit.
-func alterBackup(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
+// reportBackup writes a record even for an unchanged time, because the backup relies on the commit.
+func reportBackup(im *metadata.Image, req *event.ReportBackup) ([]metadata.Record, *rejection) {
+	status := metadata.BackupRecord(im.Backups())
 	switch {
-	case im.Level() < event.Level3:
-		return nil, reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("backups"))
-	case r.Name != metadata.BackupResource || len(r.Ops) != 1:
-		return nil, reject(event.CodeInvalidRequest, "A backup sets one config of the resource %q.",
-			metadata.BackupResource)
+	case req.TimeMs < 0:
+		return nil, reject(event.CodeInvalidRequest, "The time of a backup is %d ms: check the clock.", req.TimeMs)
+	case req.Completed:
+		status.CompletedMs = req.TimeMs
+	default:
+		status.AttemptedMs = req.TimeMs
 	}
-	op := r.Ops[0]
-	ms, err := strconv.ParseInt(op.Value, 10, 64)
-	known := op.Key == metadata.BackupAttempt || op.Key == metadata.BackupCompleted
-	if !known || op.Op != event.ConfigSet || err != nil || ms < 0 {
-		return nil, reject(event.CodeInvalidConfig, "A backup can only set %s or %s to a time in milliseconds.",
-			metadata.BackupAttempt, metadata.BackupCompleted)
-	}
-	return []metadata.Record{
-		&metadata.ConfigRecord{Type: r.Type, Name: r.Name, Key: op.Key, Value: strconv.FormatInt(ms, 10)},
-	}, nil
-}
-
-// checkRestoring validates a mirror that is or was in the state metadata.MirrorRestoring. It has no source, and can
-// only be promoted.
-func checkRestoring(im *metadata.Image, old, next *metadata.Mirror) *rejection {
-	switch {
-	case im.Level() < event.Level3:
-		return reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("the restore of backups"))
-	case old.State != "" && old.State != metadata.MirrorRestoring:
-		return reject(event.CodePolicyViolation, "Mirror %q has a source, and cannot restore a backup.", next.Name)
-	case next.State != metadata.MirrorRestoring && next.State != metadata.MirrorPromoted:
-		return reject(event.CodePolicyViolation, "%q is an unfinished restore. Repeat highwater backup restore to "+
-			"finish it, or delete its topics and then the mirror.", next.Name)
-	}
-	return nil
+	return []metadata.Record{&status}, nil
 }

@@ -97,7 +97,7 @@ func countTopic(topics []event.CreateTopic, name string) int {
 
 // planTopic validates a topic and returns the replicas of each partition. On success, no list is empty.
 func (c *Controller) planTopic(im *metadata.Image, t *event.CreateTopic, budget int) ([][]event.NodeID, *rejection) {
-	if rej := cmp.Or(checkNewName(im, t.Name), checkOrigin(im, t.Configs), c.checkConfigs(t.Configs)); rej != nil {
+	if rej := cmp.Or(checkNewName(im, t.Name), c.checkConfigs(t.Configs)); rej != nil {
 		return nil, rej
 	}
 	return c.placeTopic(im, t, budget)
@@ -123,8 +123,7 @@ func checkNewName(im *metadata.Image, name string) *rejection {
 
 func (c *Controller) checkConfigs(configs []event.ConfigEntry) *rejection {
 	for i, entry := range configs {
-		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone &&
-			!isOrigin(entry) {
+		if _, code, reason := metadata.ParseTopicConfig(entry, c.cfg.Settings); code != event.CodeNone {
 			return &rejection{code, reason}
 		}
 		for _, before := range configs[:i] {
@@ -149,9 +148,6 @@ func (c *Controller) topicRecords(im *metadata.Image, t *event.CreateTopic, plan
 	})
 	for _, entry := range configs {
 		value, _, _ := metadata.ParseTopicConfig(entry, c.cfg.Settings) // validated by planTopic
-		if isOrigin(entry) {
-			value = entry.Value
-		}
 		out = append(out, &metadata.ConfigRecord{Type: event.ResourceTopic, Name: t.Name, Key: entry.Key, Value: value})
 	}
 	im = Draft(im, out)

@@ -59,5 +59,60 @@ func (c *Controller) dispatch(
 		records, block := c.ProducerIDs(im, from)
 		return records, &block
 	}
-	return nil, nil
+	return c.dispatchOperation(im, req)
+}
+
+// dispatchOperation decides the requests that Kafka lacks. A handler's records count only if it returns no rejection.
+func (c *Controller) dispatchOperation(im *metadata.Image, req event.Body) ([]metadata.Record, event.ControllerReply) {
+	var records []metadata.Record
+	var rej *rejection
+	validateOnly := false
+	switch req := req.(type) {
+	case *event.CreateMirror:
+		records, rej = createMirror(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.AlterMirror:
+		records, rej = alterMirror(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.PromoteMirror:
+		records, rej = promoteMirror(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.PromoteTopic:
+		records, rej = promoteTopic(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.DeleteMirror:
+		records, rej = deleteMirror(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.FailBack:
+		records, rej = failBack(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.UndeleteTopic:
+		records, rej = c.undeleteTopic(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.PurgeTopic:
+		records, rej = c.purgeTopic(im, req)
+		validateOnly = req.ValidateOnly
+	case *event.CreateMirrorTopic:
+		records, rej = c.createMirrorTopic(im, req)
+	case *event.ReportMirror:
+		records, rej = reportMirror(im, req)
+	case *event.ReportBackup:
+		records, rej = reportBackup(im, req)
+	case *event.EvictTopics:
+		records = evictTopics(im, req)
+	default:
+		return nil, nil
+	}
+
+	if size := encodedSize(records); rej == nil && size > c.cfg.MaxBytes {
+		rej = reject(event.CodePolicyViolation, "The change needs %d bytes, but a metadata batch holds only %d.",
+			size, c.cfg.MaxBytes)
+	}
+	switch {
+	case rej != nil:
+		return nil, &event.AdminReply{Code: rej.code, Reason: rej.reason}
+	case validateOnly:
+		return nil, &event.AdminReply{}
+	}
+	return records, &event.AdminReply{}
 }

@@ -1,38 +1,36 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// failBack truncates a topic and makes it part of mirror m, in one batch (ADR 0082). text is a metadata.Failback.
+// failBack truncates a topic and makes it part of a mirror, in one batch (ADR 0082).
 //
 // Each leader becomes the only electable replica, as in an unclean election. The others join the ISR again once their
 // logs match its log, so the replicas agree even if some cannot truncate theirs in place.
-func failBack(im *metadata.Image, m *metadata.Mirror, name, text string) ([]metadata.Record, *rejection) {
-	f, ok := metadata.ParseFailback(text)
-	if !ok {
-		return nil, reject(event.CodeInvalidConfig, "The failback of topic %.255q is malformed.", name)
+func failBack(im *metadata.Image, req *event.FailBack) ([]metadata.Record, *rejection) {
+	m, rej := findMirror(im, req.Origin.Mirror)
+	if rej != nil && !req.ValidateOnly {
+		return nil, rej
 	}
-	t := im.TopicNamed(name)
-	if rej := checkFailback(im, m, t, &f); rej != nil {
+	if m == nil { // A failback creates its mirror only once every topic has passed.
+		m = new(metadata.NewMirror(req.Origin.Mirror, event.MirrorDefinition{State: metadata.MirrorRunning}))
+	}
+	t := im.Topic(req.Topic)
+	if rej := cmp.Or(checkOrigin(&req.Origin), checkFailBack(im, m, t, req)); rej != nil {
 		return nil, rej
 	}
 
-	f.Origin.Mirror, f.Origin.MirrorID = m.Name, m.ID
-	records := []metadata.Record{
-		&metadata.ConfigRecord{
-			Type: event.ResourceTopic, Name: name, Key: metadata.OriginConfig, Value: f.Origin.String(),
-		},
-		&metadata.ConfigRecord{
-			Type: event.ResourceMirror, Name: m.Name, Key: metadata.MirrorRevision, Value: nextRevision(im, m),
-		},
-	}
+	origin := req.Origin
+	origin.MirrorID = m.ID
+	records := []metadata.Record{&metadata.OriginRecord{Topic: t.ID, Origin: origin}, reviseMirror(im, m, m.State)}
 	minISR := im.MinISR()
 	for p := range t.Partitions() {
-		truncation := f.Partitions[p.Number]
+		truncation := req.Partitions[p.Number]
 		if rej := checkTruncation(t, p, truncation); rej != nil {
 			return nil, rej
 		}
@@ -51,23 +49,27 @@ func failBack(im *metadata.Image, m *metadata.Mirror, name, text string) ([]meta
 	return records, nil
 }
 
-// checkFailback validates a failback of t, which may be nil, except for its partitions.
-func checkFailback(im *metadata.Image, m *metadata.Mirror, t *metadata.Topic, f *metadata.Failback) *rejection {
-	const code = event.CodePolicyViolation
-	switch {
-	case im.Level() < event.Level3:
-		return reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("a failback"))
-	case m.State != metadata.MirrorRunning && m.State != metadata.MirrorPaused:
-		return reject(code, "A failback needs a mirror that is running or paused.")
-	case t == nil || t.ID != f.Topic || int(t.Count()) != len(f.Partitions):
-		return reject(event.CodeInvalidUpdateVersion, "The topic has changed since it was examined: retry.")
+// checkFailBack validates a failback of t, which may be nil, except for its partitions.
+func checkFailBack(im *metadata.Image, m *metadata.Mirror, t *metadata.Topic, req *event.FailBack) *rejection {
+	const code, changed = event.CodePolicyViolation, event.CodeInvalidUpdateVersion
+	switch known := m.Status.SourceCluster; {
+	case !isRunningOrPaused(m.State):
+		return reject(code, "Mirror %q is %s, but a failback needs one that is running or paused.", m.Name, m.State)
+	case known != "" && known != req.Origin.SourceCluster():
+		return reject(code, "Mirror %q copies from cluster %s, not %.100s: choose another mirror.",
+			m.Name, known, req.Origin.SourceCluster())
+	case t == nil:
+		return reject(changed, "Topic %s has been deleted: plan the failback again.", metadata.IDString(req.Topic))
+	case int(t.Count()) != len(req.Partitions):
+		return reject(changed, "Topic %q has %d partitions, not %d: plan the failback again.",
+			t.Name, t.Count(), len(req.Partitions))
 	case im.IsMirrored(t.Name):
-		return reject(code, "Topic %q is already written by a mirror.", t.Name)
+		return reject(changed, "Topic %q is already written by a mirror: plan the failback again.", t.Name)
 	case im.IsProtected(t.Name):
 		return reject(code, "Topic %q has %s=true: set that to false first.", t.Name, metadata.DeletionProtection)
 	case metadata.InternalTopic(t.Name) && t.Name != metadata.SchemasTopic:
 		return reject(code, "Topic %q is internal, and cannot be mirrored.", t.Name)
-	case slices.Contains(f.Origin.Clusters, im.ClusterID()):
+	case slices.Contains(req.Origin.Clusters, im.ClusterID()):
 		return reject(code, "Topic %q cannot be a copy of its own cluster.", t.Name)
 	}
 	return nil
@@ -81,6 +83,9 @@ func mustRestartTier(p *metadata.Partition, truncation event.Truncation) bool {
 
 func checkTruncation(t *metadata.Topic, p *metadata.Partition, truncation event.Truncation) *rejection {
 	switch {
+	case truncation.Offset < 0:
+		return reject(event.CodeInvalidRequest, "%s-%d cannot be truncated to the negative offset %d.",
+			t.Name, p.Number, truncation.Offset)
 	case p.Leader == metadata.NoLeader || truncation.Epoch != p.LeaderEpoch+1:
 		return reject(event.CodeInvalidUpdateVersion, "The leader of %s-%d has changed since it was examined: retry.",
 			t.Name, p.Number)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,99 +9,134 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/wire"
 )
 
-// alterMirror creates, changes or deletes a mirror (ADR 0060).
-func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
-	if reason := metadata.BadTopicName(r.Name); reason != "" {
+func findMirror(im *metadata.Image, name string) (*metadata.Mirror, *rejection) {
+	m, found := im.Mirror(name)
+	if !found {
+		return nil, reject(event.CodeResourceNotFound, "Mirror %.255q does not exist.", name)
+	}
+	return &m, nil
+}
+
+// reviseMirror returns the record that gives m a state and a new revision. The revision also exceeds those of every
+// earlier mirror with the name.
+func reviseMirror(im *metadata.Image, m *metadata.Mirror, state string) *metadata.MirrorRecord {
+	revision := max(im.Offset(), m.Revision) + 1
+	return &metadata.MirrorRecord{Name: m.Name, Definition: &event.MirrorDefinition{
+		ID: cmp.Or(m.ID, revision), Revision: revision, State: state, Configs: m.Configs,
+	}}
+}
+
+func isRunningOrPaused(state string) bool {
+	return state == metadata.MirrorRunning || state == metadata.MirrorPaused
+}
+
+func createMirror(im *metadata.Image, req *event.CreateMirror) ([]metadata.Record, *rejection) {
+	m, exists := im.Mirror(req.Mirror)
+	switch reason := metadata.BadTopicName(req.Mirror); {
+	case reason != "":
 		return nil, reject(event.CodeInvalidRequest, "Mirror names follow the rules for topics: %s.", reason)
+	case exists:
+		return nil, reject(event.CodeDuplicateResource, "Mirror %q already exists: alter it, or choose another name.",
+			req.Mirror)
+	case im.MirrorCount() >= metadata.MaxMirrors:
+		return nil, reject(event.CodePolicyViolation, "A cluster may have at most %d mirrors: delete one first.",
+			metadata.MaxMirrors)
+	case !isRunningOrPaused(req.State) && req.State != metadata.MirrorRestoring:
+		return nil, reject(event.CodeInvalidRequest, "A new mirror is running, paused or restoring, not %.50q.",
+			req.State)
+	case len(req.Owned) > metadata.MaxMirrorOwned || len(req.SourceCluster) > maxOriginBytes:
+		return nil, reject(event.CodeInvalidRequest, "The owned entries or the source's ID of mirror %q are too long.",
+			req.Mirror)
 	}
-	if im.Level() < event.Level2 {
-		return nil, reject(event.CodeUnsupportedVersion, "%s", event.Level2.Required("mirroring"))
+	records, rej := changeMirror(im, &m, req.State, req.Configs)
+	status := &event.MirrorStatus{SourceCluster: req.SourceCluster}
+	return append(records, &metadata.MirrorRecord{Name: m.Name, Status: status, Owned: &req.Owned}), rej
+}
+
+func alterMirror(im *metadata.Image, req *event.AlterMirror) ([]metadata.Record, *rejection) {
+	m, rej := findMirror(im, req.Mirror)
+	if rej != nil {
+		return nil, rej
 	}
-	old, exists := im.Mirror(r.Name)
-	a := &configChange{kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name)}
-	for i, op := range r.Ops {
-		switch {
-		case slices.ContainsFunc(r.Ops[:i], func(before event.ConfigOp) bool { return before.Key == op.Key }):
-			return nil, reject(event.CodeInvalidRequest, "Configuration %s is given twice.", op.Key)
-		case op.Key == metadata.MirrorRevision:
-			if !exists || op.Value != strconv.FormatInt(old.Revision, 10) {
-				return nil, reject(event.CodeInvalidUpdateVersion, "Mirror %q has changed meanwhile: retry.", r.Name)
-			}
-		case op.Key == metadata.MirrorState && op.Op == event.ConfigDelete:
-			return deleteMirror(im, &old, a)
-		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigDelete && len(r.Ops) == 1:
-			return promoteTopic(im, r.Name, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix))
-		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigSet && len(r.Ops) == 1:
-			return failBack(im, &old, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix), op.Value)
-		default:
-			if rej := applyMirrorOp(a, op, im.Level()); rej != nil {
-				return nil, rej
-			}
-		}
+	if req.State != "" && !isRunningOrPaused(req.State) {
+		return nil, reject(event.CodeInvalidRequest, "A mirror can be set to running or paused, not %.50q.", req.State)
 	}
-	changes := func(r metadata.Record) bool {
-		return !strings.HasPrefix(r.(*metadata.ConfigRecord).Key, metadata.MirrorStatusPrefix)
+	return changeMirror(im, m, cmp.Or(req.State, m.State), req.Configs)
+}
+
+func promoteMirror(im *metadata.Image, req *event.PromoteMirror) ([]metadata.Record, *rejection) {
+	m, rej := findMirror(im, req.Mirror)
+	if rej != nil || m.State == metadata.MirrorPromoted {
+		return nil, rej
 	}
-	if exists && !slices.ContainsFunc(a.records, changes) {
-		return a.records, nil
+	if req.Force {
+		return []metadata.Record{reviseMirror(im, m, metadata.MirrorPromoted)}, nil
 	}
-	revision := nextRevision(im, &old)
-	a.addRecord(metadata.MirrorRevision, revision, false)
-	if !exists {
-		a.addRecord(metadata.MirrorID, revision, false)
+	var changes []event.ConfigEntry
+	if ms := req.QuietPeriodMs; ms != 0 {
+		changes = []event.ConfigEntry{{Key: metadata.MirrorQuietPeriod, Value: strconv.FormatInt(ms, 10)}}
 	}
-	next, _ := Draft(im, a.records).Mirror(r.Name)
+	return changeMirror(im, m, metadata.MirrorPromoting, changes)
+}
+
+// changeMirror gives a mirror a state, and changes its configs. It returns no records if the mirror stays the same.
+func changeMirror(
+	im *metadata.Image, old *metadata.Mirror, state string, changes []event.ConfigEntry,
+) ([]metadata.Record, *rejection) {
+	configs, rej := applyMirrorConfigs(old.Configs, changes)
+	if rej != nil {
+		return nil, rej
+	}
+	record := reviseMirror(im, old, state)
+	record.Definition.Configs = configs
+	next := metadata.NewMirror(old.Name, *record.Definition)
+
+	// An unchanged revision must not confirm the guess of a secret.
+	setsSecret := slices.ContainsFunc(changes, func(c event.ConfigEntry) bool {
+		return !c.Null && metadata.IsMirrorSecret(c.Key)
+	})
 	switch {
+	case state == old.State && slices.Equal(configs, old.Configs) && !setsSecret:
+		return nil, nil
 	case old.State == metadata.MirrorPromoted:
-		return nil, reject(event.CodePolicyViolation, "Mirror %q has been promoted, and can only be deleted.", r.Name)
-	case !exists && len(im.Configured(event.ResourceMirror)) >= metadata.MaxMirrors:
-		return nil, reject(event.CodePolicyViolation, "A cluster may have at most %d mirrors.", metadata.MaxMirrors)
-	case old.State == metadata.MirrorRestoring || next.State == metadata.MirrorRestoring:
-		return a.records, checkRestoring(im, &old, &next)
-	case redirectsSecret(&old.Source, &next.Source, r.Ops):
+		return nil, reject(event.CodePolicyViolation, "Mirror %q has been promoted, and can only be deleted.", old.Name)
+	case old.State == metadata.MirrorRestoring:
+		return nil, reject(event.CodePolicyViolation, "%q is an unfinished restore. Repeat highwater backup restore "+
+			"to finish it, or add --cancel.", old.Name)
+	case state == metadata.MirrorRestoring: // It has no source to check.
+		return []metadata.Record{record}, nil
+	case redirectsSecret(&old.Source, &next.Source, changes):
 		return nil, reject(event.CodeInvalidConfig,
-			"The credentials of mirror %q must be given again to change where or how it connects.", r.Name)
+			"The credentials of mirror %q must be given again to change where or how it connects.", old.Name)
 	}
-	return a.records, checkMirror(&next)
+	return []metadata.Record{record}, checkMirror(&next)
 }
 
-func nextRevision(im *metadata.Image, m *metadata.Mirror) string {
-	return strconv.FormatInt(max(im.Offset(), m.Revision)+1, 10)
-}
-
-func applyMirrorOp(a *configChange, op event.ConfigOp, level event.Level) *rejection {
-	current, found := a.find(op.Key)
-	switch {
-	case op.Key == metadata.MirrorID:
-		return reject(event.CodeInvalidConfig, "Configuration %s is read-only.", op.Key)
-	case op.Op == event.ConfigDelete:
-		if found {
-			a.addRecord(op.Key, "", true)
+// applyMirrorConfigs validates changes, and returns a copy of configs that has them.
+func applyMirrorConfigs(configs, changes []event.ConfigEntry) ([]event.ConfigEntry, *rejection) {
+	given := map[string]bool{}
+	for _, change := range changes {
+		if given[change.Key] {
+			return nil, reject(event.CodeInvalidRequest, "Configuration %.255s is given twice.", change.Key)
 		}
-		return nil
-	case op.Op != event.ConfigSet || op.Null:
-		return reject(event.CodeInvalidRequest, "Configuration %s can only be set to a value or deleted.", op.Key)
+		given[change.Key] = true
+		value, reason := metadata.ParseMirrorConfig(change)
+		if reason != "" {
+			return nil, &rejection{event.CodeInvalidConfig, reason}
+		}
+		change.Value = value
+		configs = metadata.WithConfig(configs, change)
 	}
-	value, reason := metadata.ParseMirrorConfig(op.Key, op.Value)
-	if reason != "" {
-		return &rejection{event.CodeInvalidConfig, reason}
-	}
-	record := &metadata.ConfigRecord{Type: a.kind, Name: a.name, Key: op.Key, Value: value}
-	if needed := metadata.RequiredLevel(record); level < needed {
-		return reject(event.CodeUnsupportedVersion, "%s", needed.Required("the mirror config "+op.Key))
-	}
-	if !found || current != value || metadata.IsMirrorSecret(op.Key) { // the revision must not confirm a guess
-		a.addRecord(op.Key, value, false)
-	}
-	return nil
+	return configs, nil
 }
 
 // redirectsSecret reports whether a change could send a stored secret to another server.
-func redirectsSecret(old, next *event.MirrorSource, ops []event.ConfigOp) bool {
+func redirectsSecret(old, next *event.MirrorSource, changes []event.ConfigEntry) bool {
 	keeps := func(key, value string) bool {
-		return value != "" && !slices.ContainsFunc(ops, func(op event.ConfigOp) bool { return op.Key == key })
+		return value != "" && !slices.ContainsFunc(changes, func(c event.ConfigEntry) bool { return c.Key == key })
 	}
 	return *old != *next && (keeps(metadata.MirrorPassword, old.Password) || keeps(metadata.MirrorToken, old.Token) ||
 		keeps(metadata.MirrorKey, old.Key) || keeps(metadata.MirrorRegistryUser, old.RegistryUser))
@@ -112,9 +148,8 @@ func checkMirror(m *metadata.Mirror) *rejection {
 	sasl := strings.HasPrefix(s.Protocol, "SASL_")
 	needsToken := sasl && s.Mechanism == "OAUTHBEARER" && s.TokenEndpoint == ""
 	switch {
-	case s.Servers == "" || m.Topics == "" || m.State == "":
-		return reject(code, "Mirror %q needs %s, %s and %s.",
-			m.Name, metadata.MirrorServers, metadata.MirrorTopics, metadata.MirrorState)
+	case s.Servers == "" || m.Topics == "":
+		return reject(code, "Mirror %q needs %s and %s.", m.Name, metadata.MirrorServers, metadata.MirrorTopics)
 	case needsToken && s.Token == "":
 		return reject(code, "OAUTHBEARER needs %s or %s.", metadata.MirrorToken, metadata.MirrorTokenEndpoint)
 	case sasl && !needsToken && (s.User == "" || s.Password == ""):
@@ -152,40 +187,77 @@ func checkCopy(m *metadata.Mirror) *rejection {
 	return nil
 }
 
+func reportMirror(im *metadata.Image, req *event.ReportMirror) ([]metadata.Record, *rejection) {
+	m, rej := findMirror(im, req.Mirror)
+	if rej != nil {
+		return nil, rej
+	}
+	known := m.Status.SourceCluster
+	if req.Status.Revision != m.Revision || known != "" && req.Status.SourceCluster != known {
+		return nil, reject(event.CodeInvalidUpdateVersion, "Mirror %q has changed meanwhile: retry.", m.Name)
+	}
+	records := []metadata.Record{&metadata.MirrorRecord{Name: m.Name, Status: &req.Status, Owned: req.Owned}}
+	if req.Promote {
+		records = append(records, reviseMirror(im, m, metadata.MirrorPromoted))
+	}
+	return records, nil
+}
+
 // deleteMirror refuses to make topics writable as a side effect.
-func deleteMirror(im *metadata.Image, m *metadata.Mirror, a *configChange) ([]metadata.Record, *rejection) {
-	// A mirror that does not exist has the ID 0, like the origin of a topic that was promoted on its own.
-	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted && m.ID != 0 {
+func deleteMirror(im *metadata.Image, req *event.DeleteMirror) ([]metadata.Record, *rejection) {
+	m, rej := findMirror(im, req.Mirror)
+	if rej != nil {
+		return nil, rej
+	}
+	if n := len(im.TopicsOf(m)); n > 0 && m.State != metadata.MirrorPromoted {
 		return nil, reject(event.CodePolicyViolation,
 			"Mirror %q still writes %d topic(s). Promote it first, or pause it and delete them.", m.Name, n)
 	}
-	a.records = nil
-	for _, entry := range a.set {
-		a.addRecord(entry.Key, "", true)
-	}
-	return a.records, nil
+	return []metadata.Record{&metadata.MirrorRecord{Name: m.Name, Remove: true}}, nil
 }
 
-// promoteTopic makes one topic of a mirror writable, whatever its source has.
-func promoteTopic(im *metadata.Image, mirror, topic string) ([]metadata.Record, *rejection) {
-	o, role := im.Origin(topic)
-	if role != event.Mirrored || o.Mirror != mirror {
-		return nil, reject(event.CodeInvalidConfig, "Mirror %q does not write topic %.255q.", mirror, topic)
+func promoteTopic(im *metadata.Image, req *event.PromoteTopic) ([]metadata.Record, *rejection) {
+	if _, rej := findMirror(im, req.Mirror); rej != nil {
+		return nil, rej
 	}
-	o.MirrorID = 0
-	return []metadata.Record{&metadata.ConfigRecord{
-		Type: event.ResourceTopic, Name: topic, Key: metadata.OriginConfig, Value: o.String(),
-	}}, nil
+	t := im.TopicNamed(req.Topic)
+	origin, role := im.Origin(req.Topic)
+	if t == nil || role != event.Mirrored || origin.Mirror != req.Mirror {
+		return nil, reject(event.CodeInvalidConfig, "Mirror %q does not write topic %.255q.", req.Mirror, req.Topic)
+	}
+	return []metadata.Record{promotionRecord(t, origin)}, nil
 }
 
-func isOrigin(entry event.ConfigEntry) bool { return entry.Key == metadata.OriginConfig }
+func promotionRecord(t *metadata.Topic, origin event.Origin) metadata.Record {
+	origin.MirrorID = 0
+	return &metadata.OriginRecord{Topic: t.ID, Origin: origin}
+}
 
-// checkOrigin keeps a delayed request from creating a topic for a mirror that has ended.
-func checkOrigin(im *metadata.Image, configs []event.ConfigEntry) *rejection {
-	for _, entry := range configs {
-		if o, ok := metadata.ParseOrigin(entry.Value); isOrigin(entry) && (!ok || !im.IsActive(o)) {
-			return reject(event.CodeInvalidConfig, "%s does not name an active mirror.", entry.Key)
-		}
+func (c *Controller) createMirrorTopic(
+	im *metadata.Image, req *event.CreateMirrorTopic,
+) ([]metadata.Record, *rejection) {
+	if !im.IsActive(req.Origin) { // The request may have been delayed.
+		return nil, reject(event.CodeResourceNotFound, "Mirror %.255q has been promoted or deleted.", req.Origin.Mirror)
+	}
+	records, reply := c.CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{
+		{Name: req.Name, Partitions: req.Partitions, Replicas: req.Replicas, Configs: req.Configs},
+	}})
+	created := &reply.Topics[0]
+	if created.Code != event.CodeNone {
+		return nil, &rejection{created.Code, created.Reason}
+	}
+	// The origin precedes the partitions, so that no prefix of the records has a writable one.
+	var origin metadata.Record = &metadata.OriginRecord{Topic: created.ID, Origin: req.Origin}
+	return slices.Insert(records, 1, origin), checkOrigin(&req.Origin)
+}
+
+// maxOriginBytes limits the encoded size of an origin. It leaves room for a chain of over 100 clusters.
+const maxOriginBytes = 4 << 10
+
+func checkOrigin(o *event.Origin) *rejection {
+	if size := len(wire.Marshal(nil, o)); len(o.Clusters) == 0 || size > maxOriginBytes {
+		return reject(event.CodeInvalidRequest, "An origin names %d cluster(s) in %d bytes, but must name at least "+
+			"one in at most %d.", len(o.Clusters), size, maxOriginBytes)
 	}
 	return nil
 }

@@ -9,51 +9,45 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// alterDeletedTopic undeletes or purges a topic (ADR 0080). The first operation says which.
-func (c *Controller) alterDeletedTopic(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
-	if len(r.Ops) == 0 || r.Ops[0].Op != event.ConfigSet {
-		return nil, errTrashOperation()
+func findDeleted(im *metadata.Image, name string, id event.UUID) (*metadata.Topic, *rejection) {
+	trashName := metadata.TrashName(name, id)
+	if t := im.DeletedTopic(trashName); t != nil {
+		return t, nil
 	}
-	op := r.Ops[0]
-	purges := op.Key == metadata.PurgeKey && len(r.Ops) == 1
-	t := im.DeletedTopic(r.Name)
-	switch {
-	case purges && op.Value == metadata.PurgeLive:
-		return c.purgeLive(im, r.Name)
-	case t == nil:
-		return nil, reject(event.CodeUnknownTopicOrPartition,
-			"Topic %.300q is not in the trash: it has been purged or undeleted.", r.Name)
-	case purges && op.Value == metadata.PurgeDeleted:
-		return []metadata.Record{&metadata.RemoveTopicRecord{Topic: t.ID}}, nil
-	case op.Key == metadata.UndeleteKey:
-		return c.undelete(im, t, op.Value, r.Ops[1:])
-	}
-	return nil, errTrashOperation()
+	return nil, reject(event.CodeUnknownTopicOrPartition,
+		"Topic %.300q is not in the trash: it has been purged or undeleted.", trashName)
 }
 
-func errTrashOperation() *rejection {
-	return reject(event.CodeInvalidRequest, "A request for a deleted topic must first set %s, or only set %s.",
-		metadata.UndeleteKey, metadata.PurgeKey)
+// purgeTopic erases a topic. A live one does not pass through the trash, where it might displace others.
+func (c *Controller) purgeTopic(im *metadata.Image, req *event.PurgeTopic) ([]metadata.Record, *rejection) {
+	records := []metadata.Record{&metadata.RemoveTopicRecord{Topic: req.ID}}
+	if !req.Live {
+		_, rej := findDeleted(im, req.Name, req.ID)
+		return records, rej
+	}
+	t := im.TopicNamed(req.Name)
+	if t == nil || t.ID != req.ID {
+		return nil, reject(event.CodeUnknownTopicOrPartition, "Topic %.255q with the ID %s does not exist.",
+			req.Name, metadata.IDString(req.ID))
+	}
+	return records, c.checkDeletable(im, t)
 }
 
-// purgeLive erases a topic without moving it to the trash, where it might displace others.
-func (c *Controller) purgeLive(im *metadata.Image, trashName string) ([]metadata.Record, *rejection) {
-	name, _ := metadata.SplitTrashName(trashName)
-	t := im.TopicNamed(name)
-	if t == nil || metadata.TrashName(name, t.ID) != trashName {
-		return nil, reject(event.CodeUnknownTopicOrPartition, "Topic %.300q does not exist.", trashName)
+func evictTopics(im *metadata.Image, req *event.EvictTopics) (records []metadata.Record) {
+	for _, t := range im.Trash() {
+		if slices.Contains(req.Topics, t.ID) {
+			records = append(records, &metadata.RemoveTopicRecord{Topic: t.ID})
+		}
 	}
-	if rej := c.checkDeletable(im, t); rej != nil {
+	return records
+}
+
+func (c *Controller) undeleteTopic(im *metadata.Image, req *event.UndeleteTopic) ([]metadata.Record, *rejection) {
+	t, rej := findDeleted(im, req.Name, req.ID)
+	if rej != nil {
 		return nil, rej
 	}
-	return []metadata.Record{&metadata.RemoveTopicRecord{Topic: t.ID}}, nil
-}
-
-// undelete returns the records that restore t under a name. They also change its configs, so that a longer retention
-// applies before the old one can delete anything.
-func (c *Controller) undelete(
-	im *metadata.Image, t *metadata.Topic, name string, configs []event.ConfigOp,
-) ([]metadata.Record, *rejection) {
+	name := req.NewName
 	if rej := checkNewName(im, name); rej != nil {
 		return nil, rej
 	}
@@ -69,11 +63,14 @@ func (c *Controller) undelete(
 	records := []metadata.Record{t.NameRecord(name, 0)}
 	// A mirror finds its topics by the names that they have at the source.
 	if origin, role := im.Origin(t.Name); renamed && role == event.Mirrored {
-		promotion, _ := promoteTopic(Draft(im, records), origin.Mirror, name) // it rejects only other roles
-		records = append(records, promotion...)
+		records = append(records, promotionRecord(t, origin))
+	}
+	var ops []event.ConfigOp
+	for _, entry := range req.Configs {
+		ops = append(ops, event.ConfigOp{Op: event.ConfigSet, Key: entry.Key, Value: entry.Value, Null: entry.Null})
 	}
 	changes, reply := c.AlterConfigs(Draft(im, records), &event.AlterConfigs{
-		Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: name, Ops: configs}},
+		Resources: []event.ConfigAlteration{{Type: event.ResourceTopic, Name: name, Ops: ops}},
 	})
 	if result := reply.Resources[0]; result.Code != event.CodeNone {
 		return nil, &rejection{result.Code, result.Reason}

@@ -1,12 +1,5 @@
 package event
 
-// ResourceMirror is the config resource type of mirrors, a Highwater extension (ADR 0060).
-const ResourceMirror int8 = 96
-
-// ResourceBackup is the config resource type with which a backup reports to its cluster, a Highwater extension
-// (ADR 0081).
-const ResourceBackup int8 = 97
-
 // MirrorRole tells whether a mirror writes a partition.
 type MirrorRole uint8
 
@@ -43,8 +36,8 @@ type MirrorCall struct {
 	Mirror string        // the name; set with Source
 	Source *MirrorSource // nil for the broker's own cluster
 	Broker NodeID        // NoNode for the coordinator of the request's group, or else any broker
-	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch, *OffsetCommit or
-	// *MirrorCopy.
+	// Request is a *Metadata, *DescribeConfigs, *Fetch, *ListOffsets, *ListGroups, *OffsetFetch, *OffsetCommit,
+	// *DescribeOrigins or *MirrorCopy.
 	Request Body
 }
 
@@ -73,10 +66,10 @@ type MirrorCopied struct {
 // Truncation makes every replica of a partition discard committed records, when its topic fails back (ADR 0082). The
 // zero value discards nothing.
 type Truncation struct {
-	Epoch       int32 // the first leader epoch after the truncation; batches from it on are not affected
-	LastEpoch   int32 // the leader epoch of the batch that ends at Offset, or -1
-	SourceEpoch int32 // that batch's leader epoch in the mirror's source, or -1
-	Offset      int64 // the first offset to discard
+	Epoch       int32 `wire:"1"` // the first leader epoch after the truncation; batches from it on are not affected
+	LastEpoch   int32 `wire:"2"` // the leader epoch of the batch that ends at Offset, or -1
+	SourceEpoch int32 `wire:"3"` // that batch's leader epoch in the mirror's source, or -1
+	Offset      int64 `wire:"4"` // the first offset to discard
 }
 
 // ProbeMirror asks a leader where a mirrored log ends.

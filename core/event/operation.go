@@ -27,6 +27,16 @@ type OperationReply interface {
 	Outcome() Failure
 }
 
+// controllerOperation is embedded in the requests that the active controller answers with an AdminReply. If such a
+// request has ValidateOnly set, the controller decides it in the same way, but changes nothing.
+type controllerOperation struct{}
+
+// Descriptor implements Request.
+func (controllerOperation) Descriptor() Descriptor { return adminDescriptor(DefaultTimeout) }
+
+// ErrorReply implements Rejectable.
+func (controllerOperation) ErrorReply(f Failure) Body { return failed(&AdminReply{}, f) }
+
 // envelope holds a WireMessage of any type.
 type envelope struct {
 	Message Body `wire:"1"`

@@ -69,6 +69,9 @@ func (e *Edit) Apply(offset int64, epoch int32, r Record) error {
 }
 
 func (e *Edit) apply(r Record) error {
+	if config, ok := r.(*ConfigRecord); ok {
+		r = convertConfig(e.im, config)
+	}
 	switch r := r.(type) {
 	case *RegisterBrokerRecord:
 		return e.registerBroker(r)
@@ -102,6 +105,13 @@ func (e *Edit) apply(r Record) error {
 		return e.removeACL(r)
 	case *QuotaRecord:
 		return e.setQuota(r)
+	case *MirrorRecord:
+		return e.changeMirror(r)
+	case *OriginRecord:
+		return e.setOrigin(r)
+	case *BackupRecord:
+		e.im.backup = event.BackupStatus(*r)
+		return nil
 	case *TierRecord:
 		return e.setTier(r)
 	case *PurgeRecord:
@@ -125,11 +135,6 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	case event.ResourceGroup: // the valid ranges depend on the controller's settings
 	case event.ResourceClientMetrics:
 		table = ClientMetricsConfigs()
-	case event.ResourceBackup:
-	case event.ResourceMirror:
-		if r.Key == MirrorState { // assignments carry the mirror role
-			e.touchMirrored()
-		}
 	case event.ResourceBroker: // broker configs are topic defaults
 		table = brokerTable
 		for t := range e.im.StoredTopics() {
@@ -148,26 +153,28 @@ func (e *Edit) setConfig(r *ConfigRecord) error {
 	}
 	key := resource{r.Type, r.Name}
 	old, _ := e.im.configs.get(key)
-	i, found := slices.BinarySearchFunc(old, r.Key, func(c event.ConfigEntry, k string) int {
-		return strings.Compare(c.Key, k)
-	})
-	entry := event.ConfigEntry{Key: r.Key, Value: value}
-	next := slices.Clone(old)
-	switch {
-	case r.Null && found:
-		next = slices.Delete(next, i, i+1)
-	case r.Null:
-	case found:
-		next[i] = entry
-	default:
-		next = slices.Insert(next, i, entry)
-	}
+	next := WithConfig(old, event.ConfigEntry{Key: r.Key, Value: value, Null: r.Null})
 	if len(next) == 0 {
 		e.im.configs.remove(e.token, key)
 		return nil
 	}
 	e.im.configs.put(e.token, key, next)
 	return nil
+}
+
+// WithConfig returns a copy of set, which is sorted by key, in which entry is set, or deleted if it is Null.
+func WithConfig(set []event.ConfigEntry, entry event.ConfigEntry) []event.ConfigEntry {
+	i, found := slices.BinarySearchFunc(set, entry.Key, func(c event.ConfigEntry, k string) int {
+		return strings.Compare(c.Key, k)
+	})
+	next := slices.Clone(set)
+	if found {
+		next = slices.Delete(next, i, i+1)
+	}
+	if entry.Null {
+		return next
+	}
+	return slices.Insert(next, i, entry)
 }
 
 // touch marks every partition of t as changed.

@@ -63,6 +63,12 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &TierRecord{}, 0
 	case keyPurge:
 		return &PurgeRecord{}, 0
+	case keyMirror:
+		return &MirrorRecord{}, 0
+	case keyOrigin:
+		return &OriginRecord{}, 0
+	case keyBackup:
+		return &BackupRecord{}, 0
 	case keyTopicName:
 		return &TopicNameRecord{}, 0
 	case keyNoOp:

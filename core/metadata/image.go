@@ -30,6 +30,8 @@ type Image struct {
 	aclIDs      sorted[event.UUID, *ACLRecord]
 	purges      sorted[event.UUID, event.UUID]
 	quotas      sorted[quotaKey, *QuotaRecord]
+	mirrors     sorted[string, *Mirror]
+	backup      event.BackupStatus
 }
 
 // resource identifies the topic or broker that a config belongs to.
@@ -74,9 +76,10 @@ func (b *Broker) PeerAddress() string {
 // Topic is one topic. Its partitions are numbered from 0 without a gap (M-5).
 type Topic struct {
 	ID         event.UUID
-	Name       string // a TrashName if the topic is deleted
-	DeletedMs  int64  // when it was moved to the trash, in Unix milliseconds; otherwise 0
-	firstName  string // empty if the topic has never been deleted
+	Name       string        // a TrashName if the topic is deleted
+	DeletedMs  int64         // when it was moved to the trash, in Unix milliseconds; otherwise 0
+	firstName  string        // empty if the topic has never been deleted
+	origin     *event.Origin // nil unless a mirror has written the topic
 	partitions sorted[int32, *Partition]
 }
 
@@ -126,6 +129,7 @@ func New(cluster event.UUID) *Image {
 		aclIDs:      sorted[event.UUID, *ACLRecord]{cmp: event.UUID.Compare},
 		purges:      sorted[event.UUID, event.UUID]{cmp: event.UUID.Compare},
 		quotas:      sorted[quotaKey, *QuotaRecord]{cmp: compareQuotas},
+		mirrors:     sorted[string, *Mirror]{cmp: strings.Compare},
 	}
 }
 

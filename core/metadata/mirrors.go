@@ -2,8 +2,8 @@ package metadata
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,29 +39,9 @@ const (
 	MirrorLocal         = "principals.local"
 	MirrorRegistry      = "schema.registry.url"
 	MirrorRegistryUser  = "basic.auth.user.info"
-	MirrorState         = "state" // deleting it deletes the mirror
-
-	// The controller sets these two. A request that sets the revision fails unless that is the current value.
-	MirrorID       = "id"
-	MirrorRevision = "revision"
-
-	// The mirror's coordinator sets these, which does not change the revision. The lists have one entry per line.
-	MirrorStatusPrefix = "status."
-	MirrorChecked      = MirrorStatusPrefix + "revision"
-	MirrorProblems     = MirrorStatusPrefix + "problems"
-	MirrorNotes        = MirrorStatusPrefix + "notes"
-	MirrorWaiting      = MirrorStatusPrefix + "waiting"
-	MirrorCopied       = MirrorStatusPrefix + "copied"
-	MirrorCluster      = MirrorStatusPrefix + "cluster" // see Mirror.SourceCluster
-	mirrorOwnedPrefix  = MirrorStatusPrefix + "owned."  // see MirrorOwnedConfigs
-
-	// MirrorTopicPrefix and a topic name form a key that DescribeConfigs adds for each topic of the mirror. The value
-	// is the topic's ID, a space and its partition count. Deleting the key promotes that topic alone, by force.
-	// Setting it to a Failback makes an existing topic part of the mirror.
-	MirrorTopicPrefix = "topic."
 )
 
-// Values of MirrorState.
+// States of a mirror.
 const (
 	MirrorRunning   = "running"
 	MirrorPaused    = "paused"
@@ -78,42 +58,17 @@ const (
 	CopyQuotas = "quotas"
 )
 
-// MaxMirrorOwned limits the bytes of event.MirrorCopied.Owned, which is stored in mirrorOwnedParts configs.
-const (
-	MaxMirrorOwned   = mirrorOwnedParts * MaxMirrorValue
-	mirrorOwnedParts = 4
-)
-
-// MirrorOwnedConfigs returns the configs that store event.MirrorCopied.Owned.
-func MirrorOwnedConfigs(owned string) (configs []event.ConfigEntry) {
-	for i := range mirrorOwnedParts {
-		n := min(len(owned), MaxMirrorValue)
-		configs = append(configs, event.ConfigEntry{Key: mirrorOwnedPrefix + strconv.Itoa(i), Value: owned[:n]})
-		owned = owned[n:]
-	}
-	return configs
-}
-
-// MirrorOwned reverses MirrorOwnedConfigs for the named mirror.
-func (im *Image) MirrorOwned(name string) (owned string) {
-	for _, entry := range im.Configs(event.ResourceMirror, name) {
-		if strings.HasPrefix(entry.Key, mirrorOwnedPrefix) {
-			owned += entry.Value
-		}
-	}
-	return owned
-}
-
-// MaxMirrors limits the mirrors of a cluster, and MaxMirrorValue the bytes of each of their configs.
+// Limits on mirrors.
 const (
 	MaxMirrors     = 100
-	MaxMirrorValue = 1<<15 - 1
+	MaxMirrorValue = 1<<15 - 1 // bytes of a config
+	MaxMirrorOwned = 640 << 10 // bytes of event.MirrorCopied.Owned
 )
 
 // MirrorConfigs returns the configs of a mirror.
 func MirrorConfigs() []ConfigDef {
 	const text, secret, number = event.ConfigTypeString, event.ConfigTypePassword, event.ConfigTypeLong
-	defs := []ConfigDef{
+	return []ConfigDef{
 		{Name: MirrorServers, Type: event.ConfigTypeList},
 		{Name: MirrorProtocol, Type: text, Rule: oneOf("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")},
 		{Name: MirrorMechanism, Type: text, Rule: oneOf("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")},
@@ -128,32 +83,36 @@ func MirrorConfigs() []ConfigDef {
 		{Name: MirrorReplicas, Type: number, Rule: between(1, 1<<15-1)},
 		{Name: MirrorRefresh, Type: number, Rule: between(100, hourMs)},
 		{Name: MirrorQuietPeriod, Type: number, Rule: between(1000, hourMs)},
-		{
-			Name: MirrorState, Type: text,
-			Rule: oneOf(MirrorRunning, MirrorPaused, MirrorPromoting, MirrorPromoted, MirrorRestoring),
-		},
-		{Name: MirrorID, Type: number}, {Name: MirrorRevision, Type: number}, {Name: MirrorChecked, Type: number},
-		{Name: MirrorProblems, Type: text}, {Name: MirrorNotes, Type: text}, {Name: MirrorWaiting, Type: text},
-		{Name: MirrorCopy, Type: text}, {Name: MirrorLocal, Type: text}, {Name: MirrorCopied, Type: text},
-		{Name: MirrorRegistry, Type: text}, {Name: MirrorRegistryUser, Type: secret}, {Name: MirrorCluster, Type: text},
+		{Name: MirrorCopy, Type: text}, {Name: MirrorLocal, Type: text},
+		{Name: MirrorRegistry, Type: text}, {Name: MirrorRegistryUser, Type: secret},
 	}
-	for _, part := range MirrorOwnedConfigs("") {
-		defs = append(defs, ConfigDef{Name: part.Key, Type: text})
-	}
-	return defs
 }
 
-// IsMirrorSecret reports whether the value of a mirror config must never be shown.
+// IsMirrorSecret reports whether the value of a mirror config must never be shown. An unknown key may hold a secret.
 func IsMirrorSecret(key string) bool {
 	d := findConfig(MirrorConfigs(), key)
-	return d != nil && d.Type == event.ConfigTypePassword
+	return d == nil || d.Type == event.ConfigTypePassword
+}
+
+// WithoutSecrets returns a copy of d in which the configs that hold secrets are Null.
+func WithoutSecrets(d event.MirrorDefinition) event.MirrorDefinition {
+	d.Configs = slices.Clone(d.Configs)
+	for i, entry := range d.Configs {
+		if IsMirrorSecret(entry.Key) {
+			d.Configs[i] = event.ConfigEntry{Key: entry.Key, Null: true}
+		}
+	}
+	return d
 }
 
 // ParseMirrorConfig returns the canonical value of a mirror config, or an error message, which quotes no secret.
-func ParseMirrorConfig(key, text string) (value, reason string) {
+func ParseMirrorConfig(entry event.ConfigEntry) (value, reason string) {
+	key, text := entry.Key, entry.Value
 	switch d := findConfig(MirrorConfigs(), key); {
 	case d == nil:
 		return "", unknownConfigMessage(MirrorConfigs(), "mirror", key)
+	case entry.Null:
+		return "", ""
 	case len(text) > MaxMirrorValue:
 		return "", fmt.Sprintf("Invalid value for configuration %s: it is longer than %d bytes.", key, MaxMirrorValue)
 	case d.Type == event.ConfigTypePassword, d.Type == event.ConfigTypeString && d.Rule.OneOf == nil:
@@ -163,13 +122,14 @@ func ParseMirrorConfig(key, text string) (value, reason string) {
 	}
 }
 
-// Mirror is the definition of a mirror.
+// Mirror is a mirror with its parsed configs. Its slices must not be modified.
 type Mirror struct {
-	Name     string
-	ID       int64 // tells it from earlier mirrors with that name
-	Revision int64 // increases with each change of the fields below, and is at least ID
-	State    string
-	Source   event.MirrorSource
+	Name string
+	event.MirrorDefinition
+	Status event.MirrorStatus
+	Owned  string // see event.MirrorCopied
+
+	Source event.MirrorSource
 	// Regular expressions for whole names. An empty one matches nothing.
 	Topics, Exclude, Groups, ExcludeGroups string
 	// SkipDeleted is the same for the topics whose copies continue after records that the source has deleted.
@@ -186,20 +146,16 @@ type Mirror struct {
 	// QuietPeriod is how long the source must stay unchanged before a promotion. A mirror cannot stop the source's
 	// clients, so this is its evidence that the operator has.
 	QuietPeriod event.Time
-
-	// SourceCluster is the ID of the only cluster that the mirror copies from, or "" until its coordinator has reached
-	// the source. Setting it does not change the revision.
-	SourceCluster string
 }
 
 // Copies reports whether m copies users, ACLs, quotas or the schemas of a registry.
 func (m *Mirror) Copies() bool { return len(m.Copy) > 0 || m.Source.Registry != "" }
 
-// CopyRequest returns the request that copies those, without its Owned.
+// CopyRequest returns the request that copies those.
 func (m *Mirror) CopyRequest() *event.MirrorCopy {
 	return &event.MirrorCopy{
 		Users: slices.Contains(m.Copy, CopyUsers), ACLs: slices.Contains(m.Copy, CopyACLs),
-		Quotas: slices.Contains(m.Copy, CopyQuotas), Local: m.Local, Cluster: m.SourceCluster,
+		Quotas: slices.Contains(m.Copy, CopyQuotas), Local: m.Local, Cluster: m.Status.SourceCluster, Owned: m.Owned,
 	}
 }
 
@@ -208,12 +164,21 @@ const DefaultQuietPeriod = 3 * event.Second
 
 // Mirror returns the named mirror, and whether it exists.
 func (im *Image) Mirror(name string) (Mirror, bool) {
-	set := im.Configs(event.ResourceMirror, name)
-	return NewMirror(name, set), len(set) > 0
+	if m, found := im.mirrors.get(name); found {
+		return *m, true
+	}
+	return Mirror{Name: name}, false
 }
 
-// NewMirror returns the mirror that has the given configs, which are sorted by key.
-func NewMirror(name string, set []event.ConfigEntry) Mirror {
+// Mirrors yields the mirrors in name order. The caller must not modify them.
+func (im *Image) Mirrors() iter.Seq[*Mirror] { return im.mirrors.all() }
+
+// MirrorCount returns the number of mirrors.
+func (im *Image) MirrorCount() int { return im.mirrors.count }
+
+// NewMirror returns the mirror that has the given definition, and no status.
+func NewMirror(name string, d event.MirrorDefinition) Mirror {
+	set := d.Configs
 	text := func(key string) string { v, _ := valueOf(set, key); return v }
 	number := func(key string) int64 { n, _ := strconv.ParseInt(text(key), 10, 64); return n } // 0 if it is not set
 	groups, limited := valueOf(set, MirrorGroups)
@@ -221,7 +186,7 @@ func NewMirror(name string, set []event.ConfigEntry) Mirror {
 		groups = ".*"
 	}
 	return Mirror{
-		Name: name, ID: number(MirrorID), Revision: number(MirrorRevision), State: text(MirrorState),
+		Name: name, MirrorDefinition: d,
 		Source: event.MirrorSource{
 			Servers: text(MirrorServers), Protocol: cmp.Or(text(MirrorProtocol), "PLAINTEXT"),
 			Mechanism: cmp.Or(text(MirrorMechanism), "SCRAM-SHA-512"), User: text(MirrorUser),
@@ -232,7 +197,7 @@ func NewMirror(name string, set []event.ConfigEntry) Mirror {
 		},
 		Topics: text(MirrorTopics), Exclude: text(MirrorExclude), Groups: groups, Rate: number(MirrorRate),
 		ExcludeGroups: text(MirrorExcludeGroups), SkipDeleted: text(MirrorSkipDeleted),
-		SkipCompacted: text(MirrorSkipCompacted), Local: text(MirrorLocal), SourceCluster: text(MirrorCluster),
+		SkipCompacted: text(MirrorSkipCompacted), Local: text(MirrorLocal),
 		Copy:        strings.FieldsFunc(text(MirrorCopy), func(r rune) bool { return r == ',' }),
 		QuietPeriod: cmp.Or(event.Time(number(MirrorQuietPeriod))*event.Millisecond, DefaultQuietPeriod),
 		Replicas:    int16(cmp.Or(number(MirrorReplicas), -1)),
@@ -258,65 +223,33 @@ func MirrorOfMember(id string) (name string, ok bool) {
 	return name, ok
 }
 
-// OriginConfig is the topic config that holds an Origin. Only a mirror can set it, when it creates the topic or
-// the topic fails back.
+// OriginConfig is the read-only config with which DescribeConfigs shows Kafka's tools that a mirror writes a topic. Its
+// value is the mirror's name. It is not stored, and cannot be set.
 const OriginConfig = "mirror.origin"
 
-// PromotedOriginConfig is the name under which DescribeConfigs returns the Origin of a promoted topic, if the request
-// names it.
-const PromotedOriginConfig = "mirror.promoted.origin"
-
-// Origin records which source topic a mirror has created a topic for.
-type Origin struct {
-	Mirror    string
-	MirrorID  int64      // 0 if the topic has been promoted on its own
-	Topic     event.UUID // the ID of the source topic
-	CreatedMs int64      // Unix milliseconds
-	Clusters  []string   // IDs of the clusters that the records pass through, ending with the source
-}
-
-// String returns the value of OriginConfig.
-func (o Origin) String() string {
-	return fmt.Sprintf("%s %d %s %d %s", o.Mirror, o.MirrorID, o.Topic, o.CreatedMs, strings.Join(o.Clusters, ","))
-}
-
-// ParseOrigin reverses Origin.String.
-func ParseOrigin(text string) (o Origin, ok bool) {
-	f := strings.SplitN(text, " ", 5)
-	if len(f) < 5 || len(f[2]) != 2*len(o.Topic) {
-		return o, false
+// Origin returns the origin of a topic, which may be in the trash, and whether its mirror still writes it.
+func (im *Image) Origin(topic string) (event.Origin, event.MirrorRole) {
+	switch t := cmp.Or(im.TopicNamed(topic), im.DeletedTopic(topic)); {
+	case t == nil || t.origin == nil:
+		return event.Origin{}, event.NotMirrored
+	case im.IsActive(*t.origin):
+		return *t.origin, event.Mirrored
+	default:
+		return *t.origin, event.Promoted
 	}
-	var errs [3]error
-	o.Mirror, o.Clusters = f[0], strings.Split(f[4], ",")
-	o.MirrorID, errs[0] = strconv.ParseInt(f[1], 10, 64)
-	_, errs[1] = hex.Decode(o.Topic[:], []byte(f[2]))
-	o.CreatedMs, errs[2] = strconv.ParseInt(f[3], 10, 64)
-	return o, errs == [3]error{}
-}
-
-// Origin returns the origin of a topic, and whether its mirror still writes it.
-func (im *Image) Origin(topic string) (Origin, event.MirrorRole) {
-	text, found := valueOf(im.Configs(event.ResourceTopic, topic), OriginConfig)
-	if !found {
-		return Origin{}, event.NotMirrored
-	}
-	o, _ := ParseOrigin(text) // the controller has validated it
-	if im.IsActive(o) {
-		return o, event.Mirrored
-	}
-	return o, event.Promoted
 }
 
 // IsActive reports whether the mirror of o exists and has not been promoted.
-func (im *Image) IsActive(o Origin) bool {
-	set := im.Configs(event.ResourceMirror, o.Mirror)
-	id, _ := valueOf(set, MirrorID)
-	state, _ := valueOf(set, MirrorState)
-	return id == strconv.FormatInt(o.MirrorID, 10) && state != MirrorPromoted
+func (im *Image) IsActive(o event.Origin) bool {
+	m, found := im.mirrors.get(o.Mirror)
+	return found && m.ID == o.MirrorID && m.State != MirrorPromoted
 }
 
 // IsMirrored reports whether a topic is read-only because a mirror writes it.
 func (im *Image) IsMirrored(topic string) bool {
+	if im.mirrors.count == 0 { // This spares most clusters a lookup for each produced batch.
+		return false
+	}
 	_, role := im.Origin(topic)
 	return role == event.Mirrored
 }
@@ -324,40 +257,9 @@ func (im *Image) IsMirrored(topic string) bool {
 // TopicsOf returns the topics that m has created, in name order.
 func (im *Image) TopicsOf(m *Mirror) (topics []*Topic) {
 	for t := range im.Topics() {
-		if o, _ := im.Origin(t.Name); o.Mirror == m.Name && o.MirrorID == m.ID {
+		if o := t.origin; o != nil && o.Mirror == m.Name && o.MirrorID == m.ID {
 			topics = append(topics, t)
 		}
 	}
 	return topics
-}
-
-// DescribeMirror returns the configs that are set for m, without the values of secrets, and its topics.
-func (im *Image) DescribeMirror(m *Mirror, keys []string, all bool) (out []event.Config) {
-	table := MirrorConfigs()
-	for _, entry := range im.Configs(event.ResourceMirror, m.Name) {
-		if strings.HasPrefix(entry.Key, mirrorOwnedPrefix) { // large, and of no use to clients
-			continue
-		}
-		c := event.Config{Key: entry.Key, Type: event.ConfigTypePassword}
-		if d := findConfig(table, entry.Key); d != nil && d.Type != event.ConfigTypePassword {
-			c.Type, c.Value = d.Type, entry.Value
-		}
-		out = append(out, c)
-	}
-	for _, t := range im.TopicsOf(m) {
-		out = append(out, event.Config{
-			Key: MirrorTopicPrefix + t.Name, Value: fmt.Sprint(t.ID.String(), " ", t.Count()), ReadOnly: true,
-			Type: event.ConfigTypeString,
-		})
-	}
-	return slices.DeleteFunc(out, func(c event.Config) bool { return !all && !slices.Contains(keys, c.Key) })
-}
-
-// touchMirrored marks the partitions of every topic that has an origin as changed.
-func (e *Edit) touchMirrored() {
-	for t := range e.im.StoredTopics() {
-		if _, found := valueOf(e.im.Configs(event.ResourceTopic, t.Name), OriginConfig); found {
-			e.touch(t)
-		}
-	}
 }

@@ -51,6 +51,8 @@ func (im *Image) Records(from SnapshotCursor, n int) (records []Record, next Sna
 const (
 	partFeatures = iota
 	partBrokers
+	partMirrors
+	partBackups
 	partTopics
 	partConfigs
 	partCredentials
@@ -76,6 +78,17 @@ func (im *Image) appendRecords(records []Record, at SnapshotCursor) (_ []Record,
 			return nil, next, false
 		}
 		return append(records, b.record()), next, true
+	case partMirrors:
+		_, m, after, ok := im.mirrors.entry(at.item)
+		next.item = after
+		if !ok {
+			return nil, next, false
+		}
+		return append(records, m.records()...), next, true
+	case partBackups:
+		next.item.at++
+		ok = im.backup != event.BackupStatus{} && at.item.at == 0
+		return append(records, new(BackupRecord(im.backup))), next, ok
 	case partTopics:
 		_, t, after, ok := im.topics.entry(at.item)
 		switch {
@@ -137,6 +150,9 @@ func (t *Topic) records() []Record {
 	records := []Record{&TopicRecord{Name: t.Name, ID: t.ID}}
 	if t.firstName != "" {
 		records = append(records, t.NameRecord(t.ClientName(), t.DeletedMs))
+	}
+	if t.origin != nil {
+		records = append(records, &OriginRecord{Topic: t.ID, Origin: *t.origin})
 	}
 	return records
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -20,17 +19,6 @@ const (
 	DeletionProtection = "deletion.protection"
 	TrashMaxPartitions = "topic.trash.max.partitions"
 	TrashRetention     = "topic.trash.retention.ms"
-)
-
-// The keys of an AlterConfigs request for an event.ResourceDeletedTopic, whose name is a TrashName.
-const (
-	// UndeleteKey restores the topic under the name in its value. Other keys of the request change the topic's configs.
-	UndeleteKey = "undelete.as"
-	// PurgeKey erases the topic. Its value is PurgeDeleted or PurgeLive, so a purge never hits a topic that was
-	// undeleted meanwhile.
-	PurgeKey     = "purge"
-	PurgeDeleted = "deleted"
-	PurgeLive    = "live"
 )
 
 // keyTopicName is the API key of TopicNameRecord, far above Kafka's.
@@ -123,11 +111,8 @@ func (s *Settings) PurgeTime(t *Topic) int64 {
 	return t.DeletedMs + min(s.Int64(TrashRetention), maxInt64-t.DeletedMs)
 }
 
-// DescribeTrash returns one entry for each deleted topic that had the given name, or for all if it is empty, oldest
-// first. The key is the TrashName. The value has these fields, separated by spaces: the times of deletion and expiry
-// in Unix milliseconds, the retention.ms that will apply again or -1, and LEADER/REPLICAS/ISR/ELR for each partition,
-// with commas between the brokers of a list.
-func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
+// DescribeTrash describes the deleted topics that had the given name, or all if it is empty, oldest first.
+func (s *Settings) DescribeTrash(im *Image, name string) (out []event.DeletedTopic) {
 	for _, t := range im.Trash() {
 		if name != "" && name != t.ClientName() {
 			continue
@@ -136,26 +121,17 @@ func (s *Settings) DescribeTrash(im *Image, name string) (out []event.Config) {
 		if !limits.Deleted {
 			limits.RetentionMs = -1
 		}
-		value := fmt.Appendf(nil, "%d %d %d", t.DeletedMs, s.PurgeTime(t), limits.RetentionMs)
-		for p := range t.Partitions() {
-			value = strconv.AppendInt(append(value, ' '), int64(p.Leader), 10)
-			for _, nodes := range [][]event.NodeID{p.Replicas, p.ISR, p.ELR} {
-				value = appendNodeList(append(value, '/'), nodes)
-			}
+		d := event.DeletedTopic{
+			Name: t.ClientName(), ID: t.ID, DeletedMs: t.DeletedMs, PurgeMs: s.PurgeTime(t),
+			RetentionMs: limits.RetentionMs,
 		}
-		out = append(out, event.Config{Key: t.Name, Value: string(value), ReadOnly: true, Type: event.ConfigTypeString})
+		for p := range t.Partitions() {
+			d.Partitions = append(d.Partitions,
+				event.DeletedPartition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR})
+		}
+		out = append(out, d)
 	}
 	return out
-}
-
-func appendNodeList(text []byte, nodes []event.NodeID) []byte {
-	for i, node := range nodes {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		text = strconv.AppendInt(text, int64(node), 10)
-	}
-	return text
 }
 
 func (e *Edit) renameTopic(r *TopicNameRecord) error {

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
@@ -62,8 +61,8 @@ func (p *partition) acceptBatch(batch record.Batch, wasFresh bool, purged int64)
 	if batch.NextOffset() <= p.position {
 		return
 	}
-	if reason := p.whyUnacceptable(batch, wasFresh, purged); reason != "" {
-		p.stop(reason)
+	if cause, reason := p.whyUnacceptable(batch, wasFresh, purged); cause != "" {
+		p.stop(cause, reason)
 		return
 	}
 
@@ -79,15 +78,8 @@ func (p *partition) acceptBatch(batch record.Batch, wasFresh bool, purged int64)
 	}
 }
 
-// compactedReason starts the reason of a copy that may lack tombstones. It is stored, so it must not change.
-const compactedReason = "the source has compacted offsets from "
-
-// StoppedByCompaction reports whether metadata.Mirror.SkipCompacted would let a copy continue that has stopped with
-// the given Checkpoint.Reason.
-func StoppedByCompaction(reason string) bool { return strings.HasPrefix(reason, compactedReason) }
-
-// whyUnacceptable returns why batch must not be the next one, or "".
-func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool, purged int64) string {
+// whyUnacceptable returns why batch must not be the next one, or no cause.
+func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool, purged int64) (event.StopCause, string) {
 	base, next := batch.BaseOffset(), batch.NextOffset()
 	largestBatch := p.manager.settings.LargestBatch()
 
@@ -102,23 +94,25 @@ func (p *partition) whyUnacceptable(batch record.Batch, wasFresh bool, purged in
 
 	switch {
 	case base < p.queueEnd:
-		return fmt.Sprintf("the source's log has changed: its batch [%d, %d) overlaps the copy, which ends at %d",
+		return event.StopDiverged, fmt.Sprintf(
+			"the source's log has changed: its batch [%d, %d) overlaps the copy, which ends at %d",
 			base, next, p.queueEnd)
 	case base-p.queueEnd > maxGap:
-		return fmt.Sprintf("the source's next offset, %d, is too large", base)
+		return event.StopTooLarge, fmt.Sprintf("the source's next offset, %d, is too large", base)
 	case int64(len(batch)) > largestBatch:
-		return fmt.Sprintf("the source's batch [%d, %d) has %d bytes, but a log here can hold at most %d in one",
+		return event.StopTooLarge, fmt.Sprintf(
+			"the source's batch [%d, %d) has %d bytes, but a log here can hold at most %d in one",
 			base, next, len(batch), largestBatch)
 	case mayLackTombstones:
-		return fmt.Sprintf(compactedReason+"%d, and may have removed tombstones or transaction "+
-			"markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
+		return event.StopCompacted, fmt.Sprintf("the source has compacted offsets from %d, and may have removed "+
+			"tombstones or transaction markers: the copy has been behind for %d ms, and delete.retention.ms is %d",
 			p.position, behindMs, p.tombstoneMs)
 	case leaderIsCleaner:
-		return fmt.Sprintf(compactedReason+"%d, and its leader has removed tombstones or transaction markers below "+
-			"offset %d, but the copy has records of a log that was compacted only below offset %d",
-			p.position, purged, p.progress.Clean)
+		return event.StopCompacted, fmt.Sprintf("the source has compacted offsets from %d, and its leader has removed "+
+			"tombstones or transaction markers below offset %d, but the copy has records of a log that was compacted "+
+			"only below offset %d", p.position, purged, p.progress.Clean)
 	}
-	return ""
+	return "", ""
 }
 
 // fill queues fillers up to offset to, which fixes the first offset of the copy. If it cannot, it rewinds the
@@ -153,7 +147,7 @@ func (p *partition) onOutOfRange(start int64) {
 	case start <= p.position:
 		p.onTruncated(fmt.Sprintf("the source was truncated: its log ends before offset %d", p.position))
 	case start-p.queueEnd > maxGap:
-		p.stop(fmt.Sprintf("the source's first offset, %d, is too large", start))
+		p.stop(event.StopTooLarge, fmt.Sprintf("the source's first offset, %d, is too large", start))
 	case mayStartLater:
 		p.position = start
 		p.lastEpoch = -1
@@ -161,8 +155,8 @@ func (p *partition) onOutOfRange(start int64) {
 		p.rewind()
 		p.skip = &skip{to: start}
 	default:
-		p.stop(fmt.Sprintf("the source deleted offsets %d to %d before they were copied", p.position, start-1))
-		p.progress.Overtaken = true
+		p.stop(event.StopDeleted,
+			fmt.Sprintf("the source deleted offsets %d to %d before they were copied", p.position, start-1))
 	}
 }
 
@@ -171,7 +165,7 @@ func (p *partition) onOutOfRange(start int64) {
 func (p *partition) onTruncated(reason string) {
 	p.truncations++
 	if p.truncations >= truncatedAfter {
-		p.stop(reason)
+		p.stop(event.StopDiverged, reason)
 		return
 	}
 	p.setFailure(reason)

@@ -49,7 +49,7 @@ func (p *partition) drained() bool {
 func (p *partition) reportedState() (state, reason string) {
 	switch {
 	case p.stopped():
-		return Stopped, p.stopReason
+		return Stopped, p.progress.Reason
 	case p.failure != "":
 		return Failing, p.failure
 	case p.link.paused():
@@ -67,9 +67,6 @@ func (p *partition) restore(stored Checkpoint) {
 		invariant.Violated("MI-6: %s loads its checkpoint twice, or after %d probes", p.tp, p.probes)
 	}
 	p.progress = stored
-	if stored.State == Stopped {
-		p.stopReason = stored.Reason
-	}
 }
 
 // checkpointer loads and saves the checkpoints of a link's partitions.

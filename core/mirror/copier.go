@@ -1,9 +1,6 @@
 package mirror
 
-import (
-	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
-)
+import "github.com/highwater-log/highwater/core/event"
 
 // copier schedules the copies of users, ACLs, quotas and schemas on a mirror's coordinator (ADR 0082). They run beside
 // the rounds, so that a slow registry does not delay group offsets. The rounds store their results.
@@ -20,11 +17,10 @@ type copier struct {
 // coordinator knows which cluster the entries came from.
 func (c *copier) tick() {
 	l, m := c.link, c.link.manager
-	if !l.def.Copies() || l.def.SourceCluster == "" || c.busy || c.isCurrent() && m.now < c.nextAt {
+	if !l.def.Copies() || l.def.Status.SourceCluster == "" || c.busy || c.isCurrent() && m.now < c.nextAt {
 		return
 	}
 	req := l.def.CopyRequest()
-	req.Owned = m.image.MirrorOwned(l.def.Name)
 	if c.last != nil { // It may not have been stored yet.
 		req.Owned = c.last.Owned
 	}
@@ -70,20 +66,18 @@ func (c *copier) report(r *round) {
 	}
 }
 
-// configs returns the configs with which a round stores the result of the last copy.
-func (c *copier) configs(r *round) []event.ConfigEntry {
-	if !c.link.def.Copies() {
-		return nil
+// addResult adds the result of the last copy to the report of a round.
+func (c *copier) addResult(report *event.ReportMirror) {
+	def := &c.link.def
+	if !def.Copies() {
+		return
 	}
-	summary := event.ConfigEntry{Key: metadata.MirrorCopied}
 	if c.isCurrent() {
-		summary.Value = c.last.Summary
-	} else if c.link.def.SourceCluster == "" && r.cluster == "" {
-		// No copy can begin, so clients must not wait for one.
-		summary.Value = "unknown"
+		report.Status.Copied = c.last.Summary
+	} else if report.Status.SourceCluster == "" { // No copy can begin, so clients must not wait for one.
+		report.Status.Copied = "unknown"
 	}
-	if c.last == nil {
-		return []event.ConfigEntry{summary}
+	if c.last != nil && c.last.Owned != def.Owned {
+		report.Owned = new(c.last.Owned)
 	}
-	return append(metadata.MirrorOwnedConfigs(c.last.Owned), summary)
 }

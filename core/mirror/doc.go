@@ -39,7 +39,7 @@
 //
 // readSource ends the round if the source's cluster ID is not the one that the mirror first found.
 //
-// finish stores the round's problems in the mirror's configs. During a promotion, it makes the mirror promoted once
+// finish stores the round's problems in the mirror's status. During a promotion, it makes the mirror promoted once
 // consecutive rounds have found the copy complete and the source unchanged for the quiet period.
 //
 // # Durability

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -17,9 +16,6 @@ const (
 	// has just begun to copy a partition cannot tell whether the first leader that it hears of has been deposed.
 	truncatedAfter = 5
 )
-
-// recreatedReason starts the reason of a copy whose source topic has another ID. It is stored, so it must not change.
-const recreatedReason = "the source topic was recreated: "
 
 // refreshBy makes the link read the source's metadata no later than at.
 func (l *link) refreshBy(at event.Time) { l.refreshAt = min(l.refreshAt, at) }
@@ -79,8 +75,8 @@ func (p *partition) locate(topic *event.MetadataTopicReply) {
 
 	// The other ID can be that of an earlier topic, from a broker with old metadata. The topic can also have been
 	// undeleted. Fetches name it by ID, so the copy has no record of the other one.
-	if topic != nil && topic.ID == p.origin.Topic && strings.HasPrefix(p.stopReason, recreatedReason) {
-		p.stopReason = ""
+	if topic != nil && topic.ID == p.origin.Topic && p.progress.Cause == event.StopRecreated {
+		p.progress.Cause = ""
 	}
 
 	number := int(p.tp.Partition)
@@ -90,12 +86,12 @@ func (p *partition) locate(topic *event.MetadataTopicReply) {
 	case topic.Code != event.CodeNone:
 		p.setFailure("cannot describe the source topic: " + describe(topic.Code))
 	case topic.ID != p.origin.Topic:
-		reason := fmt.Sprintf(recreatedReason+"its ID is %s, not %s",
+		reason := fmt.Sprintf("the source topic was recreated: its ID is %s, not %s",
 			metadata.IDString(topic.ID), metadata.IDString(p.origin.Topic))
 		p.setFailure(reason)
 		p.idMismatches = earlierMismatches + 1
 		if p.idMismatches >= recreatedAfter {
-			p.stop(reason)
+			p.stop(event.StopRecreated, reason)
 		}
 	case number >= len(topic.Partitions) || topic.Partitions[number].Leader.Node < 0:
 		p.setFailure("the source partition has no leader")

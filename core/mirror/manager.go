@@ -64,7 +64,7 @@ func New(cfg Config) *Manager {
 
 // Needs reports whether the Manager must receive an update.
 func (m *Manager) Needs(update *event.ImageUpdate) bool {
-	return len(m.links) > 0 || len(update.Image.(*metadata.Image).Configured(event.ResourceMirror)) > 0
+	return len(m.links) > 0 || update.Image.(*metadata.Image).MirrorCount() > 0
 }
 
 // NextDeadline returns when the next KindTick is due.
@@ -96,20 +96,19 @@ func (m *Manager) onImage(image *metadata.Image) {
 
 	unmatched := m.links
 	m.links = nil
-	for _, name := range image.Configured(event.ResourceMirror) {
-		def, _ := image.Mirror(name)
+	for def := range image.Mirrors() {
 		if def.State == metadata.MirrorPromoted || def.State == metadata.MirrorRestoring {
 			continue
 		}
 		var l *link
-		if i := slices.IndexFunc(unmatched, func(l *link) bool { return l.belongsTo(&def) }); i >= 0 {
+		if i := slices.IndexFunc(unmatched, func(l *link) bool { return l.belongsTo(def) }); i >= 0 {
 			l = unmatched[i]
 			unmatched = slices.Delete(unmatched, i, i+1)
 		} else {
 			l = newLink(m)
 		}
 		m.links = append(m.links, l)
-		l.update(def)
+		l.update(*def)
 	}
 	for _, l := range unmatched {
 		l.close()

@@ -5,7 +5,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/core/timer"
@@ -32,7 +31,7 @@ type partition struct {
 	tp             event.TP
 	leaderEpoch    int32
 	shardIndex     uint8 // constant within the leader epoch
-	origin         metadata.Origin
+	origin         event.Origin
 	truncation     event.Truncation // of the topic's last failback
 	tombstoneMs    int64            // delete.retention.ms
 	skipsDeleted   bool             // the topic matches metadata.Mirror.SkipDeleted
@@ -47,11 +46,10 @@ type partition struct {
 	sourceStart  int64        // the source's log start offset
 
 	// The state of the copy.
-	closed     bool   // this broker no longer copies the partition
-	loaded     bool   // progress includes the stored checkpoint
-	probed     bool   // the offsets below match the log
-	failure    string // why the last attempt failed, or ""
-	stopReason string // why the copy has stopped, or ""
+	closed  bool   // this broker no longer copies the partition
+	loaded  bool   // progress includes the stored checkpoint
+	probed  bool   // the offsets below match the log
+	failure string // why the last attempt failed, or ""
 
 	// Requests.
 	fetching      bool       // a stream has a request in flight for the partition
@@ -81,7 +79,7 @@ type partition struct {
 	saved    Checkpoint // as last committed
 }
 
-func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin metadata.Origin) *partition {
+func newPartition(l *link, topic string, tp event.TP, leaderEpoch int32, origin event.Origin) *partition {
 	return &partition{
 		manager:       l.manager,
 		link:          l,
@@ -107,13 +105,16 @@ func (p *partition) setFailure(reason string) {
 	p.drainedAt = 0
 }
 
-// stop ends the copy, and keeps the first reason. Batches that are already queued are still appended.
-func (p *partition) stop(reason string) {
-	p.stopReason = cmp.Or(p.stopReason, reason)
+// stop ends the copy, and keeps the first cause. Batches that are already queued are still appended.
+func (p *partition) stop(cause event.StopCause, reason string) {
+	if !p.stopped() {
+		p.progress.Cause = cause
+		p.progress.Reason = reason
+	}
 	p.drainedAt = 0
 }
 
-func (p *partition) stopped() bool { return p.stopReason != "" }
+func (p *partition) stopped() bool { return p.progress.Cause != "" }
 
 // shouldFetch reports whether the partition is neither closed, stopped nor paused.
 func (p *partition) shouldFetch() bool { return !p.closed && !p.stopped() && !p.link.paused() }

@@ -1,14 +1,14 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/wire"
 )
 
 const (
@@ -186,43 +186,21 @@ func (r *round) finish() {
 	r.storeOutcome(promote)
 }
 
-// storeOutcome writes what has changed to the mirror's configs, and then ends the round.
+// storeOutcome reports the outcome to the controller if it has changed, and then ends the round.
 func (r *round) storeOutcome(promote bool) {
-	m, def := r.manager, &r.link.def
-	revision := strconv.FormatInt(def.Revision, 10)
-	outcome := []event.ConfigEntry{
-		{Key: metadata.MirrorChecked, Value: revision},
-		{Key: metadata.MirrorProblems, Value: strings.Join(r.rounds.problems, "\n")},
-		{Key: metadata.MirrorNotes, Value: strings.Join(shorten(r.notes), "\n")},
-		{Key: metadata.MirrorWaiting, Value: r.waiting},
-	}
-	outcome = append(outcome, r.link.copier.configs(r)...)
-	if def.SourceCluster == "" && r.cluster != "" {
-		outcome = append(outcome, event.ConfigEntry{Key: metadata.MirrorCluster, Value: r.cluster})
-	}
-	if promote {
-		outcome = append(outcome, event.ConfigEntry{Key: metadata.MirrorState, Value: metadata.MirrorPromoted})
-	}
-
-	stored := m.image.Configs(event.ResourceMirror, def.Name)
-	var ops []event.ConfigOp
-	for _, entry := range outcome {
-		if !slices.Contains(stored, entry) {
-			ops = append(ops, event.ConfigOp{Key: entry.Key, Value: entry.Value})
-		}
-	}
-	if len(ops) == 0 {
+	def := &r.link.def
+	report := &event.ReportMirror{Mirror: def.Name, Promote: promote, Status: event.MirrorStatus{
+		Revision: def.Revision, Problems: r.rounds.problems, Notes: shorten(r.notes), Waiting: r.waiting,
+		Quiet: r.rounds.quiet.started, SourceCluster: cmp.Or(def.Status.SourceCluster, r.cluster),
+	}}
+	r.link.copier.addResult(report)
+	sameStatus := slices.Equal(wire.Marshal(nil, &report.Status), wire.Marshal(nil, &def.Status))
+	if sameStatus && report.Owned == nil && !promote {
 		r.end()
 		return
 	}
-
-	// The controller refuses the change if the mirror has another revision by then.
-	ops = append(ops, event.ConfigOp{Key: metadata.MirrorRevision, Value: revision})
-	req := &event.AlterConfigs{
-		Resources: []event.ConfigAlteration{{Type: event.ResourceMirror, Name: def.Name, Ops: ops}},
-	}
-	// The result is not needed, because the next round repeats a change that has failed.
-	send(m, event.MetadataManager, req, func(*event.AlterConfigsReply) { r.end() })
+	// The result is not needed, because the next round repeats a report that has failed.
+	send(r.manager, event.MetadataManager, report, func(*event.AdminReply) { r.end() })
 }
 
 // end schedules the next round.
@@ -237,7 +215,7 @@ func (r *round) end() {
 	r.rounds.scheduleNext(delay)
 }
 
-// shorten sorts messages in place, and returns as much of them as fits in a config, with one line for each.
+// shorten sorts messages in place, and returns as much of them as a status may hold, with one line for each.
 func shorten(messages []string) (lines []string) {
 	const maxLines, maxLineBytes = 50, 600
 	slices.Sort(messages)

@@ -14,7 +14,7 @@ import (
 const (
 	// topicsPerRequest limits the topics whose configs are read at once.
 	topicsPerRequest = 50
-	// controllerWaitMs is how long the controller may take to create a topic or partitions.
+	// controllerWaitMs is how long the controller may take to create partitions.
 	controllerWaitMs = 10_000
 	// remoteLogMetadataTopic is where Kafka keeps the state of tiered storage. Kafka does not mark it as internal.
 	remoteLogMetadataTopic = "__remote_log_metadata"
@@ -66,8 +66,8 @@ func (r *round) onSourceRead(reply *event.MetadataReply) {
 // knownCluster returns the ID of the cluster that the mirror copies from, or "" if it has not reached one yet.
 func (r *round) knownCluster() string {
 	image, def := r.manager.image, &r.link.def
-	if def.SourceCluster != "" {
-		return def.SourceCluster
+	if def.Status.SourceCluster != "" {
+		return def.Status.SourceCluster
 	}
 	// A round may have created topics without storing its outcome.
 	topics := image.TopicsOf(def)
@@ -75,7 +75,7 @@ func (r *round) knownCluster() string {
 		return ""
 	}
 	origin, _ := image.Origin(topics[0].Name)
-	return origin.Clusters[len(origin.Clusters)-1]
+	return origin.SourceCluster()
 }
 
 // selectTopic adds a topic of the source to r.topics if it should be mirrored, and can be. A topic that is already
@@ -157,14 +157,35 @@ func (r *round) readConfigs(topics []*event.MetadataTopicReply, defaults map[str
 				r.addProblem("topic %s: cannot read its configs: %s", topic.Name, describe(result.Code))
 				continue
 			}
-			r.syncTopic(topic, &configSync{round: r, topic: topic.Name, source: result.Configs, defaults: defaults})
+			r.readOrigin(topic, &configSync{round: r, topic: topic.Name, source: result.Configs, defaults: defaults})
 		}
 	}
 	addRequiredCall(r, "read the source's configs", r.link.toSource(event.NoNode, req), onConfigs)
 }
 
-// syncTopic creates or alters the copy of a topic of the source, or reports why there can be none.
-func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync) {
+// readOrigin finds out where a topic of the source is copied from, if it is a copy, and then synchronizes it. It asks
+// only about a topic with metadata.OriginConfig, so no other product receives the operation.
+func (r *round) readOrigin(topic *event.MetadataTopicReply, configs *configSync) {
+	if configs.sourceValue(metadata.OriginConfig) == "" {
+		r.syncTopic(topic, configs, event.Origin{})
+		return
+	}
+	req := r.link.toSource(event.NoNode, &event.DescribeOrigins{Topics: []event.UUID{topic.ID}})
+	addCall(r, req, func(reply *event.DescribeOriginsReply, failure string) {
+		if failure == "" {
+			failure = cmp.Or(reply.Reason, describe(reply.Code))
+		}
+		if failure != "" {
+			r.addProblem("topic %s: cannot read its origin at the source: %s", topic.Name, failure)
+			return
+		}
+		r.syncTopic(topic, configs, event.FindOrigin(reply.Mirrored, topic.ID))
+	})
+}
+
+// syncTopic creates or alters the copy of a topic of the source, or reports why there can be none. upstream is the zero
+// Origin unless the source's topic is itself a copy.
+func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync, upstream event.Origin) {
 	m, name := r.manager, topic.Name
 	m.out.Touch(len(configs.source))
 
@@ -174,8 +195,6 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync) 
 			name, metadata.SchemasTopic)
 	}
 
-	// upstream is the zero Origin unless the source's topic is itself a copy.
-	upstream, _ := metadata.ParseOrigin(configs.sourceValue(metadata.OriginConfig))
 	local := r.copyOf(topic)
 	switch {
 	case slices.Contains(upstream.Clusters, m.image.ClusterID()):
@@ -189,7 +208,7 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync) 
 	case m.image.TopicNamed(name) != nil:
 		r.addProblem("topic %s already exists in this cluster: delete it here, or exclude it from the mirror", name)
 	default:
-		origin := metadata.Origin{
+		origin := event.Origin{
 			Mirror: r.link.def.Name, MirrorID: r.link.def.ID, Topic: topic.ID, CreatedMs: m.wall,
 			Clusters: append(upstream.Clusters, r.source.ClusterID),
 		}
@@ -197,18 +216,15 @@ func (r *round) syncTopic(topic *event.MetadataTopicReply, configs *configSync) 
 	}
 }
 
-func (r *round) createTopic(source *event.MetadataTopicReply, ops []event.ConfigOp, origin metadata.Origin) {
-	topic := event.CreateTopic{
-		Name: source.Name, Partitions: int32(len(source.Partitions)), Replicas: r.link.def.Replicas,
+func (r *round) createTopic(source *event.MetadataTopicReply, ops []event.ConfigOp, origin event.Origin) {
+	req := &event.CreateMirrorTopic{
+		Name: source.Name, Partitions: int32(len(source.Partitions)), Replicas: r.link.def.Replicas, Origin: origin,
 	}
 	for _, op := range ops {
-		topic.Configs = append(topic.Configs, event.ConfigEntry{Key: op.Key, Value: op.Value})
+		req.Configs = append(req.Configs, event.ConfigEntry{Key: op.Key, Value: op.Value})
 	}
-	topic.Configs = append(topic.Configs, event.ConfigEntry{Key: metadata.OriginConfig, Value: origin.String()})
-
-	req := &event.CreateTopics{Topics: []event.CreateTopic{topic}, TimeoutMs: controllerWaitMs}
-	addControllerCall(r, req, func(reply *event.CreateTopicsReply) {
-		r.onTopicChanged(source.Name, "create it", reply.Topics[0].Code, reply.Topics[0].Reason)
+	addControllerCall(r, req, func(reply *event.AdminReply) {
+		r.onTopicChanged(source.Name, "create it", reply.Code, reply.Reason)
 	})
 }
 

@@ -21,12 +21,9 @@ type skip struct {
 
 // resumeOvertaken continues a partition that has stopped at deleted or compacted offsets, if it may now skip them.
 func (p *partition) resumeOvertaken() {
-	if p.skipsDeleted && p.progress.Overtaken {
-		p.stopReason = ""
-		p.progress.Overtaken = false
-	}
-	if p.skipsCompacted && StoppedByCompaction(p.stopReason) {
-		p.stopReason = ""
+	cause := p.progress.Cause
+	if p.skipsDeleted && cause == event.StopDeleted || p.skipsCompacted && cause == event.StopCompacted {
+		p.progress.Cause = ""
 	}
 }
 
@@ -62,7 +59,7 @@ func (p *partition) endSkip(next int64) {
 		return
 	}
 
-	p.progress.Skipped = Range{From: p.queueEnd, To: next}
+	p.progress.Skipped = event.SkippedOffsets{From: p.queueEnd, To: next}
 	p.link.skipped += uint64(gap)
 	if mutant.Enabled(mutant.MirrorSkipsMarkers) {
 		return

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -63,15 +64,8 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 		}
 		out.Configs = settings.DescribeTopic(rt.image.Configs(event.ResourceTopic, r.Name), r.Keys, all)
 		if all || slices.Contains(r.Keys, metadata.OriginConfig) {
-			out.Configs = describeOrigin(rt.image, r.Name, out.Configs)
+			out.Configs = addOriginConfig(rt.image, r.Name, out.Configs)
 		}
-		if slices.Contains(r.Keys, metadata.PromotedOriginConfig) {
-			out.Configs = describePromotedOrigin(rt.image, r.Name, out.Configs)
-		}
-	case event.ResourceMirror:
-		describeMirror(rt.image, r, &out)
-	case event.ResourceDeletedTopic:
-		out.Configs = settings.DescribeTrash(rt.image, r.Name)
 	case event.ResourceGroup:
 		if r.Name == "" {
 			out.Code, out.Reason = event.CodeInvalidRequest, "Group name must not be empty."
@@ -106,9 +100,10 @@ func (rt *Router) describeResource(r event.ConfigResource) event.ConfigResourceR
 				rt.cfg.Node, r.Name)
 		}
 	default:
-		out.Code, out.Reason = event.CodeInvalidRequest,
-			fmt.Sprintf("Resource type %d is not supported.",
-				r.Type)
+		f := cmp.Or(metadata.CheckFormerResource(r.Type), event.Failure{
+			Code: event.CodeInvalidRequest, Reason: fmt.Sprintf("Resource type %d is not supported.", r.Type),
+		})
+		out.Code, out.Reason = f.Code, f.Reason
 	}
 	return out
 }
@@ -118,9 +113,6 @@ func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigReso
 	known := []int8{
 		event.ResourceTopic, event.ResourceBroker, event.ResourceBrokerLogger, event.ResourceClientMetrics,
 		event.ResourceGroup,
-	}
-	if len(types) > 0 { // Kafka's clients do not know this type, so it is listed only on request
-		known = append(known, event.ResourceMirror)
 	}
 	if slices.ContainsFunc(types, func(kind int8) bool { return !slices.Contains(known, kind) }) {
 		return &event.ListConfigResourcesReply{Code: event.CodeUnsupportedVersion}
@@ -143,7 +135,7 @@ func listConfigResources(im *metadata.Image, types []int8) *event.ListConfigReso
 			add(event.ResourceBrokerLogger, strconv.Itoa(int(b.Node)))
 		}
 	}
-	for _, kind := range []int8{event.ResourceClientMetrics, event.ResourceGroup, event.ResourceMirror} {
+	for _, kind := range []int8{event.ResourceClientMetrics, event.ResourceGroup} {
 		for _, name := range im.Configured(kind) {
 			add(kind, name)
 		}

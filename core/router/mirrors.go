@@ -7,36 +7,57 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// describeMirror serves DescribeConfigs for a mirror.
-func describeMirror(im *metadata.Image, r event.ConfigResource, out *event.ConfigResourceReply) {
-	if m, ok := im.Mirror(r.Name); ok {
-		out.Configs = im.DescribeMirror(&m, r.Keys, r.All || r.Keys == nil)
-		return
+func describeMirrors(im *metadata.Image, req *event.DescribeMirrors) event.Body {
+	reply := &event.DescribeMirrorsReply{}
+	for m := range im.Mirrors() {
+		if req.Mirror != "" && req.Mirror != m.Name {
+			continue
+		}
+		d := event.DescribedMirror{
+			Name: m.Name, Definition: metadata.WithoutSecrets(m.MirrorDefinition), Status: m.Status,
+		}
+		for _, t := range im.TopicsOf(m) {
+			d.Topics = append(d.Topics, event.MirrorTopic{Name: t.Name, ID: t.ID, Partitions: t.Count()})
+		}
+		reply.Mirrors = append(reply.Mirrors, d)
 	}
-	out.Code, out.Reason = event.CodeInvalidRequest, fmt.Sprintf("Mirror %q does not exist.", r.Name)
+	if req.Mirror != "" && len(reply.Mirrors) == 0 {
+		reason := fmt.Sprintf("Mirror %.255q does not exist.", req.Mirror)
+		return req.ErrorReply(event.Failure{Code: event.CodeResourceNotFound, Reason: reason})
+	}
+	return reply
 }
 
-// describeOrigin adds the origin of a mirrored topic to its configs. Other clusters use it to detect loops.
-func describeOrigin(im *metadata.Image, topic string, configs []event.Config) []event.Config {
+func describeOrigins(im *metadata.Image, req *event.DescribeOrigins) event.Body {
+	if n := len(req.Topics); n > event.MaxDescribedOrigins {
+		reason := fmt.Sprintf("The request names %d topics: ask for at most %d.", n, event.MaxDescribedOrigins)
+		return req.ErrorReply(event.Failure{Code: event.CodeInvalidRequest, Reason: reason})
+	}
+	reply := &event.DescribeOriginsReply{}
+	for _, id := range req.Topics {
+		t := im.Topic(id)
+		if t == nil {
+			reason := fmt.Sprintf("Topic %s does not exist.", metadata.IDString(id))
+			return req.ErrorReply(event.Failure{Code: event.CodeUnknownTopicID, Reason: reason})
+		}
+		switch origin, role := im.Origin(t.Name); role {
+		case event.Mirrored:
+			reply.Mirrored = append(reply.Mirrored, event.TopicOrigin{Topic: id, Origin: origin})
+		case event.Promoted:
+			reply.Promoted = append(reply.Promoted, event.TopicOrigin{Topic: id, Origin: origin})
+		}
+	}
+	return reply
+}
+
+// addOriginConfig adds metadata.OriginConfig to the configs of a topic, if a mirror writes it.
+func addOriginConfig(im *metadata.Image, topic string, configs []event.Config) []event.Config {
 	o, role := im.Origin(topic)
 	if role != event.Mirrored {
 		return configs
 	}
 	return append(configs, event.Config{
-		Key: metadata.OriginConfig, Value: o.String(), Source: event.SourceTopic, Type: event.ConfigTypeString,
-		ReadOnly: true, Doc: "The mirror that writes this topic, and its source.",
-	})
-}
-
-// describePromotedOrigin adds the origin of a promoted topic to its configs. A failback uses it as proof of the topic's
-// history.
-func describePromotedOrigin(im *metadata.Image, topic string, configs []event.Config) []event.Config {
-	o, role := im.Origin(topic)
-	if role != event.Promoted {
-		return configs
-	}
-	return append(configs, event.Config{
-		Key: metadata.PromotedOriginConfig, Value: o.String(), Source: event.SourceTopic, Type: event.ConfigTypeString,
-		ReadOnly: true, Doc: "The mirror that wrote this topic until its promotion, and its source.",
+		Key: metadata.OriginConfig, Value: o.Mirror, Source: event.SourceTopic, Type: event.ConfigTypeString,
+		ReadOnly: true, Doc: "The mirror that writes this topic.",
 	})
 }

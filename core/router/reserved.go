@@ -60,20 +60,6 @@ func checkRestoring(im *metadata.Image, topic string) event.Failure {
 	return event.Failure{Code: event.CodePolicyViolation, Reason: "topic " + topic + " is not being restored"}
 }
 
-// checkNoOrigin returns the error for a new topic that claims to be written by a mirror, or the zero Failure. A restore
-// is the exception, because a client runs it.
-func checkNoOrigin(im *metadata.Image, topic *event.CreateTopic) event.Failure {
-	for _, c := range topic.Configs {
-		if c.Key != metadata.OriginConfig {
-			continue
-		}
-		if o, _ := metadata.ParseOrigin(c.Value); !im.IsRestore(o) {
-			return event.Failure{Code: event.CodeInvalidConfig, Reason: "Only a mirror can set " + c.Key + "."}
-		}
-	}
-	return event.Failure{}
-}
-
 // checkGroupWriter returns the error for a request that would change the group in which a mirror keeps its
 // checkpoints, or the zero Failure.
 func checkGroupWriter(im *metadata.Image, client *event.Identity, req event.KeyedRequest) event.Failure {
@@ -83,7 +69,10 @@ func checkGroupWriter(im *metadata.Image, client *event.Identity, req event.Keye
 		return event.Failure{}
 	}
 	mirror, reserved := strings.CutPrefix(req.CoordinatorKey(), metadata.MirrorGroupPrefix)
-	if !reserved || isBroker(client) || len(im.Configs(event.ResourceMirror, mirror)) == 0 {
+	if !reserved || isBroker(client) {
+		return event.Failure{}
+	}
+	if _, exists := im.Mirror(mirror); !exists {
 		return event.Failure{}
 	}
 	return event.Failure{Code: event.CodeGroupAuthorizationFailed, Reason: "The group belongs to a mirror."}
@@ -97,14 +86,11 @@ func isBroker(client *event.Identity) bool {
 // call checkWriter as they resolve each partition, which spares them a second pass.
 func screenReserved(im *metadata.Image, client *event.Identity, req event.Request) acl.Decision {
 	switch req := req.(type) {
-	case *event.CreateTopics:
-		return acl.PerItem(req,
-			func(q *event.CreateTopics) *[]event.CreateTopic { return &q.Topics },
-			func(p *event.CreateTopicsReply) *[]event.CreateTopicReply { return &p.Topics },
-			func(topic *event.CreateTopic) event.Failure { return checkNoOrigin(im, topic) },
-			func(topic *event.CreateTopic, f event.Failure) event.CreateTopicReply {
-				return event.CreateTopicReply{Code: f.Code, Reason: f.Reason, Name: topic.Name}
-			})
+	case *event.CreateMirrorTopic:
+		if !im.IsRestore(req.Origin) { // Any other mirror creates its topics itself.
+			reason := fmt.Sprintf("No restore named %.255q is in progress.", req.Origin.Mirror)
+			return acl.Decision{Reply: req.ErrorReply(event.Failure{Code: event.CodeResourceNotFound, Reason: reason})}
+		}
 	case *event.CreatePartitions:
 		return acl.PerItem(req,
 			func(q *event.CreatePartitions) *[]event.CreatePartitionsTopic { return &q.Topics },

@@ -179,6 +179,13 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		out.Reply(t, rt.describeTopicPartitions(req, out))
 	case *event.DescribeConfigs:
 		out.Reply(t, rt.describeConfigs(req))
+	case *event.DescribeMirrors:
+		out.Reply(t, describeMirrors(rt.image, req))
+	case *event.DescribeOrigins:
+		out.Reply(t, describeOrigins(rt.image, req))
+	case *event.ListDeletedTopics:
+		settings := rt.cfg.Settings.At(rt.image, rt.cfg.Node)
+		out.Reply(t, &event.ListDeletedTopicsReply{Topics: settings.DescribeTrash(rt.image, req.Name)})
 	case *event.ListConfigResources:
 		out.Reply(t, listConfigResources(rt.image, req.Types))
 	case *event.DescribeCredentials:

@@ -55,6 +55,16 @@ func Unmarshal(p []byte, s Struct) error {
 	return c.r.err
 }
 
+// Struct writes the encoding of s as compact bytes.
+func (w *Writer) Struct(s Struct) { w.CompactBytes(Marshal(nil, s)) }
+
+// Struct reverses Writer.Struct.
+func (r *Reader) Struct(s Struct) {
+	if err := Unmarshal(r.CompactBytes(), s); err != nil {
+		r.fail(err)
+	}
+}
+
 func (c *Codec) fields(s Struct) {
 	s.WireFields(c)
 	for c.r.Len() > 0 {

@@ -2,6 +2,8 @@ package admin
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,4 +33,12 @@ func Call[R event.OperationReply](ctx context.Context, to kmsg.Requestor, op eve
 func Do(ctx context.Context, to kmsg.Requestor, op event.Operation) error {
 	_, err := Call[event.OperationReply](ctx, to, op)
 	return err
+}
+
+// ConfigEntries returns configs in the order of their keys. A nil value becomes a Null entry.
+func ConfigEntries(configs map[string]*string) (entries []event.ConfigEntry) {
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		entries = append(entries, event.ConfigEntry{Key: key, Value: message(configs[key]), Null: configs[key] == nil})
+	}
+	return entries
 }

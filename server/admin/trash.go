@@ -2,27 +2,40 @@ package admin
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
 )
 
-const resourceDeletedTopic = kmsg.ConfigResourceType(event.ResourceDeletedTopic)
+// ErrNoTrash is the error of another product than Highwater, which erases a topic as it is deleted.
+var ErrNoTrash = errors.New("this cluster keeps no deleted topics, because it does not run Highwater")
 
-// ErrNoTrash is the error of a broker whose release cannot undelete topics.
-var ErrNoTrash = errors.New(event.Level3.Required("the trash of deleted topics"))
+// trashError returns ErrNoTrash if that is why a broker has ignored an operation, and otherwise err. A Highwater broker
+// that is too old for the operation still has a trash.
+func trashError(ctx context.Context, broker kmsg.Requestor, err error) error {
+	if !errors.Is(err, kafka.ErrNoOperations) {
+		return err
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "highwater", "0"
+	resp, versionsErr := req.RequestWith(ctx, broker)
+	isLevel := func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == event.LevelFeature }
+	if versionsErr != nil || slices.ContainsFunc(resp.SupportedFeatures, isLevel) {
+		return err
+	}
+	return ErrNoTrash
+}
 
 // DeletedTopic is a topic in the trash (ADR 0080).
 type DeletedTopic struct {
@@ -33,12 +46,13 @@ type DeletedTopic struct {
 	// RetentionMs is the retention.ms that applies again once it is undeleted, or -1 for none.
 	RetentionMs int64 `json:"retention_ms"`
 
+	id         event.UUID
 	partitions []Partition // with only their leaders, replicas, ISR and ELR
 }
 
 // Stored returns d in the form that Measure takes.
 func (d *DeletedTopic) Stored() Topic {
-	return Topic{Name: trashName(d.Name, d.ID), ID: d.ID, Partitions: slices.Clone(d.partitions)}
+	return Topic{Name: metadata.TrashName(d.Name, d.id), ID: d.ID, Partitions: slices.Clone(d.partitions)}
 }
 
 // MeasuredTopic is a deleted topic with its contents.
@@ -77,34 +91,36 @@ func (t *MeasuredTopic) CheckRetention(ctx context.Context, cl *kgo.Client, chos
 	return expired, err
 }
 
-// trashName is metadata.TrashName for an ID in base64.
-func trashName(name, id string) string { return name + "@" + id }
-
 // ListDeleted returns the deleted topics that had the given name, or all if it is empty, oldest first. It omits those
 // that the user may not describe.
 func ListDeleted(ctx context.Context, cl kmsg.Requestor, name string) ([]DeletedTopic, error) {
-	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: resourceDeletedTopic, ResourceName: name},
-	}}).RequestWith(ctx, cl)
+	reply, err := Call[*event.ListDeletedTopicsReply](ctx, cl, &event.ListDeletedTopics{Name: name})
 	if err != nil {
-		return nil, err
+		return nil, trashError(ctx, cl, err)
 	}
+	latestMs := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // JSON cannot hold a later year.
 	deleted := []DeletedTopic{}
-	for _, r := range resp.Resources {
-		if r.ErrorCode == kerr.InvalidRequest.Code {
-			return nil, ErrNoTrash
-		} else if r.ErrorCode != 0 {
-			return nil, ResponseError(r.ErrorCode, r.ErrorMessage)
+	for _, t := range reply.Topics {
+		d := DeletedTopic{
+			Name: t.Name, ID: metadata.IDString(t.ID), id: t.ID, RetentionMs: t.RetentionMs,
+			DeletedAt: time.UnixMilli(t.DeletedMs).UTC(), PurgeAt: time.UnixMilli(min(t.PurgeMs, latestMs)).UTC(),
 		}
-		for _, c := range r.Configs {
-			d, err := parseDeleted(c)
-			if err != nil {
-				return nil, err
-			}
-			deleted = append(deleted, d)
+		for i, p := range t.Partitions {
+			d.partitions = append(d.partitions, Partition{
+				Partition: int32(i), Leader: int32(p.Leader),
+				Replicas: brokerIDs(p.Replicas), ISR: brokerIDs(p.ISR), ELR: brokerIDs(p.ELR),
+			})
 		}
+		deleted = append(deleted, d)
 	}
 	return deleted, nil
+}
+
+func brokerIDs(nodes []event.NodeID) (ids []int32) {
+	for _, node := range nodes {
+		ids = append(ids, int32(node))
+	}
+	return ids
 }
 
 // AwaitDeletion returns the entry that a topic has in the trash after its deletion, or nil if it has been erased. It
@@ -138,49 +154,7 @@ func AwaitDeletion(ctx context.Context, cl *kgo.Client, t *Topic) (kept *Deleted
 	return kept, err
 }
 
-// parseDeleted decodes an entry of metadata.Settings.DescribeTrash.
-func parseDeleted(c kmsg.DescribeConfigsResponseResourceConfig) (d DeletedTopic, err error) {
-	const partitionsFrom = 3
-	var deletedMs, purgeMs int64
-	value := (&kadm.Config{Value: c.Value}).MaybeValue()
-	fields := strings.Fields(value)
-	_, err = fmt.Sscan(value, &deletedMs, &purgeMs, &d.RetentionMs)
-	for i := partitionsFrom; err == nil && i < len(fields); i++ {
-		p := Partition{Partition: int32(i - partitionsFrom)}
-		err = p.parseDeleted(fields[i])
-		d.partitions = append(d.partitions, p)
-	}
-	if err != nil {
-		return d, fmt.Errorf("the broker's description of the deleted topic %s is malformed: %w", c.Name, err)
-	}
-	latest := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli() // JSON cannot hold a later year
-	d.Name, d.ID = metadata.SplitTrashName(c.Name)
-	d.DeletedAt, d.PurgeAt = time.UnixMilli(deletedMs).UTC(), time.UnixMilli(min(purgeMs, latest)).UTC()
-	return d, nil
-}
-
-// parseDeleted sets the brokers of p from LEADER/REPLICAS/ISR/ELR.
-func (p *Partition) parseDeleted(text string) error {
-	var lists [][]int32
-	for list := range strings.SplitSeq(text, "/") {
-		var nodes []int32
-		for field := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
-			node, err := strconv.ParseInt(field, 10, 32)
-			if err != nil {
-				return err
-			}
-			nodes = append(nodes, int32(node))
-		}
-		lists = append(lists, nodes)
-	}
-	if len(lists) < 4 || len(lists[0]) != 1 {
-		return fmt.Errorf("partition %d is %q, not LEADER/REPLICAS/ISR/ELR", p.Partition, text)
-	}
-	p.Leader, p.Replicas, p.ISR, p.ELR = lists[0][0], lists[1], lists[2], lists[3]
-	return nil
-}
-
-// readTrash returns the DeletedTopic.Stored of each deleted topic. A release without a trash has none.
+// readTrash returns the DeletedTopic.Stored of each deleted topic. A cluster without a trash has none.
 func readTrash(ctx context.Context, cl kmsg.Requestor) (topics []Topic, err error) {
 	deleted, err := ListDeleted(ctx, cl, "")
 	if err != nil && !errors.Is(err, ErrNoTrash) {
@@ -239,44 +213,22 @@ func (c *Cluster) checkTrash(ctx context.Context, source kmsg.Requestor) {
 func Undelete(
 	ctx context.Context, cl *kgo.Client, d *DeletedTopic, name string, configs map[string]*string, validateOnly bool,
 ) error {
-	ops := []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: metadata.UndeleteKey, Value: &name}}
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		ops = append(ops, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: configs[key]})
-	}
-	return alterDeleted(ctx, cl, trashName(d.Name, d.ID), validateOnly, ops...)
+	return Do(ctx, cl, &event.UndeleteTopic{
+		Name: d.Name, ID: d.id, NewName: name, Configs: ConfigEntries(configs), ValidateOnly: validateOnly,
+	})
 }
 
 // Purge erases a deleted topic for good.
 func Purge(ctx context.Context, cl *kgo.Client, d *DeletedTopic, validateOnly bool) error {
-	return alterDeleted(ctx, cl, trashName(d.Name, d.ID), validateOnly,
-		kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: metadata.PurgeKey, Value: new(metadata.PurgeDeleted)})
+	return Do(ctx, cl, &event.PurgeTopic{Name: d.Name, ID: d.id, ValidateOnly: validateOnly})
 }
 
 // PurgeLive erases a topic without moving it to the trash. With validateOnly, it checks what DeleteTopic would too.
 func PurgeLive(ctx context.Context, cl *kgo.Client, t *Topic, validateOnly bool) error {
-	return alterDeleted(ctx, cl, trashName(t.Name, t.ID), validateOnly,
-		kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: metadata.PurgeKey, Value: new(metadata.PurgeLive)})
-}
-
-func alterDeleted(
-	ctx context.Context, cl *kgo.Client, resource string, validateOnly bool,
-	ops ...kmsg.IncrementalAlterConfigsRequestResourceConfig,
-) error {
-	resp, err := (&kmsg.IncrementalAlterConfigsRequest{
-		ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-			{ResourceType: resourceDeletedTopic, ResourceName: resource, Configs: ops},
-		},
-	}).RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	for _, r := range resp.Resources {
-		if r.ErrorCode == kerr.InvalidRequest.Code && strings.HasPrefix(message(r.ErrorMessage), "Resource type") {
-			return ErrNoTrash
-		}
-		err = withMessage(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage))
-	}
-	return err
+	op := &event.PurgeTopic{Name: t.Name, Live: true, ValidateOnly: validateOnly}
+	id, _ := base64.RawURLEncoding.DecodeString(t.ID) // A malformed ID matches no topic.
+	copy(op.ID[:], id)
+	return trashError(ctx, cl, Do(ctx, cl, op))
 }
 
 func message(text *string) string {

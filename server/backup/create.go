@@ -14,7 +14,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/backup"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/access"
 	"github.com/highwater-log/highwater/server/api/protocol"
@@ -274,13 +273,7 @@ func (c *creation) commit() error {
 // announce tells the cluster of the complete backup, for its metric.
 func (c *creation) announce() {
 	err := c.repository.retry(c.ctx, c.cluster, func(ctx context.Context) error {
-		req := backup.Note(metadata.BackupCompleted, c.manifest.Snapshot.TimeMs)
-		resp, err := c.cluster.Client.Request(ctx, protocol.EncodeBackup(req))
-		if err != nil {
-			return err
-		}
-		result := protocol.DecodeBackup(req, resp).Reply.(*event.AlterConfigsReply).Resources[0]
-		return admin.ResponseError(int16(result.Code), &result.Reason)
+		return admin.Do(ctx, c.cluster.Client, &event.ReportBackup{TimeMs: c.manifest.Snapshot.TimeMs, Completed: true})
 	})
 	if err != nil {
 		c.note("the backup is complete, but highwater_backup_age_seconds does not show it: %v", err)

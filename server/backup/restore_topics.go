@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -44,59 +43,30 @@ type restoreMirror struct {
 	topicIDs        map[string]event.UUID // of the topics that it has created, by name
 }
 
-func describeMirror(ctx context.Context, c Cluster, name string) (m restoreMirror, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceType(event.ResourceMirror), ResourceName: name},
+// describeMirrors returns the named mirror if it exists, or all mirrors if name is empty.
+func describeMirrors(ctx context.Context, c Cluster, name string) (list []restoreMirror, _ error) {
+	reply, err := admin.Call[*event.DescribeMirrorsReply](ctx, c.Client, &event.DescribeMirrors{Mirror: name})
+	if errors.Is(err, kerr.ResourceNotFound) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return m, err
-	}
-	m.Name, m.topicIDs = name, map[string]event.UUID{}
-	for _, r := range resp.Resources {
-		if r.ErrorCode != kerr.InvalidRequest.Code { // which means that it does not exist
-			err = cmp.Or(err, admin.ResponseError(r.ErrorCode, r.ErrorMessage))
+	for _, d := range reply.Mirrors {
+		m := restoreMirror{metadata.NewMirror(d.Name, d.Definition), map[string]event.UUID{}}
+		for _, t := range d.Topics {
+			m.topicIDs[t.Name] = t.ID
 		}
-		for _, config := range r.Configs {
-			if config.Value != nil {
-				m.set(config.Name, *config.Value)
-			}
-		}
+		list = append(list, m)
 	}
-	return m, err
+	return list, nil
 }
 
-func (m *restoreMirror) set(key, value string) {
-	number, _ := strconv.ParseInt(value, 10, 64) // 0 for the other keys
-	switch topic, isTopic := strings.CutPrefix(key, metadata.MirrorTopicPrefix); {
-	case key == metadata.MirrorState:
-		m.State = value
-	case key == metadata.MirrorID:
-		m.ID = number
-	case key == metadata.MirrorRevision:
-		m.Revision = number
-	case isTopic:
-		var id event.UUID
-		_, _ = hex.Decode(id[:], []byte(value[:min(len(value), 2*len(id))])) // a wrong ID names no topic
-		m.topicIDs[topic] = id
+func describeMirror(ctx context.Context, c Cluster, name string) (restoreMirror, error) {
+	list, err := describeMirrors(ctx, c, name)
+	if len(list) == 0 {
+		return restoreMirror{}, err
 	}
-}
-
-func listMirrors(ctx context.Context, c Cluster) (names []string, err error) {
-	req := kmsg.NewPtrListConfigResourcesRequest()
-	req.ResourceTypes = []int8{event.ResourceMirror}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("list mirrors: %w", err)
-	}
-	for _, resource := range resp.ConfigResources {
-		names = append(names, resource.Name)
-	}
-	return names, nil
+	return list[0], nil
 }
 
 func deleteMirror(ctx context.Context, c Cluster, name string) error {
@@ -171,7 +141,7 @@ func (x *restoration) checkEmpty(view *kmsg.MetadataResponse, mirror *restoreMir
 
 // checkConfigs asks whether t can be created, and pins the configs whose defaults here would keep other records.
 func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
-	created, err := x.createTopic(ctx, t, t.configs, true)
+	created, err := x.validateTopic(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -184,17 +154,16 @@ func (x *restoration) checkConfigs(ctx context.Context, t *targetTopic) error {
 	return nil
 }
 
-func (x *restoration) createTopic(
-	ctx context.Context, t *targetTopic, configs map[string]string, validateOnly bool,
-) (*kmsg.CreateTopicsResponseTopic, error) {
+func (x *restoration) validateTopic(ctx context.Context, t *targetTopic) (*kmsg.CreateTopicsResponseTopic, error) {
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: t.name, NumPartitions: int32(len(t.source.Logs)), ReplicationFactor: int16(t.replicas),
 	}
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(configs[key])})
+	for _, key := range slices.Sorted(maps.Keys(t.configs)) {
+		topic.Configs = append(topic.Configs,
+			kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(t.configs[key])})
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{topic}, validateOnly
+	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{topic}, true
 	resp, err := req.RequestWith(ctx, x.cluster.Client)
 	if err != nil {
 		return nil, err
@@ -242,7 +211,7 @@ func (x *restoration) restoreTopics(ctx context.Context) error {
 	}
 	client := mirrors.Client{Kafka: x.cluster.Client, Timeout: x.cluster.Timeout}
 	return x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
-		return client.SetState(ctx, x.mirror, metadata.MirrorPromoted)
+		return client.PromoteNow(ctx, x.mirror)
 	})
 }
 
@@ -262,9 +231,9 @@ func (x *restoration) openMirror(ctx context.Context) (mirror restoreMirror, err
 		})
 	}
 	err = ensure(func() bool { return mirror.State != "" }, func(ctx context.Context) error {
-		return client.Create(ctx, x.mirror, mirrors.Configs{metadata.MirrorState: new(metadata.MirrorRestoring)})
+		return client.Create(ctx, &event.CreateMirror{Mirror: x.mirror, State: metadata.MirrorRestoring})
 	})
-	if err == nil {
+	if err == nil || errors.Is(err, kerr.DuplicateResource) { // An attempt that timed out may have created it.
 		err = ensure(func() bool { return mirror.State != "" }, func(context.Context) error { return errNotVisible })
 	}
 	if err != nil {
@@ -288,15 +257,23 @@ func (x *restoration) addTopic(ctx context.Context, mirror *restoreMirror, t *ta
 	if _, exists := mirror.topicIDs[t.name]; exists {
 		return nil
 	}
-	origin := metadata.Origin{
+	origin := event.Origin{
 		Mirror: x.mirror, MirrorID: mirror.ID, Clusters: []string{x.manifest.Snapshot.Cluster}, Topic: t.source.ID,
 		CreatedMs: time.Now().UnixMilli(),
 	}
-	configs := maps.Clone(t.configs)
-	configs[metadata.OriginConfig] = origin.String()
-	delete(configs, metadata.DeletionProtection) // It would refuse the DeleteRecords that sets a log start offset.
+	op := &event.CreateMirrorTopic{
+		Name: t.name, Partitions: int32(len(t.source.Logs)), Replicas: int16(t.replicas), Origin: origin,
+	}
+	for key, value := range t.configs {
+		if key != metadata.DeletionProtection { // It would refuse the DeleteRecords that sets a log start offset.
+			op.Configs = append(op.Configs, event.ConfigEntry{Key: key, Value: value})
+		}
+	}
 	err := x.repository.retry(ctx, x.cluster, func(ctx context.Context) error {
-		_, err := x.createTopic(ctx, t, configs, false)
+		err := admin.Do(ctx, x.cluster.Client, op)
+		if errors.Is(err, kerr.ResourceNotFound) {
+			return errNotVisible
+		}
 		return err
 	})
 	// An attempt that timed out may have created it. Otherwise it is not the mirror's, which openMirror detects.
@@ -385,16 +362,12 @@ type Canceled struct {
 // Cancel deletes the topics of all unfinished restores, which no client can have written. The ACLs that they have
 // created remain. With dryRun it only lists the topics.
 func Cancel(ctx context.Context, c Cluster, dryRun bool) ([]Canceled, error) {
-	names, err := listMirrors(ctx, c)
+	all, err := describeMirrors(ctx, c, "")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("list mirrors: %w", err)
 	}
 	canceled := []Canceled{}
-	for _, name := range names {
-		mirror, err := describeMirror(ctx, c, name)
-		if err != nil {
-			return nil, err
-		}
+	for _, mirror := range all {
 		if mirror.State != metadata.MirrorRestoring {
 			continue
 		}

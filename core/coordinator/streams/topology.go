@@ -108,11 +108,6 @@ func checkSubtopology(s *event.Subtopology) string {
 		if topic.Partitions < 0 {
 			return fmt.Sprintf("sets %d partitions for the topic %s: set 0 or more", topic.Partitions, topic.Name)
 		}
-		isOrigin := func(c event.ConfigEntry) bool { return c.Key == metadata.OriginConfig }
-		if slices.ContainsFunc(topic.Configs, isOrigin) {
-			return fmt.Sprintf("sets %s for the topic %s: remove it, because only a mirror can set it",
-				metadata.OriginConfig, topic.Name)
-		}
 	}
 	for _, group := range s.Copartitioned {
 		if !allBelow(group.Sources, len(s.Sources)) || !allBelow(group.Repartitions, len(s.Repartitions)) {

@@ -45,7 +45,7 @@ type Topic struct {
 	Partitions []Partition `json:"partitions"`
 
 	local, source *event.MetadataTopicReply
-	origin        metadata.Origin
+	origin        event.Origin
 }
 
 // Refusal is a local topic that the mirror selects, but that cannot fail back.
@@ -106,6 +106,9 @@ func Examine(request *Request) (_ *Plan, err error) {
 	if err := x.comparePartitions(); err != nil {
 		return nil, err
 	}
+	if err := x.validateTopics(); err != nil {
+		return nil, err
+	}
 	if err := x.findRewinds(); err != nil {
 		return nil, err
 	}
@@ -131,73 +134,53 @@ func (x *examination) selectTopics() error {
 	return nil
 }
 
-// history is what a cluster knows about a topic.
-type history struct {
-	mirrored, promoted *metadata.Origin // at most one is set
-	protected          bool             // by deletion.protection
-}
+// history is what a cluster knows about the origin of a topic. At least one of the two is zero.
+type history struct{ mirrored, promoted event.Origin }
 
-func readHistory(c Cluster, topic *event.MetadataTopicReply) (h history, _ error) {
-	reply, err := call[*event.DescribeConfigsReply](c, event.NoNode, &event.DescribeConfigs{
-		Resources: []event.ConfigResource{{
-			Type: event.ResourceTopic, Name: topic.Name,
-			Keys: []string{metadata.OriginConfig, metadata.PromotedOriginConfig, metadata.DeletionProtection},
-		}},
+func readHistory(c Cluster, topic *event.MetadataTopicReply) (history, error) {
+	reply, err := call[*event.DescribeOriginsReply](c, event.NoNode, &event.DescribeOrigins{
+		Topics: []event.UUID{topic.ID},
 	})
 	if err != nil {
-		return h, err
+		return history{}, err
 	}
-	for _, config := range reply.Resources[0].Configs {
-		switch origin, ok := metadata.ParseOrigin(config.Value); {
-		case ok && config.Key == metadata.OriginConfig:
-			h.mirrored = &origin
-		case ok && config.Key == metadata.PromotedOriginConfig:
-			h.promoted = &origin
-		case config.Key == metadata.DeletionProtection:
-			h.protected = config.Value == "true"
-		}
-	}
-	return h, errorOf(cmp.Or(topic.Code, reply.Resources[0].Code), "")
+	h := history{event.FindOrigin(reply.Mirrored, topic.ID), event.FindOrigin(reply.Promoted, topic.ID)}
+	return h, cmp.Or(errorOf(topic.Code, ""), errorOf(reply.Code, reply.Reason))
 }
 
-// isCopyOf reports whether o, which may be nil, names a topic of a cluster as its source.
-func isCopyOf(o *metadata.Origin, cluster *event.MetadataReply, topic *event.MetadataTopicReply) bool {
-	return o != nil && o.Topic == topic.ID && o.Clusters[len(o.Clusters)-1] == cluster.ClusterID
+// isCopyOf reports whether o names a topic of a cluster as its source.
+func isCopyOf(o event.Origin, cluster *event.MetadataReply, topic *event.MetadataTopicReply) bool {
+	return o.Topic == topic.ID && o.SourceCluster() == cluster.ClusterID
 }
-
-// copyAgain is the remedy for a topic that cannot be truncated.
-const copyAgain = "delete it here, so that the mirror copies it whole, or exclude it"
 
 // addTopic adds t to the plan, or refuses it (FB-1). It skips a topic that the mirror already copies.
 func (x *examination) addTopic(t *Topic) error {
 	local, err := readHistory(x.request.Local, t.local)
 	if err != nil {
-		return fmt.Errorf("cannot read its configs: %w", err)
+		return fmt.Errorf("cannot read its origin: %w", err)
 	}
 	source, err := readHistory(x.request.Source, t.source)
 	if err != nil {
-		return fmt.Errorf("cannot read its configs at the source: %w", err)
+		return fmt.Errorf("cannot read its origin at the source: %w", err)
 	}
 
 	switch {
 	case isCopyOf(local.mirrored, x.source, t.source) && local.mirrored.Mirror == x.request.Mirror:
-	case local.mirrored != nil:
+	case local.mirrored.Mirror != "":
 		x.refuse(t, "mirror %s still writes it: promote that mirror, or exclude the topic", local.mirrored.Mirror)
-	case source.mirrored != nil:
+	case source.mirrored.Mirror != "":
 		x.refuse(t, "mirror %s still writes it at the source: promote that first", source.mirrored.Mirror)
 	case !isCopyOf(source.promoted, x.local, t.local):
-		x.refuse(t, "the source's topic is not a promoted copy of this one, or the source's release is too old to "+
-			"say so: "+copyAgain)
+		x.refuse(t, "the source's topic is not a promoted copy of this one: delete it here, so that the mirror "+
+			"copies it whole, or exclude it")
 	case isCopyOf(local.promoted, x.source, t.source) && local.promoted.CreatedMs > source.promoted.CreatedMs:
 		x.refuse(t, "it was promoted here more recently than at the source: fail back in the other direction")
-	case local.protected:
-		x.refuse(t, "it has deletion.protection=true: set that to false first")
 	case len(t.local.Partitions) > len(t.source.Partitions):
 		x.refuse(t, "it has %d partitions, but only %d at the source: add partitions there",
 			len(t.local.Partitions), len(t.source.Partitions))
 	default:
 		t.Partitions = make([]Partition, len(t.local.Partitions))
-		t.origin = metadata.Origin{
+		t.origin = event.Origin{
 			Mirror: x.request.Mirror, Topic: t.source.ID, CreatedMs: x.request.NowMs,
 			Clusters: []string{x.source.ClusterID},
 		}
@@ -210,7 +193,7 @@ func (x *examination) refuse(t *Topic, format string, args ...any) {
 	x.plan.Refused = append(x.plan.Refused, Refusal{t.Name, fmt.Sprintf(format, args...)})
 }
 
-// comparePartitions fills in the partitions of the plan's topics, and refuses the topics that are tiered too far.
+// comparePartitions fills in the partitions of the plan's topics.
 func (x *examination) comparePartitions() error {
 	var all []*comparison
 	for _, t := range x.plan.Topics {
@@ -226,20 +209,24 @@ func (x *examination) comparePartitions() error {
 			})
 		}
 	}
-	if err := x.request.Each(len(all), func(i int) error { return all[i].run() }); err != nil {
-		return err
-	}
+	return x.request.Each(len(all), func(i int) error { return all[i].run() })
+}
 
-	x.plan.Topics = slices.DeleteFunc(x.plan.Topics, func(t *Topic) bool {
-		for _, p := range t.Partitions {
-			if p.tieredEnd > 0 && p.tieredEnd >= p.truncation.Offset {
-				x.refuse(t, "partition %d is in remote storage up to offset %d, and cannot be truncated to offset %d: "+
-					copyAgain, p.Partition, p.tieredEnd, p.truncation.Offset)
-				return true
-			}
+// validateTopics refuses the topics whose truncation the controller would refuse.
+func (x *examination) validateTopics() error {
+	topics := x.plan.Topics
+	x.plan.Topics = []*Topic{}
+	for _, t := range topics {
+		err := t.failBack(x.request.Local, true)
+		switch refusal, refused := errors.AsType[*CodeError](err); {
+		case refused && refusal.Code == event.CodePolicyViolation:
+			x.refuse(t, "%s", refusal.Reason)
+		case err != nil:
+			return fmt.Errorf("topic %s: %w", t.Name, err)
+		default:
+			x.plan.Topics = append(x.plan.Topics, t)
 		}
-		return false
-	})
+	}
 	return nil
 }
 
@@ -307,18 +294,17 @@ func (t *Topic) apply(local Cluster) error {
 	if err := t.checkEnds(local); err != nil {
 		return err
 	}
-	f := metadata.Failback{Topic: t.local.ID, Origin: t.origin}
+	return t.failBack(local, false)
+}
+
+func (t *Topic) failBack(local Cluster, validateOnly bool) error {
+	req := &event.FailBack{Topic: t.local.ID, Origin: t.origin, ValidateOnly: validateOnly}
 	for _, p := range t.Partitions {
-		f.Partitions = append(f.Partitions, p.truncation)
+		req.Partitions = append(req.Partitions, p.truncation)
 	}
-	reply, err := call[*event.AlterConfigsReply](local, event.NoNode, &event.AlterConfigs{
-		Resources: []event.ConfigAlteration{{
-			Type: event.ResourceMirror, Name: t.origin.Mirror,
-			Ops: []event.ConfigOp{{Key: metadata.MirrorTopicPrefix + t.Name, Value: f.String()}},
-		}},
-	})
+	reply, err := call[*event.AdminReply](local, event.NoNode, req)
 	if err != nil {
 		return err
 	}
-	return errorOf(reply.Resources[0].Code, reply.Resources[0].Reason)
+	return errorOf(reply.Code, reply.Reason)
 }

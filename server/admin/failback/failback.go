@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -62,13 +61,8 @@ type Failback struct {
 // Open prepares the failback of local, whose client needs mirror.ClientOptions, with a mirror that has the given name
 // and configs. The caller must call Close.
 func Open(ctx context.Context, local mirrors.Client, name string, configs mirrors.Configs) (*Failback, error) {
-	var set []event.ConfigEntry
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		if configs[key] != nil {
-			set = append(set, event.ConfigEntry{Key: key, Value: *configs[key]})
-		}
-	}
-	f := &Failback{local: local, configs: maps.Clone(configs), def: metadata.NewMirror(name, set)}
+	set := slices.DeleteFunc(admin.ConfigEntries(configs), func(c event.ConfigEntry) bool { return c.Null })
+	f := &Failback{local: local, configs: configs, def: metadata.NewMirror(name, event.MirrorDefinition{Configs: set})}
 	switch s, err := local.Describe(ctx, name); {
 	case errors.Is(err, mirrors.ErrNotFound):
 	case err != nil:
@@ -78,7 +72,7 @@ func Open(ctx context.Context, local mirrors.Client, name string, configs mirror
 			name, s.Source, s.State)
 	default:
 		f.exists = true
-		f.def.SourceCluster = s.SourceCluster
+		f.def.Status.SourceCluster = s.SourceCluster
 	}
 
 	opts, err := mirror.SourceOptions(&f.def.Source)
@@ -152,12 +146,11 @@ func (f *Failback) identifySource(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot reach the source: %s", admin.ErrorText(err))
 	}
-	if known := f.def.SourceCluster; known != "" && id != known {
+	if known := f.def.Status.SourceCluster; known != "" && id != known {
 		return &core.CodeError{Code: event.CodeInvalidConfig, Reason: fmt.Sprintf("the source of mirror %q is now "+
 			"cluster %s, not %s: check --source, or choose another name", f.def.Name, id, known)}
 	}
-	f.def.SourceCluster = id
-	f.configs[metadata.MirrorCluster] = &id
+	f.def.Status.SourceCluster = id
 	return nil
 }
 
@@ -195,22 +188,11 @@ func (f *Failback) each(n int, do func(int) error) error {
 	return group.Wait()
 }
 
-// checkLevel fails if the controller would refuse the truncations, which follow other changes.
-func (f *Failback) checkLevel(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
-	defer cancel()
-	levels, err := admin.DescribeLevels(ctx, f.local.Kafka)
-	if err == nil && levels.Finalized < event.Level3 {
-		return &core.CodeError{Code: event.CodeUnsupportedVersion, Reason: event.Level3.Required("a failback")}
-	}
-	return err
-}
-
 // Plan examines both clusters, and changes nothing.
 func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 	plan := &Plan{Access: []string{}}
 	err := f.retry(ctx, func() (err error) {
-		if err := f.checkLevel(ctx); err != nil {
+		if err := f.defineMirror(ctx, "", true); err != nil {
 			return err
 		}
 		plan.Plan, err = f.examine(ctx)
@@ -260,7 +242,7 @@ func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duratio
 			return ErrChanged
 		}
 		if !defined {
-			if err := f.defineMirror(ctx, accepted.owned); err != nil {
+			if err := f.defineMirror(ctx, accepted.owned, false); err != nil {
 				return err
 			}
 			defined = true
@@ -270,16 +252,19 @@ func (f *Failback) Apply(ctx context.Context, accepted *Plan, quiet time.Duratio
 }
 
 // defineMirror creates the mirror, or updates that of an earlier run.
-func (f *Failback) defineMirror(ctx context.Context, owned string) (err error) {
-	for _, part := range metadata.MirrorOwnedConfigs(owned) {
-		if part.Value != "" {
-			f.configs[part.Key] = &part.Value
-		}
+func (f *Failback) defineMirror(ctx context.Context, owned string, validateOnly bool) (err error) {
+	name, configs := f.def.Name, admin.ConfigEntries(f.configs)
+	create := &event.CreateMirror{
+		Mirror: name, State: metadata.MirrorRunning, Configs: configs, SourceCluster: f.def.Status.SourceCluster,
+		Owned: owned, ValidateOnly: validateOnly,
 	}
-	if f.exists {
-		err = f.local.Alter(ctx, f.def.Name, f.configs)
-	} else {
-		err = f.local.Create(ctx, f.def.Name, f.configs)
+	switch {
+	case f.exists:
+		err = f.local.Do(ctx, name, &event.AlterMirror{Mirror: name, Configs: configs, ValidateOnly: validateOnly})
+	case validateOnly:
+		err = f.local.Do(ctx, name, create)
+	default:
+		err = f.local.Create(ctx, create)
 	}
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
 		return &core.CodeError{Code: event.Code(refusal.Code), Reason: err.Error()}

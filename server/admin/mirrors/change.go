@@ -4,16 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
@@ -22,7 +19,6 @@ import (
 )
 
 const (
-	resourceType = kmsg.ConfigResourceType(event.ResourceMirror)
 	pollInterval = 100 * time.Millisecond
 	// spreadTimeout is how long a change waits for the other brokers to see it, and settleTimeout how long a forced
 	// promotion waits for the leaders' last checkpoints. Neither is an error, because a broker may be down.
@@ -53,18 +49,9 @@ func (c Client) definition(ctx context.Context, name string) (*Status, error) {
 	return readDefinition(ctx, c.Kafka, name)
 }
 
-// Create creates a mirror, and starts it unless configs has another state.
-func (c Client) Create(ctx context.Context, name string, configs Configs) error {
-	if _, err := c.definition(ctx, name); err == nil {
-		return fmt.Errorf("mirror %q already exists", name)
-	} else if !errors.Is(err, ErrNotFound) {
-		return err
-	}
-	configs = maps.Clone(configs)
-	if configs[metadata.MirrorState] == nil {
-		configs[metadata.MirrorState] = new(metadata.MirrorRunning)
-	}
-	return c.apply(ctx, name, configs, func(s *Status) bool { return s != nil })
+// Create creates a mirror. If the name is in use, the error wraps kerr.DuplicateResource.
+func (c Client) Create(ctx context.Context, op *event.CreateMirror) error {
+	return c.apply(ctx, op.Mirror, op, func(s *Status) bool { return s != nil })
 }
 
 // Alter changes the configs of an existing mirror.
@@ -73,15 +60,22 @@ func (c Client) Alter(ctx context.Context, name string, configs Configs) error {
 	if err != nil {
 		return err
 	}
-	state := configs[metadata.MirrorState]
-	return c.apply(ctx, name, configs, func(s *Status) bool {
-		return s != nil && (s.revision > before.revision || state != nil && s.State == *state)
-	})
+	op := &event.AlterMirror{Mirror: name, Configs: admin.ConfigEntries(configs)}
+	return c.apply(ctx, name, op, func(s *Status) bool { return s != nil && s.revision > before.revision })
 }
 
-// SetState changes the state of a mirror.
+// SetState makes a mirror running or paused.
 func (c Client) SetState(ctx context.Context, name, state string) error {
-	return c.Alter(ctx, name, Configs{metadata.MirrorState: &state})
+	return c.apply(ctx, name, &event.AlterMirror{Mirror: name, State: state}, hasState(state))
+}
+
+// PromoteNow makes the topics of a mirror writable as they are.
+func (c Client) PromoteNow(ctx context.Context, name string) error {
+	return c.apply(ctx, name, &event.PromoteMirror{Mirror: name, Force: true}, hasState(metadata.MirrorPromoted))
+}
+
+func hasState(states ...string) func(*Status) bool {
+	return func(s *Status) bool { return s != nil && slices.Contains(states, s.State) }
 }
 
 // Delete deletes a mirror that has been promoted or has no topics, and its checkpoints.
@@ -97,36 +91,20 @@ func (c Client) Delete(ctx context.Context, name string) error {
 
 // DeleteDefinition is Delete for a mirror that has no checkpoints. It needs no group coordinator.
 func (c Client) DeleteDefinition(ctx context.Context, name string) error {
-	if _, err := c.definition(ctx, name); err != nil {
-		return err
-	}
-	return c.apply(ctx, name, Configs{metadata.MirrorState: nil}, func(s *Status) bool { return s == nil })
+	return c.apply(ctx, name, &event.DeleteMirror{Mirror: name}, func(s *Status) bool { return s == nil })
+}
+
+// Do sends an operation on the named mirror, such as a dry run. It does not wait for other brokers to see a change.
+func (c Client) Do(ctx context.Context, name string, op event.Operation) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return mirrorError(name, admin.Do(ctx, c.Kafka, op))
 }
 
 // apply commits a change, and waits for the brokers to see it.
-func (c Client) apply(ctx context.Context, name string, configs Configs, visible func(*Status) bool) error {
-	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: resourceType, ResourceName: name}
-	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		op := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: configs[key]}
-		if op.Value == nil {
-			op.Op = kmsg.IncrementalAlterConfigOpDelete
-		}
-		r.Configs = append(r.Configs, op)
-	}
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = append(req.Resources, r)
-	limited, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	resp, err := req.RequestWith(limited, c.Kafka)
-	if err != nil {
+func (c Client) apply(ctx context.Context, name string, op event.Operation, visible func(*Status) bool) error {
+	if err := c.Do(ctx, name, op); err != nil {
 		return err
-	}
-	for _, result := range resp.Resources {
-		if err := kerr.ErrorForCode(result.ErrorCode); err != nil && result.ErrorMessage != nil {
-			return &rejection{err, *result.ErrorMessage}
-		} else if err != nil {
-			return err
-		}
 	}
 	c.awaitBrokers(ctx, name, visible)
 	return nil
@@ -195,13 +173,15 @@ func (c Client) Promote(
 		return before, fmt.Errorf("mirror %q %w: it has no topics; check its pattern and its user's ACLs, or delete it",
 			name, ErrIncomplete)
 	}
-	promoted := func(s *Status) bool { return s != nil && s.State == metadata.MirrorPromoted }
+	promoted := hasState(metadata.MirrorPromoted)
 	stopped := func(p Partition) bool { return p.State == mirror.Stopped }
 	s := before
-	if err = c.Alter(ctx, name, Configs{
-		metadata.MirrorState:       new(metadata.MirrorPromoting),
-		metadata.MirrorQuietPeriod: new(strconv.FormatInt(quiet.Milliseconds(), 10)),
-	}); err == nil {
+	op := &event.PromoteMirror{Mirror: name, QuietPeriodMs: quiet.Milliseconds()}
+	err = c.apply(ctx, name, op, hasState(metadata.MirrorPromoting, metadata.MirrorPromoted))
+	if refusal, refused := errors.AsType[*kerr.Error](err); refused && !refusal.Retriable {
+		return before, err
+	}
+	if err == nil {
 		s, err = c.Await(ctx, name, func(s *Status) bool {
 			progress(s)
 			return promoted(s) || slices.ContainsFunc(s.Partitions, stopped)
@@ -257,7 +237,7 @@ func (c Client) Force(ctx context.Context, name string) (*Status, error) {
 		_, _ = c.Await(settle, name, func(s *Status) bool { // the result shows which partitions are not final
 			return !slices.ContainsFunc(s.Partitions, func(p Partition) bool { return !p.Final })
 		})
-		if err := c.SetState(ctx, name, metadata.MirrorPromoted); err != nil {
+		if err := c.PromoteNow(ctx, name); err != nil {
 			return nil, err
 		}
 	}
@@ -276,7 +256,7 @@ func (c Client) ForceTopic(ctx context.Context, name, topic string) (*Status, er
 		return nil, err
 	}
 	inTopic := func(p Partition) bool { return p.Topic == topic }
-	if err := c.apply(ctx, name, Configs{metadata.MirrorTopicPrefix + topic: nil}, func(s *Status) bool {
+	if err := c.apply(ctx, name, &event.PromoteTopic{Mirror: name, Topic: topic}, func(s *Status) bool {
 		return s == nil || !slices.ContainsFunc(s.Partitions, inTopic)
 	}); err != nil {
 		return nil, err

@@ -1,16 +1,12 @@
-// Package mirrors administers mirrors over the Kafka protocol. A mirror is a config resource, and its progress is in
-// the committed offsets of its group (ADR 0060).
+// Package mirrors administers mirrors over the Kafka protocol. The progress of a mirror is in the committed offsets of
+// its group (ADR 0060).
 package mirrors
 
 import (
-	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,6 +22,14 @@ import (
 
 // ErrNotFound is wrapped by the error for a mirror that does not exist.
 var ErrNotFound = errors.New("does not exist")
+
+// mirrorError makes a broker's error for a missing mirror wrap ErrNotFound.
+func mirrorError(name string, err error) error {
+	if errors.Is(err, kerr.ResourceNotFound) {
+		return fmt.Errorf("mirror %q %w", name, ErrNotFound)
+	}
+	return err
+}
 
 // Unreported is the state of a partition whose leader has not written a checkpoint recently.
 const Unreported = "unreported"
@@ -86,8 +90,8 @@ type Partition struct {
 	SyncedAt *time.Time `json:"synced_at"`
 	// Skipped is the last range of offsets that the source deleted before they were copied, if the copy continued.
 	Skipped *Offsets `json:"skipped,omitempty"`
-	// Overtaken is set if the copy has stopped at deleted offsets, which the mirror could be allowed to skip.
-	Overtaken bool `json:"-"`
+	// Cause says why the copy has stopped, if it has.
+	Cause event.StopCause `json:"cause,omitempty"`
 	// Final is set if the mirror has been paused or promoted, and has copied nothing after End.
 	Final bool `json:"final"`
 
@@ -105,20 +109,14 @@ func (s *Status) Healthy() bool { return len(s.Problems) == 0 && s.Unhealthy == 
 
 // List describes all mirrors, in name order.
 func List(ctx context.Context, cl *kgo.Client) ([]*Status, error) {
-	req := kmsg.NewPtrListConfigResourcesRequest()
-	req.ResourceTypes = []int8{event.ResourceMirror}
-	resp, err := req.RequestWith(ctx, cl)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
+	reply, err := admin.Call[*event.DescribeMirrorsReply](ctx, cl, &event.DescribeMirrors{})
 	if err != nil {
 		return nil, fmt.Errorf("list mirrors: %w", err)
 	}
-	list := []*Status{}
-	for _, r := range resp.ConfigResources {
-		if s, err := Describe(ctx, cl, r.Name); err == nil {
-			list = append(list, s)
-		} else if !errors.Is(err, ErrNotFound) {
+	list := make([]*Status, len(reply.Mirrors))
+	for i := range list {
+		list[i] = newStatus(&reply.Mirrors[i])
+		if err := list[i].readProgress(ctx, cl); err != nil {
 			return nil, err
 		}
 	}
@@ -131,15 +129,22 @@ func Describe(ctx context.Context, cl *kgo.Client, name string) (*Status, error)
 	if err != nil {
 		return nil, err
 	}
+	if err := s.readProgress(ctx, cl); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Status) readProgress(ctx context.Context, cl *kgo.Client) (err error) {
 	var offsets kadm.OffsetResponses
 	if len(s.Partitions) > 0 {
-		offsets, err = readCheckpoints(ctx, cl, name)
+		offsets, err = readCheckpoints(ctx, cl, s.Name)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the progress of mirror %q: %w", name, err)
+		return fmt.Errorf("read the progress of mirror %q: %w", s.Name, err)
 	}
 	s.addProgress(offsets, time.Now().UnixMilli())
-	return s, s.markHidden(ctx, cl)
+	return s.markHidden(ctx, cl)
 }
 
 // readCheckpoints returns the offsets of a mirror's group. It tries until ctx ends, because the group's coordinator
@@ -188,65 +193,39 @@ func (s *Status) markHidden(ctx context.Context, cl *kgo.Client) error {
 
 // readDefinition returns a status without progress.
 func readDefinition(ctx context.Context, broker kmsg.Requestor, name string) (*Status, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: resourceType, ResourceName: name}}
-	resp, err := req.RequestWith(ctx, broker)
-	switch {
-	case err != nil:
-		return nil, err
-	case len(resp.Resources) != 1:
-		return nil, fmt.Errorf("describe mirror %q: the response has %d results", name, len(resp.Resources))
-	case resp.Resources[0].ErrorCode == kerr.InvalidRequest.Code:
-		return nil, fmt.Errorf("mirror %q %w", name, ErrNotFound)
-	case resp.Resources[0].ErrorCode != 0:
-		return nil, fmt.Errorf("describe mirror %q: %w", name,
-			admin.ResponseError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage))
+	reply, err := admin.Call[*event.DescribeMirrorsReply](ctx, broker, &event.DescribeMirrors{Mirror: name})
+	if err != nil {
+		return nil, mirrorError(name, fmt.Errorf("describe mirror %q: %w", name, err))
 	}
-	s, values := &Status{Name: name, Partitions: []Partition{}}, map[string]string{metadata.MirrorGroups: ".*"}
-	for _, c := range resp.Resources[0].Configs {
-		if c.Value == nil {
-			continue
-		}
-		if topic, ok := strings.CutPrefix(c.Name, metadata.MirrorTopicPrefix); ok {
-			s.addTopic(topic, *c.Value)
-		} else {
-			values[c.Name] = *c.Value
-		}
+	if len(reply.Mirrors) != 1 || reply.Mirrors[0].Name != name { // An empty name selects all mirrors.
+		return nil, mirrorError(name, kerr.ResourceNotFound)
 	}
-	number := func(key string) int64 { n, _ := strconv.ParseInt(values[key], 10, 64); return n } // 0 if it is not set
-	s.State, s.Source = values[metadata.MirrorState], values[metadata.MirrorServers]
-	s.Protocol, s.Rate = cmp.Or(values[metadata.MirrorProtocol], "PLAINTEXT"), number(metadata.MirrorRate)
-	s.Topics, s.Exclude = values[metadata.MirrorTopics], values[metadata.MirrorExclude]
-	s.Groups, s.revision = values[metadata.MirrorGroups], number(metadata.MirrorRevision)
-	s.ExcludeGroups, s.SkipDeleted = values[metadata.MirrorExcludeGroups], values[metadata.MirrorSkipDeleted]
-	s.SkipCompacted = values[metadata.MirrorSkipCompacted]
-	s.Checked = number(metadata.MirrorChecked) == s.revision
-	s.SourceCluster = values[metadata.MirrorCluster]
-	s.Copy = strings.FieldsFunc(values[metadata.MirrorCopy], func(r rune) bool { return r == ',' })
-	s.Local, s.Registry = values[metadata.MirrorLocal], values[metadata.MirrorRegistry]
-	if len(s.Copy) > 0 || s.Registry != "" {
-		s.Copied = values[metadata.MirrorCopied]
-		s.Checked = s.Checked && s.Copied != ""
-	}
-	lines := func(key string) []string {
-		return strings.FieldsFunc(values[key], func(r rune) bool { return r == '\n' })
-	}
-	s.Problems, s.Notes = lines(metadata.MirrorProblems), lines(metadata.MirrorNotes)
-	if s.Checked && s.State == metadata.MirrorPromoting {
-		s.Waiting = values[metadata.MirrorWaiting]
-	}
-	return s, nil
+	return newStatus(&reply.Mirrors[0]), nil
 }
 
-func (s *Status) addTopic(name, value string) {
-	p := Partition{Topic: name}
-	text, count, _ := strings.Cut(value, " ")
-	id, _ := hex.DecodeString(text) // a malformed ID matches no checkpoint
-	copy(p.topicID[:], id)
-	n, _ := strconv.ParseInt(count, 10, 32)
-	for p.Partition = range int32(n) {
-		s.Partitions = append(s.Partitions, p)
+func newStatus(d *event.DescribedMirror) *Status {
+	m := metadata.NewMirror(d.Name, d.Definition)
+	s := &Status{
+		Name: m.Name, State: m.State, Source: m.Source.Servers, Protocol: m.Source.Protocol, Rate: m.Rate,
+		Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, ExcludeGroups: m.ExcludeGroups,
+		SkipDeleted: m.SkipDeleted, SkipCompacted: m.SkipCompacted, Copy: m.Copy, Local: m.Local,
+		Registry: m.Source.Registry, SourceCluster: d.Status.SourceCluster,
+		Problems: append([]string{}, d.Status.Problems...), Notes: append([]string{}, d.Status.Notes...),
+		Checked: d.Status.Revision == m.Revision, Partitions: []Partition{}, revision: m.Revision,
 	}
+	if m.Copies() {
+		s.Copied = d.Status.Copied
+		s.Checked = s.Checked && s.Copied != ""
+	}
+	if s.Checked && s.State == metadata.MirrorPromoting {
+		s.Waiting = d.Status.Waiting
+	}
+	for _, t := range d.Topics {
+		for number := range t.Partitions {
+			s.Partitions = append(s.Partitions, Partition{Topic: t.Name, Partition: number, topicID: t.ID})
+		}
+	}
+	return s
 }
 
 func (s *Status) addProgress(offsets kadm.OffsetResponses, nowMs int64) {
@@ -279,7 +258,7 @@ func (s *Status) addProgress(offsets kadm.OffsetResponses, nowMs int64) {
 }
 
 func (s *Status) addCheckpoint(p *Partition, c *mirror.Checkpoint, nowMs int64) {
-	p.State, p.Reason, p.End, p.Overtaken = c.State, c.Reason, new(c.End), c.Overtaken
+	p.State, p.Reason, p.End, p.Cause = c.State, c.Reason, new(c.End), c.Cause
 	if c.Skipped.To > 0 {
 		p.Skipped = &Offsets{c.Skipped.From, c.Skipped.To - 1}
 	}

@@ -36,6 +36,8 @@ func Encode(body event.Body) kmsg.Request {
 			})
 		}
 		return req
+	case event.Operation:
+		return kafka.OperationRequest(b)
 	case *event.Fetch:
 		return encodeFetch(b)
 	case *event.ListOffsets:
@@ -119,6 +121,8 @@ func Decode(sent event.Body, resp kmsg.Response) *event.MirrorResult {
 		reply = decodeMetadata(r)
 	case *kmsg.DescribeConfigsResponse:
 		reply = decodeConfigs(sent.(*event.DescribeConfigs), r)
+	case *kmsg.DescribeClusterResponse:
+		reply = decodeOperation(sent.(event.Operation), r)
 	case *kmsg.FetchResponse:
 		if r.Version < minFetchVersion {
 			return &event.MirrorResult{Error: "the source must be Apache Kafka 3.1 or later"}
@@ -148,6 +152,15 @@ func text(s *string) string {
 		return ""
 	}
 	return *s
+}
+
+// decodeOperation gives an error code to a response without a valid result, because a retry would not help.
+func decodeOperation(sent event.Operation, r *kmsg.DescribeClusterResponse) event.Body {
+	reply, err := kafka.ReadOperationReply(sent, r)
+	if err != nil {
+		return sent.ErrorReply(event.Failure{Code: event.CodeUnsupportedVersion, Reason: err.Error()})
+	}
+	return reply
 }
 
 func decodeMetadata(r *kmsg.MetadataResponse) event.Body {

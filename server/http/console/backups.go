@@ -1,8 +1,6 @@
 package console
 
 import (
-	"slices"
-	"strconv"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -26,13 +24,12 @@ func (c *console) describeBackups(r *gateway.Request) (any, error) {
 	}
 	backups.Now = time.Now().UnixMilli()
 	if im := c.Broker.Image(); im != nil {
-		backups.Completed = im.LastBackupMs()
-		attempt := im.Override(event.ResourceBackup, metadata.BackupResource, metadata.BackupAttempt)
-		backups.Attempted, _ = strconv.ParseInt(attempt, 10, 64) // the controller has validated it
-		if r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribeConfigs) {
-			backups.Restoring = slices.DeleteFunc(im.Configured(event.ResourceMirror), func(name string) bool {
-				return im.Override(event.ResourceMirror, name, metadata.MirrorState) != metadata.MirrorRestoring
-			})
+		backups.Completed, backups.Attempted = im.Backups().CompletedMs, im.Backups().AttemptedMs
+		seesMirrors := r.Allowed(event.ACLCluster, event.ACLClusterName, event.ACLDescribeConfigs)
+		for m := range im.Mirrors() {
+			if seesMirrors && m.State == metadata.MirrorRestoring {
+				backups.Restoring = append(backups.Restoring, m.Name)
+			}
 		}
 	}
 	return backups, nil

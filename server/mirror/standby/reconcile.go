@@ -31,10 +31,10 @@ const (
 	idLength     = 9
 	digestLength = 4
 	// maxOwned is the number of entries that a mirror can copy.
-	maxOwned = 10_000
+	maxOwned = 50_000
 )
 
-// The list of owned entries fits in a mirror's configs.
+// The list of owned entries fits in a mirror's metadata.
 const _ = uint(metadata.MaxMirrorOwned - maxOwned*(idLength+digestLength))
 
 func hash(text string, length int) string {

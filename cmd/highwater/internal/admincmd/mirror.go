@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/server/admin"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/config"
 )
@@ -170,7 +172,8 @@ exits with 10; the mirror then exists and keeps trying.`,
 	}
 	d.addFlags(cmd, "source", "topics")
 	return o.command(cmd, func(c mirrors.Client, name string) error {
-		if err := c.Create(cmd.Context(), name, d.configs); err != nil {
+		op := &event.CreateMirror{Mirror: name, State: metadata.MirrorRunning, Configs: admin.ConfigEntries(d.configs)}
+		if err := c.Create(cmd.Context(), op); err != nil {
 			return err
 		}
 		return o.reportChecked(cmd, c, name, "created")

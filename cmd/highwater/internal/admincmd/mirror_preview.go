@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
@@ -22,8 +23,10 @@ func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, n
 	s.Partitions = slices.DeleteFunc(s.Partitions, func(p mirrors.Partition) bool {
 		return topic != "" && p.Topic != topic
 	})
-	if topic != "" && len(s.Partitions) == 0 {
-		return fmt.Errorf("mirror %q does not write topic %q", name, topic)
+	for _, op := range promotionRequests(s, topic, force) {
+		if err := c.Do(cmd.Context(), name, op); err != nil {
+			return err
+		}
 	}
 	lag, unknown := int64(0), 0
 	for _, p := range s.Partitions {
@@ -51,15 +54,27 @@ func (o *mirrorOptions) previewPromotion(cmd *cobra.Command, c mirrors.Client, n
 	})
 }
 
+// promotionRequests returns the requests of a promotion, with ValidateOnly.
+func promotionRequests(s *mirrors.Status, topic string, force bool) []event.Operation {
+	promote := &event.PromoteMirror{Mirror: s.Name, Force: force, ValidateOnly: true}
+	switch {
+	case topic != "":
+		return []event.Operation{&event.PromoteTopic{Mirror: s.Name, Topic: topic, ValidateOnly: true}}
+	case force && s.State != metadata.MirrorPromoted:
+		pause := &event.AlterMirror{Mirror: s.Name, State: metadata.MirrorPaused, ValidateOnly: true}
+		return []event.Operation{pause, promote}
+	}
+	return []event.Operation{promote}
+}
+
 // previewDeletion is the dry run of `mirror delete`.
 func (o *mirrorOptions) previewDeletion(cmd *cobra.Command, c mirrors.Client, name string) error {
 	s, err := c.Describe(cmd.Context(), name)
 	if err != nil {
 		return err
 	}
-	if len(s.Partitions) > 0 && s.State != metadata.MirrorPromoted {
-		return fmt.Errorf("mirror %q still writes %d partition(s). Promote it first, or pause it and delete its topics",
-			name, len(s.Partitions))
+	if err := c.Do(cmd.Context(), name, &event.DeleteMirror{Mirror: name, ValidateOnly: true}); err != nil {
+		return err
 	}
 	return o.Print(cmd.OutOrStdout(), s, func(w io.Writer) {
 		cli.Linef(w, "would delete mirror %s of %s, and keep the %d partition(s) that it has copied", name, s.Source,

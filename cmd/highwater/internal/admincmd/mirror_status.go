@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
@@ -127,10 +128,10 @@ func printMirrorPartitions(w io.Writer, s *mirrors.Status) {
 		if p.State != mirror.Stopped {
 			continue
 		}
-		if p.Overtaken {
+		if p.Cause == event.StopDeleted {
 			cli.Linef(w, "  To continue without those records, use alter --skip-deleted.")
 		}
-		if mirror.StoppedByCompaction(p.Reason) {
+		if p.Cause == event.StopCompacted {
 			cli.Linef(w, "  To continue at the risk of keeping deleted keys, use alter --skip-compacted.")
 		}
 		cli.Linef(w, "  To copy it again, delete topic %s here. To keep it, use promote --force --topic %[1]s.",
