@@ -91,6 +91,9 @@ type creation struct {
 // Create adds a backup of the cluster. It copies only what the previous backup, or an interrupted one, lacks. After an
 // error, the earlier backups are unchanged.
 func (r *Repository) Create(ctx context.Context, cluster Cluster, options CreateOptions) (*Created, error) {
+	if err := r.checkLocation(ctx); err != nil {
+		return nil, err
+	}
 	l, err := r.lock(ctx, "create")
 	if err != nil {
 		return nil, err

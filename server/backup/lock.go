@@ -94,7 +94,7 @@ func (l *lock) checkAlone(ctx context.Context) error {
 		return err
 	}
 	for _, o := range objects {
-		if o.Key == l.key || !strings.HasSuffix(o.Key, lockSuffix) {
+		if o.Key == l.key || !ownKey.MatchString(o.Key) || !strings.HasSuffix(o.Key, lockSuffix) {
 			continue
 		}
 		var other lockHolder

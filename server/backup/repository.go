@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +26,25 @@ const (
 
 // idLayout formats the ID of a backup. Later backups have greater IDs.
 const idLayout = "20060102T150405Z"
+
+const (
+	idPattern  = `\d{8}T\d{6}Z`
+	runPattern = idPattern + `-[A-Z2-7]{10}`
+)
+
+var (
+	ownRun = regexp.MustCompile(`^` + runPattern + `$`)
+	// ownKey matches the keys that a repository writes, and the temporary files that a directory store makes for them.
+	// No other key may be deleted.
+	ownKey = regexp.MustCompile(`^(` + strings.Join([]string{
+		manifestPrefix + idPattern + regexp.QuoteMeta(manifestSuffix),
+		regexp.QuoteMeta(checkpointKey),
+		dataPrefix + runPattern + `/\d{8,}`,
+		lockPrefix + `[A-Z2-7]{26,}` + regexp.QuoteMeta(lockSuffix),
+	}, "|") + `)(\.\d+\.tmp)?$`)
+	// systemKey matches what file systems and S3 consoles put into an otherwise empty directory.
+	systemKey = regexp.MustCompile(`^(\.|lost\+found/|$)|/$`)
+)
 
 // ErrNotFound is wrapped by the error for a backup that does not exist.
 var ErrNotFound = errors.New("no backup")
@@ -67,6 +88,25 @@ func (r *Repository) ids(ctx context.Context) (ids []string, err error) {
 	}
 	slices.Sort(ids)
 	return ids, err
+}
+
+// checkLocation returns an error if the location has other content, unless a manifest marks it as a repository.
+func (r *Repository) checkLocation(ctx context.Context) error {
+	const examinedKeys = 1000
+	if ids, err := r.ids(ctx); err != nil || len(ids) > 0 {
+		return err
+	}
+	objects, err := r.Store.List(ctx, "", "", examinedKeys)
+	for _, o := range objects {
+		if !ownKey.MatchString(o.Key) && !systemKey.MatchString(o.Key) {
+			return fmt.Errorf("the location holds %q, which no backup has written: use an empty directory or prefix",
+				o.Key)
+		}
+	}
+	if errors.Is(err, fs.ErrPermission) { // Only root can list lost+found.
+		return nil
+	}
+	return err
 }
 
 // requireIDs returns an error unless every one of wanted is among ids.
@@ -155,12 +195,17 @@ func (r *Repository) readInventory(ctx context.Context) (inventory, error) {
 	}
 	sizes := inventory{}
 	for _, run := range runs {
+		if !ownRun.MatchString(run) {
+			continue
+		}
 		objects, err := r.Store.List(ctx, dataPrefix+run+"/", "", 0)
 		if err != nil {
 			return nil, err
 		}
 		for _, o := range objects {
-			sizes[o.Key] = o.Size
+			if ownKey.MatchString(o.Key) {
+				sizes[o.Key] = o.Size
+			}
 		}
 	}
 	return sizes, nil
