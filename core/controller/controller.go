@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/core/rand"
 )
 
 // Rand is the random source for topic IDs, keys and replica placement. The server seeds it from the kernel, and the
@@ -44,10 +45,26 @@ func New(cfg Config) *Controller {
 // PIDBlockSize is the number of producer IDs allocated to a broker at a time, as in Kafka.
 const PIDBlockSize = 1000
 
+// A cluster's first producer ID is one of firstPIDRange values from minFirstPID. That is above the IDs of a cluster
+// that counts from 0, as Kafka does. It leaves over 2^46 IDs below 2^48, which a mirror adds to the IDs that it copies.
+// Such IDs are also exact in clients that hold them as floating-point numbers.
+const (
+	minFirstPID   = 1 << 40
+	firstPIDRange = 1 << 47
+)
+
+// nextProducerID returns the first producer ID that may be allocated. Each cluster starts at a point that follows from
+// its random ID. A producer keeps its ID when a restored or promoted cluster takes over the address, and if a producer
+// of that cluster had the same ID, partitions would discard the batches of one as duplicates of the other's.
+func nextProducerID(im *metadata.Image) int64 {
+	hash := rand.New(0).Split(im.ClusterID()).Uint64()
+	return max(im.NextProducerID(), minFirstPID+int64(hash%firstPIDRange))
+}
+
 // ProducerIDs allocates a block of producer IDs. It returns no records if the broker is not registered or the IDs are
 // exhausted.
 func (c *Controller) ProducerIDs(im *metadata.Image, node event.NodeID) ([]metadata.Record, event.PIDBlock) {
-	b, first := im.Broker(node), im.NextProducerID()
+	b, first := im.Broker(node), nextProducerID(im)
 	if b == nil || first > 1<<63-1-PIDBlockSize {
 		return nil, event.PIDBlock{}
 	}
@@ -58,7 +75,7 @@ func (c *Controller) ProducerIDs(im *metadata.Image, node event.NodeID) ([]metad
 // SkipProducerIDs returns the record that follows a quorum recovery. The lost voters may have allocated blocks that
 // the surviving log lacks, and partitions would discard the batches of a second producer with such an ID as duplicates.
 func (c *Controller) SkipProducerIDs(im *metadata.Image) []metadata.Record {
-	next := im.NextProducerID() + 1_000_000*PIDBlockSize
+	next := nextProducerID(im) + 1_000_000*PIDBlockSize
 	return []metadata.Record{&metadata.ProducerIDsRecord{Broker: event.NoNode, Epoch: -1, Next: next}}
 }
 

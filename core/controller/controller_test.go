@@ -417,7 +417,7 @@ func TestFence_FencedBrokerNeverLeads(t *testing.T) {
 // C-4.
 func TestProducerIDs_BlocksNeverOverlap(t *testing.T) {
 	c, im := controller(), cluster(1)
-	next := int64(0)
+	next := nextProducerID(im)
 	for range 5 {
 		records, block := c.ProducerIDs(im, 1)
 		if block.First != next || block.Count != PIDBlockSize {
@@ -433,6 +433,31 @@ func TestProducerIDs_BlocksNeverOverlap(t *testing.T) {
 		Next: 1<<63 - 500}})
 	if records, block := c.ProducerIDs(im, 1); len(records) != 0 || block.Count != 0 {
 		t.Errorf("allocated IDs past the maximum: %+v", block)
+	}
+}
+
+func TestProducerIDs_DifferBetweenClusters(t *testing.T) {
+	const used = 100_000_000
+	c := controller()
+	starts := []int64{0} // Kafka counts from 0.
+	for i := range byte(32) {
+		var id event.UUID
+		id[i/2] = 1 + i%2
+		im := Draft(metadata.New(id), []metadata.Record{&metadata.RegisterBrokerRecord{Broker: 1}})
+		if i%2 == 0 { // This cluster has already allocated low IDs.
+			im = Draft(im, []metadata.Record{&metadata.ProducerIDsRecord{Broker: 1, Next: 5000}})
+		}
+		_, block := c.ProducerIDs(im, 1)
+		overlaps := func(start int64) bool { return max(start-block.First, block.First-start) < used }
+		if slices.ContainsFunc(starts, overlaps) || block.First+used >= 1<<48 {
+			t.Fatalf("cluster %s starts at %d, and others at %v", id, block.First, starts)
+		}
+		starts = append(starts, block.First)
+
+		// A quorum recovery has lost the record of that first block.
+		if _, next := c.ProducerIDs(Draft(im, c.SkipProducerIDs(im)), 1); next.First < block.First+used {
+			t.Errorf("got %+v after a recovery that lost %+v", next, block)
+		}
 	}
 }
 

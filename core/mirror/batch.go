@@ -59,7 +59,7 @@ func parseBatch(records []byte) (batch record.Batch, rest []byte, code event.Cod
 }
 
 // hop is added to a producer ID by each mirror, because a source can have both its own producers and mirrored ones.
-// No cluster allocates that many IDs.
+// No cluster allocates IDs that high.
 const hop = 1 << 48
 
 // convert moves the producer of b to a range that this cluster's producers cannot have. Its sequence numbers are then

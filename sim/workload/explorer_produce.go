@@ -20,7 +20,7 @@ type scratchWriter struct {
 
 // ScratchProducerID is the explorer's first producer ID. It is above every ID that a run allocates, and needs more
 // than 32 bits.
-const ScratchProducerID = 1 << 40
+const ScratchProducerID = 1 << 52
 
 // scratchBatch builds a batch whose records depend only on its identity and count, so that whatever a broker takes for
 // a duplicate is one.
