@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -28,8 +29,19 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
+	abortOnCrash()
 	go func() { os.Exit(run(os.Args[1:])) }()
 	select {}
+}
+
+// abortOnCrash makes a panic or a fatal error of the runtime end the process with SIGABRT. Go would otherwise exit with
+// 2, which is cli.ExitUsage and tells a supervisor that a restart is pointless.
+func abortOnCrash() {
+	debug.SetTraceback("crash")
+	// A core dump holds records and secrets, and delays the restart, so the operator has to ask for one.
+	if os.Getenv("GOTRACEBACK") != "crash" {
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}) // The inherited limit then applies.
+	}
 }
 
 // run runs one command line and returns its exit code.

@@ -12,10 +12,12 @@ spec:
   backoffLimitPerIndex: 2 # reruns a shard whose pod was evicted
   podFailurePolicy:
     rules:
-      - action: FailIndex # bad arguments and failing seeds would only fail again
+      # Failing seeds would only fail again. 2 is not listed: a container's first process cannot abort itself, so it
+      # also exits with 2 when it crashes.
+      - action: FailIndex
         onExitCodes:
           operator: In
-          values: [2, 11]
+          values: [11]
   template:
     spec:
       restartPolicy: Never
