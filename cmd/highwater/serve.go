@@ -175,6 +175,7 @@ func (s *serveOptions) serve(cmd *cobra.Command, c config.Config) error {
 	if err := o.attach(server); err != nil {
 		return err
 	}
+	go logFileSystems(running, log, &c)
 	go handleSignals(s.hangup, s.trace, s.stderr, log, server)
 	select {
 	case <-server.Ready():

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"log/slog"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/highwater-log/highwater/cmd/highwater/internal/cli"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/server/config"
+	"github.com/highwater-log/highwater/server/diagnostics/doctor"
 )
 
 // newLogger returns a logger with the configured level and format.
@@ -41,4 +43,15 @@ func logStartup(log *slog.Logger, c *config.Config, http string) {
 	log.Info("starting", "version", b.Version, "revision", b.Revision, "go", b.Go, "platform", b.Platform, "node",
 		c.NodeID,
 		"data", c.DataDir, "http", http, "set", c.Set)
+}
+
+// logFileSystems logs the verdict of `highwater doctor` on the file system of each data directory.
+func logFileSystems(ctx context.Context, log *slog.Logger, c *config.Config) {
+	for _, r := range doctor.FileSystems(ctx, c, time.Minute) {
+		if r.Verdict == doctor.OK {
+			log.Info("file system: "+r.Detail, "data", r.Subject, "verdict", r.Verdict)
+		} else {
+			log.Warn("file system: "+r.Detail, "data", r.Subject, "verdict", r.Verdict, "remedy", r.Remedy)
+		}
+	}
 }

@@ -61,6 +61,8 @@ func ProbeFile(path string) (Mode, error) {
 			continue
 		}
 		if err = probeMode(path, m); err == nil {
+			// The probe shows that the flag is accepted, not that it works.
+			m.DSync = m.DSync && platform.HasDurableDSync(path)
 			return m, nil
 		}
 		if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EACCES) || errors.Is(err, unix.EROFS) {

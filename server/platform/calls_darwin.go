@@ -49,3 +49,6 @@ func Space(s *unix.Statfs_t) (free, size int64) {
 }
 
 func ChildAttributes(syscall.Signal) *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+// HasDurableDSync returns false, because macOS has no RWF_DSYNC.
+func HasDurableDSync(string) bool { return false }

@@ -89,3 +89,10 @@ func ClockError() (maxError time.Duration, synchronized bool, err error) {
 func ChildAttributes(orphaned syscall.Signal) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: orphaned}
 }
+
+// HasDurableDSync reports whether the file system of path is known to complete a write with RWF_DSYNC only when it is
+// durable. ext4 and XFS are tested with power losses. On Linux 6.1, btrfs completes one from io_uring before its sync.
+func HasDurableDSync(path string) bool {
+	var s unix.Statfs_t
+	return unix.Statfs(path, &s) == nil && (s.Type == unix.EXT4_SUPER_MAGIC || s.Type == unix.XFS_SUPER_MAGIC)
+}

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -55,6 +56,24 @@ func Run(ctx context.Context, c *config.Config, timeout time.Duration) (results 
 	}
 	for _, one := range hostChecks(c, paths) {
 		results = append(results, runChecks(ctx, "", []check{one}, timeout)...)
+	}
+	return results
+}
+
+// FileSystems runs only the check "file-system", for each data directory. It writes nothing.
+func FileSystems(ctx context.Context, c *config.Config, timeout time.Duration) (results []Result) {
+	for _, path := range dataDirs(c) {
+		probe := func() Result {
+			resolved, err := filepath.Abs(path)
+			if err == nil {
+				resolved, err = filepath.EvalSymlinks(resolved)
+			}
+			if err != nil {
+				return problem(Warning, deviceRemedy, "the file system is unknown: %v", err)
+			}
+			return (&directory{existing: resolved}).checkFileSystem()
+		}
+		results = append(results, runChecks(ctx, path, []check{{id: "file-system", probe: probe}}, timeout)...)
 	}
 	return results
 }
