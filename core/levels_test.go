@@ -43,7 +43,7 @@ func formats() map[string]event.Level {
 			all[fmt.Sprintf("peer/%s/v%d", api.Name, v)] = 0
 		}
 	}
-	for v := uint32(1); v <= store.FormatVersion; v++ {
+	for v := uint32(store.OldestFormatVersion); v <= store.FormatVersion; v++ {
 		all[fmt.Sprintf("store/v%d", v)] = 0
 	}
 	return all
@@ -52,7 +52,7 @@ func formats() map[string]event.Level {
 // Every format has a feature level, and the formats of a released level never change.
 func TestLevels(t *testing.T) {
 	const file = "testdata/levels.txt"
-	checksums := map[event.Level]uint32{event.Level1: 0x910c85b1, event.Level2: 0x9f86f2}
+	checksums := map[event.Level]uint32{event.BaseLevel: 0xd954eb84}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,8 @@ func TestLevels(t *testing.T) {
 	for line := range strings.Lines(string(text)) {
 		var name string
 		var level event.Level
-		if _, err := fmt.Sscan(line, &name, &level); err != nil || level < event.Level1 || level > event.MaxLevel {
+		_, err := fmt.Sscan(line, &name, &level)
+		if err != nil || level < event.BaseLevel || level > event.MaxLevel && level != event.TestLevel {
 			t.Fatalf("%s: %q is not a name and a level", file, line)
 		}
 		switch enforced, ok := unlisted[name]; {

@@ -222,7 +222,6 @@ func (mm *metadataManager) resetController(epoch int32, code event.Code, reason 
 	d.queue, d.round, d.sessions, d.epoch, d.nextExpiry, d.checkVoters = nil, round{}, nil, epoch, 0, false
 	d.shutdowns, d.rebalancer, d.links, d.trash = nil, rebalancer{}, linkState{}, trashExpiry{}
 	d.healer, d.healingDue = nil, false
-	mm.layout.retryAt = 0
 	if mm.phase == registering && !mm.registration.committed {
 		mm.registration.next = mm.now
 	}

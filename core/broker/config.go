@@ -50,13 +50,13 @@ type Config struct {
 	Shards   []store.Config
 	// LogDirs places each shard in a data directory. If it is empty, all are in one.
 	LogDirs []event.LogDir
-	// RegistersLayout makes the broker register LogDirs from level 3. Without it, the broker cannot gain shards, move
+	// RegistersLayout makes the broker register LogDirs. Without it, the broker cannot gain shards, move
 	// replicas between them or cordon single directories.
 	RegistersLayout bool
 	// RebuildsShards makes a cluster member run without a shard that cannot be recovered, and stop once that shard can
 	// be replaced; see Broker.ReplaceableShards.
 	RebuildsShards bool
-	// MaxLevel, if not 0, makes the broker act as a release that supports only that feature level.
+	// MaxLevel, if not 0, makes the broker act as a release with that newest feature level. It is for tests.
 	MaxLevel event.Level
 	// RecoveryEpoch is described in metalog.Config.
 	RecoveryEpoch int32

@@ -52,7 +52,7 @@ func (mm *metadataManager) onDiskSpace(m *event.DiskSpace, out *event.Buf) {
 	if _, leads := mm.log.Leads(); leads {
 		mm.healer().Report(mm.now, mm.image.Broker(mm.node), report)
 		mm.active.healingDue = true
-	} else if mm.image.Level() >= event.Level3 {
+	} else {
 		l.ready = report
 	}
 }

@@ -15,19 +15,9 @@ import (
 //	the hard state has the count  a start with fewer shards is refused
 //	the registration commits      the controller places new replicas in all shards
 
-// layoutState tracks the registration of the broker's directories.
-type layoutState struct {
-	enabled bool       // Config.RegistersLayout
-	retryAt event.Time // earliest time of the next attempt by a broker that registered below level 3
-}
-
-// currentLayout returns the layout to register, or nil. A new cluster gets its level with the first registration.
+// currentLayout returns the layout to register, or nil.
 func (mm *metadataManager) currentLayout() *event.Layout {
-	level := mm.image.Level()
-	if mm.image.FeatureLevel(metadata.VersionFeature) == 0 {
-		level = mm.level.supported
-	}
-	if !mm.layout.enabled || level < event.Level3 {
+	if !mm.registersLayout {
 		return nil
 	}
 	me := mm.image.Broker(mm.node)
@@ -65,8 +55,8 @@ func (mm *metadataManager) shardCountProblem(me *metadata.Broker) string {
 	case me == nil:
 	case mm.isResharded(me) && recorded != mm.shards:
 		return fmt.Sprintf("resharding is not complete. Start once with num.shards=%d, then add shards", recorded)
-	case mm.gainsShards(me) && mm.currentLayout() == nil:
-		return shardCountMismatch(me.ShardCount(), mm.shards) + ". " + event.Level3.Required("more shards")
+	case mm.gainsShards(me) && !mm.registersLayout:
+		return shardCountMismatch(me.ShardCount(), mm.shards)
 	}
 	return ""
 }
@@ -88,20 +78,4 @@ func (mm *metadataManager) misplacedCopy() string {
 		}
 	}
 	return ""
-}
-
-// registerLayout repeats the registration of a broker that started below level 3, so that it need not restart. It
-// reports whether the local controller has work.
-func (mm *metadataManager) registerLayout(out *event.Buf) bool {
-	if !mm.layout.enabled || mm.now < mm.layout.retryAt || mm.image.Level() < event.Level3 ||
-		mm.image.Broker(mm.node).Layout != nil {
-		return false
-	}
-	out.Hit("broker/layout-registered-late")
-	mm.layout.retryAt = mm.now + registrationRetry
-	queued := mm.sendRegistration(out)
-	if queued {
-		mm.layout.retryAt = event.Never // until the epoch changes
-	}
-	return queued
 }

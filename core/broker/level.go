@@ -25,7 +25,7 @@ func (mm *metadataManager) adoptLevel(out *event.Buf) bool {
 	switch level := mm.image.Level(); {
 	case level > mm.level.supported:
 		mm.halt(event.HaltRefused, mm.level.refusal(level), out)
-	case level > max(mm.level.saving, mm.store.DurableLevel(), event.Level1):
+	case level > max(mm.level.saving, mm.store.DurableLevel(), event.BaseLevel):
 		mm.level.saving = level
 		mm.store.SaveHard(func(hard *store.HardState) { hard.Level = level }, out)
 	default:
@@ -39,5 +39,5 @@ func (mm *metadataManager) levelDurable() bool {
 	if mutant.Enabled(mutant.LevelUnsaved) {
 		return true
 	}
-	return mm.image.Level() <= max(mm.store.DurableLevel(), event.Level1)
+	return mm.image.Level() <= max(mm.store.DurableLevel(), event.BaseLevel)
 }

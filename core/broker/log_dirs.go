@@ -83,7 +83,7 @@ func (mm *metadataManager) haltOnMetadata(r store.Refusal, out *event.Buf) {
 	switch {
 	case r.Code == event.HaltDisk:
 		mm.fault = MetadataUnwritable
-	case !r.Newer:
+	case !r.OtherVersion:
 		mm.fault = MetadataDamaged
 	}
 	mm.halt(r.Code, r.Text, out)

@@ -47,12 +47,12 @@ type metadataManager struct {
 	snapshotBytes int64
 	snapshotPiece int32
 
-	logDirs []event.LogDir
-	offline []bool // by shard: its disk is missing or has failed
-	layout  layoutState
-	rebuild rebuildState
-	fault   MetadataFault
-	level   levelGate
+	logDirs         []event.LogDir
+	offline         []bool // by shard: its disk is missing or has failed
+	registersLayout bool   // see Config
+	rebuild         rebuildState
+	fault           MetadataFault
+	level           levelGate
 	// unreadable is nil unless the broker is about to halt because it cannot read its metadata log.
 	unreadable *suspectedDamage
 	// recoveryEpoch is Config.RecoveryEpoch until the controller has acted on it.
@@ -106,8 +106,8 @@ func newMetadataManager(cfg *Config, settings *metadata.Settings) *metadataManag
 		snapshotBytes: cfg.SnapshotBytes, changesPerStep: cfg.changesPerStep(),
 		snapshotPiece: cmp.Or(cfg.SnapshotPiece, 1<<20),
 		logDirs:       cfg.logDirs(), offline: make([]bool, len(cfg.Shards)), recoveryEpoch: cfg.RecoveryEpoch,
-		layout: layoutState{enabled: cfg.RegistersLayout},
-		level:  levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
+		registersLayout: cfg.RegistersLayout,
+		level:           levelGate{supported: cmp.Or(cfg.MaxLevel, event.MaxLevel)},
 		lifecycle: lifecycle.New(lifecycle.Identity{
 			Node: cfg.Node, Incarnation: cfg.Incarnation, Endpoints: cfg.endpoints(), Rack: cfg.Rack,
 			Shards: len(cfg.Shards), MaxLevel: cfg.MaxLevel,
@@ -236,7 +236,7 @@ func (mm *metadataManager) NextDeadline() event.Time {
 		}
 	}
 	for _, at := range [...]event.Time{
-		mm.layout.retryAt, mm.rebuild.notBefore, mm.eviction.metadataDueAt(), mm.resignationTime(),
+		mm.rebuild.notBefore, mm.eviction.metadataDueAt(), mm.resignationTime(),
 	} {
 		if at > mm.now {
 			next = min(next, at)
@@ -330,7 +330,7 @@ func (mm *metadataManager) advance(out *event.Buf) bool {
 		mm.confirmImage()
 		intervalBegan := mm.maybeHeartbeat(out)
 		mm.checkMetadataSpace(out)
-		if mm.registerLayout(out) || mm.stopForRebuild(out) || intervalBegan {
+		if mm.stopForRebuild(out) || intervalBegan {
 			return true
 		}
 	case mm.phase == serving && mm.advanceControlledShutdown(out):

@@ -45,7 +45,7 @@ func (mm *metadataManager) noteDamage(shard int, reason string, out *event.Buf) 
 // stopForRebuild begins a controlled shutdown if a damaged shard can be replaced, and reports whether it did.
 func (mm *metadataManager) stopForRebuild(out *event.Buf) bool {
 	r := &mm.rebuild
-	if len(r.damaged) == 0 || r.checked == mm.image || mm.image.Level() < event.Level3 {
+	if len(r.damaged) == 0 || r.checked == mm.image {
 		return false
 	}
 	r.notBefore = cmp.Or(r.notBefore, mm.now+2*mm.times.session)

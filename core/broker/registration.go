@@ -51,9 +51,7 @@ func (mm *metadataManager) advanceRegistration(out *event.Buf) bool {
 // broker.
 func (mm *metadataManager) sendRegistration(out *event.Buf) (queued bool) {
 	q := mm.lifecycle.Registration(mm.cluster, mm.directories())
-	if mm.image.Level() >= event.Level2 {
-		q.Offline = mm.offlineStores()
-	}
+	q.Offline = mm.offlineStores()
 	q.Layout = mm.currentLayout()
 	if me := mm.image.Broker(mm.node); me != nil {
 		q.Previous = me.Epoch

@@ -47,7 +47,7 @@ func (mm *metadataManager) identityMismatch(hard *store.HardState) string {
 	case hard.ReshardTo != 0:
 		return fmt.Sprintf("the data directory is being resharded from %d to %d shards; resharding must finish "+
 			"before the broker starts", hard.Shards, hard.ReshardTo)
-	case n > mm.shards, n != 0 && n < mm.shards && !mm.layout.enabled:
+	case n > mm.shards, n != 0 && n < mm.shards && !mm.registersLayout:
 		return shardCountMismatch(n, mm.shards)
 	case len(hard.BootstrapVoters) > 0 && mm.standalone():
 		return fmt.Sprintf("the data directory belongs to a cluster member, but controller.quorum.voters is not "+

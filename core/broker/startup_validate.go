@@ -88,9 +88,6 @@ func (mm *metadataManager) shardMismatch(me *metadata.Broker, i int) string {
 	case added || !kept || !replaced && !ready.Directory.IsZero():
 		return fmt.Sprintf("shard-%d is missing or belongs to another data directory, so it lacks acknowledged "+
 			"records. Restore the shard-%d directory of this data directory", i, i)
-	case mm.image.Level() < event.Level2: // a level 1 controller would keep the shard's replicas electable
-		return fmt.Sprintf("shard-%d is missing. Restore it, or empty all data directories. %s", i,
-			event.Level2.Required("the remaining shards alone"))
 	}
 	return ""
 }

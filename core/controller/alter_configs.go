@@ -113,7 +113,7 @@ func (c *Controller) alterResource(
 		return c.alterDeletedTopic(im, r)
 	}
 	if r.Type == event.ResourceBackup && !replace {
-		return alterBackup(im, r)
+		return alterBackup(r)
 	}
 	if rej := checkResource(im, r); rej != nil {
 		return nil, rej

@@ -9,10 +9,8 @@ import (
 
 // alterBackup stores what a backup reports (ADR 0081). It writes a record even for an unchanged value, because the
 // backup relies on the commit.
-func alterBackup(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
+func alterBackup(r *event.ConfigAlteration) ([]metadata.Record, *rejection) {
 	switch {
-	case im.Level() < event.Level3:
-		return nil, reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("backups"))
 	case r.Name != metadata.BackupResource || len(r.Ops) != 1:
 		return nil, reject(event.CodeInvalidRequest, "A backup sets one config of the resource %q.",
 			metadata.BackupResource)
@@ -31,10 +29,8 @@ func alterBackup(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 
 // checkRestoring validates a mirror that is or was in the state metadata.MirrorRestoring. It has no source, and can
 // only be promoted.
-func checkRestoring(im *metadata.Image, old, next *metadata.Mirror) *rejection {
+func checkRestoring(old, next *metadata.Mirror) *rejection {
 	switch {
-	case im.Level() < event.Level3:
-		return reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("the restore of backups"))
 	case old.State != "" && old.State != metadata.MirrorRestoring:
 		return reject(event.CodePolicyViolation, "Mirror %q has a source, and cannot restore a backup.", next.Name)
 	case next.State != metadata.MirrorRestoring && next.State != metadata.MirrorPromoted:

@@ -77,9 +77,6 @@ func alterUser(
 		if rej := checkCredential(c, exists); rej != nil {
 			return nil, 0, rej
 		}
-		if c.Keys != "" && im.Level() < event.Level3 {
-			return nil, 0, reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("imported credentials"))
-		}
 		if c.Delete {
 			records = append(records, &metadata.RemoveCredentialRecord{User: c.User, Mechanism: c.Mechanism})
 			continue

@@ -61,7 +61,7 @@ func (c *Controller) checkDeletable(im *metadata.Image, t *metadata.Topic) *reje
 // a coordinator's topic pass through that coordinator, so they could not reach it in the trash.
 func (c *Controller) deletionRecord(im *metadata.Image, t *metadata.Topic) metadata.Record {
 	retention := c.cfg.Settings.At(im, c.cfg.Node).Int64(metadata.TrashRetention)
-	if im.Level() < event.Level3 || retention == 0 || metadata.IsCoordinatorTopic(t.Name) {
+	if retention == 0 || metadata.IsCoordinatorTopic(t.Name) {
 		return &metadata.RemoveTopicRecord{Topic: t.ID}
 	}
 	return t.NameRecord(t.Name, max(c.cfg.Wall(), 1))

@@ -22,11 +22,7 @@ func canHost(im *metadata.Image, n event.NodeID, tp event.TP) bool {
 // broker. It returns no records if there is nothing new. Only a new registration brings a shard back.
 func (c *Controller) MarkOffline(im *metadata.Image, h *event.BrokerHeartbeat) []metadata.Record {
 	b := im.Broker(h.Broker)
-	allowed := im.Level() >= event.Level2
-	if mutant.Enabled(mutant.OfflineBeforeFinalization) {
-		allowed = true
-	}
-	if !allowed || b == nil || b.Epoch != h.Epoch || len(h.Offline) <= len(b.Offline) { // the set only grows
+	if b == nil || b.Epoch != h.Epoch || len(h.Offline) <= len(b.Offline) { // the set only grows
 		return nil
 	}
 	change := &metadata.BrokerRegistrationChangeRecord{Broker: b.Node, Epoch: b.Epoch, Offline: h.Offline}

@@ -55,8 +55,6 @@ func failBack(im *metadata.Image, m *metadata.Mirror, name, text string) ([]meta
 func checkFailback(im *metadata.Image, m *metadata.Mirror, t *metadata.Topic, f *metadata.Failback) *rejection {
 	const code = event.CodePolicyViolation
 	switch {
-	case im.Level() < event.Level3:
-		return reject(event.CodeUnsupportedVersion, "%s", event.Level3.Required("a failback"))
 	case m.State != metadata.MirrorRunning && m.State != metadata.MirrorPaused:
 		return reject(code, "A failback needs a mirror that is running or paused.")
 	case t == nil || t.ID != f.Topic || int(t.Count()) != len(f.Partitions):

@@ -9,10 +9,9 @@ import (
 )
 
 func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
-	level2, _ := withMirror(t)
-	level2, _ = changeMirror(level2, "m", set("state", "promoted"))
-	level2, _ = changeMirror(level2, "back", mirrorOps()...)
-	im := Draft(level2, []metadata.Record{metadata.LevelRecord(event.Level3)})
+	im, _ := withMirror(t)
+	im, _ = changeMirror(im, "m", set("state", "promoted"))
+	im, _ = changeMirror(im, "back", mirrorOps()...)
 	topic := im.TopicNamed("t")
 	epoch := topic.Partition(0).LeaderEpoch + 1
 	request := func(id event.UUID, epoch int32) event.ConfigOp {
@@ -38,8 +37,6 @@ func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
 		op     event.ConfigOp
 		want   string
 	}{
-		{level2, "back", valid, "highwater.version 3"},
-		{level2, "back", set("copy", "acls"), "highwater.version 3"},
 		{im, "back", set("copy", "acl"), "cannot copy"},
 		{im, "back", set("schema.registry.url", "http://user:password@host"), "basic.auth.user.info"},
 		{im, "m", valid, "running or paused"},
@@ -69,7 +66,7 @@ func TestFailBack_RestartsAnEmptyRemoteLog(t *testing.T) {
 		state := event.TierState{Version: 1, Active: true, Start: start, End: 9}
 		state.Manifest = event.ObjectRef{ID: event.ObjectID{Sequence: 1}, Size: 1}
 		tiered := Draft(im, []metadata.Record{
-			metadata.LevelRecord(event.Level3), &metadata.TierRecord{TP: topic.TP(0), State: state},
+			&metadata.TierRecord{TP: topic.TP(0), State: state},
 		})
 		done, reason := changeMirror(tiered, "back", set("topic.t", f.String()))
 		return done.TopicNamed("t").Partition(0).Tier, reason

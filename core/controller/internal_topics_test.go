@@ -56,7 +56,7 @@ func grownCluster(t *testing.T, configs []event.ConfigEntry, racks ...string) (*
 		t.Fatal(err)
 	}
 	c := New(Config{Settings: settings, Rand: rand.New(1), MaxBytes: 1 << 20, MaxPartitions: 50, MaxTopics: 1})
-	im := Draft(metadata.New(event.UUID{1}), []metadata.Record{metadata.LevelRecord(event.Level2)})
+	im := metadata.New(event.UUID{1})
 	for i, rack := range racks {
 		im = Draft(im, []metadata.Record{&metadata.RegisterBrokerRecord{Broker: event.NodeID(i + 1), Rack: rack}})
 		if i == 0 {

@@ -10,6 +10,7 @@ import (
 func checkLevelUpdate(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 	const code = event.CodeInvalidUpdateVersion
 	level := event.Level(u.Level)
+	forTests := level == event.TestLevel && im.BrokerCount() > 0 // The brokers' registrations decide.
 	switch {
 	case u.Mode < event.FeatureUpgrade || u.Mode > event.FeatureUnsafeDowngrade:
 		return reject(event.CodeInvalidRequest, "Upgrade type %d of feature %s is unknown.", u.Mode, u.Name)
@@ -17,7 +18,7 @@ func checkLevelUpdate(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 		return reject(code, "Feature %s is finalized at level %d and cannot be lowered.", u.Name, im.Level())
 	case level > im.Level() && u.Mode != event.FeatureUpgrade:
 		return reject(code, "Feature %s is at level %d: level %d is not a downgrade.", u.Name, im.Level(), level)
-	case level > event.MaxLevel:
+	case level > event.MaxLevel && !forTests:
 		return reject(code, "Feature %s cannot have level %d: the active controller supports up to %d.",
 			u.Name, level, event.MaxLevel)
 	}
@@ -36,15 +37,7 @@ func checkLevelUpdate(im *metadata.Image, u *event.FeatureUpdate) *rejection {
 // checkRecordLevels rejects records that a broker at the finalized level would not understand.
 func checkRecordLevels(im *metadata.Image, records []metadata.Record) *rejection {
 	for _, r := range records {
-		level := metadata.RequiredLevel(r)
-		if level <= im.Level() {
-			continue
-		}
-		switch r := r.(type) {
-		case *metadata.FeatureLevelRecord: // see checkLevelUpdate
-		case *metadata.ConfigRecord:
-			return reject(event.CodeInvalidConfig, "%s", level.Required(r.Key+"="+r.Value))
-		default:
+		if level := metadata.RequiredLevel(r); level > im.Level() {
 			return reject(event.CodeUnsupportedVersion, "%s", level.Required("this request"))
 		}
 	}

@@ -8,23 +8,40 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func TestNewConfigsNeedFinalization(t *testing.T) {
-	req := &event.CreateTopics{Topics: []event.CreateTopic{{
-		Name: "a", Partitions: 1, Replicas: 1,
-		Configs: []event.ConfigEntry{{Key: "confluent.value.schema.validation", Value: "true"}},
-	}}}
-	records, reply := controller().Decide(cluster(3), 1, req)
-	if got := reply.(*event.CreateTopicsReply).Topics[0]; len(records) > 0 ||
-		got.Code != event.CodeInvalidConfig || !strings.Contains(got.Reason, "cluster finalize") {
-		t.Errorf("level 1: got %d records and %+v, want a rejection with the remedy", len(records), got)
+func TestLevels_GateRecordsAndBrokers(t *testing.T) {
+	im, starts := metadata.New(event.UUID{1}), byte(0)
+	register := func(supported event.Level) (written bool, code event.Code) {
+		starts++
+		records, reply := controller().Register(im, &event.RegisterBroker{
+			Broker: 1, Incarnation: event.UUID{starts}, Directories: []event.UUID{{1}}, Previous: im.Offset(),
+			Features: []event.Feature{{Name: event.LevelFeature, Max: int16(supported)}},
+		})
+		im = Draft(im, records)
+		return checkRecordLevels(cluster(1), records) != nil, reply.Code
 	}
-	finalized := Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level2)})
-	records, reply = controller().Decide(finalized, 1, req)
-	if len(records) == 0 {
-		t.Errorf("level 2: got %+v, want the topic", reply)
+	finalize := func(level event.Level, want string) {
+		t.Helper()
+		records, reply := controller().UpdateFeatures(im, &event.UpdateFeatures{
+			Updates: []event.FeatureUpdate{{Name: event.LevelFeature, Level: int16(level), Mode: event.FeatureUpgrade}},
+		})
+		im = Draft(im, records)
+		if !strings.Contains(reply.Reason, want) || (im.Level() == level) != (want == "") {
+			t.Errorf("finalize %d: got level %d and %q, want %q", level, im.Level(), reply.Reason, want)
+		}
 	}
-	_, registered := controller().Register(finalized, &event.RegisterBroker{Broker: 9})
-	if registered.Code != event.CodeUnsupportedVersion {
-		t.Errorf("a level 1 broker got %+v, want a rejection", registered)
+	finalize(event.TestLevel, "the active controller supports")
+	register(event.MaxLevel)
+	finalize(event.TestLevel, "Upgrade or unregister")
+	if written, _ := register(event.TestLevel); written {
+		t.Error("the level's record was written before finalization")
+	}
+	finalize(event.MaxLevel+1, "the active controller supports")
+	finalize(event.TestLevel, "")
+	finalize(event.MaxLevel, "cannot be lowered")
+	if written, _ := register(event.TestLevel); !written {
+		t.Error("the level's record was not written after finalization")
+	}
+	if _, code := register(event.MaxLevel); code != event.CodeUnsupportedVersion {
+		t.Errorf("a broker without the level got %s", code)
 	}
 }

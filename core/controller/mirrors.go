@@ -15,9 +15,6 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 	if reason := metadata.BadTopicName(r.Name); reason != "" {
 		return nil, reject(event.CodeInvalidRequest, "Mirror names follow the rules for topics: %s.", reason)
 	}
-	if im.Level() < event.Level2 {
-		return nil, reject(event.CodeUnsupportedVersion, "%s", event.Level2.Required("mirroring"))
-	}
 	old, exists := im.Mirror(r.Name)
 	a := &configChange{kind: r.Type, name: r.Name, set: im.Configs(r.Type, r.Name)}
 	for i, op := range r.Ops {
@@ -35,7 +32,7 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 		case strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix) && op.Op == event.ConfigSet && len(r.Ops) == 1:
 			return failBack(im, &old, strings.TrimPrefix(op.Key, metadata.MirrorTopicPrefix), op.Value)
 		default:
-			if rej := applyMirrorOp(a, op, im.Level()); rej != nil {
+			if rej := applyMirrorOp(a, op); rej != nil {
 				return nil, rej
 			}
 		}
@@ -58,7 +55,7 @@ func alterMirror(im *metadata.Image, r *event.ConfigAlteration) ([]metadata.Reco
 	case !exists && len(im.Configured(event.ResourceMirror)) >= metadata.MaxMirrors:
 		return nil, reject(event.CodePolicyViolation, "A cluster may have at most %d mirrors.", metadata.MaxMirrors)
 	case old.State == metadata.MirrorRestoring || next.State == metadata.MirrorRestoring:
-		return a.records, checkRestoring(im, &old, &next)
+		return a.records, checkRestoring(&old, &next)
 	case redirectsSecret(&old.Source, &next.Source, r.Ops):
 		return nil, reject(event.CodeInvalidConfig,
 			"The credentials of mirror %q must be given again to change where or how it connects.", r.Name)
@@ -70,7 +67,7 @@ func nextRevision(im *metadata.Image, m *metadata.Mirror) string {
 	return strconv.FormatInt(max(im.Offset(), m.Revision)+1, 10)
 }
 
-func applyMirrorOp(a *configChange, op event.ConfigOp, level event.Level) *rejection {
+func applyMirrorOp(a *configChange, op event.ConfigOp) *rejection {
 	current, found := a.find(op.Key)
 	switch {
 	case op.Key == metadata.MirrorID:
@@ -86,10 +83,6 @@ func applyMirrorOp(a *configChange, op event.ConfigOp, level event.Level) *rejec
 	value, reason := metadata.ParseMirrorConfig(op.Key, op.Value)
 	if reason != "" {
 		return &rejection{event.CodeInvalidConfig, reason}
-	}
-	record := &metadata.ConfigRecord{Type: a.kind, Name: a.name, Key: op.Key, Value: value}
-	if needed := metadata.RequiredLevel(record); level < needed {
-		return reject(event.CodeUnsupportedVersion, "%s", needed.Required("the mirror config "+op.Key))
 	}
 	if !found || current != value || metadata.IsMirrorSecret(op.Key) { // the revision must not confirm a guess
 		a.addRecord(op.Key, value, false)

@@ -32,7 +32,7 @@ func createMirrored(im *metadata.Image, name string, m metadata.Mirror) (*metada
 
 // withMirror returns an image with the mirror m, which has a password and the topic t.
 func withMirror(t *testing.T) (*metadata.Image, metadata.Mirror) {
-	im, reason := changeMirror(Draft(cluster(1), []metadata.Record{metadata.LevelRecord(event.Level2)}), "m",
+	im, reason := changeMirror(cluster(1), "m",
 		mirrorOps(set("security.protocol", "SASL_SSL"), set("sasl.username", "u"), set("sasl.password", "secret"))...)
 	m, _ := im.Mirror("m")
 	im, _ = createMirrored(im, "t", m)
@@ -78,9 +78,6 @@ func TestAlterMirror_Rejects(t *testing.T) {
 		if !strings.Contains(reason, c.want) || strings.Contains(reason, "secret") || after.Offset() != im.Offset() {
 			t.Errorf("%s: got %q and %d records, want %q", c.name, reason, after.Offset()-im.Offset(), c.want)
 		}
-	}
-	if _, reason := changeMirror(cluster(1), "m", mirrorOps()...); !strings.Contains(reason, "cluster finalize") {
-		t.Errorf("at level 1: got %q", reason)
 	}
 }
 

@@ -228,10 +228,9 @@ func TestReassign_RemovalBumpsLeaderEpoch(t *testing.T) {
 
 // The move could never complete.
 func TestReassign_RejectsOfflineDisk(t *testing.T) {
-	im := Draft(cluster(1), []metadata.Record{metadata.LevelRecord(event.Level2)})
+	im := cluster(1)
 	records, _ := controller().Register(im, &event.RegisterBroker{
 		Broker: 2, Incarnation: event.UUID{2}, Directories: []event.UUID{{1}, {2}}, Offline: []event.UUID{{2}},
-		Features: []event.Feature{{Name: event.LevelFeature, Min: 1, Max: 2}},
 	})
 	records, reply := controller().AlterPartitionReassignments(Draft(im, records), &event.AlterPartitionReassignments{
 		Partitions: []event.Reassignment{

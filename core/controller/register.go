@@ -62,12 +62,8 @@ func (c *Controller) Register(
 		return nil, &event.RegisterBrokerReply{Code: event.CodeInvalidRequest, Epoch: -1, Reason: reason}
 	}
 	records := c.bootstrapRecords(im, r.Broker)
-	if im.FeatureLevel(metadata.VersionFeature) == 0 && supported > event.Level1 { // a new cluster
+	if im.FeatureLevel(metadata.VersionFeature) == 0 { // a new cluster
 		records = append(records, metadata.LevelRecord(min(supported, event.MaxLevel)))
-	}
-	layout := r.Layout
-	if Draft(im, records).Level() < event.Level3 {
-		layout = nil
 	}
 	fresh := old == nil || old.Incarnation != r.Incarnation
 	restarted := fresh && old != nil
@@ -82,14 +78,17 @@ func (c *Controller) Register(
 	if fresh {
 		records = append(records, &metadata.RegisterBrokerRecord{
 			Broker: r.Broker, Incarnation: r.Incarnation, Epoch: epoch, Endpoints: r.Endpoints, Features: r.Features,
-			Rack: r.Rack, Directories: r.Directories, Offline: r.Offline, Layout: layout,
+			Rack: r.Rack, Directories: r.Directories, Offline: r.Offline, Layout: r.Layout,
 		})
+		level := im.Level()
+		if mutant.Enabled(mutant.RecordBeforeFinalization) {
+			level = supported
+		}
+		if level >= event.TestLevel {
+			records = append(records, &metadata.TestRecord{})
+		}
 	} else {
 		epoch = old.Epoch
-		if old.Layout == nil && layout != nil { // the cluster has reached level 3 since
-			change := &metadata.BrokerRegistrationChangeRecord{Broker: r.Broker, Epoch: epoch, Layout: layout}
-			records = append(records, change)
-		}
 	}
 	if len(r.Offline) > 0 {
 		records = append(records, deactivateBroker(Draft(im, records), r.Broker)...)

@@ -13,9 +13,6 @@ func checkRoles(im *metadata.Image, r *event.RegisterBroker) string {
 	if b := (metadata.Broker{Endpoints: r.Endpoints}); !b.ControllerOnly() {
 		return ""
 	}
-	if im.BrokerCount() > 0 && im.Level() < event.Level2 {
-		return event.Level2.Required("process.roles=controller")
-	}
 	for t := range im.StoredTopics() {
 		for p := range t.Partitions() {
 			if !slices.Contains(p.Replicas, r.Broker) {

@@ -209,7 +209,7 @@ func shardsAt(l *event.Layout, path string) (dir string, shards []int) {
 func checkCordonChange(im *metadata.Image, name string, changes []metadata.Record) *rejection {
 	for _, change := range changes {
 		r, ok := change.(*metadata.ConfigRecord)
-		if !ok || r.Key != metadata.CordonedDirs || r.Null || im.Level() < event.Level3 { // Decide checks the level
+		if !ok || r.Key != metadata.CordonedDirs || r.Null {
 			continue
 		}
 		b := brokerNamed(im, name)

@@ -33,8 +33,7 @@ func (d *disksCluster) register(n event.NodeID, shards, hashed int) {
 	r := &event.RegisterBroker{
 		Broker: n, Incarnation: event.UUID{byte(d.im.Offset() + 2)}, Previous: lastBrokerEpoch(d.im, n),
 		Directories: []event.UUID{{0xd, byte(n)}}, Endpoints: []event.Endpoint{{Host: "h", Port: 1}},
-		Features: []event.Feature{{Name: event.LevelFeature, Min: 1, Max: int16(event.Level3)}},
-		Layout:   &event.Layout{Hashed: hashed},
+		Layout: &event.Layout{Hashed: hashed},
 	}
 	for i, path := range []string{"/a", "/b", "/c"}[:shards] {
 		r.Directories = append(r.Directories, event.UUID{0xd, byte(n), byte(1 + i)})

@@ -11,9 +11,6 @@ import (
 // CommitTier records the tiered states that current leaders propose, and forgets purged topics. It skips the others,
 // and those that do not fit in the batch; their senders repeat them.
 func (c *Controller) CommitTier(im *metadata.Image, req *event.CommitTier) ([]metadata.Record, *event.CommitTierReply) {
-	if im.Level() < event.Level2 {
-		return nil, &event.CommitTierReply{Code: event.CodeUnsupportedVersion}
-	}
 	records, budget := []metadata.Record(nil), c.cfg.MaxBytes
 	add := func(r metadata.Record) {
 		budget -= encodedSize([]metadata.Record{r})

@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-// trashFixture is a cluster at feature level 3 with a clock.
+// trashFixture is a cluster with a clock.
 type trashFixture struct {
 	*testing.T
 	c    *Controller
@@ -19,7 +19,7 @@ type trashFixture struct {
 func newTrashFixture(t *testing.T, set ...event.ConfigEntry) *trashFixture {
 	f := &trashFixture{T: t, c: controller(), wall: 1000}
 	f.c.cfg.Settings, f.c.cfg.Wall = settings(set...), func() int64 { return f.wall }
-	f.im = Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level3)})
+	f.im = cluster(3)
 	return f
 }
 
@@ -109,10 +109,9 @@ func TestDeletionProtection(t *testing.T) {
 }
 
 func TestDeletion_BypassesTheTrash(t *testing.T) {
-	disabled, old, internal := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "0"}),
-		newTrashFixture(t), newTrashFixture(t)
-	old.im = Draft(cluster(3), []metadata.Record{metadata.LevelRecord(event.Level2)})
-	for name, f := range map[string]*trashFixture{"a": disabled, "b": old, metadata.OffsetsTopic: internal} {
+	disabled, internal := newTrashFixture(t, event.ConfigEntry{Key: metadata.TrashRetention, Value: "0"}),
+		newTrashFixture(t)
+	for name, f := range map[string]*trashFixture{"a": disabled, metadata.OffsetsTopic: internal} {
 		f.create(name)
 		id := f.im.TopicNamed(name).ID
 		if code := f.delete(name); code != event.CodeNone || f.im.StoredTopic(id) != nil {

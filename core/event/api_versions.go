@@ -6,9 +6,6 @@ const CodeRebootstrapRequired Code = 129
 // MetadataVersion is the level of the feature metadata.version that this release supports: Kafka's 3.9-IV0.
 const MetadataVersion int16 = 21
 
-// StreamsFeature is the feature of streams groups. Unlike the other fixed features, it is finalized only from Level3.
-const StreamsFeature = "streams.version"
-
 // FixedFeatures returns the features that ApiVersions reports (KIP-584). Each has one level, which is therefore both
 // supported and finalized.
 func FixedFeatures() []Feature {
@@ -17,7 +14,7 @@ func FixedFeatures() []Feature {
 		{Name: "kraft.version", Min: 1, Max: 1},
 		{Name: "metadata.version", Min: MetadataVersion, Max: MetadataVersion},
 		{Name: "share.version", Min: 2, Max: 2},
-		{Name: StreamsFeature, Min: 1, Max: 1},
+		{Name: "streams.version", Min: 1, Max: 1},
 		{Name: "transaction.version", Min: 2, Max: 2},
 	}
 }

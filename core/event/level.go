@@ -11,10 +11,11 @@ const LevelFeature = "highwater.version"
 
 // Feature levels. core/testdata/levels.txt lists what each one adds.
 const (
-	Level1   Level = 1 // also the level of a cluster or broker that states none
-	Level2   Level = 2
-	Level3   Level = 3
-	MaxLevel       = Level3 // the newest level that this release supports
+	BaseLevel Level = 3         // the oldest level that this release supports
+	MaxLevel        = BaseLevel // the newest, at which a new cluster starts
+	// TestLevel stands for the level of a later release. A broker supports it only if broker.Config.MaxLevel says so,
+	// which only tests and the simulator set. Its number and its formats are far from those that a release will use.
+	TestLevel Level = 1000
 )
 
 // Required returns the error message for using what, such as "tiered storage", before l is finalized.
@@ -30,5 +31,5 @@ func SupportedLevel(features []Feature) Level {
 			return Level(f.Max)
 		}
 	}
-	return Level1
+	return BaseLevel
 }

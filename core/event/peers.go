@@ -64,7 +64,7 @@ type RegisterBroker struct {
 	Directories []UUID
 	Offline     []UUID  // those of Directories that are missing or have failed
 	Previous    int64   // the latest epoch of this broker in its own metadata; 0 for none
-	Layout      *Layout // nil below Level3
+	Layout      *Layout // nil if the broker registers none
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.
@@ -89,7 +89,7 @@ type BrokerHeartbeat struct {
 	WantShutdown bool        // requests controlled shutdown
 	Offline      []UUID      // as in RegisterBroker
 	Unreachable  []NodeID    // brokers that do not respond to this broker's requests
-	Load         *LoadReport // nil in most heartbeats, and below Level3
+	Load         *LoadReport // nil in most heartbeats
 }
 
 // Link is the direction between two brokers in which From opens connections and sends requests, and To responds.

@@ -16,17 +16,14 @@ import (
 //	segment count (4), then for each: Base, End, Size, MaxTimestamp, First, Idle, Sum
 //	version 4, used only for compacted logs: the fields of Compaction, then each segment's Revision
 //
-// The flushed end is omitted because a checkpoint covers only durable data. Indexes are rebuilt. Older versions are
-// still readable: version 1 segments end after MaxTimestamp, and version 2 after Idle.
+// The flushed end is omitted because a checkpoint covers only durable data. Indexes are rebuilt.
 
 const (
 	codecVersion     = 3
 	compactedVersion = 4
 	epochSize        = 12
+	segmentSize      = 56
 )
-
-// segmentSize returns the encoded size of one segment in bytes.
-func segmentSize(version byte) int { return [...]int{0, 32, 48, 56, 56}[version] }
 
 var errShort = errors.New("log state: unexpected end of data") //pure:ok sentinel error
 
@@ -36,7 +33,7 @@ func (l *Log) AppendTo(dst []byte) []byte {
 	if l.compaction != (Compaction{}) {
 		version = compactedVersion
 	}
-	dst = slices.Grow(dst, 1+3*8+4+len(l.epochs)*epochSize+4+len(l.segments)*segmentSize(version))
+	dst = slices.Grow(dst, 1+3*8+4+len(l.epochs)*epochSize+4+len(l.segments)*segmentSize)
 	dst = append(dst, version)
 	dst = appendInts(dst, l.start, l.end, l.generation)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.epochs)))
@@ -64,9 +61,9 @@ func (l *Log) AppendTo(dst []byte) []byte {
 func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	d := decoder{p: p}
 	version := d.byte()
-	if d.err == nil && (version < 1 || version > compactedVersion) {
-		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads up to %d",
-			version, compactedVersion)
+	if d.err == nil && (version < codecVersion || version > compactedVersion) {
+		return nil, nil, fmt.Errorf("log state: unsupported version %d; this build reads %d and %d",
+			version, codecVersion, compactedVersion)
 	}
 	l = &Log{settings: settings, start: d.int64(), end: d.int64(), generation: d.int64()}
 	l.flushed = l.end
@@ -75,17 +72,12 @@ func Decode(settings Settings, p []byte) (l *Log, rest []byte, err error) {
 	for range n {
 		l.epochs = append(l.epochs, EpochEntry{Epoch: int32(d.uint32()), Start: d.int64()})
 	}
-	n = d.count(segmentSize(version))
+	n = d.count(segmentSize)
 	l.segments = slices.Grow(l.segments, n)
 	for range n {
 		s := Segment{
-			Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(), First: -1, Idle: -1, idleAt: -1,
-		}
-		if version > 1 {
-			s.First, s.Idle = d.int64(), max(d.int64(), -1)
-		}
-		if version > 2 {
-			s.Sum = d.uint64()
+			Base: d.int64(), End: d.int64(), Size: d.int64(), MaxTimestamp: d.int64(),
+			First: d.int64(), Idle: max(d.int64(), -1), Sum: d.uint64(), idleAt: -1,
 		}
 		if s.Idle >= 0 {
 			s.idleAt = s.End

@@ -132,25 +132,13 @@ func TestRetentionStart_MatchesModel(t *testing.T) {
 	})
 }
 
-func TestDecode_ReadsOlderVersions(t *testing.T) {
+func TestDecode_RejectsOtherVersions(t *testing.T) {
 	l := logWithTimestamps(10, 7, 8)
 	p := l.AppendTo(nil)
-	size := segmentSize(codecVersion)
-	for version := byte(1); version < codecVersion; version++ {
-		old := append([]byte{version}, p[1:len(p)-2*size]...)
-		for i := range 2 {
-			at := len(p) - (2-i)*size
-			old = append(old, p[at:at+segmentSize(version)]...)
+	for _, version := range []byte{codecVersion - 1, compactedVersion + 1} {
+		if _, _, err := Decode(l.settings, append([]byte{version}, p[1:]...)); err == nil {
+			t.Errorf("accepted version %d", version)
 		}
-		d, rest, err := Decode(l.settings, old)
-		if err != nil || len(rest) > 0 || d.End() != 2 || d.Segments()[1].MaxTimestamp != 8 ||
-			d.Segments()[0].Sum != 0 ||
-			(d.Segments()[0].First == -1) != (version == 1) {
-			t.Errorf("version %d: %+v, %d bytes left, %v", version, d, len(rest), err)
-		}
-	}
-	if _, _, err := Decode(l.settings, append([]byte{codecVersion + 1}, p[1:]...)); err == nil {
-		t.Error("accepted a future version")
 	}
 }
 

@@ -106,7 +106,7 @@ func (e *Edit) apply(r Record) error {
 		return e.setTier(r)
 	case *PurgeRecord:
 		return e.setPurge(r)
-	case *NoOpRecord:
+	case *NoOpRecord, *TestRecord:
 		return nil
 	}
 	return fmt.Errorf("record of type %T is unknown", r)

@@ -41,9 +41,6 @@ func (x *Assigner) selectTopic(t *Topic) {
 	if limits.Tier.Enabled { // the broker's default cleanup.policy may have changed
 		limits.Compacted = false
 	}
-	if x.Image.Level() < event.Level2 {
-		limits.MaxMessageBytes = min(limits.MaxMessageBytes, level1MaxBatch)
-	}
 	x.topic, x.configs, x.limits = t, configs, limits
 	x.jitterMs = jitterMs
 	_, x.mirror = x.Image.Origin(t.Name)
@@ -95,7 +92,7 @@ const AutoReplication = "auto.replication.enable"
 
 // ReplicatesAutomatically reports whether the controller may add replicas to the named topic (ADR 0066).
 func (im *Image) ReplicatesAutomatically(topic string) bool {
-	if !IsCoordinatorTopic(topic) && topic != SchemasTopic || im.Level() < event.Level2 {
+	if !IsCoordinatorTopic(topic) && topic != SchemasTopic {
 		return false
 	}
 	enabled, _ := valueOf(im.Configs(event.ResourceTopic, topic), AutoReplication)

@@ -67,6 +67,8 @@ func newRecord(key uint32) (r schema, newest uint32) {
 		return &TopicNameRecord{}, 0
 	case keyNoOp:
 		return &NoOpRecord{}, 0
+	case keyTest:
+		return &TestRecord{}, 0
 	}
 	return nil, 0
 }

@@ -12,7 +12,7 @@ func (s *Settings) DescribeTopic(set []event.ConfigEntry, keys []string, all boo
 	var out []event.Config
 	for i := range topicConfigs {
 		d := &topicConfigs[i]
-		if !all && !slices.Contains(keys, d.Name) || s.omits(d) {
+		if !all && !slices.Contains(keys, d.Name) {
 			continue
 		}
 		value, source := s.topicValue(d, set)
@@ -33,7 +33,7 @@ func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 	var out []event.Config
 	for i := range s.table {
 		d := &s.table[i]
-		if !all && !slices.Contains(keys, d.Name) || s.omits(d) {
+		if !all && !slices.Contains(keys, d.Name) {
 			continue
 		}
 		from := s.synonyms(d.Name)
@@ -54,11 +54,6 @@ func (s *Settings) DescribeBroker(keys []string, all bool) []event.Config {
 	}
 	slices.SortFunc(out, func(a, b event.Config) int { return strings.Compare(a.Key, b.Key) })
 	return out
-}
-
-// omits reports whether d is a dynamic config that the cluster's feature level does not have yet.
-func (s *Settings) omits(d *ConfigDef) bool {
-	return s.belowLevel3 && !d.Static && configLevel(d.Name, d.Default) >= event.Level3
 }
 
 // Redacted returns c as a sensitive config, which has no value in any of its sources.

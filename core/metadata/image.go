@@ -58,7 +58,7 @@ type Broker struct {
 	Directories          []event.UUID
 	Offline              []event.UUID  // those of Directories that this incarnation cannot write to
 	Slow                 bool          // its disk is far slower than the others', so it leads only what no other can
-	Layout               *event.Layout // nil if it registered none, as below level 3
+	Layout               *event.Layout // nil if it registered none
 }
 
 // PeerAddress returns the inter-broker address that b registered, or "" if it has none.

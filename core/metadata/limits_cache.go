@@ -11,7 +11,6 @@ import (
 // is ready to use.
 type LimitsCache struct {
 	broker, cluster []event.ConfigEntry // the dynamic configs for which entries are valid
-	belowLevel3     bool
 	entries         []cachedLimits
 }
 
@@ -29,8 +28,8 @@ func (c *LimitsCache) evaluate(s *Settings, configs []event.ConfigEntry) (_ even
 	if c == nil {
 		return s.Limits(configs), s.topicNumber("segment.jitter.ms", configs)
 	}
-	if !slices.Equal(c.broker, s.broker) || !slices.Equal(c.cluster, s.cluster) || c.belowLevel3 != s.belowLevel3 {
-		*c = LimitsCache{broker: s.broker, cluster: s.cluster, belowLevel3: s.belowLevel3}
+	if !slices.Equal(c.broker, s.broker) || !slices.Equal(c.cluster, s.cluster) {
+		*c = LimitsCache{broker: s.broker, cluster: s.cluster}
 	}
 	for i := range c.entries {
 		if e := &c.entries[i]; slices.Equal(e.configs, configs) {

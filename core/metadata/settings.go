@@ -20,19 +20,17 @@ type Settings struct {
 	maxBatch      int64 // bytes; 0 for no limit
 	// broker and cluster are the dynamic per-broker and cluster-wide configs, sorted by key.
 	broker, cluster []event.ConfigEntry
-	belowLevel3     bool // the cluster cannot use the configs of that level yet, so they are not described
 }
 
 // At returns s combined with the dynamic configs that im holds for node.
 func (s *Settings) At(im *Image, node event.NodeID) *Settings {
 	broker := im.Configs(event.ResourceBroker, strconv.FormatInt(int64(node), 10))
 	cluster := im.Configs(event.ResourceBroker, "")
-	belowLevel3 := im.Level() < event.Level3
-	if len(broker)+len(cluster) == 0 && !belowLevel3 {
+	if len(broker)+len(cluster) == 0 {
 		return s
 	}
 	at := *s
-	at.broker, at.cluster, at.belowLevel3 = broker, cluster, belowLevel3
+	at.broker, at.cluster = broker, cluster
 	return &at
 }
 

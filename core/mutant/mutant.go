@@ -77,15 +77,15 @@ const (
 	SnapshotSkips      // replay after a metadata snapshot skips one record
 	ServeBehind        // a restarted broker serves before it has caught up on metadata
 
-	OfflineShardLeads         // replicas on an offline disk stay leaders and ISR members
-	ReplacedShardTrusted      // the empty replicas on a replaced disk stay electable
-	AddedShardsRehash         // replicas are looked for in other shards once the broker has gained some
-	MovedReplicaTrusted       // a replica stays in the ISR when it starts empty in another shard
-	CordonIgnored             // new replicas are placed in cordoned directories
-	OnlyCopyDiscarded         // a damaged shard is rebuilt although no other broker leads its partitions
-	OfflineBeforeFinalization // a level 2 record is written at level 1
-	FinalizeIgnoresBrokers    // a level is finalized although a broker lacks it
-	LevelUnsaved              // shards use a level before the data directory records it
+	OfflineShardLeads        // replicas on an offline disk stay leaders and ISR members
+	ReplacedShardTrusted     // the empty replicas on a replaced disk stay electable
+	AddedShardsRehash        // replicas are looked for in other shards once the broker has gained some
+	MovedReplicaTrusted      // a replica stays in the ISR when it starts empty in another shard
+	CordonIgnored            // new replicas are placed in cordoned directories
+	OnlyCopyDiscarded        // a damaged shard is rebuilt although no other broker leads its partitions
+	RecordBeforeFinalization // a record is written before its level is finalized
+	FinalizeIgnoresBrokers   // a level is finalized although a broker lacks it
+	LevelUnsaved             // shards use a level before the data directory records it
 
 	PoolShareIgnored        // one principal may create all groups and transactional IDs
 	PoolOwnerForgotten      // a new coordinator does not read the owners from the log

@@ -126,7 +126,7 @@ func All() []Info {
 		{MovedReplicaTrusted, "moved-replica-trusted", Simulator, "disk-changes"},
 		{CordonIgnored, "cordon-ignored", Simulator, "disk-changes"},
 		{OnlyCopyDiscarded, "only-copy-discarded", Simulator, "disk-changes"},
-		{OfflineBeforeFinalization, "offline-before-finalization", Simulator, "upgrade"},
+		{RecordBeforeFinalization, "record-before-finalization", Simulator, "upgrade"},
 		{FinalizeIgnoresBrokers, "finalize-ignores-brokers", Simulator, "upgrade"},
 		{LevelUnsaved, "level-unsaved", Simulator, "upgrade"},
 		{PoolShareIgnored, "pool-share-ignored", Simulator, "growth"},

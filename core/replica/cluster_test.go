@@ -85,7 +85,6 @@ func (c *cluster) commitEach(records []metadata.Record) {
 func (c *cluster) start(id event.NodeID) {
 	n := c.node(id)
 	r := &event.RegisterBroker{Broker: id, Incarnation: c.nextUUID(), Directories: []event.UUID{c.directories[id]}}
-	r.Features = []event.Feature{{Name: event.LevelFeature, Min: 1, Max: int16(c.im.Level())}}
 	if old := c.im.Broker(id); old != nil {
 		r.Previous = old.Epoch
 	}

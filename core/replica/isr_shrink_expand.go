@@ -89,10 +89,9 @@ func (r *Replica) mayLoseInheritedRecords() bool {
 	return a.Recovering && len(a.ISR) == 1 && len(a.ELR) == 0 && r.log.Flushed() < r.epochStart
 }
 
-// hasSuccessor reports whether a follower can take over from this leader. Below level 3, the controller may reject a
-// successor from outside the ISR.
+// hasSuccessor reports whether a follower can take over from this leader.
 func (r *Replica) hasSuccessor(now event.Time) bool {
-	fromOutsideISR := r.mayLoseInheritedRecords() && r.assignment.Level >= event.Level3
+	fromOutsideISR := r.mayLoseInheritedRecords()
 	return slices.ContainsFunc(r.peers, func(p peer) bool {
 		if slices.Contains(r.assignment.ISR, p.node) {
 			return now < r.shrinkISRDeadline(&p)

@@ -10,7 +10,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // TestCluster_RandomWalk runs three replicas and the real controller with lost, duplicated and reordered packets,
@@ -31,7 +30,6 @@ func TestCluster_UncleanWinnerStillFollowsThePreviousOne(t *testing.T) {
 	const steps = "append 1, round 2, round 3, power 2, flush 1, fetch 3, order 1, order 1, flush 3, fence 3, " +
 		"wipe 2, unfence 3, power 1, wipe 1, elect-unclean 2, all 2, all 3, fence 2, elect-unclean 3, round 3"
 	c := newCluster(1)
-	c.commit(metadata.LevelRecord(event.MaxLevel))
 	for step := range strings.SplitSeq(steps, ", ") {
 		words := strings.Fields(step)
 		c.runStep(func(string, int) int { return 0 }, words[0], event.NodeID(number(words, 1)))
@@ -73,7 +71,6 @@ func drawStepKinds(draw draw) []string {
 func walkCluster(draw draw) error {
 	var trace []func() string // formatted only on failure
 	c, kinds := newCluster(1+draw("minISR", 3)), drawStepKinds(draw)
-	c.commit(metadata.LevelRecord(event.MaxLevel))
 	var err error
 	for range 10 + draw("steps", 190) {
 		id := event.NodeID(1 + draw("node", 3))

@@ -6,7 +6,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/log"
-	"github.com/highwater-log/highwater/core/metadata"
 )
 
 // filledLog is a log that claims to have flushed records up to end.
@@ -46,10 +45,9 @@ func TestReplica_EmptyFollowerResetsAfterUncleanElection(t *testing.T) {
 
 // newUnflushedUncleanLeader returns a cluster in which node 3 was elected uncleanly with a record that it has not
 // flushed. Node 2 has stored a high watermark above that record, and has fetched from node 3. Node 1 is down.
-func newUnflushedUncleanLeader(t *testing.T, level event.Level) *cluster {
+func newUnflushedUncleanLeader(t *testing.T) *cluster {
 	t.Helper()
 	c := newCluster(2)
-	c.commit(metadata.LevelRecord(level))
 	c.fence(3, true)
 	learnAll(c)
 	c.append(1, 1)
@@ -88,7 +86,7 @@ func learnAll(c *cluster) {
 // A follower must not become electable with a high watermark above records that another electable replica can lose.
 func TestCluster_UncleanLeaderLosesPowerBeforeItFlushes(t *testing.T) {
 	for _, stalled := range []bool{false, true} {
-		c := newUnflushedUncleanLeader(t, event.Level3)
+		c := newUnflushedUncleanLeader(t)
 		c.node(3).r.SetStalled(stalled)
 		c.propose(3)
 		c.deliverOrDrop(true, nil)
@@ -110,17 +108,15 @@ func TestCluster_UncleanLeaderExpandsOrHandsOver(t *testing.T) {
 	stall := func(c *cluster) { c.node(3).r.SetStalled(true) }
 	lag := func(c *cluster) { c.now += 2 * event.Second }
 	for name, test := range map[string]struct {
-		level event.Level
-		step  func(*cluster)
-		want  string
+		step func(*cluster)
+		want string
 	}{
-		"unflushed":          {event.Level3, func(*cluster) {}, "leader 3, ISR [3], ELR []"},
-		"flushed":            {event.Level3, flush, "leader 3, ISR [2 3], ELR []"},
-		"stalled":            {event.Level3, stall, "leader 2, ISR [2], ELR []"},
-		"lagging":            {event.Level3, lag, "leader 2, ISR [2], ELR []"},
-		"stalled at level 2": {event.Level2, stall, "leader 3, ISR [3], ELR []"},
+		"unflushed": {func(*cluster) {}, "leader 3, ISR [3], ELR []"},
+		"flushed":   {flush, "leader 3, ISR [2 3], ELR []"},
+		"stalled":   {stall, "leader 2, ISR [2], ELR []"},
+		"lagging":   {lag, "leader 2, ISR [2], ELR []"},
 	} {
-		c := newUnflushedUncleanLeader(t, test.level)
+		c := newUnflushedUncleanLeader(t)
 		test.step(c)
 		c.propose(3)
 		c.deliverOrDrop(true, nil)

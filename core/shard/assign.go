@@ -124,10 +124,8 @@ func (s *Shard) assignPartition(a *event.Assignment, out *event.Buf) {
 	}
 	wasDeleted := p.deleted
 	p.name, p.throttled, p.deleted = a.Name, a.Throttled, a.Deleted
-	s.space.enabled = a.Level >= event.Level3
-	if a.Level >= event.Level3 {
-		s.store.AllowRetainedChunks()
-	}
+	s.store.SetLevel(a.Level)
+	s.store.AllowRetainedChunks()
 	p.log.SetSegments(a.Limits.SegmentBytes, a.Limits.SegmentMs)
 	epoch, oldISR := p.replica.Epoch(), p.replica.Assignment().ISR
 	a = s.applyTruncation(p, a, out)

@@ -197,13 +197,8 @@ func (c *cleaner) beginPass(p *partition, now event.Time, wall int64, out *event
 		return false
 	}
 
-	largest := c.store.MaxBatch()
-	if p.replica.Assignment().Level >= event.Level2 {
-		largest = c.store.LargestBatch()
-	}
-
 	pass := compact.NewPass(compact.Config{
-		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: largest,
+		Codec: c.cfg.Codec, MapBytes: c.cfg.MapBytes, MaxBatch: c.store.LargestBatch(),
 		Window:      func(id int64) (int64, bool) { return p.producers().WindowStart(id, committed) },
 		NeedsMarker: func(id, offset int64) bool { return p.producers().NeedsMarker(id, offset) },
 	}, r)

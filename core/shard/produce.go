@@ -196,7 +196,7 @@ func (s *Shard) produceItem(w *pendingProduce, i int, out *event.Buf) bool {
 	}
 	maxTimestamp := batch.MaxTimestamp()
 	// A marker's timestamp is already a broker's, and that of a commit must be the same in every partition (TX-10).
-	keepsTimestamp := item.Mirrored || batch.Control() && p.replica.Assignment().Level >= event.Level3
+	keepsTimestamp := item.Mirrored || batch.Control()
 	appendTime := limits.LogAppendTime && !keepsTimestamp
 	if appendTime {
 		maxTimestamp = w.wall // While the batch waits, the clock must not cause a roll that no deadline reports.

@@ -373,7 +373,7 @@ func (s *Shard) handleStoreState(out *event.Buf) {
 			s.onStoreReady(out)
 		}
 	case store.Refused:
-		if r := s.store.Refusal(); s.cfg.Rebuildable && !r.Newer && r.Code != event.HaltDisk {
+		if r := s.store.Refusal(); s.cfg.Rebuildable && !r.OtherVersion && r.Code != event.HaltDisk {
 			s.abandonStore(r.Text, out)
 			return
 		}

@@ -7,7 +7,6 @@ import (
 
 // spaceMonitor tells the metadata manager that the disk stays full, so that it purges deleted topics.
 type spaceMonitor struct {
-	enabled  bool       // the feature level has a trash
 	reportAt event.Time // 0 while the store has space
 }
 
@@ -24,7 +23,7 @@ func (m *spaceMonitor) deadline() event.Time {
 
 func (m *spaceMonitor) run(now event.Time, s *store.Store, out *event.Buf) {
 	switch {
-	case !m.enabled || !s.Full():
+	case !s.Full():
 		m.reportAt = 0
 	case m.reportAt == 0:
 		m.reportAt = now + fullGrace

@@ -144,7 +144,6 @@ func TestMarker_KeepsItsTimestampWithLogAppendTime(t *testing.T) {
 	r.limits.LogAppendTime = true
 	r.partitionEpoch++
 	a := r.assignment(1)
-	a.Level = event.Level3
 	r.step(event.Event{
 		Kind: event.KindMessage, From: event.MetadataManager,
 		Body: &event.ShardAssign{BrokerEpoch: r.broker, Assign: []event.Assignment{a}},

@@ -70,8 +70,11 @@ type PagedDerived interface {
 	Merge(page []byte) (complete, ok bool)
 }
 
-// FormatVersion is the newest on-disk format version that a store opens.
-const FormatVersion = format.Newest
+// The oldest and the newest on-disk format version that a store opens.
+const (
+	OldestFormatVersion = format.Oldest
+	FormatVersion       = format.Newest
+)
 
 // HardState is the small record against which recovery validates everything else (WAL7). It is stored in two slots,
 // in separate blocks, which are written one after the other. It therefore survives a torn write or the corruption of
@@ -95,16 +98,16 @@ type HardState struct {
 	VoteDirectory   event.UUID
 	LostHardState   bool
 	BootstrapVoters []event.Voter // the cluster's initial voters; empty for a standalone broker; set once
-	// Level is the finalized feature level if it is above 1, and otherwise 0; metadata store only. It is stored as the
-	// envelope's version, which makes an older release refuse the data directory before it opens any shard.
+	// Level is the finalized feature level if it is above event.BaseLevel, and otherwise 0; metadata store only. It is
+	// stored as the envelope's version, which makes an older release refuse the directory before it opens any shard.
 	Level event.Level
 }
 
 // Refusal explains why a data directory cannot be used, and gives the remedy.
 type Refusal struct {
-	Code  event.HaltCode
-	Text  string
-	Newer bool // a newer release wrote the files, which are not damaged
+	Code         event.HaltCode
+	Text         string
+	OtherVersion bool // a newer or an older release wrote the files, which are not damaged
 }
 
 // Read is a request to read batches from a partition.

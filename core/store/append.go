@@ -33,6 +33,7 @@ type logWriter struct {
 	flushed      []*Partition    // for the next TakeFlushed
 	flushedSpare []*Partition    // result of the previous TakeFlushed, reused as a buffer
 	hwDirty      []*Partition    // partitions whose high watermark is not journaled yet
+	level        event.Level     // see SetLevel
 	flushTimes   flushTimes
 }
 
@@ -185,15 +186,22 @@ func (s *Store) HighWater(p *Partition, hw int64, out *event.Buf) {
 	}
 }
 
+// SetLevel lets the store write the formats of a feature level, which the metadata store must have recorded.
+func (s *Store) SetLevel(level event.Level) { s.writer.level = level }
+
 // stageHighWatermarks adds as many pending high watermarks as fit to a frame that is being written anyway.
 func (lw *logWriter) stageHighWatermarks() {
+	kind := journal.EntryHighWater
+	if lw.level >= event.TestLevel {
+		kind = journal.EntryTest
+	}
 	n := 0
 	for n < len(lw.hwDirty) && lw.capacity() > 0 {
 		p := lw.hwDirty[n]
 		n++
 		p.hwQueued = false
 		if !p.deleted && p.hw > p.hwRecorded {
-			lw.stage(p, journal.Entry{Kind: journal.EntryHighWater, Base: p.hw})
+			lw.stage(p, journal.Entry{Kind: kind, Base: p.hw})
 			p.hwRecorded = p.hw
 		}
 	}

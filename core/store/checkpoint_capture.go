@@ -6,6 +6,7 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // imageCapture encodes a checkpoint image a few partitions per tick, so that a store with many partitions does not
@@ -70,7 +71,7 @@ func (c *checkpointer) captureNext(n int) {
 	if m.next < len(m.parts) {
 		return
 	}
-	c.image = m.header.wrap(m.header.encodeWith(m.encoded)...)
+	c.image = format.Wrap(format.MagicCheckpoint, m.header.encodeWith(m.encoded)...)
 	*m = imageCapture{}
 }
 

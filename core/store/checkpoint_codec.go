@@ -69,14 +69,6 @@ func (m *image) encodeWith(parts [][]byte) [][]byte {
 	return slices.Concat([][]byte{head}, parts, [][]byte{gone, m.chunks})
 }
 
-// wrap returns the envelope of the encoded image. A release that cannot read retained chunks refuses it.
-func (m *image) wrap(payload ...[]byte) []byte {
-	if len(m.chunks) > 0 {
-		return format.WrapLevel(format.MagicCheckpoint, event.Level3, payload...)
-	}
-	return format.Wrap(format.MagicCheckpoint, payload...)
-}
-
 func (m *imagePartition) appendTo(p []byte) []byte {
 	const fixedSize = 48
 	state := m.log.AppendTo(make([]byte, 0, 512)) // A log with few segments fits on the stack.

@@ -12,8 +12,7 @@ import (
 	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
-// mirroredSinceVersion is the first format version in which a checkpoint file holds its image twice. Older files,
-// with a single image, are still read.
+// A checkpoint file holds its image twice.
 //
 // The journal has released what the newest image covers, and the other file holds an older image. Without the mirror,
 // one bad sector would make an otherwise intact store unusable.
@@ -29,7 +28,6 @@ import (
 // A crash during the write can leave any mix of new, old and torn halves, and the old size. Recovery takes the newest
 // intact half, but accepts an unpublished image only if both halves hold it (validateDir). Otherwise it uses the
 // other file, whose frames the journal still has.
-const mirroredSinceVersion = 5
 
 // half is the data or the read error of one half of a checkpoint file.
 type half struct {
@@ -107,9 +105,6 @@ func decodeMirrored(settings log.Settings, halves [2]half) (c checkpointCopy) {
 		c.halfErrs[other] = fmt.Errorf(
 			"this half has generation %d at frame %d, but the other has generation %d at frame %d",
 			old.generation, old.seq, now.generation, now.seq)
-	} else if len(halves[1].data) == 0 && halves[1].err == nil &&
-		format.VersionOf(halves[0].data) < mirroredSinceVersion {
-		c.halfErrs[1] = nil // an old, unmirrored file of one block
 	}
 	c.image, c.err = decodePayload(settings, payloads[newest])
 	if c.err != nil {
@@ -129,7 +124,7 @@ func decodeUnmirrored(settings log.Settings, halves [2]half) (c checkpointCopy) 
 	c.image, c.err = decodeImage(settings, whole)
 	if c.err != nil {
 		c.image = nil
-	} else if format.VersionOf(whole) >= mirroredSinceVersion {
+	} else {
 		c.halfErrs[1] = format.ErrEmpty // the second half was never written
 	}
 	return c

@@ -98,15 +98,14 @@ func splitHalves(file []byte) (a, b []byte) {
 	return halfAt(file, 0, size), halfAt(file, 1, size)
 }
 
-func TestDecodeMirrored_TornAndLegacyFiles(t *testing.T) {
-	build := func(version byte, generation uint64, parts int) []byte {
+func TestDecodeMirrored_TornFiles(t *testing.T) {
+	envelope := func(generation uint64, parts int) []byte {
 		m := image{directory: event.UUID{1}, generation: generation}
 		for i := range parts {
 			m.parts = append(m.parts, imagePartition{tp: testTP(i), log: log.New(log.Settings{}, 0)})
 		}
-		return withVersion(version, format.Wrap(format.MagicCheckpoint, m.encode()))
+		return format.Wrap(format.MagicCheckpoint, m.encode())
 	}
-	envelope := func(generation uint64, parts int) []byte { return build(format.Version, generation, parts) }
 	padded := func(p []byte) []byte {
 		return append(slices.Clone(p), make([]byte, ceilBlock(int64(len(p)))-int64(len(p)))...)
 	}
@@ -132,12 +131,8 @@ func TestDecodeMirrored_TornAndLegacyFiles(t *testing.T) {
 		{"not truncated, first half corrupt", slices.Concat(bad(small), small, old, old), 5, true},
 		{"the first half, one block", small, 7, true},
 		{"the first half, two blocks", large, 7, true},
-		{"old format, one block", padded(build(4, 7, 1)), 7, false},
-		{"old format, spanning both halves", padded(build(4, 7, 40)), 7, false},
-		{"old format, stale trailing blocks", slices.Concat(small, large[event.BlockSize:], large[event.BlockSize:]), 7,
+		{"stale trailing blocks", slices.Concat(small, large[event.BlockSize:], large[event.BlockSize:]), 7,
 			true},
-		{"old format, odd block count", padded(build(4, 7, 60)), 7, false},
-		{"old format, corrupt", bad(large), 0, false},
 		{"nothing", make([]byte, 2*event.BlockSize), 0, false},
 	} {
 		f := &Files{}

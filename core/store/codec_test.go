@@ -76,6 +76,39 @@ func TestEnvelope_ReportsNewerVersion(t *testing.T) {
 	}
 }
 
+func TestValidateDir_TellsOlderVersionsFromDamage(t *testing.T) {
+	const corrupt = 0
+	for name, c := range map[string]struct {
+		versions [2]byte // the second slot has the later save
+		served   bool    // a metadata store that has recorded its shards
+		refused  bool
+	}{
+		"a shard or a new metadata store": {[2]byte{8, 8}, false, false},
+		"the base level":                  {[2]byte{10, 10}, true, false},
+		"an interrupted finalization":     {[2]byte{9, 10}, true, false},
+		"an unknown layout":               {[2]byte{7, 7}, false, true},
+		"never finalized":                 {[2]byte{8, 8}, true, true},
+		"below the base level":            {[2]byte{9, 9}, true, true},
+		"and catching up":                 {[2]byte{8, 9}, false, true},
+		"and a corrupt slot":              {[2]byte{corrupt, 9}, true, true},
+	} {
+		e, hard := &dirContents{chunks: 1}, HardState{}
+		if c.served {
+			hard.ShardIncarnations = []uint64{1}
+		}
+		for i, version := range c.versions {
+			p := withVersion(version, format.Wrap(format.MagicHardState, encodeHard(&hard, uint64(1+i))))
+			if version == corrupt {
+				p[30]++
+			}
+			e.hard[i].value, e.hard[i].save, e.hard[i].err = decodeHard(p)
+		}
+		if r := validateDir(e).refusal; (r != nil) != c.refused || r != nil && !r.OtherVersion {
+			t.Errorf("%s: got the refusal %+v", name, r)
+		}
+	}
+}
+
 // sampleBatch returns a batch of n records starting at offset base.
 func sampleBatch(base int64, n int, epoch int32) record.Batch {
 	w := record.NewBuilder()

@@ -37,7 +37,7 @@ const (
 	// snapshotSpacing is the minimum distance between snapshots as a multiple of their size. It keeps the cost of
 	// encoding a small fraction of the cost of appending.
 	snapshotSpacing = 16
-	// derivedTag starts the encoding in a checkpoint. Older builds stored the bare state, which starts with 0 or 1.
+	// derivedTag starts the encoding in a checkpoint.
 	derivedTag = 0xff
 )
 

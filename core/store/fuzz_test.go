@@ -45,10 +45,7 @@ func withValidChecksum(p []byte) []byte {
 // FuzzHardState fuzzes the hard state, including the journal superblock.
 func FuzzHardState(f *testing.F) {
 	hard := sampleHardState()
-	for _, size := range []int{0, 36, 56, 60} { // trailing bytes that older versions omit
-		p := encodeHard(&hard, 11)
-		f.Add(p[:len(p)-size])
-	}
+	f.Add(encodeHard(&hard, 11))
 	type slot struct {
 		hard HardState
 		save uint64

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -68,32 +69,38 @@ func decodeHard(slot []byte) (h HardState, save uint64, err error) {
 	}
 	h.Generation = f.Uint64()
 	h.HasJournal, h.Clean = f.Bool(), f.Bool()
-	if len(f.Rest) > 0 { // older versions end before this or one of the following groups
-		h.Shards = f.Int32()
+	h.Shards, h.Set, h.ReshardTo = f.Int32(), f.UUID(), f.Int32()
+	h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
+	for range f.Count(8) {
+		h.ShardIncarnations = append(h.ShardIncarnations, f.Uint64())
 	}
-	if len(f.Rest) > 0 {
-		h.Set, h.ReshardTo = f.UUID(), f.Int32()
+	h.VoteDirectory, h.LostHardState = f.UUID(), f.Bool()
+	voters := f.Count(voterSize)
+	h.BootstrapVoters = slices.Grow(h.BootstrapVoters, voters)
+	for range voters {
+		h.BootstrapVoters = append(h.BootstrapVoters, event.Voter{
+			VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
+		})
 	}
-	if len(f.Rest) > 0 {
-		h.Super.ChunkSize, h.Super.Chunks = f.Int64(), f.Int64()
-		for range f.Count(8) {
-			h.ShardIncarnations = append(h.ShardIncarnations, f.Uint64())
-		}
-	}
-	if len(f.Rest) > 0 {
-		h.VoteDirectory, h.LostHardState = f.UUID(), f.Bool()
-		voters := f.Count(voterSize)
-		h.BootstrapVoters = slices.Grow(h.BootstrapVoters, voters)
-		for range voters {
-			h.BootstrapVoters = append(h.BootstrapVoters, event.Voter{
-				VoterID: event.VoterID{Node: event.NodeID(f.Int32()), Directory: f.UUID()}, Address: string(f.Bytes()),
-			})
-		}
-	}
-	if level := format.LevelOf(slot); level > event.Level1 {
+	if level := format.LevelOf(slot); level > event.BaseLevel {
 		h.Level = level
 	}
-	return h, save, f.Err
+	if f.Err != nil {
+		return h, save, f.Err
+	}
+	return h, save, checkBaseLevel(&h, format.VersionOf(slot))
+}
+
+// checkBaseLevel rejects the hard state of a broker that ran below event.BaseLevel. Formats 8 to 10 stand for the
+// levels from 1, except that a shard has format 8 at every level, as has a metadata store that has not caught up yet.
+// Neither of those records incarnations.
+func checkBaseLevel(h *HardState, version uint32) error {
+	level := event.Level(version-format.Oldest) + 1
+	if level >= event.BaseLevel || version == format.Oldest && len(h.ShardIncarnations) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %s %d, this build needs %d", format.ErrOlderVersion, event.LevelFeature, level,
+		event.BaseLevel)
 }
 
 // hardStateWriter saves the hard state and the sidecar. Changes made during a save are batched into the next one.
@@ -157,7 +164,7 @@ func (hs *hardStateWriter) startWrite(out *event.Buf) {
 		payload = encodeHard(&without, hs.saveSeq)
 	}
 	file := hs.dir(event.FileHardState)
-	slot := format.WrapLevel(format.MagicHardState, max(want.Level, event.Level1), payload)
+	slot := format.WrapLevel(format.MagicHardState, max(want.Level, event.BaseLevel), payload)
 	hs.disk.writeSlots(file, hs.firstSlot, slot, func(out *event.Buf) {
 		hs.busy = false
 		hs.durable, hs.done = want, requested

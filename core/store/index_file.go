@@ -47,7 +47,6 @@ type indexer struct {
 const (
 	indexHeaderSize = 56
 	indexEntrySize  = 32
-	minIndexVersion = 4 // older files lack the partition and checksums, and are rebuilt
 )
 
 func encodeIndex(tp event.TP, g *log.Segment) []byte {
@@ -66,9 +65,6 @@ func decodeIndex(file []byte, tp event.TP, g *log.Segment) (x log.Index, size in
 	p, err := format.Unwrap(format.MagicIndex, file)
 	if err != nil {
 		return x, 0, err
-	}
-	if v := format.VersionOf(file); v < minIndexVersion {
-		return x, 0, fmt.Errorf("index format %d has no running checksums", v)
 	}
 	f := format.Decoder{Rest: p}
 	owner, base, end, size, sum := f.TP(), f.Int64(), f.Int64(), f.Int64(), f.Uint64()

@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/store/internal/format"
 )
 
 // hole is damage whose only evidence is that a segment file is too short.
@@ -36,7 +37,7 @@ func (r *recovery) persistHoles(out *event.Buf) {
 	}
 	m.generation = r.ckpt.generation + 1
 	r.waiting++
-	r.ckpt.publish(m.wrap(m.encode()), func(*HardState) {}, func(*event.Buf) {
+	r.ckpt.publish(format.Wrap(format.MagicCheckpoint, m.encode()), func(*HardState) {}, func(*event.Buf) {
 		r.waiting--
 	}, out)
 }

@@ -97,7 +97,7 @@ func (r *recovery) replayEntry(seq uint64, e *journal.Entry, payload []byte, out
 		return r.replayTruncate(p, seq, e, out)
 	case journal.EntryLogStart:
 		r.replayTrim(p, e.Base, seq, out)
-	case journal.EntryHighWater:
+	case journal.EntryHighWater, journal.EntryTest:
 		p.hw = max(p.hw, e.Base)
 		p.hwRecorded = p.hw
 	case journal.EntryRoll:

@@ -63,6 +63,8 @@ func validateDir(e *dirContents) validation {
 	hard := pickSlot(e.hard)
 	if err := hard.err; errors.Is(err, format.ErrNewerVersion) {
 		return refuseNewer(e, "its hard state", err)
+	} else if errors.Is(err, format.ErrOlderVersion) {
+		return refuseOlder(e, err)
 	} else if err != nil {
 		return refuseDir(e, "its hard state is not readable (%v), so the broker's identity and votes are unknown. "+
 			"Restore %s/hard-state from the same point in time, or give the broker an empty directory and a new "+
@@ -132,7 +134,7 @@ func validateUnformatted(e *dirContents) (validation, bool) {
 	err := pickSlot(e.hard).err
 	stored := e.chunks > 0 || e.partitions > 0 || e.images[0].image != nil || e.images[1].image != nil
 	switch {
-	case err == nil || stored || errors.Is(err, format.ErrNewerVersion):
+	case err == nil || stored || format.IsOtherVersion(err):
 		return validation{}, false
 	case e.hasForeign:
 		return refuseDir(e, "it is not empty and holds no store. Choose an empty directory"), true
@@ -186,18 +188,23 @@ type slotChoice[T any] struct {
 	err          error
 }
 
-// pickSlot returns the newer intact slot. A slot in a newer format is an error even if the other is usable.
+// pickSlot returns the newer intact slot. A slot in a newer format is an error even if the other is usable. So is
+// one in an older format, unless the other has replaced it.
 func pickSlot[T any](slots [2]slot[T]) slotChoice[T] {
 	a, b := slots[0], slots[1]
 	use := func(i int, other error) slotChoice[T] {
 		return slotChoice[T]{value: slots[i].value, save: slots[i].save, index: i, otherCorrupt: other != nil}
 	}
+	for i, s := range slots {
+		other := slots[1-i]
+		replaced := other.err == nil && other.save > s.save || errors.Is(other.err, format.ErrNewerVersion)
+		if errors.Is(s.err, format.ErrNewerVersion) || errors.Is(s.err, format.ErrOlderVersion) && !replaced {
+			return slotChoice[T]{err: s.err}
+		}
+	}
 	switch {
-	case errors.Is(a.err, format.ErrNewerVersion),
-		a.err != nil && b.err != nil && !errors.Is(b.err, format.ErrNewerVersion):
+	case a.err != nil && b.err != nil:
 		return slotChoice[T]{err: a.err}
-	case errors.Is(b.err, format.ErrNewerVersion):
-		return slotChoice[T]{err: b.err}
 	case a.err != nil || b.err == nil && b.save > a.save:
 		return use(1, a.err)
 	}
@@ -210,7 +217,14 @@ func refuseDir(e *dirContents, format string, args ...any) validation {
 
 func refuseNewer(e *dirContents, file string, err error) validation {
 	v := refuseDir(e, "%s was %v. Start the newer version", file, err)
-	v.refusal.Newer = true
+	v.refusal.OtherVersion = true
+	return v
+}
+
+func refuseOlder(e *dirContents, err error) validation {
+	v := refuseDir(e, "its hard state was %v. Start every broker with a build of commit dbf40078, run 'highwater "+
+		"cluster finalize', stop the brokers, and then start this version", err)
+	v.refusal.OtherVersion = true
 	return v
 }
 

@@ -49,7 +49,7 @@ type retainer struct {
 	submittedFrom int64 // Journal.SubmittedBytes then
 }
 
-// AllowRetainedChunks lets the store retain journal chunks. The caller must have checked for event.Level3.
+// AllowRetainedChunks lets the store retain journal chunks. Only a shard that serves partitions does so.
 func (s *Store) AllowRetainedChunks() { s.retain.allowed = true }
 
 // noteAppend records that the last batch of p, of size bytes, was just staged in frame seq. crc may be 0.

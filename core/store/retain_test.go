@@ -10,7 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/record"
-	"github.com/highwater-log/highwater/core/store/internal/format"
 	"github.com/highwater-log/highwater/core/store/journal"
 )
 
@@ -148,11 +147,6 @@ func TestRetain_WritesBatchesOnceAndOnlyIfAllowed(t *testing.T) {
 			t.Errorf("retention allowed: %t; %d%% of the bytes were copied", allowed, share)
 		}
 		w.stop()
-		for i := range int64(2) {
-			if newer := format.LevelOf(w.disk.durable[checkpointFile(i)]) > event.Level1; newer != allowed {
-				t.Errorf("retention allowed: %t; checkpoint %d needs a newer release: %t", allowed, i, newer)
-			}
-		}
 	}
 }
 

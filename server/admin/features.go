@@ -25,13 +25,13 @@ type BrokerLevel struct {
 
 // DescribeLevels asks every unfenced broker for its feature levels.
 func DescribeLevels(ctx context.Context, cl *kgo.Client) (Levels, error) {
-	levels := Levels{Finalized: event.Level1}
+	levels := Levels{Finalized: event.BaseLevel}
 	all, err := kadm.NewClient(cl).ApiVersions(ctx)
 	for _, v := range all.Sorted() {
 		if v.Err != nil {
 			return levels, fmt.Errorf("broker %d: %w", v.NodeID, v.Err)
 		}
-		b := BrokerLevel{ID: v.NodeID, Supported: event.Level1}
+		b := BrokerLevel{ID: v.NodeID, Supported: event.BaseLevel}
 		for _, f := range v.Raw().SupportedFeatures {
 			if f.Name == event.LevelFeature {
 				b.Supported = event.Level(f.MaxVersion)
@@ -49,15 +49,6 @@ func DescribeLevels(ctx context.Context, cl *kgo.Client) (Levels, error) {
 
 // Finalize raises the cluster's feature level, or with dryRun only checks that it could.
 func Finalize(ctx context.Context, cl *kgo.Client, level event.Level, dryRun bool) error {
-	levels, err := DescribeLevels(ctx, cl)
-	if err != nil {
-		return err
-	}
-	for _, b := range levels.Brokers { // a level 1 controller would only say that the feature is unknown
-		if b.Supported < level {
-			return fmt.Errorf("broker %d supports level %d, not %d. Upgrade it first", b.ID, b.Supported, level)
-		}
-	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly, req.FeatureUpdates = dryRun, []kmsg.UpdateFeaturesRequestFeatureUpdate{{
 		Feature: event.LevelFeature, MaxVersionLevel: int16(level), UpgradeType: event.FeatureUpgrade,

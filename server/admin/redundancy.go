@@ -115,8 +115,8 @@ func (c *Cluster) addRedundancy(topics []Topic, r redundancy) {
 	}
 	if len(internal) > 0 {
 		c.Findings = append(c.Findings, Finding{FindingInternalReplicas, len(internal), fmt.Sprintf(
-			"internal topics have too few replicas: %s. The controller adds more while enough brokers are up; "+
-				"below feature level 2, run 'cluster reassign'", summarize(internal))})
+			"internal topics have too few replicas: %s. The controller adds more while enough brokers are up",
+			summarize(internal))})
 	}
 	if len(others) > 0 {
 		c.Warnings = append(c.Warnings, Finding{WarningFewReplicas, len(others), fmt.Sprintf(

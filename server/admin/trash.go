@@ -21,8 +21,8 @@ import (
 
 const resourceDeletedTopic = kmsg.ConfigResourceType(event.ResourceDeletedTopic)
 
-// ErrNoTrash is the error of a broker whose release cannot undelete topics.
-var ErrNoTrash = errors.New(event.Level3.Required("the trash of deleted topics"))
+// ErrNoTrash is the error of a broker that cannot undelete topics.
+var ErrNoTrash = errors.New("the broker has no trash of deleted topics: it is not Highwater")
 
 // DeletedTopic is a topic in the trash (ADR 0080).
 type DeletedTopic struct {

@@ -60,9 +60,6 @@ func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 	for _, f := range event.FixedFeatures() {
 		resp.SupportedFeatures = append(resp.SupportedFeatures,
 			kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
-		if f.Name == event.StreamsFeature && a.host != nil && a.host.Level() < event.Level3 {
-			continue
-		}
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures,
 			kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: f.Max, MaxVersionLevel: f.Max})
 	}
@@ -72,7 +69,7 @@ func (a *API) apiVersionsResponse(p *Pending, code event.Code) kmsg.Response {
 // addLevelFeature adds the only feature that changes. Its level never decreases, so it also serves as the epoch.
 func addLevelFeature(resp *kmsg.ApiVersionsResponse, level event.Level) {
 	resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
-		Name: event.LevelFeature, MinVersion: int16(event.Level1), MaxVersion: int16(event.MaxLevel),
+		Name: event.LevelFeature, MinVersion: int16(event.BaseLevel), MaxVersion: int16(event.MaxLevel),
 	})
 	resp.FinalizedFeaturesEpoch = int64(level)
 	if level != 0 {

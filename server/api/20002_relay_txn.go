@@ -18,7 +18,7 @@ import (
 //	  target => producer_id producer_epoch topic_id partition
 //	response => [error_code coordinator_epoch]
 //
-// Each message and array element ends with a tagged field section. From feature level 3, a commit marker has the
+// Each message and array element ends with a tagged field section. A commit marker has the
 // field 0, an int64 with its timestamp.
 func relayTxn() handler {
 	return handler{

@@ -59,7 +59,7 @@ func (s *Server) brokerConfig(shards int) (broker.Config, error) {
 	}
 	c.Replicas = s.config.DefaultReplicas()
 	c.SetShards(shards, entropy{})
-	c.LogDirs, c.RebuildsShards = s.dirs.Dirs(), s.dirs.RebuildsShards()
+	c.LogDirs, c.RebuildsShards = s.dirs.Dirs(), s.hasOtherVoters()
 	c.RecoveryEpoch = s.dirs.RecoveryEpoch()
 	if c.RecoveryEpoch != 0 {
 		s.log.Warn("recovering the metadata quorum: this broker becomes the only voter", "epoch", c.RecoveryEpoch)

@@ -35,8 +35,8 @@ func (s *Server) validateDataDir(shards int) error {
 		return err
 	}
 	x.member = s.hasOtherVoters()
-	x.assigned = x.assigned || (x.member || s.dirs.Several()) && allowsAssignments(&x.stores[0].Hard)
-	if s.dirs.RebuildsShards() {
+	x.assigned = x.assigned || x.member || s.dirs.Several()
+	if x.member {
 		x.omitDamagedShards()
 	}
 	for _, s := range x.stores {
@@ -102,21 +102,15 @@ func readDirState(root func(event.Machine) string, shards int) (*dirState, error
 		}
 		x.stores = append(x.stores, store.Examine(small))
 	}
-	x.assigned = len(x.stores[0].Hard.BootstrapVoters) > 0 && allowsAssignments(&x.stores[0].Hard)
+	x.assigned = len(x.stores[0].Hard.BootstrapVoters) > 0
 	return x, nil
-}
-
-// allowsAssignments reports whether the broker may have run at a level at which replicas are assigned to shards. A new
-// metadata store knows no level until it has caught up and recorded the shards' incarnations.
-func allowsAssignments(meta *store.HardState) bool {
-	return meta.Level >= event.Level3 || len(meta.ShardIncarnations) == 0
 }
 
 // omitDamagedShards leaves out the shards that the broker takes offline when it fails to open them. A shard with the
 // files of two stores is not one of them, because rebuilding it would delete the records of the other store.
 func (x *dirState) omitDamagedShards() {
 	for i := len(x.stores) - 1; i > 0; i-- {
-		if r := x.stores[i].Refusal; r != nil && !r.Newer && len(x.stores[i].Directories) < 2 {
+		if r := x.stores[i].Refusal; r != nil && !r.OtherVersion && len(x.stores[i].Directories) < 2 {
 			x.stores, x.machines = slices.Delete(x.stores, i, i+1), slices.Delete(x.machines, i, i+1)
 		}
 	}

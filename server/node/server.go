@@ -216,6 +216,11 @@ func (s *Server) openBroker(stop <-chan struct{}) (*broker.Broker, error) {
 	if err != nil {
 		return nil, err
 	}
+	if hard.Directory.IsZero() { // If the store is refused, errors about its unknown shard count would mislead.
+		if err := s.validateDataDir(0); err != nil {
+			return nil, err
+		}
+	}
 	shards := s.shardCount(hard)
 	if err := s.fitMemory(shards); err != nil {
 		return nil, err

@@ -16,19 +16,22 @@ type avroSchema struct {
 }
 
 func compileAvro(sources []source, v *verdicts) (_ format, err error) {
-	var level2 level2Avro
-	for _, src := range sources { // this ends before the second parser starts, so that their memory does not add up
-		text := blankComments(src.text)
-		if _, err := parseSchemaJSON(text); err != nil {
+	for _, src := range sources {
+		if _, err := parseSchemaJSON(blankComments(src.text)); err != nil {
 			return nil, err
 		}
-		level2.add(text)
-		v.needsLevel3 = v.needsLevel3 || text != src.text || level2.failed
+	}
+	var inlined *avro.Schema
+	if len(sources) > 1 { // This ends before parseAvro starts, so that their memory does not add up.
+		inlined = parseWithLibrary(sources)
 	}
 	s, own := &avroSchema{}, sources[len(sources)-1].text
 	s.root, err = parseAvro(sources, v)
 	if err != nil {
-		s.root = level2.root()
+		if len(sources) == 1 {
+			inlined = parseWithLibrary(sources)
+		}
+		s.root = reprintedRoot(inlined)
 		if s.root == nil {
 			return nil, err
 		}
@@ -37,8 +40,8 @@ func compileAvro(sources []source, v *verdicts) (_ format, err error) {
 	if end := len(strings.TrimRight(text, " \t\r\n")); strings.TrimSpace(own[end:]) != "" {
 		v.notAsImport = errFinalComment
 	}
-	if !level2.failed {
-		text = level2.last.String() // with the references inlined
+	if inlined != nil {
+		text = inlined.String()
 	}
 	s.identity, err = avroIdentity(text)
 	return s, err
@@ -67,34 +70,33 @@ func parseAvro(sources []source, v *verdicts) (root *avroType, _ error) {
 	return root, nil
 }
 
-// level2Avro parses schemas as releases at feature level 2 do. It decides whether those can use a schema, and it keeps
-// the GUIDs and the meaning of the schemas that they stored.
-type level2Avro struct {
-	cache  avro.SchemaCache
-	last   *avro.Schema
-	failed bool
-}
-
-func (l *level2Avro) add(text string) {
-	if l.failed {
-		return
-	}
-	l.failed = true
-	_ = catch(func() { // a panic is a failure too
-		var err error
-		l.last, err = l.cache.Parse(text, avro.WithLaxNames(avro.JavaNaming))
-		l.failed = err != nil
+// parseWithLibrary returns the last source with its references inlined, or nil if the library refuses a source. The
+// GUID of a schema with references is computed from that form.
+func parseWithLibrary(sources []source) (last *avro.Schema) {
+	_ = catch(func() { // a panic is a refusal too
+		var cache avro.SchemaCache
+		for i, src := range sources {
+			parsed, err := cache.Parse(blankComments(src.text), avro.WithLaxNames(avro.JavaNaming))
+			if err != nil {
+				return
+			}
+			if i == len(sources)-1 {
+				last = parsed
+			}
+		}
 	})
+	return last
 }
 
-// root returns the type of a schema that only the library accepts, such as one with a size in quotes, or nil. It parses
-// the schema as the library prints it, or else its parsing canonical form, which lacks defaults and aliases.
-func (l *level2Avro) root() *avroType {
-	if l.failed {
+// reprintedRoot returns the type of a schema that only the library accepts, such as one with a size in quotes, or nil.
+// A registry may hold such a schema, but accepts no new one. It parses the schema as the library prints it, or else its
+// parsing canonical form, which lacks defaults and aliases.
+func reprintedRoot(s *avro.Schema) *avroType {
+	if s == nil {
 		return nil
 	}
-	texts := []string{string(l.last.Canonical())}
-	if printed, err := l.last.Root().Schema(avro.WithLaxNames(avro.JavaNaming)); err == nil {
+	texts := []string{string(s.Canonical())}
+	if printed, err := s.Root().Schema(avro.WithLaxNames(avro.JavaNaming)); err == nil {
 		texts = slices.Insert(texts, 0, printed.String())
 	}
 	for _, text := range texts {

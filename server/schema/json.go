@@ -119,7 +119,7 @@ func compileJSON(sources []source, size *int64, v *verdicts) (format, error) {
 	if err != nil {
 		r := &jsonRepair{documents: documents}
 		s, err = r.compile()
-		v.notAsNew, v.needsLevel3 = r.notAsNew, true
+		v.notAsNew = r.notAsNew
 		count = max(count, r.count)
 	}
 	if err != nil {

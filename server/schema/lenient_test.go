@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/highwater-log/highwater/core/coretest/testsize"
@@ -31,9 +32,6 @@ func testHeld(t *testing.T, kind string, cases []heldSchema) {
 		s := mustCompile(t, kind, c.text)
 		expect(t, c.text, s.CheckImport(), "")
 		expect(t, c.text, s.CheckNew(), c.notAsNew)
-		if !s.NeedsLevel3() {
-			t.Errorf("%s: it would be stored at level 2", c.text)
-		}
 		again := mustCompile(t, kind, "\n "+c.text)
 		if other, taken := guids[s.GUID]; taken || again.GUID != s.GUID {
 			t.Errorf("%s: its GUID is unstable, or that of %q", c.text, other)
@@ -60,7 +58,8 @@ func testConversion(t *testing.T, s *Schema, p Payload, want string) {
 	text, err := s.ProtobufText(true)
 	expect(t, want, err, "")
 	served := mustCompile(t, Protobuf, text)
-	if got, err := served.Decode(p, MaxDecodeBytes); served.NeedsLevel3() || string(got) != want {
+	_, strictErr := (&protobufSchema{files: &protoregistry.Files{}}).add(rootFile, text)
+	if got, err := served.Decode(p, MaxDecodeBytes); strictErr != nil || string(got) != want {
 		t.Errorf("the descriptor is not strictly valid, or decodes %s, %v; want %s", got, err, want)
 	}
 	text, err = s.ProtobufText(false)
@@ -239,15 +238,15 @@ func TestHeld_CanBeReferenced(t *testing.T) {
 		s := mustCompile(t, c[0], c[1], "m", c[2])
 		expect(t, c[1], s.CheckNew(), "")
 		expect(t, c[1], s.Reads(s), "")
-		if got, err := s.Decode(Payload{Data: []byte(c[3])}, MaxDecodeBytes); string(got) != c[4] || !s.NeedsLevel3() {
-			t.Errorf("%s: decoded %s, %v; needs level 3: %t", c[1], got, err, s.NeedsLevel3())
+		if got, err := s.Decode(Payload{Data: []byte(c[3])}, MaxDecodeBytes); string(got) != c[4] {
+			t.Errorf("%s: decoded %s, %v", c[1], got, err)
 		}
 	}
 	s := mustCompile(t, Protobuf, `syntax="proto3"; import "m"; message M {bool a=1;}`, "m", proto3("string a=1;"))
 	expect(t, "a repeated type", s.CheckNew(), "already defined")
 	expect(t, "a repeated type", validate(s, Payload{Data: []byte("\x00\x08\x01")}), "")
 	s = mustCompile(t, Avro, `["F"]`, "m", `{"type":"fixed","name":"F","size":"1"}`)
-	expect(t, "a reference that only level 2 accepted", s.CheckNew(), "")
+	expect(t, "a reference that only the library accepts", s.CheckNew(), "")
 	s = mustCompile(t, Avro, `"R"`, "m", record(""), "m", record(""))
 	expect(t, "a repeated reference", s.CheckNew(), "same name")
 }
@@ -268,8 +267,8 @@ func TestHeld_DescriptorKeepsConfluentOptions(t *testing.T) {
 	}
 }
 
-// Releases at feature level 2 stored these with these GUIDs, although Java refuses the first three.
-func TestAvro_KeepsSchemasOfLevel2(t *testing.T) {
+// Registries have stored these with these GUIDs, although Java refuses the first three.
+func TestAvro_KeepsStoredSchemas(t *testing.T) {
 	for _, c := range [][4]string{
 		{field(`{"type":"fixed","name":"F","size":"1"}`), "x", `{"a":"x"}`, "24bf4af5-a9ef-45da-f774-993cd93032ee"},
 		{field(`"enum","symbols":["x"]`), "\x00", `{"a":"x"}`, "002e7e2e-75ce-1365-68c3-14123b7d52fd"},
@@ -278,8 +277,8 @@ func TestAvro_KeepsSchemasOfLevel2(t *testing.T) {
 	} {
 		s := mustCompile(t, Avro, c[0], "m", `{"type":"fixed","name":"M","size":1}`)
 		got, err := s.Decode(Payload{Data: []byte(c[1])}, MaxDecodeBytes)
-		if report := fmt.Sprintf("%s %v %s", got, err, s.GUID); report != c[2]+" <nil> "+c[3] || s.NeedsLevel3() {
-			t.Errorf("%s: got %s; needs level 3: %t", c[0], report, s.NeedsLevel3())
+		if report := fmt.Sprintf("%s %v %s", got, err, s.GUID); report != c[2]+" <nil> "+c[3] {
+			t.Errorf("%s: got %s", c[0], report)
 		}
 	}
 }

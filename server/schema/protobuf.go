@@ -50,7 +50,7 @@ func compileProtobuf(sources []source, v *verdicts) (_ format, err error) {
 		if err != nil {
 			return nil, err
 		}
-		v.notAsNew, v.needsLevel3, s.identity = l.notAsNew, true, l.identity
+		v.notAsNew, s.identity = l.notAsNew, l.identity
 	}
 	return s, nil
 }

@@ -100,7 +100,6 @@ type Schema struct {
 type verdicts struct {
 	notAsNew    error
 	notAsImport error
-	needsLevel3 bool
 }
 
 // CheckNew returns the first reason to refuse s as a new schema, or nil.
@@ -108,9 +107,6 @@ func (s *Schema) CheckNew() error { return cmp.Or(s.verdicts.notAsImport, s.verd
 
 // CheckImport returns the first reason to refuse s even with validation off, or nil.
 func (s *Schema) CheckImport() error { return s.verdicts.notAsImport }
-
-// NeedsLevel3 reports whether releases at feature level 2 cannot compile s.
-func (s *Schema) NeedsLevel3() bool { return s.verdicts.needsLevel3 }
 
 // format is the part of a Schema that depends on its type.
 type format interface {
@@ -171,7 +167,6 @@ func compileSources(d Definition, c *collector) (_ *Schema, err error) {
 		return nil, err
 	}
 	if c.repeatsName {
-		s.verdicts.needsLevel3 = true
 		s.verdicts.notAsNew = errors.New("two references have the same name: remove one")
 	}
 	d.Text = ""

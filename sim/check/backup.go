@@ -42,8 +42,7 @@ func attachBackups(r *run) world.Hooks {
 		OnEnd: func(w *world.World, _ *world.Result) {
 			h.build(w.Ledger())
 			for i, b := range w.Backups() {
-				// Markers from before feature level 3 do not identify their transactions.
-				checkBackup(w, h, b, i+1, !r.plan.Header.Upgrade)
+				checkBackup(w, h, b, i+1)
 			}
 		},
 	}
@@ -58,10 +57,10 @@ func (h *backupHistory) noteCommits(path ledger.Path, now event.Time) {
 	}
 }
 
-func checkBackup(w *world.World, h *backupHistory, b workload.Backup, number int, withUntil bool) {
+func checkBackup(w *world.World, h *backupHistory, b workload.Backup, number int) {
 	whole := &restore{w: w, history: h, backup: b, snapshot: b.Snapshot, name: fmt.Sprint("backup ", number)}
 	whole.check()
-	for i := 0; withUntil && i < untilsPerBackup && len(whole.markerTimes) > 0; i++ {
+	for i := 0; i < untilsPerBackup && len(whole.markerTimes) > 0; i++ {
 		ms := whole.markerTimes[rand.Mix2(uint64(number), uint64(i))%uint64(len(whole.markerTimes))]
 		earlier, inexact, err := b.Snapshot.Until(ms, whole.read)
 		if err != nil {

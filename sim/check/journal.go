@@ -81,6 +81,13 @@ func (c *journalChecker) onEffect(w *world.World, node int, e *event.Effect) {
 	}
 	for i := range uint64(binary.BigEndian.Uint32(e.Data[12:])) {
 		kind, draw := journal.EntryKind(e.Data[64+64*i]), rand.Mix3(c.seed, w.Event(), i)
+		if kind == journal.EntryTest {
+			w.Hit("check/test-level-journaled")
+			if min(w.Release(node), w.Ledger().Image().Level()) < event.TestLevel {
+				report(w, violated(property.FeatureLevel, "broker %d journals an entry of a level that is not final",
+					node), changedFiles(node))
+			}
+		}
 		if rate := trialRates[kind]; j.trialIn == 0 && c.trials[kind] < rate.limit && draw%rate.every == 0 {
 			c.trials[kind]++
 			j.trialIn = 1 + int(draw>>32%3)

@@ -116,7 +116,7 @@ func (s *groupStep) checkOffsets() {
 
 // isDeleted reports whether a purge or the request of the step may delete o.
 func (s *groupStep) isDeleted(o *group.OffsetView) bool {
-	if s.isPurged(o) || s.isLeftBehind(o) {
+	if s.isPurged(o) {
 		return true
 	}
 	switch req := s.request.(type) {

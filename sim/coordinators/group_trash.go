@@ -2,7 +2,6 @@ package coordinators
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/highwater-log/highwater/core/coordinator/group"
@@ -30,27 +29,8 @@ func byCurrentName(v group.View, im *metadata.Image) *group.View {
 		})
 		return renamed
 	}
-	v.Offsets, v.Staged = withoutDisplaced(rename(v.Offsets)), rename(v.Staged)
+	v.Offsets, v.Staged = rename(v.Offsets), rename(v.Staged)
 	return &v
-}
-
-// withoutDisplaced omits each offset without a topic ID whose name now belongs to the topic of another offset. Below
-// feature level 3, an offset with an expiry time is stored without the ID, and so cannot follow its topic.
-func withoutDisplaced(list []group.OffsetView) []group.OffsetView {
-	return slices.DeleteFunc(slices.Clone(list), func(o group.OffsetView) bool {
-		return o.TopicID.IsZero() && slices.ContainsFunc(list, func(other group.OffsetView) bool {
-			return !other.TopicID.IsZero() && other.Topic == o.Topic && other.Partition == o.Partition
-		})
-	})
-}
-
-// isLeftBehind reports whether o has no topic ID, and shares its key with an offset whose topic has lost that name. The
-// coordinator deletes the key when it moves the latter, or overwrites it if that topic is purged.
-func (s *groupStep) isLeftBehind(o *group.OffsetView) bool {
-	return o.TopicID.IsZero() && slices.ContainsFunc(s.stored.before.Staged, func(staged group.OffsetView) bool {
-		t := s.image.StoredTopic(staged.TopicID)
-		return staged.Topic == o.Topic && staged.Partition == o.Partition && (t == nil || t.Name != o.Topic)
-	})
 }
 
 // isPurged reports whether the run has a trash, and the topic of o has left it for good.
@@ -64,15 +44,11 @@ func (s *groupStep) mayDropStaged(o *group.OffsetView) bool {
 	return s.isPurged(o) || renamed && s.tracked.staged[*o] != newest
 }
 
-// offsetFactsByID is offsetFacts for a run with a trash. Below feature level 3, an offset with an expiry time is stored
-// without its topic ID, so a run with an upgrade identifies those by their other fields.
-func (c *checker) offsetFactsByID(v group.View) facts {
+// offsetFactsByID is offsetFacts for a run with a trash.
+func offsetFactsByID(v group.View) facts {
 	var offsets []group.OffsetView
 	for _, o := range v.Offsets {
 		o.Topic = o.TopicID.String()
-		if o.ExpiresAt >= 0 && c.header.Upgrade {
-			o.Topic = fmt.Sprintf("any topic (%d until %d)", o.Offset, o.ExpiresAt)
-		}
 		offsets = append(offsets, o)
 	}
 	return offsetFacts(group.View{Offsets: offsets})

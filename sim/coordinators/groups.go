@@ -110,7 +110,7 @@ func (c *checker) loadGroups(p *coordinator.Partition, state *group.Coordinator)
 	}
 	offsets := offsetFacts
 	if c.header.Trash != nil {
-		offsets = c.offsetFactsByID
+		offsets = offsetFactsByID
 	}
 	c.groupLogs[p.TP()].load(c, p, views, offsets, membershipFacts)
 	c.process.groups[p.TP()] = gp

@@ -23,8 +23,6 @@ func isStandby(v *group.View, tp event.TP) bool {
 func (s *groupStep) streamsSender(req *event.ConsumerHeartbeat) (*group.MemberView, event.Code) {
 	joining := req.Epoch == event.EpochJoin
 	switch {
-	case joining && s.image.Level() < event.Level3:
-		return nil, event.CodeUnsupportedVersion
 	case s.before.Type == streamsType:
 		return s.incrementalSender(req)
 	case joining && isEmpty(s.before) && (s.before.Type == "" || s.before.Type == classicType):

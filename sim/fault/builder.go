@@ -14,7 +14,6 @@ func Cluster(brokers int) *Plan {
 	replicas := min(3, brokers)
 	h := Header{
 		Format: Format, Seed: 1, Label: LabelSurvive, Nodes: brokers, Turn: 4, WallMs: 1_700_000_000_000,
-		Level: event.MaxLevel,
 		Topics: []Topic{{
 			Name: "events", Partitions: 1, Segment: 64 << 10, Replicas: int16(replicas),
 			MinInsync: int32(min(2, replicas)),

@@ -1,8 +1,6 @@
 package fault
 
 import (
-	"cmp"
-
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -81,12 +79,8 @@ func NewHeader(seed uint64, p Profile) Header {
 		drawLogDirs(&h, NewRand(seed, StreamDiskLoss, 1).Seq())
 		h.DiskChanges = p.Enabled(seed, DiskChange)
 	}
-	h.Level, h.Upgrade = event.MaxLevel, p.Upgrade
-	if p.Upgrade {
-		h.UpgradeFrom = Pick(NewRand(seed, StreamRolling, 46).Seq(), event.Level1, event.Level2)
-	}
-	needsNewLevel := p.Share || p.Streams || p.Tiered || p.Policies || p.Trash || p.Enabled(seed, StaleLeader)
-	if p.Upgrade && needsNewLevel {
+	h.Upgrade = p.Upgrade
+	if p.Upgrade && NewRand(seed, StreamRolling, 46).Seq().OneIn(2) {
 		h.UpgradeBy = event.Time(NewRand(seed, StreamRolling, 1).Seq().Between(500, 3000)) * event.Millisecond
 	}
 	h.NoFinalRestart = p.NoFinalRestart
@@ -242,9 +236,10 @@ func (k *Store) scaleForShards(s *Seq) {
 	k.CheckpointAge = event.Second
 }
 
-// NewLevel returns the newest feature level that the brokers support. A plan that states none runs at level 2, so a
-// saved plan keeps its schedule when a later level adds behavior.
-func (h *Header) NewLevel() event.Level { return cmp.Or(h.Level, event.Level2) }
-
-// OldLevel returns the feature level of the older release in a plan with Upgrade.
-func (h *Header) OldLevel() event.Level { return cmp.Or(h.UpgradeFrom, event.Level1) }
+// NewLevel returns the newest feature level that the brokers support.
+func (h *Header) NewLevel() event.Level {
+	if h.Upgrade {
+		return event.TestLevel
+	}
+	return event.MaxLevel
+}

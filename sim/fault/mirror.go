@@ -84,7 +84,6 @@ func (h *Header) TargetHeader() Header {
 		Turn: h.Turn, WallMs: h.WallMs, Disk: h.Disk, Net: h.Net, PeerNet: h.Net, Store: h.Store, Cleaner: h.Cleaner,
 		MirrorTarget: true,
 		ACLs:         h.Mirror.Second > 0,
-		Level:        h.Level,
 		Topics:       []Topic{{Replicas: int16(h.Mirror.Nodes)}}, // stands for the topics that the mirror creates
 	}
 	t.Net.Buffer, t.Net.Split = 1<<20, 0

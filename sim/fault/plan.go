@@ -60,12 +60,8 @@ type Header struct {
 	LogDirs bool `json:"log_dirs,omitempty"`
 	// DiskChanges, with LogDirs, lets brokers gain disks, move replicas between them, cordon one and rebuild a shard.
 	DiskChanges bool `json:"disk_changes,omitempty"`
-	// Level is the newest feature level that the brokers support. Use NewLevel to read it.
-	Level event.Level `json:"level,omitempty"`
-	// Upgrade makes the brokers start as an older release. Each restart may upgrade or roll back.
+	// Upgrade adds a later release, which supports event.TestLevel. Each restart may upgrade to it or roll back.
 	Upgrade bool `json:"upgrade,omitempty"`
-	// UpgradeFrom is the feature level of that older release. Use OldLevel to read it.
-	UpgradeFrom event.Level `json:"upgrade_from,omitempty"`
 	// UpgradeBy, if not zero, is the simulated time at which an operator completes that upgrade and finalizes it.
 	UpgradeBy event.Time `json:"upgrade_by_ns,omitempty"`
 	// NoFinalRestart leaves out the clean stop and power cycle before the final reads.

@@ -79,8 +79,8 @@ func createMirror(a *actor, c *cluster, name string) {
 
 // follow mirrors the target, promotes the standby, and writes to it.
 func (s *standby) follow(a *actor) {
-	a.await(func() bool { return s.LatestImage() != nil && s.LatestImage().Level() >= event.Level3 || a.settled })
-	if s.LatestImage().Level() >= event.Level3 {
+	a.await(func() bool { return s.LatestImage() != nil && s.LatestImage().BrokerCount() > 0 || a.settled })
+	if s.LatestImage().BrokerCount() > 0 {
 		createMirror(a, s.cluster, standbyName)
 		a.await(func() bool { return a.now >= a.plan.Header.Mirror.Failback.PromoteAt })
 		a.awaitOpenTransaction(s.cluster)

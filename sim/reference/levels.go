@@ -18,12 +18,12 @@ func (m *Model) checkLevelChange(before, im *metadata.Image, batch record.Batch)
 				supported)
 		}
 	}
-	if im.Level() == event.MaxLevel || batch.Control() {
+	if im.Level() == m.w.Plan().Header.NewLevel() || batch.Control() {
 		return
 	}
 	_ = record.Walk(batch.Records(), batch.Count(), func(r *record.Record) error { // it was just applied
 		rec, err := metadata.Decode(r.Value)
-		if err == nil && metadata.RequiredLevel(rec) > im.Level() {
+		if _, added := rec.(*metadata.TestRecord); added {
 			m.failf(property.FeatureLevel, "%T%+v is committed at level %d, which lacks it", rec, rec, im.Level())
 		}
 		return err
@@ -38,7 +38,7 @@ func (m *Model) checkPublishedLevel(effects []event.Effect) {
 			continue
 		}
 		_, st := m.broker().Quorum()
-		stored, supported := max(st.Hard().Level, event.Level1), m.w.Release(int(m.node.id))
+		stored, supported := max(st.Hard().Level, event.BaseLevel), m.w.Release(int(m.node.id))
 		if level := a.Assign[0].Level; level > min(stored, supported) {
 			m.failf(property.FeatureLevel, "uses level %d, but has stored %d and supports %d", level, stored, supported)
 		}

@@ -48,7 +48,7 @@ func (m *Model) checkTrashChange(before, im *metadata.Image) {
 // checkErased checks that a request, a limit or a full disk explains why t is no longer stored.
 func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 	limits := m.w.Plan().Header.Trash
-	if limits == nil || before.Level() < event.Level3 || metadata.IsCoordinatorTopic(t.Name) ||
+	if limits == nil || metadata.IsCoordinatorTopic(t.Name) ||
 		m.settable[[2]string{metadata.TrashName(t.ClientName(), t.ID), metadata.PurgeKey}] {
 		return
 	}

@@ -236,11 +236,10 @@ func (e *explorer) validateTiers(c *Client, t *topic) experiment {
 		req.Topics = append(req.Topics, candidate)
 		valid, drawn = append(valid, s.isValid() && policy == "delete"), append(drawn, configs)
 	}
-	levelAllows := t.known // The feature level allows tiering once a tiered topic exists.
 	return experiment{req: req, outcome: func(r kmsg.Response) int16 {
 		for i, got := range r.(*kmsg.CreateTopicsResponse).Topics {
 			code := event.Code(got.ErrorCode)
-			if code == event.CodeNone && !valid[i] || code == event.CodeInvalidConfig && valid[i] && levelAllows {
+			if code == event.CodeNone && !valid[i] || code == event.CodeInvalidConfig && valid[i] {
 				c.fail(fmt.Sprintf("CreateTopics with the configs %v got error %s", drawn[i], code))
 			}
 		}

@@ -186,9 +186,6 @@ func callShare[R kmsg.Response](s *shareConsumer, broker int, req kmsg.Request, 
 
 // expect reports whether code is zero, and fails the run unless it is that or one of the allowed errors.
 func (s *shareConsumer) expect(code int16, allowed ...event.Code) bool {
-	if s.h.Upgrade { // until the broker knows that the new feature level is final
-		allowed = append(allowed, event.CodeUnsupportedVersion)
-	}
 	if code != 0 && !slices.Contains(allowed, event.Code(code)) {
 		s.c.fail(fmt.Sprintf("a share group request returned error %s, expected one of %v", event.Code(code), allowed))
 	}

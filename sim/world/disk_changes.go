@@ -22,9 +22,9 @@ func (n *node) configureDiskChanges(c *broker.Config) {
 	c.RegistersLayout, c.RebuildsShards = n.w.plan.Header.DiskChanges, n.dirs.damaged != 0
 }
 
-// mayChangeDisks reports whether the node's data directory records the level that allows it.
+// mayChangeDisks reports whether the plan allows it, and the node's metadata store has recorded its shards.
 func (n *node) mayChangeDisks() bool {
-	return n.w.plan.Header.DiskChanges && n.swapped == nil && MetadataHardState(n.disk).Level >= event.Level3
+	return n.w.plan.Header.DiskChanges && n.swapped == nil && len(MetadataHardState(n.disk).ShardIncarnations) > 0
 }
 
 // addDisk restarts the node with another disk.

@@ -60,7 +60,6 @@ func NewExternal(cfg ExternalConfig) *External {
 		WallMs: cfg.WallMs - int64(settleTime/event.Millisecond), // so that SetWall moves the clock forward
 		Disk:   fault.DiskTime{Read: 50 * us, Write: 50 * us, Flush: 300 * us, TailRatio: 50},
 		Store:  fault.Store{IndexInterval: externalIndexInterval},
-		Level:  event.MaxLevel,
 		Topics: []fault.Topic{{Replicas: int16(len(cfg.Addrs))}}, // stands for the topics that clients create
 	}}
 	if cfg.Header != nil {

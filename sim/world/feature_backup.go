@@ -1,7 +1,6 @@
 package world
 
 import (
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/linearizability/property"
 	"github.com/highwater-log/highwater/sim/waiver"
 	"github.com/highwater-log/highwater/sim/workload"
@@ -35,7 +34,6 @@ func (f *backupFeature) pending(w *World) string {
 	switch {
 	case busy:
 		return "a backup is in progress"
-	case w.ledger.Image().Level() < event.Level3:
 	case w.waivers.Skips("last-backup", waiver.Of(waiver.Damage|waiver.Metadata)): // A backup reads every partition.
 	case !f.requested && w.now < w.pausesEnd:
 		return "a pause must end before the last backup"

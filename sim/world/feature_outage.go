@@ -170,7 +170,7 @@ func (f *outageFeature) addCanaries(w *World) {
 		{workload.CanaryTransaction, metadata.TransactionsTopic},
 		{workload.CanaryShare, metadata.OffsetsTopic},
 	} {
-		if kind.op == workload.CanaryShare && (!w.plan.Header.Outage.Share || w.Image(0).Level() < event.Level2) {
+		if kind.op == workload.CanaryShare && !w.plan.Header.Outage.Share {
 			continue
 		}
 		t := w.Image(0).TopicNamed(kind.topic)

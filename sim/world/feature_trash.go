@@ -3,7 +3,6 @@ package world
 import (
 	"fmt"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/sim/waiver"
 )
@@ -15,7 +14,7 @@ func (*trashFeature) configure(c *brokerSetup) {
 	if limits := c.header.Trash; limits != nil {
 		c.setInt(metadata.TrashRetention, limits.RetentionMs)
 		c.setInt(metadata.TrashMaxPartitions, limits.MaxPartitions)
-	} else if c.header.NewLevel() >= event.Level3 {
+	} else {
 		c.setInt(metadata.TrashRetention, 0)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // dirFaults is the state of a node's separate disks (fault.Header.LogDirs). Sets of shards are bit masks.
 type dirFaults struct {
-	established  bool           // the node has served from these disks at a level that lets it lose one
+	established  bool           // the node has served from these disks, and so may lose one
 	failed       *event.Machine // the store whose writes fail in this incarnation
 	missing      uint64         // in this incarnation
 	unmounted    *waiver.Waiver // for missing
@@ -100,5 +100,5 @@ func (n *node) failIfStoreFailed(e *event.Effect) {
 // confirmDirs is called when the node becomes ready.
 func (n *node) confirmDirs() {
 	n.dirs.replaced, n.dirs.setAside = 0, 0
-	n.dirs.established = n.broker.Image().Level() >= event.Level2
+	n.dirs.established = true
 }

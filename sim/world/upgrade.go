@@ -8,7 +8,7 @@ import (
 	"github.com/highwater-log/highwater/sim/workload"
 )
 
-// upgradeFeature completes an upgrade at fault.Header.UpgradeBy, for the features that need the new level.
+// upgradeFeature completes an upgrade at fault.Header.UpgradeBy, so that much of the run is at the new level.
 type upgradeFeature struct {
 	featureDefaults
 	lastOld []int // by node: the last incarnation that may run the older release; nil before UpgradeBy
@@ -49,7 +49,7 @@ func (w *World) Release(node int) event.Level {
 		return h.NewLevel()
 	}
 	if h.Upgrade && (n.incarnation == 1 || rand.Mix3(h.Seed, uint64(node), uint64(n.incarnation))%5 == 0) {
-		return h.OldLevel()
+		return event.MaxLevel
 	}
 	return h.NewLevel()
 }

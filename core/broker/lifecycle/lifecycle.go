@@ -129,7 +129,7 @@ func (l *Lifecycle) Registration(cluster event.UUID, directories []event.UUID) *
 		Features: []event.Feature{
 			{Name: shardsFeature, Min: 1, Max: int16(l.id.Shards)},
 			{Name: metadata.VersionFeature, Min: metadata.MinVersion, Max: metadata.MaxVersion},
-			{Name: event.LevelFeature, Min: int16(event.Level1), Max: int16(cmp.Or(l.id.MaxLevel, event.MaxLevel))},
+			{Name: event.LevelFeature, Min: int16(event.BaseLevel), Max: int16(cmp.Or(l.id.MaxLevel, event.MaxLevel))},
 		},
 		Rack:        l.id.Rack,
 		Directories: directories,

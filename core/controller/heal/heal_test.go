@@ -53,7 +53,7 @@ func newCluster(t testing.TB, racks string, replicas ...[]event.NodeID) *cluster
 		records, _ := x.c.Register(x.im, &event.RegisterBroker{
 			Broker: event.NodeID(id), Incarnation: event.UUID{id}, Rack: string(rack),
 			Directories: []event.UUID{{1, id}, {2, id}}, Endpoints: []event.Endpoint{{Host: "h", Port: 1}},
-			Features: []event.Feature{{Name: event.LevelFeature, Max: int16(event.Level3)}},
+			Features: []event.Feature{{Name: event.LevelFeature, Max: int16(event.BaseLevel)}},
 			Layout:   &event.Layout{Dirs: []event.LogDir{{Path: "/data", Shards: []int{0}}}},
 		})
 		x.apply(records...)
@@ -239,8 +239,15 @@ func TestLostBroker_Waits(t *testing.T) {
 			func(x *cluster) { x.run(10) },
 		},
 		"upgrade": {
-			func(x *cluster) { x.apply(metadata.LevelRecord(event.Level2)) }, "upgrade paused",
-			func(x *cluster) { x.apply(metadata.LevelRecord(event.Level3)) },
+			func(x *cluster) {
+				b := x.im.Broker(4)
+				x.apply(&metadata.RegisterBrokerRecord{
+					Broker: 4, Epoch: b.Epoch, Endpoints: b.Endpoints, Rack: b.Rack, Directories: b.Directories,
+					Layout:   b.Layout,
+					Features: []event.Feature{{Name: event.LevelFeature, Max: int16(event.TestLevel)}},
+				})
+			}, "upgrade paused",
+			func(x *cluster) { x.apply(metadata.LevelRecord(event.TestLevel)) },
 		},
 		"two brokers": {
 			func(x *cluster) { x.fence(2, true) }, "too-many-down paused paused",

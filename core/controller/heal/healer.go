@@ -276,7 +276,7 @@ func (v *pass) faultLimit() (limit, brokers int) {
 
 // checkPause sets the first reason, if any, for which the pass takes no new action.
 func (v *pass) checkPause() {
-	newest, down := event.Level3, []event.NodeID(nil)
+	newest, down := event.BaseLevel, []event.NodeID(nil)
 	for _, n := range v.nodes {
 		if n.broker == nil {
 			continue

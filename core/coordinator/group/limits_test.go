@@ -29,7 +29,6 @@ func TestLimits_NameTheirConfig(t *testing.T) {
 		{metadata.MaxGroupsConfig, share("g", "a"), share("h", "a")},
 	} {
 		h := newHarness(t, test.config, "1")
-		h.Apply(metadata.LevelRecord(event.Level2))
 		h.is("first join", h.code(test.first), event.CodeNone)
 		if got := fmt.Sprint(h.Call(test.second).Reply); !strings.Contains(got, test.config+"=1") {
 			t.Errorf("%T: the response %s does not name %s=1", test.second, got, test.config)
@@ -39,7 +38,6 @@ func TestLimits_NameTheirConfig(t *testing.T) {
 
 func TestOffsetDelete_DoesNotFindShareGroup(t *testing.T) {
 	h := newHarness(t)
-	h.Apply(metadata.LevelRecord(event.Level2))
 	join := &event.ShareHeartbeat{GroupID: "g", MemberID: "a", Topics: []string{"t"}}
 	remove := &event.OffsetDelete{GroupID: "g", Topics: firstPartition("t")}
 	h.is("join", h.code(join), event.CodeNone)
@@ -51,7 +49,6 @@ func TestOffsetDelete_DoesNotFindShareGroup(t *testing.T) {
 func TestShareHeartbeat_RenewsDuringFailedWritesUnlessFenced(t *testing.T) {
 	for epoch, want := range map[int32]event.Code{1: event.CodeNone, 99: event.CodeUnknownMemberID} {
 		h := newHarness(t)
-		h.Apply(metadata.LevelRecord(event.Level2))
 		beat := func(member string, epoch int32) event.Code {
 			return h.code(&event.ShareHeartbeat{GroupID: "g", MemberID: member, Epoch: epoch, Topics: []string{"t"}})
 		}

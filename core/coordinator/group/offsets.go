@@ -114,7 +114,7 @@ func (g *group) commit(
 	attrs := offsetAttrs{topicID: topic.ID, metadata: p.Metadata, expiresAt: expiresAt}
 
 	key := appendOffsetKey(c.buf[:0], g.id, topic.Name, p.Partition)
-	c.buf = appendOffsetValue(key, &o, &attrs, g.runtime.Image().Level())
+	c.buf = appendOffsetValue(key, &o, &attrs)
 	value := c.buf[len(key):]
 	if len(key)+len(value) > g.runtime.MaxRecord() {
 		return event.CodeInvalidCommitOffsetSize

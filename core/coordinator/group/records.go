@@ -90,19 +90,10 @@ func appendOffsetKey(dst []byte, groupID, topic string, partition int32) []byte 
 	return w.Bytes()
 }
 
-// appendOffsetValue encodes an OffsetCommitValue in version 4, or in version 1, which alone has an expiry time.
-// Version 1 lacks the topic ID, so from feature level 3 the expiry time is a tagged field of version 4 instead.
-func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs, level event.Level) []byte {
+// appendOffsetValue encodes an OffsetCommitValue in version 4. Only version 1 has an expiry time, but it lacks the
+// topic ID, so the expiry time is a tagged field.
+func appendOffsetValue(dst []byte, o *offset, attrs *offsetAttrs) []byte {
 	w := wire.NewWriter(dst)
-	if attrs.expiresAt >= 0 && level < event.Level3 {
-		w.Int16(1)
-		w.Int64(o.offset)
-		putString(w, attrs.metadata)
-		w.Int64(o.committedAt)
-		w.Int64(attrs.expiresAt)
-		return w.Bytes()
-	}
-
 	w.Int16(4)
 	w.Int64(o.offset)
 	w.Int32(o.leaderEpoch)

@@ -52,8 +52,6 @@ func (c *Coordinator) findShareGroup(id event.GroupID, create bool) (*shareGroup
 		return nil, failure(event.CodeInvalidGroupID, "GroupId can't be empty.")
 	case !create || c.groups[string(id)] != nil:
 		return findAs[*shareGroup](c, id, "share")
-	case c.runtime.Image().Level() < event.Level2:
-		return nil, event.Failure{Code: event.CodeUnsupportedVersion, Reason: event.Level2.Required("share groups")}
 	}
 
 	base, code := c.findOrCreate(id)

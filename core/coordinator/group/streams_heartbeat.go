@@ -51,9 +51,6 @@ func (c *Coordinator) streamsHeartbeat(req *event.StreamsHeartbeat) event.Body {
 func (c *Coordinator) groupToJoin(
 	req *event.StreamsHeartbeat, common *event.ConsumerHeartbeat,
 ) (*streamsGroup, event.Failure) {
-	if c.runtime.Image().Level() < event.Level3 {
-		return nil, event.Failure{Code: event.CodeUnsupportedVersion, Reason: event.Level3.Required("streams groups")}
-	}
 	topology, rejection := streams.NewTopology(req.Topology)
 	if topology == nil {
 		return nil, rejection

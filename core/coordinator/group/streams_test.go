@@ -15,11 +15,10 @@ import (
 	"github.com/highwater-log/highwater/core/rand"
 )
 
-// newStreamsHarness returns a harness at level 3 that assigns at once, with one standby per task.
+// newStreamsHarness returns a harness that assigns at once, with one standby per task.
 func newStreamsHarness(t *testing.T, configs ...string) *harness {
 	h := newHarness(t, append(configs, "group.streams.initial.rebalance.delay.ms", "0",
 		"group.streams.assignment.interval.ms", "0", "group.streams.num.standby.replicas", "1")...)
-	h.Apply(metadata.LevelRecord(event.Level3))
 	return h
 }
 
@@ -56,12 +55,6 @@ func (c *streamsClient) beat() string {
 		c.Owned = c.reply.Assigned
 	}
 	return fmt.Sprint(c.Owned.Active, c.Owned.Standby)
-}
-
-func TestStreams_NeedsLevel3(t *testing.T) {
-	h := newHarness(t)
-	h.is("join", h.thread("a", "p").beat(), event.CodeUnsupportedVersion)
-	h.is("records", len(h.Records()), 0)
 }
 
 func TestStreams_CreatesInternalTopicsAsTheClient(t *testing.T) {

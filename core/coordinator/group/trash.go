@@ -20,7 +20,7 @@ import (
 // followRenames moves the offsets of the topics that have been deleted or undeleted.
 func (g *group) followRenames() {
 	image := g.runtime.Image()
-	if image.Level() < event.Level3 || g.namesChecked == image.Offset() {
+	if g.namesChecked == image.Offset() {
 		return
 	}
 	if mutant.Enabled(mutant.TrashLosesOffsets) {
@@ -110,7 +110,7 @@ func (g *group) rewriteOffset(topic string, o offset, txn *event.Producer) {
 			o.partition)
 	}
 	key := appendOffsetKey(c.buf[:0], g.id, topic, o.partition)
-	c.buf = appendOffsetValue(key, &o, &attrs, g.runtime.Image().Level())
+	c.buf = appendOffsetValue(key, &o, &attrs)
 	g.storeOffset(key, c.buf[len(key):], txn)
 	o.attrs = nil
 	g.putOffset(topic, o, attrs, txn)

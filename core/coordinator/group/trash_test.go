@@ -18,7 +18,6 @@ func TestTrash_OffsetsFollowTheirTopics(t *testing.T) {
 	for kept, complete := 0, false; !complete; kept++ {
 		for _, deletedAgain := range []bool{false, true} {
 			h := newHarness(t)
-			h.Apply(metadata.LevelRecord(event.Level3))
 			first, second := h.Image.TopicNamed("t").ID, h.Image.TopicNamed("u").ID
 			expiring := adminCommit("u", 2)
 			expiring.RetentionMs = 1 << 40
@@ -53,7 +52,6 @@ func TestTrash_OffsetsFollowTheirTopics(t *testing.T) {
 
 func TestTrash_PurgeDeletesOffsets(t *testing.T) {
 	h := newHarness(t)
-	h.Apply(metadata.LevelRecord(event.Level3))
 	id := h.Image.TopicNamed("t").ID
 	h.Call(adminCommit("t", 1))
 	h.rename(id, "t", 1)

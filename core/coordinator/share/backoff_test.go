@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -109,12 +108,6 @@ func TestBackoff_LimitsTheWaitingRecords(t *testing.T) {
 	if end <= 100 || end >= 3000 {
 		t.Errorf("%d records wait, want the limit of this small broker", end)
 	}
-}
-
-func TestBackoff_NeedsLevel3(t *testing.T) {
-	f := &fixture{T: t, disk: memdisk.New(), now: event.Second, level: event.Level2}
-	f.restart()
-	f.want(f.alter(event.ResourceGroup, "g", "share.redelivery.backoff.ms=1"), event.CodeInvalidConfig)
 }
 
 // Kafka 4.4.0 returns no partitions for a request with MaxBytes 0, and one batch for MaxBytes 1.

@@ -23,7 +23,6 @@ type fixture struct {
 	seq    uint64
 	tp     event.TP
 	client *event.Identity // the sender of the next requests
-	level  event.Level     // 0 for the latest
 	hung   bool            // the disk completes nothing
 }
 
@@ -42,7 +41,7 @@ func (f *fixture) restart() {
 	cfg := brokertest.Tiny(rand.New(1))
 	cfg.Node, cfg.Endpoints = 1, []event.Endpoint{{Host: "localhost", Port: 9092}}
 	cfg.Incarnation[0], cfg.Rand, cfg.ShareBytes = byte(f.seq), rand.New(f.seq), 1<<20
-	cfg.MaxLevel, cfg.Pools.Share = f.level, 50
+	cfg.Pools.Share = 50
 	cfg.Configs = []event.ConfigEntry{
 		{Key: "offsets.topic.num.partitions", Value: "1"}, {Key: "group.share.max.size", Value: "3"},
 		{Key: "group.share.max.share.sessions", Value: "3"},

@@ -44,8 +44,6 @@ func (m *Manager) checkSession(s *session, req *event.ShareFetch) event.Failure 
 	case m.image == nil, s == nil && !opening:
 		return failure(event.CodeShareSessionNotFound,
 			"The member has no share session on broker %d: open one with epoch 0.", m.cfg.Node)
-	case m.image.Level() < event.Level2:
-		return event.Failure{Code: event.CodeUnsupportedVersion, Reason: event.Level2.Required("share groups")}
 	case continuing && req.Epoch != s.nextEpoch:
 		return failure(event.CodeInvalidShareSessionEpoch,
 			"The share session expects epoch %d, not %d: open it again with epoch 0.", s.nextEpoch, req.Epoch)

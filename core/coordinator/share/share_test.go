@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
 )
 
@@ -169,17 +168,6 @@ func TestMembership(t *testing.T) {
 	f.want(f.call(0, consumer).(*event.ConsumerHeartbeatReply).Code, event.CodeNone)
 	f.restart()
 	f.want(a.heartbeat(0).Code, event.CodeGroupIDNotFound)
-}
-
-func TestLevel1_HasNoShareGroups(t *testing.T) {
-	f := &fixture{T: t, disk: memdisk.New(), level: event.Level1}
-	f.restart()
-	f.call(0, &event.FindCoordinator{Keys: []string{"g"}})
-	f.sleep(event.Second)
-	m := &member{fixture: f}
-	f.want(m.heartbeat(0).Code, event.CodeUnsupportedVersion)
-	f.want(m.send(1).Code, event.CodeUnsupportedVersion)
-	f.want(f.offsets(event.AlterOffsets, 0).Code, event.CodeUnsupportedVersion)
 }
 
 func TestOffsetReset(t *testing.T) {

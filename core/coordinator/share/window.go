@@ -22,7 +22,7 @@ const (
 	finished
 	rejected  // by a consumer; awaits its dead letter
 	exhausted // reached the delivery limit; awaits its dead letter
-	delayed   // released; awaits the end of its backoff. Only a config of event.Level3 leads here.
+	delayed   // released; awaits the end of its backoff
 	acquired
 )
 

@@ -42,7 +42,7 @@
 //	TX-7  Every new producer ID comes from a block that the controller has allocated, and is taken once.
 //	TX-8  A transactional ID expires only while it is idle, and is not stored afterwards.
 //	TX-9  The size that is checked when partitions are added bounds the record in every later state.
-//	TX-10 From feature level 3, all commit markers of a transaction have one timestamp, which is above that of the
+//	TX-10 All commit markers of a transaction have one timestamp, which is above that of the
 //	      earlier commits in the same producer epoch. (by construction)
 //
 // The package does not write markers to a log or track the last stable offset (core/shard, core/log/producer), stage

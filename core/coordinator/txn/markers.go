@@ -6,7 +6,6 @@ import (
 	"github.com/highwater-log/highwater/core/coordinator"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/invariant"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/timer"
 )
@@ -39,10 +38,6 @@ func (t *transaction) prepare(outcome event.TxnState) {
 
 // stampCommit chooses the timestamp of the commit markers (TX-10).
 func (t *transaction) stampCommit() {
-	if t.runtime.Image().Level() < event.Level3 {
-		t.committedAt = 0
-		return
-	}
 	t.committedAt = max(t.runtime.Wall(), t.committedAt+1)
 }
 
@@ -81,7 +76,6 @@ func (t *transaction) sendUnsent() {
 		marker.CommittedMs = 0
 	}
 
-	t.identifyUnsent()
 	for _, p := range t.unsent {
 		topic, current := t.coordinator.lookup(p)
 		// A mirrored topic cannot be added to a transaction, so it has reused the name of a deleted one.
@@ -100,35 +94,6 @@ func (t *transaction) sendUnsent() {
 	}
 	t.unsent = nil
 	t.completeIfDone()
-}
-
-// identifyUnsent gives topic IDs to the partitions that were added before feature level 3. Their topics may have been
-// deleted or undeleted since, but no topic had changed its name until then.
-func (t *transaction) identifyUnsent() {
-	image := t.runtime.Image()
-	lacksID := func(p partition) bool { return p.id.IsZero() && p.topic != metadata.OffsetsTopic }
-	if image.Level() < event.Level3 || !slices.ContainsFunc(t.unsent, lacksID) {
-		return
-	}
-	ids := map[string][]event.UUID{}
-	for topic := range image.StoredTopics() {
-		ids[topic.FirstName()] = append(ids[topic.FirstName()], topic.ID)
-	}
-
-	var identified []partition
-	for _, p := range t.unsent {
-		if !lacksID(p) {
-			continue
-		}
-		t.partitions.remove(p)
-		for _, id := range ids[p.topic] {
-			if q := (partition{p.topic, p.number, id}); !t.partitions.contains(q) {
-				identified = append(identified, q)
-			}
-		}
-	}
-	t.partitions = t.partitions.union(identified)
-	t.unsent = append(slices.DeleteFunc(t.unsent, lacksID), identified...)
 }
 
 // onMarkerResult retries after every error but an obsolete producer epoch. A fenced coordinator is unloaded soon.

@@ -15,13 +15,13 @@ import (
 type partition struct {
 	topic  string // the name when it was added
 	number int32
-	id     event.UUID // zero below feature level 3, and for __consumer_offsets
+	id     event.UUID // zero for __consumer_offsets
 }
 
 // newPartition returns the partition that the name refers to now.
 func (c *Coordinator) newPartition(topic string, number int32) partition {
 	p, image := partition{topic: topic, number: number}, c.runtime.Image()
-	if t := image.TopicNamed(topic); t != nil && image.Level() >= event.Level3 && topic != metadata.OffsetsTopic {
+	if t := image.TopicNamed(topic); t != nil && topic != metadata.OffsetsTopic {
 		p.id = t.ID
 	}
 	return p
@@ -61,21 +61,9 @@ func (s partitionSet) names() partitionSet {
 func (c *Coordinator) presentNames(s partitionSet) partitionSet {
 	image := c.runtime.Image()
 	var named []partition
-	renamed := map[string][]string{} // by first name; only for partitions without an ID
-	if slices.ContainsFunc(s, func(p partition) bool { return p.id.IsZero() && p.topic != metadata.OffsetsTopic }) {
-		for t := range image.Topics() {
-			if first := t.FirstName(); first != t.Name {
-				renamed[first] = append(renamed[first], t.Name)
-			}
-		}
-	}
 	for _, p := range s {
 		if t := image.Topic(p.id); t != nil {
 			p.topic = t.Name
-		} else if p.id.IsZero() {
-			for _, name := range renamed[p.topic] {
-				named = append(named, partition{topic: name, number: p.number})
-			}
 		}
 		named = append(named, partition{topic: p.topic, number: p.number})
 	}

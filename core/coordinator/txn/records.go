@@ -21,7 +21,7 @@ const (
 	// Kafka 4.4 does not store the previous epoch, and its readers skip this field.
 	tagPreviousEpoch = 10_000
 	tagCommittedAt   = 10_001
-	// tagTopicID is a field of a topic entry, from feature level 3. Kafka does not store it either.
+	// tagTopicID is a field of a topic entry. Kafka does not store it either.
 	tagTopicID = 10_000
 
 	// bumpingVersion is the transaction version from which the prepare record increases the epoch (KIP-890).

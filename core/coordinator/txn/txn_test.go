@@ -112,7 +112,6 @@ func TestKafka44_Version1(t *testing.T) {
 // TX-10: commits in one millisecond get different timestamps, also from the next coordinator.
 func TestMarkers_HaveIncreasingCommitTimes(t *testing.T) {
 	h := newHarness(t)
-	h.Apply(metadata.LevelRecord(event.Level3))
 	for range 2 {
 		h.do(add(0, "t", 0))
 		h.do(end(1, 0, true))

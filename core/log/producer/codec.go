@@ -10,8 +10,7 @@ import (
 	"github.com/highwater-log/highwater/core/mutant"
 )
 
-// docs/internals/formats/checkpoint.md describes the encoding. Version 2 has no extension after each producer and no
-// trailer, and version 1 also has neither idle times nor log append times.
+// docs/internals/formats/checkpoint.md describes the encoding.
 const (
 	codecVersion  = 3
 	headerSize    = 1 + 4
@@ -152,7 +151,7 @@ func (e *entry) loadExtension(p []byte) (rest []byte, ok bool) {
 	if len(p) < extensionSize {
 		return nil, false
 	}
-	e.timestamp = optionalTime(p)
+	e.timestamp = int64(binary.LittleEndian.Uint64(p))
 	flags, s := p[timeSize], &e.txn
 	p = p[extensionSize:]
 	if flags == 0 {
@@ -198,23 +197,19 @@ func (t *Table) load(p []byte) error {
 	if len(p) < 5 {
 		return fmt.Errorf("%w: only %d bytes", ErrState, len(p))
 	}
-	if p[0] < 1 || p[0] > codecVersion {
-		return fmt.Errorf("%w: unsupported version %d; this build reads up to %d", ErrState, p[0], codecVersion)
-	}
-	absent, extended := 0, p[0] >= 3
-	if p[0] == 1 {
-		absent = timeSize
+	if p[0] != codecVersion {
+		return fmt.Errorf("%w: unsupported version %d; this build reads %d", ErrState, p[0], codecVersion)
 	}
 	n := int64(binary.LittleEndian.Uint32(p[1:]))
 	p = p[5:]
-	if n*int64(entrySize+batchSize-2*absent) > int64(len(p)) {
+	if n*int64(entrySize+batchSize) > int64(len(p)) {
 		return fmt.Errorf("%w: %d producers do not fit in %d bytes", ErrState, n, len(p))
 	}
 	for range n {
 		e := entry{timestamp: -1}
 		var ok bool
-		p, ok = e.load(p, absent)
-		if ok && extended {
+		p, ok = e.load(p)
+		if ok {
 			p, ok = e.loadExtension(p)
 		}
 		if !ok || e.isEmpty() {
@@ -229,12 +224,9 @@ func (t *Table) load(p []byte) error {
 		}
 	}
 	slices.SortFunc(t.open, compareOpen)
-	if extended {
-		var ok bool
-		p, ok = t.loadTrailer(p)
-		if !ok {
-			return fmt.Errorf("%w: invalid list of transactions", ErrState)
-		}
+	p, ok := t.loadTrailer(p)
+	if !ok {
+		return fmt.Errorf("%w: invalid list of transactions", ErrState)
 	}
 	if len(p) > 0 {
 		return fmt.Errorf("%w: %d trailing bytes", ErrState, len(p))
@@ -242,10 +234,9 @@ func (t *Table) load(p []byte) error {
 	return nil
 }
 
-// load decodes one producer from the front of p, rejecting state that would violate P-1. absent is the number of bytes
-// that the encoding's version lacks at the end of the entry header and of each batch.
-func (e *entry) load(p []byte, absent int) (rest []byte, ok bool) {
-	if len(p) < entrySize-absent {
+// load decodes one producer from the front of p, rejecting state that would violate P-1.
+func (e *entry) load(p []byte) (rest []byte, ok bool) {
+	if len(p) < entrySize {
 		return nil, false
 	}
 	e.producer = int64(binary.LittleEndian.Uint64(p))
@@ -253,10 +244,9 @@ func (e *entry) load(p []byte, absent int) (rest []byte, ok bool) {
 	e.run = int64(binary.LittleEndian.Uint32(p[10:]))
 	e.n = p[14]
 	first := int32(binary.LittleEndian.Uint32(p[15:]))
-	e.idle = optionalTime(p[entrySize-timeSize : entrySize-absent])
-	p = p[entrySize-absent:]
-	if e.producer < 0 || e.epoch < 0 || first < 0 || e.n > Window || e.idle < active ||
-		len(p) < int(e.n)*(batchSize-absent) {
+	e.idle = int64(binary.LittleEndian.Uint64(p[entrySize-timeSize:]))
+	p = p[entrySize:]
+	if e.producer < 0 || e.epoch < 0 || first < 0 || e.n > Window || e.idle < active || len(p) < int(e.n)*batchSize {
 		return nil, false
 	}
 	e.window[0].first = first
@@ -266,8 +256,8 @@ func (e *entry) load(p []byte, absent int) (rest []byte, ok bool) {
 		w.base = int64(binary.LittleEndian.Uint64(p))
 		w.end = int64(binary.LittleEndian.Uint64(p[8:]))
 		count := int64(int32(binary.LittleEndian.Uint32(p[16:])))
-		w.time = optionalTime(p[batchSize-timeSize : batchSize-absent])
-		p = p[batchSize-absent:]
+		w.time = int64(binary.LittleEndian.Uint64(p[batchSize-timeSize:]))
+		p = p[batchSize:]
 		if count < 1 || w.base < at || w.end-w.base != count {
 			return nil, false
 		}
@@ -277,12 +267,4 @@ func (e *entry) load(p []byte, absent int) (rest []byte, ok bool) {
 		covered += count
 	}
 	return p, e.run <= maxRun && e.run >= min(covered, maxRun)
-}
-
-// optionalTime decodes a time field, or returns -1 if it is absent.
-func optionalTime(p []byte) int64 {
-	if len(p) == 0 {
-		return -1
-	}
-	return int64(binary.LittleEndian.Uint64(p))
 }

@@ -162,21 +162,6 @@ func TestReset_EmptiesTheTable(t *testing.T) {
 	}
 }
 
-func TestLoad_ReadsOlderVersions(t *testing.T) {
-	table := New(10)
-	table.Apply(newBatch(7, 1, 3, 2, 40))
-	table.entries[0].timestamp = -1
-	p := table.AppendTo(nil)
-	const window, end = 5 + entrySize, 5 + entrySize + batchSize
-	for _, old := range [][]byte{
-		slices.Concat([]byte{1}, p[1:window-timeSize], p[window:end-timeSize]), slices.Concat([]byte{2}, p[1:end]),
-	} {
-		if err := table.Load(old); err != nil || !slices.Equal(table.AppendTo(nil), p) {
-			t.Errorf("version %d: loaded % x, %v; want % x", old[0], table.AppendTo(nil), err, p)
-		}
-	}
-}
-
 // The receiver's log start offset can advance during a transfer, so a page can have batches that it has applied itself.
 func TestMerge_IgnoresBatchesThatAreKnown(t *testing.T) {
 	leader, follower := New(100), New(100)

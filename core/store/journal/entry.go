@@ -42,6 +42,8 @@ func (k EntryKind) String() string {
 		return "known"
 	case EntryCompaction:
 		return "compaction"
+	case EntryTest:
+		return "test"
 	}
 	return "kind-" + strconv.Itoa(int(k))
 }
@@ -75,7 +77,7 @@ func decodeEntry(p []byte) (e Entry, ok bool) {
 		CRC:   be.Uint32(p[56:]),
 	}
 	switch {
-	case e.Kind < EntryAppend || e.Kind > EntryCompaction:
+	case e.Kind < EntryAppend || e.Kind > EntryCompaction && e.Kind != EntryTest:
 		return e, false
 	case e.Kind.HasPayload():
 		return e, e.Len >= 0

@@ -40,7 +40,7 @@ const (
 	entrySize      = 64
 	crcAt          = 8
 	frameMagic     = 0x48574a46 // "HWJF"
-	frameVersion   = 2          // version 1 has no direct entries and is still readable
+	frameVersion   = 2
 	maxChunkNumber = 1<<31 - 1
 )
 
@@ -109,7 +109,7 @@ func encodeHeader(dst []byte, secret *[16]byte, h *Header) uint32 {
 // in proportion to len(p).
 func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok bool) {
 	be := binary.BigEndian
-	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic || !supportedVersion(be.Uint16(p[4:])) {
+	if len(p) < event.BlockSize || be.Uint32(p) != frameMagic || be.Uint16(p[4:]) != frameVersion {
 		return h, false
 	}
 	h = Header{
@@ -142,9 +142,6 @@ func decodeHeader(p []byte, secret *[16]byte, chunk, offset int64) (h Header, ok
 	h.Copy, ok = decodeEntries(p[fixedSize+n*entrySize:], m)
 	return h, ok
 }
-
-// supportedVersion reports whether this build can read frames of the given version.
-func supportedVersion(version uint16) bool { return version >= 1 && version <= frameVersion }
 
 // keyedChecksum returns the keyed CRC of header blocks, ignoring their CRC field.
 func keyedChecksum(secret *[16]byte, p []byte) uint32 {

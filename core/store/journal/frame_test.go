@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
-	"os"
-	"path/filepath"
 	"reflect"
 	"testing"
 
@@ -48,21 +46,9 @@ func TestFrame_BytesAreGolden(t *testing.T) {
 	}
 }
 
-// Version 1 frames, which predate direct entries, must remain readable.
-func TestFrame_Version1IsRead(t *testing.T) {
+func TestFrame_FutureVersionIsRejected(t *testing.T) {
 	h := sampleHeader()
 	p := encoded(&h)
-	binary.BigEndian.PutUint16(p[4:], 1)
-	binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:h.HeaderLen]))
-	want, err := os.ReadFile(filepath.Join("testdata", "frame-1.golden"))
-	if got := []byte(hex.Dump(p[:fixedSize+3*entrySize])); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("encoding differs from the version 1 golden file (%v):\n%s", err, got)
-	}
-	got, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset)
-	got.CRC = h.CRC
-	if !ok || !reflect.DeepEqual(got, h) {
-		t.Fatalf("wrote %+v, read %+v %t", h, got, ok)
-	}
 	binary.BigEndian.PutUint16(p[4:], frameVersion+1)
 	binary.BigEndian.PutUint32(p[crcAt:], keyedChecksum(&testSecret, p[:h.HeaderLen]))
 	if _, ok := decodeHeader(p, &testSecret, h.Chunk, h.Offset); ok {

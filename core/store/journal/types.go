@@ -46,6 +46,8 @@ const (
 	EntryDirect
 	EntryProducerSnapshot // producer state for offsets below Base, which this log does not hold
 	EntryCompaction       // the next batches come from a log that is purged to Base, clean to End, rewritten to Pos
+
+	EntryTest EntryKind = 200 // replaces EntryHighWater at event.TestLevel
 )
 
 // Entry is one change to one partition, listed in a frame's directory. The meaning of its fields depends on Kind.

@@ -338,7 +338,7 @@ func (e *Entry) dependsOn(torn *Entry) bool {
 	switch e.Kind {
 	case EntryAppend, EntryDirect:
 		return e.Base >= torn.Base
-	case EntryEpochStart, EntryHighWater:
+	case EntryEpochStart, EntryHighWater, EntryTest:
 		return e.Base > torn.Base
 	}
 	return false

@@ -78,7 +78,7 @@ func ReadUsers(ctx context.Context, cl kmsg.Requestor) ([]User, error) {
 	return users, nil
 }
 
-// PutUsers sets the credentials of users. It needs Alter on the cluster, and feature level 3.
+// PutUsers sets the credentials of users. It needs Alter on the cluster.
 func PutUsers(ctx context.Context, cl kmsg.Requestor, users []User) error {
 	for part := range slices.Chunk(users, perRequest) {
 		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()

@@ -146,7 +146,7 @@ func (e *Executor) start(ctx context.Context, m Move) (problem string, err error
 	case errors.Is(err, kerr.ReplicaNotAvailable):
 		return "another replica is out of sync, or this one no longer exists", nil
 	case errors.Is(err, kerr.LogDirNotFound):
-		err = errors.New("the broker has no such shard, or the cluster is below feature level 3")
+		err = errors.New("the broker has no such shard")
 	}
 	return "", fmt.Errorf("move %s to %s on broker %d: %w", m.Replica, m.To, m.Broker, err)
 }

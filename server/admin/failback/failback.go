@@ -174,24 +174,10 @@ func (f *Failback) each(n int, do func(int) error) error {
 	return group.Wait()
 }
 
-// checkLevel fails if the controller would refuse the truncations, which follow other changes.
-func (f *Failback) checkLevel(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, f.local.Timeout)
-	defer cancel()
-	levels, err := admin.DescribeLevels(ctx, f.local.Kafka)
-	if err == nil && levels.Finalized < event.Level3 {
-		return &core.CodeError{Code: event.CodeUnsupportedVersion, Reason: event.Level3.Required("a failback")}
-	}
-	return err
-}
-
 // Plan examines both clusters, and changes nothing.
 func (f *Failback) Plan(ctx context.Context) (*Plan, error) {
 	plan := &Plan{Access: []string{}}
 	err := f.retry(ctx, func() (err error) {
-		if err := f.checkLevel(ctx); err != nil {
-			return err
-		}
 		plan.Plan, err = f.examine(ctx)
 		return err
 	})

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
 )
 
@@ -56,9 +55,6 @@ type run struct {
 // throttles and elects the preferred leaders. If it fails or ctx ends, the moves in progress continue, still throttled.
 func (e *Executor) Run(ctx context.Context, plan *Plan) error {
 	r := &run{Executor: e, pending: slices.Clone(plan.Moves), started: map[partitionID]bool{}}
-	if err := e.checkLevel(ctx); err != nil {
-		return err
-	}
 	if err := e.retry(ctx, r.prepare); err != nil {
 		return err
 	}
@@ -78,19 +74,6 @@ func (e *Executor) Run(ctx context.Context, plan *Plan) error {
 		results, err := admin.ElectLeaders(ctx, e.Client, e.Timeout, nil, -1)
 		return errors.Join(err, admin.ResultsError(results, "are not led by their preferred replica"))
 	})
-}
-
-// checkLevel fails before the first change if the cluster cannot throttle.
-func (e *Executor) checkLevel(ctx context.Context) error {
-	var levels admin.Levels
-	err := e.retry(ctx, func(ctx context.Context) (err error) {
-		levels, err = admin.DescribeLevels(ctx, e.Client)
-		return err
-	})
-	if err == nil && levels.Finalized < event.Level2 {
-		return errors.New(event.Level2.Required("a rebalance"))
-	}
-	return err
 }
 
 // Cancel cancels every reassignment in progress, removes the throttles and returns how many it canceled.

@@ -38,7 +38,7 @@ func (s *Set) findMetadata() error {
 	for _, d := range s.holding(event.MetadataManager) {
 		found, err := files.ReadStoreWithoutJournal(d.Path, event.MetadataManager)
 		x := store.Examine(found)
-		if err != nil || x.Refusal != nil && (x.Refusal.Newer || !s.cfg.Member) {
+		if err != nil || x.Refusal != nil && (x.Refusal.OtherVersion || !s.cfg.Member) {
 			s.home = d // the caller's validation reports it
 			return nil //nolint:nilerr // see above
 		}

@@ -47,7 +47,7 @@ func (s *Set) Extend(n int, configured bool, limit int) int {
 	}
 	inUse := func(m event.Machine) bool { return m.Role == event.RoleShard && int(m.Index) < was }
 	vacant := len(s.forShards(func(d *dir) bool { return d.Offline == "" && !slices.ContainsFunc(d.stores, inUse) }))
-	if n < was || !complete || vacant == len(dirs) || s.hard.Level < event.Level3 || s.hard.ReshardTo != 0 {
+	if n < was || !complete || vacant == len(dirs) || len(s.hard.ShardIncarnations) == 0 || s.hard.ReshardTo != 0 {
 		return n
 	}
 	want := was + vacant*max(1, was/(len(dirs)-vacant))
@@ -77,9 +77,6 @@ func CheckShardCount(hard *store.HardState, was, n int, several bool) error {
 		return fmt.Errorf("the broker has %d shards, and only a standalone broker with one data directory can have "+
 			"fewer. Start with num.shards=%[1]d or more, and list all its directories in log.dirs. Nothing was "+
 			"modified", was)
-	case len(hard.ShardIncarnations) > 0 && hard.Level < event.Level3:
-		return fmt.Errorf("the broker has %d shards. Start with num.shards=%[1]d. %s", was,
-			event.Level3.Required("more shards"))
 	}
 	return nil
 }
@@ -180,7 +177,7 @@ func (s *Set) targets(missing []int) ([]*dir, error) {
 }
 
 // UnusedRemedy tells an operator how to make the broker use a directory that has no shard.
-const UnusedRemedy = "raise or unset num.shards and restart the broker, at feature level 3 or later"
+const UnusedRemedy = "raise or unset num.shards and restart the broker"
 
 // Unused returns the paths of the usable directories that hold no store.
 func (s *Set) Unused() (paths []string) {

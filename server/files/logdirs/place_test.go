@@ -102,21 +102,18 @@ func TestExtend(t *testing.T) {
 		name       string
 		n          int
 		configured bool
-		level      event.Level
 		lost       bool // shard 3 is missing, so the empty directory may be its mount point
 		want       string
 	}{
-		{"automatic", 4, false, event.Level3, false, "[0 2] [1 3] [4 5]"},
-		{"num.shards unchanged", 4, true, event.Level3, false, "[0 2] [1 3] []"},
-		{"num.shards raised", 7, true, event.Level3, false, "[0 2 6] [1 3] [4 5]"},
-		{"num.shards lowered", 3, true, event.Level3, false, "Start with num.shards=4 or more"},
-		{"level 2", 4, false, event.Level2, false, "[0 2] [1 3] []"},
-		{"raised at level 2", 6, true, event.Level2, false, "below highwater.version 3"},
-		{"unmounted", 4, false, event.Level3, true, "[0 2] [1] [3]"},
-		{"raised while unmounted", 6, true, event.Level3, true, "while shard-3 is missing"},
+		{"automatic", 4, false, false, "[0 2] [1 3] [4 5]"},
+		{"num.shards unchanged", 4, true, false, "[0 2] [1 3] []"},
+		{"num.shards raised", 7, true, false, "[0 2 6] [1 3] [4 5]"},
+		{"num.shards lowered", 3, true, false, "Start with num.shards=4 or more"},
+		{"unmounted", 4, false, true, "[0 2] [1] [3]"},
+		{"raised while unmounted", 6, true, true, "while shard-3 is missing"},
 	} {
 		s := &Set{cfg: Config{Log: slog.New(slog.DiscardHandler)}, dirs: []*dir{{}, {}, {}}}
-		s.hard = store.HardState{Cluster: event.UUID{1}, Shards: 4, Level: c.level, ShardIncarnations: []uint64{1}}
+		s.hard = store.HardState{Cluster: event.UUID{1}, Shards: 4, ShardIncarnations: []uint64{1}}
 		for i := range 4 {
 			if i < 3 || !c.lost {
 				s.dirs[i%2].stores = append(s.dirs[i%2].stores, shardMachine(i))

@@ -165,11 +165,6 @@ func (s *Set) Root(m event.Machine) string {
 	return d.Path
 }
 
-// RebuildsShards returns the value for broker.Config.RebuildsShards. A new metadata store has no level yet.
-func (s *Set) RebuildsShards() bool {
-	return s.cfg.Member && (s.hard.Level >= event.Level3 || s.hard.Cluster.IsZero())
-}
-
 // Space returns the free and total bytes of a directory's file system, or -1 if they are unknown.
 func (s *Set) Space(path string) (free, size int64) {
 	if d := s.at(path); d != nil && d.Offline == "" {

@@ -128,13 +128,12 @@ var remedies = map[string]string{
 	admin.FindingUnwritable: "Check the leader's `/readyz`. Free space on a full disk, or replace a failed one.",
 	admin.FindingOffline: "Start a broker that was in sync. `highwater cluster elect` explains why no other " +
 		"replica can lead.",
-	admin.FindingRecovering:      "Keep all replicas running until they have caught up.",
-	admin.FindingUnderReplicated: "Start any stopped broker. If all are running, check the followers' disks.",
-	admin.FindingUnderMinISR:     "Start the missing replicas. Writes resume when they have caught up.",
-	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas. Below feature level 2, " +
-		"use `highwater cluster reassign`.",
-	admin.FindingVoterLagging:  "Check that the voter is running, and can reach the active controller.",
-	admin.FindingVoterReplaced: "Let it catch up, and follow its progress with `highwater cluster quorum`.",
+	admin.FindingRecovering:       "Keep all replicas running until they have caught up.",
+	admin.FindingUnderReplicated:  "Start any stopped broker. If all are running, check the followers' disks.",
+	admin.FindingUnderMinISR:      "Start the missing replicas. Writes resume when they have caught up.",
+	admin.FindingInternalReplicas: "Start all brokers, and the controller adds replicas.",
+	admin.FindingVoterLagging:     "Check that the voter is running, and can reach the active controller.",
+	admin.FindingVoterReplaced:    "Let it catch up, and follow its progress with `highwater cluster quorum`.",
 	admin.FindingNoSpareVoter: "Do not restart a voter now. Restore the missing one, or add one with " +
 		"`highwater cluster add-voter NODE`.",
 }

@@ -97,10 +97,7 @@ func (c *call) applySetting(config map[string]any, key string, value any) error 
 		if !slices.Contains(levels, strings.ToUpper(text)) {
 			return errorf(codeInvalidLevel, "Invalid compatibility level: use %s.", strings.Join(levels, ", "))
 		}
-	case key == keyValidate && isFlag:
-		config[key] = value
-		return c.requireLevel3(keyValidate)
-	case key == keyGroup && isText, key == keyNormalize && isFlag:
+	case key == keyGroup && isText, key == keyNormalize && isFlag, key == keyValidate && isFlag:
 		config[key] = value
 	case (isText || isFlag) && value == fixedSettings[key]:
 	default:

@@ -243,9 +243,6 @@ var (
 func (s *store) append(ctx context.Context, st *state, changes []change, write string) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	if s.image().Level() < event.Level2 {
-		return errorf(codeNotPermitted, "%s", event.Level2.Required("the schema registry"))
-	}
 	t := s.image().Topic(st.topic)
 	if t == nil {
 		return s.create(ctx)

@@ -110,17 +110,6 @@ func (c *call) admit(p *proposal) error {
 		return errorf(codeInvalidSchema, "Invalid schema: %.1500v. To keep a schema that is already in use, import "+
 			"it, or set %s to false for the subject.", err, keyValidate)
 	}
-	if p.compiled.NeedsLevel3() || p.deletedReference != nil {
-		return c.requireLevel3("this schema, which earlier releases cannot parse,")
-	}
-	return nil
-}
-
-// requireLevel3 keeps out of the log what the previous release could not use after a rollback.
-func (c *call) requireLevel3(what string) error {
-	if c.registry.config.Image().Level() < event.Level3 {
-		return errorf(codeNotPermitted, "%s", event.Level3.Required(what))
-	}
 	return nil
 }
 

@@ -31,8 +31,8 @@ type cluster struct {
 	load *ledger.Ledger
 }
 
-func start(t *testing.T, binary string, data []string) *cluster {
-	c := &cluster{T: t, Cluster: target.Start(t, binary, target.Options{
+func start(t *testing.T, data []string) *cluster {
+	c := &cluster{T: t, Cluster: target.Start(t, highwater, target.Options{
 		Data: data, Properties: []string{"journal.bytes=67108864", "log.reserve.bytes=0"},
 		Args: []string{"--shards", "2"},
 	})}

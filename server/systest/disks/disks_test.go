@@ -17,7 +17,7 @@ import (
 
 // startOnPairs starts three brokers on two of dirs each.
 func startOnPairs(t *testing.T, dirs []string) *cluster {
-	return start(t, highwater, []string{dirs[0] + "," + dirs[1], dirs[2] + "," + dirs[3], dirs[4] + "," + dirs[5]})
+	return start(t, []string{dirs[0] + "," + dirs[1], dirs[2] + "," + dirs[3], dirs[4] + "," + dirs[5]})
 }
 
 // awaitHalfOffline waits until broker 1 is offline for three partitions of topic and in sync for the other three.
@@ -108,7 +108,7 @@ func TestMissingAndSwappedDisks(t *testing.T) {
 // A broker starts while its only disk is not mounted, and then with the disk again.
 func TestOnlyDiskNotMounted(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 3))
+	c := start(t, process.DataDirs(t, 3))
 	b := c.Brokers[0]
 	c.await("topic create single --partitions 1 --replication-factor 1", 0, "")
 	c.await("cluster reassign single=1 --wait 1m", 0, "")
@@ -142,7 +142,7 @@ func TestOnlyDiskNotMounted(t *testing.T) {
 // The broker has the only replicas, so the load survives only if it keeps its shards and their leadership.
 func TestCorruptMetadataLog(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 3))
+	c := start(t, process.DataDirs(t, 3))
 	b := c.Brokers[0]
 	c.await("cluster reassign load=1 --wait 1m", 0, "")
 	for _, pattern := range []string{"topics/*/*.log", "hard-state", "journal/*"} {

@@ -1,3 +1,3 @@
 // Package disks tests real clusters under verified load while disks fail, go missing, are swapped and are replaced,
-// while brokers are upgraded and rolled back, and after the quorum's majority is lost.
+// and after the quorum's majority is lost.
 package disks

@@ -149,7 +149,7 @@ func TestAddedDisk_Member(t *testing.T) {
 // A member rebuilds a shard whose journal was deleted, but not while that has the only copy of a partition.
 func TestDeletedJournal(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 3))
+	c := start(t, process.DataDirs(t, 3))
 	b := c.Brokers[0]
 	journal := filepath.Join(b.Data, "shard-1", "journal")
 	b.Kill(t)
@@ -190,7 +190,7 @@ func (c *cluster) swap(a, b string) {
 // A member refuses shards and partitions that are not in their places, and deletes none of them.
 func TestMisplacedDirectories(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 3))
+	c := start(t, process.DataDirs(t, 3))
 	c.await("topic create single --partitions 2 --replication-factor 1", 0, "")
 	c.await("cluster reassign single=1 --wait 1m", 0, "")
 	checkSingle := c.fill("single", 2)
@@ -230,7 +230,7 @@ func TestMisplacedDirectories(t *testing.T) {
 // A member does not rebuild a damaged shard that is another broker's, since that would delete its segments.
 func TestDamagedForeignShard(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 3))
+	c := start(t, process.DataDirs(t, 3))
 	b, other := c.Brokers[0], c.Brokers[1]
 	shard := filepath.Join(b.Data, "shard-1")
 	b.Kill(t)

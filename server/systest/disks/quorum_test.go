@@ -18,7 +18,7 @@ import (
 // Follows docs/operating/quorum-recovery.md after three of five voters have lost their disks.
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
-	c := start(t, highwater, process.DataDirs(t, 5))
+	c := start(t, process.DataDirs(t, 5))
 	behind, ahead, lost := c.Brokers[0], c.Brokers[1], c.Brokers[2:]
 	c.await("cluster reassign load=2,3,4 --wait 1m", 0, "")
 	c.await("topic alter load --config min.insync.replicas=3", 0, "") // the survivor has every acknowledged record

@@ -29,12 +29,6 @@ const isolated = "TEST_NETWORK_ISOLATED"
 var skipReason string
 
 func TestMain(m *testing.M) {
-	if testsize.AtLeast(testsize.Nightly) && os.Getenv(isolated) == "" {
-		if err := process.DownloadPrevious(); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			os.Exit(1)
-		}
-	}
 	skipReason = isolate()
 	if skipReason != "" {
 		os.Exit(m.Run())

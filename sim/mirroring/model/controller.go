@@ -56,7 +56,6 @@ func sameOrigin(a, b *metadata.Image, topic string) bool {
 func (d *decision) checkMirror(change *event.ConfigAlteration, validateOnly bool, code event.Code) {
 	old, got := definitionOf(d.before, change.Name), definitionOf(d.after, change.Name)
 	d.refuseIf(metadata.BadTopicName(change.Name) != "", event.CodeInvalidRequest)
-	d.refuseIf(d.before.Level() < event.Level2, event.CodeUnsupportedVersion)
 
 	want, revised := maps.Clone(old.configs), false
 	topic, onTopic := "", len(change.Ops) == 1
@@ -153,8 +152,6 @@ func (d *decision) checkValue(op event.ConfigOp) {
 	}
 	d.refuseIf(op.Op != event.ConfigSet || op.Null, event.CodeInvalidRequest)
 	d.refuseIf(!valid || len(op.Value) > metadata.MaxMirrorValue, event.CodeInvalidConfig)
-	needed := metadata.RequiredLevel(&metadata.ConfigRecord{Type: event.ResourceMirror, Key: op.Key, Value: op.Value})
-	d.refuseIf(d.before.Level() < needed, event.CodeUnsupportedVersion)
 }
 
 // isSecret reports whether the value of a mirror's config must never be shown.
@@ -216,7 +213,6 @@ func (d *decision) failBack(def *definition, topic, text string) metadata.Origin
 	t := d.before.TopicNamed(topic)
 	changed := t == nil || t.ID != f.Topic || int(t.Count()) != len(f.Partitions)
 	d.refuseIf(!wellFormed, event.CodeInvalidConfig)
-	d.refuseIf(d.before.Level() < event.Level3, event.CodeUnsupportedVersion)
 	d.refuseIf(changed, event.CodeInvalidUpdateVersion)
 	d.refuseIf(def.state != metadata.MirrorRunning && !def.paused() || isMirrored(d.before, topic) ||
 		configsOf(d.before, event.ResourceTopic, topic)[metadata.DeletionProtection] == "true" ||

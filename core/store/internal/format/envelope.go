@@ -29,16 +29,19 @@ const (
 
 // Errors returned by Unwrap.
 var (
-	ErrNewerVersion = errors.New("written by a newer version") //pure:ok sentinel error, never reassigned
-	ErrEmpty        = errors.New("empty or never written")     //pure:ok sentinel error, never reassigned
+	ErrNewerVersion = errors.New("written by a newer version")  //pure:ok sentinel error, never reassigned
+	ErrOlderVersion = errors.New("written by an older version") //pure:ok sentinel error, never reassigned
+	ErrEmpty        = errors.New("empty or never written")      //pure:ok sentinel error, never reassigned
 )
 
 // Wrap returns a new envelope that holds the concatenation of payload.
-func Wrap(magic uint32, payload ...[]byte) []byte { return WrapLevel(magic, event.Level1, payload...) }
+func Wrap(magic uint32, payload ...[]byte) []byte {
+	return WrapLevel(magic, event.BaseLevel, payload...)
+}
 
 // LevelOf returns the feature level that is needed to read an envelope that Unwrap has accepted.
 func LevelOf(p []byte) event.Level {
-	return event.Level1 + event.Level(max(VersionOf(p), Version)-Version)
+	return event.BaseLevel + event.Level(max(VersionOf(p), Version)-Version)
 }
 
 // WrapLevel is Wrap for an envelope that releases without the given feature level must refuse.
@@ -50,7 +53,7 @@ func WrapLevel(magic uint32, level event.Level, payload ...[]byte) []byte {
 	}
 	p := make([]byte, envelopeHeaderSize, EnvelopeSize+size)
 	le.PutUint32(p, magic)
-	le.PutUint32(p[4:], Version+uint32(level-event.Level1))
+	le.PutUint32(p[4:], Version+uint32(level-event.BaseLevel))
 	le.PutUint64(p[8:], uint64(size))
 	for _, piece := range payload {
 		p = append(p, piece...)
@@ -61,7 +64,7 @@ func WrapLevel(magic uint32, level event.Level, payload ...[]byte) []byte {
 }
 
 // Unwrap returns the payload of the envelope at the start of p, without copying it. It returns ErrEmpty if p is all
-// zeros, ErrNewerVersion for an intact envelope of a newer format, and another error for corruption.
+// zeros, ErrNewerVersion or ErrOlderVersion for an intact envelope of another format, and another error for corruption.
 func Unwrap(magic uint32, p []byte) ([]byte, error) {
 	le := binary.LittleEndian
 	if AllZero(p) {
@@ -80,17 +83,25 @@ func Unwrap(magic uint32, p []byte) ([]byte, error) {
 	if sum != le.Uint32(p[16:]) || le.Uint32(p[len(p)-4:]) != ^magic {
 		return nil, errors.New("checksum or end marker mismatch")
 	}
-	if v := le.Uint32(p[4:]); v > Newest {
+	switch v := VersionOf(p); {
+	case v < Oldest:
+		return nil, fmt.Errorf("%w: format %d, this build knows %d and later", ErrOlderVersion, v, Oldest)
+	case v > Newest && v != testVersion:
 		return nil, fmt.Errorf("%w: format %d, this build knows up to %d", ErrNewerVersion, v, Newest)
 	}
 	return p[envelopeHeaderSize : len(p)-4], nil
+}
+
+// IsOtherVersion reports whether err is about an intact envelope that this build cannot read.
+func IsOtherVersion(err error) bool {
+	return errors.Is(err, ErrNewerVersion) || errors.Is(err, ErrOlderVersion)
 }
 
 // IntactFunc returns a function that reports whether its input is all zeros or an intact envelope of any version.
 func IntactFunc(magic uint32) func([]byte) bool {
 	return func(p []byte) bool {
 		_, err := Unwrap(magic, p)
-		return err == nil || errors.Is(err, ErrNewerVersion) || errors.Is(err, ErrEmpty)
+		return err == nil || IsOtherVersion(err) || errors.Is(err, ErrEmpty)
 	}
 }
 

@@ -2,19 +2,18 @@ package format
 
 import "github.com/highwater-log/highwater/core/event"
 
-// Version is the current on-disk format version. Each version added:
-//
-//	2   direct journal entries
-//	3   direct entries with several batches
-//	4   running checksums in checkpoints and indexes
-//	5   mirrored checkpoint files, and bootstrap voters in the hard state
-//	6   journal entries with inherited derived state
-//	7   compacted segments
-//	8   transactions in producer state, which replicas inherit in pages
-const Version = 8
+// Format versions of envelopes.
+const (
+	// Version is the one that is written. The hard state of a metadata store adds one for each feature level above
+	// event.BaseLevel.
+	Version = 11
+	// Oldest is the oldest that Unwrap accepts. The payloads of Oldest to Version have the same layout.
+	Oldest = 8
+	// Newest is the newest that Unwrap accepts, apart from that of event.TestLevel.
+	Newest = Version + uint32(event.MaxLevel-event.BaseLevel)
 
-// Newest is the newest version that Unwrap accepts. Each one above Version stands for a feature level above 1.
-const Newest = Version + uint32(event.MaxLevel-event.Level1)
+	testVersion = Version + uint32(event.TestLevel-event.BaseLevel)
+)
 
 // FloorBlock rounds a byte position down to a block boundary.
 func FloorBlock(n int64) int64 { return n &^ (event.BlockSize - 1) }

@@ -81,36 +81,16 @@ func BuildMutants(t testing.TB) string {
 	return path
 }
 
-// previousCommit is the last commit of feature level 1.
-const previousCommit = "2a368bf9"
-
-// BuildPrevious returns the path of a binary of feature level 1, which it builds from the history of the repository.
-func BuildPrevious(t testing.TB) string {
+// BuildCommit returns the path of a binary of a commit, which it builds from the history of the repository.
+func BuildCommit(t testing.TB, commit string) string {
 	t.Helper()
+	const script = `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2" && cd "$2" &&
+		go build -buildvcs=false -o highwater ./cmd/highwater`
 	dir := t.TempDir()
-	if err := runInPrevious(dir, "go build -buildvcs=false -o highwater ./cmd/highwater"); err != nil {
-		t.Fatal(err)
+	if _, err := output("sh", "-c", script, "sh", commit, dir); err != nil {
+		t.Fatalf("commit %s, which needs a clone with the full history: %v", commit, err)
 	}
 	return filepath.Join(dir, "highwater")
-}
-
-// DownloadPrevious downloads the modules that BuildPrevious needs, for a test that will have no network.
-func DownloadPrevious() error {
-	dir, err := os.MkdirTemp("", "highwater-previous-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // best effort
-	return runInPrevious(dir, "go mod download")
-}
-
-// runInPrevious extracts previousCommit into dir, and runs a shell command there.
-func runInPrevious(dir, command string) error {
-	const extract = `git -C "$(git rev-parse --show-toplevel)" archive "$1" | tar -x -C "$2" && cd "$2" && `
-	if _, err := output("sh", "-c", extract+command, "sh", previousCommit, dir); err != nil {
-		return fmt.Errorf("commit %s, which needs a clone with the full history: %w", previousCommit, err)
-	}
-	return nil
 }
 
 // output runs a program with the test's environment, and returns its standard output.
