@@ -194,7 +194,7 @@ var policy = []row{
 		"github.com/twmb/franz-go golang.org/x/sync", "users, ACLs, quotas and schemas are copied by a client"},
 	{"server/admin/failback",
 		"core/event core/mirror/failback core/metadata server/admin server/admin/mirrors server/mirror " +
-			"server/api/protocol",
+			"server/mirror/* server/api/protocol",
 		"github.com/twmb/franz-go golang.org/x/sync", "a failback is a Kafka client of both clusters"},
 	{"server/admin/access", "core/event core/metadata net/kafka server/admin", "github.com/twmb/franz-go",
 		"users, ACLs and quotas are copied by a Kafka client"},

@@ -42,7 +42,7 @@ func TestReason_NamesOnlyWhatTheClientMayKnow(t *testing.T) {
 	for want, f := range map[string]event.Failure{
 		"WRITE on topic visible.": a.topicOrID(event.ACLWrite, "", event.UUID{1}),
 		"WRITE on a topic.":       a.topicOrID(event.ACLWrite, "", event.UUID{2}),
-		"DESCRIBE on topic '*'.":  a.config(event.ACLAlterConfigs, event.ResourceBackup, ""),
+		"DESCRIBE on topic '*'.":  a.describesAll(event.ACLTopic),
 	} {
 		if !strings.Contains(f.Reason, want) || strings.Contains(f.Reason, "hidden") {
 			t.Errorf("got %q, want %q in it", f.Reason, want)

@@ -15,37 +15,46 @@ func allowOnTopic(op event.ACLOperation, name string) event.ACL {
 }
 
 // Each operation succeeds with its permissions, and fails without any one of them.
-func TestTrash_NeedsEveryPermission(t *testing.T) {
+func TestOperations_NeedEveryPermission(t *testing.T) {
 	remove, create := allowOnTopic(event.ACLDelete, "a"), allowOnTopic(event.ACLCreate, "a")
-	undelete := event.ConfigOp{Key: metadata.UndeleteKey, Value: "a"}
-	for name, c := range map[string]struct {
-		ops  []event.ConfigOp
-		acls []event.ACL
-	}{
-		"purge":    {[]event.ConfigOp{{Key: metadata.PurgeKey, Value: metadata.PurgeDeleted}}, []event.ACL{remove}},
-		"undelete": {[]event.ConfigOp{undelete}, []event.ACL{remove, create}},
-		"with a config": {
-			[]event.ConfigOp{undelete, {Key: "retention.ms"}},
-			[]event.ACL{remove, create, allowOnTopic(event.ACLAlterConfigs, "a")},
+	onCluster := func(op event.ACLOperation) event.ACL {
+		a := allowOnTopic(op, event.ACLClusterName)
+		a.Resource = event.ACLCluster
+		return a
+	}
+	configure, alter := onCluster(event.ACLAlterConfigs), onCluster(event.ACLAlter)
+	copies := []event.ConfigEntry{{Key: metadata.MirrorCopy, Value: metadata.CopyACLs}}
+	for req, needed := range map[event.Operation][]event.ACL{
+		&event.PurgeTopic{Name: "a"}:                  {remove},
+		&event.UndeleteTopic{Name: "a", NewName: "a"}: {remove, create},
+		&event.UndeleteTopic{Name: "a", NewName: "a", Configs: []event.ConfigEntry{{Key: "retention.ms"}}}: {
+			remove, create, allowOnTopic(event.ACLAlterConfigs, "a"),
 		},
-		"as another topic": {
-			[]event.ConfigOp{{Key: metadata.UndeleteKey, Value: "b"}},
-			[]event.ACL{remove, allowOnTopic(event.ACLCreate, "b"), allowOnTopic(event.ACLRead, "a")},
+		&event.UndeleteTopic{Name: "a", NewName: "b"}: {
+			remove, allowOnTopic(event.ACLCreate, "b"), allowOnTopic(event.ACLRead, "a"),
 		},
+		&event.CreateMirror{}:                {configure},
+		&event.CreateMirror{Configs: copies}: {configure, alter},
+		&event.CreateMirror{Owned: "x"}:      {configure, alter},
+		&event.AlterMirror{}:                 {configure},
+		&event.AlterMirror{Configs: copies}:  {configure, alter},
+		&event.PromoteMirror{}:               {configure},
+		&event.PromoteTopic{}:                {configure},
+		&event.DeleteMirror{}:                {configure},
+		&event.FailBack{ValidateOnly: true}:  {configure, alter},
+		&event.CreateMirrorTopic{Name: "a"}:  {configure, create},
+		&event.DescribeMirrors{}:             {onCluster(event.ACLDescribeConfigs)},
 	} {
-		req := &event.AlterConfigs{Resources: []event.ConfigAlteration{
-			{Type: event.ResourceDeletedTopic, Name: metadata.TrashName("a", event.UUID{1}), Ops: c.ops},
-		}}
 		allowed := func(acls []event.ACL) bool {
 			g := &Guard{policy: &Policy{}, cache: map[cacheKey]event.ACLOperations{}}
 			return g.Screen(imageOf(t, acls...), &event.Identity{Principal: "User:u"}, req, &event.Buf{}).Request != nil
 		}
-		if !allowed(c.acls) {
-			t.Errorf("%s is refused", name)
+		if !allowed(needed) {
+			t.Errorf("%#v is refused", req)
 		}
-		for i, missing := range c.acls {
-			if allowed(slices.Delete(slices.Clone(c.acls), i, i+1)) {
-				t.Errorf("%s is allowed without %+v", name, missing)
+		for i, missing := range needed {
+			if allowed(slices.Delete(slices.Clone(needed), i, i+1)) {
+				t.Errorf("%#v is allowed without %+v", req, missing)
 			}
 		}
 	}
@@ -53,14 +62,12 @@ func TestTrash_NeedsEveryPermission(t *testing.T) {
 
 func TestTrash_ListsOnlyVisibleTopics(t *testing.T) {
 	g := &Guard{policy: &Policy{}, cache: map[cacheKey]event.ACLOperations{}}
-	req := &event.DescribeConfigs{Resources: []event.ConfigResource{{Type: event.ResourceDeletedTopic}}}
+	req := &event.ListDeletedTopics{}
 	im := imageOf(t, allowOnTopic(event.ACLDescribe, "a"))
 	d := g.Screen(im, &event.Identity{Principal: "User:u"}, req, &event.Buf{})
-	reply := &event.DescribeConfigsReply{Resources: []event.ConfigResourceReply{
-		{Type: event.ResourceDeletedTopic, Configs: []event.Config{{Key: "b@1"}, {Key: "a@2"}}},
-	}}
+	reply := &event.ListDeletedTopicsReply{Topics: []event.DeletedTopic{{Name: "b"}, {Name: "a"}}}
 	d.Finish(reply)
-	if got := reply.Resources[0].Configs; len(got) != 1 || got[0].Key != "a@2" {
+	if got := reply.Topics; len(got) != 1 || got[0].Name != "a" {
 		t.Errorf("got %+v, want only the topic a", got)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/highwater-log/highwater/core/coretest/memdisk"
 	"github.com/highwater-log/highwater/core/event"
-	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/rand"
 	"github.com/highwater-log/highwater/core/record"
 )
@@ -412,10 +411,7 @@ func TestBroker_RecreatedTopicGetsNewID(t *testing.T) {
 	if r := w.produce("a", 0, "new"); r.BaseOffset != 0 {
 		t.Errorf("recreated topic: got base offset %d, want 0", r.BaseOffset)
 	}
-	call[*event.AlterConfigsReply](w, &event.AlterConfigs{Resources: []event.ConfigAlteration{{
-		Type: event.ResourceDeletedTopic, Name: metadata.TrashName("a", id),
-		Ops: []event.ConfigOp{{Key: metadata.PurgeKey, Value: metadata.PurgeDeleted}},
-	}}})
+	call[*event.AdminReply](w, &event.PurgeTopic{Name: "a", ID: id})
 	w.run(func() bool { return !w.disk.HasTopic(id) })
 	w.start()
 	if got := w.fetch("a", 0, 0); !slices.Equal(got, []string{"new"}) {

@@ -8,67 +8,77 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
+// withFailBack returns an image with the promoted topic t, and a valid request to make it part of the mirror back.
+func withFailBack(t *testing.T) (*metadata.Image, *event.FailBack) {
 	im, _ := withMirror(t)
-	im, _ = changeMirror(im, "m", set("state", "promoted"))
-	im, _ = changeMirror(im, "back", mirrorOps()...)
+	back := newMirror("back")
+	back.SourceCluster = "standby"
+	im, _ = operate(im, &event.PromoteMirror{Mirror: "m", Force: true}, back)
 	topic := im.TopicNamed("t")
-	epoch := topic.Partition(0).LeaderEpoch + 1
-	request := func(id event.UUID, epoch int32) event.ConfigOp {
-		f := metadata.Failback{
-			Topic: id, Origin: metadata.Origin{Mirror: "back", Clusters: []string{"standby"}},
-			Partitions: []event.Truncation{{Epoch: epoch, Offset: 7}},
-		}
-		return set("topic.t", f.String())
+	return im, &event.FailBack{
+		Topic: topic.ID, Origin: event.Origin{Mirror: "back", Clusters: []string{"standby"}},
+		Partitions: []event.Truncation{{Epoch: topic.Partition(0).LeaderEpoch + 1}},
 	}
-	valid := request(topic.ID, epoch)
+}
+
+// Otherwise the broker would split the records, and a crash could truncate only some partitions.
+func TestFailBack_MustFitInOneBatch(t *testing.T) {
+	im, req := withFailBack(t)
+	req.ValidateOnly = true
+	c := controller()
+	c.cfg.MaxBytes = 100
+	if _, reply := c.Decide(im, 0, req); reply.(*event.AdminReply).Code != event.CodePolicyViolation {
+		t.Errorf("got %+v, want a refusal", reply)
+	}
+}
+
+func TestFailBack_AppliesOnlyToWhatWasExamined(t *testing.T) {
+	im, valid := withFailBack(t)
+	valid.Partitions[0].Offset = 7
 	protected := Draft(im, []metadata.Record{
 		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "t", Key: metadata.DeletionProtection, Value: "true"},
 	})
-	done, reason := changeMirror(im, "back", valid)
+	done, reason := operate(im, valid)
 	p := done.TopicNamed("t").Partition(0)
-	if !done.IsMirrored("t") || p.LeaderEpoch != epoch || p.Truncation.Offset != 7 {
+	if !done.IsMirrored("t") || p.LeaderEpoch != valid.Partitions[0].Epoch || p.Truncation.Offset != 7 {
 		t.Fatalf("the failback gives %+v: %s", p, reason)
 	}
 
 	for _, c := range []struct {
 		im     *metadata.Image
-		mirror string
-		op     event.ConfigOp
+		change func(*event.FailBack)
 		want   string
 	}{
-		{im, "back", set("copy", "acl"), "cannot copy"},
-		{im, "back", set("schema.registry.url", "http://user:password@host"), "basic.auth.user.info"},
-		{im, "m", valid, "running or paused"},
-		{im, "back", set("topic.t", "7"), "malformed"},
-		{im, "back", request(event.UUID{1}, epoch), "topic has changed"},
-		{im, "back", request(topic.ID, epoch-1), "leader of t-0 has changed"},
-		{protected, "back", valid, metadata.DeletionProtection},
-		{done, "back", valid, "already written by a mirror"},
+		{im, func(f *event.FailBack) { f.Origin.Mirror = "m" }, "running or paused"},
+		{im, func(f *event.FailBack) { f.Origin.Clusters = nil }, "at least one"},
+		{im, func(f *event.FailBack) { f.Origin.Clusters = []string{"other"} }, "copies from cluster standby"},
+		{im, func(f *event.FailBack) { f.Topic[0]++ }, "has been deleted"},
+		{im, func(f *event.FailBack) { f.Partitions = nil }, "has 1 partitions, not 0"},
+		{im, func(f *event.FailBack) { f.Partitions = []event.Truncation{{Epoch: 9}} }, "leader of t-0 has changed"},
+		{protected, func(*event.FailBack) {}, metadata.DeletionProtection},
+		{done, func(*event.FailBack) {}, "already written by a mirror"},
 	} {
-		if _, reason := changeMirror(c.im, c.mirror, c.op); !strings.Contains(reason, c.want) {
-			t.Errorf("%s=%q: got %q, want %q", c.op.Key, c.op.Value, reason, c.want)
+		for _, validateOnly := range []bool{false, true} {
+			req := *valid
+			req.ValidateOnly = validateOnly
+			c.change(&req)
+			if _, reason := operate(c.im, &req); !strings.Contains(reason, c.want) {
+				t.Errorf("%+v: got %q, want %q", req, reason, c.want)
+			}
 		}
 	}
 }
 
-// Clients cannot see the log start offset of a tiered partition without remote records, so a plan does not refuse it.
 func TestFailBack_RestartsAnEmptyRemoteLog(t *testing.T) {
-	im, _ := withMirror(t)
-	im, _ = changeMirror(im, "m", set("state", "promoted"))
-	im, _ = changeMirror(im, "back", mirrorOps()...)
+	im, req := withFailBack(t)
 	topic := im.TopicNamed("t")
-	f := metadata.Failback{
-		Topic: topic.ID, Origin: metadata.Origin{Mirror: "back", Clusters: []string{"standby"}},
-		Partitions: []event.Truncation{{Epoch: topic.Partition(0).LeaderEpoch + 1}},
-	}
 	failBack := func(start int64) (event.TierState, string) {
 		state := event.TierState{Version: 1, Active: true, Start: start, End: 9}
 		state.Manifest = event.ObjectRef{ID: event.ObjectID{Sequence: 1}, Size: 1}
 		tiered := Draft(im, []metadata.Record{
 			&metadata.TierRecord{TP: topic.TP(0), State: state},
 		})
-		done, reason := changeMirror(tiered, "back", set("topic.t", f.String()))
+		done, reason := operate(tiered, req)
 		return done.TopicNamed("t").Partition(0).Tier, reason
 	}
 	if got, reason := failBack(9); got != (event.TierState{Version: 2}) {

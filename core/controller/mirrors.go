@@ -72,6 +72,10 @@ func promoteMirror(im *metadata.Image, req *event.PromoteMirror) ([]metadata.Rec
 	if rej != nil || m.State == metadata.MirrorPromoted {
 		return nil, rej
 	}
+	if req.Revision != 0 && req.Revision != m.Revision {
+		return nil, reject(event.CodeInvalidUpdateVersion, "Mirror %q has revision %d, not %d: describe it again.",
+			m.Name, m.Revision, req.Revision)
+	}
 	if req.Force {
 		return []metadata.Record{reviseMirror(im, m, metadata.MirrorPromoted)}, nil
 	}

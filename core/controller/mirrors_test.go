@@ -1,8 +1,7 @@
 package controller
 
 import (
-	"fmt"
-	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,109 +9,113 @@ import (
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
-func changeMirror(im *metadata.Image, name string, ops ...event.ConfigOp) (*metadata.Image, string) {
-	records, reply := controller().AlterConfigs(im, &event.AlterConfigs{
-		Resources: []event.ConfigAlteration{{Type: event.ResourceMirror, Name: name, Ops: ops}},
-	})
-	return Draft(im, records), reply.Resources[0].Reason
+// operate decides requests in order. It returns the resulting image, and the reason of the first refusal.
+func operate(im *metadata.Image, requests ...event.Body) (*metadata.Image, string) {
+	for _, req := range requests {
+		records, reply := controller().Decide(im, 0, req)
+		im = Draft(im, records)
+		if r := reply.(*event.AdminReply); r.Code != event.CodeNone {
+			return im, r.Reason
+		}
+	}
+	return im, ""
 }
 
-func mirrorOps(more ...event.ConfigOp) []event.ConfigOp {
-	return append(more, set("bootstrap.servers", "a:1"), set("topics", ".*"), set("state", "running"))
+func configPairs(pairs ...string) (configs []event.ConfigEntry) {
+	for pair := range slices.Chunk(pairs, 2) {
+		configs = append(configs, event.ConfigEntry{Key: pair[0], Value: pair[1]})
+	}
+	return configs
 }
 
-func createMirrored(im *metadata.Image, name string, m metadata.Mirror) (*metadata.Image, string) {
-	origin := metadata.Origin{Mirror: m.Name, MirrorID: m.ID, Clusters: []string{"c"}}
-	records, reply := controller().CreateTopics(im, &event.CreateTopics{Topics: []event.CreateTopic{{
-		Name: name, Partitions: 1, Replicas: 1,
-		Configs: []event.ConfigEntry{{Key: metadata.OriginConfig, Value: origin.String()}},
-	}}})
-	return Draft(im, records), reply.Topics[0].Reason
+func newMirror(name string, pairs ...string) *event.CreateMirror {
+	configs := configPairs(append(pairs, "bootstrap.servers", "a:1", "topics", ".*")...)
+	return &event.CreateMirror{Mirror: name, State: metadata.MirrorRunning, Configs: configs}
+}
+
+func newMirrorTopic(name string, m metadata.Mirror) *event.CreateMirrorTopic {
+	origin := event.Origin{Mirror: m.Name, MirrorID: m.ID, Clusters: []string{"c"}}
+	return &event.CreateMirrorTopic{Name: name, Partitions: 1, Replicas: 1, Origin: origin}
 }
 
 // withMirror returns an image with the mirror m, which has a password and the topic t.
 func withMirror(t *testing.T) (*metadata.Image, metadata.Mirror) {
-	im, reason := changeMirror(cluster(1), "m",
-		mirrorOps(set("security.protocol", "SASL_SSL"), set("sasl.username", "u"), set("sasl.password", "secret"))...)
+	im, _ := operate(cluster(1),
+		newMirror("m", "security.protocol", "SASL_SSL", "sasl.username", "u", "sasl.password", "secret"))
 	m, _ := im.Mirror("m")
-	im, _ = createMirrored(im, "t", m)
-	if reason != "" || !im.IsMirrored("t") {
+	im, reason := operate(im, newMirrorTopic("t", m))
+	if !im.IsMirrored("t") {
 		t.Fatalf("no mirrored topic: %s", reason)
 	}
 	return im, m
 }
 
-func TestAlterMirror_DeletesTwiceAfterATopicWasPromotedAlone(t *testing.T) {
-	im, _ := withMirror(t)
-	for i, key := range []string{"topic.t", "state", "state"} {
-		var reason string
-		im, reason = changeMirror(im, "m", unset(key))
-		if reason != "" {
-			t.Fatalf("request %d, which deletes %s: %s", i+1, key, reason)
-		}
-	}
-}
-
-func TestAlterMirror_Rejects(t *testing.T) {
+func TestMirror_Rejects(t *testing.T) {
 	im, m := withMirror(t)
+	alter := func(pairs ...string) event.Body {
+		return &event.AlterMirror{Mirror: "m", Configs: configPairs(pairs...)}
+	}
 	for _, c := range []struct {
-		name string
-		ops  []event.ConfigOp
+		req  event.Body
 		want string
 	}{
-		{"a b", mirrorOps(), "Mirror names"},
-		{"new", []event.ConfigOp{set("state", "running")}, "needs bootstrap.servers"},
-		{"new", mirrorOps(set("security.protocol", "SASL_SSL")), "needs sasl.username"},
-		{"new", mirrorOps(set("groups", "(")), "regular expression"},
-		{"m", []event.ConfigOp{set("topic", "x")}, "did you mean topics?"},
-		{"m", []event.ConfigOp{set("id", "1")}, "read-only"},
-		{"m", []event.ConfigOp{set("max.bytes.per.second", "-1")}, "at least 0"},
-		{"m", []event.ConfigOp{set("bootstrap.servers", "a"), set("sasl.password", "secret")}, "not HOST:PORT"},
-		{"m", []event.ConfigOp{set("bootstrap.servers", "b:1")}, "must be given again"},
-		{"m", []event.ConfigOp{set("security.protocol", "SASL_PLAINTEXT")}, "must be given again"},
-		{"m", []event.ConfigOp{set("sasl.password", strings.Repeat("secret", 6000))}, "longer than"},
-		{"m", []event.ConfigOp{set("state", "promoted"), set("revision", fmt.Sprint(m.Revision-1))}, "has changed"},
-		{"m", []event.ConfigOp{unset("state")}, "still writes 1 topic"},
+		{newMirror("a b"), "Mirror names"},
+		{newMirror("m"), "already exists"},
+		{&event.CreateMirror{Mirror: "new", State: "running"}, "needs bootstrap.servers"},
+		{&event.CreateMirror{Mirror: "new", State: "promoted"}, "running, paused or restoring"},
+		{newMirror("new", "security.protocol", "SASL_SSL"), "needs sasl.username"},
+		{newMirror("new", "groups", "("), "regular expression"},
+		{newMirror("new", "copy", "acl"), "cannot copy"},
+		{newMirror("new", "schema.registry.url", "http://user:secret@host"), "basic.auth.user.info"},
+		{&event.AlterMirror{Mirror: "new"}, "does not exist"},
+		{&event.AlterMirror{Mirror: "m", State: "promoted"}, "running or paused"},
+		{alter("topic", "x"), "did you mean topics?"},
+		{alter("max.bytes.per.second", "-1"), "at least 0"},
+		{alter("bootstrap.servers", "a", "sasl.password", "secret"), "not HOST:PORT"},
+		{alter("bootstrap.servers", "b:1"), "must be given again"},
+		{alter("security.protocol", "SASL_PLAINTEXT"), "must be given again"},
+		{alter("sasl.password", strings.Repeat("secret", 6000)), "longer than"},
+		{&event.PromoteMirror{Mirror: "m", QuietPeriodMs: 1}, "at least 1000"},
+		{&event.PromoteMirror{Mirror: "m", Force: true, Revision: m.Revision + 1}, "has revision"},
+		{&event.ReportMirror{Mirror: "m", Promote: true}, "has changed"},
+		{&event.DeleteMirror{Mirror: "m", ValidateOnly: true}, "still writes 1 topic"},
 	} {
-		after, reason := changeMirror(im, c.name, c.ops...)
+		after, reason := operate(im, c.req)
 		if !strings.Contains(reason, c.want) || strings.Contains(reason, "secret") || after.Offset() != im.Offset() {
-			t.Errorf("%s: got %q and %d records, want %q", c.name, reason, after.Offset()-im.Offset(), c.want)
+			t.Errorf("%T: got %q and %d records, want %q", c.req, reason, after.Offset()-im.Offset(), c.want)
 		}
 	}
 }
 
-func TestAlterMirror_Lifecycle(t *testing.T) {
+func TestMirror_Lifecycle(t *testing.T) {
 	im, first := withMirror(t)
-	im, _ = changeMirror(im, "m", set("status.problems", "x"))
-	if m, _ := im.Mirror("m"); !reflect.DeepEqual(m, first) {
-		t.Errorf("a status changed the mirror from %v to %v", first, m)
+	report := &event.ReportMirror{Mirror: "m", Status: event.MirrorStatus{Revision: first.Revision, Waiting: "x"}}
+	im, _ = operate(im, report)
+	if m, _ := im.Mirror("m"); m.Revision != first.Revision || m.Status.Waiting != "x" {
+		t.Errorf("a report changed the mirror from %v to %v", first, m)
 	}
-	im, _ = changeMirror(im, "m", set("state", "promoted"), set("revision", fmt.Sprint(first.Revision)))
+	report.Promote = true
+	im, _ = operate(im, report)
 	if m, _ := im.Mirror("m"); m.Revision <= first.Revision || im.IsMirrored("t") {
 		t.Errorf("after the promotion: %v; t is mirrored: %t", m, im.IsMirrored("t"))
 	}
-	if _, reason := changeMirror(im, "m", set("state", "running")); !strings.Contains(reason, "has been promoted") {
+	_, reason := operate(im, &event.AlterMirror{Mirror: "m", State: metadata.MirrorRunning})
+	if !strings.Contains(reason, "has been promoted") {
 		t.Errorf("resuming a promoted mirror: got %q", reason)
 	}
-	im, _ = changeMirror(im, "m", unset("state"))
-	if len(im.Configs(event.ResourceMirror, "m")) > 0 {
-		t.Errorf("a deleted mirror has %v", im.Configs(event.ResourceMirror, "m"))
-	}
-	im, _ = changeMirror(im, "m", mirrorOps()...)
-	if _, reason := createMirrored(im, "delayed", first); im.IsMirrored("t") || reason == "" {
-		t.Error("a new mirror has adopted a topic of an earlier one with its name")
+	im, reason = operate(im, &event.DeleteMirror{Mirror: "m"}, newMirror("m"), newMirrorTopic("delayed", first))
+	if im.IsMirrored("t") || !strings.Contains(reason, "promoted or deleted") {
+		t.Errorf("a new mirror has adopted a topic of an earlier one with its name: %q", reason)
 	}
 }
 
-func TestAlterMirror_PromotesOneTopic(t *testing.T) {
+func TestMirror_PromotesOneTopic(t *testing.T) {
 	im, m := withMirror(t)
-	im, _ = createMirrored(im, "other", m)
-	im, _ = changeMirror(im, "second", mirrorOps()...)
-	promote := event.ConfigOp{Op: event.ConfigDelete, Key: metadata.MirrorTopicPrefix + "t"}
-	if after, reason := changeMirror(im, "second", promote); reason == "" || !after.IsMirrored("t") {
+	im, _ = operate(im, newMirrorTopic("other", m), newMirror("second"))
+	if after, _ := operate(im, &event.PromoteTopic{Mirror: "second", Topic: "t"}); !after.IsMirrored("t") {
 		t.Error("a mirror has promoted the topic of another")
 	}
-	im, reason := changeMirror(im, "m", promote)
+	im, reason := operate(im, &event.PromoteTopic{Mirror: "m", Topic: "t"})
 	if _, role := im.Origin("t"); role != event.Promoted || !im.IsMirrored("other") || len(im.TopicsOf(&m)) != 1 {
 		t.Errorf("the topic has role %d, and the mirror %d topics: %s", role, len(im.TopicsOf(&m)), reason)
 	}

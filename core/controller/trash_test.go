@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"encoding/base64"
 	"slices"
 	"testing"
 
@@ -42,16 +43,27 @@ func (f *trashFixture) delete(name string) event.Code {
 	return reply.(*event.DeleteTopicsReply).Topics[0].Code
 }
 
-func (f *trashFixture) alter(want event.Code, trashName string, pairs ...string) {
+func (f *trashFixture) want(want event.Code, req event.Operation) {
 	f.Helper()
-	r := event.ConfigAlteration{Type: event.ResourceDeletedTopic, Name: trashName}
-	for pair := range slices.Chunk(pairs, 2) {
-		r.Ops = append(r.Ops, event.ConfigOp{Key: pair[0], Value: pair[1]})
+	if got := f.decide(req).(*event.AdminReply); got.Code != want {
+		f.Fatalf("%+v: got %+v, want %s", req, got, want)
 	}
-	reply := f.decide(&event.AlterConfigs{Resources: []event.ConfigAlteration{r}})
-	if got := reply.(*event.AlterConfigsReply).Resources[0]; got.Code != want {
-		f.Fatalf("%s %v: got %+v, want %s", trashName, pairs, got, want)
-	}
+}
+
+func parseTrashName(trashName string) (string, event.UUID) {
+	name, text := metadata.SplitTrashName(trashName)
+	id, _ := base64.RawURLEncoding.DecodeString(text)
+	return name, event.UUID(id)
+}
+
+func undelete(trashName, newName string, configs ...string) event.Operation {
+	name, id := parseTrashName(trashName)
+	return &event.UndeleteTopic{Name: name, ID: id, NewName: newName, Configs: configPairs(configs...)}
+}
+
+func purge(trashName string, live bool) event.Operation {
+	name, id := parseTrashName(trashName)
+	return &event.PurgeTopic{Name: name, ID: id, Live: live}
 }
 
 func (f *trashFixture) wantTrash(want ...string) {
@@ -70,24 +82,24 @@ func TestUndelete(t *testing.T) {
 	first := f.create("a.b", event.ConfigEntry{Key: "segment.ms", Value: "5"})
 	f.delete("a.b")
 	second := f.create("a.b")
-	f.alter(event.CodeTopicAlreadyExists, first, metadata.UndeleteKey, "a.b")
-	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, "a_b")
-	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, second)
-	f.alter(event.CodeInvalidTopic, first, metadata.UndeleteKey, metadata.OffsetsTopic)
-	f.alter(event.CodeInvalidConfig, first, metadata.UndeleteKey, "c", "retention.ms", "soon")
-	f.alter(event.CodeInvalidRequest, first)
-	f.alter(event.CodeUnknownTopicOrPartition, second, metadata.PurgeKey, metadata.PurgeDeleted)
-	f.alter(event.CodeUnknownTopicOrPartition, first, metadata.PurgeKey, metadata.PurgeLive)
+	f.want(event.CodeTopicAlreadyExists, undelete(first, "a.b"))
+	f.want(event.CodeInvalidTopic, undelete(first, "a_b"))
+	f.want(event.CodeInvalidTopic, undelete(first, second))
+	f.want(event.CodeInvalidTopic, undelete(first, metadata.OffsetsTopic))
+	f.want(event.CodeInvalidConfig, undelete(first, "c", "retention.ms", "soon"))
+	f.want(event.CodeUnknownTopicOrPartition, purge("other"+first, false)) // ACLs apply to the name.
+	f.want(event.CodeUnknownTopicOrPartition, purge(second, false))
+	f.want(event.CodeUnknownTopicOrPartition, purge(first, true))
 	f.delete("a.b")
 	f.wantTrash(first, second)
 
-	f.alter(event.CodeNone, first, metadata.UndeleteKey, "c", "retention.ms", "-1")
+	f.want(event.CodeNone, undelete(first, "c", "retention.ms", "-1"))
 	want := []event.ConfigEntry{{Key: "retention.ms", Value: "-1"}, {Key: "segment.ms", Value: "5"}}
 	if got := f.im.Configs(event.ResourceTopic, "c"); !slices.Equal(got, want) {
 		t.Errorf("the undeleted topic has the configs %v, want %v", got, want)
 	}
-	f.alter(event.CodeUnknownTopicOrPartition, first, metadata.PurgeKey, metadata.PurgeDeleted)
-	f.alter(event.CodeNone, second, metadata.PurgeKey, metadata.PurgeDeleted)
+	f.want(event.CodeUnknownTopicOrPartition, purge(first, false))
+	f.want(event.CodeNone, purge(second, false))
 	f.wantTrash()
 }
 
@@ -95,14 +107,14 @@ func TestUndelete_KeepsTheNameOfAnInternalTopic(t *testing.T) {
 	f := newTrashFixture(t)
 	name := f.create(metadata.SchemasTopic)
 	f.delete(metadata.SchemasTopic)
-	f.alter(event.CodeInvalidTopic, name, metadata.UndeleteKey, "old")
-	f.alter(event.CodeNone, name, metadata.UndeleteKey, metadata.SchemasTopic)
+	f.want(event.CodeInvalidTopic, undelete(name, "old"))
+	f.want(event.CodeNone, undelete(name, metadata.SchemasTopic))
 }
 
 func TestDeletionProtection(t *testing.T) {
 	f := newTrashFixture(t)
 	name := f.create("a", event.ConfigEntry{Key: metadata.DeletionProtection, Value: "true"})
-	f.alter(event.CodePolicyViolation, name, metadata.PurgeKey, metadata.PurgeLive)
+	f.want(event.CodePolicyViolation, purge(name, true))
 	if code := f.delete("a"); code != event.CodePolicyViolation || f.im.TopicNamed("a") == nil {
 		t.Errorf("got %s, want a refusal", code)
 	}

@@ -41,6 +41,8 @@ type PromoteMirror struct {
 	Force         bool   `wire:"2"` // promotes at once, whatever the source has
 	QuietPeriodMs int64  `wire:"3"` // replaces the config promotion.quiet.period.ms, unless it is 0
 	ValidateOnly  bool   `wire:"4"`
+	// Revision, unless it is 0, makes the request fail with CodeInvalidUpdateVersion if the mirror has another.
+	Revision int64 `wire:"5"`
 }
 
 // PromoteTopic makes one topic of a mirror writable at once, whatever its source has.

@@ -8,7 +8,7 @@
 //	group coordinators <--|   topics, configs, offsets, promotion     |-- controller, group coordinators
 //	                      +-------------------------------------------+
 //
-// A mirror is a config resource, and each of its topics has a metadata.Origin. A link is one broker's part of one
+// A mirror is part of the metadata, and each of its topics has an event.Origin. A link is one broker's part of one
 // mirror. The Manager reaches both clusters with event.MirrorCall, which the I/O layer executes as a Kafka client.
 //
 // # Partitions

@@ -91,7 +91,7 @@ func (w *hostileWorld) startLeaderEpoch() {
 		epoch = old.leaderEpoch + 1
 		old.close()
 	}
-	p := newPartition(l, "t", event.TP{}, epoch, metadata.Origin{})
+	p := newPartition(l, "t", event.TP{}, epoch, event.Origin{})
 	p.tombstoneMs = 1 << 40
 	p.skipsDeleted = !w.oneIn(3)
 	l.partitions = []*partition{p}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestLocate_NeverReturnsToADeposedLeader(t *testing.T) {
-	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, event.Origin{})
 	for _, step := range []struct{ named, want event.Leader }{
 		{event.Leader{Node: 0, Epoch: 3}, event.Leader{Node: 0, Epoch: 3}},
 		{event.Leader{Node: 1, Epoch: 2}, event.Leader{Node: 0, Epoch: 3}},
@@ -27,7 +27,7 @@ func TestLocate_ContinuesWhenTheSourceNamesTheTopicAgain(t *testing.T) {
 	own := &event.MetadataTopicReply{Partitions: []event.MetadataPartition{{}}}
 	other := *own
 	own.ID, other.ID = event.UUID{1}, event.UUID{2}
-	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{Topic: own.ID})
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, event.Origin{Topic: own.ID})
 	for range recreatedAfter {
 		p.locate(&other)
 	}
@@ -37,9 +37,9 @@ func TestLocate_ContinuesWhenTheSourceNamesTheTopicAgain(t *testing.T) {
 	}
 	p.locate(own)
 	if p.stopped() {
-		t.Errorf("the copy is still stopped: %s", p.stopReason)
+		t.Errorf("the copy is still stopped: %s", p.progress.Reason)
 	}
-	p.stop("the source was truncated")
+	p.stop(event.StopDiverged, "the source was truncated")
 	p.locate(own)
 	if !p.stopped() {
 		t.Error("a copy that has stopped for another reason continues")
@@ -47,7 +47,7 @@ func TestLocate_ContinuesWhenTheSourceNamesTheTopicAgain(t *testing.T) {
 }
 
 func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
-	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, event.Origin{})
 	p.probed, p.position, p.queueEnd = true, 9, 9
 	for range 2 {
 		for range truncatedAfter - 1 {
@@ -56,7 +56,7 @@ func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
 		p.accept(&event.FetchPartitionReply{HighWatermark: 10}, 1) // from the current leader
 	}
 	if p.stopped() {
-		t.Fatalf("a deposed leader has stopped the copy: %s", p.stopReason)
+		t.Fatalf("a deposed leader has stopped the copy: %s", p.progress.Reason)
 	}
 	for range truncatedAfter {
 		p.onOutOfRange(0)
@@ -71,7 +71,7 @@ func TestPartition_StopsOnlyAtAConfirmedTruncation(t *testing.T) {
 func TestPartition_EmptiesItsLogOnlyAfterACheckpoint(t *testing.T) {
 	m := New(Config{Shards: 1})
 	m.out = &event.Buf{}
-	p := newPartition(newLink(m), "t", event.TP{}, 0, metadata.Origin{})
+	p := newPartition(newLink(m), "t", event.TP{}, 0, event.Origin{})
 	p.sourceStart, p.progress.End = 9, 9
 	p.trim()
 	if p.trimming {
@@ -89,13 +89,13 @@ func TestPartition_FencesADeposedLeaderWithoutAnyBatch(t *testing.T) {
 	m := New(Config{Shards: 1})
 	m.out = &event.Buf{}
 	l := newLink(m)
-	first := newPartition(l, "t", event.TP{}, 0, metadata.Origin{})
+	first := newPartition(l, "t", event.TP{}, 0, event.Origin{})
 	first.probed, first.position, first.queueEnd, first.lastEpoch, first.progress.End = true, 9, 9, -1, 9
 	s := &stream{manager: m, link: l}
 	s.applyResults(&sentFetch{items: []fetchItem{{partition: first, sourceEpoch: 5}}},
 		[]event.FetchPartitionReply{{HighWatermark: 9, LastStable: 9}})
 
-	next := newPartition(l, "t", event.TP{}, 1, metadata.Origin{})
+	next := newPartition(l, "t", event.TP{}, 1, event.Origin{})
 	next.restore(first.checkpoint())
 	next.inFlight = 1
 	next.onProbed(&event.MirrorProbed{Start: 9, End: 9})
@@ -107,7 +107,7 @@ func TestPartition_FencesADeposedLeaderWithoutAnyBatch(t *testing.T) {
 }
 
 func TestPartition_KeepsTheEpochOfARewrittenFiller(t *testing.T) {
-	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, metadata.Origin{})
+	p := newPartition(newLink(New(Config{Shards: 1})), "t", event.TP{}, 0, event.Origin{})
 	p.progress.End, p.progress.Epoch = 9, 3
 	p.fitProgressToLog(&event.MirrorProbed{End: 9, Last: record.Filler(4, 9, 0)})
 	if p.progress.Epoch != 3 {
@@ -127,14 +127,14 @@ func TestPartition_StopsAtALeaderThatHasPurgedMore(t *testing.T) {
 	}{{0, 0, false}, {0, 1, false}, {0, 5, true}, {4, 5, true}, {5, 5, false}} {
 		m := New(Config{Shards: 1})
 		m.settings = settings
-		p := newPartition(newLink(m), "t", event.TP{}, 0, metadata.Origin{})
+		p := newPartition(newLink(m), "t", event.TP{}, 0, event.Origin{})
 		p.probed, p.fresh, p.tombstoneMs = true, true, 1000
 		p.accept(&event.FetchPartitionReply{Records: [][]byte{batch(0, 0, -1)}, HighWatermark: 9, Clean: test.clean}, 0)
 		p.accept(&event.FetchPartitionReply{
 			Records: [][]byte{batch(8, 0, -1)}, HighWatermark: 9, Clean: 8, Purged: test.purged,
 		}, 0)
-		if StoppedByCompaction(p.stopReason) != test.stops {
-			t.Errorf("%+v: got the stop reason %q", test, p.stopReason)
+		if (p.progress.Cause == event.StopCompacted) != test.stops {
+			t.Errorf("%+v: got the stop reason %q", test, p.progress.Reason)
 		}
 	}
 }

@@ -82,10 +82,14 @@ func TestCheckpoint_RoundTrips(t *testing.T) {
 	c := Checkpoint{
 		Topic: event.UUID{1}, Revision: 2, End: 3, Epoch: -1, SourceEnd: 5, Started: true, Settled: true, Open: true,
 		SafeMs: 6, SyncedMs: 7, WrittenMs: 8, State: Stopped, Reason: "two\nlines",
-		Overtaken: true, Skipped: Range{1, 2}, Floor: 4, Clean: 9,
+		Cause: event.StopDeleted, Skipped: event.SkippedOffsets{From: 1, To: 2}, Floor: 4, Clean: 9,
 	}
-	if got, ok := ParseCheckpoint(c.Topic, c.End, c.Metadata()); !ok || got != c {
-		t.Errorf("got %+v, want %+v", got, c)
+	const former = "1 01000000000000000000000000000000 2 -1 5 true false true false true true 1 2 6 7 8 stopped " +
+		"floor=4 clean=9\ntwo\nlines"
+	for _, text := range []string{c.Metadata(), former} {
+		if got, ok := ParseCheckpoint(c.Topic, c.End, text); !ok || got != c {
+			t.Errorf("%q: got %+v, want %+v", text, got, c)
+		}
 	}
 	if _, ok := ParseCheckpoint(event.UUID{2}, c.End, c.Metadata()); ok {
 		t.Error("a recreated topic has inherited a checkpoint")

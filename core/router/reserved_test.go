@@ -13,11 +13,11 @@ func withReservedTopics(t *testing.T) *fixture {
 	t.Helper()
 	s := newFixture(t)
 	im := image(t, "copy", metadata.OffsetsTopic, metadata.TransactionsTopic, metadata.SchemasTopic)
-	origin := metadata.Origin{Mirror: "m", MirrorID: 1, Topic: event.UUID{1}}.String()
+	origin := event.Origin{Mirror: "m", MirrorID: 1, Topic: event.UUID{1}}
 	edit := im.Edit()
 	for i, r := range []metadata.Record{
-		&metadata.ConfigRecord{Type: event.ResourceMirror, Name: "m", Key: metadata.MirrorID, Value: "1"},
-		&metadata.ConfigRecord{Type: event.ResourceTopic, Name: "copy", Key: metadata.OriginConfig, Value: origin},
+		&metadata.MirrorRecord{Name: "m", Definition: &event.MirrorDefinition{ID: 1}},
+		&metadata.OriginRecord{Topic: im.TopicNamed("copy").ID, Origin: origin},
 	} {
 		if err := edit.Apply(im.Offset()+1+int64(i), 1, r); err != nil {
 			t.Fatal(err)
@@ -90,29 +90,12 @@ func TestReserved_CreatePartitionsFailsOnlyTheMirroredTopic(t *testing.T) {
 	}
 }
 
-func TestReserved_CreateTopicsFailsOnlyTheTopicWithAnOrigin(t *testing.T) {
-	forged := event.CreateTopic{Name: "forged", Configs: []event.ConfigEntry{{Key: metadata.OriginConfig}}}
-	results := func(reply event.Body) (got []string) {
-		for _, topic := range reply.(*event.CreateTopicsReply).Topics {
-			got = append(got, topic.Name+" "+topic.Code.String())
-		}
-		return got
-	}
+func TestReserved_ClientCreatesNoTopicForAMirrorWithASource(t *testing.T) {
 	s := withReservedTopics(t)
-	id := s.request(&event.CreateTopics{TimeoutMs: 1000, Topics: []event.CreateTopic{forged}})
+	id := s.request(&event.CreateMirrorTopic{Name: "forged", Origin: event.Origin{Mirror: "m", MirrorID: 1}})
 	s.expectNoMessages()
-	if got, want := results(s.reply[id]), []string{"forged INVALID_CONFIG"}; !slices.Equal(got, want) {
-		t.Errorf("alone: got %q, want %q", got, want)
-	}
-
-	id = s.request(&event.CreateTopics{TimeoutMs: 1000, Topics: []event.CreateTopic{forged, {Name: "new"}}})
-	if forwarded, _ := take[*event.CreateTopics](s); len(forwarded.Topics) != 1 || forwarded.Topics[0].Name != "new" {
-		t.Errorf("the controller got %+v, want only the topic new", forwarded.Topics)
-	}
-	s.advance(event.Second)
-	want := []string{"forged INVALID_CONFIG", "new REQUEST_TIMED_OUT"}
-	if got := results(s.reply[id]); !slices.Equal(got, want) {
-		t.Errorf("with another topic: got %q, want %q", got, want)
+	if got := s.reply[id].(*event.AdminReply); got.Code != event.CodeResourceNotFound {
+		t.Errorf("got %+v, want a refusal", got)
 	}
 }
 
@@ -135,8 +118,8 @@ func TestReserved_RestoreWritesOnlyRestoringTopics(t *testing.T) {
 	}
 
 	edit := s.im.Edit()
-	if err := edit.Apply(s.im.Offset()+1, 1, &metadata.ConfigRecord{
-		Type: event.ResourceMirror, Name: "m", Key: metadata.MirrorState, Value: metadata.MirrorRestoring,
+	if err := edit.Apply(s.im.Offset()+1, 1, &metadata.MirrorRecord{
+		Name: "m", Definition: &event.MirrorDefinition{ID: 1, State: metadata.MirrorRestoring},
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -128,22 +128,22 @@ func (r *Repository) findUnfinished(ctx context.Context, c Cluster, options Rest
 	if err != nil || len(ids) < 2 {
 		return nil, err
 	}
-	var names []string
+	var all []restoreMirror
 	err = r.retry(ctx, c, func(ctx context.Context) (err error) {
-		names, err = listMirrors(ctx, c)
+		all, err = describeMirrors(ctx, c, "")
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
+	for _, mirror := range all {
 		x := &restoration{repository: r, cluster: c, options: options}
-		x.options.ID, _, _ = strings.Cut(strings.TrimPrefix(name, mirrorPrefix), "-")
+		x.options.ID, _, _ = strings.Cut(strings.TrimPrefix(mirror.Name, mirrorPrefix), "-")
 		if !slices.Contains(ids[:len(ids)-1], x.options.ID) {
 			continue
 		}
 		err := x.load(ctx) // An error concerns this restore only if the names match.
-		if x.mirror == name {
+		if x.mirror == mirror.Name {
 			x.note("continued the unfinished restore of backup %s, although backup %s is newer",
 				x.options.ID, ids[len(ids)-1])
 			return x, err

@@ -68,9 +68,7 @@ func populatedSource() source {
 		Mirrors: []mirror.LinkStats{{Name: "m"}}, Topics: []mirror.TopicStats{{Mirror: "m", Topic: "t"}},
 	}
 	edit := metadata.New(event.UUID{1}).Edit()
-	if err := edit.Apply(1, 1, &metadata.ConfigRecord{
-		Type: event.ResourceBackup, Name: metadata.BackupResource, Key: metadata.BackupCompleted, Value: "1",
-	}); err != nil {
+	if err := edit.Apply(1, 1, &metadata.BackupRecord{CompletedMs: 1}); err != nil {
 		panic(err)
 	}
 	n.Image = edit.Image()

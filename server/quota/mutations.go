@@ -59,6 +59,8 @@ func (c *Client) countMutations(im *metadata.Image, body event.Body) (counts []f
 			add(cmp.Or(int32(len(t.Assignment)), max(t.Partitions, 0), defaultPartitions), !req.ValidateOnly)
 		}
 		return counts, 6
+	case *event.CreateMirrorTopic:
+		add(cmp.Or(max(req.Partitions, 0), defaultPartitions), true)
 	case *event.CreatePartitions:
 		for _, t := range req.Topics {
 			add(max(t.Count, 0)-size(im.TopicNamed(t.Name)), !req.ValidateOnly)
@@ -88,6 +90,8 @@ func (r *Request) settleMutations(now event.Time, reply event.Body) {
 		switch reply := reply.(type) {
 		case *event.CreateTopicsReply:
 			code = reply.Topics[i].Code
+		case *event.AdminReply:
+			code = reply.Code
 		case *event.CreatePartitionsReply:
 			code = reply.Topics[i].Code
 		case *event.DeleteTopicsReply:

@@ -106,24 +106,16 @@ func (s *configChecker) onRequest(t event.RequestID, body event.Body) {
 					return e.Key == "compression.type"
 				})
 		}
+	case *event.UndeleteTopic: // It may give the name to a topic with one partition.
+		c := s.topic(req.NewName)
+		c.upper = max(c.upper, 1)
 	case *event.AlterConfigs:
-		s.noteUndeletions(req)
 		s.clock++
 		if s.requestedAt == nil {
 			s.requestedAt = map[event.RequestID]uint64{}
 		}
 		s.requestedAt[t] = s.clock
 		s.addPending(t.Conn, nil, req)
-	}
-}
-
-// noteUndeletions records the names that req may give to a topic with one partition.
-func (s *configChecker) noteUndeletions(req *event.AlterConfigs) {
-	for _, r := range req.Resources {
-		if r.Type == event.ResourceDeletedTopic && r.Ops[0].Key == metadata.UndeleteKey {
-			c := s.topic(r.Ops[0].Value)
-			c.upper = max(c.upper, 1)
-		}
 	}
 }
 
@@ -206,8 +198,10 @@ func (s *configChecker) onRemoteRequest(by request, body event.Body) {
 	switch req := body.(type) {
 	case *event.Metadata, *event.CreatePartitions, *event.CreateTopics, *event.DeleteTopics, *event.StreamsHeartbeat:
 		s.onRequest(event.RequestID{}, body)
+	case *event.UndeleteTopic: // It may give the name to a topic with one partition.
+		c := s.topic(req.NewName)
+		c.upper = max(c.upper, 1)
 	case *event.AlterConfigs:
-		s.noteUndeletions(req)
 		s.clock++
 		s.addPending(0, new(by), req)
 	}
@@ -293,9 +287,6 @@ func (s *configChecker) onConfigsAltered(requestedAt uint64, req *event.AlterCon
 		}
 		if req.Resources[i].Name == workload.ScratchTopic {
 			continue // only package reference models replacements, lists and validation
-		}
-		if req.Resources[i].Type == event.ResourceDeletedTopic {
-			continue // These are commands, and store nothing.
 		}
 		if req.Resources[i].Type == event.ResourceTopic && s.topic(req.Resources[i].Name).vacatedAt > requestedAt {
 			continue // The change may have applied to a topic that no longer has this name.

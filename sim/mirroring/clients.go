@@ -2,6 +2,7 @@ package mirroring
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -183,7 +184,7 @@ func (a *actor) tryConfigure(c *cluster, kind int8, name string, configs ...stri
 	return event.Code(resp.Resources[0].ErrorCode)
 }
 
-// configure repeats tryConfigure until it succeeds. A promoted mirror rejects every change.
+// configure repeats tryConfigure until it succeeds.
 func (a *actor) configure(c *cluster, kind int8, name string, configs ...string) {
 	a.retry(property.Liveness, func() string {
 		if code := a.tryConfigure(c, kind, name, configs...); code != event.CodeNone && !a.isPromoted() {
@@ -191,6 +192,44 @@ func (a *actor) configure(c *cluster, kind int8, name string, configs ...string)
 		}
 		return ""
 	})
+}
+
+// tryOperation sends one of Highwater's own operations to any broker, and returns the result.
+func (a *actor) tryOperation(c *cluster, op event.Operation) event.Code {
+	resp := a.exchange(c.Dial, a.rand.IntN(c.brokers), protocol.Encode(op))
+	if resp == nil {
+		return noResponse
+	}
+	return protocol.Decode(op, resp).Reply.(event.OperationReply).Outcome().Code
+}
+
+// tryMirror tries once to give a mirror a state, unless that is "", and configs as in tryConfigure. It creates the
+// mirror if necessary.
+func (a *actor) tryMirror(c *cluster, name, state string, configs ...string) event.Code {
+	var entries []event.ConfigEntry
+	for pair := range slices.Chunk(configs, 2) {
+		entries = append(entries, event.ConfigEntry{Key: pair[0], Value: pair[1]})
+	}
+	switch {
+	case state == metadata.MirrorPromoting || state == metadata.MirrorPromoted:
+		if len(entries) > 0 {
+			if code := a.tryMirror(c, name, "", configs...); code != event.CodeNone {
+				return code
+			}
+		}
+		return a.tryOperation(c, &event.PromoteMirror{Mirror: name, Force: state == metadata.MirrorPromoted})
+	case c.mirror(name).State == "" && slices.Contains(configs, metadata.MirrorServers):
+		return a.tryOperation(c, &event.CreateMirror{Mirror: name, State: state, Configs: entries})
+	}
+	return a.tryOperation(c, &event.AlterMirror{Mirror: name, State: state, Configs: entries})
+}
+
+// mirror returns a mirror in the newest metadata. Its State is "" if there is none.
+func (c *cluster) mirror(name string) (m metadata.Mirror) {
+	if im := c.LatestImage(); im != nil {
+		m, _ = im.Mirror(name)
+	}
+	return m
 }
 
 // deleteRecords tries once to advance a log start offset, and returns the result.

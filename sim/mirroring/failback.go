@@ -61,12 +61,10 @@ func (s *standby) step() {
 // setMirror repeats a change of a mirror's configs until its state is the given one.
 func setMirror(a *actor, c *cluster, name, state string, configs ...string) {
 	a.retry(property.Liveness, func() string {
-		if im := c.LatestImage(); im != nil {
-			if m, _ := im.Mirror(name); m.State == state {
-				return ""
-			}
+		if c.mirror(name).State == state {
+			return ""
 		}
-		code := a.tryConfigure(c, event.ResourceMirror, name, append(configs, metadata.MirrorState, state)...)
+		code := a.tryMirror(c, name, state, configs...)
 		return fmt.Sprintf("mirror %s is not %s: %d", name, state, code)
 	})
 }
@@ -188,12 +186,9 @@ func (s *standby) injectFaults(a *actor) {
 		actions = append(actions, fault.DoPause, fault.DoPartition)
 	}
 	injector := newInjector(a.run)
-	revision := func() (n int64) {
-		if im := a.target.LatestImage(); im != nil {
-			m, _ := im.Mirror(failbackName)
-			n = m.Revision - m.ID
-		}
-		return n
+	revision := func() int64 {
+		m := a.target.mirror(failbackName)
+		return m.Revision - m.ID
 	}
 	for range a.plan.Header.Mirror.Failback.Faults {
 		before, limit := revision(), a.now+a.between(0, 2*event.Second)

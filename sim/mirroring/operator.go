@@ -81,14 +81,21 @@ func (o *operator) firstPlace() place { return place{o.plan.Header.Topics[0].Nam
 
 func (o *operator) create() {
 	o.state = metadata.MirrorRunning
-	o.configureMirror(metadata.MirrorServers, "node-0:9092", metadata.MirrorTopics, o.plan.Header.Mirror.Topics,
+	o.changeMirror(o.state, metadata.MirrorServers, "node-0:9092", metadata.MirrorTopics, o.plan.Header.Mirror.Topics,
 		metadata.MirrorRefresh, "300", metadata.MirrorQuietPeriod, strconv.Itoa(int(quietPeriod/ms)),
-		metadata.MirrorState, o.state, metadata.MirrorGroups, ".*",
-		metadata.MirrorReplicas, strconv.Itoa(min(3, o.target.brokers)))
+		metadata.MirrorGroups, ".*", metadata.MirrorReplicas, strconv.Itoa(min(3, o.target.brokers)))
 }
 
-func (o *operator) configureMirror(configs ...string) {
-	o.configure(o.target, event.ResourceMirror, mirrorName, configs...)
+func (o *operator) configureMirror(configs ...string) { o.changeMirror("", configs...) }
+
+// changeMirror repeats tryMirror until it succeeds. A promoted mirror rejects every change.
+func (o *operator) changeMirror(state string, configs ...string) {
+	o.retry(property.Liveness, func() string {
+		if code := o.tryMirror(o.target, mirrorName, state, configs...); code != event.CodeNone && !o.isPromoted() {
+			return fmt.Sprintf("setting the mirror's state %q and configs %q fails with %d", state, configs, code)
+		}
+		return ""
+	})
 }
 
 func (o *operator) setState(state string) {
@@ -98,7 +105,7 @@ func (o *operator) setState(state string) {
 		o.image = o.source.LatestImage()
 	}
 	o.state = state
-	o.configureMirror(metadata.MirrorState, state)
+	o.changeMirror(state)
 }
 
 // restoreState repeats the last request for a state if the mirror has another. An earlier request that timed out may
@@ -109,13 +116,7 @@ func (o *operator) restoreState() {
 	}
 }
 
-// mirror returns the mirror in the target's newest metadata, or the zero value.
-func (r *run) mirror() (m metadata.Mirror) {
-	if im := r.target.LatestImage(); im != nil {
-		m, _ = im.Mirror(mirrorName)
-	}
-	return m
-}
+func (r *run) mirror() metadata.Mirror { return r.target.mirror(mirrorName) }
 
 func (r *run) isPromoted() bool { return r.mirror().State == metadata.MirrorPromoted }
 
@@ -272,8 +273,10 @@ func (r *run) isOrphan(topic string) bool {
 // namesOtherTopic reports whether reason gives the ID of a topic that the source has had under the given name. A broker
 // with old metadata may still report that one.
 func (r *run) namesOtherTopic(name, reason string) bool {
+	origin, _ := r.target.Ledger().Image().Origin(name)
 	return slices.ContainsFunc(r.source.Ledger().Partitions(), func(p *ledger.Partition) bool {
-		return p.Name == name && strings.Contains(reason, "its ID is "+metadata.IDString(p.TP.Topic))
+		return p.Name == name && p.TP.Topic != origin.Topic &&
+			strings.Contains(reason, metadata.IDString(p.TP.Topic))
 	})
 }
 
@@ -281,26 +284,26 @@ func (r *run) namesOtherTopic(name, reason string) bool {
 // the deleted records skipped or the topic copied again.
 func (o *operator) repairStopped(at place, c *mirror.Checkpoint) {
 	l, topic := o.sourceLog(at), o.plan.Header.TopicNamed(at.topic)
-	switch says := func(words string) bool { return strings.Contains(c.Reason, words) }; {
-	case says("before they were copied") && c.Overtaken && l.deleted > c.End:
+	switch {
+	case c.Cause == event.StopDeleted && l.deleted > c.End:
 		o.source.Hit("mirroring/overtaken")
-	case (says("truncated") || says("has changed")) && l.forked():
+	case c.Cause == event.StopDiverged && l.forked():
 		o.source.Hit("mirroring/truncated")
-	case says("recreated") && o.isOrphan(at.topic):
+	case c.Cause == event.StopRecreated && o.isOrphan(at.topic):
 		o.source.Hit("mirroring/recreated")
-	case says("recreated") && o.namesOtherTopic(at.topic, c.Reason):
+	case c.Cause == event.StopRecreated && o.namesOtherTopic(at.topic, c.Reason):
 		return // The source has the copy's topic, so the copy must continue by itself.
-	case says("tombstones") && l.compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
+	case c.Cause == event.StopCompacted && l.compacted && tombstoneMs(&topic) < o.wallMs()-o.plan.Header.WallMs:
 		o.source.Hit("mirroring/tombstones-expired")
 	default:
 		o.fail(property.MirrorProgress, "%s has stopped without cause: %+v", at, *c)
 		return
 	}
 	o.checkCopy(at, math.MaxInt64)
-	if c.Overtaken && o.mirror().SkipDeleted != "" {
+	if c.Cause == event.StopDeleted && o.mirror().SkipDeleted != "" {
 		return // its leader resumes it
 	}
-	if c.Overtaken && o.rand.IntN(2) == 0 {
+	if c.Cause == event.StopDeleted && o.rand.IntN(2) == 0 {
 		o.configureMirror(metadata.MirrorSkipDeleted, ".*")
 		return
 	}

@@ -47,7 +47,7 @@ func (o *operator) finish() {
 		}
 		o.restoreState()
 		o.repair()
-		return fmt.Sprint("the mirror has not been promoted: ", o.configs(o.target, event.ResourceMirror, mirrorName))
+		return fmt.Sprintf("the mirror is %s, not promoted: %+v", o.mirror().State, o.mirror().Status)
 	})
 	o.source.Hit("mirroring/promoted")
 	if late {
@@ -242,8 +242,7 @@ func (o *operator) force() {
 		}
 		ends = reported
 		// With the revision, the request fails if a delayed one has let the mirror run again.
-		o.tryConfigure(o.target, event.ResourceMirror, mirrorName, metadata.MirrorState, metadata.MirrorPromoted,
-			metadata.MirrorRevision, strconv.FormatInt(revision, 10))
+		o.tryOperation(o.target, &event.PromoteMirror{Mirror: mirrorName, Force: true, Revision: revision})
 		return "the mirror has not been promoted"
 	})
 	o.source.Hit("mirroring/forced")

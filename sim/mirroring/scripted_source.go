@@ -111,6 +111,8 @@ func (s *scriptedSource) reply(call *event.MirrorCall, code event.Code) event.Bo
 			room -= reply.Partitions[i].Bytes()
 		}
 		return reply
+	case *event.DescribeOrigins:
+		return s.describeOrigins(req, code)
 	case *event.ListOffsets:
 		return s.listOffsets(req, code)
 	case *event.ListGroups:
@@ -256,7 +258,20 @@ func (s *scriptedSource) fetchOffsets(id string, whole, each event.Code) *event.
 }
 
 // originVia returns the config of a topic that is itself a copy of a topic of the given cluster.
+// The mirror that writes it has the name of that cluster.
 func originVia(cluster string) event.Config {
-	origin := metadata.Origin{Mirror: "upstream", MirrorID: 1, Topic: event.UUID{1}, Clusters: []string{cluster}}
-	return event.Config{Key: metadata.OriginConfig, Value: origin.String(), Source: event.SourceTopic}
+	return event.Config{Key: metadata.OriginConfig, Value: cluster, Source: event.SourceTopic}
+}
+
+func (s *scriptedSource) describeOrigins(req *event.DescribeOrigins, code event.Code) event.Body {
+	reply := &event.DescribeOriginsReply{AdminReply: event.AdminReply{Code: code}}
+	for _, t := range s.topics {
+		for _, c := range t.configs {
+			if c.Key == metadata.OriginConfig && slices.Contains(req.Topics, t.id) {
+				origin := event.Origin{Mirror: c.Value, MirrorID: 1, Topic: event.UUID{1}, Clusters: []string{c.Value}}
+				reply.Mirrored = append(reply.Mirrored, event.TopicOrigin{Topic: t.id, Origin: origin})
+			}
+		}
+	}
+	return reply
 }

@@ -3,14 +3,13 @@ package mirroring
 import (
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mirror"
+	"github.com/highwater-log/highwater/server/api/protocol"
 )
 
 // secondName is the mirror of the scripted source.
@@ -45,13 +44,13 @@ func (d *administrator) second() metadata.Mirror {
 
 // set tries once to set configs of the second mirror, given as alternating keys and values.
 func (d *administrator) set(configs ...string) {
-	d.tryConfigure(d.target, event.ResourceMirror, secondName, configs...)
+	d.tryMirror(d.target, secondName, "", configs...)
 }
 
 // setState tries a few times to give the second mirror a state.
 func (d *administrator) setState(state string, configs ...string) {
 	for i := 0; i < 5 && d.second().State != state; i++ {
-		d.set(append(configs, metadata.MirrorState, state)...)
+		d.tryMirror(d.target, secondName, state, configs...)
 	}
 }
 
@@ -135,12 +134,12 @@ func (d *administrator) repairCopies(all bool) {
 			switch {
 			case c.State != mirror.Stopped:
 				continue
-			case c.Overtaken:
+			case c.Cause == event.StopDeleted:
 				d.set(metadata.MirrorSkipDeleted, ".*")
-			case mirror.StoppedByCompaction(c.Reason) && !d.oneIn(4):
+			case c.Cause == event.StopCompacted && !d.oneIn(4):
 				d.set(metadata.MirrorSkipCompacted, ".*")
 			case d.oneIn(2):
-				d.removeKey(metadata.MirrorTopicPrefix + t.Name)
+				d.tryOperation(d.target, &event.PromoteTopic{Mirror: secondName, Topic: t.Name})
 			default:
 				d.deleteCopy(t.Name)
 			}
@@ -152,9 +151,8 @@ func (d *administrator) repairCopies(all bool) {
 	}
 }
 
-// removeKey tries once to delete a config of the second mirror.
-func (d *administrator) removeKey(key string) {
-	d.alter("", secondName, false, event.ConfigOp{Op: event.ConfigDelete, Key: key})
+func (d *administrator) tryDelete() {
+	d.tryOperation(d.target, &event.DeleteMirror{Mirror: secondName})
 }
 
 // end promotes the mirror, or deletes its topics. Then it deletes the mirror.
@@ -163,7 +161,7 @@ func (d *administrator) end() {
 		d.setState(metadata.MirrorPaused)
 		m := d.second()
 		for _, t := range d.target.Ledger().Image().TopicsOf(&m) {
-			d.removeKey(metadata.MirrorState) // which must fail
+			d.tryDelete() // which must fail
 			d.deleteCopy(t.Name)
 		}
 	} else {
@@ -173,7 +171,7 @@ func (d *administrator) end() {
 		d.sendAny()
 		d.describeTopic(pick(d.rand, firstTopic, secondTopic))
 	}
-	d.removeKey(metadata.MirrorState)
+	d.tryDelete()
 	d.sendAny()
 }
 
@@ -213,13 +211,8 @@ func (d *administrator) promote() {
 
 // awaitQuiet waits for the quiet period of a promotion to begin, but no longer than limit.
 func (d *administrator) awaitQuiet(limit event.Time) {
-	isQuiet := func(c event.ConfigEntry) bool {
-		return c.Key == metadata.MirrorWaiting && strings.HasPrefix(c.Value, "confirming")
-	}
-	for until := d.now + limit; d.now < until; d.sleep(20 * ms) {
-		if slices.ContainsFunc(d.configs(d.target, event.ResourceMirror, secondName), isQuiet) {
-			return
-		}
+	for until := d.now + limit; d.now < until && !d.second().Status.Quiet; {
+		d.sleep(20 * ms)
 	}
 }
 
@@ -237,37 +230,16 @@ func (d *administrator) reuseName() {
 	ahead := pick(d.rand, 4*ms, 8*ms)
 	d.await(func() bool { return d.now+ahead >= min(s.describedAt, until) })
 	if d.oneIn(2) {
-		d.removeKey(metadata.MirrorState)
+		d.tryDelete()
 	}
 	d.setState(metadata.MirrorPromoted)
-	d.removeKey(metadata.MirrorState)
+	d.tryDelete()
 }
 
-// alter sends one change of a mirror, as the given client.
-func (d *administrator) alter(client, name string, validateOnly bool, ops ...event.ConfigOp) {
-	r := kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceType(event.ResourceMirror), ResourceName: name,
-	}
-	for _, op := range ops {
-		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: op.Key, Op: kmsg.IncrementalAlterConfigOp(op.Op)}
-		if !op.Null {
-			c.Value = &op.Value
-		}
-		r.Configs = append(r.Configs, c)
-	}
-	d.send(client, &kmsg.IncrementalAlterConfigsRequest{
-		Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}, ValidateOnly: validateOnly,
-	})
-}
+// sendOperation sends op as any client.
+func (d *administrator) sendOperation(op event.Operation) { d.send(d.anyClient(), protocol.Encode(op)) }
 
 // send sends a request to any broker of the target, with the given client ID.
 func (d *administrator) send(client string, req kmsg.Request) {
 	d.exchangeAs(client, d.target.Dial, d.rand.IntN(d.target.brokers), req)
-}
-
-// revisionOp returns the condition that a mirror has its current revision, or an earlier or later one.
-func (d *administrator) revisionOp(name string) event.ConfigOp {
-	m, _ := d.target.Ledger().Image().Mirror(name)
-	revision := m.Revision + pick[int64](d.rand, 0, 0, -1, 1)
-	return event.ConfigOp{Key: metadata.MirrorRevision, Value: strconv.FormatInt(revision, 10)}
 }

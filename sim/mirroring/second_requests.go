@@ -43,8 +43,7 @@ var mirrorValues = [][]string{
 	{metadata.MirrorReplicas, "1", "0"},
 	{metadata.MirrorRefresh, "100", "99", "3600001"},
 	{metadata.MirrorQuietPeriod, "1000", "999"},
-	{metadata.MirrorID, "1"},
-	{metadata.MirrorNotes, "a note", "another"},
+	{"state", "promoted"},
 	{"unknown", "1"},
 }
 
@@ -80,20 +79,20 @@ func (d *administrator) anyClient() string { return pick(d.rand, "", "", workloa
 
 // changeIdle creates, changes or deletes the idle mirror. Many of the changes are invalid.
 func (d *administrator) changeIdle() {
-	var ops []event.ConfigOp
-	set := func(key, value string) { ops = append(ops, event.ConfigOp{Key: key, Value: value}) }
+	var changes []event.ConfigEntry
+	set := func(key, value string) { changes = append(changes, event.ConfigEntry{Key: key, Value: value}) }
 	setAny := func(choices [][]string) {
 		values := pick(d.rand, choices...)
 		set(values[0], pick(d.rand, values[1], pick(d.rand, values[1:]...), pick(d.rand, values[1:]...)))
 	}
 	m, exists := d.target.Ledger().Image().Mirror(idleName)
+	creates := exists == d.oneIn(12) // Some requests create a mirror that exists, or alter one that does not.
 	switch n := d.rand.IntN(12); {
-	case !exists:
+	case creates:
 		set(metadata.MirrorServers, "a:9092")
 		set(metadata.MirrorTopics, "none")
-		set(metadata.MirrorState, metadata.MirrorPaused)
 		if d.oneIn(4) {
-			ops = slices.Delete(ops, n%3, n%3+1)
+			changes = slices.Delete(changes, n%2, n%2+1)
 		}
 		for range d.rand.IntN(3) {
 			secret := pick(d.rand,
@@ -101,11 +100,10 @@ func (d *administrator) changeIdle() {
 			set(secret, "secret")
 		}
 	case n < 1:
-		ops = append(ops, event.ConfigOp{Op: event.ConfigDelete, Key: metadata.MirrorState})
+		d.sendOperation(&event.DeleteMirror{Mirror: idleName})
+		return
 	case n < 2:
-		op := event.ConfigOp{Key: pick(d.rand, mirrorValues...)[0], Value: "1", Null: d.oneIn(2)}
-		op.Op = pick(d.rand, event.ConfigDelete, event.ConfigDelete, event.ConfigAppend, event.ConfigSet)
-		ops = append(ops, op)
+		changes = append(changes, event.ConfigEntry{Key: pick(d.rand, mirrorValues...)[0], Value: "1", Null: !d.oneIn(4)})
 	case n < 4:
 		set(metadata.MirrorProtocol, pick(d.rand, "SASL_SSL", "SASL_PLAINTEXT"))
 		for _, values := range mirrorValues[2:7] {
@@ -123,35 +121,41 @@ func (d *administrator) changeIdle() {
 			{metadata.MirrorPassword, m.Source.Password}, {metadata.MirrorToken, m.Source.Token},
 			{metadata.MirrorKey, m.Source.Key}, {metadata.MirrorRegistryUser, m.Source.RegistryUser},
 		} {
-			if c[1] != "" && !slices.ContainsFunc(ops, func(op event.ConfigOp) bool { return op.Key == c[0] }) {
+			if c[1] != "" && !slices.ContainsFunc(changes, func(e event.ConfigEntry) bool { return e.Key == c[0] }) {
 				set(c[0], c[1])
 			}
 		}
-	}
-	if d.oneIn(5) {
-		ops = slices.Insert(ops, 0, d.revisionOp(idleName))
 	}
 	name := idleName
 	if d.oneIn(30) {
 		name = "no name"
 	}
-	d.alter(d.anyClient(), name, exists && d.oneIn(3), ops...)
+	if creates {
+		d.sendOperation(&event.CreateMirror{
+			Mirror: name, State: metadata.MirrorPaused, Configs: changes, ValidateOnly: d.oneIn(6),
+		})
+		return
+	}
+	d.sendOperation(&event.AlterMirror{Mirror: name, Configs: changes, ValidateOnly: d.oneIn(3)})
 }
 
 // validateChange asks whether a mirror could be deleted or changed, or a topic promoted or failed back.
 func (d *administrator) validateChange(topic string) {
 	name := pick(d.rand, secondName, secondName, idleName, mirrorName)
-	op := event.ConfigOp{Op: event.ConfigDelete, Key: metadata.MirrorTopicPrefix + topic}
-	switch n := d.rand.IntN(6); {
-	case n == 0:
-		op.Key = metadata.MirrorState
-	case n == 1:
-		op = event.ConfigOp{Key: metadata.MirrorState, Value: pick(d.rand, metadata.MirrorRunning, "stopped")}
-	case n < 4:
+	switch d.rand.IntN(7) {
+	case 0:
+		d.sendOperation(&event.DeleteMirror{Mirror: name, ValidateOnly: true})
+	case 1:
+		state := pick(d.rand, metadata.MirrorRunning, metadata.MirrorPromoted)
+		d.sendOperation(&event.AlterMirror{Mirror: name, State: state, ValidateOnly: true})
+	case 2:
+		revision := d.target.mirror(name).Revision + pick[int64](d.rand, 0, 0, -1, 1)
+		d.sendOperation(&event.PromoteMirror{Mirror: name, Force: d.oneIn(2), Revision: revision, ValidateOnly: true})
+	case 3, 4:
 		d.validateFailback(name, topic)
-		return
+	default:
+		d.sendOperation(&event.PromoteTopic{Mirror: name, Topic: topic, ValidateOnly: true})
 	}
-	d.alter(d.anyClient(), name, true, op)
 }
 
 // validateFailback asks whether the named mirror accepts a failback that may have one flaw.
@@ -160,7 +164,8 @@ func (d *administrator) validateFailback(name, topic string) {
 	if t == nil {
 		return
 	}
-	f := metadata.Failback{Topic: t.ID, Origin: metadata.Origin{Mirror: "any", Clusters: []string{scriptedCluster}}}
+	origin := event.Origin{Mirror: name, Clusters: []string{scriptedCluster}}
+	f := &event.FailBack{Topic: t.ID, Origin: origin, ValidateOnly: true}
 	for p := range t.Partitions() {
 		f.Partitions = append(f.Partitions, event.Truncation{Epoch: p.LeaderEpoch + 1})
 	}
@@ -176,31 +181,25 @@ func (d *administrator) validateFailback(name, topic string) {
 	case 4:
 		f.Origin.Clusters[0] = d.target.Ledger().Image().ClusterID()
 	}
-	d.alter(d.anyClient(), name, true, event.ConfigOp{Key: metadata.MirrorTopicPrefix + topic, Value: f.String()})
+	d.sendOperation(f)
 }
 
-// describe lists the mirrors, or reads the configs of a mirror or a topic.
+// describe describes mirrors or a topic.
 func (d *administrator) describe(topic string) {
-	client := d.anyClient()
-	r := event.ConfigResource{Type: event.ResourceMirror, Name: pick(d.rand, secondName, idleName, idleName)}
-	switch d.rand.IntN(6) {
-	case 0:
-		types := pick(d.rand, nil, []int8{event.ResourceMirror})
-		d.send(client, &kmsg.ListConfigResourcesRequest{ResourceTypes: types})
-		return
-	case 1:
-		r.Keys = []string{metadata.MirrorState, metadata.MirrorPassword, metadata.MirrorTopicPrefix + topic}
-	case 2:
+	if d.oneIn(4) {
 		d.describeTopic(topic)
 		return
 	}
-	d.send(client, protocol.Encode(&event.DescribeConfigs{Resources: []event.ConfigResource{r}}))
+	d.sendOperation(&event.DescribeMirrors{Mirror: pick(d.rand, "", secondName, idleName, idleName)})
 }
 
 func (d *administrator) describeTopic(topic string) {
-	keys := pick(d.rand, nil, []string{metadata.OriginConfig, metadata.PromotedOriginConfig})
+	if t := d.target.topic(topic); t != nil && d.oneIn(2) {
+		d.tryOperation(d.target, &event.DescribeOrigins{Topics: []event.UUID{t.ID}})
+		return
+	}
 	d.send("", protocol.Encode(&event.DescribeConfigs{
-		Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: topic, Keys: keys}},
+		Resources: []event.ConfigResource{{Type: event.ResourceTopic, Name: topic}},
 	}))
 }
 
@@ -257,11 +256,8 @@ func (d *administrator) intrude(topic string) {
 			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: 4}}, ValidateOnly: true,
 		})
 	case 3:
-		origin := metadata.Origin{Mirror: secondName, MirrorID: m.ID, Clusters: []string{scriptedCluster}}.String()
-		d.send("", &kmsg.CreateTopicsRequest{ValidateOnly: true, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: "forged", NumPartitions: 1, ReplicationFactor: 1,
-			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: metadata.OriginConfig, Value: &origin}},
-		}}})
+		origin := event.Origin{Mirror: secondName, MirrorID: m.ID, Clusters: []string{scriptedCluster}}
+		d.tryOperation(d.target, &event.CreateMirrorTopic{Name: "forged", Partitions: 1, Replicas: 1, Origin: origin})
 	default:
 		d.commit(d.target, metadata.MirrorGroupPrefix+pick(d.rand, secondName, idleName), at, 0)
 	}

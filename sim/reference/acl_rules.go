@@ -98,11 +98,6 @@ func (p *principal) config(op event.ACLOperation, kind int8, name string) event.
 		return p.topic(op, name)
 	case event.ResourceGroup:
 		return p.group(op, name)
-	case event.ResourceBackup: // Listings must omit nothing, or the backup would be incomplete.
-		return cmp.Or(p.cluster(event.ACLAlter), p.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
-			p.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
-	case event.ResourceDeletedTopic: // The list omits what the client may not describe.
-		return event.CodeNone
 	}
 	return p.cluster(op)
 }
@@ -125,19 +120,14 @@ func formerName(name string) string {
 	return name
 }
 
-// alterDeleted is the rule for purging or undeleting a topic.
-func (p *principal) alterDeleted(r *event.ConfigAlteration) event.Code {
-	name := formerName(r.Name)
+func (p *principal) undelete(req *event.UndeleteTopic) event.Code {
+	name, newName := req.Name, req.NewName
 	code := p.topicOrCluster(event.ACLDelete, event.ACLDelete, name)
-	if r.Ops[0].Key != metadata.UndeleteKey {
-		return code
-	}
-	newName := r.Ops[0].Value
 	code = cmp.Or(code, p.topicOrCluster(event.ACLCreate, event.ACLCreate, newName))
 	if newName != name {
 		code = cmp.Or(code, p.topic(event.ACLRead, name))
 	}
-	if len(r.Ops) > 1 {
+	if len(req.Configs) > 0 {
 		code = cmp.Or(code, p.topic(event.ACLAlterConfigs, newName))
 	}
 	return code
@@ -204,6 +194,13 @@ func (p *principal) denials(req event.Body) (d denials) {
 		d.items = each(req.Partitions, func(i *event.ProducersPartition) event.Code {
 			return p.topic(event.ACLRead, i.Name)
 		})
+	case *event.UndeleteTopic:
+		d.whole = p.undelete(req)
+	case *event.PurgeTopic:
+		d.whole = p.topicOrCluster(event.ACLDelete, event.ACLDelete, req.Name)
+	case *event.ReportBackup: // Listings must omit nothing, or the backup would be incomplete.
+		d.whole = cmp.Or(p.cluster(event.ACLAlter), p.describesAll(event.ACLTopic, event.CodeTopicAuthorizationFailed),
+			p.describesAll(event.ACLTransactionalID, event.CodeTxnIDAuthorizationFailed))
 	case *event.FindCoordinator:
 		d.items = each(req.Keys, func(key *string) event.Code {
 			if req.Type == 1 {
@@ -258,9 +255,6 @@ func (p *principal) topicDenials(req event.Body) []event.Code {
 		})
 	case *event.AlterConfigs:
 		return each(req.Resources, func(r *event.ConfigAlteration) event.Code {
-			if r.Type == event.ResourceDeletedTopic {
-				return p.alterDeleted(r)
-			}
 			return p.config(event.ACLAlterConfigs, r.Type, r.Name)
 		})
 	}

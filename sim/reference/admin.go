@@ -31,12 +31,14 @@ func (m *Model) noteCreations(body event.Body) {
 		for _, r := range req.Resources {
 			for _, op := range r.Ops {
 				key := [2]string{r.Name, op.Key}
-				if op.Key == metadata.UndeleteKey {
-					m.creatable[op.Value] = true
-				}
 				m.settable[key] = m.settable[key] || !req.ValidateOnly
 			}
 		}
+	case *event.UndeleteTopic:
+		m.undeletable[req.ID] = m.undeletable[req.ID] || !req.ValidateOnly
+		m.creatable[req.NewName] = true
+	case *event.PurgeTopic:
+		m.purgeable[req.ID] = m.purgeable[req.ID] || !req.ValidateOnly
 	case *event.Metadata:
 		for _, t := range req.Topics {
 			m.creatable[t.Name] = m.creatable[t.Name] || req.AllowAutoCreate
@@ -84,6 +86,16 @@ func (m *Model) checkAdmin(q *request, reply event.Body) {
 			if r := &req.Resources[i]; got.Code == event.CodeNone && !req.ValidateOnly {
 				expect(*r, got, func(im *metadata.Image) bool { return isAltered(im, r, req.Replace) })
 			}
+		}
+	case *event.UndeleteTopic:
+		if got := reply.(*event.AdminReply); got.Code == event.CodeNone && !req.ValidateOnly {
+			expect(*req, *got, func(im *metadata.Image) bool {
+				return im.Topic(req.ID) != nil && im.Topic(req.ID).Name == req.NewName
+			})
+		}
+	case *event.PurgeTopic:
+		if got := reply.(*event.AdminReply); got.Code == event.CodeNone && !req.ValidateOnly {
+			expect(*req, *got, func(im *metadata.Image) bool { return im.StoredTopic(req.ID) == nil })
 		}
 	case *event.AlterPartitionReassignments:
 		for i, got := range reply.(*event.AlterPartitionReassignmentsReply).Partitions {
@@ -165,9 +177,6 @@ func isGrown(im *metadata.Image, req *event.CreatePartitionsTopic) bool {
 }
 
 func isAltered(im *metadata.Image, r *event.ConfigAlteration, replace bool) bool {
-	if r.Type == event.ResourceDeletedTopic {
-		return hasLeftTrash(im, r)
-	}
 	for _, op := range r.Ops {
 		value, set := override(im, r.Type, r.Name, op.Key)
 		listed := slices.Contains(strings.Split(value, ","), op.Value)

@@ -246,12 +246,8 @@ func (a *authorization) checkVisibility(req, reply event.Body) {
 			}
 			return p.isDenied(r.Denied, event.ACLCluster, event.ACLClusterName)
 		})
-	case *event.DescribeConfigsReply:
-		for i := range r.Resources {
-			if got := &r.Resources[i]; got.Type == event.ResourceDeletedTopic && got.Code == event.CodeNone {
-				a.checkTrash(got.Configs)
-			}
-		}
+	case *event.ListDeletedTopicsReply:
+		a.checkTrash(r.Topics)
 	case *event.ProduceReply:
 		for i, named := range req.(*event.Produce).Partitions {
 			got, name := &r.Partitions[i], a.m.topicName(named.ID)
@@ -275,14 +271,12 @@ func (a *authorization) checkVisibility(req, reply event.Body) {
 }
 
 // checkTrash checks the list of deleted topics.
-func (a *authorization) checkTrash(listed []event.Config) {
+func (a *authorization) checkTrash(listed []event.DeletedTopic) {
 	a.expect("it sees the deleted topics", listed, func(p *principal) bool {
 		visible := slices.DeleteFunc(slices.Clone(a.m.routerImage().Trash()), func(t *metadata.Topic) bool {
 			return !p.may(event.ACLDescribe, event.ACLTopic, formerName(t.Name))
 		})
-		return slices.EqualFunc(visible, listed, func(t *metadata.Topic, c event.Config) bool {
-			return t.Name == c.Key
-		})
+		return slices.EqualFunc(visible, listed, describesDeleted)
 	})
 }
 

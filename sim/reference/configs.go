@@ -143,10 +143,6 @@ func tierLimitsOf(configs dynamicConfigs, total *event.TopicLimits) event.TierLi
 }
 
 func (m *Model) checkConfigs(im *metadata.Image, req *event.ConfigResource, got *event.ConfigResourceReply) {
-	if req.Type == event.ResourceDeletedTopic {
-		m.checkTrashList(im, got)
-		return
-	}
 	want := event.CodeNone
 	switch {
 	case req.Type == event.ResourceTopic && im.TopicNamed(req.Name) == nil:

@@ -25,6 +25,8 @@ func (m *Model) checkDescription(body, reply event.Body) {
 		m.checkBrokers(im, got.ClusterID, got.Controller, got.Brokers, req.IncludeFenced)
 	case *event.DescribeTopicPartitions:
 		m.checkPage(im, req, reply.(*event.DescribeTopicPartitionsReply))
+	case *event.ListDeletedTopics:
+		m.checkTrashList(im, reply.(*event.ListDeletedTopicsReply).Topics)
 	case *event.DescribeConfigs:
 		for i := range req.Resources {
 			m.checkConfigs(im, &req.Resources[i], &reply.(*event.DescribeConfigsReply).Resources[i])

@@ -31,11 +31,13 @@ type Model struct {
 	images      []*metadata.Image       // committed images, by offset
 	creatable   map[string]bool         // topics that a request may have created
 	settable    map[[2]string]bool      // topics and config keys that a request may have set
-	producerIDs map[int64]bool
-	quorum      quorumModel
-	audit       auditLog
-	codec       *kafka.Codec
-	converter   *kafka.Converter // created on first use
+	// A request has asked to undelete or to purge these topics.
+	undeletable, purgeable map[event.UUID]bool
+	producerIDs            map[int64]bool
+	quorum                 quorumModel
+	audit                  auditLog
+	codec                  *kafka.Codec
+	converter              *kafka.Converter // created on first use
 }
 
 // node is what the model knows of one host.
@@ -80,6 +82,7 @@ func New(nodes int) *Model {
 	m := &Model{
 		partitions: map[event.TP]*partition{}, creatable: map[string]bool{}, producerIDs: map[int64]bool{},
 		settable: map[[2]string]bool{}, quorum: newQuorumModel(), codec: kafka.NewCodec(kafka.Limits{}),
+		undeletable: map[event.UUID]bool{}, purgeable: map[event.UUID]bool{},
 		audit: auditLog{creations: map[event.ACL]bool{}},
 	}
 	for id := range nodes {

@@ -35,7 +35,7 @@ func (m *Model) checkTrashChange(before, im *metadata.Image) {
 			m.failf(property.TrashLifetime, "topic %s has other configs as %s", old.Name, t.Name)
 		case t.IsDeleted():
 			m.w.Hit("trash/deleted")
-		case !m.settable[[2]string{old.Name, metadata.UndeleteKey}]:
+		case !m.undeletable[t.ID]:
 			m.failf(property.TrashLifetime, "topic %s is undeleted without a request", old.Name)
 		case t.Name == old.ClientName():
 			m.w.Hit("trash/undeleted")
@@ -48,8 +48,7 @@ func (m *Model) checkTrashChange(before, im *metadata.Image) {
 // checkErased checks that a request, a limit or a full disk explains why t is no longer stored.
 func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 	limits := m.w.Plan().Header.Trash
-	if limits == nil || metadata.IsCoordinatorTopic(t.Name) ||
-		m.settable[[2]string{metadata.TrashName(t.ClientName(), t.ID), metadata.PurgeKey}] {
+	if limits == nil || metadata.IsCoordinatorTopic(t.Name) || m.purgeable[t.ID] {
 		return
 	}
 	if !t.IsDeleted() {
@@ -69,21 +68,15 @@ func (m *Model) checkErased(before *metadata.Image, t *metadata.Topic) {
 	}
 }
 
-// hasLeftTrash reports whether im shows the result of an undeletion or a purge.
-func hasLeftTrash(im *metadata.Image, r *event.ConfigAlteration) bool {
-	name, _ := metadata.SplitTrashName(r.Name)
-	if op := r.Ops[0]; op.Key == metadata.UndeleteKey {
-		t := im.TopicNamed(op.Value)
-		return t != nil && metadata.TrashName(name, t.ID) == r.Name
-	}
-	return im.DeletedTopic(r.Name) == nil
+func describesDeleted(t *metadata.Topic, d event.DeletedTopic) bool {
+	return d.Name == formerName(t.Name) && d.ID == t.ID && d.DeletedMs == t.DeletedMs &&
+		len(d.Partitions) == int(t.Count())
 }
 
 // checkTrashList checks the response to a request for all deleted topics.
-func (m *Model) checkTrashList(im *metadata.Image, got *event.ConfigResourceReply) {
-	same := func(t *metadata.Topic, c event.Config) bool { return t.Name == c.Key }
-	if !slices.EqualFunc(im.Trash(), got.Configs, same) {
-		m.failf(property.AdminResponse, "the list of deleted topics is %+v, but the trash has %d", got.Configs,
+func (m *Model) checkTrashList(im *metadata.Image, got []event.DeletedTopic) {
+	if !slices.EqualFunc(im.Trash(), got, describesDeleted) {
+		m.failf(property.AdminResponse, "the list of deleted topics is %+v, but the trash has %d", got,
 			len(im.Trash()))
 	}
 }

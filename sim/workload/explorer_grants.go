@@ -126,7 +126,7 @@ func (e *explorer) trashName() string {
 }
 
 func (e *explorer) useGrants(c *Client) experiment {
-	switch e.Below(12) {
+	switch e.Below(16) {
 	case 0, 1:
 		req := kmsg.NewPtrFetchRequest()
 		for i := range c.topics {
@@ -172,28 +172,21 @@ func (e *explorer) useGrants(c *Client) experiment {
 		}
 		return experiment{req: req}
 	case 7, 8:
-		return experiment{req: &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceType(event.ResourceDeletedTopic)},
-			{ResourceType: kmsg.ConfigResourceType(event.ResourceBackup), ResourceName: meta.BackupResource},
-		}}}
+		return experiment{req: kafka.OperationRequest(&event.ListDeletedTopics{})}
+	case 9, 10: // The time is invalid, so that nothing is stored.
+		return experiment{req: kafka.OperationRequest(&event.ReportBackup{TimeMs: -1})}
 	}
-	return experiment{req: e.alterAbsent()}
+	return experiment{req: kafka.OperationRequest(e.alterAbsent())}
 }
 
-// alterAbsent returns a request that purges and undeletes topics which are not in the trash, and has an invalid report
-// of a backup.
-func (e *explorer) alterAbsent() kmsg.Request {
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceType(event.ResourceBackup), ResourceName: meta.BackupResource},
-	}}
-	for range 6 {
-		name := e.trashName()
-		own, _ := meta.SplitTrashName(name)
-		undelete := meta.UndeleteKey + "=" + fault.Pick(e.Seq, own, fault.Pick(e.Seq, absentTopics...))
-		r := setConfigs(name, fault.Pick(e.Seq, []string{meta.PurgeKey + "=" + meta.PurgeDeleted}, []string{undelete},
-			[]string{undelete, "retention.ms=-1"})...).Resources[0]
-		r.ResourceType = kmsg.ConfigResourceType(event.ResourceDeletedTopic)
-		req.Resources = append(req.Resources, r)
+// alterAbsent returns a request that purges or undeletes a topic which is not in the trash.
+func (e *explorer) alterAbsent() event.Operation {
+	name := fault.Pick(e.Seq, absentTopics...)
+	if e.OneIn(4) {
+		return &event.PurgeTopic{Name: name}
 	}
-	return req
+	return &event.UndeleteTopic{
+		Name: name, NewName: fault.Pick(e.Seq, name, fault.Pick(e.Seq, absentTopics...)),
+		Configs: fault.Pick(e.Seq, nil, []event.ConfigEntry{{Key: "retention.ms", Value: "-1"}}),
+	}
 }

@@ -5,20 +5,21 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	catalog "github.com/highwater-log/highwater/core/metadata"
+	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
 // purger asks for the purge of one deleted topic, until it gets a response.
 type purger struct {
 	admin
-	name     string
+	op       *event.PurgeTopic
 	answered bool
 }
 
-// NewPurger returns a client that purges the deleted topic with the given hidden name. The request may fail.
-func NewPurger(id int, h *fault.Header, name string) *Client {
+// NewPurger returns a client that purges a deleted topic. The request may fail.
+func NewPurger(id int, h *fault.Header, t *catalog.Topic) *Client {
 	c := newClient(id, h, fault.Client{Timeout: 5 * event.Second})
-	c.role = &purger{name: name}
+	c.role = &purger{op: &event.PurgeTopic{Name: t.ClientName(), ID: t.ID}}
 	return c
 }
 
@@ -30,12 +31,5 @@ func (p *purger) pump(c *Client, m Moment) {
 	if p.busy || m.Now < p.backoff || p.answered {
 		return
 	}
-	p.sendRequest(c, m, &kmsg.IncrementalAlterConfigsRequest{
-		Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceType(event.ResourceDeletedTopic), ResourceName: p.name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-				{Name: catalog.PurgeKey, Value: new(catalog.PurgeDeleted)},
-			},
-		}},
-	}, func(Moment, kmsg.Response) { p.answered = true })
+	p.sendRequest(c, m, kafka.OperationRequest(p.op), func(Moment, kmsg.Response) { p.answered = true })
 }

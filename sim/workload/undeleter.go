@@ -10,6 +10,8 @@ import (
 	catalog "github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/linearizability/history"
+	"github.com/highwater-log/highwater/net/kafka"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/sim/fault"
 )
 
@@ -85,9 +87,13 @@ func (u *undeleter) start(op *fault.Op) {
 			u.finish(r.Topics[0].ErrorCode)
 		})
 	case DoUndeleteTopic:
-		u.alterDeleted(catalog.UndeleteKey, name)
+		u.alterDeleted(func(t event.DeletedTopic) event.Operation {
+			return &event.UndeleteTopic{Name: t.Name, ID: t.ID, NewName: name, ValidateOnly: u.OneIn(10)}
+		})
 	case DoPurgeTopic:
-		u.alterDeleted(catalog.PurgeKey, catalog.PurgeDeleted)
+		u.alterDeleted(func(t event.DeletedTopic) event.Operation {
+			return &event.PurgeTopic{Name: t.Name, ID: t.ID, ValidateOnly: u.OneIn(10)}
+		})
 	case DoProtectTopic:
 		u.alter(event.ResourceTopic, name, catalog.DeletionProtection, cmp.Or(op.Value, "false"))
 	case DoProduce, DoProduceInTxn, DoFetch, DoDeleteRecords:
@@ -132,20 +138,22 @@ func (u *undeleter) alter(kind int8, name, key, value string) {
 }
 
 // alterDeleted lists the trash, and undeletes or purges one of the client's topics in it.
-func (u *undeleter) alterDeleted(key, value string) {
-	sendTo(u.erratic, u.c.defaultBroker, &kmsg.DescribeConfigsRequest{
-		Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceType(event.ResourceDeletedTopic)},
-		},
-	}, func(r *kmsg.DescribeConfigsResponse) {
-		own := slices.DeleteFunc(r.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return !fault.IsUndoTopic(c.Name)
-		})
+func (u *undeleter) alterDeleted(change func(event.DeletedTopic) event.Operation) {
+	sendOperation(u.erratic, &event.ListDeletedTopics{}, func(r *event.ListDeletedTopicsReply) {
+		own := slices.DeleteFunc(r.Topics, func(t event.DeletedTopic) bool { return !fault.IsUndoTopic(t.Name) })
 		if len(own) == 0 {
 			u.finish(0)
 			return
 		}
-		u.alter(event.ResourceDeletedTopic, fault.Pick(u.Seq, own...).Name, key, value)
+		op := change(fault.Pick(u.Seq, own...))
+		sendOperation(u.erratic, op, func(r *event.AdminReply) { u.finish(int16(r.Code)) })
+	})
+}
+
+// sendOperation is sendTo for one of Highwater's own operations.
+func sendOperation[R event.OperationReply](e *erratic, op event.Operation, then func(R)) {
+	sendTo(e, e.c.defaultBroker, kafka.OperationRequest(op), func(resp *kmsg.DescribeClusterResponse) {
+		then(protocol.Decode(op, resp).Reply.(R))
 	})
 }
 

@@ -56,7 +56,7 @@ func (w *World) startPurge() bool {
 	for _, t := range w.Image(0).Trash() {
 		for p := range t.Partitions() {
 			if w.partitionLost(t.TP(p.Number)) {
-				w.startClient(workload.NewPurger(len(w.clients), &w.plan.Header, t.Name))
+				w.startClient(workload.NewPurger(len(w.clients), &w.plan.Header, t))
 				return true
 			}
 		}

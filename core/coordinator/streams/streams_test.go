@@ -34,9 +34,6 @@ func TestNewTopology_RejectsWithRemedy(t *testing.T) {
 		"has 20001 references":  {{Sources: slices.Repeat(in, maxReferences+1)}},
 		"has 20002 references":  make(subtopologies, maxReferences+2),
 		"has 20003 references":  {{Sources: in, Copartitioned: make([]event.CopartitionGroup, maxReferences+2)}},
-		"only a mirror can set": {{
-			Sources: in, Changelogs: topics{{Name: "c", Configs: []event.ConfigEntry{{Key: metadata.OriginConfig}}}},
-		}},
 	} {
 		_, got := NewTopology(&event.Topology{Subtopologies: list})
 		if got.Code != event.CodeStreamsInvalidTopology || !strings.Contains(got.Reason, want) {

@@ -30,7 +30,6 @@ type Partition struct {
 	Recopy string `json:"recopy_reason,omitempty"`
 
 	truncation event.Truncation
-	tieredEnd  int64 // the offset after the last local record in remote storage, or 0
 }
 
 const (
@@ -170,16 +169,12 @@ func (c *comparison) run() error {
 	if err := source.open(); err != nil {
 		return err
 	}
-	lastTiered, err := local.listOffset(event.TimestampLatestTiered)
-	if err != nil {
-		return err
-	}
 	shared, err := c.findDivergence()
 	if err != nil {
 		return err
 	}
 
-	result.End, result.SourceEnd, result.tieredEnd = local.end, source.end, lastTiered+1
+	result.End, result.SourceEnd = local.end, source.end
 	result.Expired = max(min(source.start, result.Divergence)-local.start, 0)
 	result.truncation = event.Truncation{Epoch: local.leader().Epoch + 1, LastEpoch: -1, SourceEpoch: -1}
 	switch {

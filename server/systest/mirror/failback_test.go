@@ -3,8 +3,10 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -207,5 +210,44 @@ func TestFailback_ReadsRemoteRecords(t *testing.T) {
 	wantText(t, east.run(0, failbackArgs(west, "--yes")...), "discards 5 record(s)")
 	if n := wantSame(t, west, east, "orders"); n != 5000 {
 		t.Errorf("the topic has %d records, want 5000", n)
+	}
+}
+
+func TestFailback_WideTopic(t *testing.T) {
+	nightly(t)
+	east, west := start(t, 1), start(t, 1)
+	east.CreateTopic(t, "orders", 1)
+	east.CreateTopic(t, "wide", 3500)
+	east.write("wide", 100, "shared")
+	west.mirror(0, "m", east, ".*")
+	awaitOffsets(t, east, west, "wide")
+	west.run(0, "mirror", "promote", "m", "--force")
+	east.write("wide", 10, "lost")
+	west.write("wide", 20, "new")
+	east.run(0, failbackArgs(west, "--dry-run")...)
+	east.run(0, failbackArgs(west, "--yes")...)
+	if n := wantSame(t, west, east, "wide"); n != 120 {
+		t.Errorf("the copy has %d records, want 120", n)
+	}
+}
+
+func TestCreate_OneOfConcurrentRequestsWins(t *testing.T) {
+	c := start(t, 3)
+	clients := []mirrors.Client{{Kafka: c.Client(t), Timeout: timeout}, {Kafka: c.Client(t), Timeout: timeout}}
+	for pair := range 40 {
+		name, errs := fmt.Sprint("m", pair), make([]error, len(clients))
+		var all sync.WaitGroup
+		for i, client := range clients {
+			op := &event.CreateMirror{Mirror: name, State: "paused", Configs: []event.ConfigEntry{
+				{Key: "bootstrap.servers", Value: "source:9092"}, {Key: "topics", Value: fmt.Sprint(i)},
+			}}
+			all.Go(func() { errs[i] = client.Create(t.Context(), op) })
+		}
+		all.Wait()
+		winner := slices.Index(errs, nil)
+		if winner < 0 || !errors.Is(errs[1-winner], kerr.DuplicateResource) {
+			t.Fatalf("%s: got %v, want one success and one duplicate", name, errs)
+		}
+		c.await(name, func(s *mirrors.Status) bool { return s.Topics == fmt.Sprint(winner) })
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/highwater-log/highwater/core/coretest/testsize"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin/mirrors"
+	"github.com/highwater-log/highwater/server/api/protocol"
 	"github.com/highwater-log/highwater/server/systest/harness/process"
 	"github.com/highwater-log/highwater/server/systest/harness/target"
 )
@@ -282,9 +283,7 @@ func TestCredentials(t *testing.T) {
 	shown += copied.run(10, "mirror", "alter", "m", "--source-config", config(wrong))
 	copied.awaitPartition("m", "t", "failing", "authentication failed")
 
-	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceType(event.ResourceMirror), ResourceName: "m"},
-	}}
+	req := protocol.Encode(&event.DescribeMirrors{Mirror: "m"}).(*kmsg.DescribeClusterRequest)
 	resp, err := req.RequestWith(t.Context(), copied.Client(t))
 	target.Must(t, err)
 	shown += string(resp.AppendTo(nil)) + copied.run(10, "mirror", "status", "m", "--output", "json") +

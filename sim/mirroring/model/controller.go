@@ -1,7 +1,10 @@
 package model
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,6 +21,12 @@ type decision struct {
 	*checker
 	before, after *metadata.Image
 	refusals      []event.Code // one for each rule that the request breaks
+
+	// These are the expected results if the controller accepts the request.
+	want    definition
+	revised bool   // The mirror gets a new revision.
+	topic   string // It is "" unless the request sets an origin.
+	origin  event.Origin
 }
 
 func (d *decision) refuseIf(broken bool, code event.Code) {
@@ -28,110 +37,161 @@ func (d *decision) refuseIf(broken bool, code event.Code) {
 
 // Decided implements broker.DecisionObserver.
 func (c *checker) Decided(im *metadata.Image, request event.Body, records []metadata.Record, reply event.Body) {
-	decide := func() *decision { return &decision{checker: c, before: im, after: controller.Draft(im, records)} }
-	switch req := request.(type) {
-	case *event.CreateACLs, *event.DeleteACLs:
-		c.drafts = append(c.drafts, decide().after)
-	case *event.AlterConfigs:
-		d, change := decide(), &req.Resources[0]
-		c.drafts = append(c.drafts, d.after)
-		if change.Type == event.ResourceMirror && len(req.Resources) == 1 && !req.Replace {
-			d.checkMirror(change, req.ValidateOnly, firstCode(reply))
-		} else if !sameOrigin(d.before, d.after, change.Name) {
-			c.failf(property.MirrorAdministration, "%v changes the origin of the topic", *req)
-		}
-	case *event.CreateTopics:
-		d, name := decide(), req.Topics[0].Name
-		if !sameOrigin(d.before, d.after, name) && !isMirrored(d.after, name) {
-			c.failf(property.MirrorAdministration, "topic %s is created for a mirror that has ended", name)
-		}
-	}
-}
-
-func sameOrigin(a, b *metadata.Image, topic string) bool {
-	return originOf(a, topic).String() == originOf(b, topic).String()
-}
-
-// checkMirror checks the response to a change of a mirror, and the configs that result from it.
-func (d *decision) checkMirror(change *event.ConfigAlteration, validateOnly bool, code event.Code) {
-	old, got := definitionOf(d.before, change.Name), definitionOf(d.after, change.Name)
-	d.refuseIf(metadata.BadTopicName(change.Name) != "", event.CodeInvalidRequest)
-
-	want, revised := maps.Clone(old.configs), false
-	topic, onTopic := "", len(change.Ops) == 1
-	if onTopic {
-		topic, onTopic = strings.CutPrefix(change.Ops[0].Key, metadata.MirrorTopicPrefix)
-	}
-	origin := originOf(d.before, topic)
-	switch {
-	case onTopic && change.Ops[0].Op == event.ConfigDelete:
-		d.refuseIf(!isActive(d.before, origin) || origin.Mirror != old.name, event.CodeInvalidConfig)
-		origin.MirrorID = 0
-	case onTopic:
-		origin, revised = d.failBack(&old, topic, change.Ops[0].Value), true
+	d := &decision{checker: c, before: im}
+	name, _ := mirrorOf(request)
+	switch request.(type) {
+	case *event.CreateACLs, *event.DeleteACLs, *event.AlterConfigs, *event.CreateTopics, *event.CreateMirrorTopic:
 	default:
-		revised = d.alter(&old, change.Ops, want)
+		if name == "" {
+			return
+		}
 	}
+	d.after = controller.Draft(im, records)
+	c.drafts = append(c.drafts, d.after)
+	if name != "" {
+		d.checkMirror(request, firstCode(reply))
+	}
+	if req, ok := request.(*event.CreateMirrorTopic); ok && len(records) > 0 {
+		d.topic, d.origin = req.Name, req.Origin
+		if !isActive(im, req.Origin) {
+			c.failf(property.MirrorAdministration, "topic %s is created for a mirror that has ended", req.Name)
+		}
+	}
+	for t := range d.after.Topics() {
+		want := originOf(im, t.Name)
+		if t.Name == d.topic {
+			want = d.origin
+		}
+		if got := originOf(d.after, t.Name); !reflect.DeepEqual(got, want) {
+			c.failf(property.MirrorAdministration, "%v gives %s the origin %v, not %v", request, t.Name, got, want)
+		}
+	}
+}
 
+// mirrorOf returns the name of the mirror that a request changes, or "".
+func mirrorOf(request event.Body) (name string, validateOnly bool) {
+	switch req := request.(type) {
+	case *event.CreateMirror:
+		return req.Mirror, req.ValidateOnly
+	case *event.AlterMirror:
+		return req.Mirror, req.ValidateOnly
+	case *event.PromoteMirror:
+		return req.Mirror, req.ValidateOnly
+	case *event.PromoteTopic:
+		return req.Mirror, req.ValidateOnly
+	case *event.DeleteMirror:
+		return req.Mirror, req.ValidateOnly
+	case *event.FailBack:
+		return req.Origin.Mirror, req.ValidateOnly
+	case *event.ReportMirror:
+		return req.Mirror, false
+	}
+	return "", false
+}
+
+// checkMirror checks the response to a change of a mirror, and the definition that results from it.
+func (d *decision) checkMirror(request event.Body, code event.Code) {
+	name, validateOnly := mirrorOf(request)
+	old, got := definitionOf(d.before, name), definitionOf(d.after, name)
+	d.want = definitionOf(d.before, name)
+	d.expect(&old, request)
 	if accepted := code == event.CodeNone; accepted != (len(d.refusals) == 0) ||
 		!accepted && !slices.Contains(d.refusals, code) {
-		d.failf(property.MirrorAdministration, "%v gets %s, expected the refusals %v for a mirror with %s", *change,
-			code, d.refusals, old.String())
+		d.failf(property.MirrorAdministration, "%v gets %s, expected the refusals %v for a mirror that is %q with %s",
+			request, code, d.refusals, old.state, old.String())
 		return
 	}
 	if code != event.CodeNone || validateOnly {
-		want, revised, origin = old.configs, false, originOf(d.before, topic)
+		d.want, d.revised, d.topic = old, false, ""
 	}
-	if revised { // The revision exceeds that of every earlier mirror with the name, too.
-		want[metadata.MirrorRevision] = strconv.FormatInt(max(got.revision, old.revision+1, d.before.Offset()), 10)
-		want[metadata.MirrorID] = want.text(metadata.MirrorID, want[metadata.MirrorRevision])
+	if d.revised { // The revision exceeds that of every earlier mirror with the name, too.
+		d.want.revision = max(got.revision, old.revision+1, d.before.Offset())
+		d.want.id = cmp.Or(old.id, d.want.revision)
 	}
-	if !maps.Equal(got.configs, want) || originOf(d.after, topic).String() != origin.String() {
-		d.failf(property.MirrorAdministration, "%v results in %s and the origin %q, expected %s and %q", *change,
-			got.String(), originOf(d.after, topic).String(), want.String(), origin.String())
+	if !reflect.DeepEqual(got, d.want) {
+		d.failf(property.MirrorAdministration, "%v results in %s", request, fmt.Sprintf("%#v, not %#v", got, d.want))
 	}
 }
 
-// alter applies ops to next, which starts as the configs of old. It reports whether that is a new revision.
-func (d *decision) alter(old *definition, ops []event.ConfigOp, next configs) (revised bool) {
-	given := map[string]bool{}
-	for _, op := range ops {
-		d.refuseIf(given[op.Key], event.CodeInvalidRequest)
-		given[op.Key] = true
-		current, isSet := next[op.Key]
-		changes := isSet
-		switch {
-		case op.Key == metadata.MirrorRevision:
-			d.refuseIf(!isSet || op.Value != current, event.CodeInvalidUpdateVersion)
-			continue
-		case op.Key == metadata.MirrorState && op.Op == event.ConfigDelete:
-			d.refuseIf(!old.promoted() && len(old.topics(d.before)) > 0, event.CodePolicyViolation)
-			clear(next)
-			return false
-		case op.Op != event.ConfigDelete:
-			d.checkValue(op)
-			changes = !isSet || current != op.Value || isSecret(op.Key)
+// expect finds the refusals and the results of a request for the mirror old.
+func (d *decision) expect(old *definition, request event.Body) {
+	mustExist := true
+	switch req := request.(type) {
+	case *event.CreateMirror:
+		mustExist = false
+		d.refuseIf(old.exists(), event.CodeDuplicateResource)
+		d.refuseIf(metadata.BadTopicName(old.name) != "" || !isSettable(req.State), event.CodeInvalidRequest)
+		d.alter(old, req.State, req.Configs)
+	case *event.AlterMirror:
+		d.refuseIf(req.State != "" && !isSettable(req.State), event.CodeInvalidRequest)
+		d.alter(old, cmp.Or(req.State, old.state), req.Configs)
+	case *event.PromoteMirror:
+		d.refuseIf(!old.promoted() && req.Revision != 0 && req.Revision != old.revision, event.CodeInvalidUpdateVersion)
+		if req.Force || old.promoted() {
+			d.alter(old, metadata.MirrorPromoted, nil)
+		} else {
+			d.alter(old, metadata.MirrorPromoting, nil)
 		}
-		d.refuseIf(op.Key == metadata.MirrorID, event.CodeInvalidConfig)
-		next.apply([]event.ConfigOp{op})
-		revised = revised || changes && !strings.HasPrefix(op.Key, metadata.MirrorStatusPrefix)
+	case *event.ReportMirror:
+		d.refuseIf(req.Status.Revision != old.revision || d.hasOtherSource(old, req.Status.SourceCluster),
+			event.CodeInvalidUpdateVersion)
+		if req.Promote {
+			d.alter(old, metadata.MirrorPromoted, nil)
+		}
+	case *event.DeleteMirror:
+		d.refuseIf(!old.promoted() && len(old.topics(d.before)) > 0, event.CodePolicyViolation)
+		d.want = definition{configs: configs{}, name: old.name}
+	case *event.PromoteTopic:
+		d.topic, d.origin = req.Topic, originOf(d.before, req.Topic)
+		d.refuseIf(!isActive(d.before, d.origin) || d.origin.Mirror != old.name, event.CodeInvalidConfig)
+		d.origin.MirrorID = 0
+	case *event.FailBack:
+		mustExist = !req.ValidateOnly
+		d.failBack(old, req)
 	}
-	if old.exists() && !revised {
-		return false
-	}
-	d.refuseIf(old.promoted(), event.CodePolicyViolation)
-	d.refuseIf(redirectsSecret(old.configs, next, given) || !isComplete(next), event.CodeInvalidConfig)
-	return true
+	d.refuseIf(mustExist && !old.exists(), event.CodeResourceNotFound)
 }
 
-// checkValue adds the refusals of an operation that does not delete its key.
-func (d *decision) checkValue(op event.ConfigOp) {
+// isSettable reports whether a request may name a state. No run restores a backup.
+func isSettable(state string) bool {
+	return state == metadata.MirrorRunning || state == metadata.MirrorPaused
+}
+
+func (d *decision) hasOtherSource(def *definition, cluster string) bool {
+	m, _ := d.before.Mirror(def.name)
+	return cmp.Or(m.Status.SourceCluster, cluster) != cluster
+}
+
+// alter applies a state and changes of configs to d.want.
+func (d *decision) alter(old *definition, state string, changes []event.ConfigEntry) {
+	next, given, setsSecret := d.want.configs, map[string]bool{}, false
+	for _, c := range changes {
+		d.refuseIf(given[c.Key], event.CodeInvalidRequest)
+		d.refuseIf(!isValid(c), event.CodeInvalidConfig)
+		given[c.Key] = true
+		delete(next, c.Key)
+		if !c.Null {
+			next[c.Key] = c.Value
+			setsSecret = setsSecret || isSecret(c.Key)
+		}
+	}
+	d.want.state = state
+	d.revised = state != old.state || !maps.Equal(next, old.configs) || setsSecret
+	d.refuseIf(d.revised && old.promoted(), event.CodePolicyViolation)
+	d.refuseIf(redirectsSecret(old.configs, next, given) || !isComplete(next), event.CodeInvalidConfig)
+}
+
+// isValid reports whether a config may be set to a value, or deleted.
+func isValid(op event.ConfigEntry) bool {
 	between := func(low, high int64) bool {
 		n, err := strconv.ParseInt(op.Value, 10, 64)
 		return err == nil && low <= n && n <= high
 	}
 	oneOf := func(values string) bool { return slices.Contains(strings.Fields(values), op.Value) }
 	valid := slices.ContainsFunc(metadata.MirrorConfigs(), func(c metadata.ConfigDef) bool { return c.Name == op.Key })
+	if op.Null {
+		return valid
+	}
 	switch op.Key {
 	case metadata.MirrorRate:
 		valid = between(0, 1<<40)
@@ -141,8 +201,6 @@ func (d *decision) checkValue(op event.ConfigOp) {
 		valid = between(100, 3_600_000)
 	case metadata.MirrorQuietPeriod:
 		valid = between(1000, 3_600_000)
-	case metadata.MirrorState:
-		valid = oneOf("running paused promoting promoted") // No run restores a backup.
 	case metadata.MirrorProtocol:
 		valid = oneOf("PLAINTEXT SSL SASL_PLAINTEXT SASL_SSL")
 	case metadata.MirrorHostnameCheck:
@@ -150,8 +208,7 @@ func (d *decision) checkValue(op event.ConfigOp) {
 	case metadata.MirrorMechanism:
 		valid = oneOf("PLAIN SCRAM-SHA-256 SCRAM-SHA-512 OAUTHBEARER")
 	}
-	d.refuseIf(op.Op != event.ConfigSet || op.Null, event.CodeInvalidRequest)
-	d.refuseIf(!valid || len(op.Value) > metadata.MaxMirrorValue, event.CodeInvalidConfig)
+	return valid && len(op.Value) <= metadata.MaxMirrorValue
 }
 
 // isSecret reports whether the value of a mirror's config must never be shown.
@@ -201,30 +258,32 @@ func isComplete(c configs) bool {
 	if c[metadata.MirrorMechanism] == "OAUTHBEARER" && c[metadata.MirrorTokenEndpoint] == "" {
 		hasCredentials = c[metadata.MirrorToken] != ""
 	}
-	return c[metadata.MirrorTopics] != "" && c[metadata.MirrorState] != "" &&
+	return c[metadata.MirrorTopics] != "" &&
 		(hasCredentials || !strings.HasPrefix(c[metadata.MirrorProtocol], "SASL_")) &&
 		serverList.MatchString(c[metadata.MirrorServers]) && copyList.MatchString(c[metadata.MirrorCopy]) &&
 		registryURL.MatchString(c[metadata.MirrorRegistry])
 }
 
-// failBack adds the refusals of a failback, and returns the origin that it gives the topic.
-func (d *decision) failBack(def *definition, topic, text string) metadata.Origin {
-	f, wellFormed := metadata.ParseFailback(text)
-	t := d.before.TopicNamed(topic)
-	changed := t == nil || t.ID != f.Topic || int(t.Count()) != len(f.Partitions)
-	d.refuseIf(!wellFormed, event.CodeInvalidConfig)
+// failBack finds the refusals and the results of a failback.
+func (d *decision) failBack(def *definition, f *event.FailBack) {
+	t, topic := d.before.Topic(f.Topic), ""
+	if t != nil {
+		topic = t.Name
+	}
+	changed := t == nil || int(t.Count()) != len(f.Partitions) || isMirrored(d.before, topic)
 	d.refuseIf(changed, event.CodeInvalidUpdateVersion)
-	d.refuseIf(def.state != metadata.MirrorRunning && !def.paused() || isMirrored(d.before, topic) ||
-		configsOf(d.before, event.ResourceTopic, topic)[metadata.DeletionProtection] == "true" ||
+	d.refuseIf(def.exists() && !isSettable(def.state) || d.hasOtherSource(def, f.Origin.SourceCluster()) ||
+		d.before.Override(event.ResourceTopic, topic, metadata.DeletionProtection) == "true" ||
 		metadata.InternalTopic(topic) && topic != metadata.SchemasTopic ||
 		slices.Contains(f.Origin.Clusters, d.before.ClusterID()), event.CodePolicyViolation)
 	for i := 0; !changed && i < len(f.Partitions); i++ {
 		p, cut := t.Partition(int32(i)), f.Partitions[i]
 		emptied := cut.Offset == 0 && p.Tier.Start == p.Tier.End
+		d.refuseIf(cut.Offset < 0, event.CodeInvalidRequest)
 		d.refuseIf(p.Leader < 0 || cut.Epoch != p.LeaderEpoch+1, event.CodeInvalidUpdateVersion)
 		d.refuseIf(p.IsReassigning(), event.CodeReassignmentInProgress)
 		d.refuseIf(p.Tier.End > 0 && p.Tier.End >= cut.Offset && !emptied, event.CodePolicyViolation)
 	}
-	f.Origin.Mirror, f.Origin.MirrorID = def.name, def.id
-	return f.Origin
+	d.revised, d.topic, d.origin = true, topic, f.Origin
+	d.origin.MirrorID = def.id
 }

@@ -11,9 +11,9 @@ import (
 // configs are those of one resource, by key.
 type configs map[string]string
 
-func configsOf(im *metadata.Image, kind int8, name string) configs {
+func configsOf(entries []event.ConfigEntry) configs {
 	found := configs{}
-	for _, entry := range im.Configs(kind, name) {
+	for _, entry := range entries {
 		found[entry.Key] = entry.Value
 	}
 	return found
@@ -37,17 +37,7 @@ func (c configs) number(key string, fallback int64) int64 {
 	return fallback
 }
 
-func (c configs) apply(ops []event.ConfigOp) {
-	for _, op := range ops {
-		if op.Op == event.ConfigDelete {
-			delete(c, op.Key)
-		} else {
-			c[op.Key] = op.Value
-		}
-	}
-}
-
-// definition is a mirror as its configs describe it. They are empty if it does not exist.
+// definition is a mirror as an operator has defined it. Its state is "" if it does not exist.
 type definition struct {
 	configs
 	name, state  string
@@ -55,14 +45,11 @@ type definition struct {
 }
 
 func definitionOf(im *metadata.Image, name string) definition {
-	c := configsOf(im, event.ResourceMirror, name)
-	return definition{
-		configs: c, name: name, state: c[metadata.MirrorState],
-		id: c.number(metadata.MirrorID, -1), revision: c.number(metadata.MirrorRevision, -1),
-	}
+	m, _ := im.Mirror(name)
+	return definition{configs: configsOf(m.Configs), name: name, state: m.State, id: m.ID, revision: m.Revision}
 }
 
-func (d *definition) exists() bool   { return len(d.configs) > 0 }
+func (d *definition) exists() bool   { return d.state != "" }
 func (d *definition) paused() bool   { return d.state == metadata.MirrorPaused }
 func (d *definition) promoted() bool { return d.state == metadata.MirrorPromoted }
 
@@ -73,7 +60,7 @@ func (d *definition) copiesAccess() bool {
 
 // memberID returns the member ID of the commits of this revision.
 func (d *definition) memberID() string {
-	return "__mirror " + d.name + " " + d.text(metadata.MirrorRevision, "0")
+	return "__mirror " + d.name + " " + strconv.FormatInt(d.revision, 10)
 }
 
 // owns reports whether the mirror has created the named topic, which has not been promoted on its own.
@@ -92,19 +79,15 @@ func (d *definition) topics(im *metadata.Image) (owned []*metadata.Topic) {
 }
 
 // originOf returns the zero value for a topic that no mirror has created.
-func originOf(im *metadata.Image, topic string) (origin metadata.Origin) {
-	for _, entry := range im.Configs(event.ResourceTopic, topic) {
-		if entry.Key == metadata.OriginConfig {
-			origin, _ = metadata.ParseOrigin(entry.Value)
-		}
-	}
+func originOf(im *metadata.Image, topic string) event.Origin {
+	origin, _ := im.Origin(topic)
 	return origin
 }
 
 // isActive reports whether origin names a mirror that still writes its topics.
-func isActive(im *metadata.Image, origin metadata.Origin) bool {
+func isActive(im *metadata.Image, origin event.Origin) bool {
 	d := definitionOf(im, origin.Mirror)
-	return d.id == origin.MirrorID && !d.promoted()
+	return d.exists() && d.id == origin.MirrorID && !d.promoted()
 }
 
 func isMirrored(im *metadata.Image, topic string) bool { return isActive(im, originOf(im, topic)) }

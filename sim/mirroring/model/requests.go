@@ -2,7 +2,7 @@ package model
 
 import (
 	"fmt"
-	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -40,9 +40,8 @@ func (c *requestChecker) stepped(ev *event.Event) {
 	switch body := ev.Body.(type) {
 	case *event.ImageUpdate:
 		c.images[worker] = append(c.images[worker], body.Image.(*metadata.Image))
-	case *event.AlterConfigs, *event.DescribeConfigs, *event.ListConfigResources, *event.CreateTopics,
-		*event.CreatePartitions, *event.OffsetCommit, *event.JoinGroup, *event.ConsumerHeartbeat, *event.Produce,
-		*event.DeleteRecords:
+	case event.Operation, *event.DescribeConfigs, *event.CreatePartitions, *event.OffsetCommit, *event.JoinGroup,
+		*event.ConsumerHeartbeat, *event.Produce, *event.DeleteRecords:
 		if ev.Kind == event.KindRequest && ev.Client.Principal != event.BrokerPrincipal && len(c.images[worker]) > 0 {
 			a := arrival{worker: worker, image: len(c.images[worker]) - 1, principal: ev.Client.Principal}
 			for node := range c.brokers {
@@ -70,7 +69,7 @@ func (c *requestChecker) onReply(id event.RequestID, req, reply event.Body) {
 			return
 		}
 	}
-	if _, forwarded := req.(*event.AlterConfigs); forwarded && a.principal == workload.Tenant &&
+	if changed, _ := mirrorOf(req); changed != "" && a.principal == workload.Tenant &&
 		firstCode(reply) == event.CodeClusterAuthorizationFailed && c.controllerMayDeny(&a, req) {
 		return
 	}
@@ -104,28 +103,22 @@ func mismatch(im *metadata.Image, principal string, body, reply event.Body) (pro
 	var readOnly string
 	switch req := body.(type) {
 	case *event.DescribeConfigs:
-		return checkDescription(im, &req.Resources[0], &reply.(*event.DescribeConfigsReply).Resources[0])
-	case *event.ListConfigResources:
-		var names []string
-		for _, r := range reply.(*event.ListConfigResourcesReply).Resources {
-			if r.Type == event.ResourceMirror {
-				names = append(names, r.Name)
-			}
+		return checkOriginConfig(im, req.Resources[0].Name, &reply.(*event.DescribeConfigsReply).Resources[0])
+	case *event.DescribeOrigins:
+		return checkOrigin(im, req.Topics[0], reply.(*event.DescribeOriginsReply))
+	case *event.DescribeMirrors:
+		want, got := describeMirrors(im, req.Mirror), reply.(*event.DescribeMirrorsReply).Mirrors
+		if !reflect.DeepEqual(got, want) || (code == event.CodeNone) != (req.Mirror == "" || want != nil) {
+			return property.MirrorAdministration, fmt.Sprint(want)
 		}
-		if want := im.Configured(event.ResourceMirror); code != event.CodeNone ||
-			slices.Contains(req.Types, event.ResourceMirror) && !slices.Equal(names, want) ||
-			len(req.Types) == 0 && len(names) > 0 {
-			return property.MirrorAdministration, fmt.Sprint("the mirrors ", want, ", and only on request")
-		}
-	case *event.CreateTopics:
-		if slices.ContainsFunc(req.Topics[0].Configs, func(c event.ConfigEntry) bool {
-			return c.Key == metadata.OriginConfig
-		}) && code != event.CodeInvalidConfig {
-			return property.MirrorReadOnly, "a refusal, because only a mirror can set an origin"
+	case *event.CreateMirrorTopic:
+		if code != event.CodeResourceNotFound {
+			return property.MirrorReadOnly, "a refusal, because no restore is in progress"
 		}
 	case event.KeyedRequest:
 		name, reserved := strings.CutPrefix(req.CoordinatorKey(), metadata.MirrorGroupPrefix)
-		reserved = reserved && len(im.Configs(event.ResourceMirror, name)) > 0
+		_, exists := im.Mirror(name)
+		reserved = reserved && exists
 		if reserved != (code == event.CodeGroupAuthorizationFailed) {
 			return property.MirrorReadOnly, fmt.Sprint("a refusal because the group belongs to a mirror: ", reserved)
 		}
@@ -156,63 +149,82 @@ func tenantMay(im *metadata.Image, body event.Body) bool {
 	for a := range im.ACLs() {
 		may[a.Operation] = true
 	}
-	req, alters := body.(*event.AlterConfigs)
-	if !alters {
+	name, _ := mirrorOf(body)
+	if name == "" {
 		return may[event.ACLDescribeConfigs] || may[event.ACLAlterConfigs]
 	}
 	// The source of a mirror that copies users or ACLs can grant any permission, and a failback discards records.
-	def := definitionOf(im, req.Resources[0].Name)
+	def := definitionOf(im, name)
 	privileged := def.copiesAccess()
-	for _, op := range req.Resources[0].Ops {
-		privileged = privileged || op.Op != event.ConfigDelete && (op.Key == metadata.MirrorCopy ||
-			op.Key == metadata.MirrorRegistry || strings.HasPrefix(op.Key, metadata.MirrorTopicPrefix))
+	var changes []event.ConfigEntry
+	switch req := body.(type) {
+	case *event.FailBack:
+		privileged = true
+	case *event.CreateMirror:
+		changes = req.Configs
+	case *event.AlterMirror:
+		changes = req.Configs
+	}
+	for _, c := range changes {
+		privileged = privileged || !c.Null && (c.Key == metadata.MirrorCopy || c.Key == metadata.MirrorRegistry)
 	}
 	return may[event.ACLAlterConfigs] && (!privileged || may[event.ACLAlter])
 }
 
-// checkDescription is mismatch for the configs of a mirror, and for the origin of a topic.
-func checkDescription(im *metadata.Image, r *event.ConfigResource, reply *event.ConfigResourceReply) (
-	property.Name, string,
-) {
-	got, want := configs{}, configs{}
+// checkOriginConfig is mismatch for all configs of a topic.
+func checkOriginConfig(im *metadata.Image, topic string, reply *event.ConfigResourceReply) (property.Name, string) {
+	got, want := "", ""
 	for _, c := range reply.Configs {
-		if r.Type == event.ResourceMirror || c.Key == metadata.OriginConfig || c.Key == metadata.PromotedOriginConfig {
-			got[c.Key] = c.Value
+		if c.Key == metadata.OriginConfig {
+			got = c.Value
 		}
 	}
-	exists := im.TopicNamed(r.Name) != nil
-	switch origin := originOf(im, r.Name); {
-	case r.Type == event.ResourceMirror:
-		want = describeMirror(im, r.Name)
-		exists = len(want) > 0
-	case isActive(im, origin):
-		want[metadata.OriginConfig] = origin.String()
-	case origin.Mirror != "" && slices.Contains(r.Keys, metadata.PromotedOriginConfig):
-		want[metadata.PromotedOriginConfig] = origin.String()
+	if isMirrored(im, topic) {
+		want = originOf(im, topic).Mirror
 	}
-	if !r.All && r.Keys != nil {
-		maps.DeleteFunc(want, func(key, _ string) bool { return !slices.Contains(r.Keys, key) })
-	}
-	if exists != (reply.Code == event.CodeNone) || !maps.Equal(got, want) {
-		return property.MirrorAdministration, want.String()
+	if (im.TopicNamed(topic) != nil) != (reply.Code == event.CodeNone) || got != want {
+		return property.MirrorAdministration, metadata.OriginConfig + "=" + want
 	}
 	return "", ""
 }
 
-// describeMirror returns what clients may see of a mirror.
-func describeMirror(im *metadata.Image, name string) configs {
-	def, shown := definitionOf(im, name), configs{}
-	for _, entry := range im.Configs(event.ResourceMirror, name) {
-		if isSecret(entry.Key) {
-			shown[entry.Key] = ""
-		} else if !strings.HasPrefix(entry.Key, metadata.MirrorStatusPrefix+"owned.") {
-			shown[entry.Key] = entry.Value
+// checkOrigin is mismatch for the origin of one topic.
+func checkOrigin(im *metadata.Image, id event.UUID, reply *event.DescribeOriginsReply) (property.Name, string) {
+	var want event.DescribeOriginsReply
+	switch t := im.Topic(id); {
+	case t == nil:
+		want.Code, want.Reason = event.CodeUnknownTopicID, reply.Reason
+	case isMirrored(im, t.Name):
+		want.Mirrored = []event.TopicOrigin{{Topic: id, Origin: originOf(im, t.Name)}}
+	case originOf(im, t.Name).Mirror != "":
+		want.Promoted = []event.TopicOrigin{{Topic: id, Origin: originOf(im, t.Name)}}
+	}
+	if !reflect.DeepEqual(*reply, want) {
+		return property.MirrorAdministration, fmt.Sprint(want)
+	}
+	return "", ""
+}
+
+// describeMirrors returns what clients may see of the named mirror, or of all.
+func describeMirrors(im *metadata.Image, name string) (list []event.DescribedMirror) {
+	for m := range im.Mirrors() {
+		def := definitionOf(im, m.Name)
+		shown := event.DescribedMirror{Name: m.Name, Definition: m.MirrorDefinition, Status: m.Status}
+		shown.Definition.Configs = nil
+		for _, entry := range m.Configs {
+			if isSecret(entry.Key) {
+				entry.Value, entry.Null = "", true
+			}
+			shown.Definition.Configs = append(shown.Definition.Configs, entry)
+		}
+		for _, t := range def.topics(im) {
+			shown.Topics = append(shown.Topics, event.MirrorTopic{Name: t.Name, ID: t.ID, Partitions: t.Count()})
+		}
+		if name == "" || name == m.Name {
+			list = append(list, shown)
 		}
 	}
-	for _, t := range def.topics(im) {
-		shown[metadata.MirrorTopicPrefix+t.Name] = fmt.Sprintf("%s %d", t.ID, t.Count())
-	}
-	return shown
+	return list
 }
 
 // errorCode keeps the first error among the codes of a response.
