@@ -165,6 +165,9 @@ const (
 	PromotionComplete    Name = "promotion-complete"
 	PromotionQuiet       Name = "promotion-quiet"
 	PromotionWritable    Name = "promotion-writable"
+	MirrorRate           Name = "mirror-rate"
+	MirrorStatus         Name = "mirror-status"
+	MirrorFollows        Name = "mirror-follows"
 	MirrorAdministration Name = "mirror-administration"
 	MirrorPermissions    Name = "mirror-permissions"
 	MirrorProgress       Name = "mirror-progress"
@@ -558,6 +561,15 @@ var table = []Property{
 	{Name: FailbackConverges, KillsMutants: true,
 		Statement: "After a failback, a partition has the standby's records and no open transaction, and no group " +
 			"is beyond the point of divergence."},
+	{Name: MirrorRate, KillsMutants: true,
+		Statement: "A broker fetches no faster than its share of a mirror's rate limit allows, and not at all while " +
+			"the mirror is paused."},
+	{Name: MirrorStatus, KillsMutants: true,
+		Statement: "The state, end, lag, problems and metrics that a mirror reports come to agree with what has " +
+			"happened at its source."},
+	{Name: MirrorFollows, KillsMutants: true,
+		Statement: "A running mirror copies the topics, partitions, configs, deletions and group offsets that it " +
+			"selects, and no others."},
 	{Name: MirrorAdministration, KillsMutants: true,
 		Statement: "The controller accepts exactly the valid changes of a mirror, and each raises its revision. A " +
 			"description has the mirror's configs and topics, and none of its secrets."},

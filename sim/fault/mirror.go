@@ -23,7 +23,7 @@ type MirrorSetup struct {
 	LateCommits event.Time     `json:"late_commits_ns,omitempty"`
 	Failback    *FailbackSetup `json:"failback,omitempty"`
 	// Second is how long a second mirror of the target runs before its operator ends it. Its source is scripted, and
-	// the seed determines what happens to it. With 0, there is none.
+	// the seed determines what happens to it. A third mirror runs a fixed scenario. With 0, there is neither.
 	Second event.Time `json:"second_ns,omitempty"`
 }
 

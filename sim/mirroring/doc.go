@@ -21,7 +21,11 @@
 // clients join its groups, change its topics and send invalid or unauthorized requests (second.go). The first mirror
 // avoids all of that, so that its copies can be compared with the source's history.
 //
-// Package model checks every step of all mirrors, in the target and the standby.
+// Such a plan also has a third mirror, with a scripted source of its own. It goes through the documented situations one
+// at a time, and each must have the promised outcome (scenario.go).
+//
+// Package model checks the administration, permissions, copied offsets and rate of all mirrors, in the target and the
+// standby. No checker predicts a mirror's requests (ADR 0093).
 //
 // A request that timed out may take effect at any later time, so the operator keeps checking the mirror's state.
 //

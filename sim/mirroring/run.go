@@ -35,6 +35,7 @@ type run struct {
 	source, target *cluster
 	standby        *standby        // nil unless the plan has a failback
 	scripted       *scriptedSource // nil unless the plan has a second mirror
+	scenario       *scenario       // nil unless the plan has a second mirror
 	began          event.Time      // the target's clock when the source's was 0
 	actors         []*actor
 	history        *history
@@ -140,12 +141,16 @@ func (r *run) Start(source *world.External) {
 	r.faults.start()
 	if r.plan.Header.Mirror.Second > 0 {
 		r.startSecond()
+		r.scenario = r.startScenario()
 	}
 	if r.standby != nil {
 		r.spawn(r.standby.follow)
 	}
 	r.spawn(func(a *actor) {
 		(&operator{actor: a}).play()
+		if r.scenario != nil {
+			a.await(func() bool { return r.scenario.ended })
+		}
 		if r.standby != nil {
 			r.standby.failBack(a)
 		}
@@ -348,6 +353,8 @@ func (r *run) callMirror(call *event.MirrorCall, respond func(*event.MirrorResul
 	switch call.Mirror {
 	case secondName:
 		r.scripted.call(call, respond)
+	case scenarioName:
+		r.scenario.script.call(call, respond)
 	case failbackName:
 		r.execute(r.target, r.standby.cluster, call, respond)
 	default:

@@ -164,6 +164,12 @@ func (l *scriptedLog) elect(node event.NodeID) {
 	l.deposed, l.leader = l.leader, event.Leader{Node: node, Epoch: l.leader.Epoch + 1}
 }
 
+// electKnown is elect, but no broker has outdated metadata afterwards.
+func (l *scriptedLog) electKnown(node event.NodeID) {
+	l.elect(node)
+	l.deposed = l.leader
+}
+
 // changeLog changes a partition as its brokers do.
 func (s *scriptedSource) changeLog() {
 	l := s.anyLog()

@@ -13,9 +13,9 @@ import (
 	"github.com/highwater-log/highwater/core/record"
 )
 
-// scriptedSource is the source of the second mirror. It is a table of topics and groups that responds like a cluster
-// of two brokers. It costs almost nothing to simulate, and can be in states that a run of real brokers seldom or never
-// reaches, such as those of Apache Kafka. scripted_changes.go changes it.
+// scriptedSource is the source of the second mirror, or of the scenario. It is a table of topics and groups that
+// responds like a cluster of two brokers. It costs almost nothing to simulate, and can be in states that a run of real
+// brokers seldom or never reaches, such as those of Apache Kafka. scripted_changes.go changes it.
 type scriptedSource struct {
 	run    *run
 	rand   *rand.Rand
@@ -115,6 +115,9 @@ func (s *scriptedSource) reply(call *event.MirrorCall, code event.Code) event.Bo
 		return s.listOffsets(req, code)
 	case *event.ListGroups:
 		reply := &event.ListGroupsReply{Code: code}
+		if s.topic(metadata.OffsetsTopic).partitions[0].leader.Node < 0 {
+			return reply // No broker lists a group that has no coordinator, and none reports an error.
+		}
 		for i, g := range s.groups {
 			if i%2 == int(call.Broker) || i == 0 { // The coordinator of the first group is moving.
 				reply.Groups = append(reply.Groups, g.ListedGroup)

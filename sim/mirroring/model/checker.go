@@ -22,6 +22,7 @@ type checker struct {
 type broker struct {
 	offsets  offsetChecker
 	requests requestChecker
+	rate     rateChecker
 }
 
 // Hooks returns the hooks that attach the model to one cluster with the given number of nodes.
@@ -39,7 +40,7 @@ func Hooks(nodes int) world.Hooks {
 
 func (c *checker) onBoot(w *world.World, node int) {
 	c.w = w
-	c.brokers[node] = &broker{offsets: newOffsetChecker(c), requests: newRequestChecker(c)}
+	c.brokers[node] = &broker{offsets: newOffsetChecker(c), requests: newRequestChecker(c), rate: newRateChecker(c)}
 }
 
 func (c *checker) failf(name property.Name, format string, args ...any) {
@@ -53,5 +54,7 @@ func (c *checker) Stepped(ev *event.Event, effects []event.Effect) {
 		b.requests.stepped(ev)
 	case event.RoleGroups:
 		b.offsets.stepped(ev, effects)
+	case event.RoleMirror:
+		b.rate.stepped(ev, effects)
 	}
 }

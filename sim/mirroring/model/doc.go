@@ -5,6 +5,7 @@
 //
 //	controller.go   the controller's decisions about mirrors
 //	offsets.go      what a group coordinator does with a copied offset
+//	rate.go         the bytes per second that a broker fetches
 //	requests.go     what clients may see and change
 //
 // The model parses a mirror's configs itself (definition.go). It does not predict the requests of core/mirror. Package
