@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -80,8 +81,8 @@ type Copier struct {
 	contact event.NodeID         // the broker for requests that any can serve
 	sources map[*Log]*source     // never iterated
 	copying event.Time           // spent on fetches that returned records, in the current attempt
-	// fetchBytes is the limit on the next response; see adaptFetchBytes.
-	fetchBytes int32
+	// fetchSize limits the next response.
+	fetchSize fetchsize.Limit
 }
 
 // NewCopier returns a Copier that brings s up to date. s is empty, from an earlier backup of the same cluster, or
@@ -100,7 +101,7 @@ func NewCopier(env Environment, cfg Config, s *Snapshot) *Copier {
 	}
 	return &Copier{
 		env: env, cfg: cfg, snapshot: s, cutter: newCutter(s, s.Commits), contact: event.NoNode,
-		sources: map[*Log]*source{}, fetchBytes: cfg.FetchBytes,
+		sources: map[*Log]*source{}, fetchSize: fetchsize.New(minFetchBytes, cfg.FetchBytes),
 	}
 }
 

@@ -15,10 +15,8 @@ const (
 	// maxStall is how long the leaders may return no records, for example while they read from remote storage.
 	maxStall = 10 * event.Second
 
-	// A fetch that fails after slowFetch may have been too large for the network. One that succeeds within fastFetch
-	// was not.
-	slowFetch     = event.Second
-	fastFetch     = 250 * event.Millisecond
+	// fetchBudget is the duration of a fetch up to which a reduced size grows again.
+	fetchBudget   = 500 * event.Millisecond
 	minFetchBytes = 16 << 10
 )
 
@@ -109,7 +107,11 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error
 	}
 	began := c.env.Now()
 	replies, err := callAll[*event.FetchReply](c, "fetch", calls)
-	c.adaptFetchBytes(c.env.Now()-began, err)
+	if took := c.env.Now() - began; err != nil {
+		c.fetchSize.OnFailure(took)
+	} else {
+		c.fetchSize.OnResponse(took, fetchBudget)
+	}
 	for n, reply := range replies {
 		for j, i := range shares[n].scans {
 			s, result := c.cutter.scans[i], &reply.Partitions[j]
@@ -130,26 +132,13 @@ func (c *Copier) fetch(queue []int, ends, seeds []int64) (moved []int, err error
 	return moved, err
 }
 
-// adaptFetchBytes applies the duration and the error of a fetch. Without it, a response that cannot cross a slow
-// network within the timeout would be requested again for ever.
-func (c *Copier) adaptFetchBytes(took event.Time, err error) {
-	size := int64(c.fetchBytes)
-	switch {
-	case err != nil && took >= slowFetch:
-		size = max(size/4, minFetchBytes)
-	case err == nil && took <= fastFetch:
-		size *= 2
-	}
-	c.fetchBytes = int32(min(size, int64(c.cfg.FetchBytes)))
-}
-
 func (c *Copier) fetchRequest(share *share) *event.Fetch {
-	req := &event.Fetch{MaxWaitMs: fetchWaitMs, MinBytes: 1, MaxBytes: c.fetchBytes}
+	req := &event.Fetch{MaxWaitMs: fetchWaitMs, MinBytes: 1, MaxBytes: c.fetchSize.Bytes()}
 	for _, i := range share.scans {
 		s := c.cutter.scans[i]
 		req.Partitions = append(req.Partitions, event.FetchPartition{
 			Name: s.topic.Name, ID: s.topic.ID, Partition: s.partition, CurrentEpoch: c.sources[s.log].leader.Epoch,
-			LastFetchedEpoch: s.log.Epoch, Offset: s.log.Next, MaxBytes: c.fetchBytes,
+			LastFetchedEpoch: s.log.Epoch, Offset: s.log.Next, MaxBytes: c.fetchSize.Bytes(),
 		})
 	}
 	return req

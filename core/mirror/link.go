@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/metadata"
 )
 
@@ -194,7 +195,7 @@ func (l *link) openStream(broker event.NodeID) *stream {
 			return s
 		}
 	}
-	s := &stream{manager: l.manager, link: l, broker: broker}
+	s := &stream{manager: l.manager, link: l, broker: broker, linkLimit: fetchsize.New(minReducedFetch, minFetch)}
 	l.streams = append(l.streams, s)
 	return s
 }

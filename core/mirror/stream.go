@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 )
@@ -17,8 +18,12 @@ const (
 	slowFetch = 2 * event.Second
 )
 
-// maxHalvings bounds stream.halvings, so that a fetch asks for at least 4 KiB.
-const maxHalvings = 8
+// After timeouts, a fetch asks for as little as minReducedFetch bytes. That grows again while responses arrive within
+// fetchBudget.
+const (
+	minReducedFetch = 4 << 10
+	fetchBudget     = 10 * event.Second
+)
 
 // Limits on a fetch's wait for records. The wait is short if another partition may soon be ready to join.
 const (
@@ -38,9 +43,8 @@ type stream struct {
 	nextSize   int64 // bytes that the next fetch would ask for, without the limits
 	busy       bool  // a fetch, or the ListOffsets that follows it, is in flight
 	measuring  bool  // the request of measureIdle is in flight
-	// halvings reduces the fetch size after timeouts, because the network may be too slow to deliver minFetch bytes in
-	// time. Each response takes one back.
-	halvings int
+	// linkLimit applies while it is reduced, because the network may be too slow to deliver minFetch bytes in time.
+	linkLimit fetchsize.Limit
 }
 
 // fetchItem is one partition of a request to the source, with its state when the request was sent.
@@ -110,8 +114,8 @@ func (s *stream) awaitsMemory() bool {
 // fetchSize returns how many bytes the next fetch asks for.
 func (s *stream) fetchSize() int64 {
 	size := max(min(s.nextSize, s.manager.sizeLimit(), s.manager.freeMemory()), minFetch)
-	if s.halvings > 0 {
-		size = minFetch >> s.halvings
+	if s.linkLimit.IsReduced() {
+		size = int64(s.linkLimit.Bytes())
 	}
 	if rate := s.link.rate; rate > 0 {
 		size = min(size, rate/4+1) // Small fetches spread the bytes evenly over each second.
@@ -175,9 +179,7 @@ func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure str
 	}
 	if failure != "" {
 		s.nextSize = minFetch
-		if s.manager.now-sent.at > longWaitMs*event.Millisecond { // A quick failure does not depend on the size.
-			s.halvings = min(s.halvings+2, maxHalvings)
-		}
+		s.linkLimit.OnFailure(s.manager.now - sent.at)
 		for _, it := range sent.items {
 			s.retryLater(it.partition, failure)
 		}
@@ -196,7 +198,7 @@ func (s *stream) onFetched(sent *sentFetch, reply *event.FetchReply, failure str
 
 // adaptSize chooses the size of the next fetch from the bytes that the last one received.
 func (s *stream) adaptSize(sent *sentFetch, received int64) {
-	s.halvings = max(s.halvings-1, 0)
+	s.linkLimit.OnResponse(s.manager.now-sent.at, fetchBudget)
 	fast := s.manager.now-sent.at < slowFetch
 	switch {
 	case received > sent.size/2 && fast:

@@ -31,7 +31,7 @@ func TestStream_FetchesLessAfterTimeouts(t *testing.T) {
 		fail(15 * event.Second)
 	}
 	expect("a long outage", 4<<10)
-	for range maxHalvings {
+	for range 8 {
 		s.adaptSize(&sentFetch{size: s.fetchSize(), at: m.now}, 0)
 	}
 	expect("the outage has ended", minFetch)

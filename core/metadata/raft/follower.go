@@ -33,7 +33,7 @@ func (r *Raft) sendFetch() {
 		return // the only voter lost its hard state and has no peer to fetch from
 	}
 	if !r.fetchInFlight {
-		r.fetchSize.requestedAt = r.now
+		r.requestedAt = r.now
 	}
 	r.fetchInFlight = true
 	r.timers.Set(retryTimer, r.now+r.cfg.Retry)
@@ -43,7 +43,7 @@ func (r *Raft) sendFetch() {
 		return // PieceStored continues the download
 	case l.id.End > 0:
 		packet.Message = event.FetchSnapshot{
-			CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.pieceBytes(),
+			CurrentLeaderEpoch: r.hard.Epoch, Snapshot: l.id, Position: l.stored, MaxBytes: r.fetchSize.Bytes(),
 		}
 	default:
 		packet.Message = event.QuorumFetch{
@@ -166,7 +166,7 @@ func (r *Raft) handleFetchResponse(p *event.Packet) {
 		r.truncateDiverged(a)
 		return
 	}
-	r.fetchSize.onResponse(r.now, r.cfg.Retry)
+	r.fetchSize.OnResponse(r.now-r.requestedAt, r.cfg.Retry)
 	r.leaderHW = max(r.leaderHW, a.HighWatermark)
 	r.updateFollowerHW()
 	r.emit(Output{Kind: Append, Epoch: r.hard.Epoch})

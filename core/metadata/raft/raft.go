@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mutant"
 	"github.com/highwater-log/highwater/core/rand"
@@ -78,7 +79,8 @@ type Raft struct {
 	fetchInFlight   bool
 	leaderHW        int64 // last reported by the leader; may exceed the local log end
 	download        download
-	fetchSize       fetchSize
+	fetchSize       fetchsize.Limit
+	requestedAt     event.Time // of the first request for the awaited records or snapshot piece
 }
 
 // New returns a state machine with no known leader. The log and the hard state must be durable (WAL10). hw is the
@@ -91,7 +93,7 @@ func New(now event.Time, cfg Config, hard HardState, l Log, hw int64) *Raft {
 	}
 	r := &Raft{
 		cfg: cfg, log: l, now: now, hard: hard, hw: max(min(hw, l.End()), l.Snapshot().End), reportedRole: numRoles,
-		voterIDs: cfg.Voters, votersOffset: -1,
+		voterIDs: cfg.Voters, votersOffset: -1, fetchSize: newFetchSize(cfg.SnapshotPiece),
 	}
 	for _, id := range cfg.Voters {
 		r.voters = append(r.voters, newPeer(id))

@@ -168,7 +168,7 @@ func (r *Raft) runAction(a action, p *event.Packet) {
 		r.sendBeginQuorumEpoch()
 	case fetch:
 		if r.awaitsResponse() {
-			r.fetchSize.onOverdue()
+			r.fetchSize.OnOverdue()
 		}
 		r.sendFetch()
 	case resign:

@@ -83,7 +83,7 @@ func (r *Raft) handleSnapshotResponse(p *event.Packet) {
 		return
 	}
 	r.resetFetchTimeout()
-	r.fetchSize.onResponse(r.now, r.cfg.Retry)
+	r.fetchSize.OnResponse(r.now-r.requestedAt, r.cfg.Retry)
 	l.size, l.next = a.Size, end
 	r.emit(Output{Kind: StorePiece, Snapshot: l.id, Offset: a.Position})
 }
@@ -104,7 +104,7 @@ func (r *Raft) PieceStored(now event.Time, id event.SnapshotID, end int64) []Out
 		r.emit(Output{Kind: Install, Snapshot: id})
 	default:
 		l.stored = end
-		r.fetchSize.requestedAt = now
+		r.requestedAt = now
 		r.sendFetch()
 	}
 	return r.finish()

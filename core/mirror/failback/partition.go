@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/invariant"
 	"github.com/highwater-log/highwater/core/mirror"
 	"github.com/highwater-log/highwater/core/mutant"
@@ -34,8 +35,11 @@ type Partition struct {
 }
 
 const (
-	fetchWaitMs = 2000    // for a read from remote storage
-	fetchBytes  = 1 << 19 // when the discarded records are counted
+	fetchWaitMs = 2000 // for a read from remote storage
+
+	// The bounds on the size of a response, when the discarded records are counted.
+	minFetchBytes = 32 << 10
+	maxFetchBytes = 512 << 10
 )
 
 // remoteLog reads a partition of either cluster, in one leader epoch.
@@ -266,8 +270,13 @@ func (c *comparison) keepUpTo(shared record.Batch) {
 
 // countDiscarded reads the local records from the point of divergence on.
 func (c *comparison) countDiscarded() error {
+	size := fetchsize.New(minFetchBytes, maxFetchBytes)
 	for offset := max(c.result.Divergence, c.local.start); offset < c.local.end; {
-		batches, err := c.local.fetch(offset, fetchBytes)
+		batches, err := c.local.fetch(offset, size.Bytes())
+		if _, refused := errors.AsType[*CodeError](err); err != nil && !refused && size.CanShrink() {
+			size.OnFailure(fetchsize.SlowFailure) // A failback has no clock, so it assumes a timeout.
+			continue
+		}
 		if err != nil {
 			return err
 		}

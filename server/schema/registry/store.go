@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/core/fetchsize"
 	"github.com/highwater-log/highwater/core/metadata"
 	"github.com/highwater-log/highwater/core/record"
 	"github.com/highwater-log/highwater/server/schema"
@@ -55,16 +56,17 @@ type store struct {
 	writing  *schema.Pool // guards attempts
 	attempts int
 
-	reading semaphore // guards the rest
-	loading *state    // not published until it reaches the log end, because a compacted prefix is inconsistent
-	synced  time.Time // when the last successful read began
-	reached time.Time // when the leader last responded
+	reading   semaphore // guards the rest
+	loading   *state    // not published until it reaches the log end, because a compacted prefix is inconsistent
+	synced    time.Time // when the last successful read began
+	reached   time.Time // when the leader last responded
+	fetchSize fetchsize.Limit
 }
 
 func newStore(c Config, client *kgo.Client) *store {
 	s := &store{
 		image: c.Image, client: client, voters: c.Voters, process: cryptorand.Text(),
-		writing: schema.NewPool(1, nil, nil), reading: make(semaphore, 1),
+		writing: schema.NewPool(1, nil, nil), reading: make(semaphore, 1), fetchSize: fetchsize.New(16<<10, 1<<20),
 	}
 	s.current.Store(newState())
 	return s
@@ -168,16 +170,20 @@ func (s *store) endOffset(ctx context.Context, t *metadata.Topic) (int64, error)
 // fetch applies the next records to s.loading.
 func (s *store) fetch(ctx context.Context, t *metadata.Topic) (highWatermark int64, err error) {
 	req, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	from.CurrentLeaderEpoch, from.FetchOffset, from.PartitionMaxBytes = t.Partition(0).LeaderEpoch, s.loading.next,
-		1<<20
+	from.CurrentLeaderEpoch, from.FetchOffset = t.Partition(0).LeaderEpoch, s.loading.next
+	from.PartitionMaxBytes = s.fetchSize.Bytes()
 	req.MinBytes, req.MaxWaitMillis = 1, 100
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{from}},
 	}
+	began := time.Now()
 	resp, err := req.RequestWith(ctx, s.leader(t))
+	took := event.Time(time.Since(began))
 	if err != nil {
+		s.fetchSize.OnFailure(took)
 		return 0, err
 	}
+	s.fetchSize.OnResponse(took, event.Time(attemptTimeout))
 	if len(resp.Topics) == 0 {
 		return 0, kerr.ErrorForCode(resp.ErrorCode)
 	}
