@@ -227,7 +227,7 @@ func (o *operator) repair() {
 			o.repairStopped(at, &c)
 		} else if o.settled && o.isOrphan(at.topic) {
 			o.deleteCopy(at.topic)
-		} else if o.settled && strings.Contains(c.Reason, "leave no room") && o.lacksRoom(at, c.End) {
+		} else if o.settled && c.State == mirror.Failing && o.lacksRoom(at, c.End) {
 			o.checkCopy(at, math.MaxInt64)
 			o.deleteCopy(at.topic)
 		}
