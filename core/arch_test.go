@@ -53,7 +53,7 @@ var policy = []row{
 		"", "the bookkeeping of retained chunks does no I/O"},
 	{"core/store", "core/event core/invariant core/record core/timer core/log core/store/journal core/store/*", "",
 		"the store persists logs and the journal, and does not depend on replication"},
-	{"core/metadata/dirlayout", "core/event core/wire", "", "a codec that requests and records share holds no state"},
+	{"core/metadata/dirlayout", "core/event core/wire", "", "a codec holds no state"},
 	{"core/metadata",
 		"core/rand core/event core/invariant core/record core/timer core/log core/log/producer core/quorum core/wait " +
 			"core/rand " +
@@ -121,7 +121,7 @@ var policy = []row{
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"codecs are pure, because the simulator runs them too"},
 	{"server/api",
-		"core/acl core/metadata/dirlayout core/event core/record core/invariant core/wire net/* " +
+		"core/acl core/event core/record core/invariant core/wire net/* " +
 			"server/diagnostics/condition",
 		"github.com/twmb/franz-go/pkg/kmsg github.com/klauspost/compress github.com/pierrec/lz4/v4",
 		"the protocol layer is pure, because the simulator runs it too"},

@@ -144,6 +144,9 @@ func fieldCalls(s *types.Struct) (string, error) {
 			if content == "" {
 				shape, content = "List", contentFunc(t.Elem())
 			}
+			if inner, ok := t.Elem().(*types.Slice); ok && content == "" && contentFunc(inner.Elem()) == "wire.Int" {
+				content = "wire.Ints"
+			}
 		}
 		if content == "" {
 			return "", fmt.Errorf("%s has the type %s, which has no codec: use a struct with wire tags",

@@ -141,6 +141,10 @@ func (mm *metadataManager) onPeerRequest(ev *event.Event, out *event.Buf) {
 	case *event.RegisterBroker:
 		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, body: q}, out)
 	case *event.Forward:
+		if q.Broker == mm.node { // The response would go to a local state machine that does not expect it.
+			out.CloseConn(ev.RequestID.Conn, "the sender has this broker's node.id: give each broker its own")
+			return
+		}
 		mm.onControllerRequest(request{from: q.Broker, requestID: ev.RequestID, client: q.Client, body: q.Request}, out)
 	case *event.BrokerHeartbeat:
 		out.Reply(ev.RequestID, mm.onHeartbeat(ev.RequestID.Conn, q))

@@ -195,8 +195,9 @@ func (mm *metadataManager) onMessage(ev *event.Event, out *event.Buf) {
 	case *event.ShardAssigned, *event.ImageAdopted:
 		mm.publisher.onAck(ev.From)
 	case *event.AlterPartition:
+		m.Broker = mm.node
 		if me := mm.image.Broker(mm.node); me != nil {
-			m.Broker, m.Epoch = mm.node, me.Epoch
+			m.Epoch = me.Epoch
 		}
 		mm.submit(ev.From, ev.RequestID, nil, m)
 	case *event.CommitTier:

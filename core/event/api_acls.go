@@ -101,19 +101,21 @@ func (s ACLOperations) Has(op ACLOperation) bool { return s&(1<<op) != 0 }
 
 // ACL allows or denies one operation on the resources that Resource, Pattern and Name select.
 type ACL struct {
-	Resource   ACLResource
-	Pattern    ACLPattern
-	Operation  ACLOperation
-	Permission ACLPermission
-	Name       string
-	Principal  string
-	Host       string // ACLWildcard, an IP address or a CIDR range
+	Resource   ACLResource   `wire:"1"`
+	Pattern    ACLPattern    `wire:"2"`
+	Operation  ACLOperation  `wire:"3"`
+	Permission ACLPermission `wire:"4"`
+	Name       string        `wire:"5"`
+	Principal  string        `wire:"6"`
+	Host       string        `wire:"7"` // ACLWildcard, an IP address or a CIDR range
 }
 
 // ACLFilter selects ACLs. It compares principals and hosts as text.
 type ACLFilter struct {
-	ACL
-	AnyName, AnyPrincipal, AnyHost bool
+	ACL          `wire:"1"`
+	AnyName      bool `wire:"2"`
+	AnyPrincipal bool `wire:"3"`
+	AnyHost      bool `wire:"4"`
 }
 
 // DescribeACLs lists the ACLs that match a filter (KIP-140).
@@ -127,15 +129,19 @@ func (*DescribeACLs) ErrorReply(f Failure) Body { return &MatchedACLs{Failure: f
 
 // MatchedACLs is the result of one filter, sorted by resource. It is the response to DescribeACLs.
 type MatchedACLs struct {
-	Failure
-	ACLs []ACL
+	Failure `wire:"1"`
+	ACLs    []ACL `wire:"2"`
 }
 
 // CountCodes implements Response.
 func (r *MatchedACLs) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // CreateACLs adds ACLs. Adding one that exists succeeds. The response is an ItemsReply.
-type CreateACLs struct{ ACLs []ACL }
+//
+//wire:message
+type CreateACLs struct {
+	ACLs []ACL `wire:"1"`
+}
 
 // Descriptor implements Request.
 func (*CreateACLs) Descriptor() Descriptor { return adminDescriptor(DefaultTimeout) }
@@ -144,7 +150,11 @@ func (*CreateACLs) Descriptor() Descriptor { return adminDescriptor(DefaultTimeo
 func (r *CreateACLs) ErrorReply(f Failure) Body { return &ItemsReply{repeat(f, len(r.ACLs))} }
 
 // ItemsReply is a response from the controller that has only an outcome for each item.
-type ItemsReply struct{ Items []Failure }
+//
+//wire:message
+type ItemsReply struct {
+	Items []Failure `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *ItemsReply) CountCodes(c CodeCounter) {
@@ -157,7 +167,11 @@ func (r *ItemsReply) CountCodes(c CodeCounter) {
 func (r *ItemsReply) Fail(f Failure) { r.Items = repeat(f, len(r.Items)) }
 
 // DeleteACLs removes the ACLs that match any filter. Each filter takes effect completely or not at all.
-type DeleteACLs struct{ Filters []ACLFilter }
+//
+//wire:message
+type DeleteACLs struct {
+	Filters []ACLFilter `wire:"1"`
+}
 
 // Descriptor implements Request.
 func (*DeleteACLs) Descriptor() Descriptor { return adminDescriptor(DefaultTimeout) }
@@ -168,7 +182,11 @@ func (r *DeleteACLs) ErrorReply(f Failure) Body {
 }
 
 // DeleteACLsReply is the response to DeleteACLs.
-type DeleteACLsReply struct{ Filters []MatchedACLs }
+//
+//wire:message
+type DeleteACLsReply struct {
+	Filters []MatchedACLs `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *DeleteACLsReply) CountCodes(c CodeCounter) {
@@ -182,9 +200,5 @@ func (r *DeleteACLsReply) Fail(f Failure) {
 	r.Filters = repeat(MatchedACLs{Failure: f}, len(r.Filters))
 }
 
-func (*DescribeACLs) body()    {}
-func (*MatchedACLs) body()     {}
-func (*CreateACLs) body()      {}
-func (*ItemsReply) body()      {}
-func (*DeleteACLs) body()      {}
-func (*DeleteACLsReply) body() {}
+func (*DescribeACLs) body() {}
+func (*MatchedACLs) body()  {}

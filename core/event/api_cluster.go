@@ -4,6 +4,8 @@ package event
 // levels.
 
 // DescribeQuorum requests the members of the metadata quorum and their replication progress.
+//
+//wire:message
 type DescribeQuorum struct{}
 
 // Descriptor implements Request. The controller timeout outlasts most elections, but still tells an operator promptly
@@ -24,15 +26,17 @@ func (*DescribeQuorum) ErrorReply(f Failure) Body {
 
 // DescribeQuorumReply is the response to DescribeQuorum. With an error code it holds at most the receiving broker's
 // own view: the voters in its log, without their progress.
+//
+//wire:message
 type DescribeQuorumReply struct {
-	Code          Code
-	Reason        string
-	Leader        Leader
-	HighWatermark int64
-	Voters        []QuorumMember
-	Observers     []QuorumMember
-	BrokenLinks   []Link         // between unfenced brokers
-	Healing       *HealingStatus // nil unless the active controller has looked for something to heal
+	Code          Code           `wire:"1"`
+	Reason        string         `wire:"2"`
+	Leader        Leader         `wire:"3"`
+	HighWatermark int64          `wire:"4"`
+	Voters        []QuorumMember `wire:"5"`
+	Observers     []QuorumMember `wire:"6"`
+	BrokenLinks   []Link         `wire:"7"` // between unfenced brokers
+	Healing       *HealingStatus `wire:"8"` // nil unless the active controller has looked for something to heal
 }
 
 // CountCodes implements Response.
@@ -45,17 +49,19 @@ func (r *DescribeQuorumReply) Fail(f Failure) {
 
 // QuorumMember is the quorum leader's view of one voter or observer.
 type QuorumMember struct {
-	Voter                // Address is empty if unknown
-	End            int64 // log end offset; -1 if unknown
-	LastFetchMs    int64 // Unix milliseconds on the leader's clock; -1 for never
-	LastCaughtUpMs int64 // when it last had the whole log, in the same units
+	Voter          `wire:"1"` // Address is empty if unknown
+	End            int64      `wire:"2"` // log end offset; -1 if unknown
+	LastFetchMs    int64      `wire:"3"` // Unix milliseconds on the leader's clock; -1 for never
+	LastCaughtUpMs int64      `wire:"4"` // when it last had the whole log, in the same units
 }
 
 // AddVoter promotes an observer to a voter (KIP-853). The observer must be caught up.
+//
+//wire:message
 type AddVoter struct {
-	Cluster   string // expected cluster ID; "" skips the check
-	TimeoutMs int32
-	Voter     Voter // an empty Address selects the node's known address
+	Cluster   string `wire:"1"` // expected cluster ID; "" skips the check
+	TimeoutMs int32  `wire:"2"`
+	Voter     Voter  `wire:"3"` // an empty Address selects the node's known address
 }
 
 // Descriptor implements Request.
@@ -69,9 +75,11 @@ func (*AddVoter) ErrorReply(f Failure) Body {
 }
 
 // RemoveVoter demotes a voter to an observer (KIP-853).
+//
+//wire:message
 type RemoveVoter struct {
-	Cluster string // expected cluster ID; "" skips the check
-	Voter   VoterID
+	Cluster string  `wire:"1"` // expected cluster ID; "" skips the check
+	Voter   VoterID `wire:"2"`
 }
 
 // Descriptor implements Request.
@@ -85,10 +93,12 @@ func (*RemoveVoter) ErrorReply(f Failure) Body {
 }
 
 // UpdateFeatures finalizes feature levels atomically (KIP-584).
+//
+//wire:message
 type UpdateFeatures struct {
-	Updates      []FeatureUpdate
-	TimeoutMs    int32
-	ValidateOnly bool
+	Updates      []FeatureUpdate `wire:"1"`
+	TimeoutMs    int32           `wire:"2"`
+	ValidateOnly bool            `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -103,9 +113,9 @@ func (*UpdateFeatures) ErrorReply(f Failure) Body {
 
 // FeatureUpdate sets the level of one feature. Level 0 disables it.
 type FeatureUpdate struct {
-	Name  string
-	Level int16
-	Mode  int8 // FeatureUpgrade, FeatureSafeDowngrade or FeatureUnsafeDowngrade
+	Name  string `wire:"1"`
+	Level int16  `wire:"2"`
+	Mode  int8   `wire:"3"` // FeatureUpgrade, FeatureSafeDowngrade or FeatureUnsafeDowngrade
 }
 
 // Modes of a FeatureUpdate (Kafka's UpgradeType).
@@ -116,7 +126,11 @@ const (
 )
 
 // UnregisterBroker removes the registration of a decommissioned broker.
-type UnregisterBroker struct{ Broker NodeID }
+//
+//wire:message
+type UnregisterBroker struct {
+	Broker NodeID `wire:"1"`
+}
 
 // Descriptor implements Request.
 func (*UnregisterBroker) Descriptor() Descriptor {
@@ -156,10 +170,3 @@ func adminDescriptor(timeout Time) Descriptor {
 		NotReady:      Failure{Code: CodeNotController, Reason: reasonStarting},
 	}
 }
-
-func (*DescribeQuorum) body()      {}
-func (*DescribeQuorumReply) body() {}
-func (*AddVoter) body()            {}
-func (*RemoveVoter) body()         {}
-func (*UpdateFeatures) body()      {}
-func (*UnregisterBroker) body()    {}

@@ -2,8 +2,9 @@ package event
 
 // ConfigEntry is one key and value; a null value is the empty string with Null set.
 type ConfigEntry struct {
-	Key, Value string
-	Null       bool
+	Key   string `wire:"1"`
+	Value string `wire:"2"`
+	Null  bool   `wire:"3"`
 }
 
 // Kinds of configuration resources (Kafka's ConfigResource.Type).
@@ -17,10 +18,12 @@ const (
 
 // AlterConfigs changes dynamic configuration, atomically per resource. With Replace, every Op is ConfigSet and keys
 // that are not listed are removed.
+//
+//wire:message
 type AlterConfigs struct {
-	Resources    []ConfigAlteration
-	Replace      bool
-	ValidateOnly bool
+	Resources    []ConfigAlteration `wire:"1"`
+	Replace      bool               `wire:"2"`
+	ValidateOnly bool               `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -44,16 +47,17 @@ func (r *AlterConfigs) ErrorReply(f Failure) Body {
 // ConfigAlteration holds the changes to one resource. Name is a topic name, a broker ID, or "" for the cluster-wide
 // broker defaults.
 type ConfigAlteration struct {
-	Type int8
-	Name string
-	Ops  []ConfigOp
+	Type int8       `wire:"1"`
+	Name string     `wire:"2"`
+	Ops  []ConfigOp `wire:"3"`
 }
 
 // ConfigOp changes one key. A null value is valid only with ConfigDelete.
 type ConfigOp struct {
-	Op         int8
-	Key, Value string
-	Null       bool
+	Op    int8   `wire:"1"`
+	Key   string `wire:"2"`
+	Value string `wire:"3"`
+	Null  bool   `wire:"4"`
 }
 
 // Operations on a configuration (KIP-339). The last two are for lists.
@@ -65,7 +69,11 @@ const (
 )
 
 // AlterConfigsReply is the response to AlterConfigs.
-type AlterConfigsReply struct{ Resources []ConfigAlterationReply }
+//
+//wire:message
+type AlterConfigsReply struct {
+	Resources []ConfigAlterationReply `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *AlterConfigsReply) CountCodes(c CodeCounter) {
@@ -83,10 +91,10 @@ func (r *AlterConfigsReply) Fail(f Failure) {
 
 // ConfigAlterationReply is the outcome for one resource.
 type ConfigAlterationReply struct {
-	Code   Code
-	Reason string
-	Type   int8
-	Name   string
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
+	Type   int8   `wire:"3"`
+	Name   string `wire:"4"`
 }
 
 // Sources and types of configuration values, as in Kafka's DescribeConfigsResponse.
@@ -113,12 +121,13 @@ const (
 
 // Config is a configuration value and its source.
 type Config struct {
-	Key, Value string
-	Source     int8
-	Type       int8
-	ReadOnly   bool
-	Doc        string
-	Synonyms   []ConfigSynonym
+	Key      string          `wire:"1"`
+	Value    string          `wire:"2"`
+	Source   int8            `wire:"3"`
+	Type     int8            `wire:"4"`
+	ReadOnly bool            `wire:"5"`
+	Doc      string          `wire:"-"`
+	Synonyms []ConfigSynonym `wire:"-"`
 }
 
 // ConfigSynonym is one source of a value. Synonyms are listed in order of precedence.
@@ -162,7 +171,5 @@ type ConfigResourceReply struct {
 	Configs []Config
 }
 
-func (*AlterConfigs) body()         {}
-func (*AlterConfigsReply) body()    {}
 func (*DescribeConfigs) body()      {}
 func (*DescribeConfigsReply) body() {}

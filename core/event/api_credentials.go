@@ -61,8 +61,8 @@ type CredentialInfo struct {
 
 // UserResult is the outcome of a request for one user.
 type UserResult struct {
-	User string
-	Failure
+	User    string `wire:"1"`
+	Failure `wire:"2"`
 }
 
 // CountCodes implements Response.
@@ -74,19 +74,21 @@ func (r *DescribeCredentialsReply) CountCodes(c CodeCounter) {
 }
 
 // AlterCredentials sets and deletes SCRAM credentials (KIP-554). The changes to one user are atomic.
+//
+//wire:message
 type AlterCredentials struct {
-	Changes []CredentialChange // sorted by user
+	Changes []CredentialChange `wire:"1"` // sorted by user
 }
 
 // CredentialChange sets or deletes one credential.
 type CredentialChange struct {
-	User           string
-	Mechanism      ScramMechanism
-	Delete         bool
-	Iterations     int32
-	Salt           string
-	SaltedPassword Secret
-	Keys           Secret // an exported CredentialInfo.Keys, in place of SaltedPassword
+	User           string         `wire:"1"`
+	Mechanism      ScramMechanism `wire:"2"`
+	Delete         bool           `wire:"3"`
+	Iterations     int32          `wire:"4"`
+	Salt           string         `wire:"5"`
+	SaltedPassword Secret         `wire:"6"`
+	Keys           Secret         `wire:"7"` // an exported CredentialInfo.Keys, in place of SaltedPassword
 }
 
 // ByUser splits the changes into one non-empty slice for each user.
@@ -114,7 +116,11 @@ func (r *AlterCredentials) ErrorReply(f Failure) Body {
 }
 
 // AlterCredentialsReply has one item for each slice of AlterCredentials.ByUser.
-type AlterCredentialsReply struct{ Users []UserResult }
+//
+//wire:message
+type AlterCredentialsReply struct {
+	Users []UserResult `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *AlterCredentialsReply) CountCodes(c CodeCounter) {
@@ -132,5 +138,3 @@ func (r *AlterCredentialsReply) Fail(f Failure) {
 
 func (*DescribeCredentials) body()      {}
 func (*DescribeCredentialsReply) body() {}
-func (*AlterCredentials) body()         {}
-func (*AlterCredentialsReply) body()    {}

@@ -10,11 +10,11 @@ const (
 
 // LogDir is one of a broker's data directories. It holds whole shards.
 type LogDir struct {
-	Path        string // "" for shards whose directory is not configured
-	Shards      []int
-	Offline     string // why it was unusable at startup, or ""
-	Replacement bool   // an operator has declared that its shards start empty, in place of lost ones
-	SetAside    []int  // those of Shards that start empty, because their damaged stores were set aside
+	Path        string `wire:"1"` // "" for shards whose directory is not configured
+	Shards      []int  `wire:"2"`
+	Offline     string `wire:"-"` // why it was unusable at startup, or ""
+	Replacement bool   `wire:"-"` // an operator has declared that its shards start empty, in place of lost ones
+	SetAside    []int  `wire:"-"` // those of Shards that start empty, because their damaged stores were set aside
 }
 
 // ShardPath returns the path of one of d's shards. DescribeLogDirs and AlterReplicaLogDirs use it to name the shard.
@@ -23,11 +23,11 @@ func (d *LogDir) ShardPath(shard int) string { return d.Path + "/shard-" + strco
 // Layout is the part of a broker's registration with which the controller chooses shards for replicas (ADR 0087). It
 // is immutable.
 type Layout struct {
-	Dirs     []LogDir // only Path and Shards are set
-	Cordoned string   // cordoned.log.dirs in the broker's configuration file
+	Dirs     []LogDir `wire:"1"` // only Path and Shards are set
+	Cordoned string   `wire:"2"` // cordoned.log.dirs in the broker's configuration file
 	// Hashed is the shard count before the broker first gained shards, or 0 if it never has. A replica for which the
 	// controller chose no shard is in one of those.
-	Hashed int
+	Hashed int `wire:"3"`
 }
 
 // DescribeLogDirs lists this broker's replicas by data directory (KIP-113).
@@ -73,12 +73,16 @@ type ReplicaSize struct {
 }
 
 // AlterReplicaLogDirs asks for replicas to be in particular data directories (KIP-113).
-type AlterReplicaLogDirs struct{ Replicas []ReplicaLogDir }
+//
+//wire:message
+type AlterReplicaLogDirs struct {
+	Replicas []ReplicaLogDir `wire:"1"`
+}
 
 // ReplicaLogDir is one item of AlterReplicaLogDirs.
 type ReplicaLogDir struct {
-	PartitionNamed
-	Path string
+	PartitionNamed `wire:"1"`
+	Path           string `wire:"2"`
 }
 
 // Descriptor implements Request.
@@ -92,7 +96,11 @@ func (r *AlterReplicaLogDirs) ErrorReply(f Failure) Body {
 }
 
 // AlterReplicaLogDirsReply is the response to AlterReplicaLogDirs.
-type AlterReplicaLogDirsReply struct{ Codes []Code }
+//
+//wire:message
+type AlterReplicaLogDirsReply struct {
+	Codes []Code `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *AlterReplicaLogDirsReply) CountCodes(c CodeCounter) {
@@ -122,10 +130,8 @@ type ShardFailed struct {
 	Damage string // why the store cannot be recovered; "" if the disk is missing or has failed
 }
 
-func (*DescribeLogDirs) body()          {}
-func (*DescribeLogDirsReply) body()     {}
-func (*AlterReplicaLogDirs) body()      {}
-func (*AlterReplicaLogDirsReply) body() {}
-func (*ShardDescribeSizes) body()       {}
-func (*ShardDescribedSizes) body()      {}
-func (*ShardFailed) body()              {}
+func (*DescribeLogDirs) body()      {}
+func (*DescribeLogDirsReply) body() {}
+func (*ShardDescribeSizes) body()   {}
+func (*ShardDescribedSizes) body()  {}
+func (*ShardFailed) body()          {}

@@ -2,8 +2,8 @@ package event
 
 // Leader is a leader and its epoch. Node is NoNode if the leader is unknown.
 type Leader struct {
-	Node  NodeID
-	Epoch int32
+	Node  NodeID `wire:"1"`
+	Epoch int32  `wire:"2"`
 }
 
 // UnknownLeader returns the absent leader hint. The zero Leader would name broker 0.
@@ -23,8 +23,8 @@ func (*Metadata) Descriptor() Descriptor {
 
 // MetadataTopic identifies a topic by name or ID.
 type MetadataTopic struct {
-	Name string
-	ID   UUID
+	Name string `wire:"1"`
+	ID   UUID   `wire:"2"`
 }
 
 // MetadataReply is the response to Metadata. Topics is in request order, or sorted by name for a request with All.

@@ -18,21 +18,22 @@ const (
 
 // QuotaComponent is one part of the entity that a quota applies to.
 type QuotaComponent struct {
-	Type, Name string
-	Default    bool // any name without a quota of its own; Name is empty
+	Type    string `wire:"1"`
+	Name    string `wire:"2"`
+	Default bool   `wire:"3"` // any name without a quota of its own; Name is empty
 }
 
 // QuotaValue is a quota or, with Remove, its deletion.
 type QuotaValue struct {
-	Key    string
-	Bits   uint64 // of an IEEE 754 double, because the core has no floating point
-	Remove bool
+	Key    string `wire:"1"`
+	Bits   uint64 `wire:"2"` // of an IEEE 754 double, because the core has no floating point
+	Remove bool   `wire:"3"`
 }
 
 // QuotaEntry holds the quotas of one entity, or the changes to them.
 type QuotaEntry struct {
-	Entity []QuotaComponent
-	Values []QuotaValue
+	Entity []QuotaComponent `wire:"1"`
+	Values []QuotaValue     `wire:"2"`
 }
 
 // Match types of a QuotaFilter.
@@ -70,9 +71,11 @@ type DescribeQuotasReply struct {
 func (r *DescribeQuotasReply) CountCodes(c CodeCounter) { c.Count(r.Code) }
 
 // AlterQuotas changes quotas, atomically per entry. The response is an ItemsReply.
+//
+//wire:message
 type AlterQuotas struct {
-	Entries      []QuotaEntry
-	ValidateOnly bool
+	Entries      []QuotaEntry `wire:"1"`
+	ValidateOnly bool         `wire:"2"`
 }
 
 // Descriptor implements Request.
@@ -83,4 +86,3 @@ func (r *AlterQuotas) ErrorReply(f Failure) Body { return &ItemsReply{repeat(f, 
 
 func (*DescribeQuotas) body()      {}
 func (*DescribeQuotasReply) body() {}
-func (*AlterQuotas) body()         {}

@@ -4,10 +4,12 @@ package event
 
 // AlterPartitionReassignments starts or cancels reassignments (KIP-455). The response is sent once they have started;
 // ListPartitionReassignments shows their progress.
+//
+//wire:message
 type AlterPartitionReassignments struct {
-	TimeoutMs  int32
-	KeepFactor bool // reject changes of the replication factor (KIP-860)
-	Partitions []Reassignment
+	TimeoutMs  int32          `wire:"1"`
+	KeepFactor bool           `wire:"2"` // reject changes of the replication factor (KIP-860)
+	Partitions []Reassignment `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -30,19 +32,23 @@ func (r *AlterPartitionReassignments) ErrorReply(f Failure) Body {
 
 // Reassignment is the target replica set of one partition.
 type Reassignment struct {
-	PartitionNamed
-	Cancel   bool     // cancel the ongoing reassignment; Replicas is empty
-	Replicas []NodeID // in order of preference
+	PartitionNamed `wire:"1"`
+	Cancel         bool     `wire:"2"` // cancel the ongoing reassignment; Replicas is empty
+	Replicas       []NodeID `wire:"3"` // in order of preference
 }
 
 // PartitionNamed identifies a partition by topic name.
 type PartitionNamed struct {
-	Name      string // topic name
-	Partition int32
+	Name      string `wire:"1"` // topic name
+	Partition int32  `wire:"2"`
 }
 
 // AlterPartitionReassignmentsReply is the response to AlterPartitionReassignments.
-type AlterPartitionReassignmentsReply struct{ Partitions []PartitionResult }
+//
+//wire:message
+type AlterPartitionReassignmentsReply struct {
+	Partitions []PartitionResult `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *AlterPartitionReassignmentsReply) CountCodes(c CodeCounter) {
@@ -60,18 +66,20 @@ func (r *AlterPartitionReassignmentsReply) Fail(f Failure) {
 
 // PartitionResult is the controller's result for one partition.
 type PartitionResult struct {
-	PartitionNamed
-	Code   Code
-	Reason string
+	PartitionNamed `wire:"1"`
+	Code           Code   `wire:"2"`
+	Reason         string `wire:"3"`
 }
 
 // ElectLeaders requests preferred (KIP-183) or unclean (KIP-460) leader elections.
+//
+//wire:message
 type ElectLeaders struct {
-	TimeoutMs  int32
-	Unclean    bool
-	Leader     NodeID // the replica to elect in an unclean election; NoNode if unspecified
-	All        bool   // every partition; Partitions is ignored
-	Partitions []PartitionNamed
+	TimeoutMs  int32            `wire:"1"`
+	Unclean    bool             `wire:"2"`
+	Leader     NodeID           `wire:"3"` // the replica to elect in an unclean election; NoNode if unspecified
+	All        bool             `wire:"4"` // every partition; Partitions is ignored
+	Partitions []PartitionNamed `wire:"5"`
 }
 
 // Descriptor implements Request.
@@ -98,9 +106,11 @@ func (r *ElectLeaders) ErrorReply(f Failure) Body {
 
 // ElectLeadersReply is the response to ElectLeaders. For a request with All, it lists only the partitions that needed
 // an election. Code is the top-level error.
+//
+//wire:message
 type ElectLeadersReply struct {
-	Code       Code
-	Partitions []PartitionResult
+	Code       Code              `wire:"1"`
+	Partitions []PartitionResult `wire:"2"`
 }
 
 // CountCodes implements Response.
@@ -154,9 +164,5 @@ type OngoingReassignment struct {
 	Removing []NodeID
 }
 
-func (*AlterPartitionReassignments) body()      {}
-func (*AlterPartitionReassignmentsReply) body() {}
-func (*ElectLeaders) body()                     {}
-func (*ElectLeadersReply) body()                {}
-func (*ListPartitionReassignments) body()       {}
-func (*ListPartitionReassignmentsReply) body()  {}
+func (*ListPartitionReassignments) body()      {}
+func (*ListPartitionReassignmentsReply) body() {}

@@ -1,10 +1,12 @@
 package event
 
 // CreateTopics creates topics.
+//
+//wire:message
 type CreateTopics struct {
-	Topics       []CreateTopic
-	TimeoutMs    int32
-	ValidateOnly bool
+	Topics       []CreateTopic `wire:"1"`
+	TimeoutMs    int32         `wire:"2"`
+	ValidateOnly bool          `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -28,22 +30,26 @@ func (r *CreateTopics) ErrorReply(f Failure) Body {
 
 // CreateTopic is one topic to create. A Partitions or Replicas of -1 selects the broker's default.
 type CreateTopic struct {
-	Name       string
-	Partitions int32
-	Replicas   int16
-	Assignment []PartitionAssignment // explicit placement, instead of the two counts
-	Configs    []ConfigEntry
-	Restore    *RestoredTopic // a Highwater extension; usually nil
+	Name       string                `wire:"1"`
+	Partitions int32                 `wire:"2"`
+	Replicas   int16                 `wire:"3"`
+	Assignment []PartitionAssignment `wire:"4"` // explicit placement, instead of the two counts
+	Configs    []ConfigEntry         `wire:"5"`
+	Restore    *RestoredTopic        `wire:"6"` // a Highwater extension; usually nil
 }
 
 // PartitionAssignment lists the replicas of one new partition.
 type PartitionAssignment struct {
-	Partition int32
-	Replicas  []NodeID
+	Partition int32    `wire:"1"`
+	Replicas  []NodeID `wire:"2"`
 }
 
 // CreateTopicsReply is the response to CreateTopics.
-type CreateTopicsReply struct{ Topics []CreateTopicReply }
+//
+//wire:message
+type CreateTopicsReply struct {
+	Topics []CreateTopicReply `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *CreateTopicsReply) CountCodes(c CodeCounter) {
@@ -62,20 +68,22 @@ func (r *CreateTopicsReply) Fail(f Failure) {
 
 // CreateTopicReply is the outcome for one topic.
 type CreateTopicReply struct {
-	Code       Code
-	Reason     string
-	Name       string
-	ID         UUID
-	Partitions int32
-	Replicas   int16
-	Configs    []Config
-	Hidden     bool // the client may not see the three fields above
+	Code       Code     `wire:"1"`
+	Reason     string   `wire:"2"`
+	Name       string   `wire:"3"`
+	ID         UUID     `wire:"4"`
+	Partitions int32    `wire:"5"`
+	Replicas   int16    `wire:"6"`
+	Configs    []Config `wire:"7"`
+	Hidden     bool     `wire:"8"` // the client may not see the three fields above
 }
 
 // DeleteTopics removes topics, by name or id.
+//
+//wire:message
 type DeleteTopics struct {
-	Topics    []MetadataTopic
-	TimeoutMs int32
+	Topics    []MetadataTopic `wire:"1"`
+	TimeoutMs int32           `wire:"2"`
 }
 
 // Descriptor implements Request.
@@ -97,7 +105,11 @@ func (r *DeleteTopics) ErrorReply(f Failure) Body {
 }
 
 // DeleteTopicsReply is the response to DeleteTopics.
-type DeleteTopicsReply struct{ Topics []DeleteTopicReply }
+//
+//wire:message
+type DeleteTopicsReply struct {
+	Topics []DeleteTopicReply `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *DeleteTopicsReply) CountCodes(c CodeCounter) {
@@ -115,17 +127,19 @@ func (r *DeleteTopicsReply) Fail(f Failure) {
 
 // DeleteTopicReply is the outcome for one topic.
 type DeleteTopicReply struct {
-	Code   Code
-	Reason string
-	Name   string
-	ID     UUID
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
+	Name   string `wire:"3"`
+	ID     UUID   `wire:"4"`
 }
 
 // CreatePartitions adds partitions to topics.
+//
+//wire:message
 type CreatePartitions struct {
-	Topics       []CreatePartitionsTopic
-	TimeoutMs    int32
-	ValidateOnly bool
+	Topics       []CreatePartitionsTopic `wire:"1"`
+	TimeoutMs    int32                   `wire:"2"`
+	ValidateOnly bool                    `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -150,13 +164,17 @@ func (r *CreatePartitions) ErrorReply(f Failure) Body {
 // CreatePartitionsTopic raises a topic's total partition count to Count. Assignment lists the replicas of each new
 // partition; if it is nil, the controller chooses them.
 type CreatePartitionsTopic struct {
-	Name       string
-	Count      int32
-	Assignment [][]NodeID
+	Name       string     `wire:"1"`
+	Count      int32      `wire:"2"`
+	Assignment [][]NodeID `wire:"3"`
 }
 
 // CreatePartitionsReply is the response to CreatePartitions.
-type CreatePartitionsReply struct{ Topics []CreatePartitionsResult }
+//
+//wire:message
+type CreatePartitionsReply struct {
+	Topics []CreatePartitionsResult `wire:"1"`
+}
 
 // CountCodes implements Response.
 func (r *CreatePartitionsReply) CountCodes(c CodeCounter) {
@@ -174,14 +192,7 @@ func (r *CreatePartitionsReply) Fail(f Failure) {
 
 // CreatePartitionsResult is the outcome for one topic.
 type CreatePartitionsResult struct {
-	Code   Code
-	Reason string
-	Name   string
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
+	Name   string `wire:"3"`
 }
-
-func (*CreateTopics) body()          {}
-func (*CreateTopicsReply) body()     {}
-func (*DeleteTopics) body()          {}
-func (*DeleteTopicsReply) body()     {}
-func (*CreatePartitions) body()      {}
-func (*CreatePartitionsReply) body() {}

@@ -54,8 +54,8 @@ const (
 
 // Failure is an error code and a message for the client.
 type Failure struct {
-	Code   Code
-	Reason string
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
 }
 
 // Rejectable is a Request that can fail as a whole. A request must implement it if its Descriptor sets NotReady,

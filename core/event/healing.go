@@ -31,28 +31,32 @@ type ShardLoad struct {
 // LoadReport describes one broker during one LoadInterval.
 type LoadReport struct {
 	// Flush is the mean time from an append to its flush, in the slowest shard. It is 0 if nothing was flushed.
-	Flush Time
-	Disks []DiskLoad
+	Flush Time       `wire:"1"`
+	Disks []DiskLoad `wire:"2"`
 	// Partitions has some of the partitions that the broker leads. Successive reports cover them all.
-	Partitions []PartitionLoad
+	Partitions []PartitionLoad `wire:"3"`
 }
 
 // DiskLoad describes the file system of a data directory whose size is known.
 type DiskLoad struct {
-	Stores     []UUID // the IDs of its shards, as in RegisterBroker.Directories
-	Free, Size int64  // bytes
+	Stores []UUID `wire:"1"` // the IDs of its shards, as in RegisterBroker.Directories
+	Free   int64  `wire:"2"` // bytes
+	Size   int64  `wire:"3"` // bytes
 }
 
 // PartitionLoad is the local size and the traffic of one replica.
 type PartitionLoad struct {
-	TP    TP
-	Bytes int64
-	Traffic
+	TP      TP    `wire:"1"`
+	Bytes   int64 `wire:"2"`
+	Traffic `wire:"3"`
 }
 
 // Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages
 // over about a minute.
-type Traffic struct{ WriteRate, ReadRate int64 }
+type Traffic struct {
+	WriteRate int64 `wire:"1"`
+	ReadRate  int64 `wire:"2"`
+}
 
 // MoveCause says who started a reassignment, and why. The values are stored in the metadata log.
 type MoveCause int8
@@ -68,20 +72,20 @@ const (
 // HealingStatus is what the active controller does to heal the cluster. It is immutable.
 type HealingStatus struct {
 	// Paused is why no new action is taken. Its Kind is "" if healing is active.
-	Paused    HealingNote
-	Moves     int32         // reassignments in progress that the controller has started
-	MoveBytes int64         // the size of the replicas that they add
-	Waits     []HealingNote // what is not healed yet, and why
-	Actions   []HealingNote // the latest ones of this controller, oldest first
+	Paused    HealingNote   `wire:"1"`
+	Moves     int32         `wire:"2"` // reassignments in progress that the controller has started
+	MoveBytes int64         `wire:"3"` // the size of the replicas that they add
+	Waits     []HealingNote `wire:"4"` // what is not healed yet, and why
+	Actions   []HealingNote `wire:"5"` // the latest ones of this controller, oldest first
 }
 
 // HealingNote describes an action, or a reason for taking none.
 type HealingNote struct {
-	Kind   string // a stable name; package heal lists them
-	Broker NodeID // that it concerns, or NoNode
-	Count  int32  // of partitions; 0 if it concerns none
-	Detail string
-	AtMs   int64 // when the action was taken or the wait began, in Unix milliseconds
+	Kind   string `wire:"1"` // a stable name; package heal lists them
+	Broker NodeID `wire:"2"` // that it concerns, or NoNode
+	Count  int32  `wire:"3"` // of partitions; 0 if it concerns none
+	Detail string `wire:"4"`
+	AtMs   int64  `wire:"5"` // when the action was taken or the wait began, in Unix milliseconds
 }
 
 func (*DiskSpace) body()   {}

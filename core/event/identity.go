@@ -5,11 +5,11 @@ package event
 type Identity struct {
 	// Listener is the name of the listener that accepted the connection, or PeerListener for a client inside a broker
 	// process. It is empty in a request that another broker forwarded.
-	Listener string
+	Listener string `wire:"-"`
 	// Principal is TYPE:NAME, as in ACLs.
-	Principal string
+	Principal string `wire:"1"`
 	// Host is the client's IP address in canonical form, without a zone. IPv4-mapped addresses are unmapped.
-	Host string
+	Host string `wire:"2"`
 }
 
 // Principals.

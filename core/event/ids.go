@@ -45,8 +45,8 @@ func (u UUID) Compare(v UUID) int {
 
 // TP identifies a partition by topic ID, because topic names can be reused (REPL14).
 type TP struct {
-	Topic     UUID
-	Partition int32
+	Topic     UUID  `wire:"1"`
+	Partition int32 `wire:"2"`
 }
 
 // Compare orders partitions by topic id, then by number.

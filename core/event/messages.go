@@ -320,7 +320,11 @@ type CheckpointBegun struct{}
 type CacheLimit struct{ Bytes int64 }
 
 // AutoCreate creates the unknown topics of a Metadata request.
-type AutoCreate struct{ Names []string }
+//
+//wire:message
+type AutoCreate struct {
+	Names []string `wire:"1"`
+}
 
 // Descriptor implements Request.
 func (*AutoCreate) Descriptor() Descriptor {
@@ -334,7 +338,11 @@ func (r *AutoCreate) ErrorReply(f Failure) Body {
 
 // AutoCreated is the response to AutoCreate, with one code per name. The router receives the image with the new
 // topics first.
-type AutoCreated struct{ Codes []Code }
+//
+//wire:message
+type AutoCreated struct {
+	Codes []Code `wire:"1"`
+}
 
 // Fail implements ControllerReply. It always reports LEADER_NOT_AVAILABLE, which every client retries.
 func (r *AutoCreated) Fail(Failure) {
@@ -344,6 +352,8 @@ func (r *AutoCreated) Fail(Failure) {
 }
 
 // PIDRequest requests a block of producer IDs.
+//
+//wire:message
 type PIDRequest struct{}
 
 // Descriptor implements Request.
@@ -353,9 +363,11 @@ func (*PIDRequest) Descriptor() Descriptor {
 
 // PIDBlock grants Count durably allocated producer IDs starting at First. A Count of 0 means that the request failed
 // and may be retried.
+//
+//wire:message
 type PIDBlock struct {
-	First int64
-	Count int32
+	First int64 `wire:"1"`
+	Count int32 `wire:"2"`
 }
 
 // Fail implements ControllerReply.
@@ -382,10 +394,6 @@ func (*ShardReady) body()          {}
 func (*ShardStop) body()           {}
 func (*ShardStopped) body()        {}
 func (*ImageUpdate) body()         {}
-func (*AutoCreate) body()          {}
-func (*AutoCreated) body()         {}
-func (*PIDRequest) body()          {}
-func (*PIDBlock) body()            {}
 func (*CancelRequest) body()       {}
 func (*ShardAssigned) body()       {}
 func (*ImageAdopted) body()        {}

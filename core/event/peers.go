@@ -17,23 +17,34 @@ package event
 //	  | --Introduce-------------------------------> each configured voter
 //	  | <------------------------------Introduced-- |   also empty, or the cluster ID and bootstrap voters
 
+// Hello starts every connection to an inter-broker listener. The I/O layer handles it.
+type Hello struct {
+	// Client, unless it is nil, turns the connection into a client connection with that identity.
+	Client *Identity `wire:"1"`
+}
+
 // Voter is a member of the metadata quorum with its inter-broker address.
 type Voter struct {
-	VoterID
-	Address string // host:port
+	VoterID `wire:"1"`
+	Address string `wire:"2"` // host:port
 }
 
 // Introduce identifies the sender and requests the receiver's identity and cluster ID.
+//
+//wire:message
 type Introduce struct {
-	Self    Voter
-	Cluster UUID // zero if the sender has not joined a cluster
+	Self    Voter `wire:"1"`
+	Cluster UUID  `wire:"2"` // zero if the sender has not joined a cluster
 }
 
 // Introduced is the response to Introduce.
+//
+//wire:message
 type Introduced struct {
-	Self            Voter
-	Cluster         UUID    // zero if the responder has not joined a cluster
-	BootstrapVoters []Voter // the cluster's initial voters (none if it cannot be joined yet), or the configured ones
+	Self    Voter `wire:"1"`
+	Cluster UUID  `wire:"2"` // zero if the responder has not joined a cluster
+	// BootstrapVoters are the cluster's initial voters (none if it cannot be joined yet), or the configured ones.
+	BootstrapVoters []Voter `wire:"3"`
 }
 
 // PeerListener is the name of the inter-broker listener, following Kafka's convention.
@@ -41,38 +52,43 @@ const PeerListener = "CONTROLLER"
 
 // Endpoint is an advertised listener of a broker.
 type Endpoint struct {
-	Name     string
-	Host     string
-	Port     uint16
-	Security int16 // Kafka's SecurityProtocol: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
+	Name     string `wire:"1"`
+	Host     string `wire:"2"`
+	Port     uint16 `wire:"3"`
+	Security int16  `wire:"4"` // Kafka's SecurityProtocol: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
 }
 
 // Feature is the range of levels of a feature that a broker supports.
 type Feature struct {
-	Name     string
-	Min, Max int16
+	Name string `wire:"1"`
+	Min  int16  `wire:"2"`
+	Max  int16  `wire:"3"`
 }
 
 // RegisterBroker asks the active controller to register an incarnation.
+//
+//wire:message
 type RegisterBroker struct {
-	Cluster     UUID
-	Broker      NodeID
-	Incarnation UUID
-	Endpoints   []Endpoint
-	Features    []Feature
-	Rack        string // "" for none
-	Directories []UUID
-	Offline     []UUID  // those of Directories that are missing or have failed
-	Previous    int64   // the latest epoch of this broker in its own metadata; 0 for none
-	Layout      *Layout // nil below Level3
+	Cluster     UUID       `wire:"1"`
+	Broker      NodeID     `wire:"2"`
+	Incarnation UUID       `wire:"3"`
+	Endpoints   []Endpoint `wire:"4"`
+	Features    []Feature  `wire:"5"`
+	Rack        string     `wire:"6"` // "" for none
+	Directories []UUID     `wire:"7"`
+	Offline     []UUID     `wire:"8"`  // those of Directories that are missing or have failed
+	Previous    int64      `wire:"9"`  // the latest epoch of this broker in its own metadata; 0 for none
+	Layout      *Layout    `wire:"10"` // nil below Level3
 }
 
 // RegisterBrokerReply is the response to RegisterBroker, sent once the registration is committed.
+//
+//wire:message
 type RegisterBrokerReply struct {
-	Code   Code
-	Reason string
-	Epoch  int64 // broker epoch; -1 on error
-	Offset int64 // metadata offset that the broker must apply before serving
+	Code   Code   `wire:"1"`
+	Reason string `wire:"2"`
+	Epoch  int64  `wire:"3"` // broker epoch; -1 on error
+	Offset int64  `wire:"4"` // metadata offset that the broker must apply before serving
 }
 
 // Fail implements ControllerReply. It always reports NOT_CONTROLLER, so that the broker retries; registration is
@@ -82,49 +98,52 @@ func (r *RegisterBrokerReply) Fail(f Failure) {
 }
 
 // BrokerHeartbeat keeps a registered broker from being fenced.
+//
+//wire:message
 type BrokerHeartbeat struct {
-	Broker       NodeID
-	Epoch        int64
-	Offset       int64       // last applied metadata offset
-	WantShutdown bool        // requests controlled shutdown
-	Offline      []UUID      // as in RegisterBroker
-	Unreachable  []NodeID    // brokers that do not respond to this broker's requests
-	Load         *LoadReport // nil in most heartbeats, and below Level3
+	Broker       NodeID      `wire:"1"`
+	Epoch        int64       `wire:"2"`
+	Offset       int64       `wire:"3"` // last applied metadata offset
+	WantShutdown bool        `wire:"4"` // requests controlled shutdown
+	Offline      []UUID      `wire:"5"` // as in RegisterBroker
+	Unreachable  []NodeID    `wire:"6"` // brokers that do not respond to this broker's requests
+	Load         *LoadReport `wire:"7"` // nil in most heartbeats, and below Level3
 }
 
 // Link is the direction between two brokers in which From opens connections and sends requests, and To responds.
-type Link struct{ From, To NodeID }
+type Link struct {
+	From NodeID `wire:"1"`
+	To   NodeID `wire:"2"`
+}
 
 // PeerFailed tells the metadata manager that a request of a shard or a relay to another broker got no response.
 type PeerFailed struct{ Peer NodeID }
 
 // BrokerHeartbeatReply is the response to BrokerHeartbeat.
+//
+//wire:message
 type BrokerHeartbeatReply struct {
-	Code           Code // CodeStaleBrokerEpoch if a newer incarnation has registered
-	Fenced         bool
-	ShouldShutdown bool // the broker no longer leads any partition
+	Code           Code `wire:"1"` // CodeStaleBrokerEpoch if a newer incarnation has registered
+	Fenced         bool `wire:"2"`
+	ShouldShutdown bool `wire:"3"` // the broker no longer leads any partition
 }
 
 // Forward carries a request with RouteController to the active controller (KIP-590).
+//
+//wire:message
 type Forward struct {
-	Broker  NodeID    // the forwarding broker
-	Client  *Identity // nil for the broker's own requests
-	Request Body
+	Broker  NodeID    `wire:"1"` // the forwarding broker
+	Client  *Identity `wire:"2"` // nil for the broker's own requests
+	Request Body      `wire:"3"`
 }
 
 // Forwarded is the response to Forward, sent once the result is committed.
+//
+//wire:message
 type Forwarded struct {
-	Code   Code  // CodeNone if Reply is set; CodeNotController if the request was not processed
-	Offset int64 // metadata offset that the forwarding broker must apply before relaying Reply
-	Reply  Body
+	Code   Code  `wire:"1"` // CodeNone if Reply is set; CodeNotController if the request was not processed
+	Offset int64 `wire:"2"` // metadata offset that the forwarding broker must apply before relaying Reply
+	Reply  Body  `wire:"3"`
 }
 
-func (*PeerFailed) body()           {}
-func (*Introduce) body()            {}
-func (*Introduced) body()           {}
-func (*RegisterBroker) body()       {}
-func (*RegisterBrokerReply) body()  {}
-func (*BrokerHeartbeat) body()      {}
-func (*BrokerHeartbeatReply) body() {}
-func (*Forward) body()              {}
-func (*Forwarded) body()            {}
+func (*PeerFailed) body() {}

@@ -10,8 +10,8 @@ const NoNode NodeID = -1
 // VoterID identifies a voter by its node and by the directory that stores its log and votes. A node that returns with
 // a new directory is a different voter, because it has lost that state (KIP-853).
 type VoterID struct {
-	Node      NodeID // ReplicaId, CandidateId, VoterId
-	Directory UUID   // ReplicaDirectoryId and similar; zero if unknown
+	Node      NodeID `wire:"1"` // ReplicaId, CandidateId, VoterId
+	Directory UUID   `wire:"2"` // ReplicaDirectoryId and similar; zero if unknown
 }
 
 // IsZero reports whether v lacks a directory and so identifies no voter.

@@ -85,10 +85,12 @@ type ReplicaResponse struct {
 }
 
 // AlterPartition is a leader's request to the active controller to change ISRs (KIP-497, KIP-903).
+//
+//wire:message
 type AlterPartition struct {
-	Broker     NodeID
-	Epoch      int64 // broker epoch
-	Partitions []ISRProposal
+	Broker     NodeID        `wire:"1"`
+	Epoch      int64         `wire:"2"` // broker epoch
+	Partitions []ISRProposal `wire:"3"`
 }
 
 // Descriptor implements Request. The timeout is short so that the leader soon retries with an up-to-date proposal.
@@ -98,28 +100,30 @@ func (*AlterPartition) Descriptor() Descriptor {
 
 // ISRProposal is the proposed ISR of one partition. It is accepted only if both epochs are current.
 type ISRProposal struct {
-	TP             TP
-	LeaderEpoch    int32
-	PartitionEpoch int32
-	ISR            []ISRMember // in node order
+	TP             TP          `wire:"1"`
+	LeaderEpoch    int32       `wire:"2"`
+	PartitionEpoch int32       `wire:"3"`
+	ISR            []ISRMember `wire:"4"` // in node order
 	// Intact is set by a leader that leaves the ISR only because its disk is slow. It has lost no records, so it stays
 	// eligible like any other replica that leaves.
-	Intact bool
+	Intact bool `wire:"5"`
 }
 
 // ISRMember is a member of a proposed ISR. BrokerEpoch is the epoch in which the leader saw it in sync, so that a
 // broker that has since restarted is rejected. It is -1 for an existing member that has not fetched in this leader
 // epoch.
 type ISRMember struct {
-	Node        NodeID
-	BrokerEpoch int64
+	Node        NodeID `wire:"1"`
+	BrokerEpoch int64  `wire:"2"`
 }
 
 // AlterPartitionReply holds either a top-level error or one code per partition, in request order. The leader learns
 // the committed ISR from its next Assignment.
+//
+//wire:message
 type AlterPartitionReply struct {
-	Code  Code
-	Codes []Code
+	Code  Code   `wire:"1"`
+	Codes []Code `wire:"2"`
 }
 
 // Fail implements ControllerReply.
@@ -127,7 +131,5 @@ func (r *AlterPartitionReply) Fail(f Failure) {
 	*r = AlterPartitionReply{Code: f.Code}
 }
 
-func (*ReplicaFetch) body()        {}
-func (*ReplicaFetched) body()      {}
-func (*AlterPartition) body()      {}
-func (*AlterPartitionReply) body() {}
+func (*ReplicaFetch) body()   {}
+func (*ReplicaFetched) body() {}

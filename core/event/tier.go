@@ -10,27 +10,28 @@ import "encoding/binary"
 
 // TierState is the committed state of one partition in remote storage. Its size does not depend on the data.
 type TierState struct {
-	Version int64 // number of commits; 0 if the partition was never tiered
+	Version int64 `wire:"1"` // number of commits; 0 if the partition was never tiered
 	// Active is set while the partition is tiered. Otherwise the remaining fields are zero.
-	Active bool
+	Active bool `wire:"2"`
 	// Remote storage holds the offsets [Start, End). Start is the log start offset.
-	Start, End int64
-	LastEpoch  int32     // leader epoch of the record at End-1, if Start < End
-	Activated  int64     // the log end offset when tiering began
-	Manifest   ObjectRef // zero before the first upload
+	Start     int64     `wire:"3"`
+	End       int64     `wire:"4"`
+	LastEpoch int32     `wire:"5"` // leader epoch of the record at End-1, if Start < End
+	Activated int64     `wire:"6"` // the log end offset when tiering began
+	Manifest  ObjectRef `wire:"7"` // zero before the first upload
 }
 
 // ObjectID identifies an uploaded segment or manifest within its partition. IDs are never reused.
 type ObjectID struct {
-	Epoch    int32 // leader epoch of the uploader
-	Sequence int64 // counts from 1 in each epoch
+	Epoch    int32 `wire:"1"` // leader epoch of the uploader
+	Sequence int64 `wire:"2"` // counts from 1 in each epoch
 }
 
 // ObjectRef names an immutable object and pins its content.
 type ObjectRef struct {
-	ID       ObjectID
-	Size     int32 // bytes
-	Checksum uint32
+	ID       ObjectID `wire:"1"`
+	Size     int32    `wire:"2"` // bytes
+	Checksum uint32   `wire:"3"`
 }
 
 // TierStateSize is the encoded size of a TierState, in bytes.
@@ -77,18 +78,20 @@ type TierAssignment struct {
 }
 
 // CommitTier asks the active controller to record the progress of tiered storage.
+//
+//wire:message
 type CommitTier struct {
-	Broker  NodeID
-	Commits []TierCommit
-	Purged  []UUID // deleted topics that have no objects left
+	Broker  NodeID       `wire:"1"`
+	Commits []TierCommit `wire:"2"`
+	Purged  []UUID       `wire:"3"` // deleted topics that have no objects left
 }
 
 // TierCommit replaces the state of a partition. It is accepted only in the current leader epoch, and only if
 // State.Version follows the current one. The sender repeats it until its assignment shows that version.
 type TierCommit struct {
-	TP          TP
-	LeaderEpoch int32
-	State       TierState
+	TP          TP        `wire:"1"`
+	LeaderEpoch int32     `wire:"2"`
+	State       TierState `wire:"3"`
 }
 
 // Descriptor implements Request.
@@ -97,16 +100,20 @@ func (*CommitTier) Descriptor() Descriptor {
 }
 
 // CommitTierReply ends a CommitTier. It does not say which commits were accepted.
-type CommitTierReply struct{ Code Code }
+//
+//wire:message
+type CommitTierReply struct {
+	Code Code `wire:"1"`
+}
 
 // Fail implements ControllerReply.
 func (r *CommitTierReply) Fail(f Failure) { r.Code = f.Code }
 
 // RestoredTopic makes a new topic adopt objects that are already in remote storage.
 type RestoredTopic struct {
-	ID          UUID
-	LeaderEpoch int32       // the first leader epoch, above those of all objects and records
-	States      []TierState // by partition
+	ID          UUID        `wire:"1"`
+	LeaderEpoch int32       `wire:"2"` // the first leader epoch, above those of all objects and records
+	States      []TierState `wire:"3"` // by partition
 }
 
 // TierStatus is a leader's report on a tiered partition, for operators.
@@ -180,7 +187,5 @@ func (r *ObjectResult) Completion() Event {
 	return Event{Kind: KindMessage, To: r.ID.Machine(), From: r.ID.Machine(), Body: r}
 }
 
-func (*CommitTier) body()      {}
-func (*CommitTierReply) body() {}
-func (*ObjectRequest) body()   {}
-func (*ObjectResult) body()    {}
+func (*ObjectRequest) body() {}
+func (*ObjectResult) body()  {}

@@ -34,8 +34,8 @@ func (TransactionalID) Descriptor() Descriptor {
 
 // Producer is a producer ID with an epoch.
 type Producer struct {
-	ID    int64
-	Epoch int16
+	ID    int64 `wire:"1"`
+	Epoch int16 `wire:"2"`
 }
 
 // VerifyTxn asks whether a partition is part of a producer's ongoing transaction (KIP-890). A successful result is void
@@ -44,10 +44,10 @@ type Producer struct {
 // The result is CodeNone, CodeProducerFenced, CodeInvalidProducerIDMapping, CodeTransactionAbortable (the partition is
 // not in the transaction), or one of the retriable CodeConcurrentTransactions and CodeCoordinatorNotAvailable.
 type VerifyTxn struct {
-	TransactionalID
-	Producer Producer
-	TP       TP
-	Add      bool // add the partition, starting a transaction if needed (transaction version 2)
+	TransactionalID `wire:"1"`
+	Producer        Producer `wire:"2"`
+	TP              TP       `wire:"3"`
+	Add             bool     `wire:"4"` // add the partition, starting a transaction if needed (transaction version 2)
 }
 
 // ErrorReply implements Rejectable.
@@ -55,23 +55,23 @@ func (*VerifyTxn) ErrorReply(f Failure) Body { return &TxnResult{Code: f.Code} }
 
 // Marker ends a producer's transaction in a partition.
 type Marker struct {
-	Producer         Producer
-	Commit           bool
-	CoordinatorEpoch int32
+	Producer         Producer `wire:"1"`
+	Commit           bool     `wire:"2"`
+	CoordinatorEpoch int32    `wire:"3"`
 	// Bumped is set if the transaction's batches have a lower epoch than the marker (transaction version 2). An open
 	// transaction with the marker's epoch is then a later one, which the marker must not end.
-	Bumped bool
+	Bumped bool `wire:"4"`
 	// CommittedMs, unless it is 0, is the timestamp of a commit marker in Unix milliseconds. It is the same in every
 	// partition, and increases within a producer epoch, so that a backup can match the markers of a transaction.
-	CommittedMs int64
+	CommittedMs int64 `wire:"5"`
 }
 
 // WriteMarker appends a marker and waits until it is committed. The results CodeInvalidProducerEpoch and
 // CodeTxnCoordinatorFenced mean that the marker is obsolete. All other errors are retriable.
 type WriteMarker struct {
-	Marker
-	TP          TP
-	LeaderEpoch int32 // the marker is appended only in this epoch
+	Marker      `wire:"1"`
+	TP          TP    `wire:"2"`
+	LeaderEpoch int32 `wire:"3"` // the marker is appended only in this epoch
 }
 
 // Descriptor implements Request. Markers for __consumer_offsets are requests to its coordinator.
@@ -82,31 +82,36 @@ func (*WriteMarker) ErrorReply(f Failure) Body { return &TxnResult{Code: f.Code}
 
 // TxnResult is the response to VerifyTxn and WriteMarker. Each gets exactly one, with its request ID.
 type TxnResult struct {
-	Code Code
+	Code Code `wire:"1"`
 	// CoordinatorEpoch accompanies a successful verification. If the producer's last marker has a higher one, the
 	// coordinator was deposed and the verification is void.
-	CoordinatorEpoch int32
+	CoordinatorEpoch int32 `wire:"2"`
 }
 
 // RelayTxn carries verifications or markers to another broker.
+//
+//wire:message
 type RelayTxn struct {
-	Origin  RelayOrigin
-	Verify  []VerifyTxn
-	Markers []WriteMarker
+	Origin  RelayOrigin   `wire:"1"`
+	Verify  []VerifyTxn   `wire:"2"`
+	Markers []WriteMarker `wire:"3"`
 }
 
 // RelayOrigin identifies the sender of a RelayTxn. BrokerEpoch and Sequence order the requests of one worker.
 type RelayOrigin struct {
-	Node                  NodeID
-	Worker                uint8
-	BrokerEpoch, Sequence int64
+	Node        NodeID `wire:"1"`
+	Worker      uint8  `wire:"2"`
+	BrokerEpoch int64  `wire:"3"`
+	Sequence    int64  `wire:"4"`
 }
 
 // RelayTxnReply is the response to RelayTxn, with the results of Verify followed by those of Markers.
-type RelayTxnReply struct{ Results []TxnResult }
+//
+//wire:message
+type RelayTxnReply struct {
+	Results []TxnResult `wire:"1"`
+}
 
-func (*RelayTxn) body()      {}
-func (*RelayTxnReply) body() {}
-func (*VerifyTxn) body()     {}
-func (*WriteMarker) body()   {}
-func (*TxnResult) body()     {}
+func (*VerifyTxn) body()   {}
+func (*WriteMarker) body() {}
+func (*TxnResult) body()   {}

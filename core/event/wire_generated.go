@@ -6,11 +6,130 @@ import "github.com/highwater-log/highwater/core/wire"
 
 func newMessage(name string) wire.Named {
 	switch name {
+	case "AddVoter":
+		return new(AddVoter)
 	case "AdminReply":
 		return new(AdminReply)
+	case "AlterConfigs":
+		return new(AlterConfigs)
+	case "AlterConfigsReply":
+		return new(AlterConfigsReply)
+	case "AlterCredentials":
+		return new(AlterCredentials)
+	case "AlterCredentialsReply":
+		return new(AlterCredentialsReply)
+	case "AlterPartition":
+		return new(AlterPartition)
+	case "AlterPartitionReassignments":
+		return new(AlterPartitionReassignments)
+	case "AlterPartitionReassignmentsReply":
+		return new(AlterPartitionReassignmentsReply)
+	case "AlterPartitionReply":
+		return new(AlterPartitionReply)
+	case "AlterQuotas":
+		return new(AlterQuotas)
+	case "AlterReplicaLogDirs":
+		return new(AlterReplicaLogDirs)
+	case "AlterReplicaLogDirsReply":
+		return new(AlterReplicaLogDirsReply)
+	case "AutoCreate":
+		return new(AutoCreate)
+	case "AutoCreated":
+		return new(AutoCreated)
+	case "BrokerHeartbeat":
+		return new(BrokerHeartbeat)
+	case "BrokerHeartbeatReply":
+		return new(BrokerHeartbeatReply)
+	case "CommitTier":
+		return new(CommitTier)
+	case "CommitTierReply":
+		return new(CommitTierReply)
+	case "CreateACLs":
+		return new(CreateACLs)
+	case "CreatePartitions":
+		return new(CreatePartitions)
+	case "CreatePartitionsReply":
+		return new(CreatePartitionsReply)
+	case "CreateTopics":
+		return new(CreateTopics)
+	case "CreateTopicsReply":
+		return new(CreateTopicsReply)
+	case "DeleteACLs":
+		return new(DeleteACLs)
+	case "DeleteACLsReply":
+		return new(DeleteACLsReply)
+	case "DeleteTopics":
+		return new(DeleteTopics)
+	case "DeleteTopicsReply":
+		return new(DeleteTopicsReply)
+	case "DescribeQuorum":
+		return new(DescribeQuorum)
+	case "DescribeQuorumReply":
+		return new(DescribeQuorumReply)
+	case "ElectLeaders":
+		return new(ElectLeaders)
+	case "ElectLeadersReply":
+		return new(ElectLeadersReply)
+	case "Forward":
+		return new(Forward)
+	case "Forwarded":
+		return new(Forwarded)
+	case "Introduce":
+		return new(Introduce)
+	case "Introduced":
+		return new(Introduced)
+	case "ItemsReply":
+		return new(ItemsReply)
+	case "PIDBlock":
+		return new(PIDBlock)
+	case "PIDRequest":
+		return new(PIDRequest)
+	case "RegisterBroker":
+		return new(RegisterBroker)
+	case "RegisterBrokerReply":
+		return new(RegisterBrokerReply)
+	case "RelayShare":
+		return new(RelayShare)
+	case "RelayShareReply":
+		return new(RelayShareReply)
+	case "RelayTxn":
+		return new(RelayTxn)
+	case "RelayTxnReply":
+		return new(RelayTxnReply)
+	case "RemoveVoter":
+		return new(RemoveVoter)
+	case "UnregisterBroker":
+		return new(UnregisterBroker)
+	case "UpdateFeatures":
+		return new(UpdateFeatures)
 	}
 	return nil
 }
+
+func (m *ACL) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Resource, wire.Int)
+	wire.Field(c, 2, &m.Pattern, wire.Int)
+	wire.Field(c, 3, &m.Operation, wire.Int)
+	wire.Field(c, 4, &m.Permission, wire.Int)
+	wire.Field(c, 5, &m.Name, wire.String)
+	wire.Field(c, 6, &m.Principal, wire.String)
+	wire.Field(c, 7, &m.Host, wire.String)
+}
+
+func (m *ACLFilter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.ACL, wire.Nested)
+	wire.Field(c, 2, &m.AnyName, wire.Bool)
+	wire.Field(c, 3, &m.AnyPrincipal, wire.Bool)
+	wire.Field(c, 4, &m.AnyHost, wire.Bool)
+}
+
+func (m *AddVoter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Cluster, wire.String)
+	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 3, &m.Voter, wire.Nested)
+}
+func (*AddVoter) WireName() string { return "AddVoter" }
+func (*AddVoter) body()            {}
 
 func (m *AdminReply) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Code, wire.Int)
@@ -18,6 +137,707 @@ func (m *AdminReply) WireFields(c *wire.Codec) {
 }
 func (*AdminReply) WireName() string { return "AdminReply" }
 func (*AdminReply) body()            {}
+
+func (m *AlterConfigs) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Resources, wire.Nested)
+	wire.Field(c, 2, &m.Replace, wire.Bool)
+	wire.Field(c, 3, &m.ValidateOnly, wire.Bool)
+}
+func (*AlterConfigs) WireName() string { return "AlterConfigs" }
+func (*AlterConfigs) body()            {}
+
+func (m *AlterConfigsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Resources, wire.Nested)
+}
+func (*AlterConfigsReply) WireName() string { return "AlterConfigsReply" }
+func (*AlterConfigsReply) body()            {}
+
+func (m *AlterCredentials) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Changes, wire.Nested)
+}
+func (*AlterCredentials) WireName() string { return "AlterCredentials" }
+func (*AlterCredentials) body()            {}
+
+func (m *AlterCredentialsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Users, wire.Nested)
+}
+func (*AlterCredentialsReply) WireName() string { return "AlterCredentialsReply" }
+func (*AlterCredentialsReply) body()            {}
+
+func (m *AlterPartition) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Broker, wire.Int)
+	wire.Field(c, 2, &m.Epoch, wire.Int)
+	wire.List(c, 3, &m.Partitions, wire.Nested)
+}
+func (*AlterPartition) WireName() string { return "AlterPartition" }
+func (*AlterPartition) body()            {}
+
+func (m *AlterPartitionReassignments) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 2, &m.KeepFactor, wire.Bool)
+	wire.List(c, 3, &m.Partitions, wire.Nested)
+}
+func (*AlterPartitionReassignments) WireName() string { return "AlterPartitionReassignments" }
+func (*AlterPartitionReassignments) body()            {}
+
+func (m *AlterPartitionReassignmentsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Partitions, wire.Nested)
+}
+func (*AlterPartitionReassignmentsReply) WireName() string { return "AlterPartitionReassignmentsReply" }
+func (*AlterPartitionReassignmentsReply) body()            {}
+
+func (m *AlterPartitionReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.List(c, 2, &m.Codes, wire.Int)
+}
+func (*AlterPartitionReply) WireName() string { return "AlterPartitionReply" }
+func (*AlterPartitionReply) body()            {}
+
+func (m *AlterQuotas) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Entries, wire.Nested)
+	wire.Field(c, 2, &m.ValidateOnly, wire.Bool)
+}
+func (*AlterQuotas) WireName() string { return "AlterQuotas" }
+func (*AlterQuotas) body()            {}
+
+func (m *AlterReplicaLogDirs) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Replicas, wire.Nested)
+}
+func (*AlterReplicaLogDirs) WireName() string { return "AlterReplicaLogDirs" }
+func (*AlterReplicaLogDirs) body()            {}
+
+func (m *AlterReplicaLogDirsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Codes, wire.Int)
+}
+func (*AlterReplicaLogDirsReply) WireName() string { return "AlterReplicaLogDirsReply" }
+func (*AlterReplicaLogDirsReply) body()            {}
+
+func (m *AutoCreate) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Names, wire.String)
+}
+func (*AutoCreate) WireName() string { return "AutoCreate" }
+func (*AutoCreate) body()            {}
+
+func (m *AutoCreated) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Codes, wire.Int)
+}
+func (*AutoCreated) WireName() string { return "AutoCreated" }
+func (*AutoCreated) body()            {}
+
+func (m *BrokerHeartbeat) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Broker, wire.Int)
+	wire.Field(c, 2, &m.Epoch, wire.Int)
+	wire.Field(c, 3, &m.Offset, wire.Int)
+	wire.Field(c, 4, &m.WantShutdown, wire.Bool)
+	wire.List(c, 5, &m.Offline, wire.UUID)
+	wire.List(c, 6, &m.Unreachable, wire.Int)
+	wire.Optional(c, 7, &m.Load, wire.Nested)
+}
+func (*BrokerHeartbeat) WireName() string { return "BrokerHeartbeat" }
+func (*BrokerHeartbeat) body()            {}
+
+func (m *BrokerHeartbeatReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Fenced, wire.Bool)
+	wire.Field(c, 3, &m.ShouldShutdown, wire.Bool)
+}
+func (*BrokerHeartbeatReply) WireName() string { return "BrokerHeartbeatReply" }
+func (*BrokerHeartbeatReply) body()            {}
+
+func (m *CommitTier) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Broker, wire.Int)
+	wire.List(c, 2, &m.Commits, wire.Nested)
+	wire.List(c, 3, &m.Purged, wire.UUID)
+}
+func (*CommitTier) WireName() string { return "CommitTier" }
+func (*CommitTier) body()            {}
+
+func (m *CommitTierReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+}
+func (*CommitTierReply) WireName() string { return "CommitTierReply" }
+func (*CommitTierReply) body()            {}
+
+func (m *Config) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Key, wire.String)
+	wire.Field(c, 2, &m.Value, wire.String)
+	wire.Field(c, 3, &m.Source, wire.Int)
+	wire.Field(c, 4, &m.Type, wire.Int)
+	wire.Field(c, 5, &m.ReadOnly, wire.Bool)
+}
+
+func (m *ConfigAlteration) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Type, wire.Int)
+	wire.Field(c, 2, &m.Name, wire.String)
+	wire.List(c, 3, &m.Ops, wire.Nested)
+}
+
+func (m *ConfigAlterationReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Type, wire.Int)
+	wire.Field(c, 4, &m.Name, wire.String)
+}
+
+func (m *ConfigEntry) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Key, wire.String)
+	wire.Field(c, 2, &m.Value, wire.String)
+	wire.Field(c, 3, &m.Null, wire.Bool)
+}
+
+func (m *ConfigOp) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Op, wire.Int)
+	wire.Field(c, 2, &m.Key, wire.String)
+	wire.Field(c, 3, &m.Value, wire.String)
+	wire.Field(c, 4, &m.Null, wire.Bool)
+}
+
+func (m *CreateACLs) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.ACLs, wire.Nested)
+}
+func (*CreateACLs) WireName() string { return "CreateACLs" }
+func (*CreateACLs) body()            {}
+
+func (m *CreatePartitions) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 3, &m.ValidateOnly, wire.Bool)
+}
+func (*CreatePartitions) WireName() string { return "CreatePartitions" }
+func (*CreatePartitions) body()            {}
+
+func (m *CreatePartitionsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+}
+func (*CreatePartitionsReply) WireName() string { return "CreatePartitionsReply" }
+func (*CreatePartitionsReply) body()            {}
+
+func (m *CreatePartitionsResult) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Name, wire.String)
+}
+
+func (m *CreatePartitionsTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Count, wire.Int)
+	wire.List(c, 3, &m.Assignment, wire.Ints)
+}
+
+func (m *CreateTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Partitions, wire.Int)
+	wire.Field(c, 3, &m.Replicas, wire.Int)
+	wire.List(c, 4, &m.Assignment, wire.Nested)
+	wire.List(c, 5, &m.Configs, wire.Nested)
+	wire.Optional(c, 6, &m.Restore, wire.Nested)
+}
+
+func (m *CreateTopicReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Name, wire.String)
+	wire.Field(c, 4, &m.ID, wire.UUID)
+	wire.Field(c, 5, &m.Partitions, wire.Int)
+	wire.Field(c, 6, &m.Replicas, wire.Int)
+	wire.List(c, 7, &m.Configs, wire.Nested)
+	wire.Field(c, 8, &m.Hidden, wire.Bool)
+}
+
+func (m *CreateTopics) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 3, &m.ValidateOnly, wire.Bool)
+}
+func (*CreateTopics) WireName() string { return "CreateTopics" }
+func (*CreateTopics) body()            {}
+
+func (m *CreateTopicsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+}
+func (*CreateTopicsReply) WireName() string { return "CreateTopicsReply" }
+func (*CreateTopicsReply) body()            {}
+
+func (m *CredentialChange) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.User, wire.String)
+	wire.Field(c, 2, &m.Mechanism, wire.Int)
+	wire.Field(c, 3, &m.Delete, wire.Bool)
+	wire.Field(c, 4, &m.Iterations, wire.Int)
+	wire.Field(c, 5, &m.Salt, wire.String)
+	wire.Field(c, 6, &m.SaltedPassword, wire.String)
+	wire.Field(c, 7, &m.Keys, wire.String)
+}
+
+func (m *DeleteACLs) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Filters, wire.Nested)
+}
+func (*DeleteACLs) WireName() string { return "DeleteACLs" }
+func (*DeleteACLs) body()            {}
+
+func (m *DeleteACLsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Filters, wire.Nested)
+}
+func (*DeleteACLsReply) WireName() string { return "DeleteACLsReply" }
+func (*DeleteACLsReply) body()            {}
+
+func (m *DeleteTopicReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Name, wire.String)
+	wire.Field(c, 4, &m.ID, wire.UUID)
+}
+
+func (m *DeleteTopics) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
+}
+func (*DeleteTopics) WireName() string { return "DeleteTopics" }
+func (*DeleteTopics) body()            {}
+
+func (m *DeleteTopicsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Topics, wire.Nested)
+}
+func (*DeleteTopicsReply) WireName() string { return "DeleteTopicsReply" }
+func (*DeleteTopicsReply) body()            {}
+
+func (m *DescribeQuorum) WireFields(c *wire.Codec) {
+}
+func (*DescribeQuorum) WireName() string { return "DescribeQuorum" }
+func (*DescribeQuorum) body()            {}
+
+func (m *DescribeQuorumReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Leader, wire.Nested)
+	wire.Field(c, 4, &m.HighWatermark, wire.Int)
+	wire.List(c, 5, &m.Voters, wire.Nested)
+	wire.List(c, 6, &m.Observers, wire.Nested)
+	wire.List(c, 7, &m.BrokenLinks, wire.Nested)
+	wire.Optional(c, 8, &m.Healing, wire.Nested)
+}
+func (*DescribeQuorumReply) WireName() string { return "DescribeQuorumReply" }
+func (*DescribeQuorumReply) body()            {}
+
+func (m *DiskLoad) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Stores, wire.UUID)
+	wire.Field(c, 2, &m.Free, wire.Int)
+	wire.Field(c, 3, &m.Size, wire.Int)
+}
+
+func (m *ElectLeaders) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 2, &m.Unclean, wire.Bool)
+	wire.Field(c, 3, &m.Leader, wire.Int)
+	wire.Field(c, 4, &m.All, wire.Bool)
+	wire.List(c, 5, &m.Partitions, wire.Nested)
+}
+func (*ElectLeaders) WireName() string { return "ElectLeaders" }
+func (*ElectLeaders) body()            {}
+
+func (m *ElectLeadersReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.List(c, 2, &m.Partitions, wire.Nested)
+}
+func (*ElectLeadersReply) WireName() string { return "ElectLeadersReply" }
+func (*ElectLeadersReply) body()            {}
+
+func (m *Endpoint) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Host, wire.String)
+	wire.Field(c, 3, &m.Port, wire.Int)
+	wire.Field(c, 4, &m.Security, wire.Int)
+}
+
+func (m *Failure) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+}
+
+func (m *Feature) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Min, wire.Int)
+	wire.Field(c, 3, &m.Max, wire.Int)
+}
+
+func (m *FeatureUpdate) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Level, wire.Int)
+	wire.Field(c, 3, &m.Mode, wire.Int)
+}
+
+func (m *Forward) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Broker, wire.Int)
+	wire.Optional(c, 2, &m.Client, wire.Nested)
+	wire.Field(c, 3, &m.Request, anyMessage)
+}
+func (*Forward) WireName() string { return "Forward" }
+func (*Forward) body()            {}
+
+func (m *Forwarded) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Offset, wire.Int)
+	wire.Field(c, 3, &m.Reply, anyMessage)
+}
+func (*Forwarded) WireName() string { return "Forwarded" }
+func (*Forwarded) body()            {}
+
+func (m *HealingNote) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Kind, wire.String)
+	wire.Field(c, 2, &m.Broker, wire.Int)
+	wire.Field(c, 3, &m.Count, wire.Int)
+	wire.Field(c, 4, &m.Detail, wire.String)
+	wire.Field(c, 5, &m.AtMs, wire.Int)
+}
+
+func (m *HealingStatus) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Paused, wire.Nested)
+	wire.Field(c, 2, &m.Moves, wire.Int)
+	wire.Field(c, 3, &m.MoveBytes, wire.Int)
+	wire.List(c, 4, &m.Waits, wire.Nested)
+	wire.List(c, 5, &m.Actions, wire.Nested)
+}
+
+func (m *Hello) WireFields(c *wire.Codec) {
+	wire.Optional(c, 1, &m.Client, wire.Nested)
+}
+
+func (m *ISRMember) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.BrokerEpoch, wire.Int)
+}
+
+func (m *ISRProposal) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
+	wire.Field(c, 3, &m.PartitionEpoch, wire.Int)
+	wire.List(c, 4, &m.ISR, wire.Nested)
+	wire.Field(c, 5, &m.Intact, wire.Bool)
+}
+
+func (m *Identity) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Principal, wire.String)
+	wire.Field(c, 2, &m.Host, wire.String)
+}
+
+func (m *Introduce) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Self, wire.Nested)
+	wire.Field(c, 2, &m.Cluster, wire.UUID)
+}
+func (*Introduce) WireName() string { return "Introduce" }
+func (*Introduce) body()            {}
+
+func (m *Introduced) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Self, wire.Nested)
+	wire.Field(c, 2, &m.Cluster, wire.UUID)
+	wire.List(c, 3, &m.BootstrapVoters, wire.Nested)
+}
+func (*Introduced) WireName() string { return "Introduced" }
+func (*Introduced) body()            {}
+
+func (m *ItemsReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Items, wire.Nested)
+}
+func (*ItemsReply) WireName() string { return "ItemsReply" }
+func (*ItemsReply) body()            {}
+
+func (m *Layout) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Dirs, wire.Nested)
+	wire.Field(c, 2, &m.Cordoned, wire.String)
+	wire.Field(c, 3, &m.Hashed, wire.Int)
+}
+
+func (m *Leader) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Epoch, wire.Int)
+}
+
+func (m *Link) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.From, wire.Int)
+	wire.Field(c, 2, &m.To, wire.Int)
+}
+
+func (m *LoadReport) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Flush, wire.Int)
+	wire.List(c, 2, &m.Disks, wire.Nested)
+	wire.List(c, 3, &m.Partitions, wire.Nested)
+}
+
+func (m *LogDir) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Path, wire.String)
+	wire.List(c, 2, &m.Shards, wire.Int)
+}
+
+func (m *Marker) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Producer, wire.Nested)
+	wire.Field(c, 2, &m.Commit, wire.Bool)
+	wire.Field(c, 3, &m.CoordinatorEpoch, wire.Int)
+	wire.Field(c, 4, &m.Bumped, wire.Bool)
+	wire.Field(c, 5, &m.CommittedMs, wire.Int)
+}
+
+func (m *MatchedACLs) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Failure, wire.Nested)
+	wire.List(c, 2, &m.ACLs, wire.Nested)
+}
+
+func (m *MetadataTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.ID, wire.UUID)
+}
+
+func (m *ObjectID) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Epoch, wire.Int)
+	wire.Field(c, 2, &m.Sequence, wire.Int)
+}
+
+func (m *ObjectRef) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.ID, wire.Nested)
+	wire.Field(c, 2, &m.Size, wire.Int)
+	wire.Field(c, 3, &m.Checksum, wire.Int)
+}
+
+func (m *PIDBlock) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.First, wire.Int)
+	wire.Field(c, 2, &m.Count, wire.Int)
+}
+func (*PIDBlock) WireName() string { return "PIDBlock" }
+func (*PIDBlock) body()            {}
+
+func (m *PIDRequest) WireFields(c *wire.Codec) {
+}
+func (*PIDRequest) WireName() string { return "PIDRequest" }
+func (*PIDRequest) body()            {}
+
+func (m *PartitionAssignment) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Partition, wire.Int)
+	wire.List(c, 2, &m.Replicas, wire.Int)
+}
+
+func (m *PartitionLoad) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.Bytes, wire.Int)
+	wire.Field(c, 3, &m.Traffic, wire.Nested)
+}
+
+func (m *PartitionNamed) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Name, wire.String)
+	wire.Field(c, 2, &m.Partition, wire.Int)
+}
+
+func (m *PartitionResult) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.PartitionNamed, wire.Nested)
+	wire.Field(c, 2, &m.Code, wire.Int)
+	wire.Field(c, 3, &m.Reason, wire.String)
+}
+
+func (m *Producer) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.ID, wire.Int)
+	wire.Field(c, 2, &m.Epoch, wire.Int)
+}
+
+func (m *QuorumMember) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Voter, wire.Nested)
+	wire.Field(c, 2, &m.End, wire.Int)
+	wire.Field(c, 3, &m.LastFetchMs, wire.Int)
+	wire.Field(c, 4, &m.LastCaughtUpMs, wire.Int)
+}
+
+func (m *QuotaComponent) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Type, wire.String)
+	wire.Field(c, 2, &m.Name, wire.String)
+	wire.Field(c, 3, &m.Default, wire.Bool)
+}
+
+func (m *QuotaEntry) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Entity, wire.Nested)
+	wire.List(c, 2, &m.Values, wire.Nested)
+}
+
+func (m *QuotaValue) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Key, wire.String)
+	wire.Field(c, 2, &m.Bits, wire.Int)
+	wire.Field(c, 3, &m.Remove, wire.Bool)
+}
+
+func (m *Reassignment) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.PartitionNamed, wire.Nested)
+	wire.Field(c, 2, &m.Cancel, wire.Bool)
+	wire.List(c, 3, &m.Replicas, wire.Int)
+}
+
+func (m *RegisterBroker) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Cluster, wire.UUID)
+	wire.Field(c, 2, &m.Broker, wire.Int)
+	wire.Field(c, 3, &m.Incarnation, wire.UUID)
+	wire.List(c, 4, &m.Endpoints, wire.Nested)
+	wire.List(c, 5, &m.Features, wire.Nested)
+	wire.Field(c, 6, &m.Rack, wire.String)
+	wire.List(c, 7, &m.Directories, wire.UUID)
+	wire.List(c, 8, &m.Offline, wire.UUID)
+	wire.Field(c, 9, &m.Previous, wire.Int)
+	wire.Optional(c, 10, &m.Layout, wire.Nested)
+}
+func (*RegisterBroker) WireName() string { return "RegisterBroker" }
+func (*RegisterBroker) body()            {}
+
+func (m *RegisterBrokerReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.Reason, wire.String)
+	wire.Field(c, 3, &m.Epoch, wire.Int)
+	wire.Field(c, 4, &m.Offset, wire.Int)
+}
+func (*RegisterBrokerReply) WireName() string { return "RegisterBrokerReply" }
+func (*RegisterBrokerReply) body()            {}
+
+func (m *RelayOrigin) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Worker, wire.Int)
+	wire.Field(c, 3, &m.BrokerEpoch, wire.Int)
+	wire.Field(c, 4, &m.Sequence, wire.Int)
+}
+
+func (m *RelayShare) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.From, wire.Int)
+	wire.List(c, 2, &m.Ops, wire.Nested)
+}
+func (*RelayShare) WireName() string { return "RelayShare" }
+func (*RelayShare) body()            {}
+
+func (m *RelayShareReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Results, wire.Nested)
+}
+func (*RelayShareReply) WireName() string { return "RelayShareReply" }
+func (*RelayShareReply) body()            {}
+
+func (m *RelayTxn) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Origin, wire.Nested)
+	wire.List(c, 2, &m.Verify, wire.Nested)
+	wire.List(c, 3, &m.Markers, wire.Nested)
+}
+func (*RelayTxn) WireName() string { return "RelayTxn" }
+func (*RelayTxn) body()            {}
+
+func (m *RelayTxnReply) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Results, wire.Nested)
+}
+func (*RelayTxnReply) WireName() string { return "RelayTxnReply" }
+func (*RelayTxnReply) body()            {}
+
+func (m *RemoveVoter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Cluster, wire.String)
+	wire.Field(c, 2, &m.Voter, wire.Nested)
+}
+func (*RemoveVoter) WireName() string { return "RemoveVoter" }
+func (*RemoveVoter) body()            {}
+
+func (m *ReplicaLogDir) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.PartitionNamed, wire.Nested)
+	wire.Field(c, 2, &m.Path, wire.String)
+}
+
+func (m *RestoredTopic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.ID, wire.UUID)
+	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
+	wire.List(c, 3, &m.States, wire.Nested)
+}
+
+func (m *ShareOp) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.GroupID, wire.String)
+	wire.Field(c, 2, &m.Kind, wire.Int)
+	wire.Field(c, 3, &m.TP, wire.Nested)
+	wire.Field(c, 4, &m.State, wire.Nested)
+	wire.Field(c, 5, &m.Batch, wire.Bytes)
+}
+
+func (m *ShareResult) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Failure, wire.Nested)
+	wire.Field(c, 2, &m.State, wire.Nested)
+	wire.Field(c, 3, &m.End, wire.Int)
+}
+
+func (m *ShareState) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.LeaderEpoch, wire.Int)
+	wire.Field(c, 2, &m.Token, wire.Int)
+	wire.Field(c, 3, &m.Version, wire.Int)
+	wire.Field(c, 4, &m.Start, wire.Int)
+	wire.Field(c, 5, &m.Finished, wire.Int)
+	wire.Field(c, 6, &m.DeadLetters, wire.Int)
+	wire.Field(c, 7, &m.Blocked, wire.String)
+	wire.Field(c, 8, &m.Spans, wire.Bytes)
+}
+
+func (m *TP) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Topic, wire.UUID)
+	wire.Field(c, 2, &m.Partition, wire.Int)
+}
+
+func (m *TierCommit) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TP, wire.Nested)
+	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
+	wire.Field(c, 3, &m.State, wire.Nested)
+}
+
+func (m *TierState) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Version, wire.Int)
+	wire.Field(c, 2, &m.Active, wire.Bool)
+	wire.Field(c, 3, &m.Start, wire.Int)
+	wire.Field(c, 4, &m.End, wire.Int)
+	wire.Field(c, 5, &m.LastEpoch, wire.Int)
+	wire.Field(c, 6, &m.Activated, wire.Int)
+	wire.Field(c, 7, &m.Manifest, wire.Nested)
+}
+
+func (m *Traffic) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.WriteRate, wire.Int)
+	wire.Field(c, 2, &m.ReadRate, wire.Int)
+}
+
+func (m *TxnResult) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Code, wire.Int)
+	wire.Field(c, 2, &m.CoordinatorEpoch, wire.Int)
+}
+
+func (m *UnregisterBroker) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Broker, wire.Int)
+}
+func (*UnregisterBroker) WireName() string { return "UnregisterBroker" }
+func (*UnregisterBroker) body()            {}
+
+func (m *UpdateFeatures) WireFields(c *wire.Codec) {
+	wire.List(c, 1, &m.Updates, wire.Nested)
+	wire.Field(c, 2, &m.TimeoutMs, wire.Int)
+	wire.Field(c, 3, &m.ValidateOnly, wire.Bool)
+}
+func (*UpdateFeatures) WireName() string { return "UpdateFeatures" }
+func (*UpdateFeatures) body()            {}
+
+func (m *UserResult) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.User, wire.String)
+	wire.Field(c, 2, &m.Failure, wire.Nested)
+}
+
+func (m *VerifyTxn) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.TransactionalID, wire.String)
+	wire.Field(c, 2, &m.Producer, wire.Nested)
+	wire.Field(c, 3, &m.TP, wire.Nested)
+	wire.Field(c, 4, &m.Add, wire.Bool)
+}
+
+func (m *Voter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.VoterID, wire.Nested)
+	wire.Field(c, 2, &m.Address, wire.String)
+}
+
+func (m *VoterID) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Node, wire.Int)
+	wire.Field(c, 2, &m.Directory, wire.UUID)
+}
+
+func (m *WriteMarker) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Marker, wire.Nested)
+	wire.Field(c, 2, &m.TP, wire.Nested)
+	wire.Field(c, 3, &m.LeaderEpoch, wire.Int)
+}
 
 func (m *envelope) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Message, anyMessage)

@@ -29,6 +29,12 @@ const (
 	maxDepth    = 16
 )
 
+// costCeiling limits that memory for a message of any size. The largest Kafka request that brokers forward needs less.
+const costCeiling = 256 << 20
+
+// MaxCost returns the most memory that Unmarshal allocates for the lists and pointers in size bytes of input.
+func MaxCost(size int) int { return min(costFloor+costPerByte*size, costCeiling) }
+
 // Codec is the state of one call of Marshal or Unmarshal. Each function that takes a Codec and a pointer works in both
 // directions, so an encoder and its decoder cannot disagree.
 type Codec struct {
@@ -50,7 +56,7 @@ func Marshal(dst []byte, s Struct) []byte {
 // Unmarshal decodes p into s, which should be zero. It skips unknown fields. The result does not point into p, and is
 // incomplete after an error.
 func Unmarshal(p []byte, s Struct) error {
-	c := &Codec{decoding: true, r: Reader{p: p}, budget: costFloor + costPerByte*len(p)}
+	c := &Codec{decoding: true, r: Reader{p: p}, budget: MaxCost(len(p))}
 	c.fields(s)
 	return c.r.err
 }
@@ -155,21 +161,25 @@ func Optional[T any](c *Codec, number uint32, v **T, content func(*Codec, *T)) {
 
 // List handles a slice. A nil slice stays distinct from an empty one.
 func List[S ~[]T, T any](c *Codec, number uint32, v *S, content func(*Codec, *T)) {
-	if !c.seek(number) {
-		return
+	if c.seek(number) {
+		c.sized(func() { elements(c, v, content) })
 	}
-	c.sized(func() {
-		if c.decoding {
-			if n := c.r.CompactArray(1); c.reserve(n, unsafe.Sizeof((*v)[0])) {
-				*v = make(S, n)
-			}
-		} else if *v != nil {
-			c.w.CompactArray(len(*v))
+}
+
+// Ints handles the content of a slice of integers that is an element of a List.
+func Ints[T ~int32 | ~int64](c *Codec, v *[]T) { elements(c, v, Int) }
+
+func elements[S ~[]T, T any](c *Codec, v *S, content func(*Codec, *T)) {
+	if c.decoding {
+		if n := c.r.CompactArray(1); c.reserve(n, unsafe.Sizeof((*v)[0])) {
+			*v = make(S, n)
 		}
-		for i := range *v {
-			c.sized(func() { content(c, &(*v)[i]) })
-		}
-	})
+	} else if *v != nil {
+		c.w.CompactArray(len(*v))
+	}
+	for i := range *v {
+		c.sized(func() { content(c, &(*v)[i]) })
+	}
 }
 
 // Nested handles the content of a struct.

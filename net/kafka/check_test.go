@@ -14,7 +14,7 @@ import (
 // eachVersion runs f for every supported version of every client and inter-broker API that kmsg defines.
 func eachVersion(f func(api API, version int16)) {
 	for _, api := range slices.Concat(APIs(), BrokerAPIs()) {
-		for v := api.Served; v <= api.Max && api.Key < KeyIntroduce; v++ {
+		for v := api.Served; v <= api.Max && api.Key != KeyMessage; v++ {
 			f(api, v)
 		}
 	}
@@ -99,22 +99,10 @@ func TestSchemasAgreeWithKmsg(t *testing.T) {
 	})
 }
 
-// newestOf returns the API entry whose Max version brokers use with each other.
-func newestOf(key Key) API {
-	if api, ok := BrokerAPIs().Lookup(key); ok {
-		return api
-	}
-	api, _ := Lookup(key)
-	return api
-}
-
 // CheckResponse accepts what kmsg encodes and rejects truncations. Any mutated body that it accepts must decode.
 func TestResponseSchemasAgreeWithKmsg(t *testing.T) {
 	for _, s := range responseSchemas {
-		if s.key >= KeyIntroduce {
-			continue // not defined in kmsg
-		}
-		api := newestOf(s.key)
+		api, _ := BrokerAPIs().Lookup(s.key)
 		h := Header{Key: s.key, Version: api.Max, Flexible: true}
 		fresh := func() kmsg.Response {
 			r := kmsg.ResponseForKey(int16(s.key))
@@ -171,15 +159,9 @@ func TestPassedBodiesDecode(t *testing.T) {
 // Each array element's declared cost must cover the size of its kmsg struct.
 func TestCostsCoverKmsg(t *testing.T) {
 	for _, s := range schemas {
-		if s.key >= KeyIntroduce {
-			continue // not defined in kmsg
-		}
 		compareCosts(t, s, reflect.TypeOf(kmsg.RequestForKey(int16(s.key))).Elem())
 	}
 	for _, s := range responseSchemas {
-		if s.key >= KeyIntroduce {
-			continue
-		}
 		compareCosts(t, s, reflect.TypeOf(kmsg.ResponseForKey(int16(s.key))).Elem())
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Header is a Kafka request header.
@@ -111,6 +113,16 @@ func (h Header) appendRequestHeader(dst []byte) []byte {
 // EncodeRequest encodes a request with a null client ID, including the length prefix.
 func EncodeRequest(h Header, req kmsg.Request) []byte {
 	return setFrameLength(req.AppendTo(h.appendRequestHeader(make([]byte, 0, 256))))
+}
+
+// EncodeMessage is EncodeRequest for KeyMessage.
+func EncodeMessage(h Header, m event.WireMessage) []byte {
+	return setFrameLength(event.Marshal(h.appendRequestHeader(make([]byte, 0, 256)), m))
+}
+
+// EncodeMessageResponse is Encode for KeyMessage.
+func EncodeMessageResponse(h Header, m event.WireMessage) []byte {
+	return setFrameLength(event.Marshal(h.appendHeader(make([]byte, 0, 128)), m))
 }
 
 // ReadResponse strips the header from the response to request h and returns the body. The caller must check the

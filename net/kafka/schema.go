@@ -243,33 +243,11 @@ var schemas = [...]schema{ //pure:ok constant table; Go has no constant arrays
 		list(56, str, list(80, i32, i32, i32, flatList(4, i32).until(-1), list(40, i32, uuid))),
 		list(56, str, str, i16), // endpoints of the leader
 	}},
-	{KeyAlterPartition, []field{
-		i32, i64,
-		list(64, str.until(1), uuid.v(2),
-			list(144, i32, i32, flatList(4, i32).until(2), list(40, i32, i64).v(3), i8.v(1), i32)),
-	}},
-	{KeyEnvelope, []field{rawBytes, nullRaw, rawBytes}},
 	{KeyFetchSnapshot, []field{
 		i32, i32,
 		list(56, str, list(80, i32, i32, structure(i64, i32), i64, tagged(0, kindTaggedStruct, uuid))),
 		tagged(0, kindTaggedString),
 	}},
-	{KeyBrokerRegistration, []field{
-		i32, str, uuid,
-		list(64, str, str, i16, i16), list(40, str, i16, i16),
-		nullStr, i8, flatList(32, uuid), i64,
-	}},
-	{KeyBrokerHeartbeat, []field{
-		i32, i64, i64, i8, i8,
-		tagged(0, kindTaggedStruct, flatList(16, uuid)), tagged(1, kindTaggedStruct, flatList(16, uuid).nullable()),
-	}},
-	{KeyAllocateProducerIDs, []field{i32, i64}},
-	{KeyRelayTxn, []field{
-		i32, i8, i64, i64, list(64, i64, i16, uuid, i32, str, i8), list(64, i64, i16, uuid, i32, i32, i32, i8, i8),
-	}},
-	{KeyRelayShare, []field{i32, list(160, str, i8, uuid, i32, shareState(), rawBytes)}},
-	{KeyCommitTier, []field{i32, list(96, uuid, i32, i32, rawBytes), flatList(16, uuid)}},
-	{KeyIntroduce, []field{i32, uuid, str, uuid}},
 }
 
 func acknowledgedTopics() field {
@@ -286,8 +264,6 @@ func streamsTopology() field {
 func taskIDs() field { return list(96, str, flatList(64, i32)).nullable() }
 
 func taskOffsets() field { return list(112, str, i32, i64).nullable() }
-
-func shareState() field { return structure(i32, i64, i64, i64, i64, i64, str, rawBytes) }
 
 // schemaOf returns the request layout for key, or nil.
 func schemaOf(key Key) []field { return findSchema(schemas[:], key) }

@@ -83,22 +83,14 @@ const (
 
 // Inter-broker APIs. Brokers also use Fetch and ApiVersions.
 const (
-	KeyVote                Key = 52
-	KeyBeginQuorumEpoch    Key = 53
-	KeyEndQuorumEpoch      Key = 54
-	KeyAlterPartition      Key = 56
-	KeyEnvelope            Key = 58
-	KeyFetchSnapshot       Key = 59
-	KeyBrokerRegistration  Key = 62
-	KeyBrokerHeartbeat     Key = 63
-	KeyAllocateProducerIDs Key = 67
-	// These are specific to Highwater and far above Kafka's key range (docs/internals/protocol/brokers.md).
-	KeyIntroduce  Key = 20_000
-	KeyRelayTxn   Key = 20_002
-	KeyCommitTier Key = 20_033
-	KeyRelayShare Key = 20_032
-	// KeyDelegate marks a frame that turns a new inter-broker connection into a client connection. It is not an API.
-	KeyDelegate Key = 20_001
+	KeyVote             Key = 52
+	KeyBeginQuorumEpoch Key = 53
+	KeyEndQuorumEpoch   Key = 54
+	KeyFetchSnapshot    Key = 59
+	// KeyMessage carries an event.WireMessage. It is far above Kafka's key range (docs/internals/protocol/brokers.md).
+	KeyMessage Key = 20_100
+	// KeyHello marks the frame with an event.Hello, which starts an inter-broker connection. It is not an API.
+	KeyHello Key = 20_101
 )
 
 // API is one row of the version table.
@@ -198,16 +190,8 @@ var brokerAPIs = [...]API{ //pure:ok constant table; Go has no constant arrays
 	{KeyVote, "Vote", 2, 2, 2, 0},
 	{KeyBeginQuorumEpoch, "BeginQuorumEpoch", 1, 1, 1, 1},
 	{KeyEndQuorumEpoch, "EndQuorumEpoch", 1, 1, 1, 1},
-	{KeyAlterPartition, "AlterPartition", 3, 3, 3, 0},
-	{KeyEnvelope, "Envelope", 0, 0, 0, 0},
 	{KeyFetchSnapshot, "FetchSnapshot", 1, 1, 1, 0},
-	{KeyBrokerRegistration, "BrokerRegistration", 4, 4, 4, 0},
-	{KeyBrokerHeartbeat, "BrokerHeartbeat", 1, 1, 1, 0},
-	{KeyAllocateProducerIDs, "AllocateProducerIds", 0, 0, 0, 0},
-	{KeyIntroduce, "Introduce", 0, 0, 0, 0},
-	{KeyRelayTxn, "RelayTxn", 0, 0, 0, 0},
-	{KeyRelayShare, "RelayShare", 0, 0, 0, 0},
-	{KeyCommitTier, "CommitTier", 0, 0, 0, 0},
+	{KeyMessage, "Message", 0, 0, 0, 0},
 }
 
 // NumAPIs is the length of APIs().

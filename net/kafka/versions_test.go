@@ -38,7 +38,7 @@ func TestVersionTable(t *testing.T) {
 			if api.Advertised > api.Served || api.Served > api.Max {
 				t.Errorf("%s: advertised from %d, served %d to %d", api.Name, api.Advertised, api.Served, api.Max)
 			}
-			if schemaOf(api.Key) == nil && api.Key != KeyAPIVersions {
+			if schemaOf(api.Key) == nil && api.Key != KeyMessage {
 				t.Errorf("%s has no schema", api.Name)
 			}
 		}

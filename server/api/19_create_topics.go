@@ -1,7 +1,6 @@
 package api
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,11 +25,6 @@ func createTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreateTopicsRequest() },
 		decode:  decodeCreateTopics,
 		encode:  encodeCreateTopics,
-		senders: []sender{{
-			accepts: isType[*event.CreateTopics],
-			request: createTopicsRequest,
-			parse:   parseCreateTopicsResponse,
-		}},
 	}
 }
 
@@ -111,61 +105,4 @@ func createdTopic(r *event.CreateTopicReply) kmsg.CreateTopicsResponseTopic {
 		to.Configs = append(to.Configs, c)
 	}
 	return to
-}
-
-func createTopicsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.CreateTopics), kmsg.NewPtrCreateTopicsRequest()
-	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
-	for i := range b.Topics {
-		from, t := &b.Topics[i], kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = from.Name, from.Partitions, from.Replicas
-		for _, placed := range from.Assignment {
-			a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-			a.Partition, a.Replicas = placed.Partition, nodes(placed.Replicas)
-			t.ReplicaAssignment = append(t.ReplicaAssignment, a)
-		}
-		for _, entry := range from.Configs {
-			c := kmsg.NewCreateTopicsRequestTopicConfig()
-			c.Name, c.Value = entry.Key, nullable(entry.Value, entry.Null)
-			t.Configs = append(t.Configs, c)
-		}
-		SetRestoredTopic(&t, from.Restore)
-		req.Topics = append(req.Topics, t)
-	}
-	return req
-}
-
-func parseCreateTopicsResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.CreateTopicsResponse)
-	named := func(t event.CreateTopic, r kmsg.CreateTopicsResponseTopic) bool { return t.Name == r.Topic }
-	if !slices.EqualFunc(sent.(*event.CreateTopics).Topics, resp.Topics, named) {
-		return nil
-	}
-	r := &event.CreateTopicsReply{Topics: make([]event.CreateTopicReply, len(resp.Topics))}
-	for i := range resp.Topics {
-		from, to := &resp.Topics[i], &r.Topics[i]
-		to.Code, to.Reason, to.Name = event.Code(from.ErrorCode), value(from.ErrorMessage), from.Topic
-		if to.Code != event.CodeNone {
-			continue
-		}
-		to.ID, to.Partitions, to.Replicas = from.TopicID, from.NumPartitions, from.ReplicationFactor
-		to.Hidden = from.ConfigErrorCode != 0
-		for j := range from.Configs {
-			c := &from.Configs[j]
-			config := event.Config{Key: c.Name, Value: value(c.Value), Source: c.Source, ReadOnly: c.ReadOnly}
-			if c.IsSensitive {
-				config.Type = event.ConfigTypePassword
-			}
-			to.Configs = append(to.Configs, config)
-		}
-	}
-	return r
-}
-
-// nullable returns nil if null is set, and &s otherwise.
-func nullable(s string, null bool) *string {
-	if null {
-		return nil
-	}
-	return &s
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -26,11 +25,6 @@ func deleteTopics() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDeleteTopicsRequest() },
 		decode:  decodeDeleteTopics,
 		encode:  encodeDeleteTopics,
-		senders: []sender{{
-			accepts: isType[*event.DeleteTopics],
-			request: deleteTopicsRequest,
-			parse:   parseDeleteTopicsResponse,
-		}},
 	}
 }
 
@@ -100,37 +94,4 @@ func deleteTopicsResponse(p *Pending, results []event.DeleteTopicReply) kmsg.Res
 		resp.Topics[i] = to
 	}
 	return resp
-}
-
-func deleteTopicsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.DeleteTopics), kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis = b.TimeoutMs
-	for _, from := range b.Topics {
-		t := kmsg.NewDeleteTopicsRequestTopic()
-		t.Topic, t.TopicID = nullable(from.Name, !from.ID.IsZero()), from.ID
-		req.Topics = append(req.Topics, t)
-	}
-	return req
-}
-
-func parseDeleteTopicsResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.DeleteTopicsResponse)
-	named := func(t event.MetadataTopic, r kmsg.DeleteTopicsResponseTopic) bool {
-		if t.ID.IsZero() {
-			return t.Name == value(r.Topic)
-		}
-		return t.ID == r.TopicID
-	}
-	if !slices.EqualFunc(sent.(*event.DeleteTopics).Topics, resp.Topics, named) {
-		return nil
-	}
-	r := &event.DeleteTopicsReply{Topics: make([]event.DeleteTopicReply, len(resp.Topics))}
-	for i := range resp.Topics {
-		from := &resp.Topics[i]
-		r.Topics[i] = event.DeleteTopicReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: value(from.Topic),
-			ID: from.TopicID,
-		}
-	}
-	return r
 }

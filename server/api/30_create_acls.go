@@ -14,11 +14,6 @@ func createACLs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreateACLsRequest() },
 		decode:  decodeCreateACLs,
 		encode:  encodeCreateACLs,
-		senders: []sender{{
-			accepts: isType[*event.CreateACLs],
-			request: createACLsRequest,
-			parse:   parseCreateACLsResponse,
-		}},
 	}
 }
 
@@ -43,28 +38,4 @@ func encodeCreateACLs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clos
 		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(f.Code), p.itemText(f.Code, f.Reason)
 	}
 	return p.reply(resp, len(r.Items))
-}
-
-func createACLsRequest(sent event.Body) kmsg.Request {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, a := range sent.(*event.CreateACLs).ACLs {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: kmsg.ACLResourceType(a.Resource), Operation: kmsg.ACLOperation(a.Operation),
-			ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-			PermissionType:      kmsg.ACLPermissionType(a.Permission),
-			ResourceName:        a.Name, Principal: a.Principal, Host: a.Host,
-		})
-	}
-	return req
-}
-
-func parseCreateACLsResponse(sent event.Body, result kmsg.Response) event.Body {
-	results, reply := result.(*kmsg.CreateACLsResponse).Results, &event.ItemsReply{}
-	if len(results) != len(sent.(*event.CreateACLs).ACLs) {
-		return nil
-	}
-	for _, r := range results {
-		reply.Items = append(reply.Items, event.Failure{Code: event.Code(r.ErrorCode), Reason: value(r.ErrorMessage)})
-	}
-	return reply
 }

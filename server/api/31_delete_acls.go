@@ -14,11 +14,6 @@ func deleteACLs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDeleteACLsRequest() },
 		decode:  decodeDeleteACLs,
 		encode:  encodeDeleteACLs,
-		senders: []sender{{
-			accepts: isType[*event.DeleteACLs],
-			request: deleteACLsRequest,
-			parse:   parseDeleteACLsResponse,
-		}},
 	}
 }
 
@@ -59,38 +54,4 @@ func encodeDeleteACLs(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clos
 		}
 	}
 	return p.reply(resp, len(r.Filters))
-}
-
-func deleteACLsRequest(sent event.Body) kmsg.Request {
-	req := kmsg.NewPtrDeleteACLsRequest()
-	for _, a := range sent.(*event.DeleteACLs).Filters {
-		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-			ResourceType: kmsg.ACLResourceType(a.Resource), Operation: kmsg.ACLOperation(a.Operation),
-			ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
-			PermissionType:      kmsg.ACLPermissionType(a.Permission),
-			ResourceName:        nullable(a.Name, a.AnyName),
-			Principal:           nullable(a.Principal, a.AnyPrincipal), Host: nullable(a.Host, a.AnyHost),
-		})
-	}
-	return req
-}
-
-func parseDeleteACLsResponse(sent event.Body, result kmsg.Response) event.Body {
-	results := result.(*kmsg.DeleteACLsResponse).Results
-	if len(results) != len(sent.(*event.DeleteACLs).Filters) {
-		return nil
-	}
-	reply := &event.DeleteACLsReply{Filters: make([]event.MatchedACLs, len(results))}
-	for i, r := range results {
-		to := &reply.Filters[i]
-		to.Code, to.Reason = event.Code(r.ErrorCode), value(r.ErrorMessage)
-		for _, m := range r.MatchingACLs {
-			to.ACLs = append(to.ACLs, event.ACL{
-				Resource: event.ACLResource(m.ResourceType), Pattern: event.ACLPattern(m.ResourcePatternType),
-				Operation: event.ACLOperation(m.Operation), Permission: event.ACLPermission(m.PermissionType),
-				Name: m.ResourceName, Principal: m.Principal, Host: m.Host,
-			})
-		}
-	}
-	return reply
 }

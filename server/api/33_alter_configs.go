@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,14 +23,6 @@ func alterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterConfigsRequest() },
 		decode:  decodeAlterConfigs,
 		encode:  encodeAlterConfigs,
-		senders: []sender{{
-			accepts: func(body event.Body) bool {
-				b, ok := body.(*event.AlterConfigs)
-				return ok && b.Replace
-			},
-			request: alterConfigsRequest,
-			parse:   parseAlterConfigsResponse,
-		}},
 	}
 }
 
@@ -99,39 +90,4 @@ func (p *Pending) resourceResult(i int, results []event.ConfigAlterationReply) (
 		return int16(event.CodeInvalidRequest), text("each resource must appear at most once")
 	}
 	return int16(results[index].Code), text(results[index].Reason)
-}
-
-func alterConfigsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.AlterConfigs), kmsg.NewPtrAlterConfigsRequest()
-	req.ValidateOnly = b.ValidateOnly
-	for i := range b.Resources {
-		from, r := &b.Resources[i], kmsg.NewAlterConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(from.Type), from.Name
-		for _, op := range from.Ops {
-			c := kmsg.NewAlterConfigsRequestResourceConfig()
-			c.Name, c.Value = op.Key, nullable(op.Value, op.Null)
-			r.Configs = append(r.Configs, c)
-		}
-		req.Resources = append(req.Resources, r)
-	}
-	return req
-}
-
-func parseAlterConfigsResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.AlterConfigsResponse)
-	named := func(c event.ConfigAlteration, r kmsg.AlterConfigsResponseResource) bool {
-		return c.Type == int8(r.ResourceType) && c.Name == r.ResourceName
-	}
-	if !slices.EqualFunc(sent.(*event.AlterConfigs).Resources, resp.Resources, named) {
-		return nil
-	}
-	r := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, len(resp.Resources))}
-	for i := range resp.Resources {
-		from := &resp.Resources[i]
-		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType),
-			Name: from.ResourceName,
-		}
-	}
-	return r
 }

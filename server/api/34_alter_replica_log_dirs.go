@@ -14,42 +14,7 @@ func alterReplicaLogDirs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterReplicaLogDirsRequest() },
 		decode:  decodeAlterReplicaLogDirs,
 		encode:  encodeAlterReplicaLogDirs,
-		senders: []sender{{
-			accepts: isType[*event.AlterReplicaLogDirs],
-			request: alterReplicaLogDirsRequest,
-			parse:   parseAlterReplicaLogDirsResponse,
-		}},
 	}
-}
-
-// alterReplicaLogDirsRequest groups adjacent replicas only, so that the response keeps their order.
-func alterReplicaLogDirsRequest(sent event.Body) kmsg.Request {
-	req, replicas := kmsg.NewPtrAlterReplicaLogDirsRequest(), sent.(*event.AlterReplicaLogDirs).Replicas
-	for i, r := range replicas {
-		if i == 0 || r.Path != replicas[i-1].Path {
-			req.Dirs = append(req.Dirs, kmsg.AlterReplicaLogDirsRequestDir{Dir: r.Path})
-		}
-		dir := &req.Dirs[len(req.Dirs)-1]
-		if len(dir.Topics) == 0 || r.Name != replicas[i-1].Name {
-			dir.Topics = append(dir.Topics, kmsg.AlterReplicaLogDirsRequestDirTopic{Topic: r.Name})
-		}
-		topic := &dir.Topics[len(dir.Topics)-1]
-		topic.Partitions = append(topic.Partitions, r.Partition)
-	}
-	return req
-}
-
-func parseAlterReplicaLogDirsResponse(sent event.Body, result kmsg.Response) event.Body {
-	reply := &event.AlterReplicaLogDirsReply{}
-	for _, topic := range result.(*kmsg.AlterReplicaLogDirsResponse).Topics {
-		for _, p := range topic.Partitions {
-			reply.Codes = append(reply.Codes, event.Code(p.ErrorCode))
-		}
-	}
-	if len(reply.Codes) != len(sent.(*event.AlterReplicaLogDirs).Replicas) {
-		return nil
-	}
-	return reply
 }
 
 func decodeAlterReplicaLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,11 +23,6 @@ func createPartitions() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrCreatePartitionsRequest() },
 		decode:  decodeCreatePartitions,
 		encode:  encodeCreatePartitions,
-		senders: []sender{{
-			accepts: isType[*event.CreatePartitions],
-			request: createPartitionsRequest,
-			parse:   parseCreatePartitionsResponse,
-		}},
 	}
 }
 
@@ -87,39 +81,4 @@ func createPartitionsResponse(p *Pending, results []event.CreatePartitionsResult
 		resp.Topics[i] = to
 	}
 	return resp
-}
-
-func createPartitionsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.CreatePartitions), kmsg.NewPtrCreatePartitionsRequest()
-	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
-	for i := range b.Topics {
-		from, t := &b.Topics[i], kmsg.NewCreatePartitionsRequestTopic()
-		t.Topic, t.Count = from.Name, from.Count
-		if from.Assignment != nil {
-			t.Assignment = make([]kmsg.CreatePartitionsRequestTopicAssignment, len(from.Assignment))
-			for j, replicas := range from.Assignment {
-				t.Assignment[j].Replicas = nodes(replicas)
-			}
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	return req
-}
-
-func parseCreatePartitionsResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.CreatePartitionsResponse)
-	named := func(t event.CreatePartitionsTopic, r kmsg.CreatePartitionsResponseTopic) bool {
-		return t.Name == r.Topic
-	}
-	if !slices.EqualFunc(sent.(*event.CreatePartitions).Topics, resp.Topics, named) {
-		return nil
-	}
-	r := &event.CreatePartitionsReply{Topics: make([]event.CreatePartitionsResult, len(resp.Topics))}
-	for i := range resp.Topics {
-		from := &resp.Topics[i]
-		r.Topics[i] = event.CreatePartitionsResult{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Name: from.Topic,
-		}
-	}
-	return r
 }

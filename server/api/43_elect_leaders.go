@@ -22,11 +22,6 @@ func electLeaders() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrElectLeadersRequest() },
 		decode:  decodeElectLeaders,
 		encode:  encodeElectLeaders,
-		senders: []sender{{
-			accepts: isType[*event.ElectLeaders],
-			request: electLeadersRequest,
-			parse:   parseElectLeadersResponse,
-		}},
 	}
 }
 
@@ -93,48 +88,4 @@ func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, cl
 		resp.Topics[n].Partitions = append(resp.Topics[n].Partitions, part)
 	}
 	return p.reply(resp, len(r.Partitions))
-}
-
-func electLeadersRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.ElectLeaders), kmsg.NewPtrElectLeadersRequest()
-	req.TimeoutMillis = b.TimeoutMs
-	switch {
-	case b.Unclean && b.Leader != event.NoNode:
-		ElectUnclean(req, int32(b.Leader))
-	case b.Unclean:
-		req.ElectionType = electUnclean
-	}
-	if b.All {
-		return req
-	}
-	req.Topics = []kmsg.ElectLeadersRequestTopic{}
-	for _, q := range b.Partitions {
-		n := len(req.Topics) - 1
-		if n < 0 || req.Topics[n].Topic != q.Name {
-			t := kmsg.NewElectLeadersRequestTopic()
-			t.Topic = q.Name
-			req.Topics = append(req.Topics, t)
-			n++
-		}
-		req.Topics[n].Partitions = append(req.Topics[n].Partitions, q.Partition)
-	}
-	return req
-}
-
-func parseElectLeadersResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.ElectLeadersResponse)
-	r := &event.ElectLeadersReply{Code: event.Code(resp.ErrorCode)}
-	for i := range resp.Topics {
-		for _, part := range resp.Topics[i].Partitions {
-			r.Partitions = append(r.Partitions, event.PartitionResult{
-				PartitionNamed: event.PartitionNamed{Name: resp.Topics[i].Topic, Partition: part.Partition},
-				Code:           event.Code(part.ErrorCode), Reason: value(part.ErrorMessage),
-			})
-		}
-	}
-	same := func(q event.PartitionNamed, d event.PartitionResult) bool { return q == d.PartitionNamed }
-	if b := sent.(*event.ElectLeaders); !b.All && !slices.EqualFunc(b.Partitions, r.Partitions, same) {
-		return nil
-	}
-	return r
 }

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -21,14 +19,6 @@ func incrementalAlterConfigs() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrIncrementalAlterConfigsRequest() },
 		decode:  decodeIncrementalAlterConfigs,
 		encode:  encodeIncrementalAlterConfigs,
-		senders: []sender{{
-			accepts: func(body event.Body) bool {
-				b, ok := body.(*event.AlterConfigs)
-				return ok && !b.Replace
-			},
-			request: incrementalAlterConfigsRequest,
-			parse:   parseIncrementalAlterConfigsResponse,
-		}},
 	}
 }
 
@@ -76,39 +66,4 @@ func incrementalAlterConfigsResponse(p *Pending, results []event.ConfigAlteratio
 		resp.Resources[i] = to
 	}
 	return resp
-}
-
-func incrementalAlterConfigsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.AlterConfigs), kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.ValidateOnly = b.ValidateOnly
-	for i := range b.Resources {
-		from, r := &b.Resources[i], kmsg.NewIncrementalAlterConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kmsg.ConfigResourceType(from.Type), from.Name
-		for _, op := range from.Ops {
-			c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-			c.Name, c.Op, c.Value = op.Key, kmsg.IncrementalAlterConfigOp(op.Op), nullable(op.Value, op.Null)
-			r.Configs = append(r.Configs, c)
-		}
-		req.Resources = append(req.Resources, r)
-	}
-	return req
-}
-
-func parseIncrementalAlterConfigsResponse(sent event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.IncrementalAlterConfigsResponse)
-	named := func(c event.ConfigAlteration, r kmsg.IncrementalAlterConfigsResponseResource) bool {
-		return c.Type == int8(r.ResourceType) && c.Name == r.ResourceName
-	}
-	if !slices.EqualFunc(sent.(*event.AlterConfigs).Resources, resp.Resources, named) {
-		return nil
-	}
-	r := &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, len(resp.Resources))}
-	for i := range resp.Resources {
-		from := &resp.Resources[i]
-		r.Resources[i] = event.ConfigAlterationReply{
-			Code: event.Code(from.ErrorCode), Reason: value(from.ErrorMessage), Type: int8(from.ResourceType),
-			Name: from.ResourceName,
-		}
-	}
-	return r
 }

@@ -19,11 +19,6 @@ func alterPartitionReassignments() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterPartitionAssignmentsRequest() },
 		decode:  decodeReassignments,
 		encode:  encodeReassignments,
-		senders: []sender{{
-			accepts: isType[*event.AlterPartitionReassignments],
-			request: reassignmentsRequest,
-			parse:   parseReassignmentsResponse,
-		}},
 	}
 }
 
@@ -69,44 +64,4 @@ func encodeReassignments(_ *API, p *Pending, reply event.Body) (bufs [][]byte, c
 		resp.Topics = append(resp.Topics, t)
 	}
 	return p.reply(resp, n)
-}
-
-func reassignmentsRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.AlterPartitionReassignments), kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis, req.AllowReplicationFactorChange = b.TimeoutMs, !b.KeepFactor
-	for i := range b.Partitions {
-		from, n := &b.Partitions[i], len(req.Topics)-1
-		if n < 0 || req.Topics[n].Topic != from.Name {
-			t := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-			t.Topic = from.Name
-			req.Topics = append(req.Topics, t)
-			n++
-		}
-		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		part.Partition = from.Partition
-		if !from.Cancel {
-			part.Replicas = nodes(from.Replicas)
-		}
-		req.Topics[n].Partitions = append(req.Topics[n].Partitions, part)
-	}
-	return req
-}
-
-func parseReassignmentsResponse(sent event.Body, result kmsg.Response) event.Body {
-	b, resp := sent.(*event.AlterPartitionReassignments), result.(*kmsg.AlterPartitionAssignmentsResponse)
-	r := &event.AlterPartitionReassignmentsReply{}
-	for i := range resp.Topics {
-		for _, part := range resp.Topics[i].Partitions {
-			d := event.PartitionResult{Code: event.Code(part.ErrorCode), Reason: value(part.ErrorMessage)}
-			d.Name, d.Partition = resp.Topics[i].Topic, part.Partition
-			if n := len(r.Partitions); n == len(b.Partitions) || b.Partitions[n].PartitionNamed != d.PartitionNamed {
-				return nil
-			}
-			r.Partitions = append(r.Partitions, d)
-		}
-	}
-	if len(r.Partitions) != len(b.Partitions) {
-		return nil
-	}
-	return r
 }

@@ -16,11 +16,6 @@ func alterQuotas() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterClientQuotasRequest() },
 		decode:  decodeAlterQuotas,
 		encode:  encodeAlterQuotas,
-		senders: []sender{{
-			accepts: isType[*event.AlterQuotas],
-			request: alterQuotasRequest,
-			parse:   parseAlterQuotasResponse,
-		}},
 	}
 }
 
@@ -54,32 +49,4 @@ func encodeAlterQuotas(_ *API, p *Pending, reply event.Body) (bufs [][]byte, clo
 		}
 	}
 	return p.reply(resp, len(entries))
-}
-
-func alterQuotasRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.AlterQuotas), kmsg.NewPtrAlterClientQuotasRequest()
-	req.ValidateOnly, req.Entries = b.ValidateOnly, make([]kmsg.AlterClientQuotasRequestEntry, len(b.Entries))
-	for i, e := range b.Entries {
-		to := &req.Entries[i]
-		for _, c := range e.Entity {
-			to.Entity = append(to.Entity,
-				kmsg.AlterClientQuotasRequestEntryEntity{Type: c.Type, Name: nullable(c.Name, c.Default)})
-		}
-		for _, v := range e.Values {
-			to.Ops = append(to.Ops,
-				kmsg.AlterClientQuotasRequestEntryOp{Key: v.Key, Value: math.Float64frombits(v.Bits), Remove: v.Remove})
-		}
-	}
-	return req
-}
-
-func parseAlterQuotasResponse(sent event.Body, result kmsg.Response) event.Body {
-	results, reply := result.(*kmsg.AlterClientQuotasResponse).Entries, &event.ItemsReply{}
-	if len(results) != len(sent.(*event.AlterQuotas).Entries) {
-		return nil
-	}
-	for _, r := range results {
-		reply.Items = append(reply.Items, event.Failure{Code: event.Code(r.ErrorCode), Reason: value(r.ErrorMessage)})
-	}
-	return reply
 }

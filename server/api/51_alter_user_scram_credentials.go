@@ -17,11 +17,6 @@ func alterCredentials() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrAlterUserSCRAMCredentialsRequest() },
 		decode:  decodeAlterCredentials,
 		encode:  encodeAlterCredentials,
-		senders: []sender{{
-			accepts: isType[*event.AlterCredentials],
-			request: alterCredentialsRequest,
-			parse:   parseAlterCredentialsResponse,
-		}},
 	}
 }
 
@@ -52,38 +47,4 @@ func encodeAlterCredentials(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 		to.User, to.ErrorCode, to.ErrorMessage = u.User, int16(u.Code), p.itemText(u.Code, u.Reason)
 	}
 	return p.reply(resp, len(r.Users))
-}
-
-func alterCredentialsRequest(sent event.Body) kmsg.Request {
-	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	for _, c := range sent.(*event.AlterCredentials).Changes {
-		if c.Delete {
-			req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{
-				Name: c.User, Mechanism: int8(c.Mechanism),
-			})
-			continue
-		}
-		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-			Name: c.User, Mechanism: int8(c.Mechanism), Iterations: c.Iterations,
-			Salt: []byte(c.Salt), SaltedPassword: []byte(c.SaltedPassword),
-		}
-		setString(&u.UnknownTags, kafka.TagKeys, string(c.Keys))
-		req.Upsertions = append(req.Upsertions, u)
-	}
-	return req
-}
-
-func parseAlterCredentialsResponse(sent event.Body, result kmsg.Response) event.Body {
-	reply := sent.(*event.AlterCredentials).ErrorReply(event.Failure{}).(*event.AlterCredentialsReply)
-	results := result.(*kmsg.AlterUserSCRAMCredentialsResponse).Results
-	if len(results) != len(reply.Users) {
-		return nil
-	}
-	for i, r := range results {
-		if r.User != reply.Users[i].User {
-			return nil
-		}
-		reply.Users[i].Failure = event.Failure{Code: event.Code(r.ErrorCode), Reason: value(r.ErrorMessage)}
-	}
-	return reply
 }

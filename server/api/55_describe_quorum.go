@@ -21,11 +21,6 @@ func describeQuorum() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrDescribeQuorumRequest() },
 		decode:  decodeDescribeQuorum,
 		encode:  encodeDescribeQuorum,
-		senders: []sender{{
-			accepts: isType[*event.DescribeQuorum],
-			request: describeQuorumRequest,
-			parse:   parseDescribeQuorumResponse,
-		}},
 	}
 }
 
@@ -84,43 +79,4 @@ func BrokenLinks(resp *kmsg.DescribeQuorumResponse) (links []event.Link) {
 		links = append(links, event.Link{From: ends[0], To: ends[1]})
 	}
 	return links
-}
-
-func describeQuorumRequest(event.Body) kmsg.Request {
-	req, t := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewDescribeQuorumRequestTopic()
-	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, t)
-	return req
-}
-
-func parseDescribeQuorumResponse(_ event.Body, result kmsg.Response) event.Body {
-	resp := result.(*kmsg.DescribeQuorumResponse)
-	t, ok := only(resp.Topics)
-	if !ok {
-		return nil
-	}
-	part, ok := only(t.Partitions)
-	if !ok {
-		return nil
-	}
-	members := func(from []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) (to []event.QuorumMember) {
-		for i := range from {
-			s, m := &from[i], event.QuorumMember{}
-			m.Node, m.Directory, m.End = event.NodeID(s.ReplicaID), s.ReplicaDirectoryID, s.LogEndOffset
-			m.LastFetchMs, m.LastCaughtUpMs = s.LastFetchTimestamp, s.LastCaughtUpTimestamp
-			for _, n := range resp.Nodes {
-				if n.NodeID == s.ReplicaID && len(n.Listeners) > 0 {
-					m.Address = event.Address(n.Listeners[0].Host, n.Listeners[0].Port)
-				}
-			}
-			to = append(to, m)
-		}
-		return to
-	}
-	return &event.DescribeQuorumReply{
-		Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage),
-		Leader:        event.Leader{Node: event.NodeID(part.LeaderID), Epoch: part.LeaderEpoch},
-		HighWatermark: part.HighWatermark, Voters: members(part.CurrentVoters), Observers: members(part.Observers),
-		BrokenLinks: BrokenLinks(resp), Healing: Healing(resp),
-	}
 }

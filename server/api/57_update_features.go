@@ -20,14 +20,6 @@ func updateFeatures() handler {
 		request: func() kmsg.Request { return kmsg.NewPtrUpdateFeaturesRequest() },
 		decode:  decodeUpdateFeatures,
 		encode:  encodeUpdateFeatures,
-		senders: []sender{{
-			accepts: isType[*event.UpdateFeatures],
-			request: updateFeaturesRequest,
-			parse: func(_ event.Body, result kmsg.Response) event.Body {
-				resp := result.(*kmsg.UpdateFeaturesResponse)
-				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-			},
-		}},
 	}
 }
 
@@ -60,15 +52,4 @@ func encodeUpdateFeatures(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 		resp.Results = append(resp.Results, one)
 	}
 	return p.reply(resp, len(resp.Results))
-}
-
-func updateFeaturesRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.UpdateFeatures), kmsg.NewPtrUpdateFeaturesRequest()
-	req.TimeoutMillis, req.ValidateOnly = b.TimeoutMs, b.ValidateOnly
-	for _, u := range b.Updates {
-		to := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		to.Feature, to.MaxVersionLevel, to.UpgradeType = u.Name, u.Level, u.Mode
-		req.FeatureUpdates = append(req.FeatureUpdates, to)
-	}
-	return req
 }

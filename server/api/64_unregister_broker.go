@@ -22,17 +22,5 @@ func unregisterBroker() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []sender{{
-			accepts: isType[*event.UnregisterBroker],
-			request: func(sent event.Body) kmsg.Request {
-				req := kmsg.NewPtrUnregisterBrokerRequest()
-				req.BrokerID = int32(sent.(*event.UnregisterBroker).Broker)
-				return req
-			},
-			parse: func(_ event.Body, result kmsg.Response) event.Body {
-				resp := result.(*kmsg.UnregisterBrokerResponse)
-				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-			},
-		}},
 	}
 }

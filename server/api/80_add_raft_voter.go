@@ -22,14 +22,6 @@ func addRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []sender{{
-			accepts: isType[*event.AddVoter],
-			request: addRaftVoterRequest,
-			parse: func(_ event.Body, result kmsg.Response) event.Body {
-				resp := result.(*kmsg.AddRaftVoterResponse)
-				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-			},
-		}},
 	}
 }
 
@@ -43,17 +35,4 @@ func decodeAddRaftVoter(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		}
 	}
 	return body, nil
-}
-
-func addRaftVoterRequest(sent event.Body) kmsg.Request {
-	b, req := sent.(*event.AddVoter), kmsg.NewPtrAddRaftVoterRequest()
-	req.ClusterID, req.TimeoutMillis = text(b.Cluster), b.TimeoutMs
-	req.VoterID, req.VoterDirectoryID = int32(b.Voter.Node), b.Voter.Directory
-	if b.Voter.Address != "" {
-		l := kmsg.NewAddRaftVoterRequestListener()
-		l.Name = event.PeerListener
-		l.Host, l.Port = event.HostPort(b.Voter.Address)
-		req.Listeners = append(req.Listeners, l)
-	}
-	return req
 }

@@ -24,18 +24,5 @@ func removeRaftVoter() handler {
 			resp.ErrorCode, resp.ErrorMessage = int16(r.Code), text(r.Reason)
 			return p.reply(resp, 0)
 		},
-		senders: []sender{{
-			accepts: isType[*event.RemoveVoter],
-			request: func(sent event.Body) kmsg.Request {
-				b, req := sent.(*event.RemoveVoter), kmsg.NewPtrRemoveRaftVoterRequest()
-				req.ClusterID, req.VoterID, req.VoterDirectoryID = text(b.Cluster), int32(b.Voter.Node),
-					b.Voter.Directory
-				return req
-			},
-			parse: func(_ event.Body, result kmsg.Response) event.Body {
-				resp := result.(*kmsg.RemoveRaftVoterResponse)
-				return &event.AdminReply{Code: event.Code(resp.ErrorCode), Reason: value(resp.ErrorMessage)}
-			},
-		}},
 	}
 }

@@ -49,7 +49,6 @@ type API struct {
 	limits       kafka.Limits
 	table        kafka.Table
 	handlers     handlerTable
-	forwarded    *API // inter-broker listener only: decodes the requests inside envelopes
 
 	names   kafka.Interner
 	calls   []produceCall // unused part of the current slab
@@ -69,8 +68,7 @@ type handler struct {
 	// encode encodes the core's response, or asks for the connection to be closed. It is nil if decode never returns
 	// a request.
 	encode func(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool)
-	// senders send this API to another broker, one per type of core request. A client API that has a sender is
-	// forwarded to the active controller in an Envelope, and only such APIs are accepted inside one.
+	// senders send this API to another broker, one per type of core request.
 	senders []sender
 }
 
@@ -150,16 +148,8 @@ var brokerHandlers = handlerTable{
 	vote(),
 	beginQuorumEpoch(),
 	endQuorumEpoch(),
-	alterPartition(),
-	envelope(),
 	fetchSnapshot(),
-	brokerRegistration(),
-	brokerHeartbeat(),
-	allocateProducerIDs(),
-	introduce(),
-	relayTxn(),
-	relayShare(),
-	commitTier(),
+	message(),
 }
 
 // New returns an API for a client listener.
@@ -172,8 +162,8 @@ func New(config Config) *API {
 }
 
 // NewForBrokers returns an API for the inter-broker listener.
-func NewForBrokers(config Config) *API {
-	return &API{table: kafka.BrokerAPIs(), forwarded: New(config), handlers: brokerHandlers}
+func NewForBrokers() *API {
+	return &API{table: kafka.BrokerAPIs(), handlers: brokerHandlers}
 }
 
 type handlerTable []handler
@@ -188,27 +178,18 @@ func (t handlerTable) lookup(key kafka.Key) *handler {
 	return nil
 }
 
-// senderFor returns the sender that accepts body.
-func (t handlerTable) senderFor(body event.Body) (s sender, ok bool) {
+// senderFor returns the sender for a body that the core has asked to send.
+func (t handlerTable) senderFor(body event.Body) sender {
 	for i := range t {
-		for k := range t[i].senders {
-			if t[i].senders[k].accepts(body) {
-				s = t[i].senders[k]
+		for _, s := range t[i].senders {
+			if s.accepts(body) {
 				s.key = t[i].key
-				return s, true
+				return s
 			}
 		}
 	}
-	return sender{}, false
-}
-
-// mustSenderFor is senderFor for a body that the core has asked to send.
-func (t handlerTable) mustSenderFor(body event.Body) sender {
-	s, ok := t.senderFor(body)
-	if !ok {
-		invariant.Violated("A-6: no API can send %T to another broker", body)
-	}
-	return s
+	invariant.Violated("A-6: no API can send %T to another broker", body)
+	return sender{}
 }
 
 // Outcome is the result of decoding a frame. Exactly one of Body, Response and Close is set.
@@ -235,7 +216,7 @@ type Pending struct {
 	request kmsg.Request // nil if decoded by handler.direct
 	produce *produceCall // Produce only
 	replica bool         // inter-broker Fetch only: a replica fetch rather than a quorum fetch
-	inner   *Pending     // Envelope only: the wrapped request
+	message event.Body   // Message only: the request
 	// coreIndexes maps each item of the wire request to its index in the core's request, or to -1 if it was rejected
 	// here. Only APIs that filter their items set it.
 	coreIndexes []int32
@@ -383,6 +364,14 @@ func text(s string) *string {
 	}
 	if len(s) > kafka.MaxString {
 		s = strings.ToValidUTF8(s[:kafka.MaxString], "")
+	}
+	return &s
+}
+
+// nullable returns nil if null is set, and &s otherwise.
+func nullable(s string, null bool) *string {
+	if null {
+		return nil
 	}
 	return &s
 }

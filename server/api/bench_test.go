@@ -50,7 +50,7 @@ func BenchmarkReplicaFetch(b *testing.B) {
 				}
 			}
 			reply.Partitions[0].Records = [][]byte{batch(1)}
-			a := NewForBrokers(Config{})
+			a := NewForBrokers()
 			b.ReportAllocs()
 			for b.Loop() {
 				q := NewPeerRequest(senderID, fetch)

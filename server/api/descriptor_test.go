@@ -16,7 +16,7 @@ import (
 
 // Every advertised API has a complete handler, and every handler is advertised.
 func TestHandlers_MatchVersionTables(t *testing.T) {
-	for _, a := range []*API{New(Config{}), NewForBrokers(Config{})} {
+	for _, a := range []*API{New(Config{}), NewForBrokers()} {
 		if len(a.handlers) != len(a.table) {
 			t.Errorf("got %d handlers for %d advertised APIs", len(a.handlers), len(a.table))
 		}
@@ -73,13 +73,13 @@ func TestDescriptors_AreComplete(t *testing.T) {
 		}
 		controller := d.Route == event.RouteController
 		_, moves := req.(*event.AlterReplicaLogDirs) // the router forwards it once the broker has a layout
-		if want := controller || moves; forwardable(p.Key()) != want {
-			t.Fatalf("handler has a sender: got %v, want %v", !want, want)
+		if want := controller || moves; forwardable(req) != want {
+			t.Fatalf("can be forwarded, which needs the directive wire:message: got %v, want %v", !want, want)
 		}
 		if controller && (d.Timeout <= 0 || d.TimeoutReason == "") {
 			t.Errorf("got %+v, want a Timeout and a TimeoutReason", d)
 		}
-		if d.Route == event.RouteLocal && d.NotReady.Code == event.CodeNone {
+		if d.Route == event.RouteLocal && !moves && d.NotReady.Code == event.CodeNone {
 			return // never fails as a whole
 		}
 		r, ok := req.(event.Rejectable)
@@ -91,7 +91,7 @@ func TestDescriptors_AreComplete(t *testing.T) {
 			t.Errorf("ErrorReply ignores the error code: %+v", reply)
 		}
 		checkEncodes(t, a, p, reply)
-		if !controller {
+		if !controller && !moves {
 			return
 		}
 		if _, ok := reply.(event.ControllerReply); !ok {
@@ -101,10 +101,10 @@ func TestDescriptors_AreComplete(t *testing.T) {
 	})
 }
 
-// checkForwarding sends req and reply through an Envelope.
+// checkForwarding sends req and reply between brokers.
 func checkForwarding(t *testing.T, req, reply event.Body) {
 	t.Helper()
-	a, forward := NewForBrokers(Config{}), &event.Forward{Broker: 2, Request: req}
+	a, forward := NewForBrokers(), &event.Forward{Broker: 2, Request: req}
 	q := NewPeerRequest(senderID, forward)
 	out := a.Decode(requestID, q.Frame(correlation)[4:])
 	mustBeEquivalent(t, "forwarded request", out.Body, forward)

@@ -25,7 +25,7 @@ func Example_brokers() {
 	wire := line.TakeActions().Send
 
 	// Broker 2 receives it on its inter-broker listener.
-	framer, a := conn.New(4, conn.Limits{}), api.NewForBrokers(api.Config{})
+	framer, a := conn.New(4, conn.Limits{}), api.NewForBrokers()
 	if err := framer.Feed(wire); err != nil {
 		fmt.Println(err)
 	}

@@ -38,7 +38,7 @@ func TestGoldenFrames(t *testing.T) {
 // TestGoldenFrames_BetweenBrokers pins the bytes of each inter-broker API, which must stay compatible for rolling
 // upgrades.
 func TestGoldenFrames_BetweenBrokers(t *testing.T) {
-	a := NewForBrokers(Config{})
+	a := NewForBrokers()
 	var out strings.Builder
 	eachPeerCase(func(row peerCase) {
 		d := newGenerator(7)

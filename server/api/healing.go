@@ -9,10 +9,6 @@ import (
 
 // The tagged fields of self-healing (ADR 0086). Numbers are int64 unless stated, and lists and strings are compact.
 const (
-	// tagLoad, in BrokerHeartbeat:
-	//
-	//	flush_ns [[store_id] free size] [topic_id partition:int32 bytes write_rate read_rate]
-	tagLoad = 10_086
 	// tagHealing, in the response to DescribeQuorum, with note = kind broker:int32 count:int32 detail unix_ms:
 	//
 	//	note moves:int32 move_bytes [note] [note]
@@ -22,57 +18,6 @@ const (
 	//	write_rate read_rate
 	tagTraffic = 10_088
 )
-
-func setLoad(tags *kmsg.Tags, load *event.LoadReport) {
-	if load == nil {
-		return
-	}
-	w := wire.NewWriter(nil)
-	w.Int64(int64(load.Flush))
-	w.CompactArray(len(load.Disks))
-	for _, d := range load.Disks {
-		w.CompactArray(len(d.Stores))
-		for _, id := range d.Stores {
-			w.UUID(id)
-		}
-		w.Int64(d.Free)
-		w.Int64(d.Size)
-	}
-	w.CompactArray(len(load.Partitions))
-	for _, p := range load.Partitions {
-		w.UUID(p.TP.Topic)
-		w.Int32(p.TP.Partition)
-		w.Int64(p.Bytes)
-		writeTraffic(w, p.Traffic)
-	}
-	tags.Set(tagLoad, w.Bytes())
-}
-
-// taggedLoad returns nil if the field is absent or malformed.
-func taggedLoad(tags *kmsg.Tags) *event.LoadReport {
-	r := wire.NewReader([]byte(taggedString(tags, tagLoad)))
-	if r.Len() == 0 {
-		return nil
-	}
-	load := &event.LoadReport{Flush: event.Time(r.Int64())}
-	for range r.CompactArray(17) {
-		var d event.DiskLoad
-		for range r.CompactArray(16) {
-			d.Stores = append(d.Stores, r.UUID())
-		}
-		d.Free, d.Size = r.Int64(), r.Int64()
-		load.Disks = append(load.Disks, d)
-	}
-	for range r.CompactArray(44) {
-		load.Partitions = append(load.Partitions, event.PartitionLoad{
-			TP: event.TP{Topic: r.UUID(), Partition: r.Int32()}, Bytes: r.Int64(), Traffic: readTraffic(r),
-		})
-	}
-	if r.Err() != nil {
-		return nil
-	}
-	return load
-}
 
 func writeTraffic(w *wire.Writer, t event.Traffic) {
 	w.Int64(t.WriteRate)

@@ -12,22 +12,16 @@ import (
 
 // Each target fuzzes the requests and responses of one inter-broker API.
 
-func FuzzQuorumFetch(f *testing.F)         { fuzzPeerAPI(f, kafka.KeyFetch) }
-func FuzzReplicaFetch(f *testing.F)        { fuzzPeerRequest(f, kafka.KeyFetch, generator.replicaFetch) }
-func FuzzVote(f *testing.F)                { fuzzPeerAPI(f, kafka.KeyVote) }
-func FuzzBeginQuorumEpoch(f *testing.F)    { fuzzPeerAPI(f, kafka.KeyBeginQuorumEpoch) }
-func FuzzEndQuorumEpoch(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyEndQuorumEpoch) }
-func FuzzAlterPartition(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyAlterPartition) }
-func FuzzEnvelope(f *testing.F)            { fuzzPeerAPI(f, kafka.KeyEnvelope) }
-func FuzzFetchSnapshot(f *testing.F)       { fuzzPeerAPI(f, kafka.KeyFetchSnapshot) }
-func FuzzBrokerRegistration(f *testing.F)  { fuzzPeerAPI(f, kafka.KeyBrokerRegistration) }
-func FuzzBrokerHeartbeat(f *testing.F)     { fuzzPeerAPI(f, kafka.KeyBrokerHeartbeat) }
-func FuzzAllocateProducerIDs(f *testing.F) { fuzzPeerAPI(f, kafka.KeyAllocateProducerIDs) }
-func FuzzRelayTxn(f *testing.F)            { fuzzPeerAPI(f, kafka.KeyRelayTxn) }
-func FuzzIntroduce(f *testing.F)           { fuzzPeerAPI(f, kafka.KeyIntroduce) }
+func FuzzQuorumFetch(f *testing.F)      { fuzzPeerAPI(f, kafka.KeyFetch) }
+func FuzzReplicaFetch(f *testing.F)     { fuzzPeerRequest(f, kafka.KeyFetch, generator.replicaFetch) }
+func FuzzVote(f *testing.F)             { fuzzPeerAPI(f, kafka.KeyVote) }
+func FuzzBeginQuorumEpoch(f *testing.F) { fuzzPeerAPI(f, kafka.KeyBeginQuorumEpoch) }
+func FuzzEndQuorumEpoch(f *testing.F)   { fuzzPeerAPI(f, kafka.KeyEndQuorumEpoch) }
+func FuzzFetchSnapshot(f *testing.F)    { fuzzPeerAPI(f, kafka.KeyFetchSnapshot) }
+func FuzzMessage(f *testing.F)          { fuzzPeerAPI(f, kafka.KeyMessage) }
 
 // seeds is the number of seed inputs per target.
-const seeds = 8
+const seeds = 32
 
 // fuzzPeerAPI fuzzes the default request type of an API.
 func fuzzPeerAPI(f *testing.F, key kafka.Key) {
@@ -36,7 +30,7 @@ func fuzzPeerAPI(f *testing.F, key kafka.Key) {
 
 // fuzzPeerRequest fuzzes request frames, with the key and version fixed, and responses to the requests from draw.
 func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.Body) {
-	a := NewForBrokers(Config{Codec: fuzzCodec})
+	a := NewForBrokers()
 	for seed := range uint64(seeds) {
 		d := newGenerator(seed)
 		frame := NewPeerRequest(senderID, draw(d)).Frame(correlation)[4:]
@@ -69,7 +63,7 @@ func fuzzPeerRequest(f *testing.F, key kafka.Key, draw func(d generator) event.B
 // checkResponseRoundTrip checks that a response that decodes is unchanged by re-encoding.
 func checkResponseRoundTrip(t *testing.T, q *PeerRequest, frame []byte) {
 	t.Helper()
-	a := NewForBrokers(Config{Codec: fuzzCodec})
+	a := NewForBrokers()
 	var body event.Body
 	var err error
 	fuzz.Memory{}.Check(t, len(frame), func() { body, err = q.Response(frame) })

@@ -21,22 +21,28 @@ func (d generator) voter() event.VoterID {
 
 func (d generator) member() event.Voter { return event.Voter{VoterID: d.voter(), Address: d.text()} }
 
-// peerRequest returns a random request for an inter-broker API.
-func (d generator) peerRequest(key kafka.Key) event.Body {
-	switch key {
-	case kafka.KeyRelayShare:
+// messageKinds names the requests of the Message API.
+var messageKinds = []string{
+	"RelayShare", "RelayTxn", "Introduce", "RegisterBroker", "BrokerHeartbeat", "PIDRequest", "CommitTier",
+	"AlterPartition", "Forward",
+}
+
+// peerMessage returns a random request of one of messageKinds.
+func (d generator) peerMessage(kind string) event.Body {
+	switch kind {
+	case "RelayShare":
 		b := &event.RelayShare{}
 		fillDistinct(reflect.ValueOf(b).Elem(), "", new(d.IntN(50)))
 		b.Ops[0].Kind, b.Ops[1].Kind = event.ShareSave, event.ShareResume
 		return b
-	case kafka.KeyRelayTxn:
+	case "RelayTxn":
 		b := &event.RelayTxn{}
 		fillDistinct(reflect.ValueOf(b).Elem(), "", new(d.IntN(50)))
 		b.Verify[0].Add, b.Markers[0].Commit, b.Markers[1].Bumped = false, false, false
 		return b
-	case kafka.KeyIntroduce:
+	case "Introduce":
 		return &event.Introduce{Self: d.member(), Cluster: d.id()}
-	case kafka.KeyBrokerRegistration:
+	case "RegisterBroker":
 		b := &event.RegisterBroker{
 			Cluster: d.id(), Broker: event.NodeID(d.IntN(9)), Incarnation: d.id(), Rack: d.text(), Previous: 7,
 		}
@@ -48,14 +54,14 @@ func (d generator) peerRequest(key kafka.Key) event.Body {
 			b.Directories = append(b.Directories, d.id())
 		}
 		return b
-	case kafka.KeyBrokerHeartbeat:
+	case "BrokerHeartbeat":
 		return &event.BrokerHeartbeat{
 			Broker: event.NodeID(d.IntN(9)), Epoch: d.Int64N(99), Offset: d.Int64N(99) - 1,
 			WantShutdown: d.IntN(2) == 0,
 		}
-	case kafka.KeyAllocateProducerIDs:
+	case "PIDRequest":
 		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: &event.PIDRequest{}}
-	case kafka.KeyCommitTier:
+	case "CommitTier":
 		b := &event.CommitTier{Broker: event.NodeID(d.IntN(9)), Purged: []event.UUID{d.id()}}
 		b.Commits = append(b.Commits, event.TierCommit{
 			TP: event.TP{Topic: d.id(), Partition: d.Int32N(9)}, LeaderEpoch: d.Int32N(9),
@@ -65,11 +71,17 @@ func (d generator) peerRequest(key kafka.Key) event.Body {
 			},
 		})
 		return &event.Forward{Broker: b.Broker, Request: b}
-	case kafka.KeyAlterPartition:
+	case "AlterPartition":
 		b := d.proposals()
 		return &event.Forward{Broker: b.Broker, Request: b}
-	case kafka.KeyEnvelope:
-		return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: d.controllerRequest()}
+	}
+	return &event.Forward{Broker: event.NodeID(d.IntN(9)), Request: d.controllerRequest()}
+}
+
+// peerRequest returns a random request for an inter-broker API.
+func (d generator) peerRequest(key kafka.Key) event.Body {
+	if key == kafka.KeyMessage {
+		return d.peerMessage(messageKinds[d.IntN(len(messageKinds))])
 	}
 	p := &event.Packet{Cluster: d.id(), From: d.voter(), To: d.voter()}
 	switch epoch := int32(d.IntN(9)); key {
@@ -156,7 +168,7 @@ func (d generator) snapshot() event.SnapshotID {
 	return event.SnapshotID{End: 1 + d.Int64N(99), Epoch: int32(d.IntN(9))}
 }
 
-// controllerRequest returns a random request that is forwarded in an Envelope.
+// controllerRequest returns a random request that a broker forwards.
 func (d generator) controllerRequest() event.Body {
 	names := []string{"orders", "users", "events"}[:1+d.IntN(3)]
 	wait, only := int32(d.IntN(9000)), d.IntN(2) == 0
@@ -277,8 +289,10 @@ func (d generator) peerResponse(request event.Body) event.Body {
 	case *event.BrokerHeartbeat:
 		return &event.BrokerHeartbeatReply{Code: d.code(), Fenced: d.IntN(2) == 0, ShouldShutdown: d.IntN(2) == 0}
 	case *event.Forward:
-		r := &event.Forwarded{Code: d.code(), Offset: d.Int64N(99) - 1}
-		if r.Code == event.CodeNone {
+		r := &event.Forwarded{Offset: d.Int64N(99) - 1}
+		if d.IntN(4) == 0 {
+			r.Code = event.CodeNotController
+		} else {
 			r.Reply = d.controllerReply(b.Request)
 		}
 		return r
@@ -476,10 +490,15 @@ type peerCase struct {
 	draw func(d generator) event.Body
 }
 
-// eachPeerCase calls f for each inter-broker request type: one per API, and two for Fetch.
+// eachPeerCase calls f for each inter-broker request type.
 func eachPeerCase(f func(w peerCase)) {
 	for _, row := range kafka.BrokerAPIs() {
-		if row.Key != kafka.KeyAPIVersions {
+		if row.Key == kafka.KeyMessage {
+			for _, kind := range messageKinds {
+				row.Name = kind
+				f(peerCase{row, func(d generator) event.Body { return d.peerMessage(kind) }})
+			}
+		} else if row.Key != kafka.KeyAPIVersions {
 			f(peerCase{row, func(d generator) event.Body { return d.peerRequest(row.Key) }})
 		}
 		if row.Key == kafka.KeyFetch {
@@ -491,7 +510,7 @@ func eachPeerCase(f func(w peerCase)) {
 
 // requests and responses survive encoding and decoding unchanged.
 func TestPeerRoundTrip(t *testing.T) {
-	a := NewForBrokers(Config{})
+	a := NewForBrokers()
 	eachPeerCase(func(row peerCase) {
 		rapid.Check(t, func(t *rapid.T) {
 			d := newGenerator(rapid.Uint64().Draw(t, "seed"))
@@ -519,7 +538,7 @@ func TestPeerRoundTrip(t *testing.T) {
 
 // Each listener closes connections that use the other listener's APIs.
 func TestListenersAreIsolated(t *testing.T) {
-	clients, brokers := New(Config{}), NewForBrokers(Config{})
+	clients, brokers := New(Config{}), NewForBrokers()
 	eachPeerCase(func(row peerCase) {
 		frame := NewPeerRequest(senderID, row.draw(newGenerator(1))).Frame(correlation)[4:]
 		if out := clients.Decode(requestID, frame); row.Key != kafka.KeyFetch && !out.Close {
@@ -539,7 +558,7 @@ func TestListenersAreIsolated(t *testing.T) {
 
 // Truncated responses and truncated or corrupt batches are rejected.
 func TestQuorumFetch_ValidatesResponses(t *testing.T) {
-	a := NewForBrokers(Config{})
+	a := NewForBrokers()
 	fetch := NewPeerRequest(senderID, newGenerator(1).peerRequest(kafka.KeyFetch))
 	out := a.Decode(requestID, fetch.Frame(correlation)[4:])
 	result := func(records []byte) []byte {
@@ -565,7 +584,7 @@ func TestQuorumFetch_ValidatesResponses(t *testing.T) {
 
 // A truncated or corrupt batch in any partition is rejected. Divergence with no common epoch is preserved.
 func TestReplicaFetch_ValidatesResponses(t *testing.T) {
-	a, tp := NewForBrokers(Config{}), event.TP{Topic: event.UUID{7}, Partition: 3}
+	a, tp := NewForBrokers(), event.TP{Topic: event.UUID{7}, Partition: 3}
 	q := NewPeerRequest(senderID, &event.ReplicaFetch{
 		Session: 1, Partitions: []event.ReplicaState{{TP: tp}, {TP: event.TP{Topic: event.UUID{8}}}},
 	})
@@ -595,35 +614,5 @@ func TestReplicaFetch_ValidatesResponses(t *testing.T) {
 		if body, err := q.Response(frame); err == nil {
 			t.Errorf("%s: got %+v, want an error", name, body)
 		}
-	}
-}
-
-// A response must list exactly the requested partitions, in order.
-func TestAlterPartition_ResponseMustMatchRequest(t *testing.T) {
-	a := NewForBrokers(Config{})
-	build := func(numbers ...int32) *PeerRequest {
-		b := &event.AlterPartition{Broker: 2, Epoch: 5}
-		for _, n := range numbers {
-			b.Partitions = append(b.Partitions, event.ISRProposal{TP: event.TP{Topic: event.UUID{7}, Partition: n}})
-		}
-		return NewPeerRequest(senderID, &event.Forward{Broker: 2, Request: b})
-	}
-	result := func(q *PeerRequest, codes ...event.Code) []byte {
-		out := a.Decode(requestID, q.Frame(correlation)[4:])
-		bufs, _ := a.Encode(out.Pending, &event.Forwarded{Reply: &event.AlterPartitionReply{Codes: codes}})
-		return bytes.Join(bufs, nil)[4:]
-	}
-	frame := result(build(1, 2), event.CodeNone, event.CodeIneligibleReplica)
-	if _, err := build(1, 2).Response(frame); err != nil {
-		t.Fatal(err)
-	}
-	for name, other := range map[string]*PeerRequest{"others": build(1, 3), "less": build(1), "more": build(1, 2, 3),
-		"reordered": build(2, 1)} {
-		if body, err := other.Response(frame); err == nil {
-			t.Errorf("%s: got %s, want an error", name, formatBody(body))
-		}
-	}
-	if !violates(func() { result(build(1, 2), event.CodeNone) }) {
-		t.Error("one code for two partitions was accepted")
 	}
 }

@@ -19,7 +19,6 @@ func FuzzShareAcknowledge(f *testing.F)          { fuzzAPI(f, kafka.KeyShareAckn
 func FuzzDescribeShareGroupOffsets(f *testing.F) { fuzzAPI(f, kafka.KeyDescribeShareGroupOffsets) }
 func FuzzAlterShareGroupOffsets(f *testing.F)    { fuzzAPI(f, kafka.KeyAlterShareGroupOffsets) }
 func FuzzDeleteShareGroupOffsets(f *testing.F)   { fuzzAPI(f, kafka.KeyDeleteShareGroupOffsets) }
-func FuzzRelayShare(f *testing.F)                { fuzzPeerAPI(f, kafka.KeyRelayShare) }
 
 func TestShareFetch_Validation(t *testing.T) {
 	type request = kmsg.ShareFetchRequest

@@ -13,20 +13,13 @@ import (
 // Custom tagged fields, for data that Kafka's schemas lack. Their numbers are far above Kafka's, and other
 // implementations ignore them (docs/internals/protocol/brokers.md).
 const (
-	tagCluster    = kafka.TagCluster
-	tagSender     = kafka.TagSender
-	tagDirectory  = 10_002 // uuid: the requester's directory ID
-	tagReceiver   = kafka.TagReceiver
-	tagBroker     = 10_004 // int64: the forwarding broker
-	tagAutoCreate = 10_005 // empty: the CreateTopics request is an auto-creation
-	tagOffset     = 10_006 // int64: offset of the result's last metadata record
-	tagReason     = 10_007 // string: error message
+	tagCluster   = kafka.TagCluster
+	tagSender    = kafka.TagSender
+	tagDirectory = 10_002 // uuid: the requester's directory ID
+	tagReceiver  = kafka.TagReceiver
 	// 10_008 to 10_010 belong to replica fetches, and 10_081 to 10_083 to backups. They are defined in net/kafka.
 	// 10_086 to 10_088 are in healing.go.
-	tagOffline       = 10_040 // uuids without a count: the directories that are offline
-	tagLayout        = 10_041 // BrokerRegistration: see core/metadata/dirlayout
 	tagByShard       = 10_042 // empty: DescribeLogDirs describes each shard as a directory
-	tagUndecided     = 10_011 // empty: the error code means that the request was not processed
 	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
 	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
 	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
@@ -36,9 +29,7 @@ const (
 	tagLeaderAddress = kafka.TagLeaderAddress
 
 	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
-	tagUnreachable = 10_061 // int32s without a count: the brokers that the sender cannot reach
 	tagBrokenLinks = 10_062 // pairs of int32 without a count: a broker, and one that it cannot reach
-	tagIntact      = 10_063 // empty, per partition: the leader that leaves the ISR has lost no records
 )
 
 // tagged returns the field with the given number if it has exactly n bytes.

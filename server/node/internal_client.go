@@ -58,7 +58,7 @@ func (s *Server) dialPeerAs(
 	if err != nil {
 		return nil, err
 	}
-	if _, err := socket.Write(api.EncodeDelegate(client)); err != nil {
+	if _, err := socket.Write(api.EncodeHello(client)); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
 	return socket, nil

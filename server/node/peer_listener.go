@@ -21,7 +21,7 @@ import (
 const (
 	// maxPeerHandshakes limits the inter-broker connections that have not yet authenticated and begun a request.
 	maxPeerHandshakes = maxBrokerConns
-	maxDelegateBytes  = 64 << 10
+	maxHelloBytes     = 64 << 10
 )
 
 // handshakeSet holds those connections. At the limit it closes the oldest, so that stalled connections cannot keep
@@ -89,24 +89,52 @@ func (s *Server) identifyPeer(socket net.Conn) (*connection, error) {
 			return nil, err
 		}
 	}
-	head := make([]byte, 4+2) // length and API key
-	if _, err := io.ReadFull(socket, head); err != nil {
-		return nil, err
-	}
-	if kafka.KeyOf(head[4:]) != kafka.KeyDelegate {
-		c := newConnection(socket, s, true)
-		c.certified, c.head = node, head
-		if kafka.KeyOf(head[4:]) == kafka.KeyFetch {
-			return c, c.readFirstFetch()
-		}
-		return c, nil
-	}
-	frame, err := readFrame(io.MultiReader(bytes.NewReader(head), socket), maxDelegateBytes)
+	head, err := readHead(socket)
 	if err != nil {
 		return nil, err
 	}
-	client, err := api.DecodeDelegate(frame)
-	return newDelegatedConnection(socket, s, client), err
+	if kafka.KeyOf(head[4:]) != kafka.KeyAPIVersions { // That response tells a client that it has the wrong listener.
+		client, err := readHello(socket, head)
+		if err != nil {
+			return nil, err
+		}
+		if client != nil {
+			return newDelegatedConnection(socket, s, client), nil
+		}
+		if _, err := io.WriteString(socket, api.HelloAccepted); err != nil {
+			return nil, err
+		}
+		head, err = readHead(socket)
+		if err != nil {
+			return nil, err
+		}
+	}
+	c := newConnection(socket, s, true)
+	c.certified, c.head = node, head
+	if kafka.KeyOf(head[4:]) == kafka.KeyFetch {
+		return c, c.readFirstFetch()
+	}
+	return c, nil
+}
+
+// readHead reads the length and the API key of a frame.
+func readHead(socket net.Conn) ([]byte, error) {
+	head := make([]byte, 4+2)
+	_, err := io.ReadFull(socket, head)
+	return head, err
+}
+
+// readHello reads the rest of a connection's first frame, and returns the client in it, if any.
+func readHello(socket net.Conn, head []byte) (*event.Identity, error) {
+	if key := kafka.KeyOf(head[4:]); key != kafka.KeyHello {
+		return nil, fmt.Errorf("the connection starts with API key %d instead of Hello. If it comes from a broker, "+
+			"compare the TLS settings and the releases; %s", key, api.OlderBrokerRemedy)
+	}
+	frame, err := readFrame(io.MultiReader(bytes.NewReader(head), socket), maxHelloBytes)
+	if err != nil {
+		return nil, err
+	}
+	return api.DecodeHello(frame)
 }
 
 // readFirstFetch completes c.head and finds the shard that it fetches from, so that replication needs no other worker.

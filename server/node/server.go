@@ -188,7 +188,7 @@ func newServer(c config.Config, o Options) *Server {
 		kafka.EstimateResponseSize
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.apis.New = func() any { return api.New(s.apiConfig) }
-	s.peerAPIs.New = func() any { return api.NewForBrokers(api.Config{}) }
+	s.peerAPIs.New = func() any { return api.NewForBrokers() }
 	return s
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -76,7 +77,13 @@ func responds(t *testing.T, socket net.Conn, frame []byte) bool {
 	t.Helper()
 	socket.SetDeadline(time.Now().Add(20 * time.Second))
 	socket.Write(frame)
-	_, err := readFrame(socket, 1<<20)
+	var err error
+	if bytes.HasPrefix(frame, api.EncodeHello(nil)) {
+		_, err = io.ReadFull(socket, []byte(api.HelloAccepted))
+	}
+	if err == nil {
+		_, err = readFrame(socket, 1<<20)
+	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatal("the broker neither responded nor closed the connection")
 	}
@@ -139,8 +146,9 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 		"ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:CN=(A.*)/$1_x/L")...)
 	client, metadata := s.Addresses()[0], frameOf(&kmsg.MetadataRequest{})
 	heartbeat := api.NewPeerRequest(event.RequestID{}, &event.BrokerHeartbeat{Broker: 2}).Frame(1)
+	greeted := append(api.EncodeHello(nil), heartbeat...)
 	bob := event.Identity{Listener: event.PeerListener, Principal: "User:bob", Host: "10.0.0.1"}
-	delegated := append(api.EncodeDelegate(&bob), metadata...)
+	delegated := append(api.EncodeHello(&bob), metadata...)
 	alice, two := must(ca.Issue("Alice", event.NoNode, tomorrow)), must(ca.Issue("A", 2, tomorrow))
 	expired, foreign := must(ca.Issue("A", 2, time.Now().Add(-time.Hour))), must(newCA().Issue("A", 2, tomorrow))
 	for _, tc := range []struct {
@@ -157,13 +165,13 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 		{"unmapped subject", client, must(ca.Issue("Eve", event.NoNode, tomorrow)), metadata, nil},
 		{"inter-broker API on a client listener", client, two, heartbeat, nil},
 		{"delegation on a client listener", client, two, delegated, nil},
-		{"broker", peer, two, heartbeat, &event.Identity{}},
+		{"broker", peer, two, greeted, &event.Identity{}},
 		{"delegation", peer, two, delegated, &bob},
-		{"broker without a certificate", peer, nil, heartbeat, nil},
-		{"expired broker", peer, expired, heartbeat, nil},
-		{"foreign broker", peer, foreign, heartbeat, nil},
-		{"another node ID", peer, must(ca.Issue("A", 3, tomorrow)), heartbeat, nil},
-		{"client as a broker", peer, alice, heartbeat, nil},
+		{"broker without a certificate", peer, nil, greeted, nil},
+		{"expired broker", peer, expired, greeted, nil},
+		{"foreign broker", peer, foreign, greeted, nil},
+		{"another node ID", peer, must(ca.Issue("A", 3, tomorrow)), greeted, nil},
+		{"client as a broker", peer, alice, greeted, nil},
 		{"delegation by a client", peer, alice, delegated, nil},
 	} {
 		socket := must(tls.Dial("tcp", tc.address, ca.client(tc.keystore)))
@@ -182,7 +190,7 @@ func TestTLS_IdentifiesClientsAndBrokers(t *testing.T) {
 			t.Errorf("%s: identity %+v, want %+v", tc.name, got, *tc.want)
 		}
 	}
-	if responds(t, must(net.Dial("tcp", peer)), heartbeat) {
+	if responds(t, must(net.Dial("tcp", peer)), greeted) {
 		t.Error("the inter-broker listener served a plaintext request")
 	}
 	if _, err := s.peers.Dial(t.Context(), 2, peer); err == nil {

@@ -113,7 +113,7 @@ func (n *node) boot() {
 	n.heap = &heap{free: &w.free, arena: w.arena}
 	n.api, n.budgets = api.New(api.Config{}), n.newBudgets()
 	if len(w.nodes) > 1 {
-		n.peerAPI = api.NewForBrokers(api.Config{})
+		n.peerAPI = api.NewForBrokers()
 	}
 	n.reshard, n.stages = nil, 0
 	hard := MetadataHardState(n.disk)

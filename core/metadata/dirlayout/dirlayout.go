@@ -5,7 +5,7 @@ import (
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// Encode returns l as it appears in a registration request or record.
+// Encode returns l as it appears in a registration record.
 func Encode(l *event.Layout) []byte {
 	w := wire.NewWriter(nil)
 	w.Uint16(uint16(l.Hashed))
@@ -19,13 +19,6 @@ func Encode(l *event.Layout) []byte {
 		}
 	}
 	return w.Bytes()
-}
-
-// Decode reverses Encode.
-func Decode(p []byte) (*event.Layout, error) {
-	r := wire.NewReader(p)
-	l := Read(r)
-	return l, r.End()
 }
 
 // Read consumes a layout from r, which records any error.

@@ -1,5 +1,5 @@
-// Package dirlayout encodes the list of a broker's data directories and their shards (ADR 0087). The BrokerRegistration
-// request and the registration records of the metadata log carry the same bytes in a tagged field:
+// Package dirlayout encodes the list of a broker's data directories and their shards (ADR 0087). The registration
+// records of the metadata log carry it in a tagged field:
 //
 //	uint16           event.Layout.Hashed
 //	compact string   event.Layout.Cordoned

@@ -2,9 +2,12 @@ package peers
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/highwater-log/highwater/core/event"
@@ -200,6 +203,7 @@ func (c *connection) dial() {
 	c.client.Connected()
 	c.mu.Unlock()
 	c.peers.running.Go(func() { c.read(socket) })
+	c.send(api.EncodeHello(nil), false) // The caller holds writeMu, so this precedes every request.
 }
 
 // send writes p, blocking for at most the lane's timeout.
@@ -229,6 +233,10 @@ func (c *connection) send(p []byte, last bool) {
 // read passes received bytes to the client until socket closes.
 func (c *connection) read(socket net.Conn) {
 	defer c.peers.config.Recover()
+	if err := c.awaitAccepted(socket); err != nil {
+		c.handleError(socket, err)
+		return
+	}
 	for space := c.received(socket, 0); space != nil; {
 		n, err := socket.Read(space)
 		space = c.received(socket, n)
@@ -237,6 +245,23 @@ func (c *connection) read(socket net.Conn) {
 			return
 		}
 	}
+}
+
+// awaitAccepted reads the response to Hello. The timeout of the first request ends the wait, by closing socket.
+func (c *connection) awaitAccepted(socket net.Conn) error {
+	response := make([]byte, len(api.HelloAccepted))
+	_, err := io.ReadFull(socket, response)
+	c.mu.Lock()
+	address := c.address
+	c.mu.Unlock()
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		c.peers.logFailure(c.key.peer, address, warnRefused, err.Error())
+	case err == nil && string(response) != api.HelloAccepted:
+		err = fmt.Errorf("the response to Hello starts with %q", response)
+		c.peers.logFailure(c.key.peer, address, warnInvalid, err.Error())
+	}
+	return err
 }
 
 // received reports n bytes read from socket and returns the buffer for the next read, or nil if socket is no longer

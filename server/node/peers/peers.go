@@ -112,6 +112,8 @@ const (
 	warnUnreachable = "broker unreachable: check that it is running and that its address is correct"
 	warnTimeout     = "broker does not respond: check its load, its disk and the network"
 	warnInvalid     = "broker sent an invalid response: check that the address is its inter-broker listener"
+	warnRefused     = "broker closed the connection without accepting it: check its log, address and release; " +
+		api.OlderBrokerRemedy
 )
 
 // logFailure logs a warning about a peer, unless it repeats the previous one.

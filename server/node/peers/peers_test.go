@@ -62,7 +62,11 @@ func startFakeBroker(t *testing.T, address string) net.Listener {
 
 func serveFakeBroker(socket net.Conn) {
 	defer socket.Close()
-	frames, a := conn.New(1, conn.Limits{}), api.NewForBrokers(api.Config{})
+	if _, err := io.ReadFull(socket, api.EncodeHello(nil)); err != nil {
+		return
+	}
+	io.WriteString(socket, api.HelloAccepted)
+	frames, a := conn.New(1, conn.Limits{}), api.NewForBrokers()
 	for {
 		n, err := socket.Read(frames.Space())
 		if err != nil || frames.Filled(n) != nil {
@@ -202,6 +206,15 @@ func TestPeers_TimeoutFailsAllLanes(t *testing.T) {
 }
 
 func TestPeers_LogsInvalidResponse(t *testing.T) {
+	expectWarning(t, "HTTP/1.1 400 Bad Request\r\n", warnInvalid)
+	expectWarning(t, api.HelloAccepted+"\xff\xff\xff\xff", warnInvalid)
+}
+
+// A broker that does not know Hello closes the connection.
+func TestPeers_LogsRefusedHello(t *testing.T) { expectWarning(t, "", warnRefused) }
+
+func expectWarning(t *testing.T, response, want string) {
+	t.Helper()
 	p, _ := newPeers(t)
 	log := captureLog(p)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -215,10 +228,11 @@ func TestPeers_LogsInvalidResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = socket.Close() }()
-	if _, err := io.WriteString(socket, "HTTP/1.1 400 Bad Request\r\n"); err != nil {
+	if _, err := io.WriteString(socket, response); err != nil {
 		t.Fatal(err)
 	}
-	log.expect(t, warnInvalid)
+	socket.(*net.TCPConn).CloseWrite()
+	log.expect(t, want)
 }
 
 // logLines receives the lines of a log.
