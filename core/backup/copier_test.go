@@ -139,7 +139,7 @@ func (s *script) serve(request event.Body) event.Body {
 		}
 		return reply
 	}
-	return &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}
+	return &event.AdminReply{}
 }
 
 func (s *script) listOffsets(req *event.ListOffsets) event.Body {

@@ -21,19 +21,19 @@ func (c *growingCluster) Call(_ event.NodeID, req event.Body) event.MirrorResult
 		}
 		return event.MirrorResult{Reply: reply}
 	}
-	c.truncated = append(c.truncated, req.(*event.AlterConfigs).Resources[0].Ops[0].Key)
-	return event.MirrorResult{Reply: &event.AlterConfigsReply{Resources: make([]event.ConfigAlterationReply, 1)}}
+	c.truncated = append(c.truncated, string(req.(*event.FailBack).Topic[:1]))
+	return event.MirrorResult{Reply: &event.AdminReply{}}
 }
 
 func TestApply_StopsAtATopicThatHasGrown(t *testing.T) {
 	var plan Plan
 	for _, name := range []string{"a", "b", "c"} {
-		local := &event.MetadataTopicReply{}
+		local := &event.MetadataTopicReply{ID: event.UUID{name[0]}}
 		local.Partitions = slices.Grow(local.Partitions, 1)[:1]
 		plan.Topics = append(plan.Topics, &Topic{Name: name, Partitions: []Partition{{End: 10}}, local: local})
 	}
 	var c growingCluster
-	if err := plan.Apply(&c); !errors.Is(err, ErrChanged) || !slices.Equal(c.truncated, []string{"topic.a"}) {
+	if err := plan.Apply(&c); !errors.Is(err, ErrChanged) || !slices.Equal(c.truncated, []string{"a"}) {
 		t.Errorf("got the error %v after truncating %q, want ErrChanged after only a", err, c.truncated)
 	}
 }

@@ -180,7 +180,7 @@ func TestPromote_DryRun(t *testing.T) {
 	})
 	wantText(t, west.run(0, "mirror", "promote", "m", "--dry-run"),
 		"would promote 1 partition(s), and wait for the 0 offset(s)", "nothing was changed")
-	wantText(t, west.run(1, "mirror", "promote", "m", "--dry-run", "--force", "--topic", "x"), "does not write topic")
+	wantText(t, west.run(2, "mirror", "promote", "m", "--dry-run", "--force", "--topic", "x"), "does not write topic")
 	east.write("orders", 5, "later")
 	wantSame(t, east, west, "orders") // it is still a mirror
 
