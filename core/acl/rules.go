@@ -60,12 +60,14 @@ func (a access) screen(req event.Request) Decision {
 
 func (a access) screenCluster(req event.Request) Decision {
 	switch req.(type) {
-	case *event.CheckIdentity:
+	case *event.CheckIdentity, *event.DescribePrincipal:
+		return serve(req)
+	case event.Diagnostic: // Package diagnostics has the rules, and the router only refuses these.
 		return serve(req)
 	case *event.DescribeCluster:
 		return then(serve(req), func(r *event.DescribeClusterReply) { r.Denied = a.deniedOnCluster() })
 	case *event.DescribeACLs, *event.DescribeCredentials, *event.DescribeQuorum, *event.ListPartitionReassignments,
-		*event.DescribeLogDirs:
+		*event.DescribeLogDirs, *event.DescribeNode:
 		return whole(req, a.cluster(event.ACLDescribe))
 	case *event.CreateACLs, *event.DeleteACLs, *event.AlterCredentials, *event.AlterPartitionReassignments,
 		*event.ElectLeaders, *event.UpdateFeatures, *event.UnregisterBroker, *event.AddVoter, *event.RemoveVoter,

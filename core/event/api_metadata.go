@@ -121,7 +121,6 @@ func (*DescribeCluster) Descriptor() Descriptor {
 // DescribeClusterReply is the response to DescribeCluster.
 type DescribeClusterReply struct {
 	Denied     ACLOperations // what the client may not do to the cluster
-	Principal  string        // the client's own
 	ClusterID  string
 	Controller NodeID
 	Brokers    []Broker

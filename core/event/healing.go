@@ -53,6 +53,8 @@ type PartitionLoad struct {
 
 // Traffic is what producers write to a replica and consumers read from it, in bytes per second. The rates are averages
 // over about a minute.
+//
+//wire:message
 type Traffic struct {
 	WriteRate int64 `wire:"1"`
 	ReadRate  int64 `wire:"2"`

@@ -117,14 +117,16 @@ type RestoredTopic struct {
 }
 
 // TierStatus is a leader's report on a tiered partition, for operators.
+//
+//wire:message
 type TierStatus struct {
-	State         TierState
-	LogStart      int64
-	LocalStart    int64
-	HighWatermark int64
-	RemoteBytes   int64  // of record batches; -1 until the manifest is loaded
-	PendingBytes  int64  // due for upload
-	Problem       string // "" if there is none
+	State         TierState `wire:"1"`
+	LogStart      int64     `wire:"2"`
+	LocalStart    int64     `wire:"3"`
+	HighWatermark int64     `wire:"4"`
+	RemoteBytes   int64     `wire:"5"` // of record batches; -1 until the manifest is loaded
+	PendingBytes  int64     `wire:"6"` // due for upload
+	Problem       string    `wire:"7"` // "" if there is none
 }
 
 // ObjectOp is an operation of an object store.

@@ -62,10 +62,22 @@ func newMessage(name string) wire.Named {
 		return new(DeleteTopics)
 	case "DeleteTopicsReply":
 		return new(DeleteTopicsReply)
+	case "DescribeNode":
+		return new(DescribeNode)
+	case "DescribeNodeReply":
+		return new(DescribeNodeReply)
+	case "DescribePrincipal":
+		return new(DescribePrincipal)
+	case "DescribePrincipalReply":
+		return new(DescribePrincipalReply)
 	case "DescribeQuorum":
 		return new(DescribeQuorum)
 	case "DescribeQuorumReply":
 		return new(DescribeQuorumReply)
+	case "Diagnose":
+		return new(Diagnose)
+	case "DiagnosticReply":
+		return new(DiagnosticReply)
 	case "ElectLeaders":
 		return new(ElectLeaders)
 	case "ElectLeadersReply":
@@ -98,6 +110,12 @@ func newMessage(name string) wire.Named {
 		return new(RelayTxnReply)
 	case "RemoveVoter":
 		return new(RemoveVoter)
+	case "ReportCanary":
+		return new(ReportCanary)
+	case "TierStatus":
+		return new(TierStatus)
+	case "Traffic":
+		return new(Traffic)
 	case "UnregisterBroker":
 		return new(UnregisterBroker)
 	case "UpdateFeatures":
@@ -244,6 +262,12 @@ func (m *BrokerHeartbeatReply) WireFields(c *wire.Codec) {
 func (*BrokerHeartbeatReply) WireName() string { return "BrokerHeartbeatReply" }
 func (*BrokerHeartbeatReply) body()            {}
 
+func (m *ClientFilter) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Principal, wire.String)
+	wire.Field(c, 2, &m.ClientID, wire.String)
+	wire.Field(c, 3, &m.Limit, wire.Int)
+}
+
 func (m *CommitTier) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Broker, wire.Int)
 	wire.List(c, 2, &m.Commits, wire.Nested)
@@ -257,6 +281,14 @@ func (m *CommitTierReply) WireFields(c *wire.Codec) {
 }
 func (*CommitTierReply) WireName() string { return "CommitTierReply" }
 func (*CommitTierReply) body()            {}
+
+func (m *Condition) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Kind, wire.String)
+	wire.Field(c, 2, &m.Remedy, wire.String)
+	wire.Field(c, 3, &m.Subject, wire.String)
+	wire.Field(c, 4, &m.Detail, wire.String)
+	wire.Field(c, 5, &m.SinceMs, wire.Int)
+}
 
 func (m *Config) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Key, wire.String)
@@ -400,6 +432,32 @@ func (m *DeleteTopicsReply) WireFields(c *wire.Codec) {
 func (*DeleteTopicsReply) WireName() string { return "DeleteTopicsReply" }
 func (*DeleteTopicsReply) body()            {}
 
+func (m *DescribeNode) WireFields(c *wire.Codec) {
+}
+func (*DescribeNode) WireName() string { return "DescribeNode" }
+func (*DescribeNode) body()            {}
+func (*DescribeNode) operation()       {}
+
+func (m *DescribeNodeReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.List(c, 2, &m.Conditions, wire.Nested)
+}
+func (*DescribeNodeReply) WireName() string { return "DescribeNodeReply" }
+func (*DescribeNodeReply) body()            {}
+
+func (m *DescribePrincipal) WireFields(c *wire.Codec) {
+}
+func (*DescribePrincipal) WireName() string { return "DescribePrincipal" }
+func (*DescribePrincipal) body()            {}
+func (*DescribePrincipal) operation()       {}
+
+func (m *DescribePrincipalReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.Field(c, 2, &m.Principal, wire.String)
+}
+func (*DescribePrincipalReply) WireName() string { return "DescribePrincipalReply" }
+func (*DescribePrincipalReply) body()            {}
+
 func (m *DescribeQuorum) WireFields(c *wire.Codec) {
 }
 func (*DescribeQuorum) WireName() string { return "DescribeQuorum" }
@@ -417,6 +475,23 @@ func (m *DescribeQuorumReply) WireFields(c *wire.Codec) {
 }
 func (*DescribeQuorumReply) WireName() string { return "DescribeQuorumReply" }
 func (*DescribeQuorumReply) body()            {}
+
+func (m *Diagnose) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Subject, wire.String)
+	wire.Optional(c, 2, &m.Node, wire.Int)
+	wire.Field(c, 3, &m.WindowMs, wire.Int)
+	wire.Field(c, 4, &m.Filter, wire.Nested)
+}
+func (*Diagnose) WireName() string { return "Diagnose" }
+func (*Diagnose) body()            {}
+func (*Diagnose) operation()       {}
+
+func (m *DiagnosticReply) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.AdminReply, wire.Nested)
+	wire.Field(c, 2, &m.Content, wire.Bytes)
+}
+func (*DiagnosticReply) WireName() string { return "DiagnosticReply" }
+func (*DiagnosticReply) body()            {}
 
 func (m *DiskLoad) WireFields(c *wire.Codec) {
 	wire.List(c, 1, &m.Stores, wire.UUID)
@@ -735,6 +810,14 @@ func (m *ReplicaLogDir) WireFields(c *wire.Codec) {
 	wire.Field(c, 2, &m.Path, wire.String)
 }
 
+func (m *ReportCanary) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.Topic, wire.String)
+	wire.Field(c, 2, &m.Report, wire.Bytes)
+}
+func (*ReportCanary) WireName() string { return "ReportCanary" }
+func (*ReportCanary) body()            {}
+func (*ReportCanary) operation()       {}
+
 func (m *RestoredTopic) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.ID, wire.UUID)
 	wire.Field(c, 2, &m.LeaderEpoch, wire.Int)
@@ -787,10 +870,24 @@ func (m *TierState) WireFields(c *wire.Codec) {
 	wire.Field(c, 7, &m.Manifest, wire.Nested)
 }
 
+func (m *TierStatus) WireFields(c *wire.Codec) {
+	wire.Field(c, 1, &m.State, wire.Nested)
+	wire.Field(c, 2, &m.LogStart, wire.Int)
+	wire.Field(c, 3, &m.LocalStart, wire.Int)
+	wire.Field(c, 4, &m.HighWatermark, wire.Int)
+	wire.Field(c, 5, &m.RemoteBytes, wire.Int)
+	wire.Field(c, 6, &m.PendingBytes, wire.Int)
+	wire.Field(c, 7, &m.Problem, wire.String)
+}
+func (*TierStatus) WireName() string { return "TierStatus" }
+func (*TierStatus) body()            {}
+
 func (m *Traffic) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.WriteRate, wire.Int)
 	wire.Field(c, 2, &m.ReadRate, wire.Int)
 }
+func (*Traffic) WireName() string { return "Traffic" }
+func (*Traffic) body()            {}
 
 func (m *TxnResult) WireFields(c *wire.Codec) {
 	wire.Field(c, 1, &m.Code, wire.Int)

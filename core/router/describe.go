@@ -12,7 +12,6 @@ import (
 
 func (rt *Router) describeCluster(t event.RequestID, req *event.DescribeCluster) *event.DescribeClusterReply {
 	return &event.DescribeClusterReply{
-		Principal:  rt.principal(t.Conn),
 		ClusterID:  rt.image.ClusterID(),
 		Controller: rt.cfg.Node,
 		Brokers:    rt.brokers(t, req.IncludeFenced),

@@ -193,6 +193,13 @@ func (rt *Router) serveLocal(now event.Time, t event.RequestID, req event.Reques
 		rt.alterReplicaLogDirs(now, t, req, out)
 	case *event.DescribeCluster:
 		out.Reply(t, rt.describeCluster(t, req))
+	case *event.DescribeNode:
+		out.Reply(t, &event.DescribeNodeReply{})
+	case *event.DescribePrincipal:
+		out.Reply(t, &event.DescribePrincipalReply{Principal: rt.principal(t.Conn)})
+	case event.Diagnostic:
+		const reason = "A simulated broker has no diagnostics."
+		out.Reply(t, req.ErrorReply(event.Failure{Code: event.CodeUnsupportedVersion, Reason: reason}))
 	case *event.ListPartitionReassignments:
 		out.Reply(t, rt.listReassignments(req))
 	case *event.FindCoordinator:

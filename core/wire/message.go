@@ -32,9 +32,6 @@ const (
 // costCeiling limits that memory for a message of any size. The largest Kafka request that brokers forward needs less.
 const costCeiling = 256 << 20
 
-// MaxCost returns the most memory that Unmarshal allocates for the lists and pointers in size bytes of input.
-func MaxCost(size int) int { return min(costFloor+costPerByte*size, costCeiling) }
-
 // Codec is the state of one call of Marshal or Unmarshal. Each function that takes a Codec and a pointer works in both
 // directions, so an encoder and its decoder cannot disagree.
 type Codec struct {
@@ -56,7 +53,7 @@ func Marshal(dst []byte, s Struct) []byte {
 // Unmarshal decodes p into s, which should be zero. It skips unknown fields. The result does not point into p, and is
 // incomplete after an error.
 func Unmarshal(p []byte, s Struct) error {
-	c := &Codec{decoding: true, r: Reader{p: p}, budget: MaxCost(len(p))}
+	c := &Codec{decoding: true, r: Reader{p: p}, budget: min(costFloor+costPerByte*len(p), costCeiling)}
 	c.fields(s)
 	return c.r.err
 }

@@ -53,7 +53,8 @@ func CheckResponse(h Header, body []byte) error {
 	return nil
 }
 
-// CountElements returns the number of array elements and unknown tags in a request frame, or 0 if it is invalid.
+// CountElements returns the number of array elements and unknown tags in a request frame, or 0 if it is invalid. An
+// operation counts in proportion to its size.
 func CountElements(frame []byte) int {
 	h, body, err := ReadHeader(frame)
 	if err != nil {
@@ -210,11 +211,12 @@ func (w *scanner) chargeUnknown(n int) {
 // tagSection scans the tag section of a struct with fields fs.
 func (w *scanner) tagSection(fs []field) {
 	outer := w.reader
-	unknown := 0
+	unknown, payload := 0, 0
 	tags := outer.tags(func(tag uint32, value []byte) {
 		f := w.knownTag(fs, tag)
 		if f == nil {
 			unknown++
+			payload += decodedPayload(tag, value)
 			return
 		}
 		w.reader = reader{rest: value}
@@ -230,7 +232,20 @@ func (w *scanner) tagSection(fs []field) {
 	w.reader = outer
 	if tags > 0 && unknown > 0 {
 		w.chargeUnknown(unknown)
+		w.count(payload / payloadPerElement)
 	}
+}
+
+// payloadPerElement is how many bytes in the generated codec count as one element. They decode to at most 256 bytes,
+// which is what admission charges for an element.
+const payloadPerElement = 8
+
+// decodedPayload returns how many bytes of a tagged field the generated codec may decode.
+func decodedPayload(tag uint32, value []byte) int {
+	if tag == TagRestoredTopic || tag == tagOperation && len(value) <= MaxOperation {
+		return len(value)
+	}
+	return 0
 }
 
 // knownTag returns the field in fs that has tag in this version, or nil.

@@ -10,14 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Highwater's own tagged fields in the messages of the metadata quorum; see docs/internals/protocol/brokers.md.
-const (
-	TagCluster       = 10_000 // uuid: the responder's cluster ID
-	TagSender        = 10_001 // node and directory ID of the responder
-	TagReceiver      = 10_003 // node and directory ID of the intended receiver
-	TagLeaderAddress = 10_017 // string: inter-broker address of the quorum leader
-)
-
 // Standard Kafka tagged fields of a metadata log Fetch, in addition to those of a replica fetch.
 const (
 	tagClusterID        = 0 // per request

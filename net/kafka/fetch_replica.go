@@ -9,20 +9,6 @@ import (
 	"github.com/highwater-log/highwater/core/event"
 )
 
-// Highwater's own tagged fields in replica fetches. They share a number range with those in server/api; see
-// docs/internals/protocol/brokers.md.
-const (
-	tagFetcher       = 10_008 // one byte each: follower shard, leader shard, and an optional 1 for catch-up
-	tagFlushed       = 10_009 // per partition, int64: flushed end offset; omitted if equal to the log end
-	tagBrokerEpoch   = 10_010 // int64: broker epoch of the responder
-	tagFetchPosition = 10_012 // per partition, int64 and int32: the request's fetch offset and last epoch
-	tagProducers     = 10_014 // per partition, optional: producer state below the log start offset
-	tagRanges        = 10_013 // optional, per range: topic, partition, start, end, running checksum
-	tagCompaction    = 10_035 // per partition, optional, three int64: the purged, clean and rewritten offsets
-	tagProducersPage = 10_040 // per partition, optional, int64: cursor of the requested page of producer state
-	tagStartEpoch    = 10_064 // per partition, optional, int32: leader epoch of the record at the log start offset
-)
-
 // Standard Kafka tagged fields that followers set.
 const (
 	tagReplicaState  = 1 // per request: node ID and broker epoch (KIP-903)

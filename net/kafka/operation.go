@@ -10,10 +10,6 @@ import (
 	"github.com/highwater-log/highwater/core/wire"
 )
 
-// tagOperation holds an event.Operation in a DescribeCluster request, and its result in the response (ADR 0095). Every
-// client library can send that request, and a broker that ignores the field changes nothing.
-const tagOperation = 10_100
-
 // MaxOperation limits the encoded size of an operation, in bytes.
 const MaxOperation = 1 << 20
 
@@ -38,7 +34,7 @@ func HasOperation(req *kmsg.DescribeClusterRequest) bool {
 func ReadOperation(req *kmsg.DescribeClusterRequest) (event.Operation, event.Failure) {
 	field, found := Tag(&req.UnknownTags, tagOperation)
 	if !found {
-		return nil, event.Failure{}
+		return nil, refuseOlderCommand(req)
 	}
 	if len(field) > MaxOperation {
 		return nil, event.Failure{Code: event.CodeInvalidRequest, Reason: fmt.Sprintf(
@@ -51,10 +47,22 @@ func ReadOperation(req *kmsg.DescribeClusterRequest) (event.Operation, event.Fai
 	}
 	op, ok := m.(event.Operation)
 	if !ok {
-		const reason = "This broker does not know the operation: use the highwater command of the broker's release."
-		return nil, event.Failure{Code: event.CodeUnsupportedVersion, Reason: reason}
+		return nil, event.Failure{Code: event.CodeUnsupportedVersion, Reason: reasonUnknownOperation}
 	}
 	return op, event.Failure{}
+}
+
+const reasonUnknownOperation = "This broker does not know the operation: use the highwater command of the broker's " +
+	"release."
+
+// refuseOlderCommand fails if req has one of the tagged fields that commands used before there were operations.
+func refuseOlderCommand(req *kmsg.DescribeClusterRequest) (f event.Failure) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag >= TagCluster && tag < tagOperation {
+			f = event.Failure{Code: event.CodeUnsupportedVersion, Reason: reasonUnknownOperation}
+		}
+	})
+	return f
 }
 
 // SetOperationReply makes resp carry the result of an operation.
@@ -70,10 +78,10 @@ func ReadOperationReply(op event.Operation, resp *kmsg.DescribeClusterResponse) 
 		f.Reason = *resp.ErrorMessage
 	}
 	reply := op.ErrorReply(f).(event.OperationReply)
-	if f.Code != event.CodeNone {
+	field, found := Tag(&resp.UnknownTags, tagOperation)
+	if !found && f.Code != event.CodeNone {
 		return reply, nil
 	}
-	field, found := Tag(&resp.UnknownTags, tagOperation)
 	if !found {
 		return nil, ErrNoOperations
 	}

@@ -21,7 +21,8 @@ func EstimateResponseSize(frame []byte) int {
 	case KeyMetadata, KeyDescribeConfigs, KeyDescribeTopicPartitions, KeyListReassignments, KeyElectLeaders,
 		KeyListConfigResources, KeyOffsetFetch, KeyDescribeGroups, KeyConsumerGroupDescribe, KeyShareGroupDescribe,
 		KeyDescribeShareGroupOffsets, KeyListGroups, KeyListTransactions, KeyDescribeTransactions, KeyDescribeProducers,
-		KeyDescribeACLs, KeyDescribeQuotas, KeyDescribeCredentials, KeyDescribeLogDirs, KeyStreamsGroupDescribe:
+		KeyDescribeACLs, KeyDescribeQuotas, KeyDescribeCredentials, KeyDescribeLogDirs, KeyStreamsGroupDescribe,
+		KeyDescribeCluster: // This one also carries operations.
 		return listingEstimate
 	}
 	return 0

@@ -2,14 +2,16 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
 )
 
 // Condition is a local problem that a broker reports about itself; see package condition.
@@ -23,16 +25,17 @@ type Condition struct {
 
 // readConditions asks the broker for its conditions.
 func (b *Broker) readConditions(ctx context.Context, cl *kgo.Client) error {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	api.RequestConditions(req)
-	resp, err := req.RequestWith(ctx, cl.Broker(int(b.Node)))
-	if err != nil {
+	reply, err := Call[*event.DescribeNodeReply](ctx, cl.Broker(int(b.Node)), &event.DescribeNode{})
+	switch {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kafka.ErrNoOperations):
+		return nil // The broker is reachable, and the other checks still apply.
+	case err != nil:
 		return err
 	}
-	b.mayDescribe = resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0
-	for _, c := range api.Conditions(resp) {
-		b.Conditions = append(b.Conditions, Condition{c.Kind.ID, c.Subject, c.Detail, c.Since.UTC(), c.Kind.Remedy})
+	b.mayDescribe = true
+	for _, c := range reply.Conditions {
+		since := time.UnixMilli(c.SinceMs).UTC()
+		b.Conditions = append(b.Conditions, Condition{c.Kind, c.Subject, c.Detail, since, c.Remedy})
 	}
 	return nil
 }

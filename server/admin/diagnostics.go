@@ -16,38 +16,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/highwater-log/highwater/server/api"
+	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/diagnostics"
 )
 
 // Diagnose sends q to one broker, and returns the content of the result. The window of q must be shorter than the
-// client's request timeout. A broker of an older release yields api.ErrNoDiagnostics.
-func Diagnose(ctx context.Context, broker kmsg.Requestor, q *diagnostics.Query) ([]byte, error) {
-	query, err := json.Marshal(q)
+// client's request timeout. The errors are those of Call.
+func Diagnose(ctx context.Context, broker kmsg.Requestor, q event.Diagnostic) ([]byte, error) {
+	reply, err := Call[*event.DiagnosticReply](ctx, broker, q)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := api.DiagnosticRequest(query).RequestWith(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
-	}
-	result, err := api.DiagnosticResult(resp)
-	if err != nil {
-		return nil, err
-	}
-	return diagnostics.Decompress(result)
+	return diagnostics.Decompress(reply.Content)
 }
 
 // DiagnoseAt is Diagnose on a new connection to address, which needs no metadata from the cluster. opts give the
 // client's security settings. The broker has timeout to respond, besides the window of q.
 func DiagnoseAt(
-	ctx context.Context, opts []kgo.Opt, address string, timeout time.Duration, q *diagnostics.Query,
+	ctx context.Context, opts []kgo.Opt, address string, timeout time.Duration, q event.Diagnostic,
 ) ([]byte, error) {
 	const longest = 15 * time.Minute // the most that franz-go accepts; limited is the real limit
-	limited, cancel := context.WithTimeout(ctx, timeout+q.Window())
+	limited, cancel := context.WithTimeout(ctx, timeout+diagnostics.Window(q))
 	defer cancel()
 	cl, err := kgo.NewClient(append(slices.Clone(opts), kgo.WithContext(limited), kgo.SeedBrokers(address),
 		kgo.RequestTimeoutOverhead(longest), kgo.DisableClientMetrics())...)

@@ -69,8 +69,8 @@ func DescribeQuorum(ctx context.Context, cl kmsg.Requestor) (Quorum, error) {
 	}
 	p := &resp.Topics[0].Partitions[0]
 	q := Quorum{Leader: p.LeaderID, Epoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, Members: []QuorumMember{}}
-	q.brokenLinks = api.BrokenLinks(resp)
-	q.healing = newHealing(api.Healing(resp))
+	links, healing := api.QuorumDetails(resp)
+	q.brokenLinks, q.healing = links, newHealing(healing)
 	q.timedOut = resp.ErrorCode == kerr.RequestTimedOut.Code
 	if err := ResponseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		q.Leader, q.Error = -1, ErrorText(err)

@@ -115,7 +115,9 @@ func listedPartition(number int32, r event.ListOffsetsPartitionReply) kmsg.ListO
 	if r.Code != event.CodeNone || r.Offset < 0 {
 		to.Offset, to.Timestamp, to.LeaderEpoch = -1, -1, -1
 	}
-	setTierStatus(&to.UnknownTags, r.Tier)
+	if r.Tier != nil {
+		setDetails(&to.UnknownTags, r.Tier)
+	}
 	return to
 }
 

@@ -26,12 +26,20 @@ func describeLogDirs() handler {
 }
 
 // DescribeShards makes a broker describe each of its shards as a directory, whose path AlterReplicaLogDirs accepts.
-func DescribeShards(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(tagByShard, nil) }
+func DescribeShards(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(kafka.TagByShard, nil) }
+
+// RequestTraffic makes req ask for the traffic of each replica.
+func RequestTraffic(req *kmsg.DescribeLogDirsRequest) { req.UnknownTags.Set(kafka.TagDetails, nil) }
+
+// Traffic returns the traffic of a replica, or zero if the broker has not reported it.
+func Traffic(p *kmsg.DescribeLogDirsResponseDirTopicPartition) event.Traffic {
+	return *cmp.Or(details[*event.Traffic](&p.UnknownTags), &event.Traffic{})
+}
 
 func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.DescribeLogDirsRequest)
 	body := &event.DescribeLogDirs{All: req.Topics == nil}
-	_, body.ByShard = tagged(&req.UnknownTags, tagByShard, 0)
+	_, body.ByShard = tagged(&req.UnknownTags, kafka.TagByShard, 0)
 	for _, topic := range req.Topics {
 		for _, n := range topic.Partitions {
 			body.Partitions = append(body.Partitions, event.PartitionNamed{Name: topic.Topic, Partition: n})
@@ -43,7 +51,7 @@ func decodeDescribeLogDirs(_ *API, p *Pending) (event.Body, kmsg.Response) {
 func encodeDescribeLogDirs(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	r, resp, items := as[*event.DescribeLogDirsReply](p, reply), response(p, kmsg.NewPtrDescribeLogDirsResponse), 0
 	resp.ErrorCode = int16(r.Code)
-	_, traffic := tagged(&p.request.(*kmsg.DescribeLogDirsRequest).UnknownTags, tagTraffic, 0)
+	_, traffic := tagged(&p.request.(*kmsg.DescribeLogDirsRequest).UnknownTags, kafka.TagDetails, 0)
 	for _, from := range r.Dirs {
 		to := kmsg.NewDescribeLogDirsResponseDir()
 		to.Dir, to.ErrorCode, to.Topics = from.Path, int16(from.Code), sizesByTopic(from.Replicas, traffic)
@@ -68,7 +76,7 @@ func sizesByTopic(replicas []event.ReplicaSize, traffic bool) (topics []kmsg.Des
 		t := &topics[len(topics)-1]
 		p := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: r.Partition, Size: r.Bytes}
 		if traffic {
-			setTraffic(&p.UnknownTags, r.Traffic)
+			setDetails(&p.UnknownTags, &replicas[i].Traffic)
 		}
 		t.Partitions = append(t.Partitions, p)
 	}

@@ -42,7 +42,7 @@ func decodeElectLeaders(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		TimeoutMs: max(req.TimeoutMillis, 0), Unclean: req.ElectionType == electUnclean, Leader: event.NoNode,
 		All: req.Topics == nil,
 	}
-	if n, named := taggedInt64(&req.UnknownTags, tagUnclean); named && n == int64(int32(n)) {
+	if n, named := taggedInt64(&req.UnknownTags, kafka.TagUnclean); named && n == int64(int32(n)) {
 		body.Leader = event.NodeID(n)
 	}
 	for i := range req.Topics {
@@ -62,7 +62,7 @@ func appendPartitions(list []event.PartitionNamed, topic string, partitions []in
 // ElectUnclean turns req into an unclean election of node, even if that replica lacks committed records.
 func ElectUnclean(req *kmsg.ElectLeadersRequest, node int32) {
 	req.ElectionType = electUnclean
-	setInt64(&req.UnknownTags, tagUnclean, int64(node))
+	setInt64(&req.UnknownTags, kafka.TagUnclean, int64(node))
 }
 
 func encodeElectLeaders(_ *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {

@@ -33,15 +33,15 @@ func beginQuorumEpochRequest(sent event.Body) kmsg.Request {
 	req := kmsg.NewPtrBeginQuorumEpochRequest()
 	req.ClusterID, req.VoterID, req.Topics = text(formatClusterID(p.Cluster)), int32(p.To.Node),
 		append(req.Topics, topic)
-	setUUID(&req.UnknownTags, tagDirectory, p.From.Directory)
-	setString(&req.UnknownTags, tagLeaderAddress, p.LeaderAddress)
+	setUUID(&req.UnknownTags, kafka.TagDirectory, p.From.Directory)
+	setString(&req.UnknownTags, kafka.TagLeaderAddress, p.LeaderAddress)
 	return req
 }
 
 func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.BeginQuorumEpochRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
-	directory, known := taggedUUID(&req.UnknownTags, tagDirectory)
+	directory, known := taggedUUID(&req.UnknownTags, kafka.TagDirectory)
 	topic, one := only(req.Topics)
 	if !ok || !known || !one || topic.Topic != quorumTopic {
 		return nil, nil
@@ -51,10 +51,11 @@ func decodeBeginQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 		return nil, nil
 	}
 	return &event.Packet{
-		Cluster: cluster, RequestID: p.RequestID, LeaderAddress: taggedString(&req.UnknownTags, tagLeaderAddress),
-		From:    event.VoterID{Node: event.NodeID(part.LeaderID), Directory: directory},
-		To:      event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
-		Message: event.BeginQuorumEpoch{LeaderEpoch: part.LeaderEpoch},
+		Cluster: cluster, RequestID: p.RequestID,
+		LeaderAddress: taggedString(&req.UnknownTags, kafka.TagLeaderAddress),
+		From:          event.VoterID{Node: event.NodeID(part.LeaderID), Directory: directory},
+		To:            event.VoterID{Node: event.NodeID(req.VoterID), Directory: part.VoterDirectoryID},
+		Message:       event.BeginQuorumEpoch{LeaderEpoch: part.LeaderEpoch},
 	}, nil
 }
 
@@ -68,7 +69,7 @@ func encodeBeginQuorumEpoch(_ *API, p *Pending, reply event.Body) (bufs [][]byte
 	resp.Topics = append(resp.Topics, topic)
 	setSenderTags(&resp.UnknownTags, packet)
 	if m.Fetching {
-		resp.UnknownTags.Set(tagFetching, nil)
+		resp.UnknownTags.Set(kafka.TagFetching, nil)
 	}
 	return p.reply(resp, 1)
 }
@@ -83,7 +84,7 @@ func parseBeginQuorumEpochResponse(sent event.Body, result kmsg.Response) event.
 	if !one {
 		return nil
 	}
-	_, fetching := tagged(&resp.UnknownTags, tagFetching, 0)
+	_, fetching := tagged(&resp.UnknownTags, kafka.TagFetching, 0)
 	return quorumReply(&resp.UnknownTags, event.QuorumEpochReply{
 		Fetching:     fetching,
 		ErrorCode:    event.Code(part.ErrorCode),

@@ -37,16 +37,16 @@ func endQuorumEpochRequest(sent event.Body) kmsg.Request {
 	topic.Topic, topic.Partitions = quorumTopic, append(topic.Partitions, part)
 	req := kmsg.NewPtrEndQuorumEpochRequest()
 	req.ClusterID, req.Topics = text(formatClusterID(p.Cluster)), append(req.Topics, topic)
-	setUUID(&req.UnknownTags, tagDirectory, p.From.Directory)
-	setVoter(&req.UnknownTags, tagReceiver, p.To)
+	setUUID(&req.UnknownTags, kafka.TagDirectory, p.From.Directory)
+	setVoter(&req.UnknownTags, kafka.TagReceiver, p.To)
 	return req
 }
 
 func decodeEndQuorumEpoch(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.EndQuorumEpochRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
-	directory, known := taggedUUID(&req.UnknownTags, tagDirectory)
-	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
+	directory, known := taggedUUID(&req.UnknownTags, kafka.TagDirectory)
+	receiver, named := taggedVoter(&req.UnknownTags, kafka.TagReceiver)
 	topic, one := only(req.Topics)
 	if !ok || !known || !named || !one || topic.Topic != quorumTopic {
 		return nil, nil

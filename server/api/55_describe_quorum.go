@@ -64,19 +64,17 @@ func encodeDescribeQuorum(_ *API, p *Pending, reply event.Body) (bufs [][]byte, 
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = quorumTopic, append(t.Partitions, part)
 	resp.Topics = append(resp.Topics, t)
-	var ends []event.NodeID
-	for _, l := range r.BrokenLinks {
-		ends = append(ends, l.From, l.To)
+	if len(r.BrokenLinks) > 0 || r.Healing != nil {
+		setDetails(&resp.UnknownTags, &event.DescribeQuorumReply{BrokenLinks: r.BrokenLinks, Healing: r.Healing})
 	}
-	setNodes(&resp.UnknownTags, tagBrokenLinks, ends)
-	setHealing(&resp.UnknownTags, r.Healing)
 	return p.reply(resp, 2*(len(r.Voters)+len(r.Observers)))
 }
 
-// BrokenLinks returns the links that the active controller reports as broken in a custom tagged field.
-func BrokenLinks(resp *kmsg.DescribeQuorumResponse) (links []event.Link) {
-	for ends := taggedNodes(&resp.UnknownTags, tagBrokenLinks); len(ends) >= 2; ends = ends[2:] {
-		links = append(links, event.Link{From: ends[0], To: ends[1]})
+// QuorumDetails returns the broken links and the status of self-healing, or nil for what the active controller has not
+// reported.
+func QuorumDetails(resp *kmsg.DescribeQuorumResponse) ([]event.Link, *event.HealingStatus) {
+	if r := details[*event.DescribeQuorumReply](&resp.UnknownTags); r != nil {
+		return r.BrokenLinks, r.Healing
 	}
-	return links
+	return nil, nil
 }

@@ -33,14 +33,14 @@ func fetchSnapshotRequest(sent event.Body) kmsg.Request {
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	req.ClusterID, req.ReplicaID, req.MaxBytes = text(formatClusterID(p.Cluster)), int32(p.From.Node), m.MaxBytes
 	req.Topics = append(req.Topics, topic)
-	setVoter(&req.UnknownTags, tagReceiver, p.To)
+	setVoter(&req.UnknownTags, kafka.TagReceiver, p.To)
 	return req
 }
 
 func decodeFetchSnapshot(_ *API, p *Pending) (event.Body, kmsg.Response) {
 	req := p.request.(*kmsg.FetchSnapshotRequest)
 	cluster, ok := parseClusterID(value(req.ClusterID))
-	receiver, named := taggedVoter(&req.UnknownTags, tagReceiver)
+	receiver, named := taggedVoter(&req.UnknownTags, kafka.TagReceiver)
 	topic, one := only(req.Topics)
 	if !ok || !named || !one || topic.Topic != quorumTopic {
 		return nil, nil

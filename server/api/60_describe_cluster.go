@@ -51,12 +51,10 @@ func decodeDescribeCluster(_ *API, p *Pending) (event.Body, kmsg.Response) {
 
 func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte, closing bool) {
 	req := p.request.(*kmsg.DescribeClusterRequest)
-	resp := response(p, kmsg.NewPtrDescribeClusterResponse)
 	if kafka.HasOperation(req) {
-		kafka.SetOperationReply(resp, as[event.OperationReply](p, reply))
-		return p.reply(resp, 0)
+		return a.encodeOperation(p, as[event.OperationReply](p, reply))
 	}
-	r := as[*event.DescribeClusterReply](p, reply)
+	r, resp := as[*event.DescribeClusterReply](p, reply), response(p, kmsg.NewPtrDescribeClusterResponse)
 	resp.ClusterID, resp.ControllerID, resp.EndpointType = r.ClusterID, int32(r.Controller), endpointBrokers
 	resp.ClusterAuthorizedOperations = authorizedOperations(req.IncludeClusterAuthorizedOperations,
 		clusterOperations, r.Denied)
@@ -69,19 +67,21 @@ func encodeDescribeCluster(a *API, p *Pending, reply event.Body) (bufs [][]byte,
 		to.NodeID, to.Host, to.Port, to.Rack, to.IsFenced = int32(b.Node), b.Host, b.Port, text(b.Rack), b.Fenced
 		resp.Brokers = append(resp.Brokers, to)
 	}
-	if _, asked := tagged(&req.UnknownTags, tagConditions, 0); asked && r.Denied&(1<<event.ACLDescribe) == 0 {
-		setConditions(&resp.UnknownTags, a.conditions.List())
-	}
-	if _, asked := tagged(&req.UnknownTags, tagPrincipal, 0); asked {
-		resp.UnknownTags.Set(tagPrincipal, []byte(r.Principal))
-	}
 	return p.reply(resp, len(r.Brokers))
 }
 
-// RequestPrincipal makes req ask for the principal that the broker has derived from the client's credentials.
-func RequestPrincipal(req *kmsg.DescribeClusterRequest) { req.UnknownTags.Set(tagPrincipal, nil) }
-
-// Principal returns the principal in resp, or "" if it has none.
-func Principal(resp *kmsg.DescribeClusterResponse) string {
-	return taggedString(&resp.UnknownTags, tagPrincipal)
+// encodeOperation repeats the outcome in Kafka's own fields, where code that knows no operations can see it.
+func (a *API) encodeOperation(p *Pending, reply event.OperationReply) (bufs [][]byte, closing bool) {
+	f, resp := reply.Outcome(), response(p, kmsg.NewPtrDescribeClusterResponse)
+	resp.ErrorCode, resp.ErrorMessage = int16(f.Code), text(f.Reason)
+	if node, ok := reply.(*event.DescribeNodeReply); ok && f.Code == event.CodeNone {
+		for _, c := range a.conditions.List() {
+			node.Conditions = append(node.Conditions, event.Condition{
+				Kind: c.Kind.ID, Remedy: c.Kind.Remedy, Subject: c.Subject, Detail: c.Detail,
+				SinceMs: c.Since.UnixMilli(),
+			})
+		}
+	}
+	kafka.SetOperationReply(resp, reply)
+	return p.reply(resp, 0)
 }

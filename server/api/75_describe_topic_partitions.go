@@ -87,13 +87,13 @@ func pagedPartition(from *event.MetadataPartition) kmsg.DescribeTopicPartitionsR
 	to.Replicas, to.ISR, to.OfflineReplicas = nodes(from.Replicas), nodes(from.ISR), nodes(from.Offline)
 	to.EligibleLeaderReplicas, to.LastKnownELR = nodes(from.ELR), nodes(from.LastELR)
 	if from.Recovering {
-		to.UnknownTags.Set(tagRecovering, nil)
+		to.UnknownTags.Set(kafka.TagRecovering, nil)
 	}
 	return to
 }
 
 // Recovering reports whether p had an unclean leader election and not all replicas have followed the new leader yet.
 func Recovering(p *kmsg.DescribeTopicPartitionsResponseTopicPartition) bool {
-	_, is := tagged(&p.UnknownTags, tagRecovering, 0)
+	_, is := tagged(&p.UnknownTags, kafka.TagRecovering, 0)
 	return is
 }

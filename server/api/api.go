@@ -259,6 +259,11 @@ func (a *API) decodeMessage(t event.RequestID, header kafka.Header, body []byte)
 		return malformed(header, err)
 	}
 	switch request, result := h.decode(a, p); {
+	case forwardable(request) && growsTooMuch(request, len(body)):
+		f := event.Failure{Code: event.CodePolicyViolation, Reason: "Too many long names: split the request."}
+		if bufs, closing := h.encode(a, p, request.(event.Rejectable).ErrorReply(f)); !closing {
+			return Outcome{Response: bufs}
+		}
 	case request != nil:
 		return Outcome{Body: request, Pending: p}
 	case result != nil:

@@ -33,18 +33,34 @@
 //
 // # Adding an API
 //
-//  1. net/kafka: add the key, its version row and its request schema. A controller request also needs a response
-//     schema.
+//  1. net/kafka: add the key, its version row and its request schema.
 //  2. core/event/api_*.go: define the request and its response. The request's Descriptor method declares its route
 //     and timeout, and ErrorReply its error response. The response implements CountCodes for the error metrics,
-//     and Fail if it comes from the controller.
-//  3. This package: write the handler in NN_name.go and list it in clientHandlers. A controller request also sets
-//     senders, which enables Envelope forwarding on both sides.
+//     and Fail if it comes from the controller. To be forwarded, both need the directive wire:message and numbered
+//     fields: then run `go generate ./core/event`.
+//  3. This package: write the handler in NN_name.go and list it in clientHandlers. If the controller relies on a
+//     check of the decoder, repeat it in validForward.
 //  4. Implement the request and add one case to its route's dispatcher: Router.serveLocal, Router.serveFromShards,
 //     Coordinator.Handle or Controller.Decide. The last two need no code in core/router or core/broker.
 //  5. core/acl/rules.go: add its authorization rule, and a case in server/api/authztest.
 //  6. Add a sample request to exampleOf. The tests in descriptor_test.go then fail until steps 1 to 4 are complete.
 //
-// Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go and
-// 52_vote.go.
+// # Adding an operation
+//
+// An operation is a request that Kafka's protocol lacks. It travels in DescribeCluster, and needs no code here.
+//
+//  1. core/event: define the request with the directive wire:operation, numbered fields, Descriptor and ErrorReply.
+//     Its response is AdminReply, or a wire:message that embeds one. Run `go generate ./core/event`, and
+//     `go test ./core/event -update` to pin the encoding.
+//  2. Add a case to Router.serveLocal or Controller.Decide. It must check every field, because no decoder does.
+//  3. core/acl/rules.go: add its rule, and a row in docs/operating/authorization.md. The audit log uses its type name.
+//  4. Send it with admin.Call.
+//
+// # Adding a message between brokers
+//
+// Define the request and its response as wire:message. Add the request to event.SenderOf and peer.LaneOf, and to
+// isPeerMessage, validMessage and answers. Older brokers close the connection, so send it only from a feature level.
+//
+// Start reading at api.go, 18_api_versions.go and 00_produce.go; for inter-broker APIs, at peer_request.go,
+// 20100_message.go and 52_vote.go.
 package api

@@ -29,6 +29,23 @@ func forwardable(request event.Body) bool {
 		(r.Descriptor().Route == event.RouteController || isType[*event.AlterReplicaLogDirs](r))
 }
 
+// Kafka's requests name a topic or a directory once for many partitions, but a Forward repeats it for each. These
+// constants limit the added bytes: for each byte of the client's request, and in total.
+const (
+	repeatedPerByte = 128
+	maxRepeated     = 32 << 20
+)
+
+// MaxForwardGrowth is the most bytes that a Forward adds to a client's request: the repeated names, and the numbers
+// and sizes of each element's fields.
+const MaxForwardGrowth = maxRepeated + 32*kafka.MaxElements
+
+// growsTooMuch reports whether a request that a client has sent in size bytes exceeds those limits.
+func growsTooMuch(request event.Body, size int) bool {
+	_, total := measureStrings(request)
+	return total-size > min(repeatedPerByte*size, maxRepeated)
+}
+
 // validMessage reports whether a request has the properties that the core relies on without checking them.
 func validMessage(request event.Body) bool {
 	switch m := request.(type) {
@@ -92,13 +109,18 @@ func invalidShareOp(op event.ShareOp) bool {
 
 // stringsFit reports whether Kafka's responses and records can hold every string in body.
 func stringsFit(body event.Body) bool {
-	longest := 0
+	longest, _ := measureStrings(body)
+	return longest <= kafka.MaxString
+}
+
+func measureStrings(body event.Body) (longest, total int) {
 	walk(reflect.ValueOf(body), func(v reflect.Value) {
 		if v.Kind() == reflect.String {
 			longest = max(longest, v.Len())
+			total += v.Len()
 		}
 	})
-	return longest <= kafka.MaxString
+	return longest, total
 }
 
 // walk calls visit for v and for the values within it, apart from the elements of arrays and byte slices.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/highwater-log/highwater/core/coretest/fuzz"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/kafka"
@@ -102,6 +104,17 @@ func TestForwarded_LimitsReasons(t *testing.T) {
 		_, err := NewPeerRequest(senderID, forwardOf(request)).Response(bufs[0][4:])
 		if err != nil || len(bufs[0]) > 2*kafka.MaxString {
 			t.Errorf("%s: got %d bytes and error %v, want one shortened reason", code, len(bufs[0]), err)
+		}
+	}
+}
+
+func TestForward_LimitsRepeatedNames(t *testing.T) {
+	for length, want := range map[int]bool{249: true, kafka.MaxString: false} {
+		req := &kmsg.ElectLeadersRequest{Topics: []kmsg.ElectLeadersRequestTopic{{
+			Topic: strings.Repeat("x", length), Partitions: make([]int32, 100_000),
+		}}}
+		if out := New(Config{}).Decode(requestID, frameOf(req)); out.Close || (out.Body != nil) != want {
+			t.Errorf("a name of %d bytes: accepted %t, closed %t", length, out.Body != nil, out.Close)
 		}
 	}
 }

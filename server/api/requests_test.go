@@ -226,7 +226,9 @@ func exampleOf(key kafka.Key) kmsg.Request {
 	case kafka.KeyDescribeCluster:
 		return kmsg.NewPtrDescribeClusterRequest()
 	case kafka.KeyDescribeQuorum:
-		return describeQuorumRequest(nil)
+		return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{
+			Topic: quorumTopic, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1),
+		}}}
 	case kafka.KeyElectLeaders:
 		req := kmsg.NewPtrElectLeadersRequest()
 		for _, name := range topics {

@@ -10,28 +10,6 @@ import (
 	"github.com/highwater-log/highwater/net/kafka"
 )
 
-// Custom tagged fields, for data that Kafka's schemas lack. Their numbers are far above Kafka's, and other
-// implementations ignore them (docs/internals/protocol/brokers.md).
-const (
-	tagCluster   = kafka.TagCluster
-	tagSender    = kafka.TagSender
-	tagDirectory = 10_002 // uuid: the requester's directory ID
-	tagReceiver  = kafka.TagReceiver
-	// 10_008 to 10_010 belong to replica fetches, and 10_081 to 10_083 to backups. They are defined in net/kafka.
-	// 10_086 to 10_088 are in healing.go.
-	tagByShard       = 10_042 // empty: DescribeLogDirs describes each shard as a directory
-	tagUnclean       = 10_015 // int64: the node to elect in an unclean election
-	tagRecovering    = 10_016 // empty, per partition: recovering from an unclean election
-	tagTier          = 10_018 // per topic of CreateTopics, per partition of ListOffsets: see tier.go
-	tagConditions    = 10_050 // DescribeCluster: see conditions.go
-	tagPrincipal     = 10_090 // DescribeCluster: empty in the request, and the client's principal in the response
-	tagDiagnostics   = 10_088 // DescribeCluster: see diagnostics.go
-	tagLeaderAddress = kafka.TagLeaderAddress
-
-	tagFetching    = 10_060 // empty: the follower is waiting for the response to a metadata fetch
-	tagBrokenLinks = 10_062 // pairs of int32 without a count: a broker, and one that it cannot reach
-)
-
 // tagged returns the field with the given number if it has exactly n bytes.
 func tagged(tags *kmsg.Tags, number uint32, n int) (field []byte, ok bool) {
 	tags.Each(func(key uint32, value []byte) {
@@ -92,20 +70,16 @@ func taggedInt64(tags *kmsg.Tags, number uint32) (n int64, ok bool) {
 	return n, ok
 }
 
-// setNodes sets a field to a list of node IDs unless it is empty.
-func setNodes(tags *kmsg.Tags, number uint32, nodes []event.NodeID) {
-	var field []byte
-	for _, n := range nodes {
-		field = binary.BigEndian.AppendUint32(field, uint32(n))
-	}
-	setString(tags, number, string(field))
+func setDetails(tags *kmsg.Tags, m event.WireMessage) {
+	tags.Set(kafka.TagDetails, event.Marshal(nil, m))
 }
 
-func taggedNodes(tags *kmsg.Tags, number uint32) (nodes []event.NodeID) {
-	for field := []byte(taggedString(tags, number)); len(field) >= 4; field = field[4:] {
-		nodes = append(nodes, event.NodeID(binary.BigEndian.Uint32(field)))
-	}
-	return nodes
+// details reverses setDetails. It returns nil if the field is absent, malformed or of another type.
+func details[M event.WireMessage](tags *kmsg.Tags) M {
+	field, _ := kafka.Tag(tags, kafka.TagDetails)
+	m, _ := event.Unmarshal(field) // m is nil after an error.
+	result, _ := m.(M)
+	return result
 }
 
 // formatClusterID returns id in Kafka's format, 22 characters of URL-safe base64, or "" if it is zero.

@@ -48,7 +48,7 @@ type CanaryViolation struct {
 	At      time.Time `json:"at"`      // of the latest, by the canary's clock
 }
 
-// ReportResult is the result for SubjectReport.
+// ReportResult is the result of event.ReportCanary.
 type ReportResult struct {
 	// Cordoned lists the brokers that accept no new replicas. DescribeLogDirs tells that too, but needs a permission on
 	// the cluster, which a canary does not have.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Activity counts the traffic of one client connection. One goroutine may call its methods while any other adds to
@@ -80,14 +82,7 @@ type Clients struct {
 // MaxClients is the most clients that a broker lists.
 const MaxClients = 10_000
 
-// ClientFilter selects clients. Empty fields match all.
-type ClientFilter struct {
-	Principal string `json:"principal,omitempty"`
-	ClientID  string `json:"client_id,omitempty"`
-	Limit     int    `json:"limit,omitempty"` // keeps the busiest; 0 means MaxClients
-}
-
-func (f *ClientFilter) matches(k *ClientKey) bool {
+func (k *ClientKey) matches(f *event.ClientFilter) bool {
 	return (f.Principal == "" || f.Principal == k.Principal) && (f.ClientID == "" || shorten(f.ClientID) == k.ClientID)
 }
 
@@ -113,7 +108,7 @@ func measureClients(ctx context.Context, connections func() []*Activity, q *Quer
 	for _, a := range connections() {
 		before[a] = a.read()
 	}
-	if err := sleep(ctx, q.Window()); err != nil {
+	if err := sleep(ctx, Window(q)); err != nil {
 		return nil, err
 	}
 	for _, a := range connections() {
@@ -124,7 +119,7 @@ func measureClients(ctx context.Context, connections func() []*Activity, q *Quer
 	return summarizeClients(before, time.Since(begun), &q.Filter), nil
 }
 
-func summarizeClients(before map[*Activity]counts, elapsed time.Duration, filter *ClientFilter) *Clients {
+func summarizeClients(before map[*Activity]counts, elapsed time.Duration, filter *event.ClientFilter) *Clients {
 	result, index := &Clients{Clients: []Client{}}, map[ClientKey]int{}
 	seconds := max(elapsed, time.Millisecond).Seconds()
 	for a, old := range before {
@@ -133,7 +128,7 @@ func summarizeClients(before map[*Activity]counts, elapsed time.Duration, filter
 			continue
 		}
 		key := ClientKey{shorten(o.principal), n.clientID, n.software, n.version, o.host, o.listener}
-		if !filter.matches(&key) {
+		if !key.matches(filter) {
 			continue
 		}
 		if _, known := index[key]; !known {

@@ -1,7 +1,7 @@
 // Package diagnostics answers queries about one broker process: its clients, configuration, metrics, profiles and
 // recent events. It also keeps the reports of canaries for `highwater cluster status`.
 //
-//	server/admin --DescribeCluster, tagged field--> connection's reader --Query--> Service --> Sources (server/node)
+//	server/admin -----Diagnose, ReportCanary------> connection's reader --Query--> Service --> Sources (server/node)
 //	             <---------- JSON or text, compressed ----------------------------+
 //
 // A query arrives on a client listener, so it has that listener's TLS and authentication. The connection's reader

@@ -7,46 +7,42 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/highwater-log/highwater/core/event"
 )
 
 // Subject selects what a Query asks for.
-type Subject string
+type Subject = event.DiagnosticSubject
 
 // Subjects and their results. Profiles are in the format of `go tool pprof`.
 const (
-	SubjectClients    Subject = "clients"       // Clients as JSON
-	SubjectCanaries   Subject = "canaries"      // a list of ReceivedReport as JSON
-	SubjectReport     Subject = "canary-report" // ReportResult as JSON; stores Query.Report
-	SubjectTraffic    Subject = "traffic"       // binary: recent rates and latencies; see metrics.DecodeTraffic
-	SubjectProcess    Subject = "process"       // JSON: identity, clock and health checks
-	SubjectConfig     Subject = "config"        // JSON: the static configuration, without secrets
-	SubjectMetrics    Subject = "metrics"       // Prometheus text format
-	SubjectEvents     Subject = "events"        // text: each worker's recent events and effects
-	SubjectGoroutines Subject = "goroutines"    // text: stacks without arguments
-	SubjectHeap       Subject = "heap"          // a profile
-	SubjectCPU        Subject = "cpu"           // a profile over Query.WindowMs
+	SubjectClients    Subject = "clients"    // Clients as JSON
+	SubjectCanaries   Subject = "canaries"   // a list of ReceivedReport as JSON
+	SubjectTraffic    Subject = "traffic"    // binary: recent rates and latencies; see metrics.DecodeTraffic
+	SubjectProcess    Subject = "process"    // JSON: identity, clock and health checks
+	SubjectConfig     Subject = "config"     // JSON: the static configuration, without secrets
+	SubjectMetrics    Subject = "metrics"    // Prometheus text format
+	SubjectEvents     Subject = "events"     // text: each worker's recent events and effects
+	SubjectGoroutines Subject = "goroutines" // text: stacks without arguments
+	SubjectHeap       Subject = "heap"       // a profile
+	SubjectCPU        Subject = "cpu"        // a profile over Query.WindowMs
 )
 
-// Query is a request for diagnostics. It is sent as JSON.
-type Query struct {
-	Subject Subject `json:"subject"`
-	// Node, if set, asks the receiver to pass the query on to that node, which may lack a client listener.
-	Node *int32 `json:"node,omitempty"`
-	// WindowMs is how long to measure, for SubjectClients and SubjectCPU. It is at most MaxWindow.
-	WindowMs int64 `json:"window_ms,omitempty"`
-	// Filter applies to SubjectClients.
-	Filter ClientFilter `json:"filter,omitzero"`
-	// Report is set for SubjectReport.
-	Report *CanaryReport `json:"report,omitempty"`
-}
+// Query is a request for diagnostics. Its window is at most MaxWindow.
+type Query = event.Diagnose
 
-// Window returns WindowMs as a duration.
-func (q *Query) Window() time.Duration { return time.Duration(q.WindowMs) * time.Millisecond }
+// Window returns how long the broker measures before it answers op.
+func Window(op event.Diagnostic) time.Duration {
+	if q, ok := op.(*Query); ok {
+		return time.Duration(q.WindowMs) * time.Millisecond
+	}
+	return 0
+}
 
 // Limits of queries and results.
 const (
 	MaxWindow      = time.Minute
-	maxQueryBytes  = 256 << 10
+	maxReportBytes = 256 << 10
 	maxResultBytes = 32 << 20 // before compression
 )
 

@@ -78,8 +78,6 @@ func NewService(sources Sources) *Service {
 func (s *Service) classOf(q *Query) *class {
 	switch {
 	case q.Node != nil:
-	case q.Subject == SubjectReport:
-		return s.reports
 	case q.Subject == SubjectCanaries, q.Subject == SubjectTraffic:
 		return s.instant
 	case q.Subject == SubjectClients:
@@ -88,103 +86,98 @@ func (s *Service) classOf(q *Query) *class {
 	return s.privileged
 }
 
-// Answer returns the result of an encoded Query; see Decompress. It blocks for the query's window, or until ctx is
-// done.
-func (s *Service) Answer(ctx context.Context, client *event.Identity, query []byte) ([]byte, event.Failure) {
-	q, err := parseQuery(query)
-	if err != nil {
-		return nil, event.Failure{Code: event.CodeInvalidRequest, Reason: err.Error()}
+// Answer authorizes and serves op. It blocks for the window of a query, or until ctx is done.
+func (s *Service) Answer(ctx context.Context, client *event.Identity, op event.Diagnostic) *event.DiagnosticReply {
+	var content []byte
+	var f event.Failure
+	switch op := op.(type) {
+	case *Query:
+		content, f = s.answerQuery(ctx, client, op)
+	case *event.ReportCanary:
+		content, f = s.storeReport(client, op)
 	}
-	if f := s.authorize(client, q); f.Code != event.CodeNone {
-		return nil, f
+	return &event.DiagnosticReply{AdminReply: event.AdminReply(f), Content: content}
+}
+
+func (s *Service) answerQuery(ctx context.Context, client *event.Identity, q *Query) ([]byte, event.Failure) {
+	switch {
+	case q.WindowMs < 0 || q.WindowMs > MaxWindow.Milliseconds():
+		return nil, invalid("the window of %d ms is not between 0 and %s", q.WindowMs, MaxWindow)
+	case q.Node != nil && q.Subject == SubjectCanaries:
+		return nil, invalid("queries about canaries are not passed on to other nodes")
 	}
-	limits := s.classOf(q)
+	for _, op := range s.neededOnCluster(q) {
+		if !s.sources.Allows(client, op, event.ACLCluster, event.ACLClusterName) {
+			return nil, denied(client, op, event.ACLCluster, event.ACLClusterName)
+		}
+	}
+	return s.classOf(q).run(q.Subject, func(w io.Writer) error { return s.write(ctx, w, client, q) })
+}
+
+func (s *Service) neededOnCluster(q *Query) []event.ACLOperation {
+	switch {
+	case q.Subject == SubjectConfig:
+		return []event.ACLOperation{event.ACLAlter, event.ACLDescribeConfigs}
+	case s.classOf(q) == s.privileged:
+		return []event.ACLOperation{event.ACLAlter}
+	}
+	return []event.ACLOperation{event.ACLDescribe}
+}
+
+var errInvalidReport = errors.New("invalid report")
+
+// storeReport decodes a report only once it is authorized and has a slot, because its lists can take far more memory
+// than their encoding.
+func (s *Service) storeReport(client *event.Identity, op *event.ReportCanary) ([]byte, event.Failure) {
+	switch {
+	case len(op.Report) > maxReportBytes:
+		return nil, invalid("the canary's report has %d bytes, and the limit is %d", len(op.Report), maxReportBytes)
+	case !strings.HasPrefix(op.Topic, CanaryTopic) || metadata.BadTopicName(op.Topic) != "":
+		return nil, invalid("a canary's report must have a valid topic name that starts with %s", CanaryTopic)
+	case !s.sources.Allows(client, event.ACLWrite, event.ACLTopic, op.Topic):
+		return nil, denied(client, event.ACLWrite, event.ACLTopic, op.Topic)
+	}
+	return s.reports.run(SubjectCanaries, func(w io.Writer) error {
+		report := &CanaryReport{}
+		switch err := json.Unmarshal(op.Report, report); {
+		case err != nil:
+			return fmt.Errorf("%w: %w", errInvalidReport, err)
+		case report.Topic != op.Topic:
+			return fmt.Errorf("%w: it is about topic %.255q instead of %q", errInvalidReport, report.Topic, op.Topic)
+		case len(report.Brokers)+len(report.Violations) > maxReportItems:
+			return fmt.Errorf("%w: it may list at most %d brokers and violations", errInvalidReport, maxReportItems)
+		}
+		if err := s.canaries.put(time.Now(), report, s.sources.HasTopic); err != nil {
+			return err
+		}
+		return writeJSON(w, ReportResult{Cordoned: s.sources.Cordoned()})
+	})
+}
+
+// run returns the compressed output of write, within the limits of c.
+func (c *class) run(subject Subject, write func(io.Writer) error) ([]byte, event.Failure) {
 	select {
-	case limits.slots <- struct{}{}:
-		defer func() { <-limits.slots }()
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
 	case <-time.After(queueTimeout):
 		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded,
 			Reason: fmt.Sprintf("%d other diagnostic queries are in progress: try again later", maxQueries)}
 	}
-	if q.Subject == SubjectReport {
-		q.Report, err = parseReport(query)
-		if err != nil {
-			return nil, event.Failure{Code: event.CodeInvalidRequest, Reason: err.Error()}
-		}
-	}
-	result, err := compress(func(w io.Writer) error { return s.write(ctx, w, client, q) })
-	if err != nil {
-		return nil, event.Failure{Code: event.CodeUnknownServer, Reason: fmt.Sprintf("%s: %v", q.Subject, err)}
-	}
-	if !limits.charge(len(result), time.Now()) {
+	result, err := compress(write)
+	switch {
+	case errors.Is(err, errInvalidReport):
+		return nil, invalid("%v", err)
+	case err != nil:
+		return nil, event.Failure{Code: event.CodeUnknownServer, Reason: fmt.Sprintf("%.100s: %v", subject, err)}
+	case !c.charge(len(result), time.Now()):
 		return nil, event.Failure{Code: event.CodeThrottlingQuotaExceeded, Reason: fmt.Sprintf(
 			"the broker sends at most %d MiB of diagnostics in %s: try again later", resultBudget>>20, budgetPeriod)}
 	}
 	return result, event.Failure{}
 }
 
-// parseQuery decodes a query, but only the topic of its report. The lists of a report can take far more memory than
-// their encoding, so parseReport decodes them once the query is authorized and has a slot.
-func parseQuery(query []byte) (*Query, error) {
-	if len(query) > maxQueryBytes {
-		return nil, fmt.Errorf("the diagnostic query has %d bytes, and the limit is %d", len(query), maxQueryBytes)
-	}
-	var head struct {
-		Query
-		Report struct {
-			Topic string `json:"topic"`
-		} `json:"report"`
-	}
-	if err := json.Unmarshal(query, &head); err != nil {
-		return nil, fmt.Errorf("the diagnostic query is malformed: %w", err)
-	}
-	q, topic := &head.Query, head.Report.Topic
-	if q.Subject == SubjectReport {
-		if !strings.HasPrefix(topic, CanaryTopic) || metadata.BadTopicName(topic) != "" {
-			return nil, fmt.Errorf("a canary's report must have a valid topic name that starts with %s", CanaryTopic)
-		}
-		q.Report = &CanaryReport{Topic: topic}
-	}
-	if q.WindowMs < 0 || q.WindowMs > MaxWindow.Milliseconds() {
-		return nil, fmt.Errorf("the window of %d ms is not between 0 and %s", q.WindowMs, MaxWindow)
-	}
-	if q.Node != nil && (q.Subject == SubjectCanaries || q.Subject == SubjectReport) {
-		return nil, errors.New("queries about canaries are not passed on to other nodes")
-	}
-	return q, nil
-}
-
-// parseReport returns the report in a query that parseQuery has accepted for SubjectReport.
-func parseReport(query []byte) (*CanaryReport, error) {
-	var body struct {
-		Report CanaryReport `json:"report"`
-	}
-	if err := json.Unmarshal(query, &body); err != nil {
-		return nil, fmt.Errorf("the canary's report is malformed: %w", err)
-	}
-	if len(body.Report.Brokers)+len(body.Report.Violations) > maxReportItems {
-		return nil, fmt.Errorf("a canary's report may list at most %d brokers and violations", maxReportItems)
-	}
-	return &body.Report, nil
-}
-
-// authorize returns why client may not ask q, or the zero Failure.
-func (s *Service) authorize(client *event.Identity, q *Query) event.Failure {
-	kind, name, needed := event.ACLCluster, event.ACLClusterName, []event.ACLOperation{event.ACLDescribe}
-	switch {
-	case q.Subject == SubjectReport:
-		kind, name, needed = event.ACLTopic, q.Report.Topic, []event.ACLOperation{event.ACLWrite}
-	case q.Subject == SubjectConfig:
-		needed = []event.ACLOperation{event.ACLAlter, event.ACLDescribeConfigs}
-	case s.classOf(q) == s.privileged:
-		needed = []event.ACLOperation{event.ACLAlter}
-	}
-	for _, op := range needed {
-		if !s.sources.Allows(client, op, kind, name) {
-			return denied(client, op, kind, name)
-		}
-	}
-	return event.Failure{}
+func invalid(format string, args ...any) event.Failure {
+	return event.Failure{Code: event.CodeInvalidRequest, Reason: fmt.Sprintf(format, args...)}
 }
 
 func denied(client *event.Identity, op event.ACLOperation, kind event.ACLResource, name string) event.Failure {
@@ -226,11 +219,6 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 		return writeJSON(w, clients)
 	case SubjectCanaries:
 		return writeJSON(w, s.canaries.list(time.Now(), s.sources.HasTopic))
-	case SubjectReport:
-		if err := s.canaries.put(time.Now(), q.Report, s.sources.HasTopic); err != nil {
-			return err
-		}
-		return writeJSON(w, ReportResult{Cordoned: s.sources.Cordoned()})
 	case SubjectTraffic:
 		_, err := w.Write(s.sources.Traffic())
 		return err
@@ -247,7 +235,7 @@ func (s *Service) write(ctx context.Context, w io.Writer, client *event.Identity
 	case SubjectHeap:
 		return pprof.Lookup("heap").WriteTo(w, 0)
 	case SubjectCPU:
-		return profileCPU(ctx, w, q.Window())
+		return profileCPU(ctx, w, Window(q))
 	}
 	return errors.New("this release does not know the subject")
 }

@@ -20,41 +20,37 @@ func TestService_RejectsBadQueries(t *testing.T) {
 		},
 		HasTopic: func(string) bool { return true }, Cordoned: func() []int32 { return nil },
 	})
-	const report = `{"subject":"canary-report","report":{"topic":%q}}`
-	want := map[string]event.Code{
-		`{`:                                  event.CodeInvalidRequest,
-		`{"subject":"cpu","window_ms":-1}`:   event.CodeInvalidRequest,
-		`{"subject":"cpu","window_ms":1e9}`:  event.CodeInvalidRequest,
-		`{"subject":"canary-report"}`:        event.CodeInvalidRequest,
-		strings.Repeat(" ", 1<<20) + `{}`:    event.CodeInvalidRequest,
-		fmt.Sprintf(report, "orders"):        event.CodeInvalidRequest,
-		fmt.Sprintf(report, "__canary-west"): event.CodeTopicAuthorizationFailed,
-		fmt.Sprintf(report, "__canary"):      event.CodeNone,
-		`{"subject":"heap","node":2}`:        event.CodeClusterAuthorizationFailed,
+	want := map[event.Diagnostic]event.Code{
+		&Query{Subject: SubjectCPU, WindowMs: -1}:         event.CodeInvalidRequest,
+		&Query{Subject: SubjectCPU, WindowMs: 1e9}:        event.CodeInvalidRequest,
+		&Query{Subject: SubjectHeap, Node: new(int32(2))}: event.CodeClusterAuthorizationFailed,
+		report("__canary", ""):                            event.CodeNone,
+		report("", ""):                                    event.CodeInvalidRequest,
+		report("orders", ""):                              event.CodeInvalidRequest,
+		report("__canary\n", ""):                          event.CodeInvalidRequest,
+		report("__canary"+strings.Repeat("x", 300), ""):   event.CodeInvalidRequest,
+		report("__canary", strings.Repeat(" ", 1<<20)):    event.CodeInvalidRequest,
+		report("__canary", `,"TOPIC":"__canary-west"`):    event.CodeInvalidRequest,
+		report("__canary", "{"):                           event.CodeInvalidRequest,
+		report("__canary-west", "{"):                      event.CodeTopicAuthorizationFailed, // It is not decoded.
 	}
-	want[fmt.Sprintf(report, "__canary\n")] = event.CodeInvalidRequest
-	want[fmt.Sprintf(report, "__canary"+strings.Repeat("x", 300))] = event.CodeInvalidRequest
-	want[longReport("__canary")] = event.CodeInvalidRequest
-	want[longReport("__canary-west")] = event.CodeTopicAuthorizationFailed // its lists are not decoded
-	want[`{"subject":"canary-report","report":{"topic":"__canary"},"report":null}`] = event.CodeNone
-	want[`{"subject":"canary-report","report":{"topic":"__canary"},"REPORT":{"topic":"__canary-west"}}`] =
-		event.CodeTopicAuthorizationFailed
+	want[report("__canary", `,"brokers":[`+strings.Repeat("{},", maxReportItems)+"{}]")] = event.CodeInvalidRequest
 	for _, subject := range []Subject{
 		SubjectClients, SubjectCanaries, SubjectProcess, SubjectConfig, SubjectMetrics, SubjectEvents,
 		SubjectGoroutines, SubjectHeap, SubjectCPU, "future",
 	} {
-		want[fmt.Sprintf(`{"subject":%q}`, subject)] = event.CodeClusterAuthorizationFailed
+		want[&Query{Subject: subject}] = event.CodeClusterAuthorizationFailed
 	}
 	for query, code := range want {
-		if _, f := s.Answer(t.Context(), &event.Identity{Principal: "User:a"}, []byte(query)); f.Code != code {
-			t.Errorf("%.60s: got %+v, want %s", query, f, code)
+		if f := s.Answer(t.Context(), &event.Identity{Principal: "User:a"}, query); f.Code != code {
+			t.Errorf("%.60s: got %+v, want %s", fmt.Sprint(query), f, code)
 		}
 	}
 }
 
-func longReport(topic string) string {
-	return fmt.Sprintf(`{"subject":"canary-report","report":{"topic":%q,"brokers":[%s{}]}}`, topic,
-		strings.Repeat("{},", maxReportItems))
+// report returns a report whose JSON object ends with rest.
+func report(topic, rest string) *event.ReportCanary {
+	return &event.ReportCanary{Topic: topic, Report: fmt.Appendf(nil, `{"topic":%q%s}`, topic, rest)}
 }
 
 // Each user has the one operation on the cluster that is its name.
@@ -74,18 +70,18 @@ func TestService_SeparatesPermissions(t *testing.T) {
 	s.instant.spent, s.instant.periodEnd = resultBudget, time.Now().Add(time.Hour)
 	for _, step := range []struct {
 		user  event.ACLOperation
-		query string
+		query Query
 		want  event.Code
 	}{
-		{event.ACLAlter, `{"subject":"config"}`, event.CodeClusterAuthorizationFailed},
-		{event.ACLDescribeConfigs, `{"subject":"config"}`, event.CodeClusterAuthorizationFailed},
-		{event.ACLDescribe, `{"subject":"traffic","node":2}`, event.CodeClusterAuthorizationFailed},
-		{event.ACLDescribe, `{"subject":"traffic"}`, event.CodeThrottlingQuotaExceeded},
-		{event.ACLAlter, `{"subject":"metrics"}`, event.CodeNone}, // its class has its own budget
+		{event.ACLAlter, Query{Subject: SubjectConfig}, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribeConfigs, Query{Subject: SubjectConfig}, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribe, Query{Subject: SubjectTraffic, Node: new(int32(2))}, event.CodeClusterAuthorizationFailed},
+		{event.ACLDescribe, Query{Subject: SubjectTraffic}, event.CodeThrottlingQuotaExceeded},
+		{event.ACLAlter, Query{Subject: SubjectMetrics}, event.CodeNone}, // its class has its own budget
 	} {
-		_, f := s.Answer(t.Context(), &event.Identity{Principal: step.user.String()}, []byte(step.query))
+		f := s.Answer(t.Context(), &event.Identity{Principal: step.user.String()}, &step.query)
 		if f.Code != step.want {
-			t.Errorf("%s with %s: got %+v, want %s", step.query, step.user, f, step.want)
+			t.Errorf("%+v with %s: got %+v, want %s", step.query, step.user, f, step.want)
 		}
 	}
 }
@@ -110,7 +106,7 @@ func TestSummarizeClients(t *testing.T) {
 		a.ProducedBytes.Add(uint64(40 - 10*i))
 		a.Requests.Add(2)
 	}
-	got, _ := json.Marshal(summarizeClients(before, 2*time.Second, &ClientFilter{Limit: 1}))
+	got, _ := json.Marshal(summarizeClients(before, 2*time.Second, &event.ClientFilter{Limit: 1}))
 	const want = `{"clients":[{"principal":"User:u","client_id":"a","software":"lib","software_version":"1",` +
 		`"host":"::1","listener":"SSL","connections":2,"age_seconds":0,"requests_per_second":2,` +
 		`"produced_bytes_per_second":35,"fetched_bytes_per_second":0}],"connections":4,"omitted_clients":2}`

@@ -62,6 +62,9 @@ func apiName(i int) string {
 	if known := kafka.APIs(); i < len(known) {
 		return known[i].Name
 	}
+	if i == operationIndex {
+		return "HighwaterOperation"
+	}
 	return "unknown"
 }
 
@@ -76,7 +79,7 @@ func (b *Broker) collectRequests(to chan<- prometheus.Metric) {
 	counter(to, receivedBytes, received)
 	counter(to, sentBytes, sent)
 	counter(to, fetchedBytes, fetched)
-	for api := range kafka.APIs() {
+	for api := range operationIndex + 1 {
 		var t total
 		for i := range b.stripes {
 			t.add(&b.stripes[i].requests[api])

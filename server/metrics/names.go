@@ -13,7 +13,8 @@ func metric(name, help string, labels ...string) *prometheus.Desc {
 
 // Request metrics.
 var (
-	requestsTotal = metric("requests_total", "Completed client requests.", "api")
+	requestsTotal = metric("requests_total",
+		"Completed client requests. Those that Kafka lacks count as HighwaterOperation.", "api")
 	requestErrors = metric("request_errors_total",
 		"Error codes in responses, counted once per affected partition, topic or resource.", "api", "error")
 	requestSeconds = metric("request_duration_seconds",

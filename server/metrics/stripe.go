@@ -10,8 +10,12 @@ import (
 // numStripes is the number of counter sets. A few are enough to make cache-line contention between connections rare.
 const numStripes = 16
 
-// numAPIs is the number of per-API slots. The last is for unknown API keys.
-const numAPIs = kafka.NumAPIs + 1
+// numAPIs is the number of per-API slots. After those of kafka.APIs, one is for Highwater's own operations, and the
+// last is for unknown API keys.
+const (
+	operationIndex = kafka.NumAPIs
+	numAPIs        = operationIndex + 2
+)
 
 // Stripe holds the counters for a subset of connections. Its methods are safe for concurrent use and do not allocate.
 type Stripe struct {
@@ -33,6 +37,9 @@ func (s *Stripe) Sent(n int64) { s.sent.Add(uint64(n)) }
 // Served records a completed request's latency and the error codes in its response.
 func (s *Stripe) Served(key kafka.Key, took event.Time, reply event.Body) {
 	api := apiIndex(key)
+	if _, ok := reply.(event.OperationReply); ok && key == kafka.KeyDescribeCluster {
+		api = operationIndex
+	}
 	s.requests[api].observe(took)
 	if r, ok := reply.(event.Response); ok {
 		r.CountCodes(&s.errors[api])

@@ -169,21 +169,20 @@ func (c *connection) noteClientNames(frame []byte) {
 	}
 }
 
-// answerDiagnostics replaces out with the response if it holds a diagnostic query. It blocks only this connection.
-func (c *connection) answerDiagnostics(out *api.Outcome) {
-	query := out.Pending.DiagnosticQuery()
-	if len(query) == 0 || c.identity == nil {
-		return
-	}
+// answerDiagnostic queues the response to r, which holds op. It blocks only this connection.
+func (c *connection) answerDiagnostic(a *api.API, r *request, op event.Diagnostic) error {
 	if peerClosed(c.socket) { // Otherwise the slow queries that a client has pipelined would outlive it.
-		*out = api.Outcome{Close: true, Reason: "the client has closed the connection"}
-		return
+		return errClientClosed
 	}
-	result, failure := c.server.diagnostics.Answer(c.server.ctx, c.identity, query)
-	if failure.Code == event.CodeClusterAuthorizationFailed || failure.Code == event.CodeTopicAuthorizationFailed {
+	result := c.server.diagnostics.Answer(c.server.ctx, c.identity, op)
+	if result.Code == event.CodeClusterAuthorizationFailed || result.Code == event.CodeTopicAuthorizationFailed {
 		c.server.counters.Principals.Of(c.identity.Principal).Denials.Add(1)
 		c.server.warnings.warn("diagnostics denied", "audit: denied", "principal", c.identity.Principal,
-			"host", c.identity.Host, "request", "Diagnostics", "detail", failure.Reason)
+			"host", c.identity.Host, "request", op.WireName(), "detail", result.Reason)
 	}
-	*out = api.Outcome{Response: out.Pending.EncodeDiagnostics(result, failure)}
+	bufs, _ := c.encodeMetered(a, r, result) // The response to an operation can always be encoded.
+	now, _ := c.server.clock.read()
+	c.counters.Served(r.pending.Key(), now-r.since, result)
+	c.localReplies = append(c.localReplies, reply{seq: r.seq, cost: r.cost, bufs: bufs})
+	return nil
 }

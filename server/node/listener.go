@@ -8,6 +8,7 @@ import (
 
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/net/conn"
+	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/certs"
 	"github.com/highwater-log/highwater/server/config"
 	"github.com/highwater-log/highwater/server/metrics"
@@ -171,14 +172,11 @@ func (s *Server) admit(c *connection) (reason metrics.RejectReason, ok bool) {
 	return reason, ok
 }
 
-// maxEnvelopeOverhead is the most bytes that an Envelope adds to a forwarded client request.
-const maxEnvelopeOverhead = 64 << 10
-
 // limitsOf returns the limits for c. A broker can forward a client request of maximum size.
 func (s *Server) limitsOf(c *connection) conn.Limits {
 	limits := s.limits
 	if c.broker {
-		limits.Frame += maxEnvelopeOverhead
+		limits.Frame += api.MaxForwardGrowth
 		limits.EstimateResponse = nil
 	}
 	return limits

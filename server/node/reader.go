@@ -223,10 +223,12 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 		if r.limited {
 			c.admit(a, &r, &out, now)
 		}
-		if _, ok := out.Body.(*event.DescribeCluster); ok {
-			c.answerDiagnostics(&out)
-		}
-		switch {
+		r.pending, r.since = out.Pending, now
+		switch op, isDiagnostic := out.Body.(event.Diagnostic); {
+		case isDiagnostic && c.identity != nil:
+			if err := c.answerDiagnostic(a, &r, op); err != nil {
+				return expected, err
+			}
 		case out.Close:
 			return expected, &closeError{metrics.BadRequest, "request rejected: " + out.Reason}
 		case out.Body == nil:
@@ -239,7 +241,6 @@ func (c *connection) decode(taken []request) (expected int, decodeErr error) {
 			if body, ok := out.Body.(interface{ SetClientHost(ip string) }); ok && c.identity != nil {
 				body.SetClientHost(c.identity.Host)
 			}
-			r.pending, r.since = out.Pending, now
 			taken[expected] = r
 			expected++
 			c.events = append(c.events, event.Event{

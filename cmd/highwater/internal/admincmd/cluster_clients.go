@@ -22,7 +22,7 @@ import (
 type clientListing struct {
 	cli.Client
 	out    cli.Output
-	filter diagnostics.ClientFilter
+	filter event.ClientFilter
 	window time.Duration
 	broker int32
 }

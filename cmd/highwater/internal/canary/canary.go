@@ -12,10 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/highwater-log/highwater/core/event"
+	"github.com/highwater-log/highwater/net/kafka"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/api"
 	"github.com/highwater-log/highwater/server/diagnostics"
 )
 
@@ -192,7 +194,9 @@ func (c *canary) stopProbes() {
 // report sends the current report to every broker that is up. Each gets a new connection, which tests what the probes'
 // long-lived ones do not: the broker's certificate, the login and the limits on connections.
 func (c *canary) report(ctx context.Context) {
-	q := &diagnostics.Query{Subject: diagnostics.SubjectReport, Report: c.results.report(time.Now())}
+	report := c.results.report(time.Now())
+	q := &event.ReportCanary{Topic: report.Topic}
+	q.Report, _ = json.Marshal(report) // After a failure, each broker rejects the empty report.
 	var sending sync.WaitGroup
 	for _, b := range c.view.Load().up() {
 		sending.Go(func() {
@@ -204,7 +208,7 @@ func (c *canary) report(ctx context.Context) {
 			}
 			switch {
 			case ctx.Err() != nil:
-			case err == nil, errors.Is(err, api.ErrNoDiagnostics):
+			case err == nil, errors.Is(err, kafka.ErrNoOperations), errors.Is(err, kerr.UnsupportedVersion):
 				c.results.recordConnection(b.Node, nil, begun)
 			default:
 				c.results.recordConnection(b.Node, fmt.Errorf("report on a new connection: %w", err), begun)

@@ -16,7 +16,6 @@ import (
 	"github.com/highwater-log/highwater/core/acl"
 	"github.com/highwater-log/highwater/core/event"
 	"github.com/highwater-log/highwater/server/admin"
-	"github.com/highwater-log/highwater/server/api"
 )
 
 // Many responses have no field for a message, and the client library drops most of the others. So the connections of a
@@ -157,13 +156,11 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 
 // ownPrincipal returns the client's principal, which a certificate or a token does not show, or "" after a failure.
 func ownPrincipal(ctx context.Context, broker kmsg.Requestor) string {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	api.RequestPrincipal(req)
-	resp, err := req.RequestWith(ctx, broker)
+	reply, err := admin.Call[*event.DescribePrincipalReply](ctx, broker, &event.DescribePrincipal{})
 	if err != nil {
 		return ""
 	}
-	return api.Principal(resp)
+	return reply.Principal
 }
 
 // complete returns the permission to ask for.
