@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 	"sync"
@@ -27,6 +28,9 @@ type Server struct {
 	err    error // result of Wait; valid once exited is closed
 	stderr tail
 }
+
+// hostAndPort finds the first address in a line, whatever the words around it.
+var hostAndPort = regexp.MustCompile(`[^\s,]+:\d+\b`)
 
 // StartServer starts binary and waits up to timeout for it to print its address. The child is killed if this process
 // exits.
@@ -65,9 +69,8 @@ func StartServer(ctx context.Context, timeout time.Duration, binary string, args
 	select {
 	case line := <-banner:
 		s.Startup = time.Since(start)
-		_, rest, ok := strings.Cut(line, "listening on ")
-		s.Address, _, _ = strings.Cut(rest, ",")
-		if ok && s.Address != "" {
+		s.Address = hostAndPort.FindString(line)
+		if s.Address != "" {
 			return s, nil
 		}
 		err = fmt.Errorf("server did not print its address: %q", line)

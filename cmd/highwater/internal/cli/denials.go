@@ -32,7 +32,7 @@ const (
 type denial struct {
 	acl.Denial          // without the principal; zero if only the message describes it
 	topicID    [16]byte // stands for a missing name
-	message    string   // the broker's, if that names the permission
+	message    string   // the broker's, if the permission is unknown
 }
 
 // denials collects the denials of one command. It is safe for concurrent use.
@@ -123,7 +123,7 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 	}
 	text := admin.ErrorText(err)
 	coded, _ := errors.AsType[*CodedError](err)
-	if coded != nil && coded.Code == ExitFinding && !strings.Contains(text, "AUTHORIZATION_FAILED") {
+	if coded != nil && coded.Code == ExitFinding && !isDenial(err) {
 		return err
 	}
 
@@ -140,18 +140,22 @@ func (ds *denials) explain(ctx context.Context, err error) error {
 	for _, d := range seen {
 		line := d.message
 		if d.Operation != 0 {
-			missing := d.complete(ctx, broker, needed)
-			missing.Principal = principal
-			line = missing.String()
-		}
-		if d.message != "" {
-			text = strings.ReplaceAll(text, d.message, line)
+			d.Principal = principal
+			line = d.complete(ctx, broker, needed).String()
+			text = strings.ReplaceAll(text, d.Denial.String(), line) // The broker may have named a weaker permission.
 		}
 		if !strings.Contains(text, line) {
 			text += "\n" + line
 		}
 	}
 	return &deniedError{text: text, cause: err}
+}
+
+// isDenial reports whether err wraps the error code of a denial.
+func isDenial(err error) bool {
+	return slices.ContainsFunc(deniable, func(kind event.ACLResource) bool {
+		return errors.Is(err, kerr.ErrorForCode(int16(acl.DenialCode(kind))))
+	})
 }
 
 // ownPrincipal returns the client's principal, which a certificate or a token does not show, or "" after a failure.
@@ -179,6 +183,7 @@ func (d *denial) complete(ctx context.Context, broker kmsg.Requestor, needed []a
 		implied := missing.Operation == event.ACLDescribe && missing.Name == need.Name
 		unnamed := missing.Operation == need.Operation && missing.Name == ""
 		if missing.Resource == need.Resource && (implied || unnamed) {
+			need.Principal = missing.Principal
 			return need
 		}
 	}

@@ -148,7 +148,7 @@ func (s scope) enter(v reflect.Value) scope {
 			s.transactionalID = value.String()
 		case field.Name == "Key", field.Name == "CoordinatorKey":
 			s.group, s.transactionalID = value.String(), value.String()
-		case field.Name == "ErrorMessage" && strings.Contains(value.String(), acl.GrantPrefix):
+		case field.Name == "ErrorMessage":
 			s.message = value.String()
 		}
 	}
@@ -182,7 +182,7 @@ func (s *scope) denial(req kmsg.Request, kind event.ACLResource) denial {
 	if op == 0 {
 		return denial{message: s.message}
 	}
-	d := denial{Denial: acl.Denial{Operation: op, Resource: kind}, message: s.message}
+	d := denial{Denial: acl.Denial{Operation: op, Resource: kind}}
 	switch kind {
 	case event.ACLTopic:
 		d.Name, d.topicID = s.topic, s.topicID
