@@ -74,3 +74,21 @@ func TestRequestWithoutARuleIsNotServed(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 }
+
+func TestScreen_NodeOperations(t *testing.T) {
+	g := &Guard{policy: &Policy{}, cache: map[cacheKey]event.ACLOperations{}}
+	im := imageOf(t, event.ACL{
+		Resource: event.ACLCluster, Pattern: event.ACLLiteral, Name: event.ACLClusterName, Principal: "User:u",
+		Host: "*", Operation: event.ACLDescribe, Permission: event.ACLAllow,
+	})
+	var out event.Buf
+	serves := func(principal string, op event.Operation) bool {
+		return g.Screen(im, &event.Identity{Principal: principal}, op, &out).Request != nil
+	}
+	if !serves("User:u", &event.DescribeNode{}) || !serves("User:other", &event.DescribePrincipal{}) {
+		t.Error("an allowed operation is denied")
+	}
+	if serves("User:other", &event.DescribeNode{}) || out.Audits()[0].Request != "DescribeNode" {
+		t.Errorf("got audit entries %+v, want a denial of DescribeNode", out.Audits())
+	}
+}

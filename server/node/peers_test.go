@@ -2,7 +2,6 @@ package node
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -227,8 +226,10 @@ func TestListeners_ServeSeparateAPIs(t *testing.T) {
 	for _, c := range []struct {
 		name, address string
 		request       []byte
-	}{{"Vote on the client listener", s.Addresses()[0], vote},
-		{"Metadata on the inter-broker listener", s.peerListener.Addr().String(), metadata}} {
+		want          string
+	}{{"Vote on the client listener", s.Addresses()[0], vote, ""},
+		{"Metadata on the inter-broker listener", s.peerListener.Addr().String(),
+			append(api.EncodeHello(nil), metadata...), api.HelloAccepted}} {
 		socket, err := net.Dial("tcp", c.address)
 		if err != nil {
 			t.Fatal(err)
@@ -237,8 +238,8 @@ func TestListeners_ServeSeparateAPIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = socket.SetReadDeadline(time.Now().Add(10 * time.Second))
-		if n, err := socket.Read(make([]byte, 100)); n > 0 || !errors.Is(err, io.EOF) {
-			t.Errorf("%s: got %d bytes, %v, want EOF", c.name, n, err)
+		if got, err := io.ReadAll(socket); string(got) != c.want || err != nil {
+			t.Errorf("%s: got %q, %v, want %q and EOF", c.name, got, err, c.want)
 		}
 		_ = socket.Close()
 	}
